@@ -74,8 +74,8 @@ func acquire(ctx context.Context, l Limiter, req Request) (Verdict, *Ticket) {
 
 	g := all.Tightest()
 	v := Verdict{
-		Allowed: all.Granted, Decided: all.Decided(), Reason: g.Reason, RetryAfter: all.RetryAfter, Decision: g.Decision, Err: err,
-		checks: checks, tokens: req.reservations(),
+		Allowed: all.Granted, Decided: all.Decided(), Reason: g.Reason, Subject: g.Subject, RetryAfter: all.RetryAfter,
+		Decision: g.Decision, Err: err, checks: checks, tokens: req.reservations(),
 	}
 	if err != nil {
 		return v, nil

@@ -116,7 +116,7 @@ func check(ctx context.Context, l Limiter, req *Request) Verdict {
 	all, err := group.CheckAll(ctx, checks...)
 	d := all.Tightest()
 	return Verdict{
-		Allowed: all.Allowed, Decided: all.Decided(), Reason: d.Reason, RetryAfter: all.RetryAfter, Decision: d, Err: err,
-		checks: checks, each: all.Each,
+		Allowed: all.Allowed, Decided: all.Decided(), Reason: d.Reason, Subject: d.Subject, RetryAfter: all.RetryAfter,
+		Decision: d, Err: err, checks: checks, each: all.Each,
 	}
 }

@@ -16,6 +16,16 @@ type Shortage struct {
 	Reserved  uint32 // the part of Used that requests in progress have reserved
 	// Renewal is the end of the window's day or month if the request must wait until then, and otherwise zero.
 	Renewal time.Time
+	Subject client.Subject // whose window it is
+
+	period client.Calendar // Sliding also for nodes of 0.2.0, as a message about a quota must say whose it is
+}
+
+// Cause returns s for [contract.Explain].
+func (s *Shortage) Cause() contract.Cause {
+	// The units that requests in progress have reserved are not used up.
+	left := s.Limit - min(s.Limit, s.Used-s.Reserved)
+	return contract.Cause{Reason: client.RateLimited.String(), Subject: s.Subject, DeniedBy: s.Unit, Quota: quota(s.Renewal, s.period, left)}
 }
 
 // Shortage returns the window that makes a rate-limited request wait longest. Its RetryAfter is
@@ -39,7 +49,10 @@ func (v *Verdict) Shortage() Shortage {
 				w.RetryAfter, renewal = min(w.RetryAfter, soon), time.Time{}
 			}
 			if w.RetryAfter > longest.RetryAfter {
-				longest = Shortage{w, unit, requested, min(reserved, w.Used), renewal}
+				longest = Shortage{w, unit, requested, min(reserved, w.Used), renewal, d.Subject, client.Sliding}
+				if d.Subject != client.NoSubject || d.DeniedCalendar != client.Sliding {
+					longest.period = w.Calendar
+				}
 			}
 		}
 	}
@@ -56,5 +69,5 @@ func (v *Verdict) Shortage() Shortage {
 	}
 	d := v.Decision // a call without meters gets no list of windows, and so no period
 	w := client.WindowState{Limit: d.Limit, Used: d.Limit - d.Remaining, RetryAfter: max(v.RetryAfter, 1)}
-	return Shortage{w, contract.Requests, *checks[0].Cost, 0, d.ResetAt}
+	return Shortage{w, contract.Requests, *checks[0].Cost, 0, d.ResetAt, v.Subject, d.DeniedCalendar}
 }

@@ -15,6 +15,7 @@ type Verdict struct {
 	Allowed    bool
 	Decided    bool // by the limiter, and not by its client's fail policy
 	Reason     client.Reason
+	Subject    client.Subject // whose limit or status is the Reason
 	RetryAfter time.Duration
 	Decision   client.Decision // the tightest numbers of all keys; zero if there are none
 	Err        error           // of the call; the request is not allowed then
@@ -31,7 +32,7 @@ type Verdict struct {
 // Local returns the verdict for a decision that the caller has made about req without Admit.
 func Local(req *Request, d client.Decision) Verdict {
 	return Verdict{
-		Allowed: d.Allowed, Decided: d.Decided(), Reason: d.Reason, RetryAfter: d.RetryAfter, Decision: d,
+		Allowed: d.Allowed, Decided: d.Decided(), Reason: d.Reason, Subject: d.Subject, RetryAfter: d.RetryAfter, Decision: d,
 		cost: req.Cost, meters: req.Meters, tokens: req.reservations(),
 	}
 }
@@ -46,19 +47,42 @@ func (v *Verdict) Refusal() (e contract.Error, wait time.Duration, refused bool)
 	case v.Allowed:
 		return e, 0, false
 	}
-	e, wait = Denial(v.Reason, v.RetryAfter)
-	deniedBy, renewal := v.Decision.DeniedBy, v.Decision.ResetAt
 	switch tokens := v.tokens.of(v.Decision.DeniedBy); {
 	case v.tokens == reservations{}:
 	case v.Reason == client.RateLimited:
 		s := v.Shortage()
-		if wait, renewal = s.RetryAfter, s.Renewal; !renewal.IsZero() {
-			deniedBy = s.Unit
-		}
+		return contract.Explain(s.Cause()), s.RetryAfter, true
 	case v.Reason == client.CostExceedsLimit && tokens != nil:
-		return PromptTooLarge(tokens, v.smallestLimit(tokens.Meter)), wait, true
+		return PromptTooLarge(tokens, v.smallestLimit(tokens.Meter)), 0, true
 	}
-	return contract.NameRenewal(e, deniedBy, renewal), wait, true
+	e, wait = withWait(contract.Explain(v.cause()), v.Reason, v.RetryAfter)
+	return e, wait, true
+}
+
+// cause returns what the limiter has said about a denial.
+func (v *Verdict) cause() contract.Cause {
+	d := &v.Decision
+	c := contract.Cause{Reason: v.Reason.String(), Subject: v.Subject, DeniedBy: d.DeniedBy, Run: true, RetryAfter: v.RetryAfter}
+	left := d.Remaining
+	if m, ok := d.Meters[d.DeniedBy]; ok {
+		left = m.Remaining
+	}
+	c.Quota = quota(d.ResetAt, d.DeniedCalendar, left)
+	return c
+}
+
+// quota describes a calendar window with so many units left. renewal is zero if no such window
+// makes the request wait.
+func quota(renewal time.Time, calendar client.Calendar, left uint32) contract.Quota {
+	q := contract.Quota{Renewal: renewal, Remaining: left}
+	switch {
+	case renewal.IsZero():
+	case calendar == client.CalendarDay:
+		q.Period = contract.Daily
+	case calendar == client.CalendarMonth:
+		q.Period = contract.Monthly
+	}
+	return q
 }
 
 // smallestLimit returns the smallest limit of a meter among the keys that it denies.
@@ -86,7 +110,12 @@ func PromptTooLarge(t *Tokens, limit uint32) contract.Error {
 
 // Denial returns the error and the time for Retry-After of a denial.
 func Denial(reason client.Reason, retryAfter time.Duration) (contract.Error, time.Duration) {
-	switch e := contract.RunDenial(reason.String(), retryAfter); e.Code {
+	return withWait(contract.RunDenial(reason.String(), retryAfter), reason, retryAfter)
+}
+
+// withWait returns e, the error of a denial, with its time for Retry-After.
+func withWait(e contract.Error, reason client.Reason, retryAfter time.Duration) (contract.Error, time.Duration) {
+	switch e.Code {
 	case contract.RateLimitExceeded:
 		return e, max(retryAfter, 1)
 	case contract.ServiceUnavailable: // also for TableFull, and reasons that only newer nodes have

@@ -12,7 +12,6 @@ import (
 
 	"github.com/overten/sluice/cmd/sluice/internal/accesslog"
 	"github.com/overten/sluice/internal/admit"
-	"github.com/overten/sluice/internal/lookedup"
 	"github.com/overten/sluice/internal/modelapi"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -120,7 +119,7 @@ func (x *exchange) describeCaller(e *accessEntry) {
 	}
 	hash := sha256.Sum256([]byte(c.key))
 	e.KeySHA256, e.Customer = hex.EncodeToString(hash[:]), cmp.Or(x.lookedUpName, x.rules.Policy.KeyName(hash))
-	e.Organization, _ = lookedup.OrganizationID(c.organization) // which leaves a listed one's name as it is
+	e.Organization = c.organization
 }
 
 func (x *exchange) describeModel(e *accessEntry) {
@@ -153,11 +152,11 @@ func withoutCutKey(s, key string) string {
 func (x *exchange) describeCharge(e *accessEntry) {
 	r := &x.receipt
 	e.Units = map[string]uint32{contract.Requests: 0}
-	if e.Organization != "" {
-		e.OrganizationUnits = e.Units
-	}
 	if len(r.charges) > 0 {
 		e.Admitted, e.Units = logTime(r.admitted), r.charges[0].Units
+	}
+	if e.Organization != "" { // nothing was counted, or the key has only its organization's limits
+		e.OrganizationUnits = e.Units
 	}
 	if len(r.charges) > 1 {
 		e.OrganizationUnits = r.charges[1].Units

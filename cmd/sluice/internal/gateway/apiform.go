@@ -68,15 +68,27 @@ func (x *exchange) explainLimit(s admit.Shortage) (string, time.Duration) {
 		used += fmt.Sprintf(", %d reserved by requests in progress", s.Reserved)
 	}
 	per := x.periodOf(s)
-	numbers := fmt.Sprintf("Limit of %d %s%s: %s, %d requested.", s.Limit, s.Unit, periodText(per), used, s.Requested)
+	numbers := fmt.Sprintf(" of %d %s%s: %s, %d requested.", s.Limit, s.Unit, periodText(per), used, s.Requested)
 	if s.Renewal.IsZero() {
-		return numbers + " Please try again in " + waitText(s.RetryAfter) + ".", s.RetryAfter
+		return whoseLimit(s.Subject) + numbers + " Please try again in " + waitText(s.RetryAfter) + ".", s.RetryAfter
 	}
-	message := contract.NameRenewal(contract.Error{Code: contract.RateLimitExceeded}, s.Unit, s.Renewal).Message
+	message := contract.Explain(s.Cause()).Message
 	if (limiter.Window{Per: per}).IsCalendar() { // otherwise the numbers are those of another window, with less left
-		message += " " + numbers
+		message += " Limit" + numbers
 	}
 	return message, s.RetryAfter
+}
+
+// whoseLimit returns the beginning of a sentence that continues with the size of a limit.
+func whoseLimit(subject client.Subject) string {
+	switch subject {
+	case client.KeySubject:
+		return "This API key has reached its limit"
+	case client.OrganizationSubject:
+		return "The organization of this API key has reached its limit"
+	default:
+		return "Limit"
+	}
 }
 
 // periodOf returns the period of the window s as the policy has it, or 0 if that is unknown. A

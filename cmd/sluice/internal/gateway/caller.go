@@ -20,19 +20,54 @@ type caller struct {
 	named   string        // tier to send to the limiter; empty: the node's default
 	tier    *limiter.Tier // nil: the policy requires keys to be listed, and does not list this one
 	status  policy.Status
-	// organization is the key by which the limiter knows the key's organization, whose limit the request must fit too; "": none.
-	organization      string
-	organizationNamed string        // tier to send to the limiter for it
-	sharedTier        *limiter.Tier // that of the organization
+
+	organization     string         // its ID, also if the key may not be used; "": none
+	organizationOnly bool           // the key has no limits of its own, and tier is the organization's
+	suspended        client.Subject // who is suspended, if that is the status
+	shared           sharedLimit    // zero unless the key has an organization and limits of its own
 
 	lookedUp   bool        // only the application knows the key; the fields above come from exchange.lookUp
 	unverified bool        // the application has said nothing about it
 	hash       lookup.Hash // of a looked-up key
 }
 
-// tiers returns the tier of c and that of its organization, as far as it has them.
+// A sharedLimit is an organization whose limits a request must fit in addition to those of its key.
+type sharedLimit struct {
+	key, named string // to send to the limiter
+	tier       *limiter.Tier
+}
+
+// tiers returns the tiers that limit c: its own, and then that of c.shared.
 func (c caller) tiers() []*limiter.Tier {
-	return slices.DeleteFunc([]*limiter.Tier{c.tier, c.sharedTier}, func(t *limiter.Tier) bool { return t == nil })
+	return slices.DeleteFunc([]*limiter.Tier{c.tier, c.shared.tier}, func(t *limiter.Tier) bool { return t == nil })
+}
+
+// setOrganization notes the key's organization. o is nil or has no name if there is none. c.status
+// must be set, and includes the organization's.
+func (c *caller) setOrganization(o *policy.Organization, only bool) {
+	if c.status == policy.Suspended {
+		c.suspended = client.KeySubject
+	}
+	if o == nil {
+		return
+	}
+	c.organization, c.organizationOnly = o.Name, only
+	if c.status == policy.Suspended && o.Status == policy.Suspended {
+		c.suspended = client.OrganizationSubject
+	}
+}
+
+// suspension returns the error for a suspended caller.
+func (c *caller) suspension() *contract.Error {
+	return new(contract.Explain(contract.Cause{Reason: client.KeySuspended.String(), Subject: c.suspended}))
+}
+
+// tierOwner returns whose tier decides about routes and models, for use in a message.
+func (c *caller) tierOwner() string {
+	if c.organizationOnly {
+		return "this API key's organization"
+	}
+	return "this API key"
 }
 
 // callerOf returns the caller of req, with its tier and status in the gateway's own policy. It asks no node. Without an API
@@ -59,8 +94,9 @@ func (r *rules) callerOf(req *http.Request) caller {
 	if res.Known {
 		c.named = res.Tier.Name()
 	}
-	if res.Organization != nil {
-		c.organization, c.organizationNamed, c.sharedTier = res.Organization.Name, policy.OrganizationTier, res.Organization.Tier
+	c.setOrganization(res.Organization, res.OrganizationOnly)
+	if o := res.Organization; o != nil && !c.organizationOnly {
+		c.shared = sharedLimit{o.Name, policy.OrganizationTier, o.Tier}
 	}
 	return c
 }
@@ -72,11 +108,10 @@ func (x *exchange) staticRefusal(route *Route) *contract.Error {
 	r, c := x.request, x.caller
 	clear := unambiguous(r.URL) && plainMethod(r.Method) && x.rules.routes.alike(r)
 	switch {
+	case c.status == policy.Suspended:
+		return c.suspension()
 	case c.lookupDenial() != client.NotDenied:
 		e, _ := admit.Denial(c.lookupDenial(), 0)
-		return &e
-	case c.status == policy.Suspended:
-		e, _ := admit.Denial(client.KeySuspended, 0)
 		return &e
 	case c.address && !(route.Public && clear):
 		return &contract.Error{Code: contract.InvalidAPIKey}
@@ -90,7 +125,7 @@ func (x *exchange) staticRefusal(route *Route) *contract.Error {
 	case strings.ContainsFunc(r.Header.Get("Upgrade"), unprintable):
 		return &contract.Error{Code: contract.InvalidRequest, Message: "The Upgrade header names no protocol."}
 	case len(route.Tiers) > 0 && !slices.Contains(route.Tiers, c.tier.Name()):
-		return &contract.Error{Code: contract.Forbidden, Message: "The tier of this API key may not use this endpoint."}
+		return &contract.Error{Code: contract.Forbidden, Message: "The tier of " + c.tierOwner() + " may not use this endpoint."}
 	case c.tier.MaxBody() > 0 && r.ContentLength > c.tier.MaxBody():
 		return &contract.Error{Code: contract.PayloadTooLarge}
 	}

@@ -49,8 +49,8 @@ func (x *exchange) key() string {
 // one unit and no slot.
 func (x *exchange) limiterRequest() admit.Request {
 	req := admit.Request{Key: x.key(), Tier: x.caller.named, Cost: 1}
-	if x.caller.organization != "" {
-		req.Also = []client.CheckRequest{{Key: x.caller.organization, Tier: x.caller.organizationNamed}}
+	if s := &x.caller.shared; s.tier != nil {
+		req.Also = []client.CheckRequest{{Key: s.key, Tier: s.named}}
 	}
 	if x.static != nil || x.preflight || x.unlimited() {
 		return req
@@ -133,6 +133,8 @@ func (x *exchange) refusalOf(verdict *admit.Verdict) (*contract.Error, time.Dura
 	switch {
 	case !refused:
 		return x.static, 0
+	case verdict.Reason == client.KeySuspended && x.caller.status == policy.Suspended:
+		return x.caller.suspension(), 0
 	case e.Code == contract.InternalError && verdict.Err != nil:
 		x.gateway.warn("the limiter rejected the call with an error", "request_id", x.id, "tier", x.caller.named, "error", x.errorText(verdict.Err))
 	case x.route.API != "" && x.asked && verdict.Reason == client.RateLimited:
@@ -192,11 +194,11 @@ func (x *exchange) nodesCannotCount(reason client.Reason, err error) bool {
 //
 // Half the limit is no difference if the node has lost part of the key's history. The warning waits for policyGrace,
 // and is dropped if the gateway has new rules by then, because the node and the gateway read a changed policy at
-// slightly different times. comparePolicies itself does not wait. It warns once a minute at most, and never for a key with an
-// organization.
+// slightly different times. comparePolicies itself does not wait. It warns once a minute at most, and never for a key that
+// has both limits of its own and an organization.
 func (x *exchange) comparePolicies(d client.Decision, now time.Time) {
 	t, g, rules := x.caller.tier, x.gateway, x.rules
-	if t == nil || x.caller.organization != "" || !d.Decided() || d.Limit == 0 || now.Before(rules.settled) {
+	if t == nil || x.caller.shared.tier != nil || !d.Decided() || d.Limit == 0 || now.Before(rules.settled) {
 		return
 	}
 	for _, w := range t.Windows() {

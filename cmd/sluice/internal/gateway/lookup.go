@@ -39,14 +39,15 @@ func (c *caller) useAnswer(p *policy.Policy, a *lookup.Answer) {
 	case p.KeyLookup().UseDefaultTier:
 		c.tier, c.status = p.DefaultTier(), policy.Active
 	}
+	c.setOrganization(&a.Organization, a.OrganizationOnly)
 	if c.status != policy.Active {
 		return
 	}
 	c.named = policy.NameWithRenewalDay(c.tier)
-	if o := &a.Organization; o.Name != "" {
-		c.organization, c.organizationNamed, c.sharedTier = o.Name, policy.OrganizationTier, o.Tier
+	if o := &a.Organization; o.Name != "" && !c.organizationOnly {
+		c.shared = sharedLimit{o.Name, policy.OrganizationTier, o.Tier}
 		if _, listed := p.Organization(o.Name); !listed {
-			c.organization, c.organizationNamed = lookedup.OrganizationKey(o.Name), policy.NameWithRenewalDay(o.Tier)
+			c.shared = sharedLimit{lookedup.OrganizationKey(o.Name), policy.NameWithRenewalDay(o.Tier), o.Tier}
 		}
 	}
 }

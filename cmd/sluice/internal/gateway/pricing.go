@@ -46,7 +46,7 @@ func (x *exchange) findPrice(c *modelCall, sent, body []byte, whole bool) *contr
 		return &contract.Error{Code: contract.NotFound, Message: fmt.Sprintf("The model %s is not available. %s", x.quoteModel(), x.modelAdvice())}
 	case !m.isFor(x.caller.tier.Name()):
 		return &contract.Error{Code: contract.Forbidden, Message: fmt.Sprintf(
-			"The tier of this API key may not use the model %s. %s", x.quoteModel(), x.modelAdvice())}
+			"The tier of %s may not use the model %s. %s", x.caller.tierOwner(), x.quoteModel(), x.modelAdvice())}
 	default:
 		c.price = m.Price
 		return nil

@@ -156,6 +156,9 @@ func (x *exchange) readUsage() (usageReport, *rejection) {
 		}
 		report.add(all, time.Now())
 	}
+	if x.caller.organizationOnly {
+		report.Organization = new(report.keyUsage)
+	}
 	return report, nil
 }
 
@@ -171,8 +174,8 @@ func (x *exchange) peek(first int) (client.AllDecision, error) {
 	}
 	c, ctx := &x.caller, x.request.Context()
 	own := check(c.key, c.named, c.tier)
-	if c.organization != "" { // nodes know a looked-up organization only in a call with one of its keys
-		return x.gateway.limiter.CheckAll(ctx, own, check(c.organization, c.organizationNamed, c.sharedTier))
+	if s := &c.shared; s.tier != nil { // nodes of 0.2.0 know a looked-up organization only in a call with one of its keys
+		return x.gateway.limiter.CheckAll(ctx, own, check(s.key, s.named, s.tier))
 	}
 	d, err := x.gateway.limiter.Check(ctx, own)
 	return client.AllDecision{Each: []client.Decision{d}}, err
@@ -191,7 +194,9 @@ func (x *exchange) peekRejection(all client.AllDecision, err error) *rejection {
 	for _, d := range all.Each {
 		switch {
 		case d.Reason != client.NotDenied && d.Reason != client.RateLimited:
-			return reject(admit.Denial(d.Reason, d.RetryAfter))
+			verdict := admit.Local(&admit.Request{}, d)
+			e, wait, _ := verdict.Refusal()
+			return reject(e, wait)
 		case !d.Decided() || d.Cached || len(d.Windows) == 0:
 			return reject(admit.Unavailable())
 		}
