@@ -1,5 +1,5 @@
 import { endOf, resetAtOf, withFullWaits } from './calendar.js'
-import { headersOf } from './contract.js'
+import { headersOf } from './headers.js'
 import type * as message from './messages.js'
 
 /** Why a request or run was denied. Newer nodes may have other reasons. */

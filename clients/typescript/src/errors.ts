@@ -1,5 +1,5 @@
-import { refusalOfDenial, refusalOfError } from './contract.js'
 import type { Decision } from './decision.js'
+import { refusalOfDenial, refuse, type Refusal } from './refusals.js'
 
 /** Why a call has no answer, in a form that can be sent to another thread. */
 export interface Failure {
@@ -107,4 +107,14 @@ export class LimitReached extends SluiceError {
   constructor(readonly decision: Decision) {
     super({ grpc: 'OK', info: 'RATE_LIMIT_EXCEEDED', message: `${decision.reason}: ${refusalOfDenial(decision).body.message}` })
   }
+}
+
+/**
+ * Returns the answer to a request for which a call of the limiter failed. Any other error than those of this package, and a
+ * call that is wrong, are faults of the server: log them.
+ */
+export function refusalOfError(error: unknown): Refusal {
+  if (error instanceof LimitReached) return refusalOfDenial(error.decision)
+  if (error instanceof AlreadyRunning) return refuse('conflict')
+  return refuse(error instanceof Undecided ? 'service_unavailable' : 'internal_error')
 }

@@ -13,8 +13,9 @@ from dataclasses import dataclass, field
 from typing import Protocol
 
 from .credentials import REQUEST_ID
-from .decision import Decision, Meter
 from .errors import AlreadyRunning, DeferredRequest, LimitReached, PromptTooLarge, SluiceError, Undecided
+from .outcome import Decision, Meter
+from .outcome import rate_limit_headers as rate_limit_headers
 
 # The codes of refusals, with their status and default message.
 _CATALOGUE = {
@@ -50,16 +51,6 @@ _METER_DENIALS = {
     "rate_limited": "Too many requests for the {} limit. Please wait a moment and try again.",
     "cost_exceeds_limit": "/cost: this request costs more than the tier's {} limit, so it can never pass.",
 }
-
-# The longest wait, in seconds, after which SDKs should retry automatically.
-_LONGEST_RETRY = 120
-
-
-def _set_wait(headers: dict[str, str], seconds: int) -> None:
-    """Sets Retry-After. A long wait also gets X-Should-Retry, or some AI SDKs would sleep through all of it."""
-    headers["Retry-After"] = str(seconds)
-    if seconds > _LONGEST_RETRY:
-        headers["X-Should-Retry"] = "false"
 
 
 @dataclass
@@ -119,27 +110,12 @@ def refusal(cause: Decision | LimitReached | SluiceError | None) -> Refusal:
 
 def _renewal_message(denial: Decision) -> str:
     """Returns the message for a denial that lasts until a calendar window renews, and otherwise ""."""
-    state = denial.meters.get(denial.denied_by, denial)
+    state: Decision | Meter = denial.meters.get(denial.denied_by, denial)
     # The wait is shorter than the reset if only reservations are in the way.
     if denial.reason != "rate_limited" or state.reset_at is None or (denial.retry_after or 0) < state.reset:
         return ""
     date = time.strftime("%Y-%m-%d", time.gmtime(state.reset_at))
     return f"Not enough of the {denial.denied_by or 'requests'} allowance is left. It renews on {date} at 00:00 UTC."
-
-
-def rate_limit_headers(decision: Decision) -> dict[str, str]:
-    """Returns X-RateLimit-*, also those of meters, and Retry-After after a denial that waiting helps."""
-    headers = {}
-    states: dict[str, Decision | Meter] = {"": decision, **{f"-{n.title()}": m for n, m in decision.meters.items()}}
-    for suffix, state in states.items():
-        if state.limit > 0:
-            headers[f"X-RateLimit-Limit{suffix}"] = str(state.limit)
-            headers[f"X-RateLimit-Remaining{suffix}"] = str(state.remaining)
-            reset = state.reset_at or math.ceil(round(decision.at + state.reset, 3))
-            headers[f"X-RateLimit-Reset{suffix}"] = str(reset)
-    if not decision.allowed and decision.retry_after is not None:
-        _set_wait(headers, max(1, math.ceil(decision.retry_after)))
-    return headers
 
 
 def ietf_headers(decision: Decision) -> dict[str, str]:

@@ -1,4 +1,4 @@
-"""Keys that a call asks about, and what the limiter answers."""
+"""Keys that a call asks about, the validation of calls, and the decoding of responses."""
 
 from __future__ import annotations
 
@@ -8,6 +8,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from .errors import SluiceError, undecided
+from .outcome import Decision as Decision
+from .outcome import Meter as Meter
+from .outcome import Window as Window
 from .v1 import rate_limiter_pb2 as pb
 
 MAX_COST = 1_000_000_000
@@ -43,90 +46,6 @@ Keys = str | Key | Iterable[str | Key]
 def key_list(keys: Keys) -> list[Key]:
     several = [keys] if isinstance(keys, (str, Key)) else keys
     return [key if isinstance(key, Key) else Key(key or "") for key in several]
-
-
-@dataclass(frozen=True)
-class Window:
-    """One window of a tier, as it stands for a key. Times are in seconds."""
-
-    limit: int
-    #: 31 days for a calendar month, however long the month is.
-    per: float
-    used: int
-    remaining: int
-    reset: float
-    #: calendar_day or calendar_month. Empty: the window slides.
-    calendar: str = ""
-    #: When a calendar window's period ends, in Unix seconds, even if nothing is counted.
-    ends_at: int | None = None
-    #: How long this window alone makes the request wait.
-    retry_after: float | None = field(default=None, compare=False)
-
-
-@dataclass(frozen=True)
-class Meter:
-    """One meter of a key, after a call that named it. The numbers mean what they do in Decision."""
-
-    #: 0: the tier does not limit this meter.
-    limit: int = 0
-    remaining: int = 0
-    reset: float = 0.0
-    retry_after: float | None = None
-    #: Why this meter denies the request. Empty: it does not.
-    reason: str = ""
-    #: If `reason` is rate_limited: the units that leases have reserved and not settled. They may come back early.
-    reserved: int = 0
-    windows: tuple[Window, ...] = ()
-    reset_at: int | None = None
-
-
-@dataclass(frozen=True)
-class Decision:
-    """Whether a request may pass, and how much its key has left.
-
-    Of several windows, and of several keys, the numbers are those of the tightest.
-    """
-
-    allowed: bool
-    #: Units that may pass in a period. 0: not known.
-    limit: int = 0
-    #: Units that would pass now.
-    remaining: int = 0
-    #: Seconds until `remaining` grows. 0: it cannot grow.
-    reset: float = 0.0
-    #: Seconds until the denied request would pass. None: it was allowed, or no wait is known to help.
-    retry_after: float | None = None
-    #: Why it was denied, such as rate_limited. Empty: it was allowed.
-    reason: str = ""
-    #: exact, recovering, degraded; or undecided: no node decided, and the limiter's `fail` let the request pass.
-    exactness: str = "undecided"
-    #: Each window's numbers, if the call asked for them.
-    windows: tuple[Window, ...] = ()
-    #: The decision for each key, if the call asked about several.
-    each: tuple[Decision, ...] = ()
-    #: When the answer arrived, in Unix seconds.
-    at: float = field(default_factory=time.time, repr=False, compare=False)
-    #: Each meter that the call named. `limit`, `remaining` and `reset` above are those of the tier's windows.
-    meters: Mapping[str, Meter] = field(default_factory=dict, hash=False)
-    #: Which limit denied a call with meters: a meter's name, or "requests" for the tier's windows.
-    denied_by: str = ""
-    #: If `reset` ends with the day or month of a calendar window: that midnight (UTC), in Unix seconds.
-    reset_at: int | None = None
-
-    def __bool__(self) -> bool:
-        return self.allowed
-
-    @property
-    def decided(self) -> bool:
-        """Whether a node decided this."""
-        return self.exactness != "undecided"
-
-    @property
-    def headers(self) -> dict[str, str]:
-        """The headers of the API contract for the response: X-RateLimit-*, and Retry-After after a denial."""
-        from .contract import rate_limit_headers
-
-        return rate_limit_headers(self)
 
 
 def check_requests(

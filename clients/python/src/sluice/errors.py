@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import grpc
 from google.rpc import error_details_pb2, status_pb2
 
-if TYPE_CHECKING:
-    from .decision import Decision
+from .outcome import Decision
 
 
 class LimitReached(Exception):

@@ -1,0 +1,115 @@
+"""What the limiter has decided, and the headers that report it. This module imports no other of the package."""
+
+from __future__ import annotations
+
+import math
+import time
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+# The longest wait, in seconds, after which SDKs should retry automatically.
+_LONGEST_RETRY = 120
+
+
+@dataclass(frozen=True)
+class Window:
+    """One window of a tier, as it stands for a key. Times are in seconds."""
+
+    limit: int
+    #: 31 days for a calendar month, however long the month is.
+    per: float
+    used: int
+    remaining: int
+    reset: float
+    #: calendar_day or calendar_month. Empty: the window slides.
+    calendar: str = ""
+    #: When a calendar window's period ends, in Unix seconds, even if nothing is counted.
+    ends_at: int | None = None
+    #: How long this window alone makes the request wait.
+    retry_after: float | None = field(default=None, compare=False)
+
+
+@dataclass(frozen=True)
+class Meter:
+    """One meter of a key, after a call that named it. The numbers mean what they do in Decision."""
+
+    #: 0: the tier does not limit this meter.
+    limit: int = 0
+    remaining: int = 0
+    reset: float = 0.0
+    retry_after: float | None = None
+    #: Why this meter denies the request. Empty: it does not.
+    reason: str = ""
+    #: If `reason` is rate_limited: the units that leases have reserved and not settled. They may come back early.
+    reserved: int = 0
+    windows: tuple[Window, ...] = ()
+    reset_at: int | None = None
+
+
+@dataclass(frozen=True)
+class Decision:
+    """Whether a request may pass, and how much its key has left.
+
+    Of several windows, and of several keys, the numbers are those of the tightest.
+    """
+
+    allowed: bool
+    #: Units that may pass in a period. 0: not known.
+    limit: int = 0
+    #: Units that would pass now.
+    remaining: int = 0
+    #: Seconds until `remaining` grows. 0: it cannot grow.
+    reset: float = 0.0
+    #: Seconds until the denied request would pass. None: it was allowed, or no wait is known to help.
+    retry_after: float | None = None
+    #: Why it was denied, such as rate_limited. Empty: it was allowed.
+    reason: str = ""
+    #: exact, recovering, degraded; or undecided: no node decided, and the limiter's `fail` let the request pass.
+    exactness: str = "undecided"
+    #: Each window's numbers, if the call asked for them.
+    windows: tuple[Window, ...] = ()
+    #: The decision for each key, if the call asked about several.
+    each: tuple[Decision, ...] = ()
+    #: When the answer arrived, in Unix seconds.
+    at: float = field(default_factory=time.time, repr=False, compare=False)
+    #: Each meter that the call named. `limit`, `remaining` and `reset` above are those of the tier's windows.
+    meters: Mapping[str, Meter] = field(default_factory=dict, hash=False)
+    #: Which limit denied a call with meters: a meter's name, or "requests" for the tier's windows.
+    denied_by: str = ""
+    #: If `reset` ends with the day or month of a calendar window: that midnight (UTC), in Unix seconds.
+    reset_at: int | None = None
+
+    def __bool__(self) -> bool:
+        return self.allowed
+
+    @property
+    def decided(self) -> bool:
+        """Whether a node decided this."""
+        return self.exactness != "undecided"
+
+    @property
+    def headers(self) -> dict[str, str]:
+        """The headers of the API contract for the response: X-RateLimit-*, and Retry-After after a denial."""
+        return rate_limit_headers(self)
+
+
+def rate_limit_headers(decision: Decision) -> dict[str, str]:
+    """Returns X-RateLimit-*, also those of meters, and Retry-After after a denial that waiting helps."""
+    headers = {}
+    states: dict[str, Decision | Meter] = {"": decision, **{f"-{n.title()}": m for n, m in decision.meters.items()}}
+    for suffix, state in states.items():
+        if state.limit > 0:
+            headers[f"X-RateLimit-Limit{suffix}"] = str(state.limit)
+            headers[f"X-RateLimit-Remaining{suffix}"] = str(state.remaining)
+            reset = state.reset_at or math.ceil(round(decision.at + state.reset, 3))
+            headers[f"X-RateLimit-Reset{suffix}"] = str(reset)
+    if not decision.allowed and decision.retry_after is not None:
+        _set_wait(headers, max(1, math.ceil(decision.retry_after)))
+    return headers
+
+
+def _set_wait(headers: dict[str, str], seconds: int) -> None:
+    """Sets Retry-After. A long wait also gets X-Should-Retry, or some AI SDKs would sleep through all of it."""
+    headers["Retry-After"] = str(seconds)
+    if seconds > _LONGEST_RETRY:
+        headers["X-Should-Retry"] = "false"

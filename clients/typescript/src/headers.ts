@@ -1,0 +1,41 @@
+// The rate limit headers of the API contract (docs/contract.md).
+
+/** The numbers of a tier's windows, or of a meter. */
+interface Numbers {
+  limit: number
+  remaining: number
+  resetMs: number
+  resetAt?: Date
+}
+
+/** The parts of a decision that the headers report. */
+interface Reported extends Numbers {
+  allowed: boolean
+  retryAfterMs?: number
+  meters: Record<string, Numbers>
+}
+
+/** The longest wait, in seconds, after which SDKs should retry automatically. */
+const longestRetry = 120
+
+/** Sets `Retry-After`. A long wait also gets `X-Should-Retry`, or some AI SDKs would sleep through all of it. */
+export function setWait(headers: Record<string, string>, seconds: number): void {
+  headers['Retry-After'] = String(seconds)
+  if (seconds > longestRetry) headers['X-Should-Retry'] = 'false'
+  else delete headers['X-Should-Retry']
+}
+
+/** Returns `X-RateLimit-*`, also of each meter, and `Retry-After` if the request was denied and waiting helps. Both waits round up. */
+export function headersOf(d: Reported, nowMs = Date.now()): Record<string, string> {
+  const headers: Record<string, string> = {}
+  const add = (suffix: string, { limit, remaining, resetMs, resetAt }: Numbers) => {
+    if (limit === 0) return
+    headers[`X-RateLimit-Limit${suffix}`] = String(limit)
+    headers[`X-RateLimit-Remaining${suffix}`] = String(remaining)
+    headers[`X-RateLimit-Reset${suffix}`] = String(Math.ceil((resetAt?.getTime() ?? nowMs + resetMs) / 1000))
+  }
+  add('', d)
+  for (const [name, meter] of Object.entries(d.meters)) add(`-${name}`.replace(/-[a-z]/g, start => start.toUpperCase()), meter)
+  if (!d.allowed && d.retryAfterMs) setWait(headers, Math.ceil(d.retryAfterMs / 1000))
+  return headers
+}

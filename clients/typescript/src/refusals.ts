@@ -1,0 +1,84 @@
+// The statuses and bodies of the API contract for requests that may not pass (docs/contract.md).
+import type { Decision } from './decision.js'
+import { headersOf, setWait } from './headers.js'
+
+/** The response to a request that may not pass. */
+export interface Refusal {
+  status: number
+  headers: Record<string, string>
+  body: { success: false; error: string; message: string }
+}
+
+/** A denial of a reservation, which may say how large the prompt is and which limit that exceeds. */
+export type Denial = Decision & { oversizedPrompt?: { tokens: number; limit: number } }
+
+const deferredMessage =
+  'Background and batch requests are not supported, because their token usage is reported ' +
+  "only after the response and can't be counted. Please send the request directly, or as a stream."
+
+const messages = {
+  invalid_request: [400, 'The request cannot be understood.'],
+  invalid_api_key: [401, 'The API key is missing, malformed or no longer valid.'],
+  forbidden: [403, 'The organization of this API key is suspended.'],
+  conflict: [409, 'A run with this id is going on already. Please wait until it has finished, or use another id.'],
+  validation_error: [422, "/cost: this request costs more than the tier's limit, so it can never pass."],
+  rate_limit_exceeded: [429, 'Too many requests. Please wait a moment and try again.'],
+  internal_error: [500, 'Something went wrong on our side. Support can look it up by the request id.'],
+  service_unavailable: [503, 'The service is at capacity or under maintenance. Please try again in a minute.'],
+} as const
+
+/** Returns the response with an error code of the contract. */
+export function refuse(code: keyof typeof messages, headers: Record<string, string> = {}, message: string = messages[code][1]): Refusal {
+  const all: Record<string, string> = { ...headers, 'Content-Type': 'application/json', 'Cache-Control': 'no-store' }
+  if (code === 'invalid_api_key') all['WWW-Authenticate'] = 'Bearer realm="api"'
+  if (code === 'service_unavailable') setWait(all, 30 + Math.floor(31 * Math.random())) // so that not all return at once
+  return { status: messages[code][0], headers: all, body: { success: false, error: code, message } }
+}
+
+/** Returns the answer to a request that was denied. */
+export function refusalOfDenial(d: Denial, nowMs?: number): Refusal {
+  const headers = headersOf(d, nowMs)
+  const meter = d.deniedBy === 'requests' ? '' : d.deniedBy
+  switch (d.reason) {
+    case 'rate_limited':
+      return refuse('rate_limit_exceeded', headers, limitMessage(d, meter))
+    case 'concurrency_limited':
+      if (!d.retryAfterMs) return refuse('forbidden', headers, 'The tier of this API key has no concurrent runs.')
+      return refuse('rate_limit_exceeded', headers, 'This API key has as many concurrent runs as its tier allows. Please wait until one of them has finished.')
+    case 'usage_deferred':
+      return refuse('invalid_request', headers, deferredMessage)
+    case 'cost_exceeds_limit':
+      if (d.oversizedPrompt) {
+        const { tokens, limit } = d.oversizedPrompt
+        const message = `The prompt is estimated at ${tokens} tokens, which is more than the ${meter} limit of ${limit}, so it can never pass. Please shorten it.`
+        return refuse('validation_error', headers, message)
+      }
+      if (meter) return refuse('validation_error', headers, `/cost: this request costs more than the tier's ${meter} limit, so it can never pass.`)
+      return refuse('validation_error', headers)
+    case 'key_unknown':
+    case 'key_revoked':
+      return refuse('invalid_api_key', headers)
+    case 'key_suspended':
+      return refuse('forbidden', headers)
+    case 'lookup_pending': {
+      const refusal = refuse('service_unavailable', headers, 'This API key could not be verified yet. Please try again in a second.')
+      return { ...refusal, headers: { ...refusal.headers, 'Retry-After': '1' } }
+    }
+  }
+  return refuse('service_unavailable', headers) // a full table, or a reason that only newer nodes have
+}
+
+/** Returns the message for a request that a meter, or if that is '' the tier's windows, make wait. */
+function limitMessage(d: Denial, meter: string): string {
+  const { resetAt, resetMs } = d.meters[meter] ?? d
+  // The wait is shorter than the reset if only reservations are in the way.
+  if (resetAt && (d.retryAfterMs ?? 0) >= resetMs) {
+    return `Not enough of the ${meter || 'requests'} allowance is left. It renews on ${resetAt.toISOString().slice(0, 10)} at 00:00 UTC.`
+  }
+  return meter ? `Too many requests for the ${meter} limit. Please wait a moment and try again.` : messages.rate_limit_exceeded[1]
+}
+
+/** Returns the answer to a request without a valid key. */
+export function refusalOfKey(): Refusal {
+  return refuse('invalid_api_key')
+}
