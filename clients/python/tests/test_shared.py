@@ -10,8 +10,9 @@ import pytest
 from google.protobuf.json_format import ParseDict
 from google.rpc import status_pb2
 from grpc import StatusCode
+from stub import Clock
 
-from sluice import FakeSluice, LimitReached, SluiceError, Undecided, bearer, refusal
+from sluice import FakeSluice, FakeSyncSluice, LimitReached, SluiceError, Undecided, bearer, refusal
 from sluice.contract import ietf_headers, rate_limit_headers
 from sluice.decision import read_decision, read_grant
 from sluice.errors import from_status
@@ -40,12 +41,43 @@ def test_decision(case, monkeypatch):
         decision = read_grant(ParseDict(case["grant"], pb.AcquireResponse()))
     else:
         decision = read_decision(ParseDict(case["decision"], pb.Decision()))
-    decision = replace(decision, at=CASES["now"])
+    compare_decision(case, replace(decision, at=CASES["now"]))
+
+
+def compare_decision(case, decision):
     if decision.allowed:
         compare(case, 0, rate_limit_headers(decision), b"")
     else:
         answer = refusal(LimitReached(decision))
         compare(case, answer.status, answer.headers, answer.body)
+
+
+@pytest.mark.parametrize("case", CASES["several"] + CASES["outages"], ids=lambda c: c["name"])
+def test_calls(case, monkeypatch):
+    clock = Clock()
+    clock.now = CASES["now"]
+    monkeypatch.setattr("sluice.jobs.time", clock)
+    monkeypatch.setattr("sluice.engine.Engine.deadline", lambda _: clock.now + 10**9)
+    limiter = FakeSyncSluice(fail="open")
+    limiter._engines._denied_keys = 100  # so that it remembers denials, as a real client does
+    node = limiter._memory
+    node._check = lambda _: ParseDict(step["response"], pb.CheckResponse())
+    node._checkall = lambda _: ParseDict(step["response"], pb.CheckAllResponse())
+    node._acquireall = lambda _: ParseDict(step["response"], pb.AcquireAllResponse())
+    for step in case.get("steps", [case]):
+        clock.idle(step.get("after_ms", 0) / 1000)
+        limiter.down = "response" not in step
+        compare_decision(step, replace(decide(limiter, step), at=clock.now))
+
+
+def decide(limiter, step):
+    also = [f"other-{i}" for i in range(1, step["keys"])]
+    call = {"cost": step.get("cost", 1), "meters": step.get("meters"), "also": also}
+    if not step.get("run"):
+        return limiter.check("key", **call)
+    with pytest.raises(LimitReached) as denial, limiter.run("key", **call):
+        pass
+    return denial.value.decision
 
 
 @pytest.mark.parametrize("case", CASES["errors"], ids=lambda c: c["grpc"])

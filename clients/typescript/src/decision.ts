@@ -40,6 +40,8 @@ export interface Meter {
   resetAt?: Date
   /** How long this meter alone makes the request wait. */
   retryAfterMs?: number
+  /** As in {@link Decision}. */
+  fullRetryAfterMs?: number
   /** Why this meter denies the request. Empty if it does not. */
   reason: Reason | ''
   /** If `reason` is rate_limited: the units that leases have reserved and not settled. They may come back early. */
@@ -73,6 +75,18 @@ export class Decision {
   readonly meters: Record<string, Meter>
   /** Which limit denied a request with meters: the name of one, or `requests`. Otherwise empty. */
   readonly deniedBy: string
+  /**
+   * Whose limit or status denied the request. Empty if it was allowed, if a limit denied a key that has no organization, and
+   * from nodes of 0.2.0.
+   */
+  readonly subject: 'key' | 'organization' | '' | (string & {})
+  /** The kind of calendar window whose end the request must wait for, if there is one. Absent from nodes of 0.2.0. */
+  declare readonly deniedCalendar?: Window['calendar']
+  /**
+   * Present if `retryAfterMs` is provisional, because the units in the way belong to a call that another node may still deny.
+   * This is the wait if they stay counted.
+   */
+  declare readonly fullRetryAfterMs?: number
 
   readonly #each: Decision[]
 
@@ -91,6 +105,10 @@ export class Decision {
     this.windows = windowsOf(d.windows)
     this.meters = Object.fromEntries(Object.entries(d.meters ?? {}).map(([name, m]) => [name, meterOf(m)]))
     this.deniedBy = d.deniedBy ?? ''
+    this.subject = nameOf(d.subject ?? 0, 'SUBJECT_')
+    const deniedCalendar = calendarOf(d.deniedCalendar)
+    if (deniedCalendar) this.deniedCalendar = deniedCalendar
+    if (d.fullRetryAfterMs) this.fullRetryAfterMs = d.fullRetryAfterMs
     this.#each = each
   }
 
@@ -107,15 +125,21 @@ export class Decision {
 
 function windowsOf(windows: message.WindowState[] = []): Window[] {
   return windows.map(window => {
-    const { resetAfterMs, calendar = 0, endsUnix: _, ...w } = window
-    const kind = nameOf(calendar, 'CALENDAR_').replace('calendar_', '')
-    return { ...w, resetMs: resetAfterMs, ...(kind && { calendar: `calendar_${kind}`, endsAt: endOf(window) }) }
+    const { resetAfterMs, calendar, endsUnix: _, ...w } = window
+    const kind = calendarOf(calendar)
+    return { ...w, resetMs: resetAfterMs, ...(kind && { calendar: kind, endsAt: endOf(window) }) }
   })
 }
 
+/** Returns the kind of a calendar window, and '' for a sliding one. */
+function calendarOf(value: string | number = 0): string {
+  const kind = nameOf(value, 'CALENDAR_').replace('calendar_', '')
+  return kind && `calendar_${kind}`
+}
+
 function meterOf(state: Partial<message.MeterState>): Meter {
-  const { limit = 0, remaining = 0, resetAfterMs = 0, retryAfterMs, reason = 0, reserved = 0, windows } = state
-  const wait = { ...(retryAfterMs && { retryAfterMs }), ...(state.calendarReset && { resetAt: resetAtOf(state) }) }
+  const { limit = 0, remaining = 0, resetAfterMs = 0, retryAfterMs, fullRetryAfterMs, reason = 0, reserved = 0, windows } = state
+  const wait = { ...(retryAfterMs && { retryAfterMs }), ...(fullRetryAfterMs && { fullRetryAfterMs }), ...(state.calendarReset && { resetAt: resetAtOf(state) }) }
   return { limit, remaining, resetMs: resetAfterMs, ...wait, reason: nameOf(reason, 'REASON_'), reserved, windows: windowsOf(windows) }
 }
 
@@ -128,25 +152,39 @@ function nameOf(value: string | number, prefix: string): string {
 /** Returns what an answer says about a run: whether it has a slot and its units, and what the windows say. */
 export function decisionOfRun(r: message.AcquireResponse): Partial<message.Decision> {
   const { retryAfterMs: _, ...windows } = r.decision ?? {}
-  return { ...windows, allowed: r.granted, reason: r.reason, exactness: r.exactness, retryAfterMs: r.retryAfterMs }
+  const subject = nameOf(r.subject ?? 0, 'SUBJECT_') ? r.subject : r.decision?.subject
+  return { ...windows, allowed: r.granted, reason: r.reason, subject, exactness: r.exactness, retryAfterMs: r.retryAfterMs }
 }
 
-/**
- * Returns the one of several decisions that the client of an API should see: of the key that refuses for longest, or if all
- * allow, of the key that has the least left, and each meter of the key that has the least left of it.
- */
+/** Returns the one of several decisions that the client of an API should see. Each meter is chosen by itself, among all keys. */
 export function tightest(received: Partial<message.Decision>[]): Decision {
   const all = received.map(withFullWaits)
-  const wait = (d: Partial<message.Decision>) => (d.allowed ? -1 : d.retryAfterMs || Infinity)
-  const isTighter = (a: Partial<message.Decision>, b: Partial<message.Decision>) =>
-    wait(a) === wait(b) ? (a.remaining ?? 0) < (b.remaining ?? 0) : wait(a) > wait(b)
-  const first = all.reduce((a, b) => (isTighter(b, a) ? b : a))
-  if (all.length === 1) return new Decision(first)
-  return new Decision(first.allowed ? { ...first, meters: tightestMeters(all) } : first, all.map(d => new Decision(d)))
+  if (all.length === 1) return new Decision(all[0]!)
+  const chosen = all.reduce((a, b) => (isTighter(b, a) ? b : a))
+  return new Decision({ ...chosen, meters: tightestMeters(all) }, all.map(d => new Decision(d)))
+}
+
+/** What decisions and meters are compared by. */
+type Standing = Partial<Pick<message.Decision, 'allowed' | 'retryAfterMs' | 'remaining' | 'resetAfterMs'>>
+
+/**
+ * Reports whether a limits more than b. A denial is tighter than an allowance. Of two denials, one that no wait helps is
+ * tighter, or else the longer wait. Of two allowances, the one with fewer units left is tighter, or else the later reset.
+ */
+function isTighter(a: Standing, b: Standing): boolean {
+  if (!a.allowed !== !b.allowed) return !a.allowed
+  if (!a.allowed) return (a.retryAfterMs || Infinity) > (b.retryAfterMs || Infinity)
+  if ((a.remaining ?? 0) !== (b.remaining ?? 0)) return (a.remaining ?? 0) < (b.remaining ?? 0)
+  return (a.resetAfterMs ?? 0) > (b.resetAfterMs ?? 0)
 }
 
 function tightestMeters(all: Partial<message.Decision>[]): message.Decision['meters'] {
-  const left = (m: message.MeterState) => (m.limit > 0 ? m.remaining : Number.MAX_VALUE)
-  const meters = all.flatMap(d => Object.entries(d.meters ?? {}))
-  return Object.fromEntries(meters.sort(([, a], [, b]) => left(b) - left(a))) // the last of a name stays
+  const standingOf = (m: message.MeterState): Standing =>
+    m.limit > 0 ? { ...m, allowed: !nameOf(m.reason ?? 0, 'REASON_') } : { allowed: true, remaining: Infinity }
+  const meters = new Map<string, message.MeterState>()
+  for (const [name, meter] of all.flatMap(d => Object.entries(d.meters ?? {}))) {
+    const other = meters.get(name)
+    if (!other || isTighter(standingOf(meter), standingOf(other))) meters.set(name, meter)
+  }
+  return Object.fromEntries(meters)
 }

@@ -3,6 +3,8 @@
 // A denial is about one limit of a key in one tier: the tier's windows, or a meter. It applies to requests that need at least
 // as many units of that limit, because a node would deny those at least as long. It ends when its wait is over, when a node
 // shows that the limit has room again, or when this client gives units back.
+//
+// A calendar window gains no room before it renews, so its denial applies to every request that needs more than was left.
 import { createHash, randomBytes } from 'node:crypto'
 import { endOf, withFullWaits } from './calendar.js'
 import type { CheckRequest, Decision, MeterState, ReleaseRequest, WindowState } from './messages.js'
@@ -10,18 +12,34 @@ import { identityOf } from './options.js'
 
 /** Beyond these numbers, the key or limit that was denied longest ago is forgotten. */
 export const maxKeys = 10_000
-const maxPerKey = 4
+const maxPerKey = 8
 
 /** Stands for the tier's windows among the names of meters. No meter can have this name. */
 const requests = 'requests'
 const rateLimited = 'REASON_RATE_LIMITED'
 
-/** Times are those of performance.now(). */
-interface Denial {
-  tier: string
-  limit: string
+/** Nodes of 0.2.0 send this wait without the full one, just after a call about several keys. */
+const provisionalWaitMs = 250
+
+/** How long a limit has no room for so many units. */
+interface Shortage {
   units: number
   waitMs: number
+  /** The end of the wait, if a calendar window renews then. */
+  endsUnix?: string | number
+  /** The kind of that window, if the node names it in its denials. */
+  calendar?: string | number
+  /**
+   * Marks the wait after a request that took the last unit. It denies nothing until a denial confirms it that has only the
+   * provisional wait. Without it, the real wait would be unknown in an outage that follows.
+   */
+  isDormant?: boolean
+}
+
+/** Times are those of performance.now(). */
+interface Denial extends Shortage {
+  tier: string
+  limit: string
   /** The node decided between these two. The denial applies for waitMs from the first, and callers are told to wait from the second. */
   sentAt: number
   receivedAt: number
@@ -34,21 +52,21 @@ export class Denials {
 
   /** Takes note of a node's decision, whether it allows or denies. */
   note(request: CheckRequest, received: Decision, sentAt: number): void {
-    if (this.byHash.size === 0 && received.reason !== rateLimited) return
+    if (this.byHash.size === 0 && received.reason !== rateLimited && !tookLastUnit(received)) return
     const decision = withFullWaits(received)
+    const { tier } = request
     const hash = this.hashOf(identityOf(request))
     const receivedAt = performance.now()
     let denials = this.live(hash)
     for (const [limit, units] of needsOf(request)) {
-      const old = denials.find(d => d.tier === request.tier && d.limit === limit)
-      const others = denials.filter(d => d !== old)
-      const waitMs = waitOf(decision, limit)
-      if (waitMs === 0) {
-        // Responses can overtake each other, so only a call that was sent later proves that there is room again.
-        if (old && old.receivedAt <= sentAt) denials = others
-      } else if (!old || units <= old.units) {
-        denials = [...others, { tier: request.tier, limit, units, waitMs, sentAt, receivedAt, decision }]
-      }
+      const room = roomOf(decision, limit, units)
+      // Responses can overtake each other, so only a call that was sent later proves that there is room again.
+      denials = denials.filter(d => d.tier !== tier || d.limit !== limit || d.units > room || d.receivedAt > sentAt)
+      for (const shortage of shortagesOf(decision, limit, units)) denials = add(denials, { ...shortage, tier, limit, sentAt, receivedAt, decision })
+    }
+    if (decision.reason === rateLimited && decision.remaining === 0 && decision.retryAfterMs === provisionalWaitMs) {
+      const dormant = denials.find(d => d.tier === tier && d.isDormant)
+      if (dormant) denials = add(denials, { ...dormant, isDormant: false })
     }
     this.store(hash, denials.slice(-maxPerKey))
   }
@@ -66,7 +84,7 @@ export class Denials {
     if (this.byHash.size === 0) return undefined
     const needs = needsOf(request)
     const [longest] = this.live(this.hashOf(identityOf(request)))
-      .filter(d => d.tier === request.tier && (needs.get(d.limit) ?? 0) >= d.units)
+      .filter(d => !d.isDormant && d.tier === request.tier && (needs.get(d.limit) ?? 0) >= d.units)
       .sort((a, b) => b.receivedAt + b.waitMs - (a.receivedAt + a.waitMs))
     return longest && repeat(longest, request)
   }
@@ -95,30 +113,68 @@ function needsOf({ cost = 1, meters }: CheckRequest): Map<string, number> {
   return needs
 }
 
-/** Returns how long one limit makes the request wait, or 0 unless it has nothing left. */
-function waitOf(decision: Decision, limit: string): number {
-  const state = limit === requests ? decision : decision.meters[limit]
-  if (state?.reason !== rateLimited || state.remaining > 0) return 0
-  // With meters, the wait of the decision is the longest of all limits.
-  if (limit === requests && decision.deniedBy) return Math.max(0, ...decision.windows.map(w => w.retryAfterMs ?? 0))
-  return state.retryAfterMs ?? 0
+/** Returns the denials with a new one. That of a smaller cost stays, and a short wait doesn't replace that of a calendar window. */
+function add(denials: Denial[], denial: Denial): Denial[] {
+  const old = denials.find(d => d.tier === denial.tier && d.limit === denial.limit && d.endsUnix === denial.endsUnix && !d.isDormant === !denial.isDormant)
+  return old && old.units < denial.units ? denials : [...denials.filter(d => d !== old), denial]
+}
+
+function stateOf(decision: Decision, limit: string): Decision | MeterState | undefined {
+  return limit === requests ? decision : decision.meters[limit]
+}
+
+function tookLastUnit({ allowed, remaining, resetAfterMs }: Decision): boolean {
+  return allowed && remaining === 0 && resetAfterMs > 0
+}
+
+/** Returns for how many units a decision shows room in a limit, of which the request needed `units`. */
+function roomOf(decision: Decision, limit: string, units: number): number {
+  const state = stateOf(decision, limit)
+  if (!state?.limit || String(decision.reason).startsWith('REASON_KEY_')) return Infinity
+  return Math.max(state.remaining, decision.allowed ? units : 0)
+}
+
+/** Returns what a decision says about a limit, of which the request needed `units`. */
+function shortagesOf(decision: Decision, limit: string, units: number): Shortage[] {
+  if (limit === requests && tookLastUnit(decision)) {
+    return [{ units: 1, waitMs: decision.resetAfterMs, endsUnix: decision.calendarReset ? decision.resetUnix : undefined, isDormant: true }]
+  }
+  const state = stateOf(decision, limit)
+  if (state?.reason !== rateLimited) return []
+  const quotas = quotasOf(decision, state)
+  const waitMs = waitOf(decision, state)
+  const isCovered = state.remaining > 0 || waitMs === 0 || quotas.some(quota => quota.waitMs >= waitMs)
+  return isCovered ? quotas : [...quotas, { units, waitMs }]
+}
+
+/** Returns a shortage for each calendar window of a limit that makes the request wait. */
+function quotasOf({ deniedCalendar }: Decision, state: Decision | MeterState): Shortage[] {
+  const { windows, remaining, retryAfterMs = 0, calendarReset, resetUnix } = state
+  if (windows.length === 0) return calendarReset ? [{ units: remaining + 1, waitMs: retryAfterMs, endsUnix: resetUnix, calendar: deniedCalendar }] : []
+  const isNamed = deniedCalendar && deniedCalendar !== 'CALENDAR_UNSPECIFIED'
+  return windows
+    .filter(w => endOf(w) && w.retryAfterMs)
+    .map(w => ({ units: w.remaining + 1, waitMs: w.retryAfterMs!, endsUnix: w.endsUnix, calendar: isNamed ? w.calendar : undefined }))
+}
+
+/** Returns how long one limit makes the request wait, or 0 if only a provisional wait is known. */
+function waitOf(decision: Decision, state: Decision | MeterState): number {
+  const waitMs = state.fullRetryAfterMs ?? state.retryAfterMs ?? 0
+  // With meters, the wait of the decision is the longest of all limits. The waits of windows are never provisional.
+  const isOwn = waitMs !== provisionalWaitMs && (state !== decision || !decision.deniedBy)
+  return isOwn ? waitMs : Math.max(0, ...state.windows.map(w => w.retryAfterMs ?? 0))
 }
 
 /** Returns a denial as it stands now. Of the meters it has only the one that denies, as the others may have changed. */
-function repeat({ decision, limit, waitMs, receivedAt }: Denial, request: CheckRequest): Decision {
+function repeat({ decision, limit, waitMs, endsUnix, calendar, receivedAt }: Denial, request: CheckRequest): Decision {
   const ageMs = Math.floor(performance.now() - receivedAt)
   const retryAfterMs = Math.max(1, waitMs - ageMs)
   const agedState = <T extends Decision | MeterState>(state: T): T => ({ ...aged(state, ageMs), windows: state.windows.map(w => aged(w, ageMs)) })
-  const denial = { ...agedState(decision), retryAfterMs, deniedBy: request.meters ? limit : '' }
-  if (limit === requests) return { ...denial, ...windowsReset(decision, waitMs), resetAfterMs: retryAfterMs, meters: {} }
-  return { ...denial, meters: { [limit]: agedState(decision.meters[limit]!) } }
-}
-
-/** Returns where the wait of the tier's windows ends. With meters, the decision's own reset may be that of a meter. */
-function windowsReset(decision: Decision, waitMs: number): Partial<Decision> {
-  if (!decision.deniedBy) return {}
-  const renewing = decision.windows.find(w => w.retryAfterMs === waitMs && endOf(w))
-  return { calendarReset: renewing !== undefined, resetUnix: renewing?.endsUnix }
+  const wait = { reason: rateLimited, retryAfterMs, fullRetryAfterMs: undefined }
+  const reset = { resetAfterMs: retryAfterMs, calendarReset: endsUnix !== undefined, resetUnix: endsUnix }
+  const denial = { ...agedState(decision), ...wait, allowed: false, deniedBy: request.meters ? limit : '', deniedCalendar: calendar }
+  if (limit === requests) return { ...denial, ...reset, meters: {} }
+  return { ...denial, meters: { [limit]: { ...agedState(decision.meters[limit]!), ...wait, ...reset } } }
 }
 
 function aged<T extends Decision | MeterState | WindowState>(state: T, ageMs: number): T {

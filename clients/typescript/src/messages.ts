@@ -35,6 +35,7 @@ export interface MeterState {
   windows: WindowState[]
   resetUnix?: string | number
   calendarReset?: boolean
+  fullRetryAfterMs?: number
 }
 
 export interface Decision {
@@ -52,6 +53,11 @@ export interface Decision {
   deniedBy: string
   resetUnix?: string | number
   calendarReset?: boolean
+  /** As SUBJECT_ORGANIZATION. */
+  subject?: string | number
+  fullRetryAfterMs?: number
+  /** As CALENDAR_MONTH. */
+  deniedCalendar?: string | number
 }
 
 export interface AcquireRequest {
@@ -77,6 +83,7 @@ export interface AcquireResponse {
   exactness: string | number
   decision?: Decision | null
   joined: boolean
+  subject?: string | number
 }
 
 /** A google.rpc.Status. */

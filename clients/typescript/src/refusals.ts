@@ -27,6 +27,9 @@ const messages = {
   service_unavailable: [503, 'The service is at capacity or under maintenance. Please try again in a minute.'],
 } as const
 
+const subjects: Partial<Record<string, string>> = { key: 'This API key', organization: 'The organization of this API key' }
+const periods: Partial<Record<string, string>> = { calendar_day: 'daily', calendar_month: 'monthly' }
+
 /** Returns the response with an error code of the contract. */
 export function refuse(code: keyof typeof messages, headers: Record<string, string> = {}, message: string = messages[code][1]): Refusal {
   const all: Record<string, string> = { ...headers, 'Content-Type': 'application/json', 'Cache-Control': 'no-store' }
@@ -39,12 +42,13 @@ export function refuse(code: keyof typeof messages, headers: Record<string, stri
 export function refusalOfDenial(d: Denial, nowMs?: number): Refusal {
   const headers = headersOf(d, nowMs)
   const meter = d.deniedBy === 'requests' ? '' : d.deniedBy
+  const who = subjects[d.subject]
   switch (d.reason) {
     case 'rate_limited':
-      return refuse('rate_limit_exceeded', headers, limitMessage(d, meter))
+      return refuse('rate_limit_exceeded', headers, renewalMessage(d, meter) ?? limitMessage(who, meter))
     case 'concurrency_limited':
-      if (!d.retryAfterMs) return refuse('forbidden', headers, 'The tier of this API key has no concurrent runs.')
-      return refuse('rate_limit_exceeded', headers, 'This API key has as many concurrent runs as its tier allows. Please wait until one of them has finished.')
+      if (!d.retryAfterMs) return refuse('forbidden', headers, who ? `${who} has a tier that allows no concurrent runs.` : 'The tier of this API key has no concurrent runs.')
+      return refuse('rate_limit_exceeded', headers, `${who ?? subjects.key} has as many concurrent runs as its tier allows. Please wait until one of them has finished.`)
     case 'usage_deferred':
       return refuse('invalid_request', headers, deferredMessage)
     case 'cost_exceeds_limit':
@@ -59,7 +63,7 @@ export function refusalOfDenial(d: Denial, nowMs?: number): Refusal {
     case 'key_revoked':
       return refuse('invalid_api_key', headers)
     case 'key_suspended':
-      return refuse('forbidden', headers)
+      return refuse('forbidden', headers, who && `${who} is suspended.`)
     case 'lookup_pending': {
       const refusal = refuse('service_unavailable', headers, 'This API key could not be verified yet. Please try again in a second.')
       return { ...refusal, headers: { ...refusal.headers, 'Retry-After': '1' } }
@@ -68,13 +72,23 @@ export function refusalOfDenial(d: Denial, nowMs?: number): Refusal {
   return refuse('service_unavailable', headers) // a full table, or a reason that only newer nodes have
 }
 
-/** Returns the message for a request that a meter, or if that is '' the tier's windows, make wait. */
-function limitMessage(d: Denial, meter: string): string {
-  const { resetAt, resetMs } = d.meters[meter] ?? d
+/** Returns the message for a denial that lasts until a calendar window renews. A meter of '' stands for the tier's windows. */
+function renewalMessage(d: Denial, meter: string): string | undefined {
+  const { resetAt, resetMs, remaining } = d.meters[meter] ?? d
   // The wait is shorter than the reset if only reservations are in the way.
-  if (resetAt && (d.retryAfterMs ?? 0) >= resetMs) {
-    return `Not enough of the ${meter || 'requests'} allowance is left. It renews on ${resetAt.toISOString().slice(0, 10)} at 00:00 UTC.`
-  }
+  if (!resetAt || (d.retryAfterMs ?? 0) < resetMs) return undefined
+  const unit = meter || 'requests'
+  const renews = `It renews on ${resetAt.toISOString().slice(0, 10)} at 00:00 UTC.`
+  const period = periods[d.deniedCalendar ?? '']
+  if (!period) return `Not enough of the ${unit} allowance is left. ${renews}`
+  const who = subjects[d.subject] ?? subjects.key
+  const quota = `its ${period} quota of ${unit}`
+  return remaining > 0 ? `${who} has too little left of ${quota} for this request. ${renews}` : `${who} has used up ${quota}. ${renews}`
+}
+
+/** Returns the message for any other wait. `who` is undefined if the node names no subject. */
+function limitMessage(who: string | undefined, meter: string): string {
+  if (who) return `${who} has reached its ${meter || 'rate'} limit. Please wait a moment and try again.`
   return meter ? `Too many requests for the ${meter} limit. Please wait a moment and try again.` : messages.rate_limit_exceeded[1]
 }
 

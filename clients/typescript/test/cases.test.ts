@@ -5,8 +5,9 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net'
 import { test, type TestContext } from 'node:test'
 import fastify from 'fastify'
-import { bearer, FakeSluice, limitErrors, rateLimit } from '@overten/sluice'
+import { bearer, FakeSluice, limitErrors, LimitReached, rateLimit, type Decision, type Refusal } from '@overten/sluice'
 import * as plugin from '@overten/sluice/fastify'
+import { load, Rig } from './virtual.js'
 
 interface Response {
   status: number
@@ -18,9 +19,19 @@ interface Case extends Response {
   decision?: object
   grant?: object
 }
+interface Step extends Response {
+  after_ms?: number
+  keys: number
+  cost?: number
+  meters?: Record<string, number>
+  run?: boolean
+  response?: object
+}
 const cases = JSON.parse(readFileSync(process.env.SLUICE_CASES ?? 'cases.json', 'utf8')) as {
   now: number
   decisions: Case[]
+  several: (Step & { name: string })[]
+  outages: { name: string; steps: Step[] }[]
   errors: { grpc: string; info?: string; open: Response; closed: Response }[]
   keys: { name: string; headers: Record<string, string>; prefixes: string[]; key: string }[]
   ietf: { name: string; decision: object; headers: Record<string, string> }[]
@@ -31,6 +42,17 @@ function messageOf(json: object): object {
   const camel = (name: string) => name.replace(/_(.)/g, (_, c: string) => c.toUpperCase())
   const value = (v: unknown): unknown => (Array.isArray(v) ? v.map(value) : typeof v === 'object' && v ? messageOf(v) : v)
   return Object.fromEntries(Object.entries(json).map(([name, v]) => [camel(name), value(v)]))
+}
+
+interface Codec {
+  responseSerialize(message: object): Buffer
+  responseDeserialize(bytes: Buffer): object
+}
+
+/** Returns a response as the client decodes it from a node's bytes. */
+function decoded(method: string, json: object): object {
+  const codec = load<{ methodOf(name: string): Codec }>('wire').methodOf(method)
+  return codec.responseDeserialize(codec.responseSerialize(messageOf(json)))
 }
 
 /** Returns a limiter to whose calls the nodes answer this. */
@@ -69,18 +91,45 @@ async function expectOfAll(t: TestContext, limiter: FakeSluice, want: Response, 
   await expect(await app.listen({ port: 0, host: '127.0.0.1' }), want, `${name}, Fastify`)
 }
 
+/** Makes the request of a step in virtual time, and has the node respond if the step has a response. */
+async function decide({ limiter, clock, pending }: Rig, { keys, cost, meters, run, response }: Step): Promise<Decision> {
+  const options = { cost, meters, also: Array.from({ length: keys - 1 }, (_, i) => `other-${i}`) }
+  const denialOf = (error: unknown) => (error instanceof LimitReached ? error.decision : assert.fail(String(error)))
+  const decision = run ? limiter.acquire('key', options).then(lease => lease.decision!, denialOf) : limiter.check('key', options)
+  await clock.run()
+  if (response) for (const call of [...pending]) call.respond(decoded(call.method, response))
+  await clock.run(response ? 0 : 50)
+  return decision
+}
+
+// These run first, because fetch leaves timers behind that fail on the virtual clock.
+for (const { name, steps } of [...cases.several.map(c => ({ name: c.name, steps: [c] })), ...cases.outages]) {
+  test(name, async t => {
+    const rig = new Rig(t)
+    t.mock.method(Date, 'now', () => cases.now * 1000 + rig.clock.now)
+    const contract = load<{ refusalOfDenial(denial: Decision): Refusal }>('contract')
+    for (const [i, step] of steps.entries()) {
+      rig.clock.stall(step.after_ms ?? 0)
+      const decision = await decide(rig, step)
+      const got = decision.allowed ? { status: 0, headers: decision.headers, body: undefined } : contract.refusalOfDenial(decision)
+      assert.equal(got.status, step.status, `step ${i}`)
+      for (const [header, value] of Object.entries(step.headers ?? {})) assert.equal(got.headers[header] ?? null, value, `step ${i}: ${header}`)
+      if (step.body) assert.deepEqual(got.body, step.body)
+    }
+  })
+}
+
 test('decisions', async t => {
   t.mock.method(Date, 'now', () => cases.now * 1000)
   for (const c of cases.decisions.filter(c => c.decision)) {
-    const decision = messageOf(c.decision!)
-    await expectOfAll(t, limiterThatGets({ answer: { decisions: [decision] } }), c, c.name)
+    await expectOfAll(t, limiterThatGets({ answer: decoded('CheckAll', { decisions: [c.decision] }) }), c, c.name)
   }
 })
 
 test('denials of runs, which no handler catches', async t => {
   t.mock.method(Date, 'now', () => cases.now * 1000)
   for (const c of cases.decisions.filter(c => c.grant)) {
-    const limiter = limiterThatGets({ answer: { granted: false, results: [messageOf(c.grant!)] } })
+    const limiter = limiterThatGets({ answer: decoded('AcquireAll', { results: [c.grant] }) })
     const url = await serve(t, (request, response) => {
       response.setHeader('X-Request-Id', '0'.repeat(32)) // as rateLimit does
       limiter.run('key', () => assert.fail('it was denied')).catch(error => limitErrors(error, request, response, () => assert.fail(String(error))))

@@ -8,9 +8,14 @@ import { Sluice, type SluiceOptions } from '@overten/sluice'
 const require = createRequire(import.meta.url)
 const folder = dirname(require.resolve('@overten/sluice'))
 
+/** Returns one of the package's private modules. */
+export function load<T>(module: string): T {
+  return require(join(folder, `${module}.js`)) as T
+}
+
 /** Makes an object of a class in one of the package's private modules. */
 export function make<T>(module: string, name: string, ...parts: unknown[]): T {
-  const classes = require(join(folder, `${module}.js`)) as Record<string, new (...parts: unknown[]) => T>
+  const classes = load<Record<string, new (...parts: unknown[]) => T>>(module)
   return new classes[name]!(...parts)
 }
 

@@ -52,6 +52,9 @@ _METER_DENIALS = {
     "cost_exceeds_limit": "/cost: this request costs more than the tier's {} limit, so it can never pass.",
 }
 
+_SUBJECTS = {"key": "This API key", "organization": "The organization of this API key"}
+_PERIODS = {"calendar_day": "daily", "calendar_month": "monthly"}
+
 
 @dataclass
 class Refusal:
@@ -105,7 +108,7 @@ def refusal(cause: Decision | LimitReached | SluiceError | None) -> Refusal:
     headers = rate_limit_headers(cause)
     if code == "service_unavailable":  # Refusal replaces the wait with a short one
         headers.pop("X-Should-Retry", None)
-    return Refusal(code, _renewal_message(cause) or message, cause, headers=headers)
+    return Refusal(code, _renewal_message(cause) or _subject_message(cause) or message, cause, headers=headers)
 
 
 def _renewal_message(denial: Decision) -> str:
@@ -115,7 +118,31 @@ def _renewal_message(denial: Decision) -> str:
     if denial.reason != "rate_limited" or state.reset_at is None or (denial.retry_after or 0) < state.reset:
         return ""
     date = time.strftime("%Y-%m-%d", time.gmtime(state.reset_at))
-    return f"Not enough of the {denial.denied_by or 'requests'} allowance is left. It renews on {date} at 00:00 UTC."
+    unit, renews = denial.denied_by or "requests", f"It renews on {date} at 00:00 UTC."
+    if denial.denied_calendar not in _PERIODS:
+        return f"Not enough of the {unit} allowance is left. {renews}"
+    who = _SUBJECTS.get(denial.subject, _SUBJECTS["key"])
+    quota = f"its {_PERIODS[denial.denied_calendar]} quota of {unit}"
+    if state.remaining > 0:
+        return f"{who} has too little left of {quota} for this request. {renews}"
+    return f"{who} has used up {quota}. {renews}"
+
+
+def _subject_message(denial: Decision) -> str:
+    """Returns the message that names the key or its organization as the cause, or "" if the usual one applies."""
+    who = _SUBJECTS.get(denial.subject)
+    if who is None:
+        return ""
+    if denial.reason == "rate_limited":
+        limit = "rate" if denial.denied_by in ("", "requests") else denial.denied_by
+        return f"{who} has reached its {limit} limit. Please wait a moment and try again."
+    if denial.reason == "key_suspended":
+        return f"{who} is suspended."
+    if denial.reason != "concurrency_limited":
+        return ""
+    if denial.retry_after is None:
+        return f"{who} has a tier that allows no concurrent runs."
+    return f"{who} has as many concurrent runs as its tier allows. Please wait until one of them has finished."
 
 
 def ietf_headers(decision: Decision) -> dict[str, str]:

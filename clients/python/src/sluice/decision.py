@@ -137,6 +137,9 @@ def read_decision(message: pb.Decision) -> Decision:
         meters={name: _read_meter(message.meters[name], now) for name in sorted(message.meters)},
         denied_by=message.denied_by,
         reset_at=reset_at,
+        subject=_subject(message.subject),
+        denied_calendar=_calendar(message.denied_calendar),
+        full_retry_after=message.full_retry_after_ms / 1000 or None,
     )
 
 
@@ -151,6 +154,7 @@ def _read_meter(message: pb.MeterState, now: float) -> Meter:
         reserved=message.reserved,
         windows=tuple(_read_window(window, now) for window in message.windows),
         reset_at=reset_at,
+        full_retry_after=message.full_retry_after_ms / 1000 or None,
     )
 
 
@@ -193,6 +197,7 @@ def read_grant(message: pb.AcquireResponse) -> Decision:
         retry_after=_longest_of(wait, [decision]),
         reason=_reason(message.reason),
         exactness=_exactness(message.exactness),
+        subject=_subject(message.subject) or decision.subject,
     )
 
 
@@ -219,6 +224,11 @@ def _reason(number: int) -> str:
         return pb.Reason.Name(number).removeprefix("REASON_").lower()
     except ValueError:  # of a newer node
         return f"reason_{number}"
+
+
+def _subject(number: int) -> str:
+    known: dict[int, str] = {0: "", pb.SUBJECT_KEY: "key", pb.SUBJECT_ORGANIZATION: "organization"}
+    return known.get(number, f"subject_{number}")
 
 
 def _calendar(number: int) -> str:

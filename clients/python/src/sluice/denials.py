@@ -3,15 +3,18 @@
 A denial says that one limit of a key is used up: the request windows of a tier, or one of its meters. Until its wait is
 over it applies to every call that needs that limit, whatever other keys and meters the call has. It is dropped when a
 later response shows room in the limit, or when this client settles a reservation of it.
+
+A calendar window gains no room before it renews, so its denial applies to every call that needs more than was left.
 """
 
 from __future__ import annotations
 
 import hashlib
+import math
 import os
 import threading
 from collections import OrderedDict
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from .decision import Decision, Meter, Window, together
@@ -24,30 +27,55 @@ _MAX_LIMITS = 8  # of one key
 REQUESTS = "requests"
 
 
+# The provisional wait, in seconds. Nodes of 0.2.0 send it without the full wait, just after a call about several keys.
+_PROVISIONAL_WAIT = 0.25
+
+
+@dataclass(frozen=True)
+class _Shortage:
+    """How long a limit has no room for a cost."""
+
+    units: int  # the least cost that has to wait so long
+    wait: float
+    reset_at: int | None = None  # the end of the wait in Unix seconds, if a calendar window renews then
+    calendar: str = ""  # the kind of that window, if the node names it in its denials
+    # Marks the wait after a request that took the last unit. It denies nothing until a denial confirms it that has only
+    # the provisional wait. Without it, the real wait would be unknown in an outage that follows.
+    dormant: bool = False
+
+
 @dataclass(frozen=True)
 class _Denial:
     """A limit that is used up. Times are those of time.monotonic()."""
 
+    tier: str
+    limit: str  # the name of a meter, or REQUESTS
+    shortage: _Shortage
     state: Decision | Meter
     exactness: str
-    units: int  # the least cost that has to wait so long
-    wait: float
-    reset_at: int | None  # the end of the wait in Unix seconds, if a calendar window renews then
+    subject: str
     # The node decided between these two. The denial expires by the first, so that it denies nothing that would pass.
     # Retry-After counts from the second, so that no client comes back too early.
     asked_at: float
     answered_at: float
 
+    @property
+    def place(self) -> tuple[object, ...]:
+        """Is equal for denials that replace each other. A short wait must not replace that of a calendar window."""
+        return self.tier, self.limit, self.shortage.reset_at, self.shortage.dormant
+
     def applies(self, units: int, now: float) -> bool:
-        return units >= self.units and now < self.asked_at + self.wait
+        return not self.shortage.dormant and units >= self.shortage.units and now < self.asked_at + self.shortage.wait
 
     def at(self, now: float) -> Meter:
         """Returns the numbers of the limit, with the waits that are left."""
-        age = now - self.answered_at
-        wait = max(round(self.wait - age, 3), 0.001)
-        windows = tuple(_aged(w, age) for w in self.state.windows)
-        reserved = self.state.reserved if isinstance(self.state, Meter) else 0
-        return Meter(self.state.limit, 0, wait, wait, "rate_limited", reserved, windows, self.reset_at)
+        state, age = self.state, now - self.answered_at
+        wait = max(round(self.shortage.wait - age, 3), 0.001)
+        windows = tuple(_aged(w, age) for w in state.windows)
+        reserved = state.reserved if isinstance(state, Meter) else 0
+        return Meter(
+            state.limit, state.remaining, wait, wait, "rate_limited", reserved, windows, self.shortage.reset_at
+        )
 
 
 class Denials:
@@ -57,25 +85,26 @@ class Denials:
         self._capacity = capacity
         self._salt = os.urandom(16)
         self._lock = threading.Lock()  # guards what follows
-        # By hash, then by tier and limit. The key that was denied longest ago comes first.
-        self._keys: OrderedDict[bytes, dict[tuple[str, str], _Denial]] = OrderedDict()
+        # By hash. The key that was denied longest ago comes first, and so does a key's oldest denial.
+        self._keys: OrderedDict[bytes, list[_Denial]] = OrderedDict()
 
     def hash(self, key: str) -> bytes:
         return hashlib.blake2b(key.encode(), digest_size=16, salt=self._salt).digest()
 
     def note(self, requests: Sequence[pb.CheckRequest], decision: Decision, asked_at: float, now: float) -> None:
         """Takes in a node's decision about a call that began at `asked_at`."""
-        if decision.allowed and not self._keys:
+        if decision.allowed and decision.remaining > 0 and not self._keys:
             return
         for request, own in zip(requests, decision.each or (decision,)):
-            key = self.hash(request.key)
+            key, tier = self.hash(request.key), request.tier
             for name, units in _needs(request).items():
                 state = own if name == REQUESTS else own.meters.get(name, Meter())
-                if own.reason == "rate_limited" and state.limit > 0 and state.remaining == 0:
-                    denial = _Denial(state, own.exactness, *_wait(state, units), asked_at, now)
-                    self._store(key, (request.tier, name), denial)
-                elif own.allowed or state.remaining > 0 or state.limit == 0:
-                    self._drop(key, (request.tier, name), asked_at)
+                room = max(state.remaining, units if own.allowed else 0) if state.limit else math.inf
+                self._drop(key, tier, name, room, asked_at)
+                for shortage in _shortages(own, state, units):
+                    self._store(key, _Denial(tier, name, shortage, state, own.exactness, own.subject, asked_at, now))
+            if own.reason == "rate_limited" and own.remaining == 0 and own.retry_after == _PROVISIONAL_WAIT:
+                self._confirm(key, tier)
 
     def find(self, requests: Sequence[pb.CheckRequest], now: float) -> Decision | None:
         """Returns the denial of a call, if one of its keys is known to have nothing left."""
@@ -88,19 +117,15 @@ class Denials:
     def forget(self, key: bytes, names: Sequence[str] | None = None) -> None:
         """Drops the denials of the key with this hash: those of the named limits, or all."""
         with self._lock:
-            denials = self._keys.get(key, {})
-            for limit in [limit for limit in denials if names is None or limit[1] in names]:
-                del denials[limit]
+            if key in self._keys:
+                self._keys[key] = [d for d in self._keys[key] if names is not None and d.limit not in names]
 
     def _find(self, request: pb.CheckRequest, now: float) -> Decision:
-        key = self.hash(request.key)
+        key, needs = self.hash(request.key), _needs(request)
         with self._lock:
-            known = self._keys.get(key, {})
-            found = {
-                name: denial
-                for name, units in _needs(request).items()
-                if (denial := known.get((request.tier, name))) and denial.applies(units, now)
-            }
+            known = [d for d in self._keys.get(key, ()) if d.tier == request.tier]
+        known.sort(key=lambda d: d.answered_at + d.shortage.wait)  # so that each limit's longest wait stays
+        found = {d.limit: d for d in known if d.applies(needs.get(d.limit, 0), now)}
         if not found:
             return Decision(allowed=True)
         states = {name: denial.at(now) for name, denial in found.items()}
@@ -109,6 +134,7 @@ class Denials:
         return Decision(
             allowed=False,
             limit=windows.limit,
+            remaining=windows.remaining,
             reset=windows.reset,
             reset_at=windows.reset_at,
             retry_after=states[longest].retry_after,
@@ -117,29 +143,40 @@ class Denials:
             windows=windows.windows if request.explain or request.meters else (),
             meters={name: states.get(name, Meter()) for name in sorted(request.meters)},
             denied_by=longest if request.meters else "",
+            subject=found[longest].subject,
+            denied_calendar=found[longest].shortage.calendar,
         )
 
-    def _store(self, key: bytes, limit: tuple[str, str], denial: _Denial) -> None:
+    def _store(self, key: bytes, denial: _Denial) -> None:
         with self._lock:
-            denials = self._keys.setdefault(key, {})
-            self._keys.move_to_end(key)
-            old = denials.pop(limit, None)
+            denials = self._keys.pop(key, [])
+            old = next((d for d in denials if d.place == denial.place), None)
             # The denial of a smaller cost applies to more calls.
-            keep = old is not None and old.applies(denial.units - 1, denial.answered_at)
-            denials[limit] = old if old is not None and keep else denial
-            if len(denials) > _MAX_LIMITS:
-                del denials[next(iter(denials))]
+            if old is not None and old.applies(denial.shortage.units - 1, denial.answered_at):
+                denial = old
+            self._keys[key] = [*(d for d in denials if d is not old), denial][-_MAX_LIMITS:]
             if len(self._keys) > self._capacity:
                 self._keys.popitem(last=False)
 
-    def _drop(self, key: bytes, limit: tuple[str, str], asked_at: float) -> None:
-        """Drops a denial unless it is newer than the call that found room: responses can overtake each other."""
+    def _confirm(self, key: bytes, tier: str) -> None:
+        """Turns the dormant denial of a key into a real one."""
         with self._lock:
-            denials = self._keys.get(key, {})
-            if limit in denials and denials[limit].asked_at <= asked_at:
-                del denials[limit]
-                if not denials:
-                    del self._keys[key]
+            dormant = [d for d in self._keys.get(key, ()) if d.tier == tier and d.shortage.dormant]
+        for denial in dormant:
+            self._store(key, replace(denial, shortage=replace(denial.shortage, dormant=False)))
+
+    def _drop(self, key: bytes, tier: str, limit: str, room: float, asked_at: float) -> None:
+        """Drops the denials of up to `room` units, except those newer than the call: responses can overtake others."""
+        with self._lock:
+            if key not in self._keys:
+                return
+            self._keys[key] = [
+                d
+                for d in self._keys[key]
+                if (d.tier, d.limit) != (tier, limit) or d.shortage.units > room or d.asked_at > asked_at
+            ]
+            if not self._keys[key]:
+                del self._keys[key]
 
 
 def _needs(request: pb.CheckRequest) -> dict[str, int]:
@@ -150,12 +187,22 @@ def _needs(request: pb.CheckRequest) -> dict[str, int]:
     return needs
 
 
-def _wait(state: Decision | Meter, units: int) -> tuple[int, float, int | None]:
-    """Returns the least cost for which the wait of an empty limit is known, that wait, and its `reset_at`."""
-    if not state.windows:
-        return units, state.retry_after or 0, state.reset_at
-    longest = max((w for w in state.windows if w.remaining == 0), key=lambda w: w.reset, default=None)
-    return (1, longest.reset, longest.ends_at) if longest else (1, 0, None)
+def _shortages(decision: Decision, state: Decision | Meter, units: int) -> Iterator[_Shortage]:
+    """Yields what a decision says about one of its limits, of which the call needed so many units."""
+    if decision.allowed and state is decision and state.remaining == 0 and state.reset > 0:
+        yield _Shortage(1, state.reset, state.reset_at, dormant=True)
+    if decision.reason != "rate_limited" or state.limit == 0:
+        return
+    for w in sorted(state.windows, key=lambda w: w.reset):  # their waits are never provisional
+        if w.remaining == 0 or w.calendar and w.retry_after:
+            yield _Shortage(w.remaining + 1, w.reset, w.ends_at, decision.denied_calendar and w.calendar)
+    wait = state.full_retry_after or state.retry_after
+    if state.windows or not wait or wait == _PROVISIONAL_WAIT:
+        return
+    if state.reset_at:
+        yield _Shortage(state.remaining + 1, wait, state.reset_at, decision.denied_calendar)
+    elif state.remaining == 0:
+        yield _Shortage(units, wait)
 
 
 def _aged(window: Window, age: float) -> Window:

@@ -44,6 +44,7 @@ class Meter:
     reserved: int = 0
     windows: tuple[Window, ...] = ()
     reset_at: int | None = None
+    full_retry_after: float | None = None
 
 
 @dataclass(frozen=True)
@@ -78,6 +79,14 @@ class Decision:
     denied_by: str = ""
     #: If `reset` ends with the day or month of a calendar window: that midnight (UTC), in Unix seconds.
     reset_at: int | None = None
+    #: Whose limit or status denied the request: "key" or "organization". Empty if it was allowed, if a limit denied a
+    #: key that has no organization, and from nodes of 0.2.0.
+    subject: str = ""
+    #: calendar_day or calendar_month, if the request must wait for the end of such a window. Empty from nodes of 0.2.0.
+    denied_calendar: str = ""
+    #: Set if `retry_after` is provisional, because the units in the way belong to a call that another node may still
+    #: deny. This is the wait if they stay counted.
+    full_retry_after: float | None = None
 
     def __bool__(self) -> bool:
         return self.allowed
