@@ -139,6 +139,15 @@ func (lookingUp) Find(q Query) []FoundKey {
 	return []FoundKey{{Key: q.Name, SHA256: q.Hashes[0], Answer: answer}}
 }
 
+// sharing is a node that has cached a key without limits of its own.
+type sharing struct{ Handler }
+
+func (sharing) Find(q Query) []FoundKey {
+	account := Account{Tier: "company", Status: "active"}
+	answer := &CachedAnswer{Key: account, OrganizationID: "org_17", Organization: account, OrganizationOnly: true}
+	return []FoundKey{{Key: goldenKey, SHA256: q.MembersOf[0], Answer: answer}}
+}
+
 func (operators) Limited(Measure, int) LimitedKeys {
 	key := LimitedKey{ID: goldenKey.ID, SHA256: [32]byte{1, 2}, Tier: "free", Count: 11, Missing: 12, Since: time.Hour}
 	return LimitedKeys{Over: time.Minute, Unseen: 13, Keys: []LimitedKey{key}}
@@ -251,6 +260,11 @@ func operatorMessages(t *testing.T) map[string]proto.Message {
 	answer("find_cached_response", found, err)
 	status, err = s.Status(ctx, new(peerv1.StatusRequest))
 	answer("status_lookups_failing", status, err)
+	s = &service{transport: &Transport{Config: Config{Handler: sharing{}}}}
+	find = queryToProto(Query{MembersOf: [][32]byte{{1, 2}}})
+	all["find_members_request"] = find
+	found, err = s.Find(ctx, find)
+	answer("find_members_response", found, err)
 	s = &service{transport: &Transport{Config: Config{Handler: busy{}}}}
 	counted, err := s.Limited(ctx, requests)
 	answer("requests_response", counted, err)

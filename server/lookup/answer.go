@@ -121,6 +121,9 @@ func tierOf(p *policy.Policy, text string, renewsOn uint8) (*limiter.Tier, error
 	if text == "" {
 		return nil, errNoTier
 	}
+	if text == policy.OrganizationTier {
+		return nil, errors.New("tier: " + text + " is only valid for a key that has an organization")
+	}
 	tier, err := p.OfCall(text)
 	switch {
 	case err == nil:

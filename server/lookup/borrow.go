@@ -54,8 +54,7 @@ func (w *worker) borrow(batches []*batch) {
 	for some := range slices.Chunk(hashes, MaxBatch) {
 		p, asked := w.policy.Load(), w.now()
 		for _, k := range w.config.Fallback(ctx, p, some) {
-			r := recordOf(&k.Answer)
-			if _, err := r.resolve(p); err == nil && r.exists() {
+			if r, ok := recordOf(p, &k.Answer); ok {
 				w.keepBorrowed(k.Hash, r, asked-k.Age)
 			}
 		}
@@ -70,7 +69,8 @@ func (w *worker) keepBorrowed(hash Hash, r record, asked instant) {
 	}
 }
 
-func recordOf(a *Answer) record {
+// recordOf returns the record for another cache's answer, and false if it is not valid under p.
+func recordOf(p *policy.Policy, a *Answer) (record, bool) {
 	name := func(t *limiter.Tier) string {
 		if t == nil {
 			return ""
@@ -80,9 +80,13 @@ func recordOf(a *Answer) record {
 	o, own := &a.Organization, a.Tier
 	if a.OrganizationOnly {
 		own = nil
+	} else if own == nil && a.Status == policy.Active {
+		return record{}, false // p lacks the key's tier, and a record without one would have only the organization's limits
 	}
-	return newRecord([texts]string{
+	r := newRecord([texts]string{
 		tierText: name(own), nameText: a.Name,
 		organizationText: o.Name, organizationTierText: name(o.Tier), organizationNameText: o.DisplayName,
 	}, a.Status, o.Status)
+	_, err := r.resolve(p)
+	return r, err == nil && r.exists()
 }

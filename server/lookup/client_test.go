@@ -69,7 +69,7 @@ func TestEntries(t *testing.T) {
 			`{}`:                                         "invalid: has neither tier nor limits",
 			`{"tier": "gold"}`:                           "invalid: tier: the policy has no tier gold",
 			`{"tier": "` + secretKey + `"}`:              "invalid: tier: the policy has no tier with this name",
-			`{"tier": "@organization"}`:                  "invalid: tier: the policy has no tier with this name",
+			`{"tier": "@organization"}`:                  "invalid: tier: @organization is only valid for a key that has an organization",
 			`{"tier": "=5/1m"}`:                          "invalid: tier: must be the name",
 			`{"tier": true}`:                             "invalid: tier: must be a string",
 			`{"tier": "pro", "limits": "=5/1m"}`:         "invalid: tier: cannot be combined with limits",

@@ -206,10 +206,12 @@ func (w *worker) copyMembersFor(searches []*search) {
 	}
 	ctx, cancel := context.WithTimeout(w.ctx, borrowTimeout)
 	defer cancel()
-	asked := w.now()
-	members, complete := w.config.Members(ctx, w.policy.Load(), organizations)
-	for i := range members {
-		w.keepCopy(&members[i], asked-members[i].Age)
+	p, asked := w.policy.Load(), w.now()
+	members, complete := w.config.Members(ctx, p, organizations)
+	for _, k := range members {
+		if r, ok := recordOf(p, &k.Answer); ok {
+			w.keepCopy(&k, r, asked-k.Age)
+		}
 	}
 	for _, s := range searches {
 		s.copied <- complete
@@ -217,18 +219,18 @@ func (w *worker) copyMembersFor(searches []*search) {
 }
 
 // keepCopy adds another cache's key as an idle key, unless this cache knows better.
-func (w *worker) keepCopy(k *KnownKey, asked instant) {
+func (w *worker) keepCopy(k *KnownKey, r record, asked instant) {
 	s, now := w.table.lock(&k.Hash), w.now()
 	defer s.mu.Unlock()
 	e, taken := s.find(&k.Hash)
-	if r := s.rejection(&k.Hash, now); taken || r != nil && r.unknown || e != nil && e.record.exists() && e.asked >= asked {
+	if rejected := s.rejection(&k.Hash, now); taken || rejected != nil && rejected.unknown || e != nil && e.record.exists() && e.asked >= asked {
 		return
 	}
 	if e == nil {
 		e = &entry{hash: k.Hash, identity: k.Key.ID, partition: k.Key.Partition, used: now}
 		s.entries[slotOf(&k.Hash)] = e
 	}
-	w.table.setLocked(s, e, recordOf(&k.Answer), asked)
+	w.table.setLocked(s, e, r, asked)
 }
 
 // Members returns what another cache needs to answer for an organization, given the SHA-256 of its
