@@ -14,7 +14,7 @@ import (
 // with a key_lookup.
 func (n *Node) newLookups(c *Config, secrets limiter.Secrets) *lookup.Cache {
 	hasher := limiter.NewHasher(secrets, c.partitions)
-	of := lookup.Config{Log: c.Log, MaxKeys: max(c.MaxKeys, lookup.DefaultMaxKeys), Identify: hasher.Key}
+	of := lookup.Config{Log: c.Log, MaxKeys: c.cacheCapacity(), Identify: hasher.Key}
 	if c.Cluster != nil {
 		of.Fallback, of.Members = n.answersOfPeers, n.membersAtPeers
 	}
@@ -22,6 +22,15 @@ func (n *Node) newLookups(c *Config, secrets limiter.Secrets) *lookup.Cache {
 		of.Dial = c.network.Dial
 	}
 	return lookup.New(of)
+}
+
+// cacheCapacity returns how many looked-up keys the node may cache.
+func (c *Config) cacheCapacity() int {
+	capacity := max(c.MaxKeys, lookup.DefaultMaxKeys)
+	if c.MaxCachedKeys > 0 {
+		return min(capacity, c.MaxCachedKeys)
+	}
+	return capacity
 }
 
 // answersOfPeers is the node's lookup.Fallback. Proxies spread a customer's requests over all nodes,

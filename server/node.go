@@ -44,10 +44,12 @@ type Config struct {
 	// PolicyFile is the path of the policy. The node reads the file at the start and whenever it changes, and ignores Policy.
 	// "": there is no file.
 	PolicyFile string
-	Secret     []byte           // at least limiter.MinSecretLen bytes, the same on all nodes of a cluster; nil: a random one
-	MaxKeys    int              // required: how many keys can have a history or leases at the same time
-	WhenFull   limiter.WhenFull // what happens to new keys when there are MaxKeys
-	Log        *slog.Logger     // nil: slog.Default
+	Secret     []byte // at least limiter.MinSecretLen bytes, the same on all nodes of a cluster; nil: a random one
+	MaxKeys    int    // required: how many keys can have a history or leases at the same time
+	// MaxCachedKeys lowers the capacity of the cache of key lookups, which is MaxKeys but at least a million. 0: it stays.
+	MaxCachedKeys int
+	WhenFull      limiter.WhenFull // what happens to new keys when there are MaxKeys
+	Log           *slog.Logger     // nil: slog.Default
 	// Trace says where to send the spans of traced calls. Its Log is ignored, and in a cluster also its Node and Version, as
 	// the node has its own. nil: calls are not traced.
 	Trace *trace.Config

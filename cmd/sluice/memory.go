@@ -12,8 +12,10 @@ import (
 const (
 	keyBytes  = 100      // what a key with a few hits in its window takes
 	baseBytes = 64 << 20 // what a node without keys takes under load
-	keysShare = 2        // one half of the remaining memory is for keys, the other for longer histories and leases
+	keysShare = 2        // one half of the remaining memory is for keys, the other for longer histories, leases and the cache of key lookups
 	minKeys   = 100_000  // the lowest --max-keys that is chosen, however little memory there is
+
+	cachedKeyBytes = 600 // a looked-up key takes up to 300 bytes of Go's heap, which doubles between collections
 )
 
 // A memoryLimit is how many bytes of memory this process may take.
@@ -51,12 +53,7 @@ func (f *serveFlags) fitMemory(given bool, limits []memoryLimit, log *slog.Logge
 		}
 		return
 	}
-	least := memoryLimit{bytes: math.MaxUint64}
-	for _, l := range limits {
-		if l.bytes < least.bytes {
-			least = l
-		}
-	}
+	least := lowestLimit(limits)
 	fit := (max(least.bytes, baseBytes) - baseBytes) / keysShare / keyBytes
 	if fit >= uint64(f.maxKeys) {
 		log.Info("using the default --max-keys, which fits in memory", "max_keys", f.maxKeys)
@@ -64,4 +61,24 @@ func (f *serveFlags) fitMemory(given bool, limits []memoryLimit, log *slog.Logge
 	}
 	f.maxKeys = int(max(fit, minKeys))
 	log.Info("lowered --max-keys to fit the available memory", "max_keys", f.maxKeys, "memory_mib", least.bytes>>20, "limit", least.by)
+}
+
+// cachedKeysThatFit returns for how many looked-up keys the lowest of limits has room, next to a full
+// table of maxKeys keys. The cache gets at most the half of the memory that is not meant for the table.
+func cachedKeysThatFit(maxKeys int, limits []memoryLimit) int {
+	room := max(lowestLimit(limits).bytes, baseBytes) - baseBytes
+	table := min(uint64(max(maxKeys, 0))*keyBytes, room)
+	fit := min(room-table, room-room/keysShare) / cachedKeyBytes
+	return int(min(max(fit, minKeys), math.MaxInt32))
+}
+
+// lowestLimit returns the lowest of limits, or one that allows everything if there are none.
+func lowestLimit(limits []memoryLimit) memoryLimit {
+	least := memoryLimit{bytes: math.MaxUint64}
+	for _, l := range limits {
+		if l.bytes < least.bytes {
+			least = l
+		}
+	}
+	return least
 }

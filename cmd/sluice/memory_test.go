@@ -39,3 +39,21 @@ func TestMaxKeysFollowMemory(t *testing.T) {
 		}
 	}
 }
+
+func TestTheLookupCacheFollowsMemory(t *testing.T) {
+	for _, c := range []struct{ mib, maxKeys, want int }{
+		{512, 2_348_810, 391_468},    // half of what is left, with the default --max-keys
+		{512, 100_000, 391_468},      // histories need the rest
+		{512, 4_000_000, 116_270},    // what a large table leaves
+		{32, 10_000_000, 100_000},    // never less
+		{1280, 4_000_000, 1_062_557}, // a million fit
+	} {
+		limits := []memoryLimit{{1 << 40, "machine", true}, {uint64(c.mib) << 20, "cgroup", true}}
+		if got := cachedKeysThatFit(c.maxKeys, limits); got != c.want {
+			t.Errorf("%+v: got %d", c, got)
+		}
+	}
+	if got := cachedKeysThatFit(1, nil); got < 100_000_000 {
+		t.Errorf("without a limit: got %d", got)
+	}
+}

@@ -32,7 +32,7 @@ type serveFlags struct {
 	httpFields                          bool
 	envoyRateLimit, envoyAuthz          bool
 	envoyConfig                         string
-	maxKeys                             int
+	maxKeys, maxCachedKeys              int
 	traceEndpoint                       string
 	logs                                logFlags
 	ports                               portFlags
@@ -119,7 +119,9 @@ func (f *serveFlags) serve(cmd *cobra.Command, log *slog.Logger, hangups <-chan 
 		}
 		f.avoidTakenPorts(cmd.Flags(), log)
 	}
-	f.fitMemory(cmd.Flags().Changed("max-keys"), memoryLimits(), log)
+	limits := memoryLimits()
+	f.fitMemory(cmd.Flags().Changed("max-keys"), limits, log)
+	f.maxCachedKeys = cachedKeysThatFit(f.maxKeys, limits)
 	config, err := f.config(log)
 	if err != nil {
 		return err
@@ -200,7 +202,7 @@ func (f *serveFlags) config(log *slog.Logger) (c server.Config, err error) {
 	c = server.Config{
 		GRPC: f.grpc, HTTP: f.http, HTTPTokenFile: f.httpTokenFile, HTTPFields: f.httpFields, EnvoyRateLimit: f.envoyRateLimit, EnvoyAuthz: f.envoyAuthz,
 		EnvoyConfig: f.envoyConfig, Admin: f.admin, PolicyFile: f.policyFile, MaxKeys: f.maxKeys, Log: log, Ports: f.ports.ports(),
-		Healthcheck: f.healthcheck, Metrics: f.metrics,
+		Healthcheck: f.healthcheck, Metrics: f.metrics, MaxCachedKeys: f.maxCachedKeys,
 	}
 	if f.maxKeys < 1 || f.maxKeys > limiter.MaxKeys {
 		return c, fmt.Errorf("--max-keys: is %d, must be from 1 to %d", f.maxKeys, limiter.MaxKeys)

@@ -311,5 +311,6 @@ func (c *Cache) Status() *Status {
 	now, ttl := w.now(), w.settings().TTL
 	s := w.health.snapshot(now, ttl)
 	s.Keys, s.RefreshLag = int(w.table.known.Load()), w.queue.lag(now, ttl)
+	s.Full = s.Keys >= c.config.MaxKeys
 	return s
 }

@@ -26,7 +26,8 @@ const (
 
 // A Status says how lookups are going. Counters start when the policy gets its key_lookup.
 type Status struct {
-	Keys int // known keys in the cache
+	Keys int  // known keys in the cache
+	Full bool // Keys has reached Config.MaxKeys
 
 	Succeeded, Failed       uint64 // requests
 	Found, Unknown, Invalid uint64 // keys in successful requests, including refreshes
@@ -51,12 +52,19 @@ func (s *Status) Problems() []string {
 	return nil
 }
 
-// Notes returns a sentence for what affects a single key, if anything does. s may be nil.
-func (s *Status) Notes() []string {
-	if s == nil || s.InvalidEntry == "" {
+// Notes returns a sentence for each thing that affects single keys. s may be nil.
+func (s *Status) Notes() (notes []string) {
+	if s == nil {
 		return nil
 	}
-	return []string{"the application returns an invalid entry for " + s.InvalidEntry}
+	if s.InvalidEntry != "" {
+		notes = append(notes, "the application returns an invalid entry for "+s.InvalidEntry)
+	}
+	if s.Full {
+		notes = append(notes, "the cache of key lookups is full, so the least recently used keys are evicted and have to wait for a new lookup: "+
+			"add memory, or raise --max-keys if the cache has a million keys or more")
+	}
+	return notes
 }
 
 // health tracks how the application responds, and logs what goes wrong.
