@@ -84,6 +84,8 @@ func TestMistakesAreRefused(t *testing.T) {
 		{"policy: {document: {keys: [{tier: free}]}}", "/policy/document/keys/0"},
 		{"policy: {document: {keys: [{sha256: sk_live_1}]}}", "/policy/document/keys/0/sha256"},
 		{"policy: {document: {keys: [{sha256: '" + hash + "', tier: gold}]}}", "policy.document.keys[0].tier"},
+		{"policy: {document: {keys: [{sha256: '" + hash + "', tier: '@organization'}]}}", "policy.document.keys[0].organization"},
+		{"policy: {document: {keys: [{sha256: '" + hash + "', tier: '@organization', organization: acme, concurrent: 0}]}}", "policy.document.keys[0].concurrent"},
 		{"policy: {document: {keys: [{sha256: '" + hash + "', status: blocked}]}}", "/policy/document/keys/0/status"},
 		{"policy: {document: {organizations: {acme: {tier: pro, status: blocked}}}}", "/policy/document/organizations/acme/status"},
 		{"policy: {document: {key_lookup: {ttl: 5s}}}", "url"},
@@ -158,6 +160,7 @@ func TestGoodPoliciesGoThrough(t *testing.T) {
 		"tiers: {free: {concurrent: 100000, shadow: true, max_body: 1048576}, pro: {max_body: 500kB}}",
 		"tiers: {free: null, pro: null, enterprise: null, only: {windows: [{limit: 1}]}}\ndefault_tier: null\nkeys: [{sha256: '" + hash + "'}]",
 		"call_limits: {}",
+		"organizations: {acme: {tier: pro}}\nkeys: [{sha256: '" + hash + "', tier: '@organization', organization: acme}]",
 		"tiers: {pro: {meters: {tokens: [{limit: 9, per: 1d}]}}}\ncall_limits: {meters: {tokens: {limit: 99}}}",
 		"organizations: {acme: {tier: pro, name: Acme}}\nkeys: [{sha256: '" + hash + "', name: Ann, meters: {tokens: [{limit: 9}]}}]",
 		"tiers: {pro: {windows: [{limit: 5, per: calendar_day}], meters: {tokens: [{limit: 9, per: calendar_month}]}}}\n" +

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"iter"
 	"slices"
+	"strings"
 
 	"go.yaml.in/yaml/v4"
 
@@ -127,6 +128,13 @@ func (b *builder) useOrganizationTier(e *entry, m mapping) {
 	if o := b.policy.organizationOf(*e); o != nil && o.Tier != nil { // else a problem was reported
 		e.tier, e.renewsOn = uint32(b.declared[o.Tier.Name()]), uint8(o.Tier.RenewsOn())
 	}
+}
+
+// isMistypedOrganizationTier reports whether name is no tier of the file, and resembles OrganizationTier.
+func (b *builder) isMistypedOrganizationTier(name string) bool {
+	_, declared := b.declared[name]
+	name = strings.ToLower(strings.Trim(name, "@ "))
+	return !declared && (name == "organization" || name == "organisation")
 }
 
 // keyOrganization returns the value for entry.organization of the organization that a key's field f names. It returns 0 if f is

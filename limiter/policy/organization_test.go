@@ -61,3 +61,57 @@ func TestWrongOrganizations(t *testing.T) {
 		}
 	}
 }
+
+// withSharingKey returns a policy file whose key "a" has these fields.
+func withSharingKey(fields string) string {
+	return fmt.Sprintf(`
+tiers: {small: {windows: [{limit: 1}]}, large: {windows: [{limit: 9, per: calendar_month}], max_body: 1kB}}
+organizations: {acme: {tier: large, renews_on: 17}, plain: {tier: small}, late: {tier: small, status: suspended}}
+keys: [{sha256: %s, %s}]
+`, HashKey("a"), fields)
+}
+
+func TestAKeyWithOnlyItsOrganizationsLimits(t *testing.T) {
+	for fields, want := range map[string]Status{
+		"organization: acme": Active, "organization: plain": Active, "organization: late": Suspended, "organization: acme, status: revoked": Revoked,
+	} {
+		p, err := Parse([]byte(withSharingKey(`tier: "@organization", ` + fields)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		r, err := p.Resolve("a", "small")
+		if err != nil || !r.OrganizationOnly || r.Tier != r.Organization.Tier || r.Status != want || r.OwnLimits() || p.UnusedRenewalDays() != nil {
+			t.Errorf("%s: %+v, %v", fields, r, err)
+		}
+	}
+}
+
+func TestAKeyWithOnlyItsOrganizationsLimitsChangesTheFingerprint(t *testing.T) {
+	shared, err := Parse([]byte(withSharingKey(`tier: "@organization", organization: plain`)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if own, err := Parse([]byte(withSharingKey("tier: small, organization: plain"))); err != nil || own.Fingerprint() == shared.Fingerprint() {
+		t.Errorf("a key that has the same tier as its own has the same fingerprint (%v)", err)
+	}
+}
+
+func TestWrongKeysWithOnlyTheirOrganizationsLimits(t *testing.T) {
+	const valid = `tier: "@organization", organization: acme`
+	for fields, want := range map[string]string{
+		`tier: "@organization"`:                     "keys[0].organization: is required",
+		`tier: "@organization", organization: acne`: "keys[0].organization: must be the name of an organization",
+		`tier: @organization, organization: acme`:   "needs quotes",
+		`tier: "@Organization", organization: acme`: `write "@organization"`,
+		`tier: organization, organization: acme`:    `write "@organization"`,
+		`organization: acme`:                        `write "@organization"`,
+		valid + ", windows: [{limit: 1}]":           "keys[0].windows: cannot be set",
+		valid + ", concurrent: 1":                   "keys[0].concurrent: cannot be set",
+		valid + ", meters: {tokens: [{limit: 1}]}":  "keys[0].meters: cannot be set",
+		valid + ", renews_on: 3":                    "keys[0].renews_on: cannot be set",
+	} {
+		if _, err := Parse([]byte(withSharingKey(fields))); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "\n") {
+			t.Errorf("%s: want only %q, got %v", fields, want, err)
+		}
+	}
+}

@@ -202,7 +202,7 @@ func (b *builder) keys(f field, hasDefault bool, organizations map[string]uint16
 		if tier := m.Get("tier"); tier.Given() && tier.Value.Value == OrganizationTier {
 			b.useOrganizationTier(&e, m)
 		} else {
-			e.tier, e.renewsOn = b.keyTier(tier, hasDefault), b.renewalDay(m.Get("renews_on"))
+			e.tier, e.renewsOn = b.keyTier(m, hasDefault), b.renewalDay(m.Get("renews_on"))
 		}
 		name := b.name(m.Get("name"))
 		sum := m.Get("sha256")
@@ -214,7 +214,9 @@ func (b *builder) keys(f field, hasDefault bool, organizations map[string]uint16
 			b.Report(sum, "is given twice, first on line %d", first)
 			continue
 		}
-		b.addOverride(&e, h, m)
+		if !e.organizationOnly {
+			b.addOverride(&e, h, m)
+		}
 		if m.Get("renews_on").Given() && int(e.tier) < len(b.policy.tiers)+len(b.policy.overrides) {
 			b.noteRenewalDay(m.Get("renews_on"), b.policy.tierAt(e.tier))
 		}
@@ -244,11 +246,16 @@ func (b *builder) keyHash(f field) (h keyHash, ok bool) {
 	return h, false
 }
 
-// keyTier returns the index in policy.tiers of the tier that f names, or of the default tier if f is absent. Both must have been
-// read. hasDefault says that the file has a default tier, even a faulty one: without it an absent f is reported. After a problem
+// keyTier returns the index in policy.tiers of the tier that a key's entry m names, or of the default tier. Both must have been
+// read. hasDefault says that the file has a default tier, even a faulty one: without it an absent tier is reported. After a problem
 // the result must not be used.
-func (b *builder) keyTier(f field, hasDefault bool) uint32 {
-	switch {
+func (b *builder) keyTier(m mapping, hasDefault bool) uint32 {
+	const hint = `: for a key that has only its organization's limits, write "` + OrganizationTier + `"`
+	switch f := m.Get("tier"); {
+	case f.Given() && b.isMistypedOrganizationTier(f.Value.Value):
+		b.Report(f, "must be the name of a tier that is defined under tiers%s", hint)
+	case !f.Given() && !hasDefault && m.Get("organization").Given():
+		b.Report(f, "is required, because the policy has no default tier%s", hint)
 	case f.Given():
 		return uint32(b.declared[b.tierName(f)])
 	case !hasDefault:

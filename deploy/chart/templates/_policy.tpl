@@ -13,7 +13,9 @@
 {{- if and (not $key.tier) (not $default) (gt (len $tiers) 1) -}}
 {{- fail (printf "policy.document.keys[%d].tier: is required because the policy has no default_tier" $i) -}}
 {{- end -}}
-{{- if and $key.tier (not (hasKey $tiers $key.tier)) -}}
+{{- if eq ($key.tier | default "") "@organization" -}}
+{{- include "sluice.checkOrganizationOnlyKey" (dict "at" (printf "keys[%d]" $i) "key" $key) -}}
+{{- else if and $key.tier (not (hasKey $tiers $key.tier)) -}}
 {{- fail (printf "policy.document.keys[%d].tier: must be the name of a tier in policy.document.tiers" $i) -}}
 {{- end -}}
 {{- include "sluice.checkWindows" (dict "at" (printf "keys[%d]" $i) "windows" $key.windows) -}}
@@ -27,6 +29,18 @@
 {{- fail "policy.document.key_lookup.on_failure: is set to default_tier, but the policy has no default tier. Set policy.document.default_tier" -}}
 {{- end -}}
 {{- include "sluice.checkLookupPeriods" . -}}
+{{- end -}}
+{{- end -}}
+
+{{/* A key with the tier @organization has only its organization's limits. */}}
+{{- define "sluice.checkOrganizationOnlyKey" -}}
+{{- if not .key.organization -}}
+{{- fail (printf "policy.document.%s.organization: is required, because the key's tier is @organization" .at) -}}
+{{- end -}}
+{{- range $name := list "windows" "concurrent" "meters" "renews_on" -}}
+{{- if hasKey $.key $name -}}
+{{- fail (printf "policy.document.%s.%s: cannot be set, because a key with the tier @organization has only its organization's limits" $.at $name) -}}
+{{- end -}}
 {{- end -}}
 {{- end -}}
 
