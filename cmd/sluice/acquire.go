@@ -254,6 +254,7 @@ type grantJSON struct {
 	Limit        uint32        `json:"limit"`
 	RetryAfterMS int64         `json:"retry_after_ms,omitempty"`
 	Reason       string        `json:"reason,omitempty"`
+	Subject      string        `json:"subject,omitempty"` // as in decisionJSON
 	Exactness    string        `json:"exactness"`
 	Decision     *decisionJSON `json:"decision,omitempty"`
 }
@@ -264,7 +265,7 @@ func grantOf(g client.Grant) grantJSON {
 		Granted: g.Granted, LeaseID: g.Lease.ID(), InUse: g.InUse, Limit: g.Limit, RetryAfterMS: g.RetryAfter.Milliseconds(), Exactness: g.Exactness.String(),
 	}
 	if !g.Granted {
-		out.Reason = g.Reason.String()
+		out.Reason, out.Subject = g.Reason.String(), subjectName(g.Subject)
 	}
 	if g.Decision.Decided() {
 		d := toJSON(g.Decision, time.Now())
@@ -275,7 +276,7 @@ func grantOf(g client.Grant) grantJSON {
 
 // printDenial writes to w as text why g was denied. withoutSlot says that it is about a reservation, not a run.
 func printDenial(w io.Writer, g client.Grant, withoutSlot bool) {
-	fmt.Fprintln(w, verdict(false, g.Reason)+deniedBy(g.Decision))
+	fmt.Fprintln(w, verdict(false, g.Reason)+deniedBy(g.Decision)+causeText(g.Subject))
 	switch {
 	case g.Reason == client.LookupPending:
 		printLookupPending(w, g.RetryAfter)

@@ -36,6 +36,8 @@ func newCheck() *cobra.Command {
 You can give several keys, or a key and its organization. The request is then allowed only if it
 is within the limits of every key. A denied request is not counted for any key.
 
+A key that has no limits of its own counts for its organization, even without --organization.
+
 A meter is an extra counter, such as for tokens. To count units on a meter, use --meter or
 --cost '1;tokens=2000'. To count only the meters and skip the request limits, add --cost 0.
 
@@ -120,6 +122,7 @@ type decisionJSON struct {
 
 	Meters   map[string]meterJSON `json:"meters,omitempty"`
 	DeniedBy string               `json:"denied_by,omitempty"`
+	Subject  string               `json:"subject,omitempty"` // "key" or "organization"
 
 	CalendarReset bool `json:"calendar_reset,omitempty"`
 }
@@ -149,7 +152,7 @@ func toJSON(d client.Decision, now time.Time) decisionJSON {
 		out.ResetUnix, out.CalendarReset = d.ResetAt.Unix(), true
 	}
 	if !d.Allowed {
-		out.Reason = d.Reason.String()
+		out.Reason, out.Subject = d.Reason.String(), subjectName(d.Subject)
 	}
 	return out
 }
@@ -171,7 +174,7 @@ func windowsToJSON(windows []client.WindowState) (out []windowJSON) {
 
 // printDecision writes d to w as text. now is the time of the decision. explain is --explain.
 func printDecision(w io.Writer, d client.Decision, explain bool, now time.Time) {
-	fmt.Fprintln(w, verdict(d.Allowed, d.Reason)+deniedBy(d))
+	fmt.Fprintln(w, verdict(d.Allowed, d.Reason)+deniedBy(d)+causeText(d.Subject))
 	if d.Reason == client.LookupPending {
 		printLookupPending(w, d.RetryAfter)
 		return
@@ -246,6 +249,16 @@ func verdict(allowed bool, reason client.Reason) string {
 		return "allowed"
 	}
 	return "denied: " + health.Reason(reason.String())
+}
+
+// subjectName returns the cause of a denial as -o json prints it, or "" if the node doesn't say.
+func subjectName(s client.Subject) string {
+	return map[client.Subject]string{client.KeySubject: "key", client.OrganizationSubject: "organization"}[s]
+}
+
+// causeText returns the end of a denial's first line if an organization is the cause, and otherwise "".
+func causeText(s client.Subject) string {
+	return textUnless(s != client.OrganizationSubject, ", because of the organization")
 }
 
 // clockTime returns when at is, for people: the time of day, with the date before it unless that is the day of now.

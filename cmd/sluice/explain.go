@@ -46,6 +46,8 @@ type keyJSON struct {
 	MemberOf      string `json:"member_of,omitempty"`      // the id of the key's organization
 	MemberOfName  string `json:"member_of_name,omitempty"`
 
+	OrganizationOnly bool `json:"organization_only,omitempty"` // the tier, counts and leases are those of MemberOf
+
 	RenewsOn         uint32 `json:"renews_on,omitempty"` // 0: it has no calendar_month window
 	MemberOfRenewsOn uint32 `json:"member_of_renews_on,omitempty"`
 
@@ -122,6 +124,7 @@ func keyOf(resp *adminv1.InspectResponse) keyJSON {
 		Windows: []usageJSON{}, History: []admissionJSON{}, Leases: []leaseJSON{},
 		LookedUp: resp.GetLookedUp(), LookupProblem: resp.GetLookupProblem(), MemberOf: resp.GetMemberOf(), MemberOfName: resp.GetMemberOfName(),
 		RenewsOn: resp.GetRenewsOn(), MemberOfRenewsOn: resp.GetMemberOfRenewsOn(), WarmUpMS: resp.GetWarmUpMs(),
+		OrganizationOnly: resp.GetOrganizationOnly(),
 	}
 	for _, w := range resp.GetWindows() {
 		out.Windows = append(out.Windows, usageOf(w))

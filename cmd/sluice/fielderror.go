@@ -56,7 +56,7 @@ func explainSubject(tier string, err error) error {
 func explainTier(tier string, err error) error {
 	if e := invalidField(err, "key"); e != nil && tier == policy.OrganizationTier {
 		// The message leaves out the name, which may be an API key.
-		e.flag, e.problem = "--organization", "no such organization: use a name from the policy, or pass a --key that your application assigns to this organization"
+		e.flag, e.problem = "--organization", "no such organization: use a name from the policy, or an ID from your application. If no node has cached one of its keys yet, pass such a --key too"
 	}
 	// Unless the tier is missing or looks like limits, it can only be invalid because the policy lacks it.
 	isName := tier != "" && !strings.ContainsAny(tier, "=/;")

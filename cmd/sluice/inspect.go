@@ -36,6 +36,8 @@ for one to two minutes. After that, inspect assumes the default tier and marks i
 If the policy has key_lookup, inspect looks the key up in your application. If the lookup fails,
 inspect reports the failure and shows the newest cached response.
 
+For a key that has no limits of its own, inspect shows the usage and runs of its organization.
+
 If you don't have the API key, use --name or --hash. The value must match exactly one key.
   - A name or SHA-256 finds a key from the policy or from your application. A running node must
     have received a request for that key.
@@ -96,14 +98,12 @@ func (k keyJSON) print(w io.Writer) {
 	if name := k.label(); name != "" {
 		printWrapped(w, "name       ", name)
 	}
-	printWrapped(w, "identity   ", k.Identity)
+	printWrapped(w, "identity   ", cmp.Or(k.Identity, "unknown until the key's next request"))
 	if k.SHA256 != "" {
 		printWrapped(w, "sha256     ", k.SHA256)
 	}
 	if k.MemberOf != "" {
-		printWrapped(w, "member of  ", k.MemberOf+textUnless(k.MemberOfName == "", " ("+k.MemberOfName+")")+
-			textUnless(k.MemberOfRenewsOn == 0, ", which renews on "+renewalText(k.MemberOfRenewsOn))+
-			". Its limits apply too. To see them, use --organization instead of --key")
+		printWrapped(w, "member of  ", memberLine(k))
 	}
 	printWrapped(w, "tier       ", tierLine(k))
 	if k.RenewsOn > 0 {
@@ -121,6 +121,16 @@ func (k keyJSON) print(w io.Writer) {
 	if k.Reset != nil {
 		fmt.Fprintf(w, "\n%s\n", resetLine(*k.Reset, k.Forgotten))
 	}
+}
+
+// memberLine returns the text for the line "member of" of inspect.
+func memberLine(k keyJSON) string {
+	name := k.MemberOf + textUnless(k.MemberOfName == "", " ("+k.MemberOfName+")")
+	if k.OrganizationOnly {
+		return name + ". This key has no limits of its own. The tier, usage and runs below are those of the whole organization"
+	}
+	return name + textUnless(k.MemberOfRenewsOn == 0, ", which renews on "+renewalText(k.MemberOfRenewsOn)) +
+		". Its limits apply too. To see them, use --organization instead of --key"
 }
 
 // printWindows writes a table of the windows of k's tier and meters, if there are any. Below it a line names each meter that the

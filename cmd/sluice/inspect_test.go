@@ -222,3 +222,27 @@ func TestInspectNamesTheFlagOfLimits(t *testing.T) {
 		t.Errorf("%d %s", code, stderr)
 	}
 }
+
+// No node has had a request for the key, so its identity is only known from its text.
+func TestAListedKeyWithoutLimitsShowsItsOrganizationAndIsNotReset(t *testing.T) {
+	o := busy()
+	o.policy = "tiers: {pro: {windows: [{limit: 60}]}}\norganizations: {acme: {tier: pro}}\n" +
+		"keys: [{sha256: '" + policy.HashKey("sk_shares") + "', name: Ann, tier: '@organization', organization: acme}]"
+	addr := o.serve(t)
+	o.wanted = o.hasher.Organization("acme")
+	for flag, value := range map[string]string{"--key": "sk_shares", "--name": "Ann", "--hash": policy.HashKey("sk_shares")} {
+		code, out, stderr := command(t, "", "inspect", "--admin", addr, flag, value)
+		if code != 0 || !strings.Contains(out, "no limits of its own") || !strings.Contains(out, "run_8") || strings.Contains(out, "identity   0000") {
+			t.Errorf("inspect %s: %d %s %s", flag, code, out, stderr)
+		}
+		if _, out, _ = command(t, "", "inspect", "--admin", addr, flag, value, "-o", "json"); !strings.Contains(out, `"organization_only"`) {
+			t.Errorf("inspect %s: %s", flag, out)
+		}
+		for _, args := range [][]string{{"reset"}, {"reset", "--meter", "requests"}, {"inspect", "--reset"}} {
+			code, _, stderr = command(t, "", append(args, "--admin", addr, flag, value)...)
+			if code != exitFailed || !strings.Contains(stderr, flag+": nothing was reset") || !strings.Contains(stderr, "--organization acme") || o.resets.Load() > 0 {
+				t.Errorf("%v %s: %d %s", args, flag, code, stderr)
+			}
+		}
+	}
+}

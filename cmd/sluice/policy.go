@@ -254,12 +254,27 @@ func suspendedOrganizations(p *policy.Policy) (names []string) {
 	return names
 }
 
+// countMembers returns how many listed keys have an organization and limits of their own, and how
+// many have only their organization's limits.
+func countMembers(p *policy.Policy) (own, shared int) {
+	for hash := range p.AllKeys() {
+		if r := p.Listed(hash); r.OrganizationOnly {
+			shared++
+		} else if r.Organization != nil {
+			own++
+		}
+	}
+	return own, shared
+}
+
 // printOrganizations writes where the organizations of p are counted, and which are suspended.
 func printOrganizations(w io.Writer, p *policy.Policy) {
-	switch {
+	switch own, shared := countMembers(p); {
 	case p.CountsOrganizations():
 		fmt.Fprintln(w, "/v1/auth and Envoy's external authorization count the organizations of listed keys")
-	case p.Organizations() > 0 && p.Keys() > 0:
+	case own > 0 && shared > 0:
+		fmt.Fprintln(w, "/v1/auth and Envoy's external authorization don't count the organizations of listed keys that have their own tier: count_organizations is off")
+	case own > 0:
 		fmt.Fprintln(w, "/v1/auth and Envoy's external authorization don't count the organizations of listed keys: count_organizations is off")
 	}
 	const maxShown = 10

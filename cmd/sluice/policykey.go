@@ -22,6 +22,8 @@ type policyKeyJSON struct {
 	OwnLimits    bool      `json:"own_limits"`     // the limits are of this key alone
 	Organization string    `json:"organization,omitempty"`
 
+	OrganizationOnly bool `json:"organization_only,omitempty"` // the key has no limits of its own, and Tier is the organization's
+
 	Name             string `json:"name,omitempty"`
 	OrganizationName string `json:"organization_name,omitempty"`
 
@@ -83,6 +85,7 @@ func resolveKey(p *policy.Policy, key string) (policy.Resolution, error) {
 // policyKeyToJSON returns r as `policy check -o json` prints it.
 func policyKeyToJSON(r checkedKey) *policyKeyJSON {
 	out := &policyKeyJSON{Listed: r.Known, Status: textUnless(r.lookup.failed(), r.Status.String()), OwnLimits: r.OwnLimits(), Name: r.name, Lookup: r.lookup}
+	out.OrganizationOnly = r.OrganizationOnly
 	if r.Tier != nil {
 		out.Tier, out.RenewsOn = new(tierToJSON(r.Tier)), health.RenewalDay(r.Tier)
 	}
@@ -102,7 +105,11 @@ func printPolicyKey(w io.Writer, r checkedKey) {
 		fmt.Fprintf(w, "name    %s\n", r.name)
 	}
 	fmt.Fprintf(w, "key     %s\n", r.statusText())
-	if r.Tier != nil {
+	switch {
+	case r.Tier == nil:
+	case r.OrganizationOnly:
+		fmt.Fprintf(w, "tier    %s%s, from its organization: the key has no limits of its own\n", r.Tier.Name(), textUnless(!r.Tier.Shadow(), asShadow))
+	default:
 		fmt.Fprintf(w, "tier    %s%s%s\n", r.Tier.Name(), textUnless(!r.OwnLimits(), withOwnLimits), textUnless(!r.Tier.Shadow(), asShadow))
 		fmt.Fprintf(w, "limits  %s; %d runs\n", windowsText(r.Tier), r.Tier.Concurrent())
 		printMeters(w, r.Tier)

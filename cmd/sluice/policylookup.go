@@ -94,7 +94,7 @@ func (k *checkedKey) ask(ctx context.Context, p *policy.Policy) {
 	case r.Status == policy.Unknown:
 		k.lookup.Outcome = lookupUnknown
 	case r.Organization.Name != "":
-		k.Organization = &r.Organization
+		k.Organization, k.OrganizationOnly = &r.Organization, r.OrganizationOnly
 	}
 }
 

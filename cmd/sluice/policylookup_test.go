@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/limiter/policy"
@@ -37,6 +38,8 @@ func TestPolicyCheckShowsWhatTheApplicationAnswers(t *testing.T) {
 		{"sk_secret", `{"tier": "pro", "name": "CI", "organization": {"id": "o1", "name": "Acme", "tier": "free"}}`, lookupFound, 0,
 			"name    CI\nkey     active, according to the application\ntier    pro\nlimits  60 per 1m; 5 runs\n" +
 				"shared  10 per 1m; 0 runs, for all keys of the organization o1 (Acme)\n"},
+		{"sk_secret", `{"organization": {"id": "o1", "tier": "pro"}}`, lookupFound, 0,
+			"tier    pro, from its organization: the key has no limits of its own\nshared  60 per 1m; 5 runs, for all keys of the organization o1\n"},
 		{"sk_secret", `{"status": "revoked", "organization": {"id": "o1"}}`, lookupFound, 0, "key     revoked: all"},
 		{"sk_secret", `{"tier": "pro", "organization": {"id": "late"}}`, lookupFound, 0, "suspended with its organization late"},
 		{"sk_secret", `{"tier": "pro", "staus": "revoked"}`, lookupFound, 0, "ignored staus:"},
@@ -79,6 +82,26 @@ func TestAPendingLookupShowsNoLimits(t *testing.T) {
 	var out strings.Builder
 	printDenial(&out, client.Grant{Reason: client.LookupPending}, false)
 	if !strings.HasPrefix(out.String(), "denied: key not verified yet\nThe lookup of this key") || strings.Contains(out.String(), "0 of 0") {
+		t.Error(out.String())
+	}
+}
+
+func TestCountOrganizationsIsMentionedOnlyForKeysWithTheirOwnTier(t *testing.T) {
+	text := "tiers: {pro: {windows: [{limit: 60}]}}\norganizations: {acme: {tier: pro}}\nkeys:\n" +
+		"- {sha256: " + policy.HashKey("a") + ", tier: '@organization', organization: acme}\n"
+	if code, out, _ := checkText(t, text); code != 0 || strings.Contains(out, "count_organizations") {
+		t.Errorf("%d %s", code, out)
+	}
+	text += "- {sha256: " + policy.HashKey("b") + ", tier: pro, organization: acme}\n"
+	if code, out, _ := checkText(t, text); code != 0 || !strings.Contains(out, "that have their own tier: count_organizations is off") {
+		t.Errorf("%d %s", code, out)
+	}
+}
+
+func TestADenialNamesTheOrganizationAsItsCause(t *testing.T) {
+	d := client.Decision{Reason: client.RateLimited, Subject: client.OrganizationSubject}
+	var out strings.Builder
+	if printDecision(&out, d, false, time.Now()); !strings.Contains(out.String(), "because of the organization\n") || toJSON(d, time.Now()).Subject != "organization" {
 		t.Error(out.String())
 	}
 }

@@ -34,6 +34,9 @@ func newReset() *cobra.Command {
 		Long: `Reset clears the counted requests and meter units of a key or an organization. In-flight runs keep
 their leases. Resetting an organization doesn't reset the usage of its individual keys.
 
+A key that has no limits of its own can't be reset, because its usage is shared with the other keys
+of its organization. Use --organization instead.
+
 The value of --name or --hash must match exactly one key. See sluice inspect --help.
 
 If a meter is defined only by per-request limits, reset finds it only for one to two minutes after

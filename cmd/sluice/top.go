@@ -59,6 +59,8 @@ with --by:
   used      Keys that have used the largest share of a limit, including the limits of meters. The
             usage is exact. Only the 4,096 busiest keys of that period are compared.
 
+If a key has no limits of its own, its requests are listed under its organization.
+
 Above 2,000 denials or 250 requests per second, a node counts only a sample, and top reports that.
 With more than 4,096 active keys, top shows counts as ranges.
 

@@ -137,6 +137,9 @@ func (s *service) byName(ctx context.Context, n *names, name string) (subject, e
 	for _, c := range found {
 		return c, nil
 	}
+	if n.hasCounts(fit[0]) {
+		return fit[0], nil
+	}
 	return subject{}, unseen("name", fit[0], unanswered)
 }
 
@@ -186,7 +189,7 @@ func (s *service) byHash(ctx context.Context, n *names, text string) (subject, e
 		return subject{}, field("hash").Invalid("matches no sha256 in the policy, and no identity of a key with counts" + silent(unanswered))
 	case len(fit) > 1:
 		return subject{}, n.ambiguous("hash", fit)
-	case fit[0].key == limiter.Key{}:
+	case !n.hasCounts(fit[0]):
 		return subject{}, unseen("hash", fit[0], unanswered)
 	case len(unanswered) > 0 && len(prefix) < surePrefix:
 		return subject{}, field("hash").Invalid(fmt.Sprintf("must have %d digits while a node is not responding%s", surePrefix, silent(unanswered)))

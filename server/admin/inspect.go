@@ -26,23 +26,24 @@ func (s *service) Inspect(ctx context.Context, req *adminv1.InspectRequest) (*ad
 	if err != nil {
 		return nil, cmp.Or(s.mistaken(ctx, names, of, req), resolveError(err))
 	}
-	st, err := s.cluster.Inspect(ctx, of.key, resolved.Tier)
+	counted := names.countedKey(of, resolved.Resolution)
+	st, err := s.cluster.Inspect(ctx, counted, resolved.Tier)
 	if err != nil {
 		return nil, s.clusterError(err)
 	}
 	if likely := names.tierKeeping(st, resolved.Tier); resolved.assumed && !of.lookedUp && likely != resolved.Tier {
 		resolved.Tier = likely
-		if st, err = s.cluster.Inspect(ctx, of.key, likely); err != nil { // the exactness depends on the tier
+		if st, err = s.cluster.Inspect(ctx, counted, likely); err != nil { // the exactness depends on the tier
 			return nil, s.clusterError(err)
 		}
 	}
-	resp := inspectResponse(of.key, st, resolved.Resolution)
+	resp := inspectResponse(counted, st, resolved.Resolution)
 	if resolved.Tier != nil {
-		if resp.Windows, err = s.windowsOf(ctx, limiter.KeyCheck{Key: of.key, Tier: resolved.Tier}, st); err != nil {
+		if resp.Windows, err = s.windowsOf(ctx, limiter.KeyCheck{Key: counted, Tier: resolved.Tier}, st); err != nil {
 			return nil, s.clusterError(err)
 		}
 	}
-	if err := s.inspectMeters(ctx, names.meterNames(resolved.Tier, last), of.key, resolved.Tier, resp); err != nil {
+	if err := s.inspectMeters(ctx, names.meterNames(resolved.Tier, last), counted, resolved.Tier, resp); err != nil {
 		return nil, s.clusterError(err)
 	}
 	if resp.GetExactness() == adminv1.Exactness_EXACTNESS_DEGRADED && resolved.Tier != nil {
@@ -59,6 +60,10 @@ func (s *service) Inspect(ctx context.Context, req *adminv1.InspectRequest) (*ad
 	if o := resolved.Organization; o != nil && of.organization == "" {
 		resp.MemberOf, resp.MemberOfName, resp.MemberOfRenewsOn = o.Name, o.DisplayName, health.RenewalDay(o.Tier)
 	}
+	if of.key != (limiter.Key{}) {
+		resp.Identity = of.key.ID.String()
+	}
+	resp.OrganizationOnly = resolved.OrganizationOnly
 	resp.Name, resp.Sha256, resp.Organization = of.name, of.digits(), of.organization
 	resp.TierAssumed, resp.LookedUp, resp.LookupProblem = resolved.assumed, of.lookedUp, resolved.problem
 	return resp, nil
@@ -87,10 +92,10 @@ func (s *service) standingOf(ctx context.Context, n *names, of *subject, req key
 }
 
 // inspectResponse builds the response from what the key's holder knows, for the tier and status that the policy gives the key.
-// resolved.Tier may be nil. The caller adds the names, the windows and the meters.
+// resolved.Tier may be nil. The caller adds the identity, the names, the windows and the meters.
 func inspectResponse(key limiter.Key, st peer.KeyStatus, resolved policy.Resolution) *adminv1.InspectResponse {
 	resp := &adminv1.InspectResponse{
-		Identity: key.ID.String(), Found: st.Found, Status: keyStatus(resolved.Status), Exactness: adminv1.Exactness(st.Exactness),
+		Found: st.Found, Status: keyStatus(resolved.Status), Exactness: adminv1.Exactness(st.Exactness),
 		Placement: &adminv1.Placement{
 			Partition: uint32(st.Partition), Holder: st.Node, Generation: st.Generation,
 			Copies: slices.Sorted(slices.Values(st.Copies)), Permitted: st.Permitted,

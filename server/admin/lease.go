@@ -25,20 +25,20 @@ func (s *service) ListLeases(ctx context.Context, req *adminv1.ListLeasesRequest
 	case limit == 0:
 		limit = defaultLeases
 	}
+	names := s.names.Load()
 	var of *limiter.Key
 	if req.Key != nil {
-		key, err := s.keyOf(req.GetKey(), "")
+		key, err := s.subjectOf(ctx, names, &adminv1.InspectRequest{Key: req.GetKey()})
 		if err != nil {
 			return nil, err
 		}
-		of = &key
+		of = new(names.countedKey(key, s.keyStanding(ctx, names, key).Resolution))
 	}
 	leases, more, err := s.cluster.Leases(ctx, of, limit)
 	if err != nil {
 		return nil, s.clusterError(err)
 	}
 	resp := &adminv1.ListLeasesResponse{More: more}
-	names := s.names.Load()
 	var found map[limiter.Identity]subject
 	if (names.policy.NamesKeys() || names.looksUp()) && len(leases) > 0 {
 		q := peer.Query{SearchCache: names.looksUp()}

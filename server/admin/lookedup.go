@@ -106,7 +106,7 @@ func (s subject) resolution() policy.Resolution {
 	if s.organization != "" {
 		return policy.Resolution{Tier: c.Organization.Tier, Status: c.Organization.Status}
 	}
-	r := policy.Resolution{Tier: c.Tier, Status: c.Status}
+	r := policy.Resolution{Tier: c.Tier, Status: c.Status, OrganizationOnly: c.OrganizationOnly}
 	if c.Organization.Name != "" {
 		r.Organization = &c.Organization
 	}

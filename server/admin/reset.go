@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
@@ -14,7 +15,7 @@ import (
 
 // Reset deletes the units counted for a key and its meters, or for one of these, and logs the key's identity and name. Its leases
 // stay. It blocks while it asks other nodes. A key without units is no error: Found is false. After an error some counts may be
-// deleted already.
+// deleted already. A key that has no limits of its own is rejected.
 func (s *service) Reset(ctx context.Context, req *adminv1.ResetRequest) (*adminv1.ResetResponse, error) {
 	names := s.names.Load()
 	whose, err := names.resetOf(req)
@@ -24,6 +25,10 @@ func (s *service) Reset(ctx context.Context, req *adminv1.ResetRequest) (*adminv
 	of, err := s.subjectOf(ctx, names, whose)
 	if err != nil {
 		return nil, err
+	}
+	standing := s.keyStanding(ctx, names, of)
+	if standing.OrganizationOnly {
+		return nil, errSharedUsage(whose, standing.Organization)
 	}
 	counts := []string{req.GetOnly().GetMeter()}
 	if req.GetOnly() == nil {
@@ -41,6 +46,9 @@ func (s *service) Reset(ctx context.Context, req *adminv1.ResetRequest) (*adminv
 	if !found {
 		if err := s.mistaken(ctx, names, of, whose); err != nil {
 			return nil, err
+		}
+		if standing.noStatus {
+			return nil, rpcerror.Unavailable("the key has no usage of its own, and it is not known whether its requests count for an organization: " + standing.problem)
 		}
 	}
 	attrs := []slog.Attr{slog.String("identity", of.key.ID.String()), slog.Bool("found", found)}

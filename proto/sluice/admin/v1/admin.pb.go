@@ -1150,9 +1150,12 @@ type InspectResponse struct {
 	MemberOfRenewsOn uint32 `protobuf:"varint,26,opt,name=member_of_renews_on,json=memberOfRenewsOn,proto3" json:"member_of_renews_on,omitempty"`
 	// If exactness is EXACTNESS_DEGRADED only because Sluice started without saved counts: how long
 	// that lasts, in milliseconds. Otherwise 0.
-	WarmUpMs      uint32 `protobuf:"varint,27,opt,name=warm_up_ms,json=warmUpMs,proto3" json:"warm_up_ms,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	WarmUpMs uint32 `protobuf:"varint,27,opt,name=warm_up_ms,json=warmUpMs,proto3" json:"warm_up_ms,omitempty"`
+	// Whether the key has no limits of its own. The tier, placement, counts and leases are then those
+	// of the organization in member_of, and identity is empty if no node has had a call for the key.
+	OrganizationOnly bool `protobuf:"varint,28,opt,name=organization_only,json=organizationOnly,proto3" json:"organization_only,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *InspectResponse) Reset() {
@@ -1372,6 +1375,13 @@ func (x *InspectResponse) GetWarmUpMs() uint32 {
 		return x.WarmUpMs
 	}
 	return 0
+}
+
+func (x *InspectResponse) GetOrganizationOnly() bool {
+	if x != nil {
+		return x.OrganizationOnly
+	}
+	return false
 }
 
 // Meter is one meter of a key.
@@ -1839,7 +1849,8 @@ func (x *Lease) GetOrganization() string {
 type ListLeasesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The API key whose leases to list, 1 to 256 bytes of UTF-8, as in InspectRequest.
-	// Absent: those of all keys.
+	// Absent: those of all keys. For a key that has no limits of its own, all leases of its
+	// organization are listed, and several of them may have the same run_id.
 	Key *string `protobuf:"bytes,1,opt,name=key,proto3,oneof" json:"key,omitempty"`
 	// At most how many to list, up to 10,000. 0: 1,000.
 	Limit         uint32 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
@@ -1949,7 +1960,8 @@ func (x *ListLeasesResponse) GetMore() bool {
 // ResetRequest asks to forget a key's history.
 type ResetRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The API key, as in InspectRequest. Exactly one of key, name and hash is required.
+	// The API key, as in InspectRequest. Exactly one of key, name and hash is required. A key that
+	// has no limits of its own is rejected: reset its organization instead.
 	Key string `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	// "@organization" if key is the name of an organization in the policy, whose history is
 	// then forgotten, and not that of its keys. Or limits that calls bring, whose meters are
@@ -2562,7 +2574,7 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\tR\x04tier\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x12\n" +
-	"\x04hash\x18\x04 \x01(\tR\x04hash\"\xef\a\n" +
+	"\x04hash\x18\x04 \x01(\tR\x04hash\"\x9c\b\n" +
 	"\x0fInspectResponse\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\tR\bidentity\x12\x14\n" +
 	"\x05found\x18\x02 \x01(\bR\x05found\x122\n" +
@@ -2598,7 +2610,8 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\trenews_on\x18\x19 \x01(\rR\brenewsOn\x12-\n" +
 	"\x13member_of_renews_on\x18\x1a \x01(\rR\x10memberOfRenewsOn\x12\x1c\n" +
 	"\n" +
-	"warm_up_ms\x18\x1b \x01(\rR\bwarmUpMs\"\x97\x01\n" +
+	"warm_up_ms\x18\x1b \x01(\rR\bwarmUpMs\x12+\n" +
+	"\x11organization_only\x18\x1c \x01(\bR\x10organizationOnly\"\x97\x01\n" +
 	"\x05Meter\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
 	"\awindows\x18\x02 \x03(\v2\x17.sluice.admin.v1.WindowR\awindows\x12\x1a\n" +
