@@ -41,6 +41,13 @@ type AcquireRequest struct {
 	// that the tier may have no runs. Without Meters, Cost(0) is refused. Lease.Settle says later what the work really
 	// cost. Older nodes refuse it.
 	WithoutSlot bool
+	// Organization as in CheckRequest. RunID stays unique within Key.
+	Organization string `json:",omitzero"`
+	// PairLease is for an organization's request in AcquireAll, after the first. It makes the Lease of the
+	// first request stand for both leases, so that its ID, Share and Detach pass the whole run on to a worker.
+	// Both are then settled with the same numbers, and the organization's Grant has no Lease. It has no
+	// effect if that Grant has no PairedLeaseID, or if an earlier request of the call was paired.
+	PairLease bool `json:",omitzero"`
 }
 
 // A Grant is the answer to an AcquireRequest or a RunRequest.
@@ -53,7 +60,7 @@ type Grant struct {
 	// lost has not joined. Nodes older than this field never report it.
 	Joined bool
 	// Lease of the run's slot, which must be released. nil if the run was denied, and also if the fail policy let it
-	// pass without a decision: the methods of a nil *Lease do nothing.
+	// pass without a decision: the methods of a nil *Lease do nothing. See also AcquireRequest.PairLease.
 	Lease *Lease
 	// InUse is how many runs the key has now, and Limit how many its tier allows.
 	InUse, Limit uint32
@@ -85,6 +92,7 @@ func (r *AcquireRequest) validate() *Error {
 	return cmp.Or(
 		checkText("/key", r.Key, maxText), checkText("/run_id", r.RunID, maxText), checkText("/task_id", r.TaskID, maxText),
 		checkTier(r.Tier, r.Limits), r.Meters.validate(), checkTTL(cmp.Or(r.TTL, DefaultTTL)),
+		checkText("/organization", r.Organization, maxOrganization),
 	)
 }
 
@@ -96,7 +104,7 @@ func (r *AcquireRequest) proto() *sluicev1.AcquireRequest {
 	}
 	return &sluicev1.AcquireRequest{
 		Key: r.Key, Tier: tierText(r.Tier, r.Limits), RunId: runID, TaskId: r.TaskID, TtlMs: uint32(cmp.Or(r.TTL, DefaultTTL).Milliseconds()),
-		RequestCost: copyOf(r.RequestCost), Meters: r.Meters.proto(), WithoutSlot: r.WithoutSlot,
+		RequestCost: copyOf(r.RequestCost), Meters: r.Meters.proto(), WithoutSlot: r.WithoutSlot, Organization: r.Organization,
 	}
 }
 
@@ -112,9 +120,9 @@ func (r *AcquireRequest) proto() *sluicev1.AcquireRequest {
 // the same run is under way.
 //
 // If the answer is lost, the run may have a slot that nobody knows of. The client then finds out in the background and
-// frees the slot. The units of Meters are given back. Those of RequestCost stay taken, but with WithoutSlot they are given
-// back too. If you call Acquire with the same RunID before the slot is free, the new call gets that slot and takes no
-// further units. A later call takes units again.
+// frees the slot. The units of Meters and RequestCost are given back. Only if the Policy has let a run with a slot start
+// does its RequestCost stay counted. If you call Acquire with the same RunID before the slot is free, the new call gets
+// that slot and takes no further units. A later call takes units again.
 func (c *Client) Acquire(ctx context.Context, req AcquireRequest) (Grant, error) {
 	// Older nodes would take a slot despite WithoutSlot, but they refuse AcquireAll.
 	g, err := c.acquire(ctx, []AcquireRequest{req}, req.WithoutSlot)

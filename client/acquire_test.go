@@ -103,8 +103,8 @@ func TestLostAcquireIsFreed(t *testing.T) {
 				if held := limiter.Held(); len(held) != 0 {
 					t.Errorf("held %v", held)
 				}
-				if limiter.Used() != 1 {
-					t.Errorf("%d units taken, want those of the lost call only", limiter.Used())
+				if want := map[client.Policy]uint32{client.FailOpen: 1}[policy]; limiter.Used() != want {
+					t.Errorf("%d units taken, want %d: only a run that has started pays", limiter.Used(), want)
 				}
 				n := len(limiter.Calls("Acquire"))
 				pass(time.Minute)

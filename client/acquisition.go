@@ -51,7 +51,13 @@ func (a *acquisition) decide(ctx context.Context, asked time.Time) (AllGrant, er
 	mayJoin := slices.ContainsFunc(a.reqs, func(r AcquireRequest) bool { return r.RunID != "" && !r.NoJoin })
 	retries := slices.ContainsFunc(a.locks, func(l *runLock) bool { return l.lost != nil })
 	g.repeatable = g.refusal == nil && !mayJoin && !retries
-	return a.client.decideGroup(ctx, g, asked, func(r route) (AllGrant, *Error) { return a.ask(ctx, r) })
+	answer, err := a.client.decideGroup(ctx, g, asked, func(r route) (AllGrant, *Error) { return a.ask(ctx, r) })
+	if answer.Granted && !answer.Decided() {
+		for _, l := range a.locks {
+			l.failedOpen = l.lost != nil
+		}
+	}
+	return answer, err
 }
 
 // group returns what the runs need of their keys' limits.
@@ -62,7 +68,9 @@ func (a *acquisition) group() *group {
 	}
 	for i := range a.reqs {
 		r := &a.reqs[i]
-		g.checks[i] = CheckRequest{Key: r.Key, Tier: r.Tier, Limits: r.Limits, Cost: cmp.Or(r.RequestCost, Cost(0)), Meters: r.Meters}
+		g.checks[i] = CheckRequest{
+			Key: r.Key, Tier: r.Tier, Limits: r.Limits, Organization: r.Organization, Cost: cmp.Or(r.RequestCost, Cost(0)), Meters: r.Meters,
+		}
 		switch {
 		case r.WithoutSlot:
 			g.takes[i] = reservation
@@ -89,9 +97,9 @@ func (a *acquisition) prepare() *Error {
 	if e := a.firstError((*AcquireRequest).validate); e != nil {
 		return e
 	}
-	keys := make([]countedKey, 0, maxTogether)
+	keys := make([]namedKey, 0, maxTogether)
 	for i := range a.reqs {
-		a.runs, keys = append(a.runs, a.reqs[i].proto()), append(keys, countedKeyOf(a.reqs[i].Key, a.reqs[i].Tier))
+		a.runs, keys = append(a.runs, a.reqs[i].proto()), append(keys, namedKeyOf(a.reqs[i].Key, a.reqs[i].Tier))
 	}
 	return checkTogether("runs", keys)
 }
@@ -199,14 +207,19 @@ func (a *acquisition) keepSlots(ctx context.Context, g AllGrant, results []*slui
 	for i := range a.reqs {
 		running = running || a.reqs[i].NoJoin && g.Each[i].Joined
 	}
+	paired := 0 // the index of the run whose lease is paired with the first
+	if !running {
+		paired = a.runToPair(g)
+	}
 	for i := 0; g.Granted && i < len(a.runs); i++ {
 		run, ttl := a.runs[i], millis(a.runs[i].GetTtlMs())
 		a.locks[i].takeOver()
-		s := &slot{
-			client: c, id: results[i].GetLeaseId(), runID: run.GetRunId(), partition: c.topology.Load().partition(run.GetKey()),
-			key: c.denials.hash(run.GetKey()), limits: limitsOf(run.GetTier()), reserved: run.RequestCost,
+		s := c.newSlot(run, results[i].GetLeaseId())
+		if i == 0 && paired > 0 {
+			s.id, s.pairedKey = g.Each[paired].PairedLeaseID, c.denials.hash(countedKeyOfRun(a.runs[paired]))
 		}
 		switch {
+		case i > 0 && i == paired: // the first Lease stands for it
 		case !running:
 			g.Each[i].Lease = c.renewals.addAcquired(newLease(s, ttl), sent.Add(millis(results[i].GetExpiresInMs())))
 			if errors.Is(g.Each[i].Lease.Err(), ErrClosed) {
@@ -221,6 +234,16 @@ func (a *acquisition) keepSlots(ctx context.Context, g AllGrant, results []*slui
 		return AllGrant{}, errRunning("the run is going on already")
 	}
 	return g, nil
+}
+
+// runToPair returns the index of the first request that asks for PairLease and can have it, or 0.
+func (a *acquisition) runToPair(g AllGrant) int {
+	for i := 1; i < len(a.reqs); i++ {
+		if a.reqs[i].PairLease && g.Each[i].PairedLeaseID != "" {
+			return i
+		}
+	}
+	return 0
 }
 
 // errRunning returns an error that is ErrRunning (errors.Is). message says why the call must not join the run.

@@ -33,7 +33,8 @@ type Allowance struct {
 // a decision. Those beyond the allowance fail as with [FailClosed]. Without this option there is no
 // limit. Requests that the limiter decides never count.
 //
-// Each Client counts by itself. A call of CheckAll or AcquireAll counts for its first key. A check
+// Each Client counts by itself. A request with an Organization counts for that, in place of its key.
+// A call of CheckAll or AcquireAll counts for its first key. A check
 // with Cost(0) and no meters needs room in the allowance, and takes nothing from it. So does a
 // read of usage: a call whose checks all have Explain, Cost(0) and 0 units of each meter.
 func WithAllowance(a Allowance) Option {
@@ -101,11 +102,11 @@ func newAllowances(a *Allowance) *allowances {
 
 // take reports whether a request of key may pass, and if so counts it, unless it is a peek. A
 // rejected request counts nowhere, so one busy key can't use up the total.
-func (a *allowances) take(key string, peek bool) bool {
+func (a *allowances) take(key countedKey, peek bool) bool {
 	if a == nil {
 		return true
 	}
-	hash := maphash.String(a.seed, key)
+	hash := key.hash(a.seed)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	now := time.Since(a.born)

@@ -123,7 +123,7 @@ type batch struct {
 // prepare returns the indexes of the checks that must be sent, in order, and sets their requests. The others have their
 // result: an error in errs, or a remembered denial in results. Call it once, before askNodes.
 func (b *batch) prepare() (open []int) {
-	var sent map[string]bool // the keys of open; nil until there is a denial to repeat
+	var sent map[countedKey]bool // the keys of open; nil until there is a denial to repeat
 	for i := range b.checks {
 		if e := b.checks[i].validate(); e != nil {
 			b.errs[i] = inList("checks", i, e)
@@ -133,7 +133,7 @@ func (b *batch) prepare() (open []int) {
 			if sent == nil {
 				sent = b.keysOf(open)
 			}
-			if !sent[b.checks[i].Key] { // else an earlier check of the batch may change what is left
+			if !sent[b.checks[i].counted()] { // else an earlier check of the batch may change what is left
 				b.results[i].Decision, b.decided = d, true
 				continue
 			}
@@ -141,17 +141,17 @@ func (b *batch) prepare() (open []int) {
 		b.requests[i] = b.checks[i].proto()
 		open = append(open, i)
 		if sent != nil {
-			sent[b.checks[i].Key] = true
+			sent[b.checks[i].counted()] = true
 		}
 	}
 	return open
 }
 
 // keysOf returns the keys of the checks with these indexes.
-func (b *batch) keysOf(indexes []int) map[string]bool {
-	keys := make(map[string]bool, len(indexes))
+func (b *batch) keysOf(indexes []int) map[countedKey]bool {
+	keys := make(map[countedKey]bool, len(indexes))
 	for _, i := range indexes {
-		keys[b.checks[i].Key] = true
+		keys[b.checks[i].counted()] = true
 	}
 	return keys
 }
@@ -164,7 +164,7 @@ func (b *batch) keysOf(indexes []int) map[string]bool {
 // after a pause. Checks whose call failed are not among them, as all nodes were tried.
 func (b *batch) askNodes(open []int) (again []int) {
 	top := b.client.topology.Load()
-	askHolders(top, open, func(i int) int { return top.partition(b.checks[i].Key) }, b.askNode)
+	askHolders(top, open, func(i int) int { return top.partition(b.checks[i].counted()) }, b.askNode)
 	again, b.unavailable = b.unavailable, nil
 	slices.Sort(again)
 	return again
@@ -193,7 +193,7 @@ func (b *batch) askNode(part []int, partition int) {
 		for _, i := range part {
 			b.errs[i] = e
 			if e.sent {
-				b.client.denials.noteCounted(b.checks[i].Key, b.asked) // the limiter may have counted it
+				b.client.denials.noteCounted(b.checks[i].counted(), b.asked) // the limiter may have counted it
 			}
 		}
 		return
@@ -218,7 +218,7 @@ func (b *batch) read(i int, r *sluicev1.CheckResult) (Decision, *Error) {
 	if d := r.GetDecision(); d.GetExactness() != 0 {
 		out := readDecision(d)
 		if e := b.checks[i].Meters.checkAnswer(&out, out.Allowed); e != nil {
-			b.client.denials.noteCounted(b.checks[i].Key, b.asked)
+			b.client.denials.noteCounted(b.checks[i].counted(), b.asked)
 			b.client.noteOutcome(b.ctx, b.asked, e)
 			return Decision{}, e
 		}

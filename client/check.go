@@ -27,15 +27,23 @@ type CheckRequest struct {
 	// Explain asks for [Decision].Windows too. The client always sends such a check to the limiter, even if it was
 	// just denied.
 	Explain bool
+	// Organization is the ID of the key's organization, up to 200 bytes. It is optional, and only for a key
+	// that has no limits of its own. The client then calls the node that counts for the organization, which
+	// saves a hop. It also shares remembered denials and the [Allowance] among the organization's keys, so
+	// the ID must be right. The nodes still determine the key's organization themselves.
+	Organization string `json:",omitzero"`
 }
 
 // Cost returns a pointer to n units, for fields where nil has a meaning of its own.
 func Cost(n uint32) *uint32 { return &n }
 
-// validate returns an error if the key or the tier is too long or not UTF-8, or the meters are wrong, else nil. With
+// validate returns an error if the key, the tier or the organization is too long or not UTF-8, or the meters are wrong, else nil. With
 // an error r must not be sent. For other faults see refusal.
 func (r *CheckRequest) validate() *Error {
 	if e := checkText("/key", r.Key, maxText); e != nil {
+		return e
+	}
+	if e := checkText("/organization", r.Organization, maxOrganization); e != nil {
 		return e
 	}
 	if e := checkTier(r.Tier, r.Limits); e != nil || r.Meters.isNone() {
@@ -50,7 +58,9 @@ func (r *CheckRequest) tier() string { return tierText(r.Tier, r.Limits) }
 // proto returns the request as a message. Call validate first. The message has its own copy of Cost: a try may still
 // send it when the call is over, and the caller may change Cost then.
 func (r *CheckRequest) proto() *sluicev1.CheckRequest {
-	return &sluicev1.CheckRequest{Key: r.Key, Tier: r.tier(), Cost: copyOf(r.Cost), Meters: r.Meters.proto(), Explain: r.Explain}
+	return &sluicev1.CheckRequest{
+		Key: r.Key, Tier: r.tier(), Cost: copyOf(r.Cost), Meters: r.Meters.proto(), Explain: r.Explain, Organization: r.Organization,
+	}
 }
 
 // copyOf returns a pointer to a copy of *p, or nil if p is nil.
@@ -155,7 +165,7 @@ func (c *Client) sendCheck(ctx context.Context, s settings, req *CheckRequest, n
 		p = &pendingCall{client: c, reports: make(chan *report, reportsBuffered)}
 	}
 	p.ctx, p.limit = ctx, *limit
-	p.partition = c.topology.Load().partition(req.Key)
+	p.partition = c.topology.Load().partition(req.counted())
 	p.check, p.unary = streamCheck{*req, s.requestID}, needsOwnCall(ctx)
 	if req.Cost != nil {
 		p.cost = *req.Cost
@@ -186,7 +196,7 @@ func (c *Client) sendCheck(ctx context.Context, s settings, req *CheckRequest, n
 // to what the fail policy allows, or returns the error for the caller.
 func (c *Client) failCheck(ctx context.Context, req *CheckRequest, asked time.Time, e *Error, d *Decision) (err error) {
 	if e.sent {
-		c.denials.noteCounted(req.Key, asked) // the limiter may have counted the request
+		c.denials.noteCounted(req.counted(), asked) // the limiter may have counted the request
 	}
 	c.noteOutcome(ctx, asked, e)
 	if undecided(e.GRPC) && hasMetadata(ctx) && !needsOwnCall(ctx) {
@@ -212,6 +222,6 @@ func (c *Client) withoutDecision(ctx context.Context, req *CheckRequest, asked t
 	if closed {
 		return Decision{}, e
 	}
-	err := c.applyPolicy(ctx, req.Key, unitsOf(req.Cost, 1) == 0 && req.Meters.isNone() || req.readsUsage(), e)
+	err := c.applyPolicy(ctx, req.counted(), unitsOf(req.Cost, 1) == 0 && req.Meters.isNone() || req.readsUsage(), e)
 	return Decision{Allowed: err == nil}, err
 }

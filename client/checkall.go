@@ -102,9 +102,9 @@ func (c *Client) checkAll(ctx context.Context, reqs []CheckRequest, asked time.T
 	if e := firstInList("checks", reqs, (*CheckRequest).validate); e != nil {
 		return AllDecision{}, e
 	}
-	keys := make([]countedKey, len(reqs))
+	keys := make([]namedKey, len(reqs))
 	for i := range reqs {
-		keys[i] = countedKeyOf(reqs[i].Key, reqs[i].Tier)
+		keys[i] = namedKeyOf(reqs[i].Key, reqs[i].Tier)
 	}
 	if e := checkTogether("checks", keys); e != nil {
 		return AllDecision{}, e

@@ -163,10 +163,10 @@ func (d *denials) find(r *CheckRequest, now time.Time) *denial {
 	if d.isEmpty(now) || !isRepeatable(r) {
 		return nil
 	}
-	return d.lookUp(r.Key, subjectOf(r), now)
+	return d.lookUp(r.counted(), subjectOf(r), now)
 }
 
-func (d *denials) lookUp(key string, about subject, now time.Time) *denial {
+func (d *denials) lookUp(key countedKey, about subject, now time.Time) *denial {
 	hash := d.hash(key)
 	set := &d.sets[hash%denialSets]
 	for i := range set {
@@ -319,7 +319,7 @@ func (d *denials) noteDecision(r *CheckRequest, out *Decision, asked time.Time) 
 		d.noteDeniedKey(r, out.Reason)
 	}
 	if out.Allowed || out.leastLeft() > 0 {
-		d.noteCounted(r.Key, asked)
+		d.noteCounted(r.counted(), asked)
 	} else {
 		d.remember(r, out, asked)
 	}
@@ -332,7 +332,7 @@ func (d *denials) remember(r *CheckRequest, out *Decision, asked time.Time) {
 	}
 	about := subjectOf(r)
 	about.tier = strings.Clone(about.tier)
-	e := newDenial(d.hash(r.Key), about, *out, asked, time.Now())
+	e := newDenial(d.hash(r.counted()), about, *out, asked, time.Now())
 	e.decision.age(0) // the caller keeps out
 	d.storeUnlessChanged(e, asked)
 }
@@ -351,18 +351,18 @@ func (d *denials) storeUnlessChanged(e *denial, asked time.Time) {
 
 // noteCounted must be called when the limiter has counted units of key, or may have, for a call that was made at asked.
 // A key has one history, so what passes in one tier makes the wait in another longer.
-func (d *denials) noteCounted(key string, asked time.Time) {
+func (d *denials) noteCounted(key countedKey, asked time.Time) {
 	if !d.isEmpty(asked) {
 		d.outdate(d.hash(key))
 	}
 }
 
 // hash returns the hash of a key, by which it is known here. For a nil d it returns 0.
-func (d *denials) hash(key string) uint64 {
+func (d *denials) hash(key countedKey) uint64 {
 	if d == nil {
 		return 0
 	}
-	return maphash.String(d.seed, key)
+	return key.hash(d.seed)
 }
 
 // outdate makes all denials of a key invalid, so that its next check asks the limiter. hash is what d.hash returns for the

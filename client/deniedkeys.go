@@ -24,8 +24,9 @@ const (
 	deniedKeySets = 1 << 12
 )
 
-// A deniedKey is an entry for one key in one tier. Two keys may race for an entry, and the one that
-// loses is stored by its next denial.
+// A deniedKey is an entry for one key in one tier. It is never that of the key's organization, because
+// a revoked key must not make the others fail closed. Two keys may race for an entry, and the one
+// that loses is stored by its next denial.
 type deniedKey struct {
 	hash  atomic.Uint64
 	until atomic.Int64 // counted from denials.born
@@ -35,7 +36,7 @@ type deniedKeySet [denialWays]deniedKey
 
 // deniedKeyOf returns the entry of r's key and tier, or else the entry to replace, and r's hash.
 func (d *denials) deniedKeyOf(r *CheckRequest) (entry *deniedKey, hash uint64) {
-	hash = maphash.Comparable(d.seed, [2]uint64{d.hash(r.Key), d.hash(r.tier())})
+	hash = maphash.Comparable(d.seed, [2]uint64{maphash.String(d.seed, r.Key), maphash.String(d.seed, r.tier())})
 	set := &d.deniedKeys[hash%deniedKeySets]
 	entry = &set[0]
 	for i := range set {

@@ -63,7 +63,8 @@ package client
 //
 //	a call's time and turn   timelimit.go has the deadline, which delay.go moves; keyqueue.go holds back the calls of a busy
 //	                         key; group.go leads CheckAll and acquisitions through these steps, as check.go does a check
-//	members and who decides  members.go picks a node, watch.go learns the members, node.go and resolver.go connect to one
+//	members and who decides  members.go picks a node, watch.go learns the members, node.go and resolver.go connect to one;
+//	                         countedkey.go says whether a request counts for its key or its organization
 //	a stream for each node   stream.go gathers checks, streamwriter.go sends them, wire.go has their bytes;
 //	                         denials.go spares a node the checks of a key that has nothing left; lookup.go repeats
 //	                         a check whose key the node is still looking up

@@ -37,7 +37,7 @@ const (
 // decideGroup returns a remembered denial, the answer that ask gets from the nodes, or what the
 // fail policy says. asked is when the caller made the call, and the timeout begins now.
 func (c *Client) decideGroup(ctx context.Context, g *group, asked time.Time, ask func(route) (AllGrant, *Error)) (AllGrant, error) {
-	r := c.routeTo(ctx, c.topology.Load().partition(g.checks[0].Key), c.timeoutOf(ctx))
+	r := c.routeTo(ctx, c.topology.Load().partition(g.checks[0].counted()), c.timeoutOf(ctx))
 	var answer AllGrant
 	if ctx.Err() == nil {
 		find := func(now time.Time) *denial { return c.denials.findGroup(g, now) }
@@ -78,7 +78,7 @@ func (c *Client) askInTurn(ctx context.Context, g *group, r route, ask func(rout
 	answer, e := ask(r)
 	for i := range g.checks {
 		if g.takes[i] != slotOnly && (answer.Granted || e != nil && e.sent) {
-			c.denials.noteCounted(g.checks[i].Key, sent)
+			c.denials.noteCounted(g.checks[i].counted(), sent)
 		}
 		if e == nil && !answer.Each[i].Granted {
 			c.denials.noteDeniedKey(&g.checks[i], answer.Each[i].Reason)
@@ -115,7 +115,7 @@ func (c *Client) failGroup(ctx context.Context, g *group, asked time.Time, e *Er
 	if closed {
 		return AllGrant{}, e
 	}
-	if err := c.applyPolicy(ctx, g.checks[0].Key, g.readsUsage(), e); err != nil {
+	if err := c.applyPolicy(ctx, g.checks[0].counted(), g.readsUsage(), e); err != nil {
 		return AllGrant{}, err
 	}
 	return AllGrant{Granted: true, Each: slices.Repeat([]Grant{{Granted: true}}, len(g.checks))}, nil
@@ -138,11 +138,11 @@ func (d *denials) groupSubject(g *group) subject {
 	}
 	for i := range g.checks {
 		r := &g.checks[i]
-		var numbers [5]byte
+		var numbers [13]byte
 		binary.BigEndian.PutUint32(numbers[:], r.unitsNeeded(""))
 		numbers[4] = byte(g.takes[i])
+		binary.BigEndian.PutUint64(numbers[5:], d.hash(r.counted()))
 		_, _ = h.Write(numbers[:])
-		write(r.Key)
 		write(r.tier())
 		for name := range r.Meters.All() {
 			write(name)
@@ -159,7 +159,7 @@ func (d *denials) findGroup(g *group, now time.Time) *denial {
 	}
 	about := d.groupSubject(g)
 	for i := range g.checks {
-		if e := d.lookUp(g.checks[i].Key, about, now); e != nil && !g.exceedsAMeter(e.group) {
+		if e := d.lookUp(g.checks[i].counted(), about, now); e != nil && !g.exceedsAMeter(e.group) {
 			return e
 		}
 	}
@@ -200,7 +200,7 @@ func (d *denials) rememberGroup(g *group, answer AllGrant, asked time.Time) {
 		return
 	}
 	now := time.Now()
-	e := newDenial(d.hash(g.checks[tightest].Key), d.groupSubject(g), Decision{RetryAfter: min(shortest, denial.RetryAfter)}, asked, now)
+	e := newDenial(d.hash(g.checks[tightest].counted()), d.groupSubject(g), Decision{RetryAfter: min(shortest, denial.RetryAfter)}, asked, now)
 	e.group = answer.aged(0)
 	d.storeUnlessChanged(e, asked)
 }

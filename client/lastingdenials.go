@@ -86,7 +86,7 @@ func (d *denials) findLasting(r *CheckRequest, now time.Time) (Decision, bool) {
 		return Decision{}, false
 	}
 	var longest *lastingDenial
-	key := d.hash(r.Key)
+	key := d.hash(r.counted())
 	set := &d.lasting[key%denialSets]
 	for i := range set {
 		e := set[i].Load()
@@ -112,7 +112,7 @@ func (d *denials) hasLasting(now time.Time) bool {
 func (d *denials) updateLasting(r *CheckRequest, out *Decision, asked time.Time) {
 	if d.hasLasting(asked) {
 		// Responses are handled in any order, so only a later call can refute a denial.
-		d.dropLasting(d.hash(r.Key), func(e *lastingDenial) bool { return !asked.Before(e.known) && e.isRefutedBy(r, out) })
+		d.dropLasting(d.hash(r.counted()), func(e *lastingDenial) bool { return !asked.Before(e.known) && e.isRefutedBy(r, out) })
 	}
 	switch {
 	case d == nil:
@@ -193,7 +193,7 @@ func (d *Decision) denialFor(s shortage) Decision {
 
 // noteLastUnit stores a dormant denial, unless a real one has overtaken the response.
 func (d *denials) noteLastUnit(r *CheckRequest, out *Decision) {
-	one := CheckRequest{Key: r.Key, Tier: r.Tier, Limits: r.Limits}
+	one := CheckRequest{Key: r.Key, Tier: r.Tier, Limits: r.Limits, Organization: r.Organization}
 	if _, denied := d.findLasting(&one, time.Now()); !denied {
 		e := d.newLasting(&one, "", out.denialFor(shortage{wait: out.Reset, renewal: out.ResetAt}))
 		e.dormant = true
@@ -203,7 +203,7 @@ func (d *denials) noteLastUnit(r *CheckRequest, out *Decision) {
 
 // confirmDormant makes the dormant denial of r's key and tier a real one.
 func (d *denials) confirmDormant(r *CheckRequest) {
-	key := d.hash(r.Key)
+	key := d.hash(r.counted())
 	set := &d.lasting[key%denialSets]
 	for i := range set {
 		if e := set[i].Load(); e != nil && e.key == key && e.dormant && e.covers(r) {
@@ -244,7 +244,7 @@ func (d *denials) newLasting(r *CheckRequest, meter string, denial Decision) *la
 	now := time.Now()
 	return &lastingDenial{
 		deniedAnswer: deniedAnswer{denial, now.Add(denial.RetryAfter)},
-		key:          d.hash(r.Key), tier: strings.Clone(r.tier()), meter: meter, units: r.unitsNeeded(meter), known: now,
+		key:          d.hash(r.counted()), tier: strings.Clone(r.tier()), meter: meter, units: r.unitsNeeded(meter), known: now,
 	}
 }
 

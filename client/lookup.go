@@ -35,7 +35,7 @@ func (c *Client) awaitLookup(ctx context.Context, n *node, req *CheckRequest, li
 	defer cancel()
 	answer, e := checkUnary(ctx, n, *req)
 	if e != nil || req.Meters.checkAnswer(&answer, answer.Allowed) != nil {
-		c.denials.noteCounted(req.Key, sent) // the node may have counted it
+		c.denials.noteCounted(req.counted(), sent) // the node may have counted it
 		return
 	}
 	n.noteAnswer(time.Now())

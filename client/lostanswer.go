@@ -35,11 +35,13 @@ var errLostAnswer = errors.New("the answer to Acquire was lost")
 // for that. A slot that may stay taken is added to c.unfreed. The caller must hold l, the lock of the run, and keeps it. run
 // is the request whose answer was lost. It becomes l.lost, and a retry then gets its Attempt. freeLostRun does not block.
 func (c *Client) freeLostRun(ctx context.Context, l *runLock, run *sluicev1.AcquireRequest) {
+	l.failedOpen = l.failedOpen && l.lost.GetAttempt() == run.GetAttempt() // a retry is about the same lease
 	l.lost, l.attempt = run, run.GetAttempt()
 	ttl := millis(run.GetTtlMs())
 	expires := time.Now().Add(ttl)
-	if run.GetWithoutSlot() || len(run.GetMeters()) > 0 {
-		// A slot frees itself, but reserved units would stay counted for their whole window.
+	if run.GetWithoutSlot() || len(run.GetMeters()) > 0 || run.GetRequestCost() > 1 {
+		// A slot frees itself, but reserved units would stay counted for their whole window. A single
+		// request isn't worth one of the maxLostRuns for that long.
 		expires = expires.Add(maxLeaseExtension)
 	}
 	c.runLocks.use(l.key)
@@ -75,9 +77,14 @@ func (c *Client) freeLostRun(ctx context.Context, l *runLock, run *sluicev1.Acqu
 // slot, as the token may have expired, or the policy may have changed, since the lost call.
 func (c *Client) releaseRun(ctx context.Context, l *runLock) bool {
 	run := l.lost
-	s := &slot{client: c, partition: c.topology.Load().partition(run.GetKey()), used: unused(run.GetMeters())}
+	// The slot has no key, so its release drops no remembered denial: the lost call may have taken nothing.
+	s := &slot{client: c, partition: c.topology.Load().partition(countedKeyOfRun(run)), used: unused(run.GetMeters())}
+	if run.GetRequestCost() > 0 && !l.failedOpen {
+		s.cost = Cost(0)
+	}
 	again := &sluicev1.AcquireRequest{
-		Key: run.GetKey(), Tier: run.GetTier(), RunId: run.GetRunId(), TaskId: run.GetTaskId(), Attempt: run.GetAttempt(),
+		Key: run.GetKey(), Tier: run.GetTier(), Organization: run.GetOrganization(),
+		RunId: run.GetRunId(), TaskId: run.GetTaskId(), Attempt: run.GetAttempt(),
 		WithoutSlot: run.GetWithoutSlot(), TtlMs: uint32(minTTL.Milliseconds()), // in case the lost call took no slot
 	}
 	if again.WithoutSlot {
@@ -98,12 +105,12 @@ func (c *Client) releaseRun(ctx context.Context, l *runLock) bool {
 
 // A runKey identifies a run.
 type runKey struct {
-	key   countedKey
+	key   namedKey
 	runID string
 }
 
 func runKeyOf(run *sluicev1.AcquireRequest) runKey {
-	return runKey{countedKeyOf(run.GetKey(), run.GetTier()), run.GetRunId()}
+	return runKey{namedKeyOf(run.GetKey(), run.GetTier()), run.GetRunId()}
 }
 
 // A runLock lets one call at a time speak to the limiter about a run. Without it freeLostRun could release the lease that a
@@ -118,6 +125,8 @@ type runLock struct {
 
 	lost    *sluicev1.AcquireRequest // the last request whose answer was lost; nil: no slot is left to free
 	attempt uint64                   // with which a retry gets the lease of lost; 0: there is none
+
+	failedOpen bool // the fail policy has let the run of lost start, so its RequestCost stays counted
 }
 
 // runLocks has the lock of each run that is in use. The zero value has none.

@@ -24,11 +24,15 @@ type topology struct {
 }
 
 // partition returns the number of the key's partition, or anywhere if partitions are not known.
-func (t *topology) partition(key string) int {
+func (t *topology) partition(key countedKey) int {
 	if len(t.holders) == 0 {
 		return anywhere
 	}
-	return int(siphash.Hash(t.k0, t.k1, []byte(key)) % uint64(len(t.holders)))
+	k0, k1 := t.k0, t.k1
+	if key.isOrganization { // as in limiter.Hasher.Organization
+		k0, k1 = k1, k0
+	}
+	return int(siphash.Hash(k0, k1, []byte(key.name)) % uint64(len(t.holders)))
 }
 
 // holder returns the node that decides for a partition, or nil if that is not known, as for anywhere. The node may be

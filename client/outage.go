@@ -98,7 +98,7 @@ func (c *Client) lastingDenial(r *CheckRequest, e *Error, now time.Time) (Decisi
 
 // applyPolicy returns nil if a request of key, whose call failed with e, passes without a decision.
 // It counts the request against the allowance, unless it is a peek or is rejected anyway.
-func (c *Client) applyPolicy(ctx context.Context, key string, peek bool, e *Error) error {
+func (c *Client) applyPolicy(ctx context.Context, key countedKey, peek bool, e *Error) error {
 	if c.policy == FailClosed || e.queued {
 		return e
 	}

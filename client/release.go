@@ -118,7 +118,11 @@ func (s *slot) sendRelease(ctx context.Context, timeout time.Duration, once bool
 	r.once = once
 	res, e := invoke(ctx, s.client, r, sluicev1.RateLimiterServiceClient.Release, req)
 	if res.GetSettled() || res.GetMetersSettled() {
-		s.client.denials.noteSettled(s.key, res.GetSettled() && (s.reserved == nil || unitsOf(cost, 0) < uint64(*s.reserved)))
+		refunded := res.GetSettled() && (s.reserved == nil || unitsOf(cost, 0) < uint64(*s.reserved))
+		s.client.denials.noteSettled(s.key, refunded)
+		if s.pairedKey != 0 {
+			s.client.denials.noteSettled(s.pairedKey, refunded)
+		}
 	}
 	switch {
 	case e != nil && e.GRPC != codes.FailedPrecondition:

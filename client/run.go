@@ -28,6 +28,8 @@ type RunRequest struct {
 	// TTL is how long the slot stays taken if this process dies: 1 s to 10 min. 0: DefaultTTL. A run may take longer:
 	// its lease is renewed.
 	TTL time.Duration
+	// Organization as in CheckRequest.
+	Organization string `json:",omitzero"`
 }
 
 // Start asks for a slot and the run's units, and gets both or neither. If Granted is true the run may start, and you
@@ -52,7 +54,7 @@ func (c *Client) Start(ctx context.Context, req RunRequest) (Grant, error) {
 	}
 	return c.Acquire(ctx, AcquireRequest{
 		Key: req.Key, Tier: req.Tier, Limits: req.Limits, RunID: req.ID, NoJoin: true, TaskID: req.TaskID, TTL: req.TTL,
-		RequestCost: cost, Meters: req.Meters,
+		RequestCost: cost, Meters: req.Meters, Organization: req.Organization,
 	})
 }
 

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
 // A slot is the slot of one run as this client knows it. Each holder has a Lease of its own, and the client renews the
@@ -22,6 +24,8 @@ type slot struct {
 	partition int     // of the run's key, or anywhere
 	key       uint64  // the hash of that key, as denials has it; 0 if this client knows only the id
 	reserved  *uint32 // the RequestCost; nil if there was none, or if this client knows only the id
+	// pairedKey is the hash of the organization if id stands for its lease too, and otherwise 0.
+	pairedKey uint64
 
 	// The rest is guarded by client.renewals.mu.
 
@@ -39,6 +43,15 @@ type slot struct {
 	dueAt   time.Time     // when to renew it
 	failed  int           // renewals that failed since the last that succeeded
 	err     error         // of the last renewal; when the slot is lost, why
+}
+
+// newSlot returns the slot of a run whose lease has this id.
+func (c *Client) newSlot(run *sluicev1.AcquireRequest, id string) *slot {
+	key := countedKeyOfRun(run)
+	return &slot{
+		client: c, id: id, runID: run.GetRunId(), partition: c.topology.Load().partition(key),
+		key: c.denials.hash(key), limits: limitsOf(run.GetTier()), reserved: run.RequestCost,
+	}
 }
 
 // hasOwnCost reports whether s has another RequestCost than first. To have none differs from each number.

@@ -199,8 +199,8 @@ func TestLostAnswerOfAcquireAllTakesNothing(t *testing.T) {
 			t.Fatalf("%v, held %v", err, limiter.Held())
 		}
 		pass(5 * time.Second)
-		if len(limiter.Held()) != 0 || limiter.Used() != 10 {
-			t.Errorf("5 s later: held %v, used %d, want the 10 of the run", limiter.Held(), limiter.Used())
+		if len(limiter.Held()) != 0 || limiter.Used() != 0 {
+			t.Errorf("5 s later: held %v, used %d", limiter.Held(), limiter.Used())
 		}
 	})
 }

@@ -23,10 +23,10 @@ func TestPartitionIsSipHash(t *testing.T) {
 	}
 	const hash uint64 = 0xa129ca6149be45e5
 	top := &topology{k0: k0, k1: k1, holders: make([]*node, 4093)}
-	if got := top.partition(string(message)); got != int(hash%4093) {
+	if got := top.partition(countedKey{name: string(message)}); got != int(hash%4093) {
 		t.Errorf("partition %d, want %d", got, hash%4093)
 	}
-	if got := (&topology{}).partition("k"); got != anywhere {
+	if got := (&topology{}).partition(countedKey{name: "k"}); got != anywhere {
 		t.Errorf("without partitions: %d", got)
 	}
 }

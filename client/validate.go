@@ -27,6 +27,8 @@ const (
 	maxText    = 256 // a key, run id or task id, or limits with meters
 	maxTier    = 64
 	maxLeaseID = 128
+
+	maxOrganization = 200
 )
 
 // checkText returns an error if s is too long for the API or not UTF-8, else nil, also for an empty s. pointer is the
@@ -106,19 +108,9 @@ func checkMeterLimits(text string) *Error {
 // maxTogether is how many keys the limiter decides together.
 const maxTogether = 8
 
-// A countedKey is what the limiter counts for. An API key and an organization of the same name are two keys.
-type countedKey string
-
-func countedKeyOf(key, tier string) countedKey {
-	if tier == tierfield.Organization {
-		return countedKey("\xff" + key) // no key begins so, as keys are UTF-8
-	}
-	return countedKey(key)
-}
-
 // checkTogether returns an error if there are not 1 to 8 keys, or one is there twice; else nil. list is the name of their
 // field in the message, such as checks. The limiter would refuse these too, but such a request must not pass in an outage.
-func checkTogether(list string, keys []countedKey) *Error {
+func checkTogether(list string, keys []namedKey) *Error {
 	if len(keys) < 1 || len(keys) > maxTogether {
 		return errField(contract.ValidationError, "/"+list, fmt.Sprintf("has %d items, must have 1 to %d", len(keys), maxTogether))
 	}

@@ -74,6 +74,9 @@ func (r *streamCheck) size() (n int) {
 	for name, units := range r.Meters.All() {
 		n += 1 + protowire.SizeBytes(meterSize(name, units))
 	}
+	if r.Organization != "" {
+		n += 1 + protowire.SizeBytes(len(r.Organization))
+	}
 	return n
 }
 
@@ -104,6 +107,9 @@ func (r *streamCheck) append(b []byte) []byte {
 		b = protowire.AppendVarint(append(b, 6<<3|byte(protowire.BytesType)), uint64(meterSize(name, units)))
 		b = protowire.AppendString(append(b, 1<<3|byte(protowire.BytesType)), name)
 		b = protowire.AppendVarint(append(b, 2<<3), uint64(units))
+	}
+	if r.Organization != "" {
+		b = protowire.AppendString(append(b, 7<<3|byte(protowire.BytesType)), r.Organization)
 	}
 	return b
 }

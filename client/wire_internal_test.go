@@ -27,6 +27,7 @@ func TestStreamRequestIsProtobuf(t *testing.T) {
 				r.Cost = Cost(rapid.Uint32().Draw(t, "cost"))
 			}
 			r.Meters = MetersOf(rapid.MapOf(rapid.StringMatching(`[a-z][a-z0-9-]{0,31}`), rapid.Uint32()).Draw(t, "meters"))
+			r.Organization = rapid.String().Draw(t, "organization")
 			id := rapid.String().Draw(t, "request id")
 			m.checks = append(m.checks, streamCheck{r, id})
 			want.Checks = append(want.Checks, r.proto())
@@ -50,7 +51,7 @@ func TestCheckWithoutMetersAllocatesNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	check, b, cache := streamCheck{CheckRequest: CheckRequest{Key: "k", Limits: PerMinute(600).Runs(1)}}, make([]byte, 0, 100), newDenials()
+	check, b, cache := streamCheck{CheckRequest: CheckRequest{Key: "k", Organization: "acme", Limits: PerMinute(600).Runs(1)}}, make([]byte, 0, 100), newDenials()
 	allocs := testing.AllocsPerRun(10, func() {
 		var d Decision
 		if check.validate() != nil || len(check.append(b)) != check.size() || !d.parse(answer) || check.Meters.checkAnswer(&d, true) != nil {

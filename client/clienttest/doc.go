@@ -28,6 +28,10 @@
 // A request that every node refuses, such as one with client.PerMinute(0), fails here too. The limiter has no policy, so it
 // takes any name that a tier or a meter can have.
 //
+// An organization is a key like any other: pass its ID to the methods above. A request counts for it if it has the tier
+// @organization, or names it in its Organization field. As on a node, denials say whether the key or its organization
+// is the cause, and one lease ID can stand for the leases of both (client.AcquireRequest.PairLease).
+//
 // A denial lasts, with the same RetryAfter, until the test ends it, however slowly the test runs. To test code that
 // waits and tries again, use a bubble of testing/synctest: call New in it, and Allow by time.AfterFunc.
 package clienttest

@@ -51,6 +51,7 @@ func New(t testing.TB) *Limiter {
 	t.Helper()
 	l := &Limiter{t: t, fake: fakelimiter.Start(t, grpc.MaxHeaderListSize(maxMetadata)), keys: map[string]*rules{}}
 	l.fake.Decide, l.fake.Grant, l.fake.Return = l.decide, l.grant, l.giveBack
+	l.fake.SetsSubjects = true
 	l.fake.Wait = time.Minute                                           // of meters
 	l.fake.Before("CheckStream", fakelimiter.Fail(codes.Unimplemented)) // so that no check waits for others
 	for _, method := range []string{"Check", "batched", "CheckAll", "Acquire", "AcquireAll"} {
@@ -71,7 +72,7 @@ func (l *Limiter) logUnusedKeys() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for key := range l.keys {
-		if !slices.ContainsFunc(l.requests, func(r Request) bool { return r.Key == key }) {
+		if !slices.ContainsFunc(l.requests, func(r Request) bool { return r.Key == key || r.Organization == key }) {
 			l.t.Logf("clienttest: the test said what becomes of the key %q, and none of its %d requests had that key", key, len(l.requests))
 		}
 	}
@@ -197,6 +198,15 @@ func (l *Limiter) rulesLocked(key string) *rules {
 	return r
 }
 
+// rulesOfLocked returns the rules that decide about a request. They are those of its Organization, if it
+// has one, unless the test has denied or refused the key itself.
+func (l *Limiter) rulesOfLocked(req fakelimiter.Item) *rules {
+	if own := l.rulesLocked(req.GetKey()); own.reason != client.NotDenied {
+		return own
+	}
+	return l.rulesLocked(fakelimiter.CountedKey(req))
+}
+
 // Lose ends a lease, as if it had not been renewed in time. It blocks until all clients that hold the lease have lost
 // it (client.Lease.Lost). The slot is free then. The test fails if lease is nil or over already, or if the limiter is down.
 func (l *Limiter) Lose(lease *client.Lease) {
@@ -276,6 +286,8 @@ type Request struct {
 	TaskID    string // of a run
 	RequestID string // see client.WithRequestID; empty: there was none
 	Meters    client.Meters
+
+	Organization string // see client.CheckRequest
 }
 
 // Requests returns all requests and runs about which clients have asked so far, in order, whatever the answer was.
@@ -313,10 +325,13 @@ func (l *Limiter) receive(ctx context.Context, req proto.Message) error {
 func requestsIn(message proto.Message) (all []Request) {
 	switch m := message.(type) {
 	case *sluicev1.CheckRequest:
-		return []Request{{Key: m.GetKey(), Tier: m.GetTier(), Cost: costOf(m), Meters: client.MetersOf(m.GetMeters())}}
+		return []Request{{
+			Key: m.GetKey(), Tier: m.GetTier(), Cost: costOf(m), Meters: client.MetersOf(m.GetMeters()), Organization: m.GetOrganization(),
+		}}
 	case *sluicev1.AcquireRequest:
 		return []Request{{
 			Key: m.GetKey(), Tier: m.GetTier(), Cost: m.GetRequestCost(), Meters: client.MetersOf(m.GetMeters()), RunID: m.GetRunId(), TaskID: m.GetTaskId(),
+			Organization: m.GetOrganization(),
 		}}
 	case *sluicev1.CheckAllRequest:
 		for _, one := range m.GetChecks() {
@@ -345,14 +360,14 @@ func (l *Limiter) failIfDown(context.Context, proto.Message) error {
 func (l *Limiter) decide(req *sluicev1.CheckRequest) *sluicev1.Decision {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.rulesLocked(req.GetKey()).decide(req, false)
+	return l.rulesOfLocked(req).decide(req, false)
 }
 
 // grant decides whether a run may start while its key has inUse others. It counts the units if so, and locks l.mu.
 func (l *Limiter) grant(req *sluicev1.AcquireRequest, inUse int) *sluicev1.AcquireResponse {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.rulesLocked(req.GetKey()).grant(req, uint32(inUse))
+	return l.rulesOfLocked(req).grant(req, uint32(inUse))
 }
 
 // giveBack gives units of key back that decide or grant has counted, or counts more if units is negative. It locks l.mu.

@@ -62,10 +62,14 @@ type Config struct {
 
 	// Also returns further keys whose limits a request must fit, such as that of the organization which its API key
 	// belongs to, or one for the route: the request passes and counts for all, or for none. A run takes a slot of each key,
-	// so the tier of each must allow runs. The slots of further keys come free when the handler returns, also if the run
-	// goes on. If a Cost is nil, it is that of the request, also after [SetCost]. Any other Cost stays as it is. In the
-	// same way a key without Meters has those of the request and of Usage, also after [SetMeter]. Also is called if Key returned no
-	// error. nil: there are none.
+	// so the tier of each must allow runs. If a Cost is nil, it is that of the request, also after [SetCost]. Any other
+	// Cost stays as it is. In the same way a key without Meters has those of the request and of Usage, also after
+	// [SetMeter]. Also is called if Key returned no error. nil: there are none.
+	//
+	// The request's lease also stands for the first key with the tier @organization that has no Cost or Meters of its
+	// own. If the run goes on after the handler has returned, that organization keeps its slot and is charged what the
+	// worker settles. The slots of all other keys come free when the handler returns. With nodes of 0.2.0, so does the
+	// organization's.
 	Also func(*http.Request) []client.CheckRequest
 
 	// RunID returns a name for a run, unique within its key. Clients of the API may choose it, as by the header

@@ -130,7 +130,7 @@ func (m *middleware) admit(w *reply.Writer, r *http.Request, next http.Handler, 
 
 func (m *middleware) setHeaders(w *reply.Writer, req *request, verdict *admit.Verdict) {
 	now := time.Now()
-	limits := m.known.Limits(req.Key, m.limit(req.Tier), verdict, now)
+	limits := m.known.Limits(req.Key, req.Organization, m.limit(req.Tier), verdict, now)
 	w.KeepHeaders(limits.Set(w.Header(), now))
 }
 

@@ -61,7 +61,7 @@ func acquire(ctx context.Context, l Limiter, req Request) (Verdict, *Ticket) {
 		if waitsForRenewal(amounts, all) {
 			break // another call would get the same wait, and count as a second denial
 		}
-		if all.Granted && giveBack(ctx, all, checks) != nil {
+		if all.Granted && giveBack(ctx, all.Each, checks) != nil {
 			id, returning = runID(ctx, "", req.Key), true // the client keeps trying, and until then the run goes on
 		}
 		refitted := req.withTokens(amounts)
@@ -82,7 +82,7 @@ func acquire(ctx context.Context, l Limiter, req Request) (Verdict, *Ticket) {
 	}
 	if all.Granted {
 		return v, &Ticket{
-			ctx: ctx, also: req.Also, reserved: checks[0].Meters, grants: all.Each,
+			ctx: ctx, also: req.Also, checks: checks, grants: all.Each,
 			reserves: req.Reserve || req.Tokens != nil, returning: returning,
 		}
 	}
@@ -96,8 +96,10 @@ func acquireAll(ctx context.Context, l Limiter, req *Request, checks []client.Ch
 	runs := make([]client.AcquireRequest, len(checks))
 	for i, c := range checks {
 		runs[i] = client.AcquireRequest{
-			Key: c.Key, Tier: c.Tier, Limits: c.Limits, RunID: id, NoJoin: true, TTL: req.TTL,
+			Key: c.Key, Tier: c.Tier, Limits: c.Limits, Organization: c.Organization, RunID: id, NoJoin: true, TTL: req.TTL,
 			RequestCost: c.Cost, Meters: c.Meters, WithoutSlot: !req.Run,
+			// A worker's settlement counts for both leases of a pair, so both must have the same units.
+			PairLease: i > 0 && req.Also[i-1].Cost == nil && req.hasRequestMeters(i),
 		}
 	}
 	if len(runs) == 1 {
@@ -190,8 +192,8 @@ func smallestWindow(state client.MeterState) client.WindowState {
 }
 
 // giveBack releases leases so that nothing of what checks took stays counted.
-func giveBack(ctx context.Context, granted client.AllGrant, checks []client.CheckRequest) (err error) {
-	for i, g := range granted.Each {
+func giveBack(ctx context.Context, grants []client.Grant, checks []client.CheckRequest) (err error) {
+	for i, g := range grants {
 		var none client.Meters
 		for name := range checks[i].Meters.All() {
 			none = none.And(client.Meter(name, 0))

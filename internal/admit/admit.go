@@ -33,9 +33,12 @@ var errOneKey = errors.New("the limiter can't decide about several keys together
 // A Request says what an HTTP request takes from its limits.
 type Request struct {
 	Key, Tier string
-	Cost      uint32
-	Meters    client.Meters
-	Tokens    *Tokens // nil: it is not a request to a model
+	// Organization is set if the key has only the limits of this organization, as in client.CheckRequest.
+	Organization string
+
+	Cost   uint32
+	Meters client.Meters
+	Tokens *Tokens // nil: it is not a request to a model
 	// MoreTokens are reserved in a second meter, and fitted to that meter's limits. They need Tokens.
 	MoreTokens *Tokens
 
@@ -81,7 +84,9 @@ func hasEnded(ctx context.Context) bool {
 
 // own returns what the request takes from its own key, without Tokens.
 func (r *Request) own() client.CheckRequest {
-	return client.CheckRequest{Key: r.Key, Tier: r.Tier, Cost: client.Cost(min(r.Cost, MaxCost)), Meters: r.Meters}
+	return client.CheckRequest{
+		Key: r.Key, Tier: r.Tier, Organization: r.Organization, Cost: client.Cost(min(r.Cost, MaxCost)), Meters: r.Meters,
+	}
 }
 
 // checks returns what the request takes from each key, its own first, without Tokens.

@@ -56,8 +56,14 @@ type MeterLimit struct {
 
 // Limits returns the numbers for the response to a request of key, and remembers them. Without a
 // decision they are the last that are known, or else limit for requests and zeros for meters.
-func (l *LastKnown) Limits(key string, limit uint32, v *Verdict, now time.Time) Limits {
-	limits := Limits{Requests: l.Numbers(key, limit, v.Decision, now), denied: !v.Allowed}
+//
+// organization is as in a Request. The keys that have one share its numbers.
+func (l *LastKnown) Limits(key, organization string, limit uint32, v *Verdict, now time.Time) Limits {
+	id := counter{key: key}
+	if organization != "" {
+		id = counter{organization: organization}
+	}
+	limits := Limits{Requests: l.numbers(id, limit, v.Decision, now), denied: !v.Allowed}
 	named := v.meters
 	for i := range v.checks {
 		named = named.And(v.checks[i].Meters)
@@ -68,7 +74,8 @@ func (l *LastKnown) Limits(key string, limit uint32, v *Verdict, now time.Time) 
 			continue
 		}
 		d := client.Decision{Limit: state.Limit, Remaining: state.Remaining, Reset: state.Reset, ResetAt: state.ResetAt, Exactness: v.Decision.Exactness}
-		numbers := l.Numbers(key+"\xff"+name, 0, d, now) // no key has that byte, as keys are UTF-8
+		id.meter = name
+		numbers := l.numbers(id, 0, d, now)
 		limits.Meters = append(limits.Meters, MeterLimit{numbers, name, state.Reason != client.NotDenied})
 	}
 	return limits

@@ -25,6 +25,9 @@ type LastKnown struct {
 	recent, older map[uint64]known
 }
 
+// A counter names the request windows or a meter, of either a key or an organization.
+type counter struct{ key, organization, meter string }
+
 type known struct {
 	limit, remaining uint32
 	reset            time.Time
@@ -38,6 +41,10 @@ func NewLastKnown(size int) *LastKnown {
 // Numbers returns the numbers of d, and remembers them. If d has none, it returns the last that
 // are known about key, or else limit.
 func (l *LastKnown) Numbers(key string, limit uint32, d client.Decision, now time.Time) Numbers {
+	return l.numbers(counter{key: key}, limit, d, now)
+}
+
+func (l *LastKnown) numbers(key counter, limit uint32, d client.Decision, now time.Time) Numbers {
 	if d.Decided() && d.Limit > 0 {
 		n := Numbers{contract.RateLimit{Limit: d.Limit, Remaining: d.Remaining, Reset: d.Reset}, d.ResetAt}
 		l.keep(key, known{d.Limit, d.Remaining, n.Origin(now).Add(d.Reset)})
@@ -53,11 +60,11 @@ func (l *LastKnown) Numbers(key string, limit uint32, d client.Decision, now tim
 	return Numbers{RateLimit: contract.RateLimit{Limit: k.limit, Remaining: k.remaining, Reset: max(0, k.reset.Sub(now))}}
 }
 
-func (l *LastKnown) find(key string) (k known, ok bool) {
+func (l *LastKnown) find(key counter) (k known, ok bool) {
 	if l == nil {
 		return k, false
 	}
-	id := maphash.String(l.seed, key)
+	id := maphash.Comparable(l.seed, key)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if k, ok = l.recent[id]; !ok {
@@ -67,11 +74,11 @@ func (l *LastKnown) find(key string) (k known, ok bool) {
 }
 
 // keep remembers k for key. It may forget older entries.
-func (l *LastKnown) keep(key string, k known) {
+func (l *LastKnown) keep(key counter, k known) {
 	if l == nil {
 		return
 	}
-	id := maphash.String(l.seed, key)
+	id := maphash.Comparable(l.seed, key)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if _, ok := l.recent[id]; !ok && len(l.recent) >= l.half {

@@ -14,11 +14,11 @@ import (
 // request really uses. It has no leases if the request passed without a decision. Its methods are
 // safe for concurrent use, and do nothing on a nil Ticket.
 type Ticket struct {
-	ctx      context.Context
-	also     []client.CheckRequest // as in the Request
-	reserved client.Meters
-	grants   []client.Grant // of the request's own key, and then of each in also
-	once     sync.Once
+	ctx    context.Context
+	also   []client.CheckRequest // as in the Request
+	checks []client.CheckRequest // what was taken from each key
+	grants []client.Grant        // of the request's own key, and then of each in also
+	once   sync.Once
 
 	reserves  bool // the request's real cost or tokens are to be settled
 	returning bool // the client is still giving back an earlier reservation of the request
@@ -28,7 +28,8 @@ type Ticket struct {
 	used map[string]uint32
 }
 
-// Lease returns the lease of the request's own key, or nil.
+// Lease returns the lease of the request's own key, or nil. It stands for the lease of the key's
+// organization too, unless the nodes are of 0.2.0 or the organization has a cost or meters of its own.
 func (t *Ticket) Lease() *client.Lease {
 	if t == nil || len(t.grants) == 0 {
 		return nil
@@ -42,7 +43,7 @@ func (t *Ticket) Reserved(meter string) (uint32, bool) {
 	if t == nil {
 		return 0, false
 	}
-	return unitsOf(t.reserved, meter)
+	return unitsOf(t.checks[0].Meters, meter)
 }
 
 func unitsOf(meters client.Meters, meter string) (uint32, bool) {
@@ -89,7 +90,7 @@ func (t *Ticket) IsSet(meter string) bool {
 }
 
 // Settle gives up the leases, and settles what SetCost and SetMeter have noted. status is that of
-// the response: after a 202 with nothing noted, the request's own lease stays for a worker. Only the
+// the response: after a 202 with nothing noted, what Lease stands for stays for a worker. Only the
 // first call does anything. It waits for the limiter even if the request's context has ended.
 //
 // After an error it returns a constant message for the log, too.
@@ -105,6 +106,17 @@ func (t *Ticket) Settle(status int) (message string, err error) {
 		return "", nil
 	}
 	return "could not yet release a run's lease or settle its cost: the run may stay counted until the lease expires", err
+}
+
+// Cancel notes that the request was never served, so that Settle gives back all that it has reserved.
+func (t *Ticket) Cancel() {
+	if t == nil {
+		return
+	}
+	t.SetCost(0)
+	for name := range t.checks[0].Meters.All() {
+		t.SetMeter(name, 0)
+	}
 }
 
 func (t *Ticket) release(status int) error {

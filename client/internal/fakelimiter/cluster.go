@@ -121,6 +121,12 @@ func (c *Cluster) Partition(key string) int {
 	return int(siphash.Hash(k0, k1, []byte(key)) % partitions)
 }
 
+// OrganizationPartition returns the partition of an organization.
+func (c *Cluster) OrganizationPartition(id string) int {
+	k0, k1 := binary.LittleEndian.Uint64(routingKey), binary.LittleEndian.Uint64(routingKey[8:])
+	return int(siphash.Hash(k1, k0, []byte(id)) % partitions)
+}
+
 // Key returns a key that the node with this index holds when the Cluster starts. It is always the same. node must be below
 // len(c.Nodes) and below 16, the number of partitions: else Key never returns.
 func (c *Cluster) Key(node int) string {

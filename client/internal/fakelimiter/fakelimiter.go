@@ -59,6 +59,11 @@ type Limiter struct {
 	IgnoresCosts bool
 	// IgnoresMeters says that calls are answered as if they named no meters, as by older nodes.
 	IgnoresMeters bool
+	// SetsSubjects makes denials say whether the key or its organization is the cause. Otherwise only
+	// Decide and Grant can say that.
+	SetsSubjects bool
+	// PairsNoLeases says that AcquireAll returns no paired lease ID, as on nodes of 0.2.0.
+	PairsNoLeases bool
 
 	listener *bufconn.Listener // nil in a Cluster
 
@@ -240,6 +245,7 @@ func (f *Limiter) Check(_ context.Context, req *sluicev1.CheckRequest) (*sluicev
 		}
 	}
 	f.addMetersLocked(req, d, d.GetAllowed())
+	f.setSubject(req, d, false)
 	return &sluicev1.CheckResponse{Decision: d}, nil
 }
 

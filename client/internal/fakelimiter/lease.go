@@ -25,7 +25,9 @@ type lease struct {
 	meters   map[string]uint32 // that it reserved
 	slotless bool              // it is a reservation
 
-	organization bool // key is the name of an organization, and not an API key of the same name
+	organization bool   // key is the name of an organization, and not an API key of the same name
+	owner        string // the key that the request has named, within which run is unique
+	pairedID     string // stands for this lease and an organization's; "": none
 }
 
 // Held returns the ids of all runs that have a slot now, sorted.
@@ -56,7 +58,8 @@ func runsOf(leases map[string]*lease) []string {
 func (f *Limiter) Expires(id string) time.Time {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if l := f.liveLocked()[id]; l != nil {
+	first, _ := splitPair(id)
+	if l := f.liveLocked()[first]; l != nil {
 		return l.expires
 	}
 	return time.Time{}
@@ -67,19 +70,24 @@ func (f *Limiter) Expires(id string) time.Time {
 func (f *Limiter) End(id string) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	_, held := f.liveLocked()[id]
-	delete(f.leases, id)
+	first, second := splitPair(id)
+	_, held := f.liveLocked()[first]
+	delete(f.leases, first)
+	delete(f.leases, second)
 	return held
 }
 
-// EndRunsOf ends all live leases of key, also reservations, and returns their lease ids in no order. Units and meters stay
-// counted. It locks f.mu.
+// EndRunsOf ends all live leases of key, also reservations, and returns their lease ids in no order, with those of the
+// pairs that end with them. Units and meters stay counted. It locks f.mu.
 func (f *Limiter) EndRunsOf(key string) []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	ids := slices.Collect(maps.Keys(f.liveOfLocked(key)))
-	for _, id := range ids {
+	var ids []string
+	for id, l := range f.liveOfLocked(key) {
 		delete(f.leases, id)
+		if ids = append(ids, id); l.pairedID != "" {
+			ids = append(ids, l.pairedID)
+		}
 	}
 	return ids
 }
@@ -96,13 +104,13 @@ func (f *Limiter) Acquire(_ context.Context, req *sluicev1.AcquireRequest) (*slu
 		req = proto.CloneOf(req)
 		req.RequestCost = proto.Uint32(0) // which means the same beside meters
 	}
-	live := f.liveOfLocked(req.GetKey())
-	organization := req.GetTier() == "@organization"
+	live := f.liveOfLocked(CountedKey(req))
+	organization := isOrganization(req) || req.GetOrganization() != ""
 	maps.DeleteFunc(live, func(_ string, l *lease) bool {
 		return l.slotless != req.GetWithoutSlot() || l.organization != organization
 	})
 	for id, l := range live {
-		if l.run == req.GetRunId() {
+		if l.run == req.GetRunId() && l.owner == req.GetKey() {
 			return &sluicev1.AcquireResponse{
 				Granted: true, LeaseId: id, ExpiresInMs: uint32(time.Until(l.expires).Milliseconds()),
 				InUse: uint32(len(live)), Limit: l.limit, Exactness: sluicev1.Exactness_EXACTNESS_EXACT,
@@ -120,10 +128,11 @@ func (f *Limiter) Acquire(_ context.Context, req *sluicev1.AcquireRequest) (*slu
 	}
 	res := grant(req, inUse)
 	f.addMetersToRunLocked(req, res)
+	f.setRunSubject(req, res, false)
 	if res.GetGranted() {
 		res.LeaseId, res.ExpiresInMs = rand.Text(), req.GetTtlMs()
 		f.leases[res.GetLeaseId()] = &lease{
-			key: req.GetKey(), run: req.GetRunId(), attempt: req.GetAttempt(), limit: res.GetLimit(),
+			key: CountedKey(req), owner: req.GetKey(), run: req.GetRunId(), attempt: req.GetAttempt(), limit: res.GetLimit(),
 			expires: time.Now().Add(time.Duration(req.GetTtlMs()) * time.Millisecond),
 			units:   req.GetRequestCost(), meters: f.known(req.GetMeters()), slotless: req.GetWithoutSlot(), organization: organization,
 		}
@@ -177,7 +186,8 @@ func (f *Limiter) Renew(_ context.Context, req *sluicev1.RenewRequest) (*sluicev
 	res := &sluicev1.RenewResponse{}
 	for _, r := range req.GetLeases() {
 		one := &sluicev1.LeaseRenewalResult{Result: &sluicev1.LeaseRenewalResult_ExpiresInMs{ExpiresInMs: r.GetTtlMs()}}
-		l, err := f.liveLocked()[r.GetLeaseId()], validateTTL(r.GetTtlMs(), rpcerror.Field{})
+		first, second := splitPair(r.GetLeaseId())
+		l, err := f.liveLocked()[first], validateTTL(r.GetTtlMs(), rpcerror.Field{})
 		switch {
 		case l == nil:
 			st := status.New(codes.FailedPrecondition, "the lease is over")
@@ -186,6 +196,9 @@ func (f *Limiter) Renew(_ context.Context, req *sluicev1.RenewRequest) (*sluicev
 			one.Result = &sluicev1.LeaseRenewalResult_Error{Error: status.Convert(err).Proto()}
 		default:
 			l.expires = time.Now().Add(time.Duration(r.GetTtlMs()) * time.Millisecond)
+			if other := f.leases[second]; other != nil {
+				other.expires = l.expires
+			}
 		}
 		res.Results = append(res.Results, one)
 	}
@@ -200,8 +213,14 @@ func (f *Limiter) Release(_ context.Context, req *sluicev1.ReleaseRequest) (*slu
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	l, held := f.liveLocked()[req.GetLeaseId()]
-	delete(f.leases, req.GetLeaseId())
+	first, second := splitPair(req.GetLeaseId())
+	f.releaseLocked(second, req)
+	return f.releaseLocked(first, req), nil
+}
+
+func (f *Limiter) releaseLocked(id string, req *sluicev1.ReleaseRequest) *sluicev1.ReleaseResponse {
+	l, held := f.liveLocked()[id]
+	delete(f.leases, id)
 	settled := held && req.Cost != nil && !f.IgnoresCosts
 	if settled {
 		f.returnLocked(l.key, int64(l.units)-int64(req.GetCost()))
@@ -212,7 +231,7 @@ func (f *Limiter) Release(_ context.Context, req *sluicev1.ReleaseRequest) (*slu
 			f.countMeterLocked(l.key, name, int64(units)-int64(l.meters[name]))
 		}
 	}
-	return &sluicev1.ReleaseResponse{Released: held, Settled: settled, MetersSettled: metersSettled}, nil
+	return &sluicev1.ReleaseResponse{Released: held, Settled: settled, MetersSettled: metersSettled}
 }
 
 // Renewals returns the times at which renewals of the lease with this id have arrived. It locks f.mu.
@@ -244,6 +263,6 @@ func (f *Limiter) liveLocked() map[string]*lease {
 // locked.
 func (f *Limiter) liveOfLocked(key string) map[string]*lease {
 	leases := maps.Clone(f.liveLocked())
-	maps.DeleteFunc(leases, func(_ string, l *lease) bool { return l.key != key })
+	maps.DeleteFunc(leases, func(_ string, l *lease) bool { return l.key != key && l.owner != key })
 	return leases
 }

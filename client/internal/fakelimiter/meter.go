@@ -77,7 +77,7 @@ func (f *Limiter) addMetersLocked(req *sluicev1.CheckRequest, d *sluicev1.Decisi
 	for _, name := range slices.Sorted(maps.Keys(meters)) {
 		m := new(sluicev1.MeterState)
 		if !refused {
-			m = f.meterStateLocked(req.GetKey(), name, meters[name])
+			m = f.meterStateLocked(CountedKey(req), name, meters[name])
 		}
 		d.Meters[name] = m
 		longer := d.RetryAfterMs != nil && (m.RetryAfterMs == nil || m.GetRetryAfterMs() > d.GetRetryAfterMs())
@@ -88,19 +88,19 @@ func (f *Limiter) addMetersLocked(req *sluicev1.CheckRequest, d *sluicev1.Decisi
 	switch {
 	case counted && d.GetAllowed():
 		for name, units := range meters {
-			f.countMeterLocked(req.GetKey(), name, int64(units))
+			f.countMeterLocked(CountedKey(req), name, int64(units))
 			if m := d.Meters[name]; m.GetLimit() > 0 && units > 0 {
 				m.Remaining, m.ResetAfterMs = m.GetRemaining()-units, minute
 			}
 		}
 	case counted:
-		f.returnLocked(req.GetKey(), int64(costOf(req)))
+		f.returnLocked(CountedKey(req), int64(costOf(req)))
 		if d.Remaining = min(d.GetRemaining()+costOf(req), d.GetLimit()); d.GetRemaining() == d.GetLimit() {
 			d.ResetAfterMs = 0
 		}
 	}
 	if req.GetExplain() || d.GetDeniedBy() != "" {
-		f.explainLocked(req.GetKey(), d)
+		f.explainLocked(CountedKey(req), d)
 	}
 }
 
@@ -178,7 +178,7 @@ func (f *Limiter) addMetersToRunLocked(req *sluicev1.AcquireRequest, res *sluice
 
 // checkOf returns the check for cost units and the meters of a run.
 func checkOf(req *sluicev1.AcquireRequest, cost uint32) *sluicev1.CheckRequest {
-	return &sluicev1.CheckRequest{Key: req.GetKey(), Tier: req.GetTier(), Cost: &cost, Meters: req.GetMeters()}
+	return &sluicev1.CheckRequest{Key: req.GetKey(), Tier: req.GetTier(), Organization: req.GetOrganization(), Cost: &cost, Meters: req.GetMeters()}
 }
 
 // costOf returns the units that a check takes of the windows: 1 if it does not say.

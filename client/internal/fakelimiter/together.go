@@ -36,14 +36,15 @@ func (f *Limiter) CheckAll(ctx context.Context, req *sluicev1.CheckAllRequest) (
 	var waits allWaits
 	for i, d := range res.GetDecisions() {
 		if check := req.GetChecks()[i]; d.GetAllowed() {
-			f.returnLocked(check.GetKey(), int64(costOf(check)))
+			f.returnLocked(CountedKey(check), int64(costOf(check)))
 			d.Remaining += costOf(check)
 			for name, m := range d.GetMeters() {
-				f.countMeterLocked(check.GetKey(), name, -int64(check.GetMeters()[name]))
+				f.countMeterLocked(CountedKey(check), name, -int64(check.GetMeters()[name]))
 				m.Remaining = min(m.GetRemaining()+check.GetMeters()[name], m.GetLimit())
 			}
 		} else {
 			waits.add(d.RetryAfterMs)
+			f.setSubject(check, d, namesOrganization(req.GetChecks()))
 		}
 	}
 	res.RetryAfterMs = waits.longest()
@@ -69,12 +70,14 @@ func (f *Limiter) AcquireAll(ctx context.Context, req *sluicev1.AcquireAllReques
 		res.Granted = res.GetGranted() && one.GetGranted()
 	}
 	if res.GetGranted() {
+		f.pairLeases(req, res)
 		return res, nil
 	}
 	var waits allWaits
 	for i, one := range res.GetResults() {
 		if !one.GetGranted() {
 			waits.add(one.RetryAfterMs)
+			f.setRunSubject(req.GetRuns()[i], one, namesOrganization(req.GetRuns()))
 			continue
 		}
 		if !one.GetJoined() {

@@ -57,6 +57,21 @@ func (c *caller) setOrganization(o *policy.Organization, only bool) {
 	}
 }
 
+// countedOrganization returns the organization that the caller's requests count for in place of its
+// key, or "". A key that may not be used has none, so that it never gets a remembered denial of
+// the organization instead of its own error.
+func (c *caller) countedOrganization() string {
+	if c.organizationOnly && c.status == policy.Active {
+		return c.organization
+	}
+	return ""
+}
+
+// peek returns a check of the caller's key that takes nothing.
+func (c *caller) peek() client.CheckRequest {
+	return client.CheckRequest{Key: c.key, Tier: c.named, Organization: c.countedOrganization(), Cost: client.Cost(0)}
+}
+
 // suspension returns the error for a suspended caller.
 func (c *caller) suspension() *contract.Error {
 	return new(contract.Explain(contract.Cause{Reason: client.KeySuspended.String(), Subject: c.suspended}))

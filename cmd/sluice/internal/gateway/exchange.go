@@ -90,6 +90,7 @@ func (x *exchange) serve() {
 	verdict := x.admit()
 	x.beginResponse(&verdict)
 	if x.request.Context().Err() != nil {
+		x.ticket.Cancel()
 		x.abort()
 	}
 	if e, wait := x.refusalOf(&verdict); e != nil {

@@ -34,7 +34,7 @@ func (x *exchange) limits(verdict *admit.Verdict, now time.Time) admit.Limits {
 	if c.unverified { // a flood of invented keys must not push out the numbers of customers
 		known = nil
 	}
-	return known.Limits(x.key(), limit, verdict, now)
+	return known.Limits(x.key(), c.countedOrganization(), limit, verdict, now)
 }
 
 // key returns the key that the request counts for. Preflights count apart from other requests.
@@ -48,7 +48,7 @@ func (x *exchange) key() string {
 // limiterRequest returns what the request takes from its limits. One that is rejected anyway takes
 // one unit and no slot.
 func (x *exchange) limiterRequest() admit.Request {
-	req := admit.Request{Key: x.key(), Tier: x.caller.named, Cost: 1}
+	req := admit.Request{Key: x.key(), Tier: x.caller.named, Organization: x.caller.countedOrganization(), Cost: 1}
 	if s := &x.caller.shared; s.tier != nil {
 		req.Also = []client.CheckRequest{{Key: s.key, Tier: s.named}}
 	}

@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/internal/modelapi"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/server/httpbody"
@@ -179,8 +178,7 @@ func (x *exchange) deniedEarly() bool {
 	if x.caller.address || x.route.MetersOnly || x.unlimited() {
 		return false
 	}
-	check := client.CheckRequest{Key: x.caller.key, Tier: x.caller.named, Cost: client.Cost(0)}
-	d, err := x.gateway.limiter.Check(x.request.Context(), check)
+	d, err := x.gateway.limiter.Check(x.request.Context(), x.caller.peek())
 	if err != nil || !d.Decided() || d.Allowed {
 		return false
 	}

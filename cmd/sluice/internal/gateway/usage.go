@@ -9,8 +9,8 @@ import (
 	"github.com/overten/sluice/internal/modelapi"
 )
 
-// A modelCall is a POST on a route with Usage. It counts as one request in any case. It reserves an
-// estimate of its tokens, and what it settles depends on how far it came:
+// A modelCall is a POST on a route with Usage. Once it is forwarded, it counts as one request. It reserves
+// an estimate of its tokens, and what it settles depends on how far it came:
 //
 //	state                ended by                             settled
 //	no response yet      an error of the upstream or gateway  nothing

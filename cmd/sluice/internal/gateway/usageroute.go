@@ -165,17 +165,18 @@ func (x *exchange) readUsage() (usageReport, *rejection) {
 // peek asks about the caller's key and then its organization, with their meters from the index first
 // on. It takes nothing. With Explain, the client calls a node even if it remembers a denial.
 func (x *exchange) peek(first int) (client.AllDecision, error) {
-	check := func(key, named string, tier *limiter.Tier) client.CheckRequest {
-		req, meters := client.CheckRequest{Key: key, Tier: named, Cost: client.Cost(0), Explain: true}, tier.Meters()
+	explain := func(req client.CheckRequest, tier *limiter.Tier) client.CheckRequest {
+		req.Explain = true
+		meters := tier.Meters()
 		for i := first; i < min(first+contract.MaxMeters, len(meters)); i++ {
 			req.Meters = req.Meters.And(client.Meter(meters[i].MeterName(), 0))
 		}
 		return req
 	}
 	c, ctx := &x.caller, x.request.Context()
-	own := check(c.key, c.named, c.tier)
+	own := explain(c.peek(), c.tier)
 	if s := &c.shared; s.tier != nil { // nodes of 0.2.0 know a looked-up organization only in a call with one of its keys
-		return x.gateway.limiter.CheckAll(ctx, own, check(s.key, s.named, s.tier))
+		return x.gateway.limiter.CheckAll(ctx, own, explain(client.CheckRequest{Key: s.key, Tier: s.named, Cost: client.Cost(0)}, s.tier))
 	}
 	d, err := x.gateway.limiter.Check(ctx, own)
 	return client.AllDecision{Each: []client.Decision{d}}, err
