@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -28,6 +29,19 @@ func TestPartitionIsSipHash(t *testing.T) {
 	}
 	if got := (&topology{}).partition(countedKey{name: "k"}); got != anywhere {
 		t.Errorf("without partitions: %d", got)
+	}
+}
+
+func TestOrganizationHasTheNodesPartition(t *testing.T) {
+	secrets, err := limiter.NewSecrets(make([]byte, limiter.MinSecretLen))
+	if err != nil {
+		t.Fatal(err)
+	}
+	hasher := limiter.NewHasher(secrets, 1021)
+	k0, k1, err := readTopology(&sluicev1.WatchResponse{Nodes: []*sluicev1.Node{{Name: "a", Address: "a:1"}}, RoutingKey: hasher.RoutingKey()})
+	top := &topology{k0: k0, k1: k1, holders: make([]*node, 1021)}
+	if got, want := top.partition(countedKeyOf("k", "", "acme")), hasher.Organization("acme").Partition; err != nil || got != int(want) {
+		t.Errorf("partition %d, want %d (%v)", got, want, err)
 	}
 }
 

@@ -108,7 +108,8 @@ func (t *Ticket) Settle(status int) (message string, err error) {
 	return "could not yet release a run's lease or settle its cost: the run may stay counted until the lease expires", err
 }
 
-// Cancel notes that the request was never served, so that Settle gives back all that it has reserved.
+// Cancel notes that the request was never served, so that Settle gives back what it has reserved.
+// As always, a further key keeps a cost or meters of its own.
 func (t *Ticket) Cancel() {
 	if t == nil {
 		return

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net/http"
@@ -28,11 +29,22 @@ type delivery struct {
 	attempts int
 	conn     *upstreamConn // the last one offered; nil for HTTP/2
 	skipped  atomic.Bool   // conn was closed without being used
+
+	connected *atomic.Bool // from noteConnection; may be nil
+}
+
+type connectedKey struct{}
+
+// noteConnection returns a context whose requests set connected when they get a connection to the
+// upstream. Until then the upstream has seen nothing of them.
+func noteConnection(ctx context.Context, connected *atomic.Bool) context.Context {
+	return context.WithValue(ctx, connectedKey{}, connected)
 }
 
 // deliver sends r on a connection of pool, and returns when the response's header has arrived.
 func deliver(pool *http.Transport, r *http.Request) (*http.Response, error) {
 	d := &delivery{pool: pool}
+	d.connected, _ = r.Context().Value(connectedKey{}).(*atomic.Bool)
 	r = r.WithContext(httptrace.WithClientTrace(r.Context(), &httptrace.ClientTrace{GetConn: d.getConn, GotConn: d.gotConn}))
 	if r.GetBody != nil {
 		r.Header = withoutReplay(r.Header)
@@ -68,6 +80,9 @@ func (d *delivery) gotConn(info httptrace.GotConnInfo) {
 	d.conn = http1Conn(info.Conn)
 	skip := d.conn != nil && d.conn.mayBeClosing(info.IdleTime)
 	d.skipped.Store(skip)
+	if d.connected != nil && !skip {
+		d.connected.Store(true)
+	}
 	if d.conn != nil && !skip {
 		d.attempts++
 	}

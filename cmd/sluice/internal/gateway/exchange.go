@@ -53,6 +53,7 @@ type exchange struct {
 	connection     []string    // the header Connection of the upstream's response
 	brokeOff       bool        // the upstream broke off its response
 	uploadBroke    atomic.Bool // shared with the transport: the client's body could not be read
+	connected      atomic.Bool // shared with the transport: the upstream may have seen the request; set only with a ticket or model
 
 	status     int           // of the response to the client; 0: there is none yet
 	refusal    contract.Code // the error that the gateway answered with; "": none
@@ -90,7 +91,6 @@ func (x *exchange) serve() {
 	verdict := x.admit()
 	x.beginResponse(&verdict)
 	if x.request.Context().Err() != nil {
-		x.ticket.Cancel()
 		x.abort()
 	}
 	if e, wait := x.refusalOf(&verdict); e != nil {

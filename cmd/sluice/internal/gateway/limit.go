@@ -162,6 +162,9 @@ func (x *exchange) settle() {
 		return
 	}
 	x.ticket = nil
+	if !x.connected.Load() && x.clientLeft() {
+		ticket.Cancel()
+	}
 	message, err := ticket.Settle(x.writer.Status())
 	if err != nil {
 		x.warn(message, err)

@@ -40,6 +40,9 @@ func (x *exchange) forward() {
 	x.ceiling.set(x.rules.SyncCeiling, client, func() { cancel(errCeiling) })
 	x.out.ctx, x.out.costHeader, x.out.hideAccount = ctx, x.route.CostHeader, x.hideAccount
 
+	if x.ticket != nil || x.model != nil {
+		ctx = noteConnection(ctx, &x.connected)
+	}
 	out := x.request.WithContext(ctx)
 	if r := x.request; r.Body != nil && r.Body != http.NoBody {
 		x.out.upload = x.newUpload(cancel)

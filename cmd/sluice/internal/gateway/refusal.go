@@ -6,6 +6,7 @@ import (
 	"mime"
 	"net/http"
 
+	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/internal/yamlfile"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -31,18 +32,22 @@ func (r *rules) writeError(w http.ResponseWriter, e contract.Error) {
 	if own.Message != "" {
 		e.Message = own.Message
 	}
-	if e.Body() == usualDenial {
-		contract.WriteErrorBody(w, e, "application/json", usualDenialJSON)
+	if body, ok := usualDenials[e.Body()]; ok {
+		contract.WriteErrorBody(w, e, "application/json", body)
 		return
 	}
 	contract.WriteError(w, e)
 }
 
-// The body that answers a flood is encoded only once.
-var (
-	usualDenial     = contract.Error{Code: contract.RateLimitExceeded}.Body()
-	usualDenialJSON = usualDenial.Encode()
-)
+// usualDenials has the bodies that answer a flood, so that they are encoded only once.
+var usualDenials = func() map[contract.Body][]byte {
+	all := map[contract.Body][]byte{}
+	for _, subject := range []contract.Subject{contract.NoSubject, contract.KeySubject, contract.OrganizationSubject} {
+		body := contract.Explain(contract.Cause{Reason: client.RateLimited.String(), Subject: subject}).Body()
+		all[body] = body.Encode()
+	}
+	return all
+}()
 
 // mediaType returns the value of Content-Type for Body: Type, or without one JSON if Body is that, else plain text.
 func (f Refusal) mediaType() string {

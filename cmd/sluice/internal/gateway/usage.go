@@ -9,10 +9,11 @@ import (
 	"github.com/overten/sluice/internal/modelapi"
 )
 
-// A modelCall is a POST on a route with Usage. Once it is forwarded, it counts as one request. It reserves
-// an estimate of its tokens, and what it settles depends on how far it came:
+// A modelCall is a POST on a route with Usage. It counts as one request, unless its client leaves before
+// it is sent. It reserves an estimate of its tokens, and what it settles depends on how far it came:
 //
 //	state                ended by                             settled
+//	not sent yet         anything                             nothing
 //	no response yet      an error of the upstream or gateway  nothing
 //	                     the client                           the prompt
 //	no output yet        an error of the upstream or gateway  nothing
@@ -68,7 +69,7 @@ func (x *exchange) countTokens() {
 			c.answer.Fail()
 		}
 		c.used, c.source, guessed = c.answer.UsedByKind()
-	case x.ctx != nil && x.upstreamStatus == 0 && x.clientLeft():
+	case x.connected.Load() && x.upstreamStatus == 0 && x.clientLeft():
 		c.used, c.source = modelapi.Usage{Input: x.modelRequest().Prompt}, modelapi.Estimated
 	}
 	if guessed && c.price.Input != c.price.Output {
