@@ -12,29 +12,52 @@ import (
 // is not known. The result is false, and neither the table nor a has changed, if the table may not decide for the partition at
 // now. A denial or an error, which is in a.Err, counts as decided. Without a tier a check or an acquisition gets ErrUnknownTier.
 func decideCall(t *limiter.Table, c *peer.Call, tier *limiter.Tier, now limiter.Instant, a *peer.Answer) (decided bool) {
-	var err error
+	err := apply(t, c, tier, now, a)
 	switch {
-	case c.Kind == peer.Renew: // without a tier the table restores no lost lease
-		a.Left, err = t.Renew(c.Ref, c.TTL, tier, now)
-	case c.Kind == peer.Release && c.TTL > 0:
-		a.Settled, err = t.GiveBack(c.Ref.Key, limiter.Cost(c.Cost), c.TTL, c.Ref.Run, c.Ref.Nonce, now)
-	case c.Kind == peer.Release && mayCancelMeters(c) && t.CancelMeters(c.Ref, c.Meters, now):
-		a.Meters, a.Released, a.Settled = c.Meters, true, true
-	case c.Kind == peer.Release:
-		a.Meters = slices.Clone(c.Meters)
-		a.Released, a.Settled, err = t.SettleMeters(c.Ref, costOf(c), a.Meters, now)
-	case tier == nil:
-		err = ErrUnknownTier
-	case c.Kind == peer.Acquire && isPendingCheck(c):
+	case errors.Is(err, limiter.ErrUndecided), err == nil && c.Kind == peer.Check && a.Decision.Exactness == limiter.Undecided:
+		*a = peer.Answer{}
+		return false
+	case err != nil:
+		*a = peer.Answer{Err: err}
+	}
+	return true
+}
+
+// apply carries out the operation of c on a table. It fills in a, except for the error.
+func apply(t *limiter.Table, c *peer.Call, tier *limiter.Tier, now limiter.Instant, a *peer.Answer) (err error) {
+	if tier == nil && (c.Kind == peer.Check || c.Kind == peer.Acquire) {
+		return ErrUnknownTier
+	}
+	switch op := c.Operation(); op {
+	case peer.OpCheck, peer.OpClaimReport: // see trackReports for the claim
+		applyCheck(t, c, tier, now, a)
+	case peer.OpPendingCheck:
 		check := checkOf(c, tier)
 		a.Meters = slices.Clone(c.Meters)
 		if setDecision(a, &check, t.CheckMeters(check, a.Meters, now)); a.Grant.Exactness == limiter.Undecided {
 			err = limiter.ErrUndecided
 		}
-	case c.Kind == peer.Acquire:
+	case peer.OpAcquire:
 		acquisition := acquisitionOf(c, tier)
 		a.Grant, err = t.Acquire(&acquisition, now)
 		a.Meters, a.Windows = metersOf(&acquisition)
+	case peer.OpRenew: // without a tier the table restores no lost lease
+		a.Left, err = t.Renew(c.Ref, c.TTL, tier, now)
+	case peer.OpRelease, peer.OpCancel:
+		a.Meters = slices.Clone(c.Meters)
+		if op == peer.OpCancel && c.Ref.NoSlot && len(c.Meters) > 0 && t.CancelMeters(c.Ref, c.Meters, now) {
+			a.Released, a.Settled = true, true
+		} else {
+			a.Released, a.Settled, err = t.SettleMeters(c.Ref, costOf(c), a.Meters, now)
+		}
+	case peer.OpRefund:
+		a.Settled, err = t.GiveBack(c.Ref.Key, limiter.Cost(c.Cost), c.TTL, c.Ref.Run, c.Ref.Nonce, now)
+	}
+	return err
+}
+
+func applyCheck(t *limiter.Table, c *peer.Call, tier *limiter.Tier, now limiter.Instant, a *peer.Answer) {
+	switch {
 	case len(c.Meters) > 0:
 		a.Meters = slices.Clone(c.Meters)
 		d := t.CheckMeters(checkOf(c, tier), a.Meters, now)
@@ -44,14 +67,6 @@ func decideCall(t *limiter.Table, c *peer.Call, tier *limiter.Tier, now limiter.
 	default:
 		a.Decision = t.Check(c.Key, tier, limiter.Cost(c.Cost), now)
 	}
-	switch {
-	case errors.Is(err, limiter.ErrUndecided), err == nil && c.Kind == peer.Check && a.Decision.Exactness == limiter.Undecided:
-		*a = peer.Answer{}
-		return false
-	case err != nil:
-		*a = peer.Answer{Err: err}
-	}
-	return true
 }
 
 // costOf returns the cost that a call about a lease names, nil if it names none.
@@ -67,7 +82,7 @@ func costOf(c *peer.Call) *limiter.Cost {
 func acquisitionOf(c *peer.Call, tier *limiter.Tier) limiter.Acquisition {
 	a := limiter.Acquisition{
 		Key: c.Key, Tier: tier, Run: c.Run, RunID: c.RunID, TaskID: c.TaskID, RequestID: c.RequestID, TTL: c.TTL, Nonce: c.Nonce,
-		Cost: costOf(c), NoSlot: c.NoSlot, Peek: c.Peek, Pending: c.Pending,
+		Cost: costOf(c), NoSlot: c.NoSlot, Peek: c.Peek, Pending: c.Pending, Last: c.Last, AnyTier: c.AnyTier,
 	}
 	if len(c.Meters) > 0 {
 		a.Meters, a.Windows = new(slices.Clone(c.Meters)), new([]limiter.WindowState)

@@ -19,13 +19,13 @@ const maxHops = 2
 var ErrUnknownTier = errors.New("the deciding node has no such tier")
 
 // Check decides a check by this node's table, which counts it if it is allowed. Nothing is decided, and the Exactness is
-// Undecided, if another node holds the key's partition, if this node has no permit for it, or if the answer must wait
-// for the copies: pass the check to Ask then. The caller may use the decision until its Permit.
+// Undecided, if another node holds the key's partition, if this node has no permit for it, if the answer must wait
+// for the copies, or if it would be a provisional denial: pass the check to Ask then. The caller may use the decision until its Permit.
 func (n *Node) Check(k limiter.Key, tier *limiter.Tier, cost limiter.Cost, now limiter.Instant) limiter.Decision {
 	if n.waitsForCopies() {
 		return limiter.Decision{}
 	}
-	return n.table.Check(k, tier, cost, now)
+	return unlessProvisional(n.table.Check(k, tier, cost, now))
 }
 
 // Explain is Check, and also returns the state of each window of the tier; nil if nothing was decided.
@@ -33,7 +33,10 @@ func (n *Node) Explain(k limiter.Key, tier *limiter.Tier, cost limiter.Cost, now
 	if n.waitsForCopies() {
 		return limiter.Decision{}, nil
 	}
-	return n.table.Explain(k, tier, cost, now)
+	if d, windows := n.table.Explain(k, tier, cost, now); !d.IsProvisional() {
+		return d, windows
+	}
+	return limiter.Decision{}, nil
 }
 
 // CheckMeters is Check for a check with meters, which get their answers.
@@ -41,7 +44,10 @@ func (n *Node) CheckMeters(check limiter.KeyCheck, meters limiter.Meters, now li
 	if n.waitsForCopies() {
 		return limiter.KeyDecision{}
 	}
-	return n.table.CheckMeters(check, meters, now)
+	if d := n.table.CheckMeters(check, meters, now); !d.IsProvisional() {
+		return d
+	}
+	return limiter.KeyDecision{}
 }
 
 // Ask returns the answers to calls, in their order. Each is decided by the node that holds its partition: this one or another.
@@ -50,6 +56,13 @@ func (n *Node) CheckMeters(check limiter.KeyCheck, meters limiter.Meters, now li
 // was counted) or Unknown (it may have been) is final: Ask has retried already. Once ctx has ended, calls that are neither
 // decided nor forwarded yet are answered as Undecided.
 func (n *Node) Ask(ctx context.Context, calls []*peer.Call) []peer.Answer {
+	answers := n.askOnce(ctx, calls)
+	n.settleProvisional(ctx, calls, answers)
+	return answers
+}
+
+// askOnce is Ask, but returns provisional denials as they are.
+func (n *Node) askOnce(ctx context.Context, calls []*peer.Call) []peer.Answer {
 	answers := make([]peer.Answer, len(calls))
 	var all sync.WaitGroup
 	all.Add(len(calls))

@@ -20,10 +20,13 @@ func (n *Node) waitsForCopies() bool { return n.MinMembers > 1 }
 // all must, but for checks that were denied or have neither a cost nor meters. With 1, only calls about leases must, but for the
 // successful reservation of a check.
 func (n *Node) needsCopies(c *peer.Call, a *peer.Answer) bool {
-	if c.Kind == peer.Check {
+	switch c.Operation() {
+	case peer.OpCheck, peer.OpClaimReport:
 		return n.waitsForCopies() && a.Decision.Allowed && (c.Cost > 0 || len(c.Meters) > 0)
+	case peer.OpPendingCheck:
+		return n.waitsForCopies() || a.Err != nil
 	}
-	return n.waitsForCopies() || !isPendingCheck(c) || a.Err != nil
+	return true
 }
 
 // A copyWaiter is such an answer, to one call of a request.

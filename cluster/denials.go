@@ -72,7 +72,7 @@ func (d *denials) note(c *peer.Call, a *peer.Answer, asked, came limiter.Instant
 		d.forget(c.Key, came)
 	case a.Unknown || a.Settled || a.Grant.Granted || of.Allowed || of.Remaining > 0 && len(c.Meters) == 0:
 		d.forget(c.Key, came)
-	case of.RetryAfter == limiter.PendingWait: // the units may come back at any moment
+	case of.RetryAfter == limiter.PendingWait: // provisional; nodes of 0.2.0 show that only by the wait
 	case direct && isRepeatable(c) && of.Reason == limiter.ReasonRateLimited:
 		s := d.shard(c.Key)
 		s.mu.Lock()

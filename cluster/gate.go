@@ -66,7 +66,7 @@ func (n *Node) arrivedTooLate(c *peer.Call, now limiter.Instant) bool {
 		return false
 	}
 	needed := c.ReturnTime
-	if n.waitsForCopies() || c.Kind == peer.Acquire && !isPendingCheck(c) {
+	if n.waitsForCopies() || c.Operation() == peer.OpAcquire {
 		needed *= 2 // the answer first waits for a round trip to the copy
 	}
 	return c.Deadline.Sub(now) < needed

@@ -30,7 +30,7 @@ func groupKey(id uint64) limiter.Key { return limiter.Key{ID: limiter.IdentityOf
 
 // call returns what another node sends for a check of cost units.
 func (g *groupTest) call(group, id uint64, cost uint32) *peer.Call {
-	c := pendingCall(&peer.Call{Kind: peer.Check, Key: groupKey(id), Tier: "t", Cost: cost})
+	c := peer.PendingCall(&peer.Call{Kind: peer.Check, Key: groupKey(id), Tier: "t", Cost: cost})
 	c.Group, c.Hops, c.Deadline = group, 1, g.node.Clock().Add(time.Second)
 	return c
 }

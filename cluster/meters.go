@@ -20,8 +20,8 @@ func metersFor(c *peer.Call, a *peer.Answer) *limiter.Meters {
 // the one that it names.
 func checkOf(c *peer.Call, tier *limiter.Tier) limiter.KeyCheck {
 	check := limiter.KeyCheck{Key: c.Key, Tier: tier, Cost: limiter.Cost(c.Cost), Peek: c.Peek, Explain: c.Explain}
-	if isPendingCheck(c) {
-		check.Pending = &limiter.PendingCheck{Run: c.Run, Nonce: c.Nonce}
+	if c.Operation() == peer.OpPendingCheck {
+		check.Pending = &limiter.PendingCheck{Run: c.Run, Nonce: c.Nonce, Last: c.Last}
 	}
 	return check
 }
@@ -38,12 +38,4 @@ func withMeters(a peer.Answer, c *peer.Call) peer.Answer {
 		return peer.Answer{Unknown: true}
 	}
 	return a
-}
-
-// withoutCosts returns meters of the same names, each with a cost of 0.
-func withoutCosts(meters limiter.Meters) (free limiter.Meters) {
-	for i := range meters {
-		free = append(free, limiter.Meter{Name: meters[i].Name})
-	}
-	return free
 }

@@ -40,12 +40,13 @@ type Node struct {
 	unheard       atomic.Bool                   // Machine.IsUnheardByAll
 
 	// The way of a call: see check.go.
-	gate     atomic.Pointer[Gate] // nil: nothing is refused
-	pauses   pauses
-	denials  denials
-	detours  detours
-	busy     overloaded
-	retrying atomic.Int64 // requests of which calls wait
+	gate       atomic.Pointer[Gate] // nil: nothing is refused
+	pauses     pauses
+	denials    denials
+	lastDenied lastDenied
+	detours    detours
+	busy       overloaded
+	retrying   atomic.Int64 // requests of which calls wait
 
 	// Changes on their way to the copies: see replication.go.
 	changed     signal      // there are changes to copy
@@ -134,7 +135,7 @@ func Start(c Config) (_ *Node, err error) {
 	n.transport = peer.New(peer.Config{
 		Name: c.Name, Listener: lis, Cluster: c.Secrets, Handler: (*handler)(n), Log: c.Log, Clock: c.Clock,
 		ServerOptions: c.PeerServer, DialOptions: c.PeerDial, Dial: c.dialer(),
-		ForgetMember: n.forgetMember, OwnEnvoyRules: c.EnvoyRules, Abilities: c.Abilities,
+		ForgetMember: n.forgetMember, OwnEnvoyRules: c.EnvoyRules, Abilities: c.Abilities, OnKeep: n.keep,
 	})
 	n.mu.Unlock()
 	n.transport.SetBoot(n.Boot())

@@ -39,7 +39,7 @@ func (t *pendingTry) undo(i int) {
 // tookLease reports whether call i got a new lease, rather than none or that of an earlier try.
 func (t *pendingTry) tookLease(i int) bool {
 	c, g := t.asked[i], &t.answers[i].Grant
-	return t.hasTaken(i) && (isPendingCheck(c) || g.ExpiresIn == c.TTL)
+	return t.hasTaken(i) && (c.Operation() == peer.OpPendingCheck || g.ExpiresIn == c.TTL)
 }
 
 // uncount changes a decision and its windows to what they were before cost units were counted.
@@ -74,6 +74,17 @@ func (t *pendingTry) overruledByRoom() (calls []int) {
 		}
 	}
 	return calls
+}
+
+// mayLackRoomFirst reports whether the try was denied only because later calls than i found no room. A
+// single table would have looked for room for i before them, which a peek doesn't do.
+func (t *pendingTry) mayLackRoomFirst(i int) bool {
+	for j, a := range t.answers {
+		if t.asked[j] != nil && !a.Grant.Granted && (j < i || !isTableFull(a)) {
+			return false
+		}
+	}
+	return true
 }
 
 func isTableFull(a peer.Answer) bool { return a.Grant.Decision.Reason == limiter.ReasonTableFull }

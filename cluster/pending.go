@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/overten/sluice/cluster/peer"
@@ -39,31 +40,39 @@ const (
 )
 
 // begin asks the holders of all keys for pending leases, and blocks until all have answered, for about maxPending at most. calls
-// are as for AskAll, and at least one. Unless isKept is true of the result, the caller must call giveBack. finish then returns
+// are as for AskAll, and at least one. The caller must call keep if isKept is true of the result, and else giveBack. finish then returns
 // the answers.
 func (n *Node) begin(ctx context.Context, calls []*peer.Call) *pendingTry {
-	t := &pendingTry{node: n, calls: calls, asked: make([]*peer.Call, len(calls)), until: min(calls[0].Deadline, n.Clock().Add(maxPending))}
-	group := rand.Uint64()
-	for i, c := range calls {
-		t.asked[i] = pendingCall(c)
-		t.asked[i].Deadline, t.asked[i].Group = t.until, group
+	t := &pendingTry{
+		node: n, calls: calls, asked: make([]*peer.Call, len(calls)), answers: make([]peer.Answer, len(calls)),
+		until: min(calls[0].Deadline, n.Clock().Add(maxPending)),
 	}
-	t.answers = n.Ask(ctx, t.asked)
-	for i := range t.answers {
-		t.outcome = max(t.outcome, t.outcomeOf(i))
+	stages := n.stages(calls)
+	for i, stage := range stages {
+		apart := func(j int) bool { return !n.haveOneHolder(calls[j], calls[stage[0]]) }
+		t.ask(ctx, stage, i == len(stages)-1 && !slices.ContainsFunc(stage, apart))
 	}
 	return t
 }
 
-// pendingCall returns a new call that asks for what c, a check or an acquisition, asks for, and that
-// can be given back.
-func pendingCall(c *peer.Call) *peer.Call {
-	if c.Kind == peer.Acquire {
-		p := *c
-		p.Pending = true
-		return &p
+// ask asks for the calls with these indexes, and notes the answers. They only peek if the try has
+// failed already. last says that no other holder can deny the call after this one has granted it.
+func (t *pendingTry) ask(ctx context.Context, stage []int, last bool) {
+	group, asked := rand.Uint64(), make([]*peer.Call, len(stage))
+	peek := t.outcome != allTaken && !t.mayLackRoomFirst(stage[0])
+	for j, i := range stage {
+		c := peer.PendingCall(t.calls[i])
+		c.Deadline, c.Group, c.Last, c.Peek = t.until, group, last, c.Peek || peek
+		asked[j], t.asked[i] = c, c
 	}
-	return pendingCheckOf(c)
+	for j, a := range t.node.askOnce(ctx, asked) {
+		i := stage[j]
+		t.answers[i] = a
+		outcome := t.outcomeOf(i)
+		if t.outcome = max(t.outcome, outcome); outcome == denied && !isProvisional(a) {
+			t.node.lastDenied.note(asked[j].Key, t.node.Clock())
+		}
+	}
 }
 
 // outcomeOf classifies t.answers[i], which must be there. The greatest outcome of all calls is that of the try. A check that
@@ -93,6 +102,31 @@ func (t *pendingTry) hasTaken(i int) bool {
 	return g.Granted && g.Nonce != 0 && limiter.SameAttempt(g.Nonce, t.asked[i].Nonce)
 }
 
+// keep tells the holders that the pending leases won't be given back. It does not block.
+func (t *pendingTry) keep() {
+	for i, c := range t.asked {
+		if c.Last || !t.hasTaken(i) {
+			continue
+		}
+		l := limiter.KeptLease{Key: c.Key, Run: c.Run, NoSlot: c.NoSlot}
+		for j := range c.Meters {
+			l.Meters = append(l.Meters, c.Meters[j].Name)
+		}
+		if route := t.node.route(c.Key.Partition); route.Held {
+			t.node.keep(l)
+		} else {
+			t.node.transport.Keep(route.Holder, l)
+		}
+	}
+}
+
+// keep notes that a pending lease in this node's table won't be given back.
+func (n *Node) keep(l limiter.KeptLease) {
+	if int(l.Key.Partition) < n.Partitions {
+		n.table.Keep(l)
+	}
+}
+
 // giveBack releases, with a cost of 0, the pending leases that the try has taken or may have taken, so that their units count no
 // more. It does not block, and ignores failures; the result is closed when the holders have answered, or after maxReturn. Call it
 // before finish, which clears the grants of checks.
@@ -101,11 +135,9 @@ func (t *pendingTry) giveBack() (returned <-chan struct{}) {
 	until := t.node.Clock().Add(maxReturn)
 	for i, c := range t.asked {
 		if t.hasTaken(i) || t.answers[i].Unknown {
-			ref := limiter.LeaseRef{Key: c.Key, Run: c.Run, Nonce: c.Nonce, NoSlot: c.NoSlot}
-			calls = append(calls, &peer.Call{
-				Kind: peer.Release, Key: c.Key, Ref: ref, HasCost: true, Meters: withoutCosts(c.Meters),
-				ExpectsReport: c.ExpectsReport, Deadline: until,
-			})
+			cancel := peer.CancelCall(c)
+			cancel.Deadline = until
+			calls = append(calls, cancel)
 		}
 	}
 	done := make(chan struct{})
@@ -115,7 +147,7 @@ func (t *pendingTry) giveBack() (returned <-chan struct{}) {
 	}
 	go func() {
 		defer close(done)
-		t.node.Ask(context.Background(), calls)
+		t.node.askOnce(context.Background(), calls)
 	}()
 	return done
 }

@@ -40,8 +40,7 @@ func (p *pendingCheckTest) ask(c *peer.Call) peer.Answer {
 
 // giveBack makes the release that nodes of all versions send for a pending call.
 func (p *pendingCheckTest) giveBack(c *peer.Call) {
-	ref := limiter.LeaseRef{Key: c.Key, Run: c.Run, Nonce: c.Nonce, NoSlot: true}
-	p.ask(&peer.Call{Kind: peer.Release, Key: c.Key, Ref: ref, HasCost: true, Meters: withoutCosts(c.Meters)})
+	p.ask(peer.CancelCall(c))
 }
 
 func (p *pendingCheckTest) expectLeft(id uint64, requests, tokens uint32) {
@@ -59,7 +58,7 @@ func TestAPendingCheckCountsAKnownKeyInAFullTable(t *testing.T) {
 	var last *peer.Call
 	passed := 1
 	for range 20 {
-		if c := pendingCall(p.check(1, 1, 5)); p.ask(c).Grant.Granted {
+		if c := peer.PendingCall(p.check(1, 1, 5)); p.ask(c).Grant.Granted {
 			passed, last = passed+1, c
 		}
 	}
@@ -75,7 +74,7 @@ func TestAPendingCheckOfAMeterNeedsNoRecordForTheKey(t *testing.T) {
 	p := newPendingCheckTest(t, limiter.Closed)
 	p.ask(p.check(1, 0, 5))
 	p.ask(p.check(2, 1, 0))
-	c := pendingCall(p.check(1, 0, 20))
+	c := peer.PendingCall(p.check(1, 0, 20))
 	if g := p.ask(c).Grant; !g.Granted || g.Nonce == 0 {
 		t.Fatalf("got %+v", g)
 	}
@@ -92,7 +91,7 @@ func TestAPendingCheckOfAMeterNeedsNoRecordForTheKey(t *testing.T) {
 // Once another call has joined a pending reservation, the first call can't give its meters back.
 func TestAJoinedReservationKeepsItsMeters(t *testing.T) {
 	p := newPendingCheckTest(t, limiter.Closed)
-	first := pendingCall(p.check(1, 1, 20))
+	first := peer.PendingCall(p.check(1, 1, 20))
 	first.RunID, first.Nonce = "run", 1
 	second := *first
 	second.Nonce, second.Pending = 2, false

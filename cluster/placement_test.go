@@ -211,6 +211,7 @@ func (c *comparison) severalCalls(u *customer, kind peer.Kind) (calls []peer.Cal
 func (c *comparison) call(kind peer.Kind, key tieredKey) peer.Call {
 	r := c.rand
 	call := peer.Call{Kind: kind, Key: key.Key, Tier: key.tier.Ref(), Of: key.tier, Cost: pick[uint32](r, 0, 0, 1, 1, 1, 2, 2, 3, 4), Meters: c.someMeters()}
+	call.IsOrganization = r.IntN(4) == 0
 	if kind == peer.Check {
 		call.Explain = r.IntN(3) == 0
 		return call

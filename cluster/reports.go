@@ -9,22 +9,17 @@ import (
 // Envoy may send a request and the report of its cost to different nodes, and only the holder sees
 // both. The node that Envoy called tracks its own calls in package decide.
 func (n *Node) trackReports(c *peer.Call, a *peer.Answer, now limiter.Instant) {
-	switch reports := n.table.Reports(); {
-	case c.Hops == 0 || a.Err != nil:
-	case c.ClaimsReport:
+	if c.Hops == 0 || a.Err != nil {
+		return
+	}
+	switch op, reports := c.Operation(), n.table.Reports(); {
+	case op == peer.OpClaimReport:
 		a.ReportExpected = reports.Claim(c.Key, now)
 		a.ReportTracked = a.ReportExpected || reports.Tracks(c.Key, now)
-	case c.ExpectsReport && tookUnits(c, a):
+	case !c.ExpectsReport:
+	case op == peer.OpCheck && a.Decision.Allowed, op == peer.OpPendingCheck && a.Grant.Granted && a.Grant.Nonce != 0:
 		reports.Expect(c.Key, now)
-	case c.ExpectsReport && a.Settled: // another holder has denied the request
+	case op == peer.OpCancel && a.Settled: // another holder has denied the request
 		reports.Withdraw(c.Key, now)
 	}
-}
-
-// tookUnits reports whether c is a check that this node allowed. A pending one may still be given back.
-func tookUnits(c *peer.Call, a *peer.Answer) bool {
-	if c.Kind == peer.Check {
-		return a.Decision.Allowed
-	}
-	return isPendingCheck(c) && a.Grant.Granted && a.Grant.Nonce != 0
 }

@@ -10,18 +10,24 @@ import (
 )
 
 // Calls over several keys are allowed together or not at all. If this node holds all keys, its table decides them in one step.
-// Otherwise each holder decides its own keys in one step, and if all allow it each gives a lease at once: a run's lease, or for a check
-// a reservation that is forgotten soon while its units stay counted. If a key of another holder denies, this node answers, and then
-// gives these leases back. So nobody waits for a second round, and if this node ends before that, units stay counted that nobody
-// used: a key never gets more than its limit. See group.go for what a holder does, and overruled.go for the answers to a denied call.
+// Otherwise each holder decides its own keys in one step, and if all allow it each gives a pending lease at once: a run's lease, or
+// for a check a reservation that is forgotten soon while its units stay counted. This node responds when all holders have answered.
+// Only then does it give the leases back, if one has denied, or tell the holders that they are kept. If it crashes before that,
+// units stay counted that nobody used: a key never gets more than its limit.
+//
+// See stages.go for the order in which holders are asked, group.go for what a holder does, overruled.go for the answers to a denied
+// call, and provisional.go for calls that find pending leases in their way.
 
 // CheckAll decides checks of several keys by this node's table, which counts all of them or none. Nothing is decided, and the
 // Exactness of all is Undecided, in the cases of Check: pass the checks to AskAll then.
 func (n *Node) CheckAll(checks []limiter.KeyCheck, now limiter.Instant) ([]limiter.KeyDecision, bool) {
-	if n.waitsForCopies() {
-		return make([]limiter.KeyDecision, len(checks)), false
+	if !n.waitsForCopies() {
+		decisions, allowed := n.table.CheckAll(checks, now)
+		if allowed || !slices.ContainsFunc(decisions, func(d limiter.KeyDecision) bool { return d.IsProvisional() }) {
+			return decisions, allowed
+		}
 	}
-	return n.table.CheckAll(checks, now)
+	return make([]limiter.KeyDecision, len(checks)), false
 }
 
 // AskAll returns the answers to calls that are allowed together or not at all: all are checks or all are acquisitions, each for
@@ -36,15 +42,46 @@ func (n *Node) AskAll(ctx context.Context, calls []*peer.Call) []peer.Answer {
 	if isLoneRun(calls) {
 		return n.Ask(ctx, calls)
 	}
+	answers, returned := n.askAllOnce(ctx, calls)
+	for _, pause := range provisionalPauses {
+		if !isProvisionalDenial(calls, answers) || !n.pauseBeforeRetry(ctx, pause, calls[0].Deadline) ||
+			returned != nil && !awaitGiveBack(ctx, returned, pause) {
+			break
+		}
+		var again []peer.Answer
+		if again, returned = n.askAllOnce(ctx, calls); slices.ContainsFunc(again, tookNothing) {
+			break
+		}
+		answers = again
+	}
+	return answers
+}
+
+// isProvisionalDenial reports whether all calls were decided, and one was denied provisionally.
+func isProvisionalDenial(calls []*peer.Call, answers []peer.Answer) (provisional bool) {
+	for i := range answers {
+		a := &answers[i]
+		if a.Undecided || a.Unknown || a.Err != nil {
+			return false
+		}
+		provisional = provisional || mayAskAgain(calls[i], a)
+	}
+	return provisional
+}
+
+// askAllOnce is AskAll, but returns provisional denials as they are. returned is the result of
+// giveBack, or nil if there was nothing to give back.
+func (n *Node) askAllOnce(ctx context.Context, calls []*peer.Call) (_ []peer.Answer, returned <-chan struct{}) {
 	if answers := n.decideAllHere(ctx, calls); answers != nil {
-		return answers
+		return answers, nil
 	}
 	for {
 		t := n.begin(ctx, calls)
 		if t.isKept() {
-			return t.finish()
+			t.keep()
+			return t.finish(), nil
 		}
-		returned := t.giveBack()
+		returned = t.giveBack()
 		if t.outcome == denied {
 			t.peekOverruled(ctx, returned)
 			if slices.ContainsFunc(calls, mayBeReport) { // the caller needs the rest of the time to count it
@@ -55,7 +92,7 @@ func (n *Node) AskAll(ctx context.Context, calls []*peer.Call) []peer.Answer {
 		left := calls[0].Deadline.Sub(now)
 		isOpen := t.outcome == lost || t.outcome == notDecided && now >= t.until // earlier than that a node refuses to decide
 		if !isOpen || left <= 0 || ctx.Err() != nil {
-			return t.finish()
+			return t.finish(), returned
 		}
 		awaitGiveBack(ctx, returned, left) // or the next try would be denied for what this one has taken
 	}

@@ -37,7 +37,13 @@ type Decision struct {
 	// changes between tiers, one with a limit above 10,000, it may be longer by less than one tick. A month
 	// whose renewal day has changed may last up to 61 days.
 	RetryAfter time.Duration
+	// FullRetryAfter is 0 unless RetryAfter was shortened to PendingWait. It is then the wait if the
+	// pending leases are kept.
+	FullRetryAfter time.Duration
 }
+
+// IsProvisional reports whether only pending leases deny the request, whose units may still come back.
+func (d *Decision) IsProvisional() bool { return d.FullRetryAfter > 0 }
 
 // A WindowState is the state of one window of a tier for one key.
 type WindowState struct {

@@ -132,6 +132,13 @@ func (h *Hasher) Run(runID string) RunHash {
 	return RunHash{hi, lo}
 }
 
+// RunOf is Run for a run that is counted under another key than its own, such as its organization.
+// The same run_id gives another hash for each key.
+func (h *Hasher) RunOf(key Key, runID string) RunHash {
+	run := h.Run(runID)
+	return RunHash{run.hi ^ key.ID.hi, run.lo ^ key.ID.lo}
+}
+
 // Words returns the identity as two numbers, to send it to another node, where IdentityOf restores it. Only
 // nodes call it.
 func (id Identity) Words() (hi, lo uint64) { return id.hi, id.lo }

@@ -66,12 +66,15 @@ func (ms Meters) allow() bool {
 func (ms Meters) join(d *Decision) {
 	for i := range ms {
 		m := &ms[i]
-		d.Exactness = max(d.Exactness, m.Exactness)
+		d.Exactness, d.FullRetryAfter = max(d.Exactness, m.Exactness), max(d.FullRetryAfter, m.FullRetryAfter)
 		if !m.Allowed && (d.Allowed || d.Reason == ReasonConcurrencyLimited || d.RetryAfter > 0 && (m.RetryAfter == 0 || m.RetryAfter > d.RetryAfter)) {
 			if d.Allowed, d.Reason, d.RetryAfter = false, m.Reason, m.RetryAfter; m.RetryAfter > 0 {
 				d.Reset, d.ResetDate = m.RetryAfter, m.ResetDate
 			}
 		}
+	}
+	if d.RetryAfter != PendingWait { // a limit denies the call whatever becomes of the pending leases
+		d.FullRetryAfter = 0
 	}
 }
 

@@ -28,7 +28,7 @@ func (s *meterTally) reserve(a *Acquisition) {
 	if p.recorder != nil {
 		p.recorder.lease(s.id, &l, now)
 	}
-	if a.Pending {
+	if a.Pending && !a.Last {
 		set.notePending(l.Run)
 	}
 }

@@ -5,16 +5,44 @@ import (
 	"time"
 )
 
-// PendingWait is the longest wait that is returned if only pending leases deny a request: see Acquisition.Pending. Nobody says
-// that a lease is kept, so it counts as pending for as long.
+// PendingWait is the longest wait that is returned if only pending leases deny a request: see Acquisition.Pending. A lease counts
+// as pending for as long, unless [Table.Keep] is called for it.
 const PendingWait = 250 * time.Millisecond
 
 // maxPendingRuns is how many of the latest pending leases of a key are looked at. With more of them waits are as without any.
 const maxPendingRuns = 32
 
+// A KeptLease names a pending lease, or the reservations of a pending check.
+type KeptLease struct {
+	Key    Key
+	Run    RunHash
+	NoSlot bool
+	Meters []string
+}
+
+// Keep notes that a pending lease won't be given back, so that it shortens no more waits. It changes
+// no counts, and so needs no permit.
+func (t *Table) Keep(l KeptLease) {
+	p := &t.partitions[l.Key.Partition]
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	run := leaseHash(l.Run, l.NoSlot)
+	p.sets.get(p.find(l.Key.ID)).forgetPending(run)
+	for _, name := range l.Meters {
+		p.sets.get(p.find(l.Key.Meter(name).ID)).forgetPending(run)
+	}
+}
+
+// forgetPending undoes notePending. s may be nil.
+func (s *leaseSet) forgetPending(run RunHash) {
+	if s != nil {
+		s.pending = slices.DeleteFunc(s.pending, func(r RunHash) bool { return r == run })
+	}
+}
+
 // notePending notes the run of a pending lease that s has got.
 func (s *leaseSet) notePending(run RunHash) {
-	s.pending = slices.DeleteFunc(s.pending, func(r RunHash) bool { return r == run }) // of a lease that was given back
+	s.forgetPending(run) // of a lease that was given back
 	if len(s.pending) == maxPendingRuns {
 		s.pending = append(s.pending[:0], s.pending[1:]...)
 	}
@@ -44,7 +72,7 @@ func (s *leaseSet) undecided(now Instant) (units, slots uint32) {
 // The partition must be locked.
 func (s *leaseSet) shortenWait(ev *evaluation, cost Cost, d *Decision) {
 	units, _ := s.undecided(ev.now)
-	if units == 0 {
+	if units == 0 || d.RetryAfter <= PendingWait {
 		return
 	}
 	for i := range ev.tier.n {
@@ -52,6 +80,6 @@ func (s *leaseSet) shortenWait(ev *evaluation, cost Cost, d *Decision) {
 			return
 		}
 	}
-	d.RetryAfter = min(d.RetryAfter, PendingWait)
+	d.RetryAfter, d.FullRetryAfter = PendingWait, d.RetryAfter
 	ev.setReset(d, min(d.Reset, PendingWait))
 }

@@ -69,3 +69,30 @@ func TestPendingLeases(t *testing.T) {
 		t.Errorf("a lease that somebody counts on is pending: %+v, %v", g, err)
 	}
 }
+
+func TestOnlyLeasesThatMayComeBackShortenWaits(t *testing.T) {
+	for name, test := range map[string]struct {
+		last, kept  bool
+		retry, full time.Duration
+	}{
+		"pending":        {retry: PendingWait, full: time.Hour},
+		"kept":           {kept: true, retry: time.Hour},
+		"of last holder": {last: true, retry: time.Hour},
+	} {
+		b := newLeaseTest(t, TierSpec{
+			Windows: []Window{{1, time.Minute}}, Concurrent: 1, Meters: []MeterSpec{{Name: "tokens", Windows: []Window{{5, time.Hour}}}},
+		})
+		a := b.acquisition("k", "run", time.Minute)
+		a.Pending, a.Last, a.Cost, a.Meters = true, test.last, new(Cost(1)), &Meters{{Name: "tokens", Cost: 5}}
+		if g, _ := b.acquire(a); !g.Granted {
+			t.Fatalf("%s: %+v", name, g)
+		}
+		if test.kept {
+			b.table.Keep(KeptLease{Key: a.Key, Run: a.Run, Meters: []string{"tokens"}})
+		}
+		d := b.table.CheckMeters(KeyCheck{Key: a.Key, Tier: b.tier, Cost: 1}, Meters{{Name: "tokens", Cost: 1}}, b.now)
+		if d.RetryAfter.Truncate(PendingWait) != test.retry || d.FullRetryAfter.Truncate(PendingWait) != test.full {
+			t.Errorf("%s: waits of %v and %v, want %v and %v", name, d.RetryAfter, d.FullRetryAfter, test.retry, test.full)
+		}
+	}
+}

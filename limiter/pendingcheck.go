@@ -11,6 +11,7 @@ package limiter
 type PendingCheck struct {
 	Run   RunHash // random
 	Nonce uint64  // random
+	Last  bool    // see Acquisition.Last
 
 	Counted bool // set by the table: the key or one of its meters has counted units
 }
@@ -44,7 +45,9 @@ func (s *tally) reserveFor(check *PendingCheck, cost Cost, tier string) {
 		Run: run, Tier: tier, Nonce: p.epoch.stamp(check.Nonce), Acquired: now, Expiry: now.Add(MinTTL), NoSlot: true, Pending: true,
 		Taken: set.taken(s.ev.tier, uint32(cost), s.ev.h.retention), RequestID: s.ev.periodsNote(),
 	}, now)
-	set.notePending(run)
+	if !check.Last {
+		set.notePending(run)
+	}
 }
 
 // CancelMeters gives back the units of a pending check that counted only in meters, and so has no

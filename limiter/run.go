@@ -37,6 +37,12 @@ type Acquisition struct {
 	// that Settle takes nothing. Like any retry, one of the whole call gets the lease again, or a new one if it was given
 	// back.
 	Pending bool
+	// Last says of a pending lease that all other tables have allowed the call already. It is given back
+	// only after a failure, so it shortens no waits.
+	Last bool
+	// AnyTier lets the run join a lease of another tier. Set it if the caller didn't choose the tier,
+	// so that a change of plan doesn't make its retries fail.
+	AnyTier bool
 	// Meters are reserved in the same step, and get their answers; nil: there are none. With meters there is a lease and a Decision whatever
 	// Cost is, and a Cost of nil is the same as 0.
 	Meters *Meters
@@ -130,7 +136,8 @@ func (p *partition) decideLocked(a *Acquisition, ev *evaluation, mayRetake bool)
 	a.Meters.list().join(&g.Decision)
 	switch {
 	case !a.NoSlot && g.Limit == 0 && a.Cost != nil: // no wait helps, so none must be reported
-		g.Decision.Allowed, g.Decision.Reason, g.Decision.RetryAfter = false, ReasonConcurrencyLimited, 0
+		g.Decision.Allowed, g.Decision.Reason = false, ReasonConcurrencyLimited
+		g.Decision.RetryAfter, g.Decision.FullRetryAfter = 0, 0
 		ev.report(&g.Decision)
 	case g.Decision.Reason != ReasonNone:
 		g.Reason = g.Decision.Reason
@@ -164,7 +171,7 @@ func (t *Table) grant(p *partition, a *Acquisition, ev *evaluation, meters []met
 	set := p.sets.getOrCreate(ev.h.record)
 	l.Taken = set.taken(a.Tier, uint32(units), ev.h.retention)
 	p.addLease(a.Key.ID, set, l, ev.now) // before its units are counted, see settle.go
-	if a.Pending {
+	if a.Pending && !a.Last {
 		set.notePending(l.Run)
 	}
 	if units > 0 {
@@ -208,7 +215,8 @@ func (a *Acquisition) findRoom(set *leaseSet, now Instant, g *Grant) (held uint3
 // before. If a has another tier or task_id than the lease, again clears g and returns ErrConflict. An adopted lease matches any
 // task_id; the caller names it with rejoin. ev is as tally.begin leaves it. The partition must be locked.
 func (a *Acquisition) again(ev *evaluation, held Lease, g *Grant) error {
-	if held.Tier != a.Tier.Name() && held.tierName() != a.Tier.Name() || held.TaskID != a.TaskID && !held.Adopted {
+	sameTier := a.AnyTier || held.Tier == a.Tier.Name() || held.tierName() == a.Tier.Name()
+	if !sameTier || held.TaskID != a.TaskID && !held.Adopted {
 		*g = Grant{}
 		return ErrConflict
 	}

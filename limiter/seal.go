@@ -41,6 +41,19 @@ const (
 	leaseVersion       = 1
 	reservationVersion = 2
 	pairFlag           = 0x80 // added to one of these: see [Sealer.Pair]
+	roleShift          = 5    // a LeaseRole is added in the next two bits
+	versionMask        = 1<<roleShift - 1
+)
+
+// A LeaseRole tells apart the IDs of one lease that stands for several runs of a call. Each of them
+// renews the lease, but they don't all end it. Otherwise whoever released first would decide its cost.
+type LeaseRole uint8
+
+// The roles of a lease ID.
+const (
+	Owner     LeaseRole = iota // any release ends the lease
+	Twin                       // only a release with a cost or meters does
+	Bystander                  // no release does
 )
 
 const (
@@ -93,6 +106,23 @@ func (s *Sealer) Pair(first, second string) string {
 	return leaseEncoding.EncodeToString(s.mac(a, a)[:len(a)+sealLen])
 }
 
+// Share returns another ID for the lease of id, with the given role. It returns "" if id is not from Seal.
+func (s *Sealer) Share(id string, role LeaseRole) string {
+	b := s.unseal(id)
+	if len(b) != leaseBody {
+		return ""
+	}
+	b[0] = b[0]&versionMask | byte(role)<<roleShift
+	return leaseEncoding.EncodeToString(s.mac(b, b)[:leaseBody+sealLen])
+}
+
+// RoleOf returns the role of an ID that Open has accepted.
+func RoleOf(id string) LeaseRole {
+	var first [3]byte
+	_, _ = leaseEncoding.Decode(first[:], []byte(id[:4]))
+	return LeaseRole(first[0] &^ pairFlag >> roleShift)
+}
+
 // OpenSecond returns the second lease of an id from Pair, without its Tier. ok is false for any other id.
 func (s *Sealer) OpenSecond(id string) (ref LeaseRef, ok bool) {
 	if len(id) != pairIDLen {
@@ -127,7 +157,10 @@ func (s *Sealer) unseal(id string) []byte {
 		return nil
 	}
 	b, err := leaseEncoding.DecodeString(id) // which passes over line ends
-	if err != nil || len(b) != size+sealLen || b[0] != leaseVersion|flag && b[0] != reservationVersion|flag {
+	if err != nil || len(b) != size+sealLen || b[0]&pairFlag != flag {
+		return nil
+	}
+	if version := b[0] & versionMask; version != leaseVersion && version != reservationVersion {
 		return nil
 	}
 	if mac := s.mac(make([]byte, 0, sha256.Size), b[:size]); !hmac.Equal(mac[:sealLen], b[size:]) {
@@ -143,7 +176,7 @@ func (s *Sealer) parse(b []byte) (ref LeaseRef, ok bool) {
 		Key:   Key{PartitionID(binary.BigEndian.Uint16(b[1:])), Identity{u64(3), u64(11)}},
 		Tier:  u64(19),
 		Run:   RunHash{u64(27), u64(35)},
-		Nonce: u64(43), NoSlot: b[0]&^pairFlag == reservationVersion,
+		Nonce: u64(43), NoSlot: b[0]&versionMask == reservationVersion,
 	}
 	return ref, int(ref.Key.Partition) < s.partitions
 }

@@ -16,7 +16,7 @@ func (t *Tier) Shade(d *Decision) (denied Reason) {
 		return ReasonNone
 	}
 	denied = d.Reason
-	d.Allowed, d.Reason, d.RetryAfter = true, ReasonNone, 0
+	d.Allowed, d.Reason, d.RetryAfter, d.FullRetryAfter = true, ReasonNone, 0, 0
 	if denied != ReasonNone {
 		d.Remaining = 0
 	}

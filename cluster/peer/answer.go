@@ -118,11 +118,16 @@ func (s *answerSender) receiveCalls(stream grpc.ServerStream) error {
 		if s.tooManyUnread() {
 			return errAnswersUnread
 		}
-		stamp, received, err := decodeRequest(m)
+		request, err := decodeRequest(m)
 		if err != nil {
 			return status.Error(codes.Internal, err.Error())
 		}
-		s.decide(stream.Context(), stamp, received)
+		if keep := s.transport.OnKeep; keep != nil {
+			for _, l := range request.kept {
+				keep(l)
+			}
+		}
+		s.decide(stream.Context(), request.stamp, request.calls)
 	}
 }
 

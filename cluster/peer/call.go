@@ -20,7 +20,8 @@ const (
 )
 
 // A Call is a request of a client that a node forwards to the one which it believes to hold the key's partition. The API key
-// itself never leaves the first node, only its hashes do. Which fields count depends on the kind.
+// itself never leaves the first node, only its hashes do. Which fields count depends on the kind. [Call.Operation] says what the
+// call asks for.
 type Call struct {
 	Kind Kind
 	Key  limiter.Key // Renew and Release: the same as Ref.Key, which alone is sent. Handler.Decide sets Key from it
@@ -41,6 +42,9 @@ type Call struct {
 	// MayBeReport says that if a check over several keys is denied, the caller may count its units on
 	// each key separately right afterwards. It is not sent.
 	MayBeReport bool
+	// IsOrganization says that Key is shared by many API keys, so that in a call over several keys it is
+	// asked last. It is not sent.
+	IsOrganization bool
 
 	// Meters has the Name and the Cost of each meter that a Check or an Acquire takes, or that a Release settles. Nobody changes it.
 	Meters limiter.Meters
@@ -50,11 +54,12 @@ type Call struct {
 	TaskID    string
 	RequestID string
 	Nonce     uint64
-	// TTL is how long the lease lives without a renewal: Acquire, Renew. A Release with a TTL ends no lease: it gives back Cost units
-	// that were admitted in the last TTL, see limiter.Table.GiveBack.
+	// TTL is how long the lease lives without a renewal: Acquire, Renew. For OpRefund it is how far back units are given back.
 	TTL     time.Duration
 	NoSlot  bool   // Acquire: it is a reservation, see limiter.Acquisition. Renew and Release have it in Ref
 	Pending bool   // Acquire: see limiter.Acquisition
+	Last    bool   // Acquire: see limiter.Acquisition
+	AnyTier bool   // Acquire: see limiter.Acquisition
 	Group   uint64 // Acquire: a node decides calls of one number together as far as it can; 0: the call is alone
 
 	Ref limiter.LeaseRef // Renew, Release

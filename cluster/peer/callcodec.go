@@ -48,7 +48,7 @@ func appendCall(b []byte, id uint64, c *Call, remaining time.Duration) []byte {
 		m.RunHi, m.RunLo = run.Words()
 		m.Nonce, m.RunId, m.TaskId, m.RequestId = nonce, c.RunID, c.TaskID, c.RequestID
 		m.TtlNs, m.LeaseTier, m.NoSlot = nonNegativeNanos(c.TTL), c.Ref.Tier, c.NoSlot || c.Ref.NoSlot
-		m.Pending, m.Group, m.Peek = c.Pending, c.Group, c.Peek
+		m.Pending, m.Group, m.Peek, m.Last, m.AnyTier = c.Pending, c.Group, c.Peek, c.Last, c.AnyTier
 	}
 	request := peerv1.ForwardRequest{Calls: []*peerv1.Call{&m}}
 	return appendMessage(b, request.SizeVT(), request.MarshalToSizedBufferVT)
@@ -56,7 +56,7 @@ func appendCall(b []byte, id uint64, c *Call, remaining time.Duration) []byte {
 
 // maxCallSize returns an upper bound of the encoded size of c, in bytes.
 func maxCallSize(c *Call) int {
-	return 176 + len(c.Tier) + len(c.RunID) + len(c.TaskID) + len(c.RequestID) + len(c.Meters)*(16+contract.MaxMeterName)
+	return 184 + len(c.Tier) + len(c.RunID) + len(c.TaskID) + len(c.RequestID) + len(c.Meters)*(16+contract.MaxMeterName)
 }
 
 // maxForwardMessage is how many bytes of calls or answers a node reads in one message. Nodes send about half as many at most.
@@ -94,26 +94,37 @@ type receivedCall struct {
 	remaining time.Duration // for so long after the request's stamp somebody waits for the answer
 }
 
-// decodeRequest returns the calls of an encoded ForwardRequest, which do not refer to b, and its stamp: when it was sent, by the
-// sender's clock. The calls have no Deadline yet. If b is too large, or any call is not valid, it returns only an error.
-func decodeRequest(b rawMessage) (stamp limiter.Instant, calls []receivedCall, err error) {
+// A receivedRequest is a decoded ForwardRequest.
+type receivedRequest struct {
+	stamp limiter.Instant // when it was sent, by the sender's clock
+	calls []receivedCall
+	kept  []limiter.KeptLease
+}
+
+// decodeRequest decodes a ForwardRequest. The result doesn't refer to b. If b is too large, or any part
+// of it is not valid, it returns only an error.
+func decodeRequest(b rawMessage) (receivedRequest, error) {
 	if isTooLarge(b) {
-		return 0, nil, errLargeMessage
+		return receivedRequest{}, errLargeMessage
 	}
 	m := peerv1.ForwardRequestFromVTPool()
 	defer m.ReturnToVTPool()
 	if err := m.UnmarshalVTUnsafe(b); err != nil {
-		return 0, nil, err
+		return receivedRequest{}, err
 	}
-	calls = make([]receivedCall, len(m.Calls))
+	calls := make([]receivedCall, len(m.Calls))
 	tier := "" // of the previous call
 	for i, c := range m.Calls {
 		if err := calls[i].set(c, tier); err != nil {
-			return 0, nil, err
+			return receivedRequest{}, err
 		}
 		tier = calls[i].Tier
 	}
-	return limiter.Instant(m.Stamp), calls, nil
+	kept, err := keptOf(m.Kept)
+	if err != nil {
+		return receivedRequest{}, err
+	}
+	return receivedRequest{limiter.Instant(m.Stamp), calls, kept}, nil
 }
 
 // maxRemaining is how far ahead the deadline of a received call may be; later ones are brought forward.
@@ -135,6 +146,7 @@ func (c *receivedCall) set(m *peerv1.Call, likelyTier string) error {
 	c.ExpectsReport, c.ClaimsReport = m.ExpectsReport, m.ClaimsReport
 	c.RunID, c.TaskID, c.RequestID = strings.Clone(m.RunId), strings.Clone(m.TaskId), strings.Clone(m.RequestId)
 	c.TTL, c.Pending, c.Group, c.Peek = time.Duration(m.TtlNs), m.Pending, m.Group, m.Peek
+	c.Last, c.AnyTier = m.Last, m.AnyTier
 	key := limiter.Key{Partition: limiter.PartitionID(m.Partition), ID: limiter.IdentityOf(m.IdentityHi, m.IdentityLo)}
 	if run := limiter.RunHashOf(m.RunHi, m.RunLo); c.Kind == Renew || c.Kind == Release {
 		c.Ref = limiter.LeaseRef{Key: key, Tier: m.LeaseTier, Run: run, Nonce: m.Nonce, NoSlot: m.NoSlot}

@@ -44,6 +44,12 @@ var (
 		{Kind: Check, Key: goldenKey, Tier: "free", Cost: 1, HasCost: true, ExpectsReport: true, Hops: 1},
 		{Kind: Check, Key: goldenKey, Tier: "free", HasCost: true, Explain: true, ClaimsReport: true, Hops: 1},
 	}
+	// lastCalls ask the last holder of a call, for a key whose tier the caller didn't choose.
+	lastCalls = []Call{
+		{Kind: Acquire, Key: goldenKey, Tier: "free", Run: limiter.RunHashOf(1, 2), RunID: "r", Nonce: 6, TTL: time.Second, Pending: true, Last: true, AnyTier: true, Hops: 1},
+	}
+	goldenKept        = limiter.KeptLease{Key: goldenKey, Run: limiter.RunHashOf(1, 2), NoSlot: true, Meters: []string{"tokens"}}
+	provisionalAnswer = Answer{Decision: limiter.Decision{Reason: limiter.ReasonRateLimited, RetryAfter: limiter.PendingWait, FullRetryAfter: time.Minute}}
 	// meteredCalls and meteredAnswer have meters.
 	meteredCalls = []Call{
 		{Kind: Check, Key: goldenKey, Tier: "std", HasCost: true, Meters: limiter.Meters{{Name: "search"}, {Name: "tokens", Cost: 2000}}, Hops: 1},
@@ -122,7 +128,8 @@ func tracedCalls() []Call {
 
 // decodeCalls returns the calls in an encoded ForwardRequest, and for how long somebody waits for each.
 func decodeCalls(b []byte) (calls []Call, remaining []time.Duration, err error) {
-	_, received, err := decodeRequest(b)
+	request, err := decodeRequest(b)
+	received := request.calls
 	for i := range received {
 		calls, remaining = append(calls, received[i].Call), append(remaining, received[i].remaining)
 	}

@@ -53,7 +53,7 @@
 // the quickest one, and does not decide a call that comes too late.
 //
 // Calls over several keys have a Group. Its calls are sent one after the other, but perhaps in two messages, and the Handler must not
-// rely on getting all of them.
+// rely on getting all of them. Once all holders have allowed such a call, [Transport.Keep] tells them so.
 //
 // API keys are never sent: a call names its key by hashes.
 //

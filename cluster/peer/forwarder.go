@@ -45,6 +45,8 @@ type forwarder struct {
 	lastID            uint64
 	expiryTimer       *time.Timer     // runs expireCalls
 	expiryAt          limiter.Instant // when it does; 0: it is not set
+	kept              []byte          // encoded notices of Transport.Keep for the next message
+	keptTimer         *time.Timer     // wakes sendCalls for them
 }
 
 // A pendingCall is a call that was not answered yet.
@@ -172,7 +174,7 @@ func (f *forwarder) nextMessage() (m rawMessage, refused []pendingCall) {
 	if f.queue = slices.Delete(f.queue, 0, n); len(f.queue) > 0 {
 		f.wake.raise()
 	}
-	return m, refused
+	return f.takeKeptLocked(m, now), refused
 }
 
 // receiveAnswers passes the answers that come on the stream to the callbacks of their calls, and drops those that come too late.

@@ -45,6 +45,9 @@ type Config struct {
 	ForgetMember func(name string) (known bool, err error)
 	// OwnEnvoyRules answers Transport.EnvoyRules of other nodes. nil: this node has none.
 	OwnEnvoyRules func(nodeID string) []byte
+	// OnKeep gets what other nodes pass to Transport.Keep, with a partition that may not exist. It must
+	// not block, and may be nil.
+	OnKeep func(limiter.KeptLease)
 }
 
 // An Address is where a node listens for other nodes.
