@@ -408,8 +408,12 @@ func TestCallersCanNameALookedUpOrganization(t *testing.T) {
 			t.Errorf("with its key: %d left, %v", n, err)
 		}
 		for node := range c.ways { // whatever each has cached
-			if _, err := left(t.Context(), node, &sluicev1.CheckRequest{Key: "other"}, acme); status.Code(err) != codes.InvalidArgument {
-				t.Errorf("without its key: %v", err)
+			other := &sluicev1.CheckRequest{Key: fmt.Sprint("other", node)}
+			if n, err := left(t.Context(), node, other, &sluicev1.CheckRequest{Key: "acme", Tier: policy.OrganizationTier, Cost: new(uint32(0))}); n != 6 {
+				t.Errorf("without its key: %d left, %v", n, err)
+			}
+			if _, err := left(t.Context(), node, other, &sluicev1.CheckRequest{Key: "nobody", Tier: policy.OrganizationTier}); status.Code(err) != codes.InvalidArgument {
+				t.Errorf("an organization that no node knows: %v", err)
 			}
 		}
 

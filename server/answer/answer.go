@@ -13,7 +13,6 @@ import (
 
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
-	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server/decide"
 )
 
@@ -80,25 +79,18 @@ func (w Headers) ForClient(to []Header, r *decide.Result) (_ []Header, denial co
 		to = w.AppendDefaults(to)
 	}
 	to = w.Append(to, r)
-	passes, why, wait := r.Verdict()
-	switch {
-	case passes:
+	passes, why, _ := r.Verdict()
+	if passes {
 		return to, denial
-	case r.Lease != nil:
-		denial = contract.RunDenial(sluicev1.Reason(why).String(), wait)
-	default:
-		denial = contract.Denial(sluicev1.Reason(why).String())
 	}
+	denial = contract.Explain(r.Cause())
 	if denial.Code == contract.ServiceUnavailable && why != limiter.ReasonLookupPending {
 		to = slices.DeleteFunc(to, func(h Header) bool {
 			return h.Name == contract.HeaderRetryAfter || h.Name == contract.HeaderShouldRetry
 		})
 		to = appendWait(to, contract.UnavailableRetryAfter(rand.Float64()))
 	}
-	if r.ResetDate != 0 && wait == r.RetryAfter {
-		return to, contract.NameRenewal(denial, r.DeniedBy(), r.ResetDate.Time())
-	}
-	return to, contract.NameMeter(denial, r.DeniedBy())
+	return to, denial
 }
 
 // appendNumbers appends X-RateLimit-Limit, -Remaining and -Reset, in this order. resetUnix is in Unix seconds.

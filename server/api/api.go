@@ -20,7 +20,7 @@ import (
 func CheckItem(req *sluicev1.CheckRequest) decide.Item {
 	return decide.Item{
 		Key: req.GetKey(), Tier: req.GetTier(), Cost: req.GetCost(), HasCost: req != nil && req.Cost != nil, Explain: req.GetExplain(),
-		RequestID: req.GetRequestId(), Meters: Meters(req.GetMeters()),
+		RequestID: req.GetRequestId(), Meters: Meters(req.GetMeters()), Organization: req.GetOrganization(),
 	}
 }
 
@@ -31,6 +31,7 @@ func Decision(r *decide.Result) *sluicev1.Decision {
 		Allowed: r.Allowed, Limit: r.Limit, Remaining: r.Remaining, ResetUnix: r.ResetUnix, ResetAfterMs: millis(r.Reset),
 		RetryAfterMs: wait(r.RetryAfter), Reason: sluicev1.Reason(r.Reason), Exactness: sluicev1.Exactness(r.Exactness),
 		Windows: windows(r.Windows), DeniedBy: r.DeniedBy(), CalendarReset: r.ResetDate != 0,
+		Subject: sluicev1.Subject(r.Subject), FullRetryAfterMs: wait(r.FullRetryAfter), DeniedCalendar: r.DeniedCalendar,
 	}
 	if len(r.Meters) > 0 {
 		d.Meters = make(map[string]*sluicev1.MeterState, len(r.Meters))
@@ -49,6 +50,7 @@ func meterState(r *decide.Result, m *limiter.Meter) *sluicev1.MeterState {
 	return &sluicev1.MeterState{
 		Limit: m.Limit, Remaining: m.Remaining, ResetUnix: r.ResetUnixOf(m), ResetAfterMs: millis(m.Reset), RetryAfterMs: wait(m.RetryAfter),
 		Reason: sluicev1.Reason(m.Reason), Reserved: m.Reserved, Windows: windows(m.Windows), CalendarReset: m.ResetDate != 0,
+		FullRetryAfterMs: wait(m.FullRetryAfter),
 	}
 }
 
@@ -120,7 +122,8 @@ func CheckAll(c *decide.Call, req *sluicev1.CheckAllRequest) (*sluicev1.CheckAll
 func RunItem(req *sluicev1.AcquireRequest) decide.Item {
 	return decide.Item{
 		Key: req.GetKey(), Tier: req.GetTier(), Cost: req.GetRequestCost(), HasCost: req != nil && req.RequestCost != nil, Meters: Meters(req.GetMeters()),
-		Run: &decide.Run{ID: req.GetRunId(), TaskID: req.GetTaskId(), TTL: duration(req.GetTtlMs()), Attempt: req.GetAttempt(), WithoutSlot: req.GetWithoutSlot()},
+		Organization: req.GetOrganization(),
+		Run:          &decide.Run{ID: req.GetRunId(), TaskID: req.GetTaskId(), TTL: duration(req.GetTtlMs()), Attempt: req.GetAttempt(), WithoutSlot: req.GetWithoutSlot()},
 	}
 }
 
@@ -131,6 +134,7 @@ func Grant(req *sluicev1.AcquireRequest, r *decide.Result) *sluicev1.AcquireResp
 	resp := &sluicev1.AcquireResponse{
 		Granted: l.Granted, InUse: l.InUse, Limit: l.Limit, Reason: sluicev1.Reason(l.Reason), Exactness: sluicev1.Exactness(l.Exactness),
 		LeaseId: l.ID, ExpiresInMs: millis(l.ExpiresIn), Joined: l.Joined, RetryAfterMs: wait(l.RetryAfter),
+		Subject: sluicev1.Subject(r.Subject), PairedLeaseId: l.PairedID,
 	}
 	if req.RequestCost != nil || len(r.Meters) > 0 {
 		resp.Decision = Decision(r)

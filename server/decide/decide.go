@@ -1,7 +1,7 @@
 package decide
 
 import (
-	"crypto/sha256"
+	"cmp"
 	"errors"
 	"math"
 	"slices"
@@ -11,11 +11,9 @@ import (
 
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/cluster/peer"
-	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
-	"github.com/overten/sluice/limiter/policy"
-	"github.com/overten/sluice/server/lookup"
+	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
 // One is Each for a single item, whose error is the call's.
@@ -119,105 +117,6 @@ func (c *Call) FinishEach(results []Result) error {
 	return nil
 }
 
-// resolved is an item that is valid, with what the policy says of it. It shares no text with the item.
-type resolved struct {
-	place   int               // of the item in its call
-	key     limiter.Key       // zero if refused, unless it is pending
-	listed  [sha256.Size]byte // the hash of a listed or looked-up key, or of a key of a looked-up organization; else zero
-	tier    *limiter.Tier     // nil if refused and without a tier
-	lease   *peer.Call        // what the cluster is asked for a run or its lease; nil for a check
-	pending *lookup.Pending   // the lookup that the call has yet to wait for; until then the key counts as refused
-	meters  limiter.Meters    // in the memory of the item's, with names of their own
-	cost    limiter.Cost
-	refused limiter.Reason // why the policy refuses the key; ReasonNone if it does not
-	explain bool           // the windows are needed
-	period  bool
-	ofRule  bool
-
-	expectsReport bool
-
-	lookedUp       bool // the key or organization is the application's
-	unanswered     bool // the application has said nothing about the key
-	isOrganization bool // set only if a key or the application has named it
-}
-
-// resolve validates item, the one at the index place of the call, and overwrites *it with its key, tier and cost by the policy. A
-// key that the policy refuses is no error: it.refused says so. It takes no units. After an error *it must not be used. It changes
-// item only by resolving its Meters in place. If organization is not nil, it gets that of the key, if the key has one and is not
-// pending. The caller counts and logs the error.
-func (c *Call) resolve(it *resolved, item *Item, place int, organization *policy.Organization) error {
-	*it = resolved{place: place, cost: 1, explain: item.Explain, period: item.Period, expectsReport: item.ExpectsReport}
-	if item.Rule != nil {
-		it.key, it.tier, it.cost, it.ofRule = item.Rule.Key, item.Rule.Tier, limiter.Cost(item.Cost), true
-		return nil
-	}
-	if err := checkKey(item.Key, c.field(place)); err != nil {
-		return err
-	}
-	if c.id != "" && contract.TellsKey(c.id, item.Key) {
-		c.id = "" // the caller's request id must not be logged: the call gets one of our own
-	}
-	of, err := c.rules.policy.Resolve(item.Key, item.Tier)
-	if err != nil {
-		c.recordUnknownTier(item.Tier)
-		return unresolved(err, c.field(place))
-	}
-	c.rules.names.Note(item.Key, &of)
-	it.tier, it.listed, it.refused = of.Tier, of.SHA256, refusalOf(of.Status)
-	if of.LookUp {
-		c.lookUp(it, item, organization)
-	} else if organization != nil && of.Organization != nil {
-		*organization = *of.Organization
-	}
-	if it.refused == limiter.ReasonNone || it.pending != nil {
-		it.key = policy.KeyOf(&c.service.Hasher, item.countedKey(), item.Tier)
-	}
-	return c.resolveUnits(it, item)
-}
-
-// resolveUnits is the second half of resolve: it validates what the item takes, once its key and tier are set.
-func (c *Call) resolveUnits(it *resolved, item *Item) (err error) {
-	if it.period && it.refused == limiter.ReasonNone {
-		it.explainIfNeeded()
-	}
-	if len(item.Meters) > 0 {
-		if err := c.resolveMeters(it, item); err != nil {
-			return err
-		}
-	}
-	switch {
-	case item.Run != nil:
-		return c.resolveRun(it, item)
-	case item.HasCost:
-		it.cost, err = costOf(item.Cost, c.field(it.place), "cost")
-	}
-	return err
-}
-
-// explainIfNeeded asks for the windows if only they can tell which one the limit belongs to.
-func (it *resolved) explainIfNeeded() {
-	it.explain = it.explain || it.period && len(it.tier.Windows()) > 1
-}
-
-// readsUsage reports whether the item only asks for the state of its windows, as a usage page does. It stands for no request.
-func (it *resolved) readsUsage() bool {
-	return it.explain && !it.period && it.cost == 0 && it.lease == nil &&
-		!slices.ContainsFunc(it.meters, func(m limiter.Meter) bool { return m.Cost > 0 })
-}
-
-// refusalOf returns why the policy refuses keys with this status, ReasonNone if it does not.
-func refusalOf(s policy.Status) limiter.Reason {
-	switch s {
-	case policy.Active:
-		return limiter.ReasonNone
-	case policy.Suspended:
-		return limiter.ReasonKeySuspended
-	case policy.Revoked:
-		return limiter.ReasonKeyRevoked
-	}
-	return limiter.ReasonKeyUnknown
-}
-
 // prefetch has the processor load the records of keys that are about to be decided, side by side. It changes nothing, and skips
 // items without a key.
 func (c *Call) prefetch(all []resolved) {
@@ -307,7 +206,7 @@ func (c *Call) ask(results []Result, together bool) (forwarded bool) {
 	}
 	var answers []peer.Answer
 	if together {
-		answers = c.service.Cluster.AskAll(c.ctx, c.deferredCalls(nil))
+		answers = c.askAll(c.deferredCalls(nil))
 	} else {
 		answers = c.service.Cluster.Ask(c.ctx, c.deferredCalls(c.flow()))
 	}
@@ -372,6 +271,7 @@ func (c *Call) deferredCalls(flow any) []*peer.Call {
 		}
 		call.Deadline, call.Trace, call.Peek, call.Flow = deadline, trace, d.peek, flow
 		call.ExpectsReport, call.MayBeReport = d.expectsReport, d.ofRule && d.cost > 1
+		call.IsOrganization = d.countsForOrganization()
 		call.Meters = slices.Clone(d.meters) // the call may wait to be sent after the item's memory is used again
 		calls[i] = call
 	}
@@ -387,7 +287,7 @@ type decidedBy struct {
 }
 
 // record completes a result for the caller, and counts, logs and traces it. Here a shadow tier's denial becomes an allowance. It
-// sets DecidedAt, ResetUnix and Per in r. Call it once for each result without an error. Of item it needs only RequestID and Key,
+// sets the times, Per and the cause of a denial in r. Call it once for each result without an error. Of item it needs only RequestID and Key,
 // which may be empty. Follow-ups and overruled items are not counted as decisions.
 func (c *Call) record(it *resolved, item *Item, r *Result, by decidedBy) {
 	counters := c.countersOf(it.tier)
@@ -402,10 +302,16 @@ func (c *Call) record(it *resolved, item *Item, r *Result, by decidedBy) {
 	if it.period {
 		r.Per = it.periodOf(r)
 	}
+	passes, why, _ := r.Verdict()
+	if !passes {
+		r.Subject, r.DeniedCalendar = it.subject, it.deniedCalendar(r)
+	}
 	if by.overruled || c.followUp {
 		return
 	}
-	passes, why, _ := r.Verdict()
+	if it.skipsOrganization && passes {
+		c.warnOfSkippedOrganization(it)
+	}
 	if r.Lease != nil {
 		c.tally.Add(counters.counts.Acquisitions(c.stripe, why, r.Lease.Exactness))
 	} else {
@@ -442,22 +348,36 @@ func (it *resolved) periodOf(r *Result) time.Duration {
 	return it.tier.Windows()[0].Per
 }
 
+// deniedCalendar returns the kind of calendar window whose period must end before the item passes.
+// r is the item's denial.
+func (it *resolved) deniedCalendar(r *Result) sluicev1.Calendar {
+	if r.Reason != limiter.ReasonRateLimited || r.ResetDate == 0 {
+		return sluicev1.Calendar_CALENDAR_UNSPECIFIED
+	}
+	tier, limit := it.tier, r.Limit
+	if m := r.Meters.Denier(&r.Decision); m != nil {
+		tier, limit = cmp.Or(tier.Meter(m.Name), tier), m.Limit
+	}
+	var day, month uint32 // their limits
+	for _, w := range tier.Windows() {
+		switch w.Per {
+		case limiter.CalendarDay:
+			day = w.Limit
+		case limiter.CalendarMonth:
+			month = w.Limit
+		}
+	}
+	// On a month's last day both windows end at once. The one with less left is then the cause.
+	if day == 0 || month != 0 && (r.RetryAfter > 24*time.Hour || limit == month) {
+		return sluicev1.Calendar_CALENDAR_MONTH
+	}
+	return sluicev1.Calendar_CALENDAR_DAY
+}
+
 // limitOf returns the limit of a tier, 0 if that is nil.
 func limitOf(t *limiter.Tier) uint32 {
 	if t == nil {
 		return 0
 	}
 	return t.Limit()
-}
-
-// checkKey returns a gRPC error if the API key is empty or longer than limiter.MaxKeyLen, else nil. at is the item's place in the
-// request, which the error names.
-func checkKey(key string, at rpcerror.Field) error {
-	switch {
-	case key == "":
-		return at.Named("key").Invalid("is required")
-	case len(key) > limiter.MaxKeyLen:
-		return at.Named("key").OutOfRange("has %d bytes, must have 1 to %d", len(key), limiter.MaxKeyLen)
-	}
-	return nil
 }

@@ -10,7 +10,7 @@
 //	result, err := c.One(item)
 //
 // A call decides [Call.Each] item by itself, or all [Call.Together]; or it is to [Call.Renew] or [Call.Release] leases. Each of these takes
-// the same steps, which are in decide.go:
+// the same steps, which are in resolve.go and decide.go:
 //
 //	resolve     validates an item, and has the policy say its tier or refuse its key
 //	decideHere  has this node's table decide, or defers the item
@@ -18,7 +18,8 @@
 //	record      counts, logs and traces a result
 //
 // Before that, admission.go makes checks and acquisitions wait on a busy node, or rejects them.
-// lookup.go adds keys that only the application knows, and organization.go counts a key's organization with it.
+// lookup.go adds keys that only the application knows. account.go turns a key that has no limits of its own into its
+// organization, and organization.go counts any other key together with its organization.
 //
 // A denial is a result. Errors are those of package rpcerror, and name fields as the messages of sluice.v1 do.
 //

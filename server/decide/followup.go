@@ -3,7 +3,6 @@ package decide
 import (
 	"context"
 	"math"
-	"math/rand/v2"
 	"time"
 
 	"github.com/overten/sluice/cluster/peer"
@@ -31,9 +30,6 @@ func (s *Service) CheckRule(ctx context.Context, item Item) (Result, error) {
 // not. k is the key of a Rule. It needs no Call, and does not count as one in metrics.
 func (s *Service) GiveBack(ctx context.Context, k limiter.Key, units limiter.Cost, per time.Duration) error {
 	c := s.beginFollowUp(ctx)
-	_, err := c.askOnce(&peer.Call{
-		Kind: peer.Release, Key: k, HasCost: true, Cost: uint32(units), TTL: per,
-		Ref: limiter.LeaseRef{Key: k, Run: limiter.RunHashOf(rand.Uint64(), rand.Uint64()), Nonce: rand.Uint64(), NoSlot: true},
-	}, nil)
+	_, err := c.askOnce(peer.RefundCall(k, units, per), nil)
 	return err
 }

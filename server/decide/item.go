@@ -6,20 +6,25 @@ import (
 	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/limiter/policy"
+	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server/metrics"
 )
 
 // An Item is a request of one key: a check, or with Run an acquisition. It is as the caller sent it, not validated. The call keeps no
-// reference to Key, Tier and RequestID, so they may share the memory of a message.
+// reference to its strings, so they may share the memory of a message.
 type Item struct {
-	Key       string
-	Scope     string // gives the key a separate count, under Key + "/" + Scope; the policy still looks up Key
-	Tier      string // a tier's name, or limits; "": the policy says it
-	RequestID string // for the log, of an item in a batch that has an id of its own
-	Cost      uint32
-	HasCost   bool // without a cost a check takes 1 unit, and a run none
-	Explain   bool // Result.Windows is wanted; not for a run
-	Period    bool // Result.Per is wanted; not for a run
+	Key   string
+	Scope string // gives the key a separate count, under Key + "/" + Scope, but never its organization
+	Tier  string // a tier's name, or limits; "": the policy says it
+	// Organization is the ID of the key's organization if the key has no limits of its own. It counts
+	// only if the caller has looked up the key itself, and Tier is then the organization's.
+	Organization string
+	RequestID    string // for the log, of an item in a batch that has an id of its own
+	Cost         uint32
+	HasCost      bool // without a cost a check takes 1 unit, and a run none
+	Explain      bool // Result.Windows is wanted; not for a run
+	Period       bool // Result.Per is wanted; not for a run
 	// ExpectsReport says that the real cost of a check may be reported later: see [Service.ClaimReports].
 	ExpectsReport bool
 	// MayBeReport says that the cost may be that of a request that has already run. An overloaded node
@@ -39,6 +44,9 @@ func (item *Item) countedKey() string {
 	}
 	return item.Key + "/" + item.Scope
 }
+
+// namesOrganization reports whether the item's key is the ID of an organization.
+func (item Item) namesOrganization() bool { return item.Tier == policy.OrganizationTier }
 
 // A Run asks for a lease: see sluice.v1.AcquireRequest.
 type Run struct {
@@ -66,6 +74,9 @@ type Result struct {
 	Lease            *Lease                // nil for a check
 	Err              error
 
+	DeniedCalendar sluicev1.Calendar // the kind of calendar window whose period must end before the request passes
+	Subject        contract.Subject  // whose limit or status denied the request
+
 	partition limiter.PartitionID // of the key, if the decision was made without asking the cluster
 }
 
@@ -78,6 +89,7 @@ type Lease struct {
 	RetryAfter   time.Duration // how long a denied run should wait; 0: no wait is known to help
 
 	ID        string
+	PairedID  string // of an organization's lease: one ID for it and the lease of the call's first run, or ""
 	ExpiresIn time.Duration
 	Joined    bool // the run had the lease already, by another attempt
 
@@ -103,6 +115,28 @@ func (r *Result) DeniedBy() string {
 		return contract.Requests
 	}
 	return ""
+}
+
+// Cause returns why the item was denied, for [contract.Explain].
+func (r *Result) Cause() contract.Cause {
+	_, why, wait := r.Verdict()
+	cause := contract.Cause{
+		Reason: sluicev1.Reason(why).String(), Subject: r.Subject, DeniedBy: r.DeniedBy(), Run: r.Lease != nil, RetryAfter: wait,
+	}
+	if r.ResetDate == 0 || wait != r.RetryAfter {
+		return cause
+	}
+	cause.Quota = contract.Quota{Renewal: r.ResetDate.Time(), Remaining: r.Remaining}
+	if m := r.Meters.Denier(&r.Decision); m != nil {
+		cause.Quota.Remaining = m.Remaining
+	}
+	switch r.DeniedCalendar {
+	case sluicev1.Calendar_CALENDAR_DAY:
+		cause.Quota.Period = contract.Daily
+	case sluicev1.Calendar_CALENDAR_MONTH:
+		cause.Quota.Period = contract.Monthly
+	}
+	return cause
 }
 
 // ResetUnixOf returns when the Reset of one of r's meters ends, as ResetUnix does.

@@ -58,6 +58,9 @@ func (c *Call) resolveRun(it *resolved, item *Item) (err error) {
 // bindLease gives the acquisition of an item the item's key and tier.
 func (c *Call) bindLease(it *resolved) {
 	it.lease.Key, it.lease.Of, it.lease.Tier = it.key, it.tier, it.tier.Ref()
+	if it.lease.AnyTier = it.ownTier; it.organizationOnly {
+		it.lease.Run = c.service.Hasher.RunOf(it.member, it.lease.RunID)
+	}
 	it.lease.RequestID = strings.Clone(c.RequestID()) // the lease outlives the request's headers
 }
 
@@ -161,6 +164,7 @@ func (c *Call) deferSecond(leaseID string, call *peer.Call, used limiter.Meters,
 	if !ok {
 		return false
 	}
+	ref.Tier = call.Ref.Tier // the ID has none for it, and a release without one would be peer.OpCancel
 	second := *call
 	second.Key, second.Ref = ref.Key, ref
 	if call.Kind == peer.Renew {
@@ -215,6 +219,9 @@ func (c *Call) Release(leaseID string, cost *uint32, used limiter.Meters) (*Leas
 	}
 	if err := c.resolveUsed(used, ref); err != nil {
 		return nil, err
+	}
+	if role := limiter.RoleOf(leaseID); role == limiter.Bystander || role == limiter.Twin && cost == nil && len(used) == 0 {
+		return &Lease{Released: true, Settled: cost != nil, MetersSettled: len(used) > 0}, nil // the lease's other ID ends it
 	}
 	c.Deadline() // that of the caller counts, and its cancellation does not
 	c.ctx = detached{c.service.ended, context.WithoutCancel(c.ctx)}

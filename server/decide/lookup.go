@@ -57,59 +57,54 @@ func (c *Call) callerLooksUp() bool {
 	return c.lookups.callerLooksUp
 }
 
+// isLookedUpByCaller reports whether the item's tier is the result of the caller's own lookup.
+func (c *Call) isLookedUpByCaller(item *Item) bool { return item.Tier != "" && c.callerLooksUp() }
+
 // lookUp sets the tier and the refusal of an item by the application's answer, or makes it pending.
 // If organization is not nil, it gets that of the key.
 func (c *Call) lookUp(it *resolved, item *Item, organization *policy.Organization) {
 	it.lookedUp = true
 	var answer lookup.Answer
 	pending := c.lookups.pending[it.listed] // so that the checks of a key stay in order if the answer arrives between them
-	isAddress := lookedup.IsAddress(item.Key) && item.Tier != "" && c.callerLooksUp()
+	isAddress := lookedup.IsAddress(item.Key) && c.isLookedUpByCaller(item)
 	if pending == nil && !isAddress {
 		answer, pending = c.service.Lookups.Get(c.rules.policy, item.Key, it.listed)
 	}
 	switch {
-	case item.Tier != "" && c.callerLooksUp(): // this node's own answer only gives operators the name
-		it.tier, _ = c.rules.policy.OfCall(item.Tier) // Resolve has accepted it
-		it.refused = limiter.ReasonNone
-	case pending != nil && c.lookups.wait == WaitForLookups:
-		it.pending, it.refused = pending, limiter.ReasonLookupPending
+	case c.isLookedUpByCaller(item): // this node's own answer only gives operators the name
+		c.useGatewayAccount(it, item)
+	case pending == nil:
+		c.useAnswer(it, &answer, organization)
+	case !c.deferLookup(it, it.listed, pending):
+		answer = pending.Answer(c.rules.policy)
+		c.useAnswer(it, &answer, organization)
+	}
+}
+
+// deferLookup rejects an item for now, because its lookup is running. If the call waits for lookups, it
+// makes the item pending. It returns false, and does nothing, if the call skips lookups.
+func (c *Call) deferLookup(it *resolved, hash lookup.Hash, pending *lookup.Pending) bool {
+	if c.lookups.wait == SkipLookups {
+		return false
+	}
+	if it.refused = limiter.ReasonLookupPending; c.lookups.wait == WaitForLookups {
 		if c.lookups.pending == nil {
 			c.lookups.pending = make(map[lookup.Hash]*lookup.Pending)
 		}
-		c.lookups.pending[it.listed] = pending
-	case pending != nil && c.lookups.wait == DeferLookups:
-		it.refused = limiter.ReasonLookupPending
-	default:
-		if pending != nil {
-			answer = pending.Answer(c.rules.policy)
-		}
-		c.useAnswer(it, &answer, organization)
+		it.pending, c.lookups.pending[hash] = pending, pending
 	}
+	return true
 }
 
 func (c *Call) useAnswer(it *resolved, a *lookup.Answer, organization *policy.Organization) {
 	it.unanswered = !a.Answered
 	switch p := c.rules.policy; {
 	case a.Answered:
-		it.tier, it.refused = a.Tier, refusalOf(a.Status)
-		if organization != nil {
-			*organization = a.Organization
-		} else if a.Organization.Name != "" {
-			c.warnOfGatewayWithoutLookup()
-		}
+		c.useAccount(it, new(answeredAccount(a)), organization)
 	case p.KeyLookup().UseDefaultTier:
 		it.tier, it.refused = p.DefaultTier(), limiter.ReasonNone
 	default:
 		it.refused = limiter.ReasonLookupPending
-	}
-}
-
-// warnOfGatewayWithoutLookup warns once if the caller is a gateway that has left a lookup to this
-// node. It can't know the key's organization then, and so doesn't count it.
-func (c *Call) warnOfGatewayWithoutLookup() {
-	if warned := &c.service.warnedOfGateway; !warned.Load() && c.callerLooksUp() && !warned.Swap(true) {
-		c.service.Log.Warn("a sluice gateway is not looking up keys that the nodes look up, " +
-			"so its requests don't count toward those keys' organizations: give the gateway the same policy file as the nodes")
 	}
 }
 
@@ -148,21 +143,28 @@ func (c *Call) awaitLookups() {
 	c.now, c.wall = c.service.Clock() // units count from when they are admitted
 }
 
-// finishLookup completes a pending item with what is known of its key now.
-func (c *Call) finishLookup(it *resolved, organization *policy.Organization) {
+// finishLookup completes a pending item with what is known of its key now. The error is for an
+// organization that no node knows.
+func (c *Call) finishLookup(it *resolved, organization *policy.Organization) error {
 	answer := it.pending.Answer(c.rules.policy)
 	it.pending = nil
-	if c.ctx.Err() == nil { // else the caller has left, perhaps because another node has counted its request
+	switch {
+	case c.ctx.Err() != nil: // the caller has left, perhaps because another node has counted its request
+	case !it.isOrganization:
 		c.useAnswer(it, &answer, organization)
+	default:
+		if err := c.useOrganizationAnswer(it, &answer); err != nil {
+			return err
+		}
 	}
 	if it.refused != limiter.ReasonNone {
-		it.key = limiter.Key{}
-		return
+		return nil
 	}
 	it.explainIfNeeded()
 	if it.lease != nil {
 		c.bindLease(it)
 	}
+	return nil
 }
 
 // hasPendingItems reports whether a deferred item waits for its lookup. An item that started a lookup
@@ -179,7 +181,11 @@ func (c *Call) finishDeferredLookups(results []Result) {
 	for i := range c.deferred {
 		d := &c.deferred[i]
 		if d.pending != nil {
-			c.finishLookup(&d.resolved, nil)
+			if err := c.finishLookup(&d.resolved, nil); err != nil {
+				results[d.place] = Result{Err: err}
+				c.recordFailure(&Item{RequestID: d.requestID}, err)
+				continue
+			}
 		}
 		if d.refused == limiter.ReasonNone {
 			rest = append(rest, *d)

@@ -42,12 +42,13 @@ func meterOf(tier *limiter.Tier, name string) (string, bool) {
 	return "", false
 }
 
-// resolveUsed validates the meters of a lease's release. A release does not say which limits its acquisition brought: so with such a lease
-// any name will do.
+// resolveUsed validates the meters of a lease's release. Any name is accepted if the acquisition may have had limits that the release
+// doesn't show: those that it brought itself, or those that the application gave the key's organization.
 func (c *Call) resolveUsed(used limiter.Meters, of limiter.LeaseRef) error {
 	_, hasNamedTier := c.rules.tierNames[of.Tier]
+	anyName := !hasNamedTier || c.rules.limitsNameMeters && c.rules.policy.KeyLookup() != nil
 	return c.checkMeters(used, rpcerror.Field{}, func(name string) (string, bool) {
-		return name, !hasNamedTier && contract.CheckMeterName(name) == nil
+		return name, anyName && contract.CheckMeterName(name) == nil
 	})
 }
 

@@ -1,21 +1,21 @@
 package decide
 
 import (
-	"cmp"
-	"math"
+	"crypto/sha256"
 	"slices"
-	"time"
 
 	"github.com/overten/sluice/internal/lookedup"
 	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/server/lookup"
 )
 
 // WithOrganization is One for a proxy's request, which also counts for the key's organization: both
 // take the cost, the meters and the slot, or neither does. The result has the strictest numbers, and
 // its lease id stands for both leases.
 //
-// A listed key's organization counts only if the policy says so.
+// If a listed key has limits of its own, its organization counts only if the policy says so.
 func (c *Call) WithOrganization(item Item) (Result, error) {
 	if p := c.rules.policy; p.KeyLookup() == nil && p.Organizations() == 0 {
 		return c.One(item)
@@ -44,7 +44,9 @@ func (c *Call) decideWithOrganization(item Item) (Result, error) {
 	}
 	if key.pending != nil {
 		c.awaitLookups()
-		c.finishLookup(key, &organization)
+		if err := c.finishLookup(key, &organization); err != nil {
+			return Result{}, err
+		}
 	}
 	if !c.countsOrganization(key, &organization) {
 		c.decideHere(key, &item, &results[0], c.now, c.wall)
@@ -57,13 +59,20 @@ func (c *Call) decideWithOrganization(item Item) (Result, error) {
 	if err := c.decideAndRecordTogether(both[:], results[:]); err != nil {
 		return Result{}, err
 	}
-	return c.combine(&results[0], &results[1]), nil
+	c.pairLeases(both[:], results[:])
+	r := strictest(&results[0], &results[1])
+	if l := results[0].Lease; l != nil && l.ID != "" {
+		r.Lease, l.ID = l, results[1].Lease.PairedID
+	}
+	return r, nil
 }
 
+// countsOrganization reports whether a proxy's request for key needs a second item, for its organization o.
 func (c *Call) countsOrganization(key *resolved, o *policy.Organization) bool {
-	if o.Name == "" || key.refused != limiter.ReasonNone {
+	if !key.skipsOrganization {
 		return false
 	}
+	key.skipsOrganization = false // the warning below has better advice
 	if key.lookedUp || c.rules.policy.CountsOrganizations() {
 		return true
 	}
@@ -77,9 +86,8 @@ func (c *Call) countsOrganization(key *resolved, o *policy.Organization) bool {
 // organizationItem returns the item that takes from an organization what key takes from its own limits.
 func (c *Call) organizationItem(key *resolved, o *policy.Organization) resolved {
 	it := *key
-	it.place, it.key, it.tier, it.meters = 1, c.service.Hasher.Organization(o.Name), o.Tier, slices.Clone(key.meters)
-	it.isOrganization = true
-	if _, listed := c.rules.policy.Organization(o.Name); listed {
+	it.place, it.tier, it.meters, it.isOrganization = 1, o.Tier, slices.Clone(key.meters), true
+	if c.countAs(&it, o.Name); it.listedOrganization {
 		it.listed, it.lookedUp = [len(it.listed)]byte{}, false
 	}
 	if key.lease != nil {
@@ -89,87 +97,79 @@ func (c *Call) organizationItem(key *resolved, o *policy.Organization) resolved 
 	return it
 }
 
-// combine returns the one result that a client sees of those of its key and its organization.
-func (c *Call) combine(key, organization *Result) Result {
-	r, other := *key, organization
-	if isStricter(organization, key) {
-		r, other = *organization, key
-	}
-	for i := range min(len(r.Meters), len(other.Meters)) { // both have the same names, in the same order
-		m, o := &r.Meters[i], &other.Meters[i]
-		if m.Reason == limiter.ReasonNone && o.Limit > 0 && (m.Limit == 0 || o.Remaining < m.Remaining) {
-			m.Decision, m.Windows = o.Decision, o.Windows
-		}
-	}
-	if key.Lease != nil && key.Lease.ID != "" {
-		r.Lease = key.Lease
-		r.Lease.ID = c.service.Sealer.Pair(key.Lease.ID, organization.Lease.ID)
-	}
-	return r
-}
-
-// isStricter reports whether a denies the request for longer than b does or, if both allow it, has
-// fewer units left.
-func isStricter(a, b *Result) bool {
-	waitOf := func(r *Result) time.Duration {
-		passes, _, wait := r.Verdict()
-		if passes {
-			return 0
-		}
-		return cmp.Or(wait, math.MaxInt64) // no wait helps
-	}
-	return cmp.Or(cmp.Compare(waitOf(a), waitOf(b)), cmp.Compare(b.Remaining, a.Remaining), cmp.Compare(a.Reset, b.Reset)) > 0
-}
-
-// unlistedOrganization returns the id of the organization that an item of a call over several keys
-// names, if only a lookup can know it.
+// unlistedOrganization returns the ID of the organization that an item names, if only a lookup can know it.
 func (c *Call) unlistedOrganization(item *Item) (id string, ok bool) {
-	if id, ok := lookedup.OrganizationID(item.Key); ok && item.Tier != "" && c.callerLooksUp() {
-		return id, true
+	if id, ok := lookedup.OrganizationID(item.Key); ok && c.isLookedUpByCaller(item) {
+		return id, id != ""
 	}
-	if item.Tier != policy.OrganizationTier || c.rules.policy.KeyLookup() == nil {
+	if !item.namesOrganization() || c.rules.policy.KeyLookup() == nil {
 		return "", false
 	}
 	_, listed := c.rules.policy.Organization(item.Key)
-	return item.Key, !listed
+	return item.Key, !listed && item.Key != ""
 }
 
-// resolveUnlistedOrganization resolves all[place], an item for the organization with this id. The
-// keys in all must be resolved, and organizations has the organization of each.
-//
-// The application is asked only about keys, so such an organization can be named only together with
-// one of its keys. That way the answer doesn't depend on what this node happens to have cached.
-func (c *Call) resolveUnlistedOrganization(all []resolved, place int, item *Item, id string, organizations []policy.Organization) error {
-	it, at := &all[place], c.field(place)
-	if err := checkKey(item.Key, at); err != nil {
+// resolveOrganization is the part of resolve for an organization that the policy doesn't list. A gateway
+// names its tier. Otherwise some node must have looked up one of its keys.
+func (c *Call) resolveOrganization(it *resolved, item *Item, id string) (err error) {
+	it.lookedUp, it.isOrganization, it.ownTier = true, true, true
+	c.countAs(it, id)
+	if !item.namesOrganization() {
+		if it.tier, err = c.rules.policy.OfCall(item.Tier); err != nil {
+			c.recordUnknownTier(item.Tier)
+			return unresolved(err, c.field(it.place))
+		}
+		return nil
+	}
+	answer, pending := c.service.Lookups.GetOrganization(c.rules.policy, id)
+	if pending != nil {
+		if c.deferLookup(it, sha256.Sum256([]byte(lookedup.OrganizationKey(id))), pending) {
+			return nil
+		}
+		answer = pending.Answer(c.rules.policy)
+	}
+	return c.useOrganizationAnswer(it, &answer)
+}
+
+// useOrganizationAnswer gives an item the result of Cache.GetOrganization.
+func (c *Call) useOrganizationAnswer(it *resolved, a *lookup.Answer) error {
+	switch {
+	case !a.Answered:
+		it.refused = limiter.ReasonLookupPending
+	case a.Organization.Name == "":
+		return c.field(it.place).Named("key").Invalid("is the name of no organization in the policy, and no node has looked up one of its keys")
+	default:
+		it.tier, it.refused = a.Tier, refusalOf(a.Status)
+	}
+	return nil
+}
+
+// resolveNamedOrganization resolves all[place], an item for the unlisted organization with this id in a call
+// over several keys. The keys in all must be resolved, and organizations has the organization of each. If one
+// of them belongs to the organization, its answer is used, so that both items see the same plan.
+func (c *Call) resolveNamedOrganization(all []resolved, place int, item *Item, id string, organizations []policy.Organization) error {
+	it := &all[place]
+	member := slices.IndexFunc(organizations, func(o policy.Organization) bool { return o.Name == id })
+	refused := whyNoOrganization(all)
+	if !item.namesOrganization() || member < 0 && refused == limiter.ReasonNone {
+		err := c.resolve(it, item, place, nil)
+		if !item.namesOrganization() && place > 0 {
+			it.listed = all[0].listed // a gateway names the key first
+		}
 		return err
 	}
-	*it = resolved{place: place, cost: 1, explain: item.Explain, period: item.Period, lookedUp: true, isOrganization: true}
-	member := slices.IndexFunc(organizations, func(o policy.Organization) bool { return o.Name == id })
-	switch {
-	case item.Tier != policy.OrganizationTier:
-		tier, err := c.rules.policy.OfCall(item.Tier)
-		if err != nil {
-			c.recordUnknownTier(item.Tier)
-			return unresolved(err, at)
-		}
-		it.tier, it.listed = tier, all[0].listed
-	case member >= 0:
+	if err := checkKey(item.Key, c.field(place)); err != nil {
+		return err
+	}
+	*it = resolved{place: place, cost: 1, explain: item.Explain, period: item.Period, lookedUp: true, isOrganization: true, ownTier: true}
+	c.countAs(it, id)
+	if it.refused = refused; member >= 0 {
 		it.tier, it.listed, it.refused = organizations[member].Tier, all[member].listed, refusalOf(organizations[member].Status)
 		if it.tier == nil { // a key that may not be used needs no valid organization
-			it.refused = all[member].refused
+			it.refused, it.subject = all[member].refused, all[member].subject
 		}
-	default:
-		if it.refused = whyNoOrganization(all); it.refused == limiter.ReasonNone {
-			return at.Named("key").Invalid("is the name of no organization in the policy, nor that of another key in the call")
-		}
-	}
-	if it.refused == limiter.ReasonNone {
-		key := c.service.Hasher.Organization(id)
-		if twin := slices.IndexFunc(all, func(other resolved) bool { return other.key == key }); twin >= 0 {
-			return at.Named("key").OutOfRange("is also that of %s[%d]: each item must have another", c.list, twin)
-		}
-		it.key = key
+	} else {
+		it.subject = contract.NoSubject
 	}
 	return c.resolveUnits(it, item)
 }

@@ -24,21 +24,20 @@ type Claim struct {
 func (s *Service) ClaimReports(ctx context.Context, items []Item) []Claim {
 	c := s.beginFollowUp(ctx)
 	claims := make([]Claim, len(items))
+	var calls []*peer.Call
+	var places []int
 	for i := range items {
 		var it resolved
 		if err := c.resolve(&it, &items[i], i, nil); err != nil || it.refused != limiter.ReasonNone {
 			continue // the policy has changed since the item was decided
 		}
 		claims[i] = Claim{Rule: Rule{it.key, it.tier}, Expected: s.Table.Reports().Claim(it.key, c.began)}
-		// With explain the call reaches the holder even if this node remembers a denial.
-		c.deferred = append(c.deferred, deferred{resolved: resolved{place: i, key: it.key, tier: it.tier, explain: true}})
-	}
-	calls := c.deferredCalls(nil)
-	for _, call := range calls {
-		call.ClaimsReport = true
+		call := peer.ClaimReportCall(it.key, it.tier)
+		call.Deadline = c.Deadline()
+		calls, places = append(calls, call), append(places, i)
 	}
 	for i, a := range s.Cluster.Ask(ctx, calls) {
-		claims[c.deferred[i].place].add(&a)
+		claims[places[i]].add(&a)
 	}
 	return claims
 }

@@ -74,9 +74,9 @@ type Service struct {
 
 	denied deniedKeys
 
-	shadowLines, refusalLines, otherTierLines, meterLines throttle.Throttle
-	tierLines                                             throttle.Set
-	warnedOfOrganizations, warnedOfGateway                atomic.Bool
+	shadowLines, refusalLines, otherTierLines, meterLines   throttle.Throttle
+	tierLines                                               throttle.Set
+	warnedOfOrganizations, warnedOfGateway, warnedOfSkipped atomic.Bool
 }
 
 // New returns a Service that is ready for calls. The fields of c up to Log must be set, which it does not check. It starts no

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/metrics"
 )
@@ -29,8 +30,18 @@ func (c *Call) Together(items []Item, results []Result) error {
 	if err := c.resolveTogether(all, items); err != nil {
 		return err
 	}
+	noteOrganizations(all)
+	merged, mergers, err := c.merge(all)
+	if err != nil {
+		return err
+	}
 	defer c.noteDenials(items, results)
-	return c.decideAndRecordTogether(all, results)
+	if err := c.decideAndRecordTogether(merged, results); err != nil {
+		return err
+	}
+	c.spread(mergers, results)
+	c.pairLeases(all, results)
+	return nil
 }
 
 // resolveTogether resolves each item into the same index of all, and waits for lookups.
@@ -38,48 +49,110 @@ func (c *Call) resolveTogether(all []resolved, items []Item) error {
 	var organizations [limiter.MaxTogether]policy.Organization // of the keys
 	var ids [limiter.MaxTogether]string                        // of the items that are unlisted organizations
 	for i := range all {
-		if id, ok := c.unlistedOrganization(&items[i]); ok && id != "" {
+		if id, ok := c.unlistedOrganization(&items[i]); ok {
 			ids[i] = id
 		} else if err := c.resolve(&all[i], &items[i], i, &organizations[i]); err != nil {
 			return err
 		}
 	}
-	if len(c.lookups.pending) > 0 {
-		c.awaitLookups()
-	}
-	for i := range all {
-		if all[i].pending != nil {
-			c.finishLookup(&all[i], &organizations[i])
-		}
+	if err := c.finishLookups(all, organizations[:]); err != nil {
+		return err
 	}
 	for i, id := range ids {
 		if id == "" {
 			continue
 		}
-		if err := c.resolveUnlistedOrganization(all, i, &items[i], id, organizations[:]); err != nil {
+		if err := c.resolveNamedOrganization(all, i, &items[i], id, organizations[:]); err != nil {
+			return err
+		}
+	}
+	if err := c.finishLookups(all, organizations[:]); err != nil {
+		return err
+	}
+	for i := range all {
+		if all[i].skipsOrganization {
+			key := c.service.Hasher.Organization(organizations[i].Name)
+			all[i].skipsOrganization = !slices.ContainsFunc(all, func(it resolved) bool { return it.key == key })
+		}
+	}
+	return c.checkOrganizationsDiffer(all)
+}
+
+// finishLookups waits for the pending items of all, and completes them.
+func (c *Call) finishLookups(all []resolved, organizations []policy.Organization) error {
+	if len(c.lookups.pending) > 0 {
+		c.awaitLookups()
+	}
+	for i := range all {
+		if all[i].pending == nil {
+			continue
+		}
+		if err := c.finishLookup(&all[i], &organizations[i]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// decideAndRecordTogether does the work of Together for items that are resolved and not pending.
+// checkOrganizationsDiffer returns an error if two items name one organization, which a gateway can do in two ways.
+func (c *Call) checkOrganizationsDiffer(all []resolved) error {
+	for i := range all {
+		isTwin := func(other resolved) bool { return other.namesOrganization() && other.key == all[i].key }
+		if twin := slices.IndexFunc(all[:i], isTwin); twin >= 0 && all[i].namesOrganization() {
+			return c.field(i).Named("key").OutOfRange("is also that of %s[%d]: each item must have another", c.list, twin)
+		}
+	}
+	return nil
+}
+
+// noteOrganizations makes a gateway's key the subject of its denials if the call names an organization.
+// The node doesn't use its own lookup of such a key.
+func noteOrganizations(all []resolved) {
+	if !slices.ContainsFunc(all, func(it resolved) bool { return it.namesOrganization() }) {
+		return
+	}
+	for i := range all {
+		if it := &all[i]; it.lookedUp && it.subject == contract.NoSubject && !it.isOrganization {
+			it.subject = contract.KeySubject
+		}
+	}
+}
+
+// pairLeases sets the PairedID of each organization's lease that is settled like that of the first run.
+func (c *Call) pairLeases(all []resolved, results []Result) {
+	first := results[0].Lease
+	if first == nil || first.ID == "" {
+		return
+	}
+	for i := 1; i < len(all); i++ {
+		switch it, l := &all[i], results[i].Lease; {
+		case !it.namesOrganization() || it.lease.RunID != all[0].lease.RunID || !haveOneCost(it, &all[0]):
+		case it.key == all[0].key:
+			l.PairedID = c.service.Sealer.Share(first.ID, limiter.Owner)
+		case it.lease.Run == all[0].lease.Run && it.lease.NoSlot == all[0].lease.NoSlot:
+			l.PairedID = c.service.Sealer.Pair(first.ID, l.ID)
+		}
+	}
+}
+
+// decideAndRecordTogether decides items that are resolved, merged and not pending. It sets the result at the place of each.
 func (c *Call) decideAndRecordTogether(all []resolved, results []Result) error {
 	forwarded, err := c.decideTogether(all, results)
 	if err != nil {
 		return err
 	}
-	passes := func(i int) bool {
-		passes, _, _ := results[i].Verdict()
-		return passes || all[i].isShadowedCheck()
+	passes := func(it *resolved) bool {
+		passes, _, _ := results[it.place].Verdict()
+		return passes || it.isShadowedCheck()
 	}
-	denied := slices.ContainsFunc(all, func(it resolved) bool { return !passes(it.place) })
+	denied := slices.ContainsFunc(all, func(it resolved) bool { return !passes(&it) })
 	wall := c.service.Now()
 	for i := range all {
-		if l := results[i].Lease; l != nil && denied {
+		it, r := &all[i], &results[all[i].place]
+		if l := r.Lease; l != nil && denied {
 			l.ID, l.ExpiresIn, l.Joined = "", 0, false
 		}
-		c.record(&all[i], &Item{}, &results[i], decidedBy{wall: wall, other: forwarded, overruled: denied && passes(i)})
+		c.record(it, &Item{}, r, decidedBy{wall: wall, other: forwarded, overruled: denied && passes(it)})
 	}
 	return nil
 }
@@ -96,7 +169,7 @@ func (c *Call) checkTogether(items []Item) error {
 	}
 	for i, item := range items {
 		for j, other := range items[:i] {
-			if item.Rule == nil && item.Key == other.Key && (item.Tier == policy.OrganizationTier) == (other.Tier == policy.OrganizationTier) {
+			if item.Rule == nil && item.Key == other.Key && item.namesOrganization() == other.namesOrganization() {
 				return c.field(i).Named("key").OutOfRange("is also that of %s[%d]: each item must have another", c.list, j)
 			}
 		}
@@ -104,15 +177,15 @@ func (c *Call) checkTogether(items []Item) error {
 	return nil
 }
 
-// decideTogether has all items decided as one, all checks or all runs, and sets results at the same indexes without recording
+// decideTogether has all items decided as one, all checks or all runs, and sets the result at the place of each without recording
 // them. It may block for other nodes. If the policy refuses one key, the others take nothing. forwarded says that another node
-// has decided one at least. After an error no result may be used. all has one item at least, each from resolve with its index as
-// its place, and results must be as long.
+// has decided one at least. After an error no result may be used. all has one item at least.
 func (c *Call) decideTogether(all []resolved, results []Result) (forwarded bool, err error) {
 	peek := slices.ContainsFunc(all, func(it resolved) bool { return it.refused != limiter.ReasonNone }) // then the others take nothing either
 	for i := range all {
-		if results[i] = (Result{}); all[i].refused != limiter.ReasonNone {
-			all[i].refuse(&results[i])
+		r := &results[all[i].place]
+		if *r = (Result{}); all[i].refused != limiter.ReasonNone {
+			all[i].refuse(r)
 		} else {
 			c.deferred = append(c.deferred, deferred{resolved: all[i], peek: peek})
 		}
@@ -125,8 +198,8 @@ func (c *Call) decideTogether(all []resolved, results []Result) (forwarded bool,
 	}
 	forwarded = c.ask(results, true)
 	for i := range all {
-		if results[i].Err != nil {
-			return false, results[i].Err
+		if err := results[all[i].place].Err; err != nil {
+			return false, err
 		}
 	}
 	return forwarded, nil

@@ -34,7 +34,7 @@ func (a *keyAnswer) build(c *Config, results []*decide.Result) *envoyv1.RateLimi
 	var strictest *decide.Result
 	for i, r := range results {
 		resp.Statuses[i] = a.statuses[i].set(r)
-		if r != nil && stricter(r, strictest) {
+		if r != nil && (strictest == nil || r.IsStricterThan(strictest)) {
 			strictest = r
 		}
 	}
@@ -125,20 +125,6 @@ func withLongestWait(strictest decide.Result, all []*decide.Result) decide.Resul
 		}
 	}
 	return strictest
-}
-
-// stricter reports whether a is stricter than b, which may be nil. A denial is stricter than any allowed decision. Of
-// two denials the one with the longer wait is stricter, of two allowed decisions the one with fewer units left.
-func stricter(a, b *decide.Result) bool {
-	switch {
-	case b == nil:
-		return true
-	case a.Allowed != b.Allowed:
-		return b.Allowed
-	case !a.Allowed:
-		return waitOf(a) > waitOf(b)
-	}
-	return a.Remaining < b.Remaining
 }
 
 // waitOf returns how long a denied client must wait. If waiting does not help, the result is longer than any real wait.

@@ -3,6 +3,7 @@ package envoy
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"net/http"
 	"strings"
 	"time"
@@ -10,6 +11,7 @@ import (
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/limiter/contract"
 	envoyv1 "github.com/overten/sluice/proto/sluice/envoy/v1"
@@ -66,7 +68,12 @@ func (s *authz) check(ctx context.Context, req *envoyv1.Attributes) (*envoyv1.Ch
 	}
 	r := unknownKey
 	if key != "" {
-		if r, err = s.decideRequest(withTrace(ctx, headers), id, rt.item(key, request.GetId(), s.Fields)); err != nil {
+		item := rt.item(key, request.GetId(), s.Fields)
+		r, err = s.decideRequest(withTrace(ctx, headers), id, item)
+		if item.Run != nil && errors.Is(ctx.Err(), context.Canceled) {
+			s.abandon(ctx, id, item, &r, err)
+		}
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -144,6 +151,16 @@ func (s *authz) decideRequest(ctx context.Context, id string, item decide.Item) 
 	defer c.End(&err)
 	c.LimitLookupWait(maxLookupWait)
 	return c.WithOrganization(item)
+}
+
+// abandon frees what a run has taken, or may have, after Envoy has canceled its call. r and err are the call's outcome.
+func (s *authz) abandon(ctx context.Context, id string, run decide.Item, r *decide.Result, err error) {
+	switch {
+	case err == nil && r.Lease.Granted && !r.Lease.Joined:
+		s.Decider.Abandon(ctx, id, run, r.Lease.ID)
+	case status.Code(err) == codes.Unavailable && !decide.IsRejection(err):
+		s.Decider.Abandon(ctx, id, run, "")
+	}
 }
 
 // withTrace returns a context with the trace context of the client's request, if that has one, in place of that of Envoy's call.

@@ -66,7 +66,7 @@ func TestAuthz(t *testing.T) {
 		"two headers":   {[]string{"x-api-key", "a,b"}, 401, noSuchKey},
 		"no UTF-8":      {[]string{"x-api-key", "caf\x1a"}, 401, noSuchKey},
 		"too long":      {[]string{"x-api-key", strings.Repeat("k", 257)}, 401, noSuchKey},
-		"suspended key": {[]string{"x-api-key", suspended}, 403, `{"success":false,"error":"forbidden","message":"The organization of this API key is suspended."}` + "\n"},
+		"suspended key": {[]string{"x-api-key", suspended}, 403, `{"success":false,"error":"forbidden","message":"This API key is suspended."}` + "\n"},
 	} {
 		resp := r.authorize(t, nil, c.headers...)
 		if d := resp.GetDeniedResponse(); int32(d.GetStatus().GetCode()) != c.status || d.GetBody() != c.body || resp.GetStatus().GetCode() == 0 || !strings.Contains(headerLine(d.GetHeaders()), "x-request-id=") {

@@ -144,7 +144,7 @@ func (c *Config) decideItems(ctx context.Context, method metrics.Method, togethe
 			results[0], err = call.One(items[0])
 			return err
 		}
-		return call.Each(items, results)
+		return call.EachOfRequest(items, results)
 	}()
 	for i := 0; err == nil && i < len(results); i++ {
 		failed, err = i, results[i].Err

@@ -206,6 +206,7 @@ components:
         explain: {type: boolean}
         request_id: {type: string, description: "An ID that identifies this check in the node's log. The field is used only for checks in a batch."}
         meters: {type: object, maxProperties: 8, additionalProperties: {type: integer, minimum: 0, maximum: 1000000000}, description: "How many units the request uses of each meter, by meter name. The cost and the meters are counted only if all of them are within their limits."}
+        organization: {type: string, maxLength: 200, description: "Used only by sluice gateway, over gRPC. Nodes find a key's organization themselves."}
     CheckBatchRequest:
       type: object
       additionalProperties: false
@@ -232,6 +233,7 @@ components:
         attempt: {type: string, format: uint64, example: "7", description: "A random number that lets the node recognize retries. Send the same number when you retry the call."}
         without_slot: {type: boolean, description: "Set to true to reserve units without counting against the concurrency limit. The call must then name meters or have a request_cost of at least 1."}
         meters: {type: object, maxProperties: 8, additionalProperties: {type: integer, minimum: 0, maximum: 1000000000}, description: "How many units to reserve on each meter, by meter name."}
+        organization: {type: string, maxLength: 200, description: "Used only by sluice gateway, over gRPC. Nodes find a key's organization themselves."}
     AcquireAllRequest:
       type: object
       additionalProperties: false
@@ -281,7 +283,7 @@ components:
       properties: {decision: {$ref: "#/components/schemas/Decision"}, error: {$ref: "#/components/schemas/Status"}}
     Decision:
       type: object
-      required: [allowed, limit, remaining, reset_unix, reset_after_ms, reason, exactness, windows, meters, denied_by, calendar_reset]
+      required: [allowed, limit, remaining, reset_unix, reset_after_ms, reason, exactness, windows, meters, denied_by, calendar_reset, subject, denied_calendar]
       properties:
         allowed: {type: boolean}
         limit: {type: integer, description: "The limit of the window that has the fewest units remaining. The value is 0 if the node couldn't determine the key's tier."}
@@ -295,6 +297,9 @@ components:
         meters: {type: object, additionalProperties: {$ref: "#/components/schemas/MeterState"}, description: "The state of each meter that the request named."}
         denied_by: {type: string, description: "Which limit denied a request that named meters. The value is a meter's name, or `requests` for the tier's request limit."}
         calendar_reset: {type: boolean, description: "True if reset_unix is the time at which a daily or monthly quota renews. Quotas renew at 00:00 UTC."}
+        subject: {$ref: "#/components/schemas/Subject"}
+        full_retry_after_ms: {type: integer, description: "Present if retry_after_ms is provisional, because the units in the way belong to a request that another node may still deny. The value is the wait if those units stay counted."}
+        denied_calendar: {$ref: "#/components/schemas/Calendar", description: "The kind of quota, daily or monthly, that must renew before the request can pass."}
     MeterState:
       type: object
       required: [limit, remaining, reset_unix, reset_after_ms, reason, reserved, windows, calendar_reset]
@@ -308,6 +313,7 @@ components:
         reserved: {type: integer, description: "How many units are reserved by unfinished work and may still be given back. The field is set only when the reason is REASON_RATE_LIMITED."}
         windows: {type: array, items: {$ref: "#/components/schemas/WindowState"}}
         calendar_reset: {type: boolean}
+        full_retry_after_ms: {type: integer, description: "Present if retry_after_ms is provisional, as in Decision."}
     WindowState:
       type: object
       required: [limit, per_ms, used, remaining, reset_after_ms, calendar, ends_unix]
@@ -323,7 +329,7 @@ components:
         warm_up_ms: {type: integer, description: "How long the window is still warming up after Sluice started without saved counts, in milliseconds. The field is absent at other times."}
     AcquireResponse:
       type: object
-      required: [granted, lease_id, expires_in_ms, in_use, limit, reason, exactness, joined]
+      required: [granted, lease_id, expires_in_ms, in_use, limit, reason, exactness, joined, subject, paired_lease_id]
       properties:
         granted: {type: boolean}
         lease_id: {type: string, description: "The ID to use when you renew or release the lease. The ID is empty if the run was denied."}
@@ -335,6 +341,8 @@ components:
         exactness: {$ref: "#/components/schemas/Exactness"}
         decision: {$ref: "#/components/schemas/Decision", description: "The rate limit decision. The field is present if the call included request_cost or meters."}
         joined: {type: boolean, description: "True if another call had already started a run with this run_id. In that case, this call used no additional slot or units."}
+        subject: {$ref: "#/components/schemas/Subject"}
+        paired_lease_id: {type: string, description: "Set only in an organization's result of /v1/acquire/all. This one ID stands for both the organization's lease and the first run's lease. Give it to the worker that finishes the run."}
     AcquireAllResponse:
       type: object
       required: [granted, results]
@@ -361,6 +369,10 @@ components:
         released: {type: boolean, description: "True if this call released the lease. False if the lease had already been released or had expired."}
         settled: {type: boolean, description: "True if Sluice counted the actual cost, either in this call or in an earlier release of the same lease."}
         meters_settled: {type: boolean, description: "True if Sluice counted the actual usage of the meters, either in this call or in an earlier release of the same lease."}
+    Subject:
+      type: string
+      description: "Whether the key or its organization is the cause of a denial. The value is SUBJECT_UNSPECIFIED if the request was allowed, or if a limit denied a key that has no organization."
+      enum: [SUBJECT_UNSPECIFIED, SUBJECT_KEY, SUBJECT_ORGANIZATION]
     Reason:
       description: "Why the request was denied. The value is REASON_UNSPECIFIED if the request was allowed."
       type: string

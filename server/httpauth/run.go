@@ -10,7 +10,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/internal/rpcerror"
-	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/httpbody"
@@ -19,8 +18,8 @@ import (
 
 // admitRun decides a request that is a run: it takes a slot and the request's cost, or neither. ctx is the request's. Only this
 // answer can tell the gateway of the lease. So if the gateway has gone, or the node does not know what was decided, admitRun
-// returns an error and frees the slot: else the key would lack it for the lease's whole time to live. The cost stays counted, as
-// the gateway may have let the request pass. It blocks until about the deadline at most, and frees in the background. It only reads the
+// returns an error and frees the slot: else the key would lack it for the lease's whole time to live: see Service.Abandon.
+// It blocks until about the deadline at most, and frees in the background. It only reads the
 // request id from w: the caller answers. A denial is no error. Without an error the result has a Lease.
 func (s *Server) admitRun(ctx context.Context, deadline time.Time, w http.ResponseWriter, a *authRequest) (decide.Result, error) {
 	item, requestID := a.item, valueOf(w.Header(), contract.HeaderRequestID)
@@ -32,31 +31,12 @@ func (s *Server) admitRun(ctx context.Context, deadline time.Time, w http.Respon
 	switch {
 	case decide.IsRejection(err): // no slot was taken
 	case status.Code(err) == codes.Unavailable:
-		go s.free(detached, requestID, item, "")
+		s.Decider.Abandon(ctx, requestID, item, "")
 	case err == nil && r.Lease.Granted && httpbody.HasHungUp(ctx):
-		go s.free(detached, requestID, item, r.Lease.ID)
+		s.Decider.Abandon(ctx, requestID, item, r.Lease.ID)
 		err = rpcerror.Unavailable("the gateway has closed its connection")
 	}
 	return r, err
-}
-
-// freeTime is for how long a node tries to free a slot: longer than another node needs to take a partition over.
-const freeTime = 3 * time.Second
-
-// free tries once to end the lease that a run was granted, or may have been. If leaseID is "", it first joins the run to learn
-// that, which costs no units. run is the item that asked for the lease. It blocks for about freeTime at most, and reports no
-// failure: the lease expires then. ctx must outlive the request, as one of context.WithoutCancel does.
-func (s *Server) free(ctx context.Context, requestID string, run decide.Item, leaseID string) {
-	ctx, cancel := context.WithTimeout(ctx, freeTime)
-	defer cancel()
-	if leaseID == "" {
-		joined, err := s.decideItem(ctx, requestID, decide.Item{Key: run.Key, Scope: run.Scope, Tier: run.Tier, Run: &decide.Run{ID: run.Run.ID, TTL: limiter.MinTTL}})
-		if err != nil || !joined.Lease.Granted {
-			return
-		}
-		leaseID = joined.Lease.ID
-	}
-	_ = s.release(ctx, requestID, leaseID) // if that fails, the lease expires
 }
 
 // release ends a lease, as a call of its own in metrics and log, and leaves its cost as it was counted. It blocks until about the

@@ -57,12 +57,13 @@ func (in *checkRequest) receive(b mem.Buffer) {
 
 // The fields of a CheckRequest as one-byte tags.
 const (
-	keyTag     = 1<<3 | byte(protowire.BytesType)
-	tierTag    = 2<<3 | byte(protowire.BytesType)
-	costTag    = 3<<3 | byte(protowire.VarintType)
-	explainTag = 4<<3 | byte(protowire.VarintType)
-	idTag      = 5<<3 | byte(protowire.BytesType)
-	meterTag   = 6<<3 | byte(protowire.BytesType)
+	keyTag          = 1<<3 | byte(protowire.BytesType)
+	tierTag         = 2<<3 | byte(protowire.BytesType)
+	costTag         = 3<<3 | byte(protowire.VarintType)
+	explainTag      = 4<<3 | byte(protowire.VarintType)
+	idTag           = 5<<3 | byte(protowire.BytesType)
+	meterTag        = 6<<3 | byte(protowire.BytesType)
+	organizationTag = 7<<3 | byte(protowire.BytesType)
 )
 
 // parseCheck sets the fields of c, which must be empty, as protobuf would. Its strings then share the memory of b. It returns
@@ -74,7 +75,7 @@ func parseCheck(c *decide.Item, b []byte, room *limiter.Meters) bool {
 		if len(b) > 1 && b[1] < 0x80 {
 			small := b[1]
 			switch rest := b[2:]; b[0] {
-			case keyTag, tierTag, idTag:
+			case keyTag, tierTag, idTag, organizationTag:
 				if int(small) > len(rest) || !utf8.Valid(rest[:small]) {
 					return false
 				}
@@ -83,6 +84,8 @@ func parseCheck(c *decide.Item, b []byte, room *limiter.Meters) bool {
 					c.Key = text
 				case tierTag:
 					c.Tier = text
+				case organizationTag:
+					c.Organization = text
 				default:
 					c.RequestID = text
 				}
@@ -105,7 +108,8 @@ func parseCheck(c *decide.Item, b []byte, room *limiter.Meters) bool {
 			}
 		}
 		f, n := consumeField(b)
-		if n < 0 || !f.text(1, &c.Key) || !f.text(2, &c.Tier) || !f.text(5, &c.RequestID) || f.is(6, protowire.BytesType) && !parseMeter(c, f.bytes, room) {
+		if n < 0 || !f.text(1, &c.Key) || !f.text(2, &c.Tier) || !f.text(5, &c.RequestID) || !f.text(7, &c.Organization) ||
+			f.is(6, protowire.BytesType) && !parseMeter(c, f.bytes, room) {
 			return false
 		}
 		if f.is(3, protowire.VarintType) {
@@ -186,6 +190,9 @@ func appendDecision(b []byte, r *decide.Result) []byte {
 	if r.ResetDate != 0 {
 		b = append(b, 12<<3, 1)
 	}
+	b = appendUint32(b, 13, uint32(r.Subject))
+	b = appendUint32(b, 14, inMillis(r.FullRetryAfter))
+	b = appendUint32(b, 15, uint32(r.DeniedCalendar))
 	if len(r.Meters) == 0 {
 		return b
 	}
@@ -221,7 +228,7 @@ func appendMeter(b []byte, r *decide.Result, m *limiter.Meter) []byte {
 	if m.ResetDate != 0 {
 		b = append(b, 9<<3, 1)
 	}
-	return b
+	return appendUint32(b, 10, inMillis(m.FullRetryAfter))
 }
 
 // appendWindow appends the fields of a WindowState. It writes no tag or length around them.

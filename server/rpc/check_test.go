@@ -153,11 +153,14 @@ func TestDirectory(t *testing.T) {
 	} {
 		d := r.check(t, &sluicev1.CheckRequest{Key: test.key, Tier: "none"})
 		want := &sluicev1.Decision{Limit: test.limit, Reason: test.reason, Exactness: sluicev1.Exactness_EXACTNESS_EXACT, ResetUnix: start.Unix() + 1}
+		if test.key == "suspended" {
+			want.Subject = sluicev1.Subject_SUBJECT_KEY
+		}
 		if !proto.Equal(d, want) {
 			t.Errorf("%s: got %v, want %v", test.key, d, want)
 		}
 		g := r.acquire(t, &sluicev1.AcquireRequest{Key: test.key, RunId: "r", TtlMs: 1000, RequestCost: proto.Uint32(1)})
-		wantGrant := &sluicev1.AcquireResponse{Limit: test.runs, Reason: test.reason, Exactness: sluicev1.Exactness_EXACTNESS_EXACT, Decision: want}
+		wantGrant := &sluicev1.AcquireResponse{Limit: test.runs, Reason: test.reason, Exactness: sluicev1.Exactness_EXACTNESS_EXACT, Decision: want, Subject: want.GetSubject()}
 		if !proto.Equal(g, wantGrant) {
 			t.Errorf("%s: got %v, want %v", test.key, g, wantGrant)
 		}

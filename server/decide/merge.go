@@ -1,0 +1,153 @@
+package decide
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/overten/sluice/limiter"
+)
+
+// Several items of one call have the same count if they name keys that have no limits of their own:
+//
+//   - Two such keys of one organization add up. Their checks are merged into one. Their runs each
+//     need a lease: see rounds.go.
+//   - Such a key and its organization are the same request, which is charged once. Their items are
+//     merged, and the larger amounts count.
+
+// A merger says that the item at one place of a call gets the result of another.
+type merger struct {
+	place, into int
+	role        limiter.LeaseRole // of the lease ID that a run at place gets
+}
+
+// merge merges the items that share a count. It returns those that are left to decide, and how
+// the others get their results. It doesn't change all.
+func (c *Call) merge(all []resolved) (_ []resolved, mergers []merger, err error) {
+	if !slices.ContainsFunc(all, func(it resolved) bool { return it.organizationOnly }) {
+		return all, nil, nil
+	}
+	all = slices.Clone(all)
+	// Keys come first, so that an organization is compared with the sum of its keys.
+	for _, keys := range [...]bool{true, false} {
+		for i := 0; i < len(all); i++ {
+			first := slices.IndexFunc(all, func(it resolved) bool { return it.organizationOnly && it.key == all[i].key })
+			if first < 0 || first == i || !all[i].countsForOrganization() || all[i].organizationOnly != keys || keys && all[i].lease != nil {
+				continue
+			}
+			m := mergeItems(&all[first], &all[i])
+			if err := c.checkMerged(&all[first]); err != nil {
+				return nil, nil, err
+			}
+			mergers, all = append(mergers, m), slices.Delete(all, i, i+1)
+			i--
+		}
+	}
+	return all, mergers, nil
+}
+
+// mergeItems makes key stand for itself and for other, which is another key or their organization.
+func mergeItems(key, other *resolved) merger {
+	combine := func(a, b limiter.Cost) limiter.Cost { return max(a, b) }
+	if other.organizationOnly {
+		combine = addCosts
+	}
+	role := limiter.Twin
+	if key.lease != nil && !haveOneCost(key, other) {
+		role = limiter.Bystander
+	}
+	if key.lease != nil && asksForMore(other, key) { // that run is the one whose real cost matters
+		*key, *other = *other, *key
+	}
+	key.cost, key.meters = combine(key.cost, other.cost), mergeMeters(key.meters, other.meters, combine)
+	key.explain = key.explain || other.explain
+	if key.lease != nil {
+		l := new(*key.lease)
+		key.lease = l
+		l.Cost, l.HasCost, l.NoSlot = uint32(key.cost), l.HasCost || other.lease.HasCost, l.NoSlot && other.lease.NoSlot
+	}
+	return merger{place: other.place, into: key.place, role: role}
+}
+
+// addCosts returns the sum of two costs. One above limiter.MaxCost stays above it, and doesn't overflow.
+func addCosts(a, b limiter.Cost) limiter.Cost { return min(a+b, limiter.MaxCost+1) }
+
+func haveOneCost(a, b *resolved) bool { return a.cost == b.cost && a.lease.HasCost == b.lease.HasCost }
+
+func asksForMore(a, b *resolved) bool {
+	if haveOneCost(a, b) {
+		return len(a.meters) > len(b.meters)
+	}
+	return a.cost > b.cost || a.lease.HasCost && !b.lease.HasCost
+}
+
+// mergeMeters returns the meters of a and b, sorted by name. combine gives the cost of one that both have.
+func mergeMeters(a, b limiter.Meters, combine func(a, b limiter.Cost) limiter.Cost) limiter.Meters {
+	all := slices.Clone(a)
+	for _, m := range b {
+		i, found := slices.BinarySearchFunc(all, m.Name, func(m limiter.Meter, name string) int { return strings.Compare(m.Name, name) })
+		if found {
+			all[i].Cost = combine(all[i].Cost, m.Cost)
+		} else {
+			all = slices.Insert(all, i, m)
+		}
+	}
+	return all
+}
+
+// checkMerged returns an error if an item that stands for several asks for more than one item may.
+func (c *Call) checkMerged(it *resolved) error {
+	at := c.field(it.place)
+	if it.cost > limiter.MaxCost || slices.ContainsFunc(it.meters, func(m limiter.Meter) bool { return m.Cost > limiter.MaxCost }) {
+		return at.Named("key").OutOfRange("shares its organization's limits with other keys in the call, "+
+			"and their costs add up to more than %d", limiter.MaxCost)
+	}
+	return CheckMeterCount(at, len(it.meters))
+}
+
+// spread gives the merged items their results.
+func (c *Call) spread(mergers []merger, results []Result) {
+	for _, m := range mergers {
+		r := results[m.into]
+		r.Meters = slices.Clone(r.Meters)
+		if r.Lease != nil {
+			r.Lease = new(*r.Lease)
+			r.Lease.ID = c.service.Sealer.Share(r.Lease.ID, m.role)
+		}
+		results[m.place] = r
+	}
+}
+
+// EachOfRequest is Each for the items of a single request, as Envoy sends them. If they name a key that
+// has no limits of its own and also its organization, the request is charged once.
+func (c *Call) EachOfRequest(items []Item, results []Result) error {
+	key, organization, ok := c.findKeyAndOrganization(items)
+	if !ok {
+		return c.Each(items, results)
+	}
+	rest := slices.Clone(items)
+	rest[key].Cost = max(items[key].Cost, items[organization].Cost)
+	rest[organization].Cost = 0 // keeps the places of the others
+	if err := c.Each(rest, results); err != nil {
+		return err
+	}
+	results[organization] = results[key]
+	return nil
+}
+
+// findKeyAndOrganization returns the places of a key without limits of its own and of its organization.
+func (c *Call) findKeyAndOrganization(items []Item) (key, organization int, ok bool) {
+	if len(items) < 2 || len(items) > limiter.MaxTogether || !slices.ContainsFunc(items, Item.namesOrganization) {
+		return 0, 0, false
+	}
+	all := make([]resolved, len(items))
+	if c.resolveTogether(all, items) != nil {
+		return 0, 0, false // Each reports the error
+	}
+	for i := range all {
+		j := slices.IndexFunc(all, func(it resolved) bool { return it.organizationOnly && it.key == all[i].key })
+		if j >= 0 && all[i].namesOrganization() {
+			return j, i, true
+		}
+	}
+	return 0, 0, false
+}
