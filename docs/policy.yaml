@@ -52,6 +52,9 @@ default_tier: free
 #
 # An entry can also override the limits of its tier:
 #     - {sha256: "64 hex digits", tier: pro, windows: [{limit: 90}], concurrent: 20}
+#
+# A key can share the plan of an organization that is defined under `organizations`:
+#     - {sha256: "64 hex digits", organization: acme, tier: "@organization"}
 keys: []
 
 # Set this to true to reject unknown keys. With false, Sluice accepts any key, and each unknown key
