@@ -59,6 +59,14 @@ func (v *Verdict) Refusal() (e contract.Error, wait time.Duration, refused bool)
 	return e, wait, true
 }
 
+// Anonymize keeps the message of a denial from blaming an API key, for a request that has none.
+func (v *Verdict) Anonymize() {
+	v.Subject, v.Decision.DeniedCalendar = client.NoSubject, client.Sliding
+	for i := range v.each {
+		v.each[i].Subject, v.each[i].DeniedCalendar = client.NoSubject, client.Sliding
+	}
+}
+
 // cause returns what the limiter has said about a denial.
 func (v *Verdict) cause() contract.Cause {
 	d := &v.Decision

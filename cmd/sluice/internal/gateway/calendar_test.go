@@ -83,10 +83,10 @@ func (r result) wantReset(t *testing.T, header string, at time.Time) {
 	}
 }
 
-// wantRenewal requires a 429 that lasts until at, and says so.
-func (r result) wantRenewal(t *testing.T, unit string, at time.Time) {
+// wantRenewal requires a 429 that lasts until at, and says so after the sentence cause.
+func (r result) wantRenewal(t *testing.T, cause string, at time.Time) {
 	t.Helper()
-	text := "Not enough of the " + unit + " allowance is left. It renews on " + at.Format(time.DateOnly) + " at 00:00 UTC."
+	text := cause + " It renews on " + at.Format(time.DateOnly) + " at 00:00 UTC."
 	if r.status != 429 || !strings.Contains(string(r.body), text) {
 		t.Fatalf("status %d, body %s; want 429 with %q", r.status, r.body, text)
 	}
@@ -107,7 +107,7 @@ func TestKeyAndOrganizationRenewOnTheirOwnDays(t *testing.T) {
 			res.wantReset(t, "X-RateLimit-Reset", midnight(time.January, 17))
 		}
 		res := r.request(t, "GET", "/own", customer, nil)
-		res.wantRenewal(t, "requests", midnight(time.January, 17))
+		res.wantRenewal(t, "This API key has used up its monthly quota of requests.", midnight(time.January, 17))
 		res.wantReset(t, "X-RateLimit-Reset", midnight(time.January, 17))
 		if got := r.request(t, "GET", "/v1/models", customer, nil).wantAPIError(t, 429, "requests"); !strings.HasSuffix(got, "UTC. Limit of 2 requests a month: 2 used, 1 requested.") {
 			t.Error(got)
@@ -116,7 +116,7 @@ func TestKeyAndOrganizationRenewOnTheirOwnDays(t *testing.T) {
 		r.request(t, "GET", "/own", colleague, nil).wantPassed(t, 3, 0)
 		for _, key := range []string{customer, colleague} {
 			res := r.request(t, "GET", "/own", key, nil)
-			res.wantRenewal(t, "requests", midnight(time.January, 20))
+			res.wantRenewal(t, "The organization of this API key has used up its monthly quota of requests.", midnight(time.January, 20))
 			res.wantReset(t, "X-RateLimit-Reset", midnight(time.January, 20))
 		}
 		usage := string(r.request(t, "GET", usagePath, customer, nil).body)
@@ -126,6 +126,8 @@ func TestKeyAndOrganizationRenewOnTheirOwnDays(t *testing.T) {
 		}
 	})
 }
+
+const tooFewTokens = "This API key has too little left of its monthly quota of tokens for this request."
 
 func TestAMonthOfTokensIsUsedUp(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
@@ -143,11 +145,11 @@ func TestAMonthOfTokensIsUsedUp(t *testing.T) {
 
 		r.post(t, chatPath, customer, chat).wantReset(t, "X-RateLimit-Reset", midnight(time.January, 2))
 		res := r.request(t, "GET", "/tokens", customer, nil)
-		res.wantRenewal(t, "tokens", end)
+		res.wantRenewal(t, tooFewTokens, end)
 		res.wantReset(t, "X-RateLimit-Reset-Tokens", end)
 		for _, path := range []string{chatPath, "/v1/messages"} {
 			res = r.post(t, path, customer, chat)
-			res.wantRenewal(t, "tokens", end)
+			res.wantRenewal(t, tooFewTokens, end)
 			// A second call, which would ask for the prompt's 10 tokens, can't help.
 			if !strings.Contains(string(res.body), "Limit of 1000 tokens a month: 995 used, 110 requested.") || res.header.Get("X-Should-Retry") != "false" {
 				t.Errorf("%s, %v", res.body, res.header)
@@ -167,8 +169,8 @@ func TestAWaitOfMoreThan49Days(t *testing.T) {
 		r.post(t, chatPath, customer, chat)
 		app.Set(customer, `{"tier": "pro", "renews_on": 29, "organization": {"id": "org_1", "tier": "team"}}`)
 		r.request(t, "GET", usagePath, customer, nil) // refreshes the lookup
-		r.request(t, "GET", "/tokens", customer, nil).wantRenewal(t, "tokens", midnight(time.February, 29))
-		r.post(t, "/v1/messages", customer, chat).wantRenewal(t, "tokens", midnight(time.February, 29))
+		r.request(t, "GET", "/tokens", customer, nil).wantRenewal(t, tooFewTokens, midnight(time.February, 29))
+		r.post(t, "/v1/messages", customer, chat).wantRenewal(t, tooFewTokens, midnight(time.February, 29))
 	})
 }
 
@@ -207,6 +209,19 @@ func TestTheGatewayCountsAddressesByCalendarDays(t *testing.T) {
 			c.Routes = []gateway.Route{{Pattern: "/public", Public: true}}
 		}})
 		r.request(t, "GET", "/public", "", nil).wantReset(t, "X-RateLimit-Reset", midnight(time.January, 2))
-		r.request(t, "GET", "/public", "", nil).wantRenewal(t, "requests", midnight(time.January, 2))
+		r.request(t, "GET", "/public", "", nil).wantRenewal(t, "Not enough of the requests allowance is left.", midnight(time.January, 2))
+	})
+}
+
+func TestTheQuotaOfAnAddressIsNotCalledThatOfAKey(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
+		r := newRig(t, setup{config: func(c *gateway.Config) {
+			c.Policy = mustParse(t, "{tiers: {anonymous: {windows: [{limit: 1, per: calendar_day}], meters: {search: [{limit: 9}]}}}, default_tier: anonymous}")
+			c.Routes = []gateway.Route{{Pattern: "/", Public: true}, {Pattern: "/meter", Public: true, API: modelapi.OpenAI, CostHeader: "X-Cost", Meters: map[string]uint32{"search": 1}}}
+		}})
+		r.request(t, "GET", "/", "", nil)
+		for _, path := range []string{"/", "/meter"} {
+			r.request(t, "GET", path, "", nil).wantRenewal(t, "Not enough of the requests allowance is left.", midnight(time.January, 2))
+		}
 	})
 }

@@ -129,6 +129,9 @@ func (x *exchange) promptRefusal(tokens *admit.Tokens) *contract.Error {
 // refusalOf returns the error for the client and the time for Retry-After, or nil if the request is
 // to be forwarded.
 func (x *exchange) refusalOf(verdict *admit.Verdict) (*contract.Error, time.Duration) {
+	if x.caller.address {
+		verdict.Anonymize()
+	}
 	e, wait, refused := verdict.Refusal()
 	switch {
 	case !refused:

@@ -196,7 +196,7 @@ func TestAKeyAndItsOrganizationReserveByTheirOwnLimits(t *testing.T) {
 		}
 		r.wantTokens(t, member, "", 300)
 		r.wantTokens(t, "acme", policy.OrganizationTier, 300)
-		if got := r.post(t, chatPath, member, chat).wantAPIError(t, 429, "tokens"); !strings.HasPrefix(got, "Limit of 200 tokens an hour: 300 used, 10 requested.") {
+		if got := r.post(t, chatPath, member, chat).wantAPIError(t, 429, "tokens"); !strings.HasPrefix(got, "The organization of this API key has reached its limit of 200 tokens an hour: 300 used, 10 requested.") {
 			t.Error(got)
 		}
 	})
