@@ -160,8 +160,9 @@ func sumCounts(answers map[string]peer.LimitedKeys) []ranked {
 				after.meter = meter
 			}
 			if known && before.Last < k.Last {
-				k.Tier, k.TierRef, k.SHA256, k.Last = before.Tier, before.TierRef, before.SHA256, before.Last
+				k.Tier, k.TierRef, k.SHA256, k.Last = before.Tier, before.TierRef, cmp.Or(before.SHA256, k.SHA256), before.Last
 			}
+			k.SHA256 = cmp.Or(k.SHA256, before.SHA256) // a call that names only an organization has no hash to find its name by
 			k.Count, k.Since = k.Count+before.Count, max(k.Since, before.Since)
 			k.Missing += before.Missing - of.Unseen // this node lists the key: its own bound replaces Unseen
 			after.LimitedKey = k
