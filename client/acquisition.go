@@ -155,6 +155,7 @@ func (a *acquisition) ask(ctx context.Context, r route) (AllGrant, *Error) {
 	defer cancel()
 	defer context.AfterFunc(c.releasing, cancel)()
 	sent := time.Now()
+	r.overtook = new(bool)
 	res, e := a.send(asking, r)
 	g := AllGrant{Granted: res.GetGranted(), RetryAfter: millis(res.GetRetryAfterMs()), Each: make([]Grant, len(a.runs))}
 	for i := 0; e == nil && i < len(a.runs); i++ {
@@ -162,6 +163,10 @@ func (a *acquisition) ask(ctx context.Context, r route) (AllGrant, *Error) {
 		e = a.reqs[i].Meters.checkAnswer(&g.Each[i].Decision, g.Granted)
 	}
 	if e == nil {
+		// A node that is still looking the key up can't know whether an earlier try was granted.
+		if *r.overtook && slices.ContainsFunc(g.Each, func(one Grant) bool { return one.Reason == LookupPending }) {
+			a.freeLostRuns(ctx)
+		}
 		g.extendWait()
 		return a.keepSlots(ctx, g, res.GetResults(), sent)
 	}
@@ -169,11 +174,15 @@ func (a *acquisition) ask(ctx context.Context, r route) (AllGrant, *Error) {
 		e = e.closed()
 	}
 	if undecided(e.GRPC) && e.sent || e.unanswered {
-		for i, run := range a.runs {
-			c.freeLostRun(ctx, a.locks[i], run)
-		}
+		a.freeLostRuns(ctx)
 	}
 	return AllGrant{}, e
+}
+
+func (a *acquisition) freeLostRuns(ctx context.Context) {
+	for i, run := range a.runs {
+		a.client.freeLostRun(ctx, a.locks[i], run)
+	}
 }
 
 // send sends a.runs, to further nodes if need be, within the time limit of r. The runs

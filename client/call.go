@@ -31,6 +31,9 @@ type route struct {
 	limit     timeLimit     // of all tries together
 	once      bool          // each node is asked once at most, as the caller tries again by itself
 	work      time.Duration // how much longer than for a single check a node may take before another is asked too
+
+	// overtook, unless it is nil, gets whether an answer came while another try may have been carried out too.
+	overtook *bool
 }
 
 // routeTo returns the route of a call that begins now.
@@ -56,6 +59,9 @@ func invoke[Req, Res any](ctx context.Context, c *Client, r route, method rpc[Re
 	if e != nil {
 		var none Res
 		return none, e
+	}
+	if r.overtook != nil {
+		*r.overtook = p.overtook
 	}
 	res, _ := answer.res.(Res)
 	return res, nil
@@ -111,6 +117,7 @@ type pendingCall struct {
 	lastErr    *Error  // of the last try that failed
 	lastFailed *node   // the node of that try
 	sent       bool    // a server may have carried out a try that has ended
+	overtook   bool    // a server may have carried out another try than the one that ended the call
 	rejection  *Error  // from an overloaded node; no further try begins once it is set
 }
 
@@ -301,8 +308,8 @@ func (p *pendingCall) endsWith(r *report, now time.Time) bool {
 		return false
 	}
 	p.stopWaitingFor(r.node)
-	if r.err != nil {
-		r.err.unanswered = p.maybeSent()
+	if p.overtook = p.maybeSent(); r.err != nil {
+		r.err.unanswered = p.overtook
 		r.err.sent = r.err.sent || r.err.unanswered
 	}
 	return true

@@ -94,6 +94,9 @@ func (c *Client) releaseRun(ctx context.Context, l *runLock) bool {
 	if e != nil {
 		return e.GRPC == codes.FailedPrecondition
 	}
+	if res.GetReason() == sluicev1.Reason_REASON_LOOKUP_PENDING {
+		return false // the node hasn't asked the holder
+	}
 	s.id = res.GetLeaseId()
 	if !res.GetGranted() || res.GetJoined() || c.renewals.holds(s.id) {
 		return true // there is no slot, or it belongs to a run that somebody knows of

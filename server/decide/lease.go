@@ -249,7 +249,11 @@ func (c *Call) askOnce(call *peer.Call, used limiter.Meters) (*Lease, error) {
 	if err := cmp.Or(results[0].Err, results[1].Err); err != nil {
 		return nil, err
 	}
-	return results[0].Lease, nil
+	l := results[0].Lease
+	if second := results[1].Lease; second != nil {
+		l.Settled, l.MetersSettled = l.Settled && second.Settled, l.MetersSettled && second.MetersSettled
+	}
+	return l, nil
 }
 
 // askAboutLeases has the cluster decide the deferred renewals or releases.
