@@ -79,7 +79,7 @@ type Config struct {
 
 	partitions int                   // of a cluster in tests; 0: Partitions
 	admission  *admission.Controller // of a slow node in tests; otherwise nil
-	network    gossip.Network        // replaces the operating system's sockets in tests; otherwise nil
+	network    gossip.Network        // replaces the operating system's sockets in tests; nil: Cluster.Network, if any
 }
 
 // A Node is a running node. Its methods are safe for concurrent use. End it with [Node.Shutdown].
@@ -179,13 +179,16 @@ func Start(c Config) (_ *Node, err error) {
 
 // complete sets the fields of c that have defaults, except the policy, and returns the cryptographic keys that follow from its
 // Secret. It validates only the addresses and the secret. Without a Secret it makes a random one, which is an error with a data
-// dir. Only Log, Clock, Secret and partitions have defaults here.
+// dir. Only Log, Clock, Secret, partitions and network have defaults here.
 func (c *Config) complete() (limiter.Secrets, error) {
 	if err := c.checkAddresses(); err != nil {
 		return limiter.Secrets{}, err
 	}
 	if c.partitions == 0 || c.Cluster == nil {
 		c.partitions = cmp.Or(testhook.Partitions, Partitions)
+	}
+	if c.network == nil && c.Cluster != nil {
+		c.network = c.Cluster.Network
 	}
 	if c.Log == nil {
 		c.Log = slog.Default()

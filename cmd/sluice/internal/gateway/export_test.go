@@ -5,7 +5,6 @@ import (
 	"crypto/x509"
 
 	"github.com/overten/sluice/internal/admit"
-	"github.com/overten/sluice/server/lookup"
 )
 
 // The gateway's timeouts, for tests that assert them.
@@ -18,18 +17,6 @@ const (
 	ReadHeaderTimeout   = readHeaderTimeout
 	StreamOptionsMemory = streamOptionsMemory
 )
-
-// DialUpstreamWith makes the gateway connect to its upstream with dial. Call it right after New.
-func (g *Gateway) DialUpstreamWith(dial dialFunc) {
-	g.transport = newTransport(g.upstream.Scheme, g.transport.proxy, dial)
-}
-
-// DialLookupsWith makes the gateway connect to the application with dial. Call it right after New.
-func (g *Gateway) DialLookupsWith(dial lookup.DialFunc) {
-	g.lookups.Close()
-	g.lookups = lookup.New(lookup.Config{Log: g.log, Dial: dial})
-	g.lookups.SetPolicy(g.rules.Load().Policy)
-}
 
 // RememberOnly makes the gateway keep the last numbers of so few keys. Call it before the first request.
 func (g *Gateway) RememberOnly(keys int) { g.rules.Load().known = admit.NewLastKnown(keys) }

@@ -1,0 +1,17 @@
+package gateway
+
+import "github.com/overten/sluice/server/lookup"
+
+// These methods let tests run a gateway on a network in memory.
+
+// DialUpstreamWith makes the gateway connect to its upstream with dial. Call it right after New.
+func (g *Gateway) DialUpstreamWith(dial dialFunc) {
+	g.transport = newTransport(g.upstream.Scheme, g.transport.proxy, dial)
+}
+
+// DialLookupsWith makes the gateway connect to the application with dial. Call it right after New.
+func (g *Gateway) DialLookupsWith(dial lookup.DialFunc) {
+	g.lookups.Close()
+	g.lookups = lookup.New(lookup.Config{Log: g.log, Dial: dial})
+	g.lookups.SetPolicy(g.rules.Load().Policy)
+}

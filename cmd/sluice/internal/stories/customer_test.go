@@ -1,0 +1,223 @@
+package stories
+
+import (
+	"cmp"
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/policy"
+)
+
+// A shape says where a customer's limits are.
+type shape string
+
+const (
+	alone            shape = "no organization"
+	member           shape = "own limits in an organization"
+	organizationOnly shape = "organization-only key"
+)
+
+// A source says where Sluice finds a customer.
+type source string
+
+const (
+	listed             source = "listed"
+	lookedUp           source = "looked up"
+	listedOrganization source = "looked up in a listed organization"
+	customLimits       source = "looked up with custom limits"
+)
+
+// sources returns those that a customer with this shape and plan can have.
+func sources(s shape, plan *limiter.Tier) []source {
+	all := []source{lookedUp, listed}
+	if s != alone {
+		all = append(all, listedOrganization)
+	}
+	if !plan.HasCalendarWindows() { // custom limits can't have a monthly quota
+		all = append(all, customLimits)
+	}
+	return all
+}
+
+// A placement says which nodes hold the counts of a customer's keys and of its organization.
+type placement struct{ keys, organization int }
+
+// On three nodes, proxies call the entry node, and workers call the worker node.
+const entryNode, doomedNode, workerNode = 0, 1, 2
+
+// placements returns each relation that matters between the entry node and the holders of a
+// customer's counts. They also include each relation to the node that a story loses.
+func placements(s shape, nodes int) []placement {
+	switch {
+	case nodes == 1:
+		return []placement{{0, 0}}
+	case s == alone:
+		return []placement{{keys: 1}, {keys: 0}}
+	}
+	return []placement{{1, 2}, {1, 1}, {1, 0}, {0, 1}, {0, 0}}
+}
+
+// An account is what the policy or the application's database says about a customer.
+type account struct {
+	shape                 shape
+	plan, keyTier         string // as in story
+	keySuspended          bool   // only the first key
+	organizationSuspended bool
+}
+
+type whichKey int
+
+const (
+	first   whichKey = iota
+	sibling          // shares the plan, so without an organization it is the first key again
+)
+
+// A customer is one combination for which a story must hold.
+type customer struct {
+	account
+	startedAs shape
+	source    source
+	placement placement
+	way       *way
+
+	keys         [2]string // by whichKey
+	organization string    // its ID
+	leases       map[string]string
+	send         sender
+	failed       bool // it takes no further steps
+}
+
+// addCustomers adds every combination that the story can happen to.
+func (w *world) addCustomers() {
+	s := w.story
+	plan, _ := w.policy.Tier(s.plan)
+	shapes := s.shapes
+	if shapes == nil {
+		shapes = []shape{alone, member, organizationOnly}
+	}
+	for _, way := range ways {
+		for _, shape := range shapes {
+			if !way.supports(s, shape) {
+				continue
+			}
+			for _, source := range few(sources(shape, plan)) {
+				for _, at := range few(placements(shape, len(w.nodes))) {
+					w.addCustomer(&customer{
+						account:   account{shape: shape, plan: s.plan, keyTier: cmp.Or(s.keyTier, "roomy")},
+						startedAs: shape, source: source, placement: at, way: way, leases: map[string]string{},
+					})
+				}
+			}
+		}
+	}
+}
+
+// few returns all, or only the first under the race detector.
+func few[T any](all []T) []T { return all[:racetest.Few(len(all))] }
+
+func (w *world) addCustomer(c *customer) {
+	c.keys[first] = w.nameHeldBy(c.placement.keys, keyPrefix, w.hasher.Key)
+	c.keys[sibling] = c.keys[first]
+	if c.shape != alone {
+		c.keys[sibling] = w.nameHeldBy(c.placement.keys, keyPrefix, w.hasher.Key)
+		c.organization = w.nameHeldBy(c.placement.organization, "org_", w.hasher.Organization)
+	}
+	w.customers = append(w.customers, c)
+	for _, key := range c.keys {
+		w.byKey[key] = c
+	}
+}
+
+// nameHeldBy returns a new name whose count is on this node.
+func (w *world) nameHeldBy(node int, prefix string, hash func(string) limiter.Key) string {
+	for {
+		w.names++
+		if name := fmt.Sprint(prefix, w.names); w.holders[hash(name).Partition] == nodeName(node) {
+			return name
+		}
+	}
+}
+
+// request returns a request of the customer. Without a run ID it gets a new one.
+func (c *customer) request(k kind, by whichKey, runID string) request {
+	return request{kind: k, key: c.keys[by], runID: cmp.Or(runID, rand.Text())}
+}
+
+// namedOrganization returns the organization that the customer's own code must name in its calls,
+// or "". Only keys with limits of their own need that.
+func (c *customer) namedOrganization() string {
+	if c.startedAs == member {
+		return c.organization
+	}
+	return ""
+}
+
+func statusName(suspended bool) string {
+	if suspended {
+		return "suspended"
+	}
+	return "active"
+}
+
+func (c *customer) distinctKeys() []string { return slices.Compact(slices.Clone(c.keys[:])) }
+
+func (c *customer) keyStatus(key string) string {
+	return statusName(c.keySuspended && key == c.keys[first])
+}
+
+// policyOrganization returns the policy file's line for the customer's organization, or "".
+func (c *customer) policyOrganization() string {
+	if c.shape == alone || c.source != listed && c.source != listedOrganization {
+		return ""
+	}
+	return fmt.Sprintf("  %s: {tier: %s, status: %s}\n", c.organization, c.plan, statusName(c.organizationSuspended))
+}
+
+// policyKey returns the policy file's line for one of the customer's keys.
+func (c *customer) policyKey(key string) string {
+	fields := fmt.Sprintf("tier: %q", cmp.Or(c.ownTier(), policy.OrganizationTier))
+	if c.shape != alone {
+		fields += ", organization: " + c.organization
+	}
+	return fmt.Sprintf("  - {sha256: %q, status: %s, %s}\n", policy.HashKey(key), c.keyStatus(key), fields)
+}
+
+// ownTier returns the tier of the customer's keys, or "" if they have none.
+func (c *customer) ownTier() string {
+	return map[shape]string{alone: c.plan, member: c.keyTier}[c.shape]
+}
+
+// entry returns what the application says about one of the customer's keys.
+func (c *customer) entry(key string, p *policy.Policy) string {
+	fields := func(tierName, status string) map[string]any {
+		all := map[string]any{"status": status}
+		switch tier, ok := p.Tier(tierName); {
+		case ok && c.source == customLimits:
+			all["limits"] = limitsOf(tier)
+		case ok:
+			all["tier"] = tierName
+		}
+		return all
+	}
+	entry := fields(c.ownTier(), c.keyStatus(key))
+	if c.shape != alone {
+		organization := fields(c.plan, statusName(c.organizationSuspended))
+		if c.source == listedOrganization {
+			organization = fields("tight", "active") // the policy overrides both
+		}
+		organization["id"], entry["organization"] = c.organization, organization
+	}
+	text, _ := json.Marshal(entry)
+	return string(text)
+}
+
+// limitsOf returns one of the stories' tiers as custom limits.
+func limitsOf(t *limiter.Tier) string {
+	requests, tokens := t.Windows()[0], t.Meter(meter).Windows()[0]
+	return fmt.Sprintf("=%d/%s;%d;%s=%d/%s",
+		requests.Limit, limiter.FormatPeriod(requests.Per), t.Concurrent(), meter, tokens.Limit, limiter.FormatPeriod(tokens.Per))
+}

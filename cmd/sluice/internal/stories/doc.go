@@ -1,0 +1,8 @@
+// Package stories has only tests. They run one table of customer stories through every way into
+// Sluice, for every kind of customer, so that all paths must give the same result.
+//
+//   - table_test.go has the stories, and steps_test.go the steps that they consist of.
+//   - ways_test.go lists the ways in, and what each protocol can't support.
+//   - customer_test.go has the kinds of customers.
+//   - world_test.go runs a story. All customers share one cluster and take each step together.
+package stories

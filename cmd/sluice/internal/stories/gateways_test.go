@@ -1,0 +1,139 @@
+package stories
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"strings"
+	"sync"
+	"syscall"
+	"testing/synctest"
+
+	"google.golang.org/grpc"
+
+	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/client/httplimit"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/limiter/policy"
+)
+
+// This file has the ways that are built on the Go client. Both are in front of a real API.
+
+const (
+	completionPath, jobPath = "/v1/chat/completions", "/jobs"
+	// prompt has 10 tokens, so it reserves reservedTokens.
+	prompt    = `{"model": "m", "max_tokens": 90, "messages": [{"role": "user", "content": "0123456789012345678901234567890123456789"}]}`
+	jobHeader = "X-Job" // has the lease ID in the API's response, which stands in for a job queue
+)
+
+var gatewayConfig = fmt.Sprintf(`
+policy: policy.yaml
+anonymous: {tier: tight}
+routes:
+  - {pattern: POST %s, api: openai, usage: %s}
+  - {pattern: POST %s, run: true, cost_header: X-Request-Cost, meters: {%[2]s: %[4]d}}
+`, completionPath, meter, jobPath, reservedTokens)
+
+func openGateway(w *world) sender {
+	file := gateway.OpenConfig(w.write("gateway.yaml", gatewayConfig))
+	config, err := file.Load()
+	w.must(err)
+	upstream, err := url.Parse(w.serve(api(func(r *http.Request) string { return r.Header.Get(leaseHeader) })))
+	w.must(err)
+	g, err := gateway.New(config, upstream, w.newClient(config.ClientOptions()...), w.logger())
+	w.must(err)
+	g.DialUpstreamWith(w.network.DialContext)
+	g.DialLookupsWith(w.network.Network.Dial)
+
+	l, hangups := w.listen(), make(chan os.Signal)
+	var running sync.WaitGroup
+	running.Go(func() { _ = g.Serve(w.t.Context(), l) })
+	running.Go(func() { g.Follow(w.t.Context(), file, hangups) })
+	w.t.Cleanup(running.Wait)
+	w.reloads = append(w.reloads, func() {
+		hangups <- syscall.SIGHUP
+		synctest.Wait()
+	})
+	return w.httpSender("http://" + l.Addr().String())
+}
+
+func openHTTPLimit(w *world) sender {
+	isJob := func(r *http.Request) bool { return r.URL.Path == jobPath }
+	limit, err := httplimit.New(w.newClient(), httplimit.Config{
+		Key: httplimit.Bearer(keyPrefix), Run: isJob, Reserve: isJob, Log: w.logger(),
+		RunID: func(r *http.Request) string { return r.Header.Get("Idempotency-Key") },
+		Meters: func(r *http.Request) client.Meters {
+			if isJob(r) {
+				return client.Meter(meter, reservedTokens)
+			}
+			return client.Meters{}
+		},
+		Usage: func(r *http.Request) string {
+			if r.URL.Path == completionPath {
+				return meter
+			}
+			return ""
+		},
+		Also: func(r *http.Request) []client.CheckRequest {
+			if id := w.byKey[contract.KeyOf(r.Header, keyPrefix)].namedOrganization(); id != "" {
+				return []client.CheckRequest{{Key: id, Tier: policy.OrganizationTier}}
+			}
+			return nil
+		},
+	})
+	w.must(err)
+	handler := api(func(r *http.Request) string { return httplimit.LeaseFromContext(r.Context()).ID() })
+	return w.httpSender(w.serve(limit(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == completionPath {
+			httplimit.SetMeter(r.Context(), meter, usedTokens)
+		}
+		handler(out, r)
+	}))))
+}
+
+// api returns the API's handler. leaseID returns what it hands to the worker of a job.
+func api(leaseID func(*http.Request) string) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		io.Copy(io.Discard, r.Body)
+		switch r.URL.Path {
+		case completionPath:
+			w.Header().Set("Content-Type", "application/json")
+			fmt.Fprintf(w, `{"usage": {"total_tokens": %d}}`, usedTokens)
+		case jobPath:
+			w.Header().Set(jobHeader, leaseID(r))
+			w.WriteHeader(http.StatusAccepted)
+		}
+	}
+}
+
+// newClient returns a Go client that has connected to the cluster.
+func (w *world) newClient(options ...client.Option) *client.Client {
+	c, err := client.New(w.nodes[entryNode].Addr(), append(options,
+		client.WithLogger(w.logger()), client.WithDialOptions(w.dialOption(), grpc.WithChainUnaryInterceptor(w.losses.intercept)))...)
+	w.must(err)
+	w.t.Cleanup(func() { _ = c.Close() })
+	w.must(c.Ready(w.t.Context()))
+	return c
+}
+
+func (w *world) httpSender(base string) sender {
+	client := w.httpClient()
+	return func(ctx context.Context, r request) (response, error) {
+		path, body := "/", io.Reader(nil)
+		switch r.kind {
+		case completion:
+			path, body = completionPath, strings.NewReader(prompt)
+		case job:
+			path = jobPath
+		}
+		res, text, err := client.do(ctx, http.MethodPost, base+path, http.Header{"Authorization": {"Bearer " + r.key}, "Idempotency-Key": {r.runID}}, body)
+		if err != nil {
+			return response{}, err
+		}
+		return response{readResponse(res.StatusCode, res.Header, text), res.Header.Get(jobHeader)}, nil
+	}
+}

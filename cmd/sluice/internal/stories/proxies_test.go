@@ -1,0 +1,92 @@
+package stories
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"time"
+
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	commonv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/common/ratelimit/v3"
+	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
+	ratelimitv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
+)
+
+// This file plays the proxies that call a node about each request.
+
+const (
+	leaseHeader  = "X-RateLimit-Lease"
+	proxyTimeout = 300 * time.Millisecond // as in the sample configurations
+)
+
+// proxySettings returns the cost and the lease setting of a route. Proxies can reserve tokens only
+// with a slot.
+func proxySettings(k kind) (cost, lease string) {
+	if k == plain {
+		return "1", "0"
+	}
+	return fmt.Sprintf("1;%s=%d", meter, reservedTokens), "1"
+}
+
+func openAuth(w *world) sender {
+	client, url := w.httpClient(), "http://"+w.nodes[entryNode].HTTPAddr()+"/v1/auth?lease="
+	return func(ctx context.Context, r request) (response, error) {
+		cost, lease := proxySettings(r.kind)
+		res, body, err := client.do(ctx, http.MethodPost, url+lease, http.Header{"X-Api-Key": {r.key}, "X-Sluice-Cost": {cost}, "X-Sluice-Token": {token}}, nil)
+		if err != nil {
+			return response{}, err
+		}
+		return w.runAPI(r, response{readResponse(res.StatusCode, res.Header, body), res.Header.Get(leaseHeader)})
+	}
+}
+
+func openExtAuthz(w *world) sender {
+	client := authv3.NewAuthorizationClient(w.dialGRPC(w.nodes[entryNode]))
+	return func(ctx context.Context, r request) (response, error) {
+		ctx, cancel := context.WithTimeout(ctx, proxyTimeout)
+		defer cancel()
+		cost, lease := proxySettings(r.kind)
+		res, err := client.Check(ctx, &authv3.CheckRequest{Attributes: &authv3.AttributeContext{
+			ContextExtensions: map[string]string{"cost": cost, "lease": lease},
+			Request: &authv3.AttributeContext_Request{
+				Http: &authv3.AttributeContext_HttpRequest{Id: r.runID, Headers: map[string]string{"x-api-key": r.key}},
+			},
+		}})
+		if err != nil {
+			return response{}, err
+		}
+		if d := res.GetDeniedResponse(); d != nil {
+			return response{visible: readResponse(int(d.GetStatus().GetCode()), headerOf(d.GetHeaders()), []byte(d.GetBody()))}, nil
+		}
+		toClient, toAPI := headerOf(res.GetOkResponse().GetResponseHeadersToAdd()), headerOf(res.GetOkResponse().GetHeaders())
+		return w.runAPI(r, response{readResponse(http.StatusOK, toClient, nil), toAPI.Get(leaseHeader)})
+	}
+}
+
+func headerOf(options []*corev3.HeaderValueOption) http.Header {
+	h := http.Header{}
+	for _, o := range options {
+		h.Add(o.GetHeader().GetKey(), o.GetHeader().GetValue())
+	}
+	return h
+}
+
+func openRateLimit(w *world) sender {
+	client := ratelimitv3.NewRateLimitServiceClient(w.dialGRPC(w.nodes[entryNode]))
+	return func(ctx context.Context, r request) (response, error) {
+		ctx, cancel := context.WithTimeout(ctx, proxyTimeout)
+		defer cancel()
+		res, err := client.ShouldRateLimit(ctx, &ratelimitv3.RateLimitRequest{
+			Domain:      "api",
+			Descriptors: []*commonv3.RateLimitDescriptor{{Entries: []*commonv3.RateLimitDescriptor_Entry{{Key: "api_key", Value: r.key}}}},
+		})
+		status, h := http.StatusOK, http.Header{}
+		if res.GetOverallCode() != ratelimitv3.RateLimitResponse_OK {
+			status = http.StatusTooManyRequests
+		}
+		for _, header := range res.GetResponseHeadersToAdd() {
+			h.Add(header.GetKey(), header.GetValue())
+		}
+		return response{visible: readResponse(status, h, res.GetRawBody())}, err
+	}
+}
