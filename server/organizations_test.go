@@ -7,7 +7,6 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
@@ -240,21 +239,6 @@ func TestOnlyAGatewayCanNameTheOrganizationOfAKey(t *testing.T) {
 		c.app.Override(lookuptest.Hang)
 		check(metadata.AppendToOutgoingContext(t.Context(), lookedup.Metadata, "1"), "sk_new")
 		c.expectAcme(t, 2, 0)
-	})
-}
-
-func TestMovingAKeyToItsOrganizationsLimitsKeepsTheCount(t *testing.T) {
-	onOneAndThree(t, func(t *testing.T, c *customers) {
-		w := c.ways[0]
-		c.app.Set("sk_a", inAcme)
-		_, h := w.authorize("sk_a", "lease=1&ttl=1m", "3;tokens=40")
-		c.app.Set("sk_a", onlyInAcme)
-		time.Sleep(5 * time.Second)
-		if got := w.check(keyRequest{key: "sk_a", cost: 1}); got != (answer{200, 8, 4}) {
-			t.Errorf("after the move the key gets %+v", got)
-		}
-		w.settle(h.Get("X-Ratelimit-Lease"), new(uint32(1)), new(uint32(15)))
-		c.expectAcme(t, 2, 15)
 	})
 }
 

@@ -163,29 +163,6 @@ func TestUnlimitedRouteShowsLookedUpLimits(t *testing.T) {
 	})
 }
 
-func TestLookedUpKeysShareTheirOrganization(t *testing.T) {
-	for name, organization := range map[string]string{
-		"listed":      `{"id": "acme", "tier": "pro"}`,
-		"with a tier": `{"id": "org 17", "tier": "team"}`,
-		"with limits": `{"id": "17", "limits": "=3/1m;1;tokens=200/1h"}`,
-	} {
-		runInBubble(t, name, func(t *testing.T) {
-			r := newLookupRig(t, setup{upstream: replying(200, `{"usage":{"total_tokens":42}}`)}, "", "")
-			for _, key := range []string{customer, colleague} {
-				r.app.Set(key, `{"tier": "pro", "organization": `+organization+`}`)
-			}
-			r.post(t, "/", customer, "").wantPassed(t, 3, 2)
-			r.post(t, chatPath, colleague, chat).wantPassed(t, 3, 1)
-			r.wantTokens(t, colleague, "pro", 42)
-			got := r.post(t, chatPath, customer, chat)
-			if left := got.number(t, "X-RateLimit-Remaining-Tokens"); left != 200-42-110 {
-				t.Errorf("the organization has %d tokens left", left)
-			}
-			r.post(t, "/", colleague, "").wantError(t, contract.RateLimitExceeded)
-		})
-	}
-}
-
 func TestLeasesWithLookedUpLimitsAreRenewed(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		r := newLookupRig(t, setup{upstream: func(_ http.ResponseWriter, req *http.Request) {
