@@ -74,8 +74,8 @@ class Node:
 class Cluster:
     """Three nodes that are one limiter. `more` are further arguments of sluice serve."""
 
-    def __init__(self, folder: Path, size: int = 3, more: list[str] | None = None) -> None:
-        (folder / "policy.yaml").write_text(POLICY)
+    def __init__(self, folder: Path, size: int = 3, more: list[str] | None = None, policy: str = POLICY) -> None:
+        (folder / "policy.yaml").write_text(policy)
         (folder / "key").write_text("a secret of the tests, for this cluster\n")
         gossip = [free_address() for _ in range(size)]
         self.nodes = [Node(folder, f"node-{i}", own, ",".join(gossip), more or []) for i, own in enumerate(gossip)]

@@ -15,6 +15,7 @@ export class Deadline {
   readonly begun: number
   /** Is called by {@link abort}. Whoever is waiting for the deadline sets it. */
   onAbort: () => void = () => {}
+  isAborted = false
   private start: Mark
   private latest: number
 
@@ -54,6 +55,7 @@ export class Deadline {
 
   /** Takes back all extensions, because the caller no longer wants the result. */
   abort(): void {
+    this.isAborted = true
     this.latest = this.begun + this.timeoutMs
     this.onAbort()
   }

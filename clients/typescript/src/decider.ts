@@ -44,16 +44,19 @@ export class Decider {
     return decisions ? { answer: { allowed: false, decisions }, inPlaceOf: failure } : { failure: { ...failure, failsClosed } }
   }
 
-  async acquire(runs: AcquireRequest[], options: CallOptions, letExpire?: boolean): Promise<Result<'acquire'>> {
+  async acquire(runs: AcquireRequest[], options: CallOptions, letExpire?: boolean, failsOpen = false): Promise<Result<'acquire'>> {
+    let passes = failsOpen
+    const mayRun = () => passes && !options.deadline.isAborted
     const { answer, failure } = await this.queues.run<AcquireAllResponse>(queueOf(runs), {
       deadline: options.deadline,
-      send: () => this.sendRuns(runs, options, letExpire),
+      send: () => this.sendRuns(runs, options, mayRun, letExpire),
       signature: () => JSON.stringify(runs.map(run => [checkOf(run), run.withoutSlot])),
       isDenial: response => !response.granted && !response.results.some(r => r.joined),
     })
     if (!failure) return { answer }
     const failsClosed = this.failsClosed(runs, failure)
     const decisions = this.recall(runs.map(checkOf), failure)
+    passes &&= isUndecided(failure) && !failure.isKeyBusy && !failsClosed && !decisions
     return decisions ? { answer: { granted: false, results: decisions.map(resultOfRun) }, inPlaceOf: failure } : { failure: { ...failure, failsClosed } }
   }
 
@@ -92,9 +95,9 @@ export class Decider {
     return { ...rest, answer: { allowed: decisions.every(d => d.allowed), decisions } }
   }
 
-  private async sendRuns(runs: AcquireRequest[], options: CallOptions, letExpire?: boolean): Promise<Result<'acquire'>> {
+  private async sendRuns(runs: AcquireRequest[], options: CallOptions, mayRun: () => boolean, letExpire?: boolean): Promise<Result<'acquire'>> {
     const sentAt = performance.now()
-    const outcome = await this.leases.acquire(runs, options, letExpire)
+    const outcome = await this.leases.acquire(runs, options, letExpire, mayRun)
     outcome.answer?.results.forEach(({ decision, joined, granted, reason }, i) => {
       if (!granted) this.deniedKeys.noteDenial(runs[i]!, reason)
       if (decision && !joined) this.denials.note(checkOf(runs[i]!), decision, sentAt)

@@ -3,6 +3,9 @@ import { SluiceError, type Failure } from './errors.js'
 import type { Meters } from './messages.js'
 import { checkCost, checkMeters, textOf, type Part } from './options.js'
 
+/** How a lease ends: it is settled, left to a worker, or refunded in full. */
+export type Ending = 'release' | 'detach' | 'giveBack'
+
 /** The slot of a run, or units that are reserved. It is renewed until it is released, detached or lost. */
 export class Lease {
   /**
@@ -14,7 +17,7 @@ export class Lease {
   readonly #parts: Part[] // they have the keys, and whoever knows their ids can release the lease, so no log should show them
   #cost: number | undefined
   #meters: Meters | undefined
-  readonly #end: (detach: boolean) => Promise<void>
+  readonly #end: (ending: Ending) => Promise<void>
   #ended: Promise<void> | undefined
 
   /** @internal */
@@ -24,7 +27,7 @@ export class Lease {
     /** What the limiter has decided. Absent if another process has acquired the run. */
     readonly decision: Decision | undefined,
     parts: Part[],
-    end: (detach: boolean) => Promise<void>,
+    end: (ending: Ending) => Promise<void>,
     parent?: AbortSignal,
   ) {
     this.signal = this.#controller.signal
@@ -33,6 +36,15 @@ export class Lease {
     const follow = () => this.#controller.abort(parent!.reason)
     if (parent?.aborted) follow()
     parent?.addEventListener('abort', follow, { once: true, signal: this.signal })
+  }
+
+  /**
+   * One lease ID for the leases of the key and its organization, which every client and the HTTP API accept. It is empty if `also`
+   * names no organization, if the two have different costs, and with nodes of 0.2.0. Call {@link detach} before you hand it to a
+   * worker, or the leases end with this work.
+   */
+  get pairedLeaseId(): string {
+    return this.#parts.find(part => part.pairedLeaseId)?.pairedLeaseId ?? ''
   }
 
   /**
@@ -70,15 +82,12 @@ export class Lease {
   }
 
   /**
-   * Releases the lease as if it had never been granted: all keys get their cost and the named meters back.
+   * Releases the lease as if it had never been granted: all keys get their cost and their meters back.
    *
    * @internal
    */
-  giveBack(meters: string[]): Promise<void> {
-    for (const part of this.#parts) part.keepsCost = part.keepsMeters = false
-    this.#cost = 0
-    this.#meters = Object.fromEntries(meters.map(name => [name, 0]))
-    return this.release()
+  giveBack(): Promise<void> {
+    return (this.#ended ??= this.#end('giveBack'))
   }
 
   /** @internal */
@@ -92,7 +101,7 @@ export class Lease {
    * was lost in an outage is settled too, because nodes extend leases by the time for which they were away.
    */
   release(): Promise<void> {
-    return (this.#ended ??= this.#end(false))
+    return (this.#ended ??= this.#end('release'))
   }
 
   /**
@@ -100,7 +109,7 @@ export class Lease {
    * this returns, for {@link Sluice.attach}. It is empty if the run passed without a decision and has no slot.
    */
   async detach(): Promise<string> {
-    await (this.#ended ??= this.#end(true))
+    await (this.#ended ??= this.#end('detach'))
     return textOf(this.#parts)
   }
 }

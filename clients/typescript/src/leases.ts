@@ -45,6 +45,7 @@ interface Orphan {
   /** The number that gets the same lease again. Absent when that is being released: a new call needs a new number. */
   attempt?: string
   trying: Promise<unknown>
+  mayRun: () => boolean
   /** Set when a newer call for the same run sees to the slot. */
   isTaken: boolean
 }
@@ -78,8 +79,9 @@ export class Leases {
    *
    * @param options their deadline includes the wait for an earlier call for one of the runs
    * @param letExpire holds and renews nothing
+   * @param mayRun reports whether the client lets the request run without a decision. If not, a lost call's cost is given back.
    */
-  async acquire(runs: AcquireRequest[], options: CallOptions, letExpire = false): Promise<Outcome<AcquireAllResponse>> {
+  async acquire(runs: AcquireRequest[], options: CallOptions, letExpire = false, mayRun = () => false): Promise<Outcome<AcquireAllResponse>> {
     const earlier = runs.flatMap(run => this.orphans.get(nameOf(run))?.trying ?? [])
     if (earlier.length > 0 && !(await endsInTime(Promise.all(earlier), options.deadline))) return { failure: underWay, maybeDone: false }
     for (const run of runs) run.attempt = this.takeOrphan(run)
@@ -91,7 +93,7 @@ export class Leases {
     const answer = outcome.answer
     if (!answer) {
       // A rejected call has taken nothing, but the earlier call that it continues may have.
-      if (outcome.maybeDone || (outcome.failure?.isRejection && earlier.length > 0)) runs.forEach(run => this.adopt(run))
+      if (outcome.maybeDone || (outcome.failure?.isRejection && earlier.length > 0)) runs.forEach(run => this.adopt(run, mayRun))
       return outcome
     }
     const joined = answer.results.some(r => r.joined)
@@ -102,15 +104,15 @@ export class Leases {
       return joined ? outcome : { failure: olderNode, maybeDone: false }
     }
     if (!answer.granted || letExpire) return outcome
+    if (this.isClosing) {
+      runs.forEach((run, i) => this.release(refundOf(run, answer.results[i]!.leaseId, mayRun()), retryTimeoutMs, run.ttlMs))
+      return { failure: closed, maybeDone: false }
+    }
     answer.results.forEach((result, i) => {
       const run = runs[i]!
       const renewal = { leaseId: result.leaseId, ttlMs: run.ttlMs, limits: run.tier.startsWith('=') ? run.tier : '' }
       this.hold(renewal, begun + result.expiresInMs)
     })
-    if (this.isClosing) {
-      this.releaseAll()
-      return { failure: closed, maybeDone: false }
-    }
     return outcome
   }
 
@@ -273,15 +275,16 @@ export class Leases {
   }
 
   /** Finds out in the background whether a lost call has taken a slot, and releases it. */
-  private adopt(run: AcquireRequest): void {
+  private adopt(run: AcquireRequest, mayRun: () => boolean): void {
     if (this.orphans.size >= maxOrphans) return
-    const orphan: Orphan = { attempt: run.attempt!, trying: Promise.resolve(), isTaken: false }
+    const orphan: Orphan = { attempt: run.attempt!, trying: Promise.resolve(), mayRun, isTaken: false }
     this.orphans.set(nameOf(run), orphan)
     // A slot frees itself, but reserved units would stay counted for their whole window.
-    const end = performance.now() + run.ttlMs + (run.withoutSlot || run.meters ? maxLeaseExtensionMs : 0)
+    const expires = performance.now() + run.ttlMs
+    const end = () => expires + (run.withoutSlot || run.meters || (run.requestCost && !mayRun()) ? maxLeaseExtensionMs : 0)
     this.remember(
       (async () => {
-        for (let pause = 100; performance.now() < end; pause = Math.min(2 * pause, 2000)) {
+        for (let pause = 100; performance.now() < end(); pause = Math.min(2 * pause, 2000)) {
           const isLast = this.isClosing
           if (!isLast) await sleep(pause)
           if (orphan.isTaken) return
@@ -305,9 +308,14 @@ export class Leases {
     if (!answer) return true // the lease has ended
     const lease = answer.results[0]!
     if (!answer.granted || lease.joined || this.held.has(lease.leaseId)) return true
-    const error = await this.releases.tryOnce({ leaseId: lease.leaseId, cost: run.withoutSlot ? 0 : undefined, meters: unused(run) }, 1000)
+    const error = await this.releases.tryOnce(refundOf(run, lease.leaseId, orphan.mayRun()), 1000)
     return !error || !isUndecided(error)
   }
+}
+
+/** Returns the release of a lease that its caller never got. The cost of a run with a slot stays counted if it runs anyway. */
+function refundOf(run: AcquireRequest, leaseId: string, mayRun: boolean): ReleaseRequest {
+  return { leaseId, cost: mayRun && !run.withoutSlot ? undefined : 0, meters: unused(run) }
 }
 
 function nameOf(run: AcquireRequest): string {

@@ -84,6 +84,7 @@ export interface AcquireResponse {
   decision?: Decision | null
   joined: boolean
   subject?: string | number
+  pairedLeaseId?: string
 }
 
 /** A google.rpc.Status. */

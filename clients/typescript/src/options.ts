@@ -180,6 +180,10 @@ export interface Part {
   keepsCost: boolean
   /** The same for {@link Lease.meters}. */
   keepsMeters: boolean
+  /** The settlement that gives back all meters which the lease has reserved. */
+  unused?: Meters
+  /** Of an organization's lease: one ID for it and the first key's lease. */
+  pairedLeaseId?: string
 }
 
 /** The groups of ids in the text of a detached run, as in Python. Two commas follow each. */
@@ -192,8 +196,19 @@ const groups = [
 
 /** Returns what {@link Lease.detach} hands to another process. */
 export function textOf(parts: Part[]): string {
-  const ids = groups.map(g => parts.flatMap(p => (p.keepsCost === g.keepsCost && p.keepsMeters === g.keepsMeters ? p.leaseId : [])))
+  const all = withPair(parts)
+  const ids = groups.map(g => all.flatMap(p => (isSettledAlike(p, g) ? p.leaseId : [])))
   return ids.join(',,').replace(/,+$/, '')
+}
+
+/** Replaces the leases of the first key and its organization with their pair, if they are settled alike. */
+function withPair(parts: Part[]): Part[] {
+  const paired = parts.find(p => p.pairedLeaseId && isSettledAlike(p, parts[0]!))
+  return paired ? [{ ...paired, leaseId: paired.pairedLeaseId! }, ...parts.slice(1).filter(p => p !== paired)] : parts
+}
+
+function isSettledAlike(a: Part, b: Pick<Part, 'keepsCost' | 'keepsMeters'>): boolean {
+  return a.keepsCost === b.keepsCost && a.keepsMeters === b.keepsMeters
 }
 
 /** Reads a result of {@link textOf}. */

@@ -8,7 +8,7 @@ export interface Calls {
   ready: { timeoutMs: number; answer: object }
   check: { checks: CheckRequest[]; requestId: string; timeoutMs: number; answer: CheckAllResponse }
   /** The leases that are granted are renewed from then on, unless they are left to expire. */
-  acquire: { runs: AcquireRequest[]; letExpire?: boolean; requestId: string; timeoutMs: number; answer: AcquireAllResponse }
+  acquire: { runs: AcquireRequest[]; letExpire?: boolean; failsOpen: boolean; requestId: string; timeoutMs: number; answer: AcquireAllResponse }
   /** Looks for a remembered denial, and calls no node. */
   recall: { check: CheckRequest; answer: { denial?: Decision } }
   attach: { leaseId: string; ttlMs: number; answer: object }

@@ -4,13 +4,11 @@ import type { Decision, Meter, Window } from './decision.js'
 import { LimitReached, Undecided } from './errors.js'
 import type { Estimate } from './estimate.js'
 import type { Lease } from './lease.js'
-import { checksOf, keyOf, maxCost, type RunOptions } from './options.js'
+import { keyOf, maxCost, type RunOptions } from './options.js'
 import type { Sluice } from './sluice.js'
 
 /** How often the limiter is called for one reservation, at most. */
 const maxAttempts = 4
-/** How many meters a release may name. */
-const maxMeters = 8
 /** A request that only other reservations keep out is told to wait between once and twice this long, at most. */
 const reservedWaitMs = 10_000
 
@@ -70,8 +68,7 @@ type Amounts = [number, ...(number | undefined)[]]
 
 /** Reserves tokens, and asks again while the decision shows that another amount fits better. Throws {@link LimitReached}. */
 export async function reserve(limiter: Sluice, options: ReserveOptions, need: Need): Promise<Reservation> {
-  const { key, meter } = options
-  const meterNames = new Set([meter, ...checksOf(key, options).flatMap(check => Object.keys(check.meters ?? {}))])
+  const { meter } = options
   const first = amountUnder(need, 0)
   let amounts: Amounts = [first, ...(options.also ?? []).map(other => (keyOf(other).meters ? undefined : first))]
   let exhausted: Decision | undefined
@@ -82,7 +79,7 @@ export async function reserve(limiter: Sluice, options: ReserveOptions, need: Ne
     const isFinal = attempt === maxAttempts || decision === exhausted || next.every((amount, i) => amount === amounts[i])
     if (isFinal && !lease) throw new LimitReached(explain(decision, meter, need, amounts))
     if (isFinal && lease && !options.signal?.aborted) return { lease, amount: amounts[0] }
-    await lease?.giveBack([...meterNames].slice(0, maxMeters))
+    await lease?.giveBack()
     options.signal?.throwIfAborted()
     amounts = next
     exhausted = !lease && states.some((state, i) => state?.reason && state.remaining < (next[i] ?? 0)) ? decision : undefined
@@ -100,10 +97,8 @@ async function take(limiter: Sluice, options: ReserveOptions, amounts: Amounts, 
     const amount = amounts[i + 1]
     return differs(amount) ? { ...keyOf(other), meters: metersOf(amount) } : other
   })
-  // After an abort, Sluice.take would leave the tokens of a key with its own amount counted.
-  const signal = amounts.some(differs) ? undefined : options.signal
   try {
-    const lease = await limiter.take(options.key, { ...options, meters: metersOf(amounts[0]), also, signal }, !options.run)
+    const lease = await limiter.take(options.key, { ...options, meters: metersOf(amounts[0]), also }, !options.run)
     if (exhausted && !lease.decision!.decided) return { decision: exhausted }
     for (const [i, amount] of amounts.entries()) if (differs(amount)) lease.shareMeters(i)
     return { lease, decision: lease.decision! }

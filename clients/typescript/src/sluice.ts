@@ -1,7 +1,8 @@
 import { randomUUID } from 'node:crypto'
 import { Decision, decisionOfRun, tightest } from './decision.js'
 import { AlreadyRunning, closed, errorOf, isUndecided, LimitReached, SluiceError, type Failure } from './errors.js'
-import { Lease } from './lease.js'
+import { Lease, type Ending } from './lease.js'
+import type { ReleaseRequest } from './messages.js'
 import {
   checkOptions,
   checkRequestId,
@@ -158,7 +159,7 @@ export class Sluice {
   async countTentatively(key: string, options: Pick<RunOptions, 'tier' | 'ttlMs'>): Promise<Tentative> {
     const { timeoutMs } = this
     const runs = runsOf(key, options, true, randomUUID)
-    const { answer, failure, inPlaceOf } = await this.ask({ call: 'acquire', runs, letExpire: true, requestId: '', timeoutMs })
+    const { answer, failure, inPlaceOf } = await this.ask({ call: 'acquire', runs, letExpire: true, failsOpen: this.isOpen, requestId: '', timeoutMs })
     if (failure) return { decision: this.pass(failure, 1) }
     this.noteAnswer(inPlaceOf)
     const takeBack = async () => {
@@ -187,37 +188,37 @@ export class Sluice {
     const runId = runs[0]!.runId
     const own = [undefined, ...(options.also ?? []).map(keyOf)].map(k => ({ keepsCost: typeof k?.cost === 'number', keepsMeters: !!k?.meters }))
     options.signal?.throwIfAborted()
-    const { answer, failure, inPlaceOf } = await this.ask({ call: 'acquire', runs, requestId, timeoutMs: this.timeoutMs }, options.signal)
+    const call = { call: 'acquire', runs, failsOpen: this.isOpen, requestId, timeoutMs: this.timeoutMs } as const
+    const { answer, failure, inPlaceOf } = await this.ask(call, options.signal)
     if (failure ?? inPlaceOf) options.signal?.throwIfAborted() // the abort may be why there is no decision
     if (failure) return this.newLease(runId, this.pass(failure, runs.length), [], options.signal)
     this.noteAnswer(inPlaceOf)
     if (answer.results.some(r => r.joined)) throw new AlreadyRunning({ grpc: 'ALREADY_EXISTS', message: 'the run is going on already', info: 'CONFLICT' })
     const decision = tightest(answer.results.map(decisionOfRun))
     if (!answer.granted) throw new LimitReached(decision)
-    const parts = answer.results.map((r, i) => ({ leaseId: r.leaseId, identity: identityOf(runs[i]!), ...own[i]! }))
+    const parts = answer.results.map(({ leaseId, pairedLeaseId }, i) => ({ leaseId, pairedLeaseId, identity: identityOf(runs[i]!), unused: unused(runs[i]!), ...own[i]! }))
     const lease = this.newLease(runId, decision, parts, options.signal)
     if (options.signal?.aborted) {
-      lease.meters = unused(runs[0]!)
-      await lease.release()
+      await lease.giveBack()
       throw options.signal.reason
     }
     return lease
   }
 
   private newLease(runId: string, decision: Decision | undefined, parts: Part[], signal?: AbortSignal): Lease {
-    const lease: Lease = new Lease(runId, decision, parts, detach => this.end(lease, parts, detach), signal)
+    const lease: Lease = new Lease(runId, decision, parts, ending => this.end(lease, parts, ending), signal)
     for (const { leaseId } of parts) this.leases.set(leaseId, (this.leases.get(leaseId) ?? new Set()).add(lease))
     return lease
   }
 
-  private async end(lease: Lease, parts: Part[], detach: boolean): Promise<void> {
+  private async end(lease: Lease, parts: Part[], ending: Ending): Promise<void> {
     const timeoutMs = this.timeoutMs
     await Promise.all(
-      parts.map(async ({ leaseId, identity, keepsCost, keepsMeters }) => {
+      parts.map(async part => {
+        const { leaseId, identity } = part
         if (!this.leases.get(leaseId)?.delete(lease) && !this.lapsed.has(lease)) return // it was lost
         if (this.leases.get(leaseId)?.size === 0) this.leases.delete(leaseId)
-        const release = detach ? { leaseId } : { leaseId, cost: keepsCost ? undefined : lease.cost, meters: keepsMeters ? undefined : lease.meters }
-        const { failure } = await this.ask({ call: 'giveUp', release, identity, keep: detach, timeoutMs })
+        const { failure } = await this.ask({ call: 'giveUp', release: releaseOf(lease, part, ending), identity, keep: ending === 'detach', timeoutMs })
         if (failure && !isUndecided(failure)) this.log.warn(`sluice: run ${lease.runId}: ${failure.message}`)
       }),
     )
@@ -249,6 +250,13 @@ export class Sluice {
     if (!this.isOpen || failure.isKeyBusy || failure.failsClosed) throw errorOf(failure)
     return tightest(Array.from({ length: keys }, () => ({ allowed: true })))
   }
+}
+
+function releaseOf(lease: Lease, part: Part, ending: Ending): ReleaseRequest {
+  const { leaseId } = part
+  if (ending === 'detach') return { leaseId }
+  if (ending === 'giveBack') return { leaseId, cost: 0, meters: part.unused }
+  return { leaseId, cost: part.keepsCost ? undefined : lease.cost, meters: part.keepsMeters ? undefined : lease.meters }
 }
 
 /** The last arguments of a call that has work to do. */

@@ -53,7 +53,7 @@ async function handle(c: Call, number: number): Promise<Result<keyof Calls>> {
     case 'acquire': {
       const deadline = deadlineAfter(c.timeoutMs)
       abortable.set(number, deadline)
-      return decider.acquire(c.runs, { deadline, requestId: c.requestId }, c.letExpire).finally(() => abortable.delete(number))
+      return decider.acquire(c.runs, { deadline, requestId: c.requestId }, c.letExpire, c.failsOpen).finally(() => abortable.delete(number))
     }
     case 'recall':
       return decider.recallCheck(c.check)

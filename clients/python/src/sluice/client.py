@@ -187,14 +187,15 @@ class Sluice(_Client):
     @asynccontextmanager
     async def _hold(self, run: Run) -> AsyncIterator[Lease]:
         engine = self._engines.get()
-        job = Acquisition(engine, run)
+        job = Acquisition(engine, run, self._open)
         slots: list[Slot] = []
-        try:
-            answer, slots = await wait_for(job.begin(), _free_later(engine))
-            decision = job.read(answer)
-        except Undecided as error:
-            decision = self._pass(error, job)
-        lease = Lease(engine, slots, job.run_id, _require(decision, "run"))
+        with _abandoned_on_error(job):
+            try:
+                answer, slots = await wait_for(job.begin())
+                decision = job.read(answer)
+            except Undecided as error:
+                decision = self._pass(error, job)
+            lease = Lease(engine, slots, job.run_id, _require(decision, "run"))
         try:
             yield lease
         finally:
@@ -305,19 +306,15 @@ class SyncSluice(_Client):
     @contextmanager
     def _hold(self, run: Run) -> Iterator[SyncLease]:
         engine = self._engines.get()
-        job = Acquisition(engine, run)
+        job = Acquisition(engine, run, self._open)
         slots: list[Slot] = []
-        try:
-            acquisition = job.begin()
+        with _abandoned_on_error(job):
             try:
-                answer, slots = acquisition.result()
-            except BaseException:  # such as KeyboardInterrupt
-                _free_later(engine)(acquisition)
-                raise
-            decision = job.read(answer)
-        except Undecided as error:
-            decision = self._pass(error, job)
-        lease = SyncLease(engine, slots, job.run_id, _require(decision, "run"))
+                answer, slots = job.begin().result()
+                decision = job.read(answer)
+            except Undecided as error:
+                decision = self._pass(error, job)
+            lease = SyncLease(engine, slots, job.run_id, _require(decision, "run"))
         try:
             yield lease
         finally:
@@ -325,12 +322,21 @@ class SyncSluice(_Client):
                 lease._release().result()
 
 
-def _free_later(engine: Engine) -> Callable[[Future[Any]], None]:
-    """Returns a function that frees what an acquisition brings whose caller does not wait for it any more."""
+@contextmanager
+def _abandoned_on_error(job: Acquisition) -> Iterator[None]:
+    try:
+        yield
+    except BaseException:  # also a cancellation, or KeyboardInterrupt
+        job.abandon()
+        raise
 
-    def free(acquisition: Future[Any]) -> None:
-        if acquisition.exception() is None:
-            _, slots = acquisition.result()
+
+def _free_later(engine: Engine) -> Callable[[Future[Any]], None]:
+    """Returns a function that frees the leases of an `attach` whose caller does not wait for it any more."""
+
+    def free(attaching: Future[Any]) -> None:
+        if attaching.exception() is None:
+            _, slots = attaching.result()
             engine.background.run(engine.leases.release(slots))
 
-    return lambda acquisition: acquisition.add_done_callback(free)
+    return lambda attaching: attaching.add_done_callback(free)

@@ -25,6 +25,15 @@ class _Lease:
         self._slots = slots
 
     @property
+    def paired_lease_id(self) -> str:
+        """One lease ID for the leases of the key and its organization, which every client and the HTTP API accept.
+
+        Empty if `also` names no organization, if the two have different costs, and with nodes of 0.2.0. Call `detach`
+        before you hand it to a worker, or the leases end with this block.
+        """
+        return next((slot.paired_id for slot in self._slots if slot.paired_id), "")
+
+    @property
     def cost(self) -> int | None:
         """What the run really cost, in units. Set it before the end: what was taken too much is free again then.
 
@@ -61,8 +70,8 @@ class _Lease:
 
     def _set_unused(self) -> None:
         """Makes the release give back all that was taken, also for keys with a cost or meters of their own."""
-        for slot, decision in zip(self._slots, self.decision.each or (self.decision,)):
-            slot.cost, slot.meters = 0, dict.fromkeys(decision.meters, 0)
+        for slot in self._slots:
+            slot.set_unused()
 
     def _release(self) -> Future[None]:
         return self._engine.background.run(self._engine.leases.release(self._slots))

@@ -111,7 +111,7 @@ class Check(LimiterJob):
 class Acquisition(LimiterJob):
     """A run or a reservation. Its result is the node's response and the slots that it granted."""
 
-    def __init__(self, engine: Engine, run: Run) -> None:
+    def __init__(self, engine: Engine, run: Run, fails_open: bool = False) -> None:
         """Raises SluiceError if the request must not be sent."""
         check_text("/run_id", run.run_id, 256)
         check_text("/task_id", run.task_id, 256)
@@ -124,6 +124,24 @@ class Acquisition(LimiterJob):
         self.run_id = run.run_id or uuid.uuid4().hex
         self._run = run
         self._ttl_ms = milliseconds(run.ttl)
+        self._may_run = fails_open  # without a decision
+        self._result: Future[tuple[Any, list[Slot]]] | None = None
+
+    def begin(self) -> Future[Any]:
+        self._result = super().begin()
+        return self._result
+
+    def abandon(self) -> None:
+        """Gives back all that the call has taken or still takes, because its request will not run."""
+        self._may_run = False
+        if self._result is not None:
+            self._result.add_done_callback(self._give_back)
+
+    def _give_back(self, result: Future[tuple[Any, list[Slot]]]) -> None:
+        if result.exception() is None and (slots := result.result()[1]):
+            for slot in slots:
+                slot.set_unused()
+            self.engine.background.run(self.engine.leases.release(slots))
 
     def send(self) -> Future[tuple[Any, list[Slot]]]:
         runs = [
@@ -140,7 +158,8 @@ class Acquisition(LimiterJob):
             for request in self.requests
         ]
         engine = self.engine
-        return engine.background.run(engine.leases.acquire(runs, self._run.keys, self.deadline, self.request_id))
+        call = engine.leases.acquire(runs, self._run.keys, self.deadline, self.request_id, lambda: self._may_run)
+        return engine.background.run(call)
 
     def signature(self) -> Hashable:
         # A run that the caller has named may be going on already, and then it is not denied.

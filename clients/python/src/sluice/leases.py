@@ -10,9 +10,9 @@ import asyncio
 import logging
 import random
 import time
-from collections.abc import Coroutine, Sequence
+from collections.abc import Callable, Coroutine, Sequence
 from concurrent.futures import Future
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from .background import Background
@@ -54,6 +54,8 @@ class Slot:
     own_cost: bool = False  # its key was given a cost of its own, which the run's cost does not replace
     meters: dict[str, int] = field(default_factory=dict)  # what the run really used
     own_meters: bool = False  # as own_cost
+    reserved: tuple[str, ...] = ()  # the names of the meters that it has reserved
+    paired_id: str = ""  # of an organization's lease: one ID for it and the first key's lease
     key_hash: bytes = b""  # as Denials has it; empty for an attached lease, whose key is not known
     expires: float = 0.0  # as time.monotonic() has it
     due: float = 0.0
@@ -63,9 +65,18 @@ class Slot:
     #: Gets the reason when the slot is gone. It never ends otherwise.
     lost: Future[SluiceError] = field(default_factory=Future)
 
+    @property
+    def group(self) -> tuple[bool, bool]:
+        """Is equal for the leases of a run that are settled alike."""
+        return self.own_cost, self.own_meters
+
     def release(self) -> Release:
         request = pb.ReleaseRequest(lease_id=self.lease_id, cost=self.cost, meters=self.meters)
         return Release(request, self.run_id, self.ttl, self.key_hash)
+
+    def set_unused(self) -> None:
+        """Makes the release give back all that the lease has taken."""
+        self.cost, self.meters = 0, dict.fromkeys(self.reserved, 0)
 
     def renewed(self, expires: float) -> None:
         now = time.monotonic()
@@ -85,6 +96,7 @@ class _Orphan:
     """An acquisition whose answer was lost, so that it may have a slot that nobody uses."""
 
     attempt: int
+    may_run: Callable[[], bool]  # whether the client lets the request run without a decision
     busy: asyncio.Lock = field(default_factory=asyncio.Lock)  # held while it is being settled
     taken: bool = False  # by a new call for the same run
 
@@ -104,11 +116,17 @@ class Leases:
         self._closing = asyncio.Event()
 
     async def acquire(
-        self, runs: list[pb.AcquireRequest], keys: Sequence[Key], deadline: Deadline, request_id: str
+        self,
+        runs: list[pb.AcquireRequest],
+        keys: Sequence[Key],
+        deadline: Deadline,
+        request_id: str,
+        may_run: Callable[[], bool] = lambda: False,
     ) -> tuple[Any, list[Slot]]:
         """Returns the answer, and a slot for each run if they were granted. `keys` has the key of each run.
 
-        The answer is an AcquireResponse for a single run with a slot, else an AcquireAllResponse.
+        The answer is an AcquireResponse for a single run with a slot, else an AcquireAllResponse. If it is lost, the
+        run's cost is given back, unless `may_run` reports that the client fails open and lets the request run.
         """
         # Older nodes refuse AcquireAll, and with Acquire they would take a slot for a reservation.
         single = len(runs) == 1 and not runs[0].without_slot
@@ -131,7 +149,7 @@ class Leases:
             maybe_granted = resumes if isinstance(error, Overloaded) else isinstance(error, Undecided)
             for run in runs:
                 if run.attempt and (call is None or call.lost or maybe_granted):
-                    self._settle(run)
+                    self._settle(run, may_run)
             raise
         slots = [_slot(*each, sent_at) for each in zip(runs, results, keys)] if answer.granted else []
         for slot, run in zip(slots, runs):
@@ -141,8 +159,8 @@ class Leases:
                 raise AlreadyRunning("/run_id: the run is going on already", "conflict", "ALREADY_EXISTS")
             require_meters((run.meters for run in runs), (result.decision for result in results))
         except SluiceError:
-            for slot, result in zip(slots, results):
-                slot.cost, slot.meters = 0, dict.fromkeys(result.decision.meters, 0)
+            for slot in slots:
+                slot.set_unused()
             unused = [slot for slot, result in zip(slots, results) if not result.joined]
             await self._release_all(unused, deadline.left(time.monotonic()))
             raise
@@ -306,9 +324,9 @@ class Leases:
         self._forget(run, orphan)
         return orphan.attempt or _new_attempt()
 
-    def _settle(self, run: pb.AcquireRequest) -> None:
+    def _settle(self, run: pb.AcquireRequest, may_run: Callable[[], bool]) -> None:
         if len(self._orphans) < _MAX_UNSETTLED:  # the slots of others stay taken until their leases expire
-            orphan = self._orphans[run.key, run.run_id] = _Orphan(run.attempt)
+            orphan = self._orphans[run.key, run.run_id] = _Orphan(run.attempt, may_run)
             self._spawn(self._free(run, orphan))
 
     async def _free(self, run: pb.AcquireRequest, orphan: _Orphan) -> None:
@@ -321,11 +339,13 @@ class Leases:
         if run.without_slot:
             again.request_cost = 1  # required; it is given back
         expires = time.monotonic() + run.ttl_ms / 1000
-        if run.without_slot or run.meters:  # a slot frees itself, but reserved units would stay for their whole window
-            expires += MAX_LEASE_EXTENSION
         pause = _MIN_SETTLE_PAUSE
         free = last = False
-        while not (free or last) and time.monotonic() < expires:
+        while not (free or last):
+            # A slot frees itself, but reserved units would stay for their whole window.
+            refunds = run.without_slot or run.meters or (run.request_cost and not orphan.may_run())
+            if time.monotonic() >= expires + (MAX_LEASE_EXTENSION if refunds else 0):
+                break
             try:
                 await asyncio.wait_for(self._closing.wait(), pause)
                 last = True
@@ -345,7 +365,7 @@ class Leases:
         if not answer.granted or answer.joined:
             return True
         orphan.attempt = 0  # its lease ends here
-        cost = 0 if again.without_slot else None
+        cost = 0 if again.without_slot or not orphan.may_run() else None
         slot = Slot(answer.lease_id, again.run_id, 1, cost=cost, meters=meters)
         return await self._releases.try_once(slot.release(), _SETTLE_TIMEOUT) is None
 
@@ -360,14 +380,23 @@ class Leases:
         return task
 
 
-# The groups of leases in the text of a detached run, by Slot.own_cost and Slot.own_meters.
+# The groups of leases in the text of a detached run, by Slot.group.
 _GROUPS = ((False, False), (True, False), (False, True), (True, True))
 
 
 def _format_detached(slots: list[Slot]) -> str:
     """Joins the lease ids by commas, and their groups by two commas, which older workers skip."""
-    groups = (",".join(s.lease_id for s in slots if (s.own_cost, s.own_meters) == group) for group in _GROUPS)
+    slots = _with_pair(slots)
+    groups = (",".join(s.lease_id for s in slots if s.group == group) for group in _GROUPS)
     return ",,".join(groups).rstrip(",")
+
+
+def _with_pair(slots: list[Slot]) -> list[Slot]:
+    """Replaces the leases of the first key and its organization with their pair, if they are settled alike."""
+    paired = next((s for s in slots if s.paired_id and s.group == slots[0].group), None)
+    if paired is None:
+        return slots
+    return [replace(paired, lease_id=paired.paired_id), *(s for s in slots[1:] if s is not paired)]
 
 
 def _parse_detached(detached: str, ttl: float) -> list[Slot]:
@@ -395,5 +424,6 @@ def milliseconds(ttl: float) -> int:
 def _slot(run: pb.AcquireRequest, result: pb.AcquireResponse, key: Key, sent_at: float) -> Slot:
     slot = Slot(result.lease_id, run.run_id, run.ttl_ms / 1000, run.tier if run.tier.startswith("=") else "")
     slot.own_cost, slot.own_meters = key.cost is not None, key.meters is not None
+    slot.reserved, slot.paired_id = tuple(result.decision.meters), result.paired_lease_id
     slot.renewed(sent_at + result.expires_in_ms / 1000)
     return slot
