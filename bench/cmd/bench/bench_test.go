@@ -41,6 +41,8 @@ contenders:
   - {name: gateway, target: gateway, via: http}
   - {name: open, open: {rate: 200, bystander: true}}
   - {name: echo, target: echo}
+  - {name: organization, lookup: organization, tier: enterprise, nodes: 2, via: http}
+  - {name: organization-gateway, lookup: both, tier: enterprise, target: gateway, measure_nodes: true, via: http}
   - {name: abusive, abusive: 1, open: {rate: 20_000}}
   - {name: absent, target: gubernator}
   - {name: idle, via: none}
@@ -58,7 +60,7 @@ contenders:
 	if err != nil {
 		t.Fatalf("%v\n%s", err, &progress)
 	}
-	for _, c := range s.Contenders[:12] {
+	for _, c := range s.Contenders[:14] {
 		if got := out.samples[c.Name][0]; got["failed"] > 0 || got["denied"] > 0 || got["cpu"] <= 0 || got["client"] <= 0 || got["rate"] <= 0 {
 			t.Errorf("%s: %v", c.Name, got)
 		}

@@ -41,7 +41,7 @@ func (b *bench) start(ctx context.Context, contender scenario.Contender) (*conte
 	}
 	c.target, err = target.Start(ctx, target.Config{
 		Kind: c.Target, Nodes: c.Nodes, Spare: c.Joins, Keys: c.Keys, Dir: dir, Sluice: c.build.sluice, Peers: b.peers, RatelimitEnv: c.Env,
-		Meters: ask.HasFurtherCounts(c.Tier),
+		Meters: ask.HasFurtherCounts(c.Tier), Lookup: c.Lookup, Tier: c.Tier, MeasureNodes: c.MeasureNodes,
 	})
 	if err != nil || c.Via == "none" {
 		return c, err

@@ -30,7 +30,7 @@ const generateCommand = "generate"
 type assignment struct {
 	scenario.Contender
 	Addrs []string
-	HTTP  string
+	HTTP  []string
 }
 
 // An order is each further request: one load.
@@ -97,6 +97,8 @@ func (g *generator) prepare() (err error) {
 		}
 	}
 	switch {
+	case g.Lookup != ask.NoLookup:
+		return g.prepareLookups()
 	case g.Via == "client":
 		return g.fill(g.way, 8, 1000)
 	case g.Target == "sluice" || g.Target == "gateway":
@@ -114,19 +116,24 @@ func (g *generator) prepare() (err error) {
 
 // fill has so many workers ask for each key once, in calls of batch keys, so that the target holds all keys before it is measured.
 func (g *generator) fill(way ask.Way, workers, batch int) error {
+	open, closeConnections := context.WithCancel(context.Background())
+	defer closeConnections()
 	errs := make([]error, workers)
 	var all sync.WaitGroup
 	for w := range workers {
 		all.Go(func() {
-			asker := way(context.Background(), w, g.Tier)
+			asker := way(open, w, g.Tier)
 			for from := w * batch; from < g.Keys && errs[w] == nil; from += workers * batch {
 				some := make([]string, min(batch, g.Keys-from))
 				for i := range some {
 					some[i] = g.keys.at(from + i)
 				}
 				ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
-				_, errs[w] = asker(ctx, some)
+				denied, err := asker(ctx, some)
 				cancel()
+				if errs[w] = err; err == nil && denied > 0 && g.Lookup != ask.NoLookup {
+					errs[w] = fmt.Errorf("%d keys were denied, so their lookups may have failed", denied)
+				}
 			}
 		})
 	}

@@ -4,6 +4,7 @@ package ask
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"time"
@@ -30,7 +31,7 @@ type Way func(ctx context.Context, i int, tier string) Asker
 type Config struct {
 	Via     string        // see Connect
 	Addrs   []string      // of gRPC, or of Redis
-	HTTP    string        // address
+	HTTP    []string      // addresses, over which the workers are spread
 	Conns   int           // how many gRPC connections the workers share, spread over Addrs
 	Workers int           // how many connections to Redis they share
 	Tier    string        // for httplimit, which ignores the tier of an Asker
@@ -53,7 +54,12 @@ type Config struct {
 func Connect(c Config) (Way, error) {
 	switch c.Via {
 	case "http":
-		return func(ctx context.Context, _ int, _ string) Asker { return (&httpConn{address: c.HTTP, open: ctx}).ask }, nil
+		if len(c.HTTP) == 0 {
+			return nil, errors.New("via: the target has no HTTP port")
+		}
+		return func(ctx context.Context, i int, _ string) Asker {
+			return (&httpConn{address: c.HTTP[i%len(c.HTTP)], open: ctx}).ask
+		}, nil
 	case "redis_rate":
 		pool := redis.NewClient(&redis.Options{Addr: c.Addrs[0], PoolSize: c.Workers, Protocol: 2})
 		return func(context.Context, int, string) Asker { return byRedisRate(pool) }, nil

@@ -45,6 +45,11 @@ type Contender struct {
 	Env    []string `yaml:"env"`   // further environment variables of the target ratelimit, NAME=value
 	Before bool     `yaml:"-"`     // it runs the build that today's is compared with
 
+	// With Lookup, Sluice looks up every key, and gets Tier for the key, its organization or both. An
+	// organization's count is checked before the load, so the tier's window must be at least a minute.
+	Lookup       ask.Lookup `yaml:"lookup"`
+	MeasureNodes bool       `yaml:"measure_nodes"` // the target gateway measures its nodes too
+
 	Via           string        `yaml:"via"`            // a way of package ask; "none": no load
 	Workers       int           `yaml:"workers"`        // calls under way in a closed loop
 	Conns         int           `yaml:"conns"`          // gRPC connections that they share; the Go client has its own
@@ -184,6 +189,9 @@ func (s *Scenario) check() error {
 		if min(c.Nodes, c.Workers, c.Conns, c.Batch, c.Keys) < 1 || c.Deadline <= 0 {
 			return fmt.Errorf("contender %q: nodes, workers, conns, batch, keys and deadline must be above 0", c.Name)
 		}
+		if c.Lookup != ask.NoLookup && c.Lookup != ask.KeyOnly && !c.Lookup.HasOrganization() {
+			return fmt.Errorf("contender %q: lookup must be key, organization or both, not %q", c.Name, c.Lookup)
+		}
 		if !known[c.Open.Of] {
 			return fmt.Errorf("contender %q: open.of must name this contender or one above it, not %q", c.Name, c.Open.Of)
 		}
@@ -201,7 +209,7 @@ func (s *Scenario) check() error {
 
 // AgainstBefore returns a scenario in which each contender that runs Sluice's code has a twin of the other build, and that
 // compares the two by the costs of a decision and by the measures of the figures of s. It has no other contenders, nor those
-// with meters, which the other build may not know: so it may have none.
+// with meters or organization-only keys, which the other build may not know: so it may have none.
 // library says that the other build has Sluice's Go packages too, which the target Table needs.
 func (s Scenario) AgainstBefore(library bool) Scenario {
 	compared := map[string]bool{"rate": true, "cpu": true, "client": true}
@@ -212,6 +220,9 @@ func (s Scenario) AgainstBefore(library bool) Scenario {
 	s.Contenders, s.Figures = nil, nil
 	for _, c := range contenders {
 		if c.Target != "sluice" && c.Target != "gateway" && (c.Target != Table || !library) || ask.HasFurtherCounts(c.Tier) {
+			continue
+		}
+		if c.Lookup == ask.OrganizationOnly {
 			continue
 		}
 		twin := c

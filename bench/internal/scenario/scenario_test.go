@@ -56,6 +56,20 @@ func TestAgainstBeforeComparesBuildsOfSluiceAlone(t *testing.T) {
 	}
 }
 
+func TestAgainstBeforeSkipsOrganizationOnlyKeys(t *testing.T) {
+	s, err := Parse("x", []byte("contenders: [{name: a, lookup: key}, {name: b, lookup: organization}, {name: c, lookup: both}]"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var names []string
+	for _, c := range s.AgainstBefore(false).Contenders {
+		names = append(names, c.Name)
+	}
+	if want := []string{"a", "a-before", "c", "c-before"}; !slices.Equal(names, want) {
+		t.Errorf("got %q, want %q", names, want)
+	}
+}
+
 func TestParseRefuses(t *testing.T) {
 	const good = "contenders:\n  - {name: a}\n"
 	for bad, want := range map[string]string{
@@ -64,6 +78,7 @@ func TestParseRefuses(t *testing.T) {
 		good + "  - {name: b, worker: 1}":                "worker",
 		good + "  - {name: a}":                           "name of its own",
 		good + "all: {keys: 0}":                          "above 0",
+		good + "all: {lookup: team}":                     `"team"`,
 		good + "all: {open: {of: c}}":                    `"c"`,
 		good + "figures: [{measure: speed}]":             "speed",
 		good + "figures: [{measure: cpu, of: a, to: c}]": "must name contenders",

@@ -50,7 +50,7 @@ func (t *Target) startProxy(ctx context.Context) error {
 func (t *Target) startUpstream(ctx context.Context) (string, error) {
 	err := t.launchSelf(ctx, "web", 0, "")
 	t.pids = nil
-	return "http://" + t.HTTP, err
+	return "http://" + t.HTTP[0], err
 }
 
 // launchSelf runs Serve in a process of its own, whose address becomes t.HTTP, and t.Addrs if that is empty.
@@ -59,13 +59,15 @@ func (t *Target) launchSelf(ctx context.Context, kind string, ballast int, upstr
 	if err != nil {
 		return err
 	}
-	if t.HTTP, err = freeAddress(); err != nil {
+	address, err := freeAddress()
+	if err != nil {
 		return err
 	}
+	t.HTTP = []string{address}
 	if len(t.Addrs) == 0 {
-		t.Addrs = []string{t.HTTP}
+		t.Addrs = t.HTTP
 	}
-	return t.launch(ctx, kind, t.HTTP, nil, self, ServeCommand, kind, t.HTTP, strconv.Itoa(ballast), upstream)
+	return t.launch(ctx, kind, address, nil, self, ServeCommand, kind, address, strconv.Itoa(ballast), upstream)
 }
 
 // Serve serves as a baseline until the process is killed. args are the arguments behind ServeCommand: the kind, the address, how

@@ -33,7 +33,7 @@ var furtherTiers = fmt.Sprintf(`  %s:
 `, ask.Metered, ask.Limit, ask.Monthly, ask.Quota)
 
 // startNodes starts nodes by `sluice serve`, with metrics and all else that they have in production, and waits until they
-// have shared the partitions. Only a single node takes HTTP at a known address.
+// have shared the partitions.
 func (t *Target) startNodes(ctx context.Context) (err error) {
 	c := t.config
 	config := fleet.Config{
@@ -45,11 +45,8 @@ func (t *Target) startNodes(ctx context.Context) (err error) {
 	if c.Meters {
 		config.Policy, config.MaxKeys = policy+furtherTiers, 3*config.MaxKeys // each meter counts as a key
 	}
-	if config.Nodes == 1 {
-		if t.HTTP, err = freeAddress(); err != nil {
-			return err
-		}
-		config.Env = append(config.Env, "SLUICE_HTTP="+t.HTTP)
+	if c.Lookup != ask.NoLookup {
+		config.Policy += t.startApplication()
 	}
 	if t.fleet, err = fleet.New(config); err != nil {
 		return err
@@ -60,27 +57,40 @@ func (t *Target) startNodes(ctx context.Context) (err error) {
 	}
 	for _, n := range nodes {
 		t.Addrs, t.pids = append(t.Addrs, n.Address()), append(t.pids, n.PID())
+		t.HTTP = append(t.HTTP, n.HTTPAddress())
 	}
 	return t.settle(ctx)
 }
 
-// startGateway starts nodes, and `sluice gateway` before an empty handler. Only the gateway is measured.
+// startGateway starts nodes, and `sluice gateway` in front of an empty handler. Only the gateway is
+// measured, unless Config.MeasureNodes is set.
 func (t *Target) startGateway(ctx context.Context) error {
 	if err := t.startNodes(ctx); err != nil {
 		return err
 	}
+	nodes := t.pids
 	upstream, err := t.startUpstream(ctx)
 	if err != nil {
 		return err
 	}
+	if t.config.MeasureNodes {
+		t.pids = nodes
+	}
+	settings := "limiter: " + strings.Join(t.Addrs, ",") + "\n"
+	if t.config.Lookup != ask.NoLookup {
+		// The gateway reads the nodes' policy. The long timeouts keep requests from failing while its cache is filled.
+		settings += "policy: policy.yaml\nanonymous: {tier: free}\ntimeout: 1s\nlookup_timeout: 10s\n"
+	}
 	file := filepath.Join(t.config.Dir, "gateway.yaml")
-	if err := os.WriteFile(file, []byte("limiter: "+strings.Join(t.Addrs, ",")+"\n"), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte(settings), 0o600); err != nil {
 		return err
 	}
-	if t.HTTP, err = freeAddress(); err != nil {
+	address, err := freeAddress()
+	if err != nil {
 		return err
 	}
-	return t.launch(ctx, "gateway", t.HTTP, nil, t.config.Sluice, "gateway", "--upstream", upstream, "--listen", t.HTTP, "--config", file)
+	t.HTTP = []string{address}
+	return t.launch(ctx, "gateway", address, nil, t.config.Sluice, "gateway", "--upstream", upstream, "--listen", address, "--config", file)
 }
 
 // Join starts the spare node, which is not measured, and waits until it holds its share of the partitions.

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/overten/sluice/bench/internal/ask"
 	"github.com/overten/sluice/bench/internal/fleet"
 	"github.com/overten/sluice/bench/internal/process"
 )
@@ -30,6 +32,10 @@ type Config struct {
 	Sluice string // the program
 	Peers  string // absolute path of the directory with the programs gubernator and ratelimit
 
+	Lookup       ask.Lookup // what the application returns for each key
+	Tier         string     // of looked-up keys and organizations
+	MeasureNodes bool       // the target gateway measures its nodes too
+
 	RatelimitFiles string   // folder with the limits of envoyproxy/ratelimit; "": those of the measurements
 	RatelimitEnv   []string // its further environment variables, NAME=value, which override others
 }
@@ -37,13 +43,15 @@ type Config struct {
 // A Target is a running server or cluster.
 type Target struct {
 	Addrs    []string // where it takes gRPC, or the protocol of Redis: any will do
-	HTTP     string   // where it takes HTTP; "": nowhere
+	HTTP     []string // where it takes HTTP, if it does: any will do
 	Settings string   // what differs from its defaults, for the report
 
 	config   Config
 	pids     []int // of the processes that are measured
 	programs []*process.Program
 	fleet    *fleet.Fleet // nil: it has no nodes of Sluice
+
+	application *httptest.Server // serves key lookups; nil: there are none
 }
 
 // kinds has the function that starts each kind of target.
@@ -79,6 +87,9 @@ func Start(ctx context.Context, c Config) (*Target, error) {
 
 // Close kills all processes, and waits until they have ended.
 func (t *Target) Close() error {
+	if t.application != nil {
+		defer t.application.Close()
+	}
 	for _, p := range slices.Backward(t.programs) {
 		_ = p.Signal(syscall.SIGKILL) // it may have ended
 		<-p.Done
