@@ -93,9 +93,12 @@ class Try:
             self._status = status_pb2.Status(code=code.value[0], message=message_of_node) if message_of_node else None
             self._ended.set_result(None)
 
-    def _answer(self, **fields: Any) -> None:
-        self._result = pb.CheckResponse(decision=pb.Decision(limit=10**6, exactness=pb.EXACTNESS_EXACT, **fields))
+    def respond(self, response: Any) -> None:
+        self._result = response
         self.end(grpc.StatusCode.OK)
+
+    def _answer(self, **fields: Any) -> None:
+        self.respond(pb.CheckResponse(decision=pb.Decision(limit=10**6, exactness=pb.EXACTNESS_EXACT, **fields)))
 
     def code(self) -> grpc.StatusCode | None:
         return self._code

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from collections.abc import Sequence
 from types import SimpleNamespace
 
 import pytest
@@ -39,7 +40,9 @@ class VirtualLoop(asyncio.SelectorEventLoop):
 class Rig:
     """Leases in front of a fake node whose leases never expire, as if each outage extended them."""
 
-    def __init__(self, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture) -> None:
+    def __init__(
+        self, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture, addresses: Sequence[str] = ("a:7070",)
+    ) -> None:
         self.loop = loop = VirtualLoop()
         clock = SimpleNamespace(monotonic=loop.time, process_time=lambda: 0.0)
         for module in ("call", "deadline", "leases", "nodes", "releases"):
@@ -48,7 +51,7 @@ class Rig:
         monkeypatch.setattr("sluice.deadline.DelayMonitor._total_locked", lambda *_: 0.0)
         background = SimpleNamespace(loop=loop, call_at=lambda when, function, **_: loop.call_at(when, function))
         self.node = _Limiter(None, None)
-        self.nodes = Nodes(["a:7070"], self.node, background)
+        self.nodes = Nodes(list(addresses), self.node, background)
         self.leases = Leases(self.nodes, background, Denials(0), TIMEOUT)
         self.releases: list[str] = []
         self._caplog = caplog

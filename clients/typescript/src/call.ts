@@ -35,7 +35,7 @@ export interface CallOptions {
 export interface Outcome<T> {
   answer?: T
   failure?: Failure
-  /** Whether a node may have carried the call out although there is no answer. */
+  /** Whether a node may have carried out a try whose answer did not arrive. */
   maybeDone: boolean
 }
 
@@ -157,7 +157,7 @@ class PendingCall<M extends keyof Methods> {
       if (error) this.noteError(node, error)
       else {
         node.noteAnswer(performance.now())
-        this.outcome = { answer: response!, maybeDone: false }
+        this.outcome = { answer: response!, maybeDone: this.sent > 1 }
       }
       this.wake()
     })

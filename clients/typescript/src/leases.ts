@@ -82,8 +82,8 @@ export class Leases {
    * @param mayRun reports whether the client lets the request run without a decision. If not, a lost call's cost is given back.
    */
   async acquire(runs: AcquireRequest[], options: CallOptions, letExpire = false, mayRun = () => false): Promise<Outcome<AcquireAllResponse>> {
-    const earlier = runs.flatMap(run => this.orphans.get(nameOf(run))?.trying ?? [])
-    if (earlier.length > 0 && !(await endsInTime(Promise.all(earlier), options.deadline))) return { failure: underWay, maybeDone: false }
+    const earlier = runs.flatMap(run => this.orphans.get(nameOf(run)) ?? [])
+    if (earlier.length > 0 && !(await endsInTime(Promise.all(earlier.map(orphan => orphan.trying)), options.deadline))) return { failure: underWay, maybeDone: false }
     for (const run of runs) run.attempt = this.takeOrphan(run)
     if (this.isClosing) return { failure: closed, maybeDone: false }
     const begun = performance.now()
@@ -95,6 +95,10 @@ export class Leases {
       // A rejected call has taken nothing, but the earlier call that it continues may have.
       if (outcome.maybeDone || (outcome.failure?.isRejection && earlier.length > 0)) runs.forEach(run => this.adopt(run, mayRun))
       return outcome
+    }
+    if ((outcome.maybeDone || earlier.length > 0) && isLookupPending(answer)) {
+      // This request is denied, but the earlier one may have failed open.
+      runs.forEach(run => this.adopt(run, earlier[0]?.mayRun ?? (() => false)))
     }
     const joined = answer.results.some(r => r.joined)
     if (joined || answer.results.some((r, i) => lacksMeters(runs[i]!, r.decision))) {
@@ -121,7 +125,7 @@ export class Leases {
     let outcome: Outcome<AcquireAllResponse>
     if (runs.length === 1 && !runs[0]!.withoutSlot) {
       const { answer, ...rest } = await call(this.nodes, 'Acquire', runs[0]!, options)
-      outcome = answer ? { answer: { granted: answer.granted, results: [answer], retryAfterMs: answer.retryAfterMs }, maybeDone: false } : rest
+      outcome = answer ? { ...rest, answer: { granted: answer.granted, results: [answer], retryAfterMs: answer.retryAfterMs } } : rest
     } else {
       outcome = await call(this.nodes, 'AcquireAll', { runs }, options)
     }
@@ -303,7 +307,7 @@ export class Leases {
     const again: AcquireRequest = { ...rest, ttlMs: 1000 }
     if (run.withoutSlot) again.requestCost = 1 // required; it is given back
     const { answer, failure } = await this.ask([again], { deadline: new Deadline(this.lag, 1000) })
-    if (!answer && failure!.grpc !== 'FAILED_PRECONDITION') return false
+    if (answer ? isLookupPending(answer) : failure!.grpc !== 'FAILED_PRECONDITION') return false
     delete orphan.attempt
     if (!answer) return true // the lease has ended
     const lease = answer.results[0]!
@@ -316,6 +320,11 @@ export class Leases {
 /** Returns the release of a lease that its caller never got. The cost of a run with a slot stays counted if it runs anyway. */
 function refundOf(run: AcquireRequest, leaseId: string, mayRun: boolean): ReleaseRequest {
   return { leaseId, cost: mayRun && !run.withoutSlot ? undefined : 0, meters: unused(run) }
+}
+
+/** Reports whether the node is still looking a key up. It then can't know whether an earlier try was granted. */
+function isLookupPending(answer: AcquireAllResponse): boolean {
+  return answer.results.some(r => r.reason === 'REASON_LOOKUP_PENDING')
 }
 
 function nameOf(run: AcquireRequest): string {

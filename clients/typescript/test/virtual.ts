@@ -61,6 +61,7 @@ class Clock {
 export interface Request {
   key: string
   requestId?: string
+  attempt?: string
   checks?: Request[]
   runs?: Request[]
 }
@@ -141,6 +142,8 @@ interface Call {
   check: object
   checks: object[]
   runs: object[]
+  letExpire?: boolean
+  failsOpen?: boolean
 }
 
 /** A client whose calls reach the played nodes without a thread. It makes checks and acquisitions only. */
@@ -159,12 +162,12 @@ export class Rig {
     const nodes = { pick, hasOther: pick, onChange: () => () => {} }
     const lag = make<{ during(work: () => Promise<object>): Promise<object> }>('lag', 'LagMonitor')
     const parts = [nodes, make('leases', 'Leases', nodes, lag, () => {}), make('queues', 'KeyQueues', lag), make('denials', 'Denials')]
-    const decider = make<Record<string, (requests: object, options?: object) => Promise<object>>>('decider', 'Decider', ...parts)
-    const ask = ({ call, check, checks, runs, timeoutMs, requestId }: Call, signal?: AbortSignal) => {
+    const decider = make<Record<string, (requests: object, ...options: unknown[]) => Promise<object>>>('decider', 'Decider', ...parts)
+    const ask = ({ call, check, checks, runs, timeoutMs, requestId, letExpire, failsOpen }: Call, signal?: AbortSignal) => {
       if (call === 'recall') return decider['recallCheck']!(check)
       const deadline = make<{ abort(): void }>('deadline', 'Deadline', lag, timeoutMs)
       signal?.addEventListener('abort', () => deadline.abort())
-      return lag.during(() => decider[call]!(checks ?? runs, { deadline, requestId }))
+      return lag.during(() => decider[call]!(checks ?? runs, { deadline, requestId }, letExpire, failsOpen))
     }
     const log = { info() {}, warn: (message: string) => void this.warnings.push(message) }
     this.limiter = Object.assign(new Sluice('virtual:7070', { fail: 'open', log, ...options }), { ask })

@@ -56,7 +56,7 @@ class Call:
         self, nodes: Nodes, method: str, request: Any, deadline: Deadline, request_id: str = "", once: bool = False
     ) -> None:
         self.future: Future[Any] = Future()
-        #: A node may have done what was asked although its answer did not arrive. Read it when `future` is done.
+        #: A node may have carried out a try whose answer did not arrive. Read it when `future` is done.
         self.lost = False
         self._nodes = nodes
         self._method = method
@@ -159,6 +159,7 @@ class Call:
             node.note_answer()
             self._nodes.decided_at = node.answered_at
             with self._lock:
+                self._waiting.pop(node, None)
                 self._end(call.result())
             return
         error, from_node = from_call(call)

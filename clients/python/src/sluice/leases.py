@@ -131,10 +131,10 @@ class Leases:
         # Older nodes refuse AcquireAll, and with Acquire they would take a slot for a reservation.
         single = len(runs) == 1 and not runs[0].without_slot
         call = None
-        resumes = False  # this call takes over from one whose response was lost
+        resumed: _Orphan | None = None  # the call that this one takes over from, because its response was lost
         try:
             for run in runs:
-                resumes = resumes or (run.key, run.run_id) in self._orphans
+                resumed = resumed or self._orphans.get((run.key, run.run_id))
                 run.attempt = await self._attempt(run, deadline)
             sent_at = time.monotonic()
             request = runs[0] if single else pb.AcquireAllRequest(runs=runs)
@@ -146,11 +146,15 @@ class Leases:
             ):
                 raise incomplete("Acquire")
         except SluiceError as error:
-            maybe_granted = resumes if isinstance(error, Overloaded) else isinstance(error, Undecided)
+            maybe_granted = resumed is not None if isinstance(error, Overloaded) else isinstance(error, Undecided)
             for run in runs:
                 if run.attempt and (call is None or call.lost or maybe_granted):
                     self._settle(run, may_run)
             raise
+        # A node that is still looking the key up can't know whether an earlier try was granted.
+        if (call.lost or resumed) and any(result.reason == pb.REASON_LOOKUP_PENDING for result in results):
+            for run in runs:  # this request is denied, but the earlier one may have failed open
+                self._settle(run, resumed.may_run if resumed else lambda: False)
         slots = [_slot(*each, sent_at) for each in zip(runs, results, keys)] if answer.granted else []
         for slot, run in zip(slots, runs):
             slot.key_hash = self._denials.hash(run.key)
@@ -362,6 +366,8 @@ class Leases:
             answer = await self._ask("Acquire", again, _SETTLE_TIMEOUT)
         except SluiceError as error:
             return error.status == "FAILED_PRECONDITION"  # only this proves that the lease has ended
+        if answer.reason == pb.REASON_LOOKUP_PENDING:
+            return False  # the node hasn't asked the holder
         if not answer.granted or answer.joined:
             return True
         orphan.attempt = 0  # its lease ends here
