@@ -5,6 +5,9 @@
 // shows that the limit has room again, or when this client gives units back.
 //
 // A calendar window gains no room before it renews, so its denial applies to every request that needs more than was left.
+//
+// Reserved units may come back at any moment, so a meter that has some counts as used up only if its calendar window is full
+// even without them.
 import { createHash, randomBytes } from 'node:crypto'
 import { endOf, withFullWaits } from './calendar.js'
 import type { CheckRequest, Decision, MeterState, ReleaseRequest, WindowState } from './messages.js'
@@ -142,6 +145,7 @@ function shortagesOf(decision: Decision, limit: string, units: number): Shortage
   const state = stateOf(decision, limit)
   if (state?.reason !== rateLimited) return []
   const quotas = quotasOf(decision, state)
+  if ('reserved' in state && state.reserved > 0) return quotas.filter(quota => isOverdrawn(state, quota))
   const waitMs = waitOf(decision, state)
   const isCovered = state.remaining > 0 || waitMs === 0 || quotas.some(quota => quota.waitMs >= waitMs)
   return isCovered ? quotas : [...quotas, { units, waitMs }]
@@ -155,6 +159,12 @@ function quotasOf({ deniedCalendar }: Decision, state: Decision | MeterState): S
   return windows
     .filter(w => endOf(w) && w.retryAfterMs)
     .map(w => ({ units: w.remaining + 1, waitMs: w.retryAfterMs!, endsUnix: w.endsUnix, calendar: isNamed ? w.calendar : undefined }))
+}
+
+/** Reports whether a meter waits for this calendar window, and the window would be full even if all reserved units came back. */
+function isOverdrawn({ windows, reserved, calendarReset, resetUnix }: MeterState, { endsUnix }: Shortage): boolean {
+  if (!calendarReset || endsUnix !== resetUnix) return false
+  return windows.some(w => w.endsUnix === endsUnix && w.used >= w.limit + reserved)
 }
 
 /** Returns how long one limit makes the request wait, or 0 if only a provisional wait is known. */

@@ -5,6 +5,9 @@ over it applies to every call that needs that limit, whatever other keys and met
 later response shows room in the limit, or when this client settles a reservation of it.
 
 A calendar window gains no room before it renews, so its denial applies to every call that needs more than was left.
+
+Reserved units may come back at any moment, so a meter that has some counts as used up only if its calendar window is
+full even without them.
 """
 
 from __future__ import annotations
@@ -193,11 +196,14 @@ def _shortages(decision: Decision, state: Decision | Meter, units: int) -> Itera
         yield _Shortage(1, state.reset, state.reset_at, dormant=True)
     if decision.reason != "rate_limited" or state.limit == 0:
         return
+    reserved = state.reserved if isinstance(state, Meter) else 0
     for w in sorted(state.windows, key=lambda w: w.reset):  # their waits are never provisional
+        if reserved and not (w.ends_at and w.ends_at == state.reset_at and w.used >= w.limit + reserved):
+            continue
         if w.remaining == 0 or w.calendar and w.retry_after:
             yield _Shortage(w.remaining + 1, w.reset, w.ends_at, decision.denied_calendar and w.calendar)
     wait = state.full_retry_after or state.retry_after
-    if state.windows or not wait or wait == _PROVISIONAL_WAIT:
+    if state.windows or reserved or not wait or wait == _PROVISIONAL_WAIT:
         return
     if state.reset_at:
         yield _Shortage(state.remaining + 1, wait, state.reset_at, decision.denied_calendar)
