@@ -1,10 +1,12 @@
 """Keys of looked-up organizations on real nodes: with limits of their own, and with only the organization's."""
 
+from __future__ import annotations
+
 import asyncio
 import hashlib
 import json
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
@@ -116,6 +118,22 @@ def test_a_worker_settles_the_organization_by_one_id(customer: Customer, limiter
     assert not caplog.records
 
 
+def intercept_next_answer(
+    monkeypatch: pytest.MonkeyPatch, limiter: Sluice | SyncSluice, replacement: Callable[[Call, Any], None]
+) -> None:
+    """Replaces Call._end for one call of this client. Clients of earlier tests may still be making calls."""
+    nodes, end = limiter._engines.get().nodes, Call._end
+
+    def intercept(call: Call, answer: Any) -> None:
+        if call._nodes is nodes:
+            monkeypatch.undo()
+            replacement(call, answer)
+        else:
+            end(call, answer)
+
+    monkeypatch.setattr(Call, "_end", intercept)
+
+
 @pytest.mark.parametrize(("fail", "left"), [("closed", UNUSED), ("open", (93, 10000))])
 def test_a_lost_run_costs_nothing_unless_it_fails_open(
     customer: Customer, target: str, monkeypatch: pytest.MonkeyPatch, fail: Any, left: tuple[int, int]
@@ -123,12 +141,11 @@ def test_a_lost_run_costs_nothing_unless_it_fails_open(
     granted = []
 
     def lose(call: Call, answer: Any) -> None:
-        monkeypatch.undo()
         granted.append(answer.granted)
         call.future.set_exception(Undecided("lost"))
 
     forgetful = SyncSluice(target, fail=fail, timeout=10)
-    monkeypatch.setattr(Call, "_end", lose)
+    intercept_next_answer(monkeypatch, forgetful, lose)
     try:
         with customer.run(forgetful):
             assert fail == "open"
@@ -146,13 +163,13 @@ def test_a_canceled_run_costs_nothing(
     answered, canceled, end = threading.Event(), threading.Event(), Call._end
 
     def delay(call: Call, answer: Any) -> None:
-        monkeypatch.undo()
         answered.set()
         canceled.wait(60)
         end(call, Undecided("lost") if lost else answer)
 
     async def main() -> None:
         limiter = Sluice(target, fail="open", timeout=10)
+        intercept_next_answer(monkeypatch, limiter, delay)
         task = asyncio.create_task(customer.run(limiter).__aenter__())
         await asyncio.to_thread(answered.wait, 60)
         task.cancel()
@@ -161,6 +178,5 @@ def test_a_canceled_run_costs_nothing(
         wait_until(lambda: customer.left() == UNUSED, "the run stays counted")
         await limiter.close()
 
-    monkeypatch.setattr(Call, "_end", delay)
     asyncio.run(main())
     assert customer.has_slot()
