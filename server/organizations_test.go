@@ -242,6 +242,23 @@ func TestOnlyAGatewayCanNameTheOrganizationOfAKey(t *testing.T) {
 	})
 }
 
+// The gateway has a policy in which the key has only its organization's limits, and the node doesn't yet.
+func TestAnOrganizationIsCountedWhileAGatewayIsAheadOfTheNodes(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCustomers(t, 1, "", fmt.Sprintf("organizations: {acme: {tier: company}, other: {tier: company}}\n"+
+			"keys: [{sha256: '%s', tier: pro, organization: acme}, {sha256: '%s', tier: pro, organization: other}, {sha256: '%s', organization: acme, status: revoked}]",
+			policy.HashKey("moved"), policy.HashKey("elsewhere"), policy.HashKey("revoked")))
+		gateway := metadata.AppendToOutgoingContext(t.Context(), lookedup.Metadata, "1")
+		for key, want := range map[string]bool{"moved": true, "elsewhere": true, "revoked": false} {
+			resp, err := c.ways[0].rpc.Check(gateway, &sluicev1.CheckRequest{Key: key, Tier: "company", Organization: "acme"})
+			if err != nil || resp.GetDecision().GetAllowed() != want {
+				t.Errorf("%s: %v, %v", key, resp, err)
+			}
+		}
+		c.expectAcme(t, 1, 0)
+	})
+}
+
 func TestANodeWarnsOnceOfAnOrganizationThatIsNotCounted(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newCustomers(t, 1, "", "")

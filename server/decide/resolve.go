@@ -89,12 +89,19 @@ func (c *Call) resolveKey(it *resolved, item *Item, organization *policy.Organiz
 	switch {
 	case of.LookUp:
 		c.lookUp(it, item, organization)
-	case item.Organization != "" && !of.Known && of.Status == policy.Active && c.isLookedUpByCaller(item):
+	case item.Organization != "" && of.Status == policy.Active && mayCountFor(&of, item.Organization) && c.isLookedUpByCaller(item):
 		c.useGatewayAccount(it, item)
 	default:
 		c.useAccount(it, new(listedAccount(&of)), organization)
 	}
 	return nil
+}
+
+// mayCountFor reports whether a gateway may say that a key has only the limits of this organization. The
+// policy may still list the key with a tier of its own, if the gateway got a changed policy first. The
+// gateway then doesn't name the organization in a second item, so nobody else would count it.
+func mayCountFor(key *policy.Resolution, organization string) bool {
+	return !key.Known || key.Organization != nil && key.Organization.Name == organization
 }
 
 // resolveUnits is the second half of resolve: it validates what the item takes, once its key and tier are set.

@@ -305,7 +305,7 @@ type CheckRequest struct {
 	// Older nodes ignore this field: take a decision without meters as none.
 	Meters map[string]uint32 `protobuf:"bytes,6,rep,name=meters,proto3" json:"meters,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// The ID of the key's organization, if the key has no limits of its own: up to 200 bytes.
-	// Nodes read it only from a gateway that has looked up the key itself, and tier is then the
+	// Nodes read it only from a gateway that has resolved the key itself, and tier is then the
 	// organization's. For all other callers they find the organization themselves.
 	Organization  string `protobuf:"bytes,7,opt,name=organization,proto3" json:"organization,omitempty"`
 	unknownFields protoimpl.UnknownFields
