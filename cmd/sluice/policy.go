@@ -269,13 +269,17 @@ func countMembers(p *policy.Policy) (own, shared int) {
 
 // printOrganizations writes where the organizations of p are counted, and which are suspended.
 func printOrganizations(w io.Writer, p *policy.Policy) {
-	switch own, shared := countMembers(p); {
+	own, shared := countMembers(p)
+	switch {
 	case p.CountsOrganizations():
 		fmt.Fprintln(w, "/v1/auth and Envoy's external authorization count the organizations of listed keys")
 	case own > 0 && shared > 0:
 		fmt.Fprintln(w, "/v1/auth and Envoy's external authorization don't count the organizations of listed keys that have their own tier: count_organizations is off")
 	case own > 0:
 		fmt.Fprintln(w, "/v1/auth and Envoy's external authorization don't count the organizations of listed keys: count_organizations is off")
+	}
+	if own > 0 && !p.CountsOrganizations() {
+		fmt.Fprintf(w, "to give a listed key only its organization's limits, set its tier to %q\n", policy.OrganizationTier)
 	}
 	const maxShown = 10
 	names := suspendedOrganizations(p)
