@@ -18,7 +18,7 @@ const (
 	limited   = `{"success":false,"error":"rate_limit_exceeded","message":"Too many requests. Please wait a moment and try again."}`
 	noSuchKey = `{"success":false,"error":"invalid_api_key","message":"The API key is missing, malformed or no longer valid."}`
 	undecided = `{"success":false,"error":"service_unavailable","message":"The service is at capacity or under maintenance. Please try again in a minute."}`
-	forbidden = `{"success":false,"error":"forbidden","message":"The organization of this API key is suspended."}`
+	forbidden = `{"success":false,"error":"forbidden","message":"This API key is suspended."}`
 )
 
 var keys atomic.Int64

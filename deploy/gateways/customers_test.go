@@ -12,6 +12,9 @@ import (
 	"github.com/overten/sluice/server/lookup/lookuptest"
 )
 
+const organizationLimited = `{"success":false,"error":"rate_limit_exceeded",` +
+	`"message":"The organization of this API key has reached its rate limit. Please wait a moment and try again."}`
+
 func TestLookedUpCustomers(t *testing.T) {
 	for _, p := range programs {
 		t.Run(p.name, func(t *testing.T) {
@@ -38,7 +41,7 @@ func TestLookedUpCustomers(t *testing.T) {
 			}
 			verified(first).wants(t, 200, "X-RateLimit-Limit", "2", "X-RateLimit-Remaining", "1")
 			verified(second).wants(t, 200, "X-RateLimit-Remaining", "0")
-			verified(first).says(t, 429, limited, "Retry-After", "60")
+			verified(first).says(t, 429, organizationLimited, "Retry-After", "60")
 			verified(newKey()).says(t, 401, noSuchKey)
 
 			app.Override(lookuptest.Fail)
