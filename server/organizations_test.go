@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	commonv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/common/ratelimit/v3"
+	ratelimitv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
@@ -216,6 +218,22 @@ func TestConcurrentCallsOfTwoKeysTakeAllOrNothing(t *testing.T) {
 		if c.expectAcme(t, 2*calls, 20*calls); calls > 1 {
 			t.Errorf("%d calls got two of three slots", calls)
 		}
+	})
+}
+
+func TestDescriptorsOfAKeyAndItsOrganizationAreChargedOnce(t *testing.T) {
+	onOneAndThree(t, func(t *testing.T, c *customers) {
+		request := &ratelimitv3.RateLimitRequest{Domain: "api", Descriptors: []*commonv3.RateLimitDescriptor{
+			{Entries: []*commonv3.RateLimitDescriptor_Entry{{Key: "api_key", Value: "acme"}, {Key: "tier", Value: policy.OrganizationTier}}},
+			{Entries: []*commonv3.RateLimitDescriptor_Entry{{Key: "api_key", Value: "sk_a"}}},
+		}}
+		for i := range uint32(9) {
+			resp, err := c.ways[0].limits.ShouldRateLimit(t.Context(), request)
+			if err != nil || (resp.GetOverallCode() == ratelimitv3.RateLimitResponse_OK) != (i < 8) || resp.GetStatuses()[0].GetLimitRemaining() != 7-min(i, 7) {
+				t.Fatalf("request %d: %v, %v", i+1, resp, err)
+			}
+		}
+		c.expectAcme(t, 8, 0)
 	})
 }
 
