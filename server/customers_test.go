@@ -345,6 +345,36 @@ func TestListedOrganizationsCountOnlyWithTheSetting(t *testing.T) {
 	}
 }
 
+func TestOneLeaseIDStandsForKeyAndOrganization(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCustomers(t, 3, "", "")
+		run := func(key string, node int) (int, string) {
+			c.app.Set(key, `{"limits": "=100/1h;2", "organization": {"id": "acme", "limits": "=50/1h;1"}}`)
+			code, h := c.ways[node].authorize(key, "lease=1&ttl=2s", "10")
+			return code, h.Get("X-Ratelimit-Lease")
+		}
+		_, lease := run("sk_a", 0)
+		renewal := &sluicev1.RenewRequest{Leases: []*sluicev1.LeaseRenewal{{LeaseId: lease, TtlMs: 60_000}, {LeaseId: "none", TtlMs: 60_000}}}
+		renewed, err := c.ways[1].rpc.Renew(t.Context(), renewal)
+		if r := renewed.GetResults(); err != nil || len(r) != 2 || r[0].GetExpiresInMs() != 60_000 || r[1].GetError() == nil {
+			t.Fatalf("renewal: %v, %v", renewed, err)
+		}
+		time.Sleep(3 * time.Second)
+		if code, _ := run("sk_b", 2); code != 429 {
+			t.Errorf("a second run of the organization gets %d", code)
+		}
+		released, err := c.ways[2].rpc.Release(t.Context(), &sluicev1.ReleaseRequest{LeaseId: lease, Cost: new(uint32(3))})
+		code, lease := run("sk_b", 1)
+		if err != nil || !released.GetSettled() || code != 200 {
+			t.Fatalf("after the release (%v, %v) a run gets %d", released, err, code)
+		}
+		c.ways[0].send(http.MethodDelete, "/v1/leases/"+lease, http.Header{})
+		if code, h := c.ways[0].authorize("sk_a", "lease=1", "1"); code != 200 || h.Get("X-Ratelimit-Remaining") != "36" {
+			t.Errorf("after DELETE: %d, %v; want 50 - 3 - 10 - 1 left", code, h)
+		}
+	})
+}
+
 // The new node has neither the leases nor a cache, and the caller never saw the limits.
 func TestALostLeaseWithLookedUpLimitsCanBeRenewed(t *testing.T) {
 	inBubble(t, func(t *testing.T) {

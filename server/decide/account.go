@@ -97,22 +97,24 @@ func (it *resolved) hashOfCount() [sha256.Size]byte {
 
 // warnOfSkippedOrganization warns once that a call has counted a key but not its organization.
 func (c *Call) warnOfSkippedOrganization(it *resolved) {
-	if c.service.warnedOfSkipped.Load() && (!it.lookedUp || c.service.warnedOfGateway.Load()) || !it.takesUnits() {
-		return
+	warned := &c.service.warnedOfSkipped
+	isGateway := it.lookedUp && c.callerLooksUp()
+	if isGateway {
+		warned = &c.service.warnedOfGateway
 	}
-	if it.lookedUp && c.callerLooksUp() {
-		if !c.service.warnedOfGateway.Swap(true) {
-			c.service.Log.Warn("a sluice gateway is not looking up keys that the nodes look up, " +
-				"so its requests don't count toward those keys' organizations: give the gateway the same policy file as the nodes")
-		}
-	} else if !c.service.warnedOfSkipped.Swap(true) {
+	switch {
+	case warned.Load() || !it.takesUnits() || warned.Swap(true):
+	case isGateway:
+		c.service.Log.Warn("a sluice gateway is not looking up keys that the nodes look up, " +
+			"so its requests don't count toward those keys' organizations: give the gateway the same policy file as the nodes")
+	default:
 		c.service.Log.Warn("a call counted a key that has limits of its own, but not the key's organization: "+
 			"remove the key's tier so that it has only its organization's limits, or name both in CheckAll or AcquireAll",
 			"call", c.method.String(), c.nameOf(it))
 	}
 }
 
-// takesUnits reports whether an item stands for a request. A peek doesn't. Nor does a retried
+// takesUnits reports whether an item stands for a request. A peek doesn't. Nor does an
 // acquisition with the shortest TTL, by which clients find a lease whose response was lost.
 func (it *resolved) takesUnits() bool {
 	if it.lease != nil {

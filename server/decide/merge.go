@@ -1,6 +1,7 @@
 package decide
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -26,23 +27,39 @@ func (c *Call) merge(all []resolved) (_ []resolved, mergers []merger, err error)
 	if !slices.ContainsFunc(all, func(it resolved) bool { return it.organizationOnly }) {
 		return all, nil, nil
 	}
-	all = slices.Clone(all)
-	// Keys come first, so that an organization is compared with the sum of its keys.
-	for _, keys := range [...]bool{true, false} {
-		for i := 0; i < len(all); i++ {
-			first := slices.IndexFunc(all, func(it resolved) bool { return it.organizationOnly && it.key == all[i].key })
-			if first < 0 || first == i || !all[i].countsForOrganization() || all[i].organizationOnly != keys || keys && all[i].lease != nil {
-				continue
-			}
-			m := mergeItems(&all[first], &all[i])
-			if err := c.checkMerged(&all[first]); err != nil {
-				return nil, nil, err
-			}
-			mergers, all = append(mergers, m), slices.Delete(all, i, i+1)
-			i--
+	var rest, organizations []resolved
+	mergeInto := func(key, it *resolved) {
+		mergers = append(mergers, mergeItems(key, it))
+		err = cmp.Or(err, c.checkMerged(key))
+	}
+	for _, it := range all {
+		switch key := keyWithCount(rest, it.key); {
+		case it.namesOrganization():
+			organizations = append(organizations, it) // they are compared with the sum of their keys
+		case key != nil && it.organizationOnly && it.lease == nil:
+			mergeInto(key, &it)
+		default:
+			rest = append(rest, it)
 		}
 	}
-	return all, mergers, nil
+	for _, it := range organizations {
+		if key := keyWithCount(rest, it.key); key != nil {
+			mergeInto(key, &it)
+		} else {
+			rest = append(rest, it)
+		}
+	}
+	return rest, mergers, err
+}
+
+// keyWithCount returns the first item whose key has only the limits of this organization, or nil.
+func keyWithCount(all []resolved, organization limiter.Key) *resolved {
+	for i := range all {
+		if all[i].organizationOnly && all[i].key == organization {
+			return &all[i]
+		}
+	}
+	return nil
 }
 
 // mergeItems makes key stand for itself and for other, which is another key or their organization.
@@ -144,9 +161,8 @@ func (c *Call) findKeyAndOrganization(items []Item) (key, organization int, ok b
 		return 0, 0, false // Each reports the error
 	}
 	for i := range all {
-		j := slices.IndexFunc(all, func(it resolved) bool { return it.organizationOnly && it.key == all[i].key })
-		if j >= 0 && all[i].namesOrganization() {
-			return j, i, true
+		if key := keyWithCount(all, all[i].key); key != nil && all[i].namesOrganization() {
+			return key.place, i, true
 		}
 	}
 	return 0, 0, false
