@@ -51,6 +51,7 @@ type Config struct {
 //	http        GET /v1/auth
 //	gubernator  Gubernator's GetRateLimits
 //	redis_rate  the library of that name, which runs a script in Redis
+//	semaphore   the three calls of lease, to a Semaphore in Redis
 func Connect(c Config) (Way, error) {
 	switch c.Via {
 	case "http":
@@ -61,8 +62,11 @@ func Connect(c Config) (Way, error) {
 			return (&httpConn{address: c.HTTP[i%len(c.HTTP)], open: ctx}).ask
 		}, nil
 	case "redis_rate":
-		pool := redis.NewClient(&redis.Options{Addr: c.Addrs[0], PoolSize: c.Workers, Protocol: 2})
+		pool := newRedisPool(c)
 		return func(context.Context, int, string) Asker { return byRedisRate(pool) }, nil
+	case "semaphore":
+		pool := newRedisPool(c)
+		return func(_ context.Context, _ int, tier string) Asker { return bySemaphore(pool, tier) }, nil
 	case "client":
 		gateway, err := newClient(c)
 		return func(_ context.Context, _ int, tier string) Asker { return byClient(gateway, tier) }, err
@@ -113,4 +117,9 @@ func Dial(address string) (*grpc.ClientConn, error) {
 // newClient returns a Go client of the nodes at c.Addrs, which it learns from the first.
 func newClient(c Config) (*client.Client, error) {
 	return client.New(c.Addrs[0], client.WithTimeout(c.Timeout), client.WithLogger(slog.New(slog.DiscardHandler)))
+}
+
+// newRedisPool returns a client of the Redis at c.Addrs, with a connection for each worker.
+func newRedisPool(c Config) *redis.Client {
+	return redis.NewClient(&redis.Options{Addr: c.Addrs[0], PoolSize: c.Workers, Protocol: 2})
 }

@@ -3,16 +3,12 @@ package ask
 import (
 	"cmp"
 	"context"
-	"errors"
-	"math/rand/v2"
-	"strconv"
 
 	"github.com/go-redis/redis_rate/v10"
 	"github.com/redis/go-redis/v9"
 	"google.golang.org/grpc"
 
 	"github.com/overten/sluice/client"
-	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
 // byCall returns an Asker that asks for one key by Check, and for several by CheckBatch.
@@ -61,26 +57,5 @@ func byRedisRate(pool *redis.Client) Asker {
 			return 0, err
 		}
 		return 1 - result.Allowed, nil
-	}
-}
-
-// byLease returns an Asker that takes, renews and releases a lease of one key.
-func byLease(conn *grpc.ClientConn, tier string) Asker {
-	const ttl = 30_000 // ms
-	rpc := sluicev1.NewRateLimiterServiceClient(conn)
-	return func(ctx context.Context, keys []string) (int, error) {
-		granted, err := rpc.Acquire(ctx, &sluicev1.AcquireRequest{Key: keys[0], Tier: tier, RunId: strconv.FormatUint(rand.Uint64(), 36), TtlMs: ttl})
-		if err != nil || !granted.GetGranted() {
-			return 1, err
-		}
-		renewed, err := rpc.Renew(ctx, &sluicev1.RenewRequest{Leases: []*sluicev1.LeaseRenewal{{LeaseId: granted.GetLeaseId(), TtlMs: ttl}}})
-		if err != nil {
-			return 0, err
-		}
-		if failure := renewed.GetResults()[0].GetError(); failure != nil {
-			return 0, errors.New("a lease was not renewed: " + failure.GetMessage())
-		}
-		_, err = rpc.Release(ctx, &sluicev1.ReleaseRequest{LeaseId: granted.GetLeaseId()})
-		return 0, err
 	}
 }

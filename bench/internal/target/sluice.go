@@ -16,10 +16,10 @@ import (
 // policy has the tiers of all scenarios. The window of unlimited is short, so that its cost is steady after the warm-up.
 var policy = fmt.Sprintf(`default_tier: enterprise
 tiers:
-  free:       {windows: [{limit: 10, per: 1m}], concurrent: 2}
-  enterprise: {windows: [{limit: %d, per: 1m}], concurrent: 50}
-  unlimited:  {windows: [{limit: 1000000000, per: 1s}], concurrent: 50}
-`, ask.Limit)
+  free:       {windows: [{limit: 10, per: 1m}], concurrent: %[3]d}
+  enterprise: {windows: [{limit: %[1]d, per: 1m}], concurrent: %[2]d}
+  unlimited:  {windows: [{limit: 1000000000, per: 1s}], concurrent: %[2]d}
+`, ask.Limit, ask.Concurrent, ask.ConcurrentFree)
 
 // furtherTiers go at the end of policy, but only where one is used: see ask.HasFurtherCounts.
 var furtherTiers = fmt.Sprintf(`  %s:
