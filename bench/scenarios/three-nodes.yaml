@@ -5,6 +5,7 @@ contenders:
   - {name: sluice}
   - {name: sluice-for-envoy, via: ratelimit}
   - {name: sluice-go-client, via: client}
+  - {name: sluice-auth, via: http}
   - {name: echo, target: echo, nodes: 1}
   - {name: gubernator, target: gubernator, via: gubernator}
   - {name: ratelimit, target: ratelimit, via: ratelimit}
@@ -16,3 +17,5 @@ figures:
   - {what: "against envoyproxy/ratelimit and Redis, both called as Envoy calls them", measure: cpu, of: sluice-for-envoy, to: ratelimit}
   - {what: against the Redis servers of redis_rate, measure: cpu, of: sluice, to: redis_rate}
   - {what: "the same with Sluice's Go client, as redis_rate is a Go library too", measure: cpu, of: sluice-go-client, to: redis_rate}
+  - {what: "/v1/auth: CPU of all nodes in µs", measure: cpu, of: sluice-auth}
+  - {what: "/v1/auth: against one echo's", measure: cpu, of: sluice-auth, to: echo}

@@ -36,6 +36,7 @@ contenders:
   - {name: client-batch, via: client, batch: 50}
   - {name: httplimit, via: httplimit}
   - {name: lease, via: lease}
+  - {name: acquire, via: acquire}
   - {name: ratelimit, via: ratelimit}
   - {name: ext_authz, via: ext_authz}
   - {name: gateway, target: gateway, via: http}
@@ -60,7 +61,7 @@ contenders:
 	if err != nil {
 		t.Fatalf("%v\n%s", err, &progress)
 	}
-	for _, c := range s.Contenders[:14] {
+	for _, c := range s.Contenders[:15] {
 		if got := out.samples[c.Name][0]; got["failed"] > 0 || got["denied"] > 0 || got["cpu"] <= 0 || got["client"] <= 0 || got["rate"] <= 0 {
 			t.Errorf("%s: %v", c.Name, got)
 		}

@@ -46,6 +46,7 @@ type Config struct {
 //	client      the Go client's Check, or its CheckBatch
 //	httplimit   the Go client's middleware, which gives each request an id
 //	lease       Acquire, Renew and Release, which count as one decision
+//	acquire     Acquire alone, of a lease that expires after a second
 //	ratelimit   Envoy's rate limit service
 //	ext_authz   Envoy's external authorization
 //	http        GET /v1/auth
@@ -101,6 +102,8 @@ func overGRPC(via string, conn *grpc.ClientConn) (func(tier string) Asker, error
 		return s.asker, err
 	case "lease":
 		return func(tier string) Asker { return byLease(conn, tier) }, nil
+	case "acquire":
+		return func(tier string) Asker { return byAcquire(conn, tier) }, nil
 	}
 	p, ok := map[string]protocol{"ratelimit": envoy(), "ext_authz": authz(), "gubernator": gubernator()}[via]
 	if !ok {

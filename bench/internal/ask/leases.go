@@ -50,3 +50,16 @@ func byLease(conn *grpc.ClientConn, tier string) Asker {
 		return 0, err
 	}
 }
+
+// byAcquire returns an Asker that only calls Acquire, so its latency is that of one call. The
+// leases are left to expire after a second, so that keys stay below their limit.
+func byAcquire(conn *grpc.ClientConn, tier string) Asker {
+	rpc := sluicev1.NewRateLimiterServiceClient(conn)
+	return func(ctx context.Context, keys []string) (int, error) {
+		granted, err := rpc.Acquire(ctx, newAcquireRequest(keys[0], tier, shortestTTL))
+		if err != nil || !granted.GetGranted() {
+			return 1, err
+		}
+		return 0, nil
+	}
+}
