@@ -1,10 +1,10 @@
-about: What a node does, for the profile that the compiler optimises by.
+about: The load that is recorded for profile-guided optimization. Most of it runs on three nodes, as in production. Batches and the Go client are included so that their code is optimized too.
 pairs: 1
 for: 10s
 contenders:
-  - {name: unary}
+  - {name: checks, nodes: 3, conns: 6}
+  - {name: leases, nodes: 3, conns: 6, via: lease}
+  - {name: auth, nodes: 3, via: http}
   - {name: batches, workers: 8, batch: 1000, keys: 1_000_000}
   - {name: client, via: client, workers: 256}
-  - {name: three, nodes: 3, conns: 6}
   - {name: ring, nodes: 3, via: client, workers: 8, batch: 1000}
-  - {name: leases, via: lease}
