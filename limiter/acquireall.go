@@ -85,7 +85,7 @@ func (r *acquiredKey) decide(t *Table, now Instant) {
 // takesUnits reports whether the costs are counted if the lease is granted: of a shadow tier not if a limit is against it.
 func (r *acquiredKey) takesUnits() bool { return r.free && r.answer.Reason == ReasonNone }
 
-// makeRoom makes the records that are missing to grant the leases. If the table has no room for one, makeRoom denies that
+// makeRoom makes the records that are missing to grant the leases. If the table has no room for one, or for the lease, makeRoom denies that
 // acquisition, removes the records that it has made, and returns false. Call it after decide has allowed all runs, with the
 // partitions locked. It updates Table.keys itself. With Displace it may remove other keys, which stay removed after false.
 // Pointers to records are void afterwards: the caller goes on with conclude, also after false, which finds them again.
@@ -99,7 +99,7 @@ func (t *Table) makeRoom(runs []acquiredKey) bool {
 	}
 	for i := range runs {
 		r := &runs[i]
-		if !r.free || r.partition.sets.room() >= sets && r.insertAll(t, kept) {
+		if !r.free || t.hasLeaseMemory(r.ev.now) && r.partition.sets.room() >= sets && r.insertAll(t, kept) {
 			continue
 		}
 		r.answer.Grant, r.free = r.tableFull(), false

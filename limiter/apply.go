@@ -45,7 +45,8 @@ type change struct {
 	hitChange
 	limit    uint32
 	by       Instant // how much later leases expire
-	lease    Lease   // also a tombstone
+	lease    Lease
+	dead     tombstone
 	doubt    doubt
 	timeline timeline
 	note     note
@@ -72,6 +73,7 @@ func (s *state) applyChanges(b []byte, from, first uint64, shift time.Duration, 
 	r := newReader(b, formatChanges, shift, now)
 	largest := uint32(r.number(0, MaxLimit, "largest limit"))
 	again := r
+	r.validateOnly = true
 	var c change
 	var hits [hitBatch]hitChange
 	onlyHits, leases := true, 0
@@ -142,9 +144,7 @@ func (r *reader) change(c *change) bool {
 	c.kind = r.byte()
 	sent := r.sent("instant")
 	c.at, r.base = r.admitted(sent, "instant"), sent
-	switch c.kind {
-	case changeLargest, changeExtended, changeDoubt:
-	default:
+	if namesKey(c.kind) {
 		c.id = r.identity()
 	}
 	switch c.kind {
@@ -162,21 +162,26 @@ func (r *reader) change(c *change) bool {
 		if c.lease = r.lease(); c.id == notesKey {
 			c.kind, c.note = changeNote, r.note(&c.lease)
 		}
-	case changeTombstone:
-		c.lease = r.tombstone()
+	case changeTombstone, changeSettled:
+		c.dead = r.tombstone(c.kind == changeSettled)
 	case changeCostedLease:
 		c.lease = r.costedLease()
-	case changeSettled:
-		c.lease = r.settledLease()
 	case changeExtended:
 		c.by = Instant(r.number64(1, int64(MaxPer), "time"))
 	case changeReset:
 	case changeDoubt:
 		c.doubt = r.doubt()
+	case changeSkippable:
+		r.skipField()
 	default:
 		r.fail("a change of kind %d is not known", c.kind)
 	}
 	return r.err == nil
+}
+
+// namesKey reports whether a change of this kind begins with an identity.
+func namesKey(kind byte) bool {
+	return kind != changeLargest && kind != changeExtended && kind != changeDoubt && kind != changeSkippable
 }
 
 // apply makes a change that is not a hit; applyHits makes those. For a key that s does not know, it makes a record, except that
@@ -199,8 +204,12 @@ func (s *state) apply(c *change, now Instant) {
 		s.mergeHistory(s.findOrInsert(c.id), &c.timeline, expiredAt)
 	case changeLease, changeCostedLease:
 		s.sets.getOrCreate(s.findOrInsert(c.id)).replaceRun(c.lease).read = s.read
+		if c.lease.Acquired == c.at && !c.lease.Adopted {
+			s.holderDecided, s.holderEpoch = max(s.holderDecided, expiredAt), epochOf(c.lease.Nonce)
+		}
 	case changeTombstone, changeSettled:
-		s.endLease(s.findOrInsert(c.id), c.lease, expiredAt).read = s.read
+		c.dead.read = s.read
+		s.endLease(s.findOrInsert(c.id), c.dead, expiredAt)
 	case changeExtended:
 		s.extendLeases(c.by)
 	case changeReset:
@@ -234,6 +243,7 @@ func (s *state) applyHits(hits []hitChange, now Instant) {
 			r = s.findOrInsert(hits[i].id)
 		}
 		s.applyHit(r, &hits[i], now)
+		s.holderDecided = max(s.holderDecided, min(hits[i].at, now))
 	}
 }
 

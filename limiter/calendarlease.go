@@ -1,10 +1,5 @@
 package limiter
 
-import (
-	"strconv"
-	"strings"
-)
-
 // A lease belongs to the periods in which it was granted. Its settlement changes only their counts,
 // whether the run used more or less than it reserved, and whatever the date is by then.
 
@@ -16,55 +11,6 @@ func (c *calendarCounts) periods() (all leasePeriods) {
 		all[unit] = c.of[unit].record
 	}
 	return all
-}
-
-// periodsMark begins encoded leasePeriods, which are 16 hex digits.
-const periodsMark = "@"
-
-func (all leasePeriods) append(b []byte) []byte {
-	var n uint64
-	for _, p := range all {
-		n = n<<32 | uint64(p.start)<<16 | uint64(p.end)
-	}
-	b = append(b, periodsMark...)
-	for shift := 60; shift >= 0; shift -= 4 {
-		b = append(b, "0123456789abcdef"[n>>shift&15])
-	}
-	return b
-}
-
-// cutPeriods decodes the periods at the start of text. If there are none, ok is false and rest is text.
-func cutPeriods(text string) (all leasePeriods, rest string, ok bool) {
-	const digits = 16
-	rest, ok = strings.CutPrefix(text, periodsMark)
-	if !ok || len(rest) < digits {
-		return all, text, false
-	}
-	n, err := strconv.ParseUint(rest[:digits], 16, 64)
-	if err != nil {
-		return all, text, false
-	}
-	for unit := len(all) - 1; unit >= 0; unit, n = unit-1, n>>32 {
-		all[unit] = period{Date(n >> 16), Date(n)}
-	}
-	return all, rest[digits:], true
-}
-
-// periods returns those of l. dated is false if l was adopted, or if neither its tier nor a meter of that
-// had calendar windows.
-func (l *Lease) periods() (all leasePeriods, dated bool) {
-	_, notes := l.splitRequestID()
-	all, _, dated = cutPeriods(notes)
-	return all, dated
-}
-
-// periodsNote returns the RequestID of a reservation, which has only its periods.
-func (ev *evaluation) periodsNote() string {
-	if !ev.tier.hasCalendar {
-		return ""
-	}
-	var room [24]byte
-	return string(ev.calendar.periods().append(append(room[:0], notesSeparator...)))
 }
 
 // hasPeriods reports whether a calendar window counts the units of l, a reservation.

@@ -1,7 +1,9 @@
 package limiter
 
 import (
+	"cmp"
 	"encoding/binary"
+	"maps"
 	"slices"
 	"unsafe"
 )
@@ -20,8 +22,15 @@ type Capture struct {
 
 // A capturedSet is a leaseSet at one moment. It shares the leases with the table, which replaces them but never changes them.
 type capturedSet struct {
-	ended, live, tombstones []sharedLease
-	resetAt                 Instant
+	live       []sharedLease
+	tombstones []tombstone
+	ended      map[RunHash]endedLease
+	resetAt    Instant
+}
+
+// share returns the leases of s that expire after now: first those with a slot, then the reservations.
+func (s *leaseSet) share(now Instant) []sharedLease {
+	return s.reservations.ordered().appendLive(s.live.ordered().appendLive(nil, now), now)
 }
 
 // A Scope says what a Capture has of a state. The zero Scope is all of it. Only nodes need it.
@@ -65,13 +74,8 @@ func (s *state) capture(scope Scope, base Instant) *Capture {
 		if set == nil {
 			continue
 		}
-		c.sets[i] = capturedSet{
-			ended:      set.ended.byExpiry.appendLive(nil, beforeAll),
-			live:       set.reservations.byExpiry.appendLive(set.live.byExpiry.appendLive(nil, beforeAll), beforeAll),
-			tombstones: set.tombstones.byExpiry.appendLive(nil, beforeAll),
-			resetAt:    set.resetAt,
-		}
-		c.size += int(set.ended.byExpiry.bytes + set.live.byExpiry.bytes + set.reservations.byExpiry.bytes + set.tombstones.byExpiry.bytes)
+		c.sets[i] = capturedSet{set.share(beforeAll), slices.Clone(set.tombstones.all), maps.Clone(set.ended), set.resetAt}
+		c.size += int(set.live.ordered().bytes+set.reservations.ordered().bytes) + (len(set.tombstones.all)+len(set.ended))*maxTombstoneSize
 	}
 	return c
 }
@@ -109,71 +113,81 @@ func (c *Capture) AppendTo(b []byte) []byte {
 		if h.copyTo(&hits, c.scope.Since); len(hits.entries) == 0 && r.leaseSet() == 0 {
 			continue
 		}
-		b = hits.append(appendIdentity(append(b, 1), r.id), c.base)
+		b = hits.append(appendIdentity(append(b, snapKey), r.id), c.base)
 		if n := r.leaseSet(); n > 0 {
 			b = c.appendLeases(b, &c.sets[n-1])
 		}
 		b = append(b, noMoreLeases)
 	}
-	return append(b, 0)
+	return append(b, noMoreKeys)
 }
 
 // appendLeases appends the leases and tombstones of one key to the snapshot b, and returns the extended buffer. It leaves out
 // those that c.scope.OnlyNew excludes. The caller appends the key's identity and hits before, and noMoreLeases after.
 func (c *Capture) appendLeases(b []byte, set *capturedSet) []byte {
 	if !c.scope.OnlyNew {
-		for _, e := range set.ended { // as leases or tombstones that have expired: the copy then remembers their end as well
-			l := e.lease()
-			l.Expiry = min(l.Expiry, c.base)
-			b = l.appendToSnapshot(b, !e.of.final, c.base) // Prolong does not bring a tombstone back
-		}
+		b = appendEnded(b, set.ended, c.base)
 	}
 	for _, e := range set.live {
-		if c.omits(e.of) {
+		l := e.lease()
+		if c.scope.OnlyNew && e.of.read && l.Acquired <= c.scope.Since {
 			continue
 		}
-		l := e.lease()
 		if l.Acquired > 0 && l.Acquired <= c.scope.Restored && !e.of.read {
-			b = l.appendMark(b, c.base)
+			b = l.tombstone().appendMark(b, c.base)
 		}
 		l.Taken.Kept = l.Taken.Kept || l.Acquired <= set.resetAt
-		b = l.appendToSnapshot(b, true, c.base)
+		b = l.appendToSnapshot(b, c.base)
 	}
-	for _, e := range set.tombstones {
-		if c.omits(e.of) {
+	for _, dead := range set.tombstones {
+		if c.scope.OnlyNew && dead.read {
 			continue
 		}
-		l := e.lease()
-		if c.scope.Restored > 0 && !e.of.read {
-			b = l.appendMark(b, c.base)
+		if c.scope.Restored > 0 && !dead.read {
+			b = dead.appendMark(b, c.base)
 		}
-		b = l.appendToSnapshot(b, false, c.base)
+		b = dead.appendToSnapshot(b, c.base)
 	}
 	return b
 }
 
-// omits reports whether l, a lease or a tombstone, is left out: see Scope.OnlyNew.
-func (c *Capture) omits(l *lease) bool {
-	return c.scope.OnlyNew && l.read && l.granted.Acquired <= c.scope.Since
+// appendEnded appends the notes as leases or tombstones that have expired, so that the reader remembers their end as well.
+func appendEnded(b []byte, ended map[RunHash]endedLease, base Instant) []byte {
+	if len(ended) == 0 {
+		return b
+	}
+	byExpiry := func(a, b RunHash) int { return cmp.Or(cmp.Compare(ended[a].expiry, ended[b].expiry), a.compare(b)) }
+	for _, run := range slices.SortedFunc(maps.Keys(ended), byExpiry) {
+		note := ended[run]
+		l := Lease{Run: run, Nonce: note.nonce, Expiry: min(note.expiry, base)}
+		if note.final { // Prolong does not bring a tombstone back
+			b = l.tombstone().appendToSnapshot(b, base)
+		} else {
+			b = l.appendToSnapshot(b, base)
+		}
+	}
+	return b
 }
 
 // appendMark appends the mark of Scope.Restored. The lease or its tombstone must follow.
-func (l *Lease) appendMark(b []byte, base Instant) []byte {
-	return l.appendTombstone(append(b, snapTombstone), base)
+func (t tombstone) appendMark(b []byte, base Instant) []byte {
+	t.settled = false
+	return t.appendToSnapshot(b, base)
 }
 
-// appendToSnapshot appends a byte for the kind and then l: the whole lease if live is true, else only its tombstone. Instants are
-// differences to base, the snapshot's. It returns the extended buffer. reader.leaseOf decodes it.
-func (l *Lease) appendToSnapshot(b []byte, live bool, base Instant) []byte {
-	switch {
-	case live && l.hasCost():
+// appendToSnapshot appends a byte for the kind, and then l. base is the snapshot's.
+func (l *Lease) appendToSnapshot(b []byte, base Instant) []byte {
+	if l.hasCost() {
 		return l.appendTaken(l.append(append(b, snapCostedLease), base))
-	case live:
-		return l.append(append(b, snapLease), base)
-	case l.settled:
-		return l.appendReturned(l.appendTombstone(append(b, snapSettledLease), base))
 	}
-	return l.appendTombstone(append(b, snapTombstone), base)
+	return l.append(append(b, snapLease), base)
+}
+
+func (t tombstone) appendToSnapshot(b []byte, base Instant) []byte {
+	if t.settled {
+		return t.append(append(b, snapSettledLease), base)
+	}
+	return t.append(append(b, snapTombstone), base)
 }
 
 // A chunkCopy has the pages of a chunkPool, whatever is in them.

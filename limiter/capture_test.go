@@ -38,21 +38,12 @@ func encoded(s *state, base Instant) []byte {
 		}
 		b = p.append(appendIdentity(append(b, 1), r.id), base)
 		if set != nil {
-			for ended := range set.ended.byExpiry.live(beforeAll) {
-				l := set.ended.current(ended)
-				l.Expiry = min(l.Expiry, base)
-				if ended.final {
-					b = l.appendTombstone(append(b, 2), base)
-				} else {
-					b = appendLease(b, l, set)
-				}
-			}
-			for held := range set.live.byExpiry.live(beforeAll) {
+			b = appendEnded(b, set.ended, base)
+			for held := range set.live.liveAt(beforeAll) {
 				b = appendLease(b, set.live.current(held), set)
 			}
-			for dead := range set.tombstones.byExpiry.live(beforeAll) {
-				l := set.tombstones.current(dead)
-				b = l.appendTombstone(append(b, 2), base)
+			for _, dead := range set.tombstones.all {
+				b = dead.append(append(b, 2), base)
 			}
 		}
 		b = append(b, 0)

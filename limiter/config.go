@@ -25,6 +25,10 @@ type Config struct {
 	Partitions int // 1 to MaxPartitions
 	MaxKeys    int // 1 to [MaxKeys]: how many keys may have a history or leases at a time
 	WhenFull   WhenFull
+	// MaxLeaseMemory limits [Table.LeaseMemory], in bytes; 0 means no limit. At the limit, runs that
+	// need a new lease are denied with ReasonTableFull, whatever WhenFull says. Leases and tombstones
+	// from other nodes or from a disk are still accepted.
+	MaxLeaseMemory int64
 	// LargestLimit is the largest limit of all tiers that will be asked for: histories keep so many units.
 	// If a tier with a larger limit is asked for later, longer histories are kept from then on only.
 	LargestLimit uint32
@@ -65,12 +69,14 @@ func NewTable(c Config) (*Table, error) {
 		return nil, fmt.Errorf("max keys is %d, must be from 1 to %d", c.MaxKeys, MaxKeys)
 	case c.WhenFull > Displace:
 		return nil, fmt.Errorf("when full is %d, must be Closed, Open or Displace", c.WhenFull)
+	case c.MaxLeaseMemory < 0:
+		return nil, fmt.Errorf("max lease memory is %d, must not be negative", c.MaxLeaseMemory)
 	case c.MaxBehind < 0:
 		return nil, fmt.Errorf("max behind is %v, must not be negative", c.MaxBehind)
 	}
 	t := &Table{
 		partitions: make([]partition, c.Partitions), maxKeys: int64(c.MaxKeys), whenFull: c.WhenFull,
-		largest: c.LargestLimit, periods: new(periods), tier: c.Tier,
+		largest: c.LargestLimit, periods: new(periods), tier: c.Tier, maxLeaseMemory: c.MaxLeaseMemory,
 	}
 	t.smallest.Store(MaxLimit)
 	t.SetMaxBehind(c.MaxBehind)

@@ -93,8 +93,10 @@ func checkLoad(t failer, load load, b []byte, shift time.Duration) error {
 		if !bytes.Equal(before, after) || table.Take(0).Last != 0 || pages != left {
 			t.Fatalf("%v, but something changed; %d pages held, then %d", err, pages, left)
 		}
+		checkLeaseMemory(t, table)
 		return err
 	}
+	checkLeaseMemory(t, table)
 	if table.Keys() != table.KeysOf(0) {
 		t.Fatalf("%d keys, %d in the partition", table.Keys(), table.KeysOf(0))
 	}
@@ -122,7 +124,8 @@ func checkLoad(t failer, load load, b []byte, shift time.Duration) error {
 // fuzzLoad gives damaged snapshots and changes to load.
 func fuzzLoad(f *testing.F, load load) {
 	snapshot, changes := sampleState()
-	for _, b := range [][]byte{snapshot, changes, nil} {
+	extendedSnapshot, extendedChanges := extendedState(true)
+	for _, b := range [][]byte{snapshot, changes, extendedSnapshot, extendedChanges, nil} {
 		f.Add(b, int64(0))
 		f.Add(b, int64(-200*time.Hour))
 		for i := 0; i < len(b); i += 1 + len(b)/20 {

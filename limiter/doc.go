@@ -97,7 +97,7 @@
 //	table, partition, run      the calls that decide, and the lock
 //	together, acquireall       those for several keys: all are counted, or none
 //	meter, meterlease          further counts of a key, and what leases take of them
-//	meterlist, reserved        which meters a lease has named, and how much of a meter may come back
+//	reserved                   how much of a meter may come back
 //	calendar, calendartier     dates, days and months; tiers that renew on another day
 //	calendarcount              which period a key is in, and how its windows are decided
 //	calendarrecord             how the counts of periods are stored
@@ -111,7 +111,10 @@
 //	record, records            the memory of a key, and the hash table of all keys of a partition
 //	chunk, index               the further memory of a long history
 //	arena, mapping             where all that memory comes from
-//	lease, expiry, seal        leases, their order, and their ids
+//	lease, leasedetails, seal  a lease, its meters and periods, and its id
+//	leaseset, leaselist        the leases of a key
+//	expiry, tombstone          their order, and what is left of those that have ended
+//	leasememory                how much memory they take, and its limit
 //	settle, giveback, remove   the real cost of a run, and how units leave a history before their time
 //	permit, doubt, epoch       whether a partition may be decided for, and what it may lack
 //	recorder, dirty            what changes, for the copies
@@ -119,6 +122,7 @@
 //	apply, merge               changes for a copy; what two holders admitted at the same time
 //	section, note              which parts of a partition's history a state has, and how that is encoded
 //	fit, mergestored           the counts of a disk that arrives after the partition has begun
-//	encoding                   all of this as bytes
+//	encoding, leasetext        all of this as bytes
+//	extension                  what later releases may add to those bytes
 //	inspect, usage             what operators ask
 package limiter

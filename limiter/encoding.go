@@ -31,7 +31,16 @@ const (
 	changeCostedLease // identity, lease, what it took
 	changeSettled     // identity, tombstone, returned units
 
+	changeSkippable // a field of an extension: see extension.go
+
 	changeNote = 0xff // only in memory: a changeLease of notesKey
+)
+
+// What a snapshot has after its doubts: any number of keys and skippable records, and then noMoreKeys.
+const (
+	noMoreKeys    = iota
+	snapKey       // identity, timeline, leases
+	snapSkippable // a field of an extension: see extension.go
 )
 
 // What a snapshot has of a key's leases: any number of them, and then noMoreLeases. A tombstone right before the lease or the
@@ -68,13 +77,13 @@ func appendString(b []byte, s string) []byte {
 // and Pending: if hasCost, the caller adds appendTaken. base must be that of the snapshot or, in a change, the time of the
 // change.
 func (l *Lease) append(b []byte, base Instant) []byte {
-	b = l.appendTombstone(b, base)
+	b = l.tombstone().append(b, base)
 	b = binary.AppendVarint(b, int64(l.Acquired-base))
 	b = append(b, boolByte(l.Adopted))
-	for _, s := range [...]string{l.Tier, l.RunID, l.TaskID, l.RequestID} {
+	for _, s := range [...]string{l.Tier, l.RunID, l.TaskID} {
 		b = appendString(b, s)
 	}
-	return b
+	return l.appendRequestID(b)
 }
 
 // Flags of a lease that follow what it took.
@@ -82,6 +91,7 @@ const (
 	flagKept = 1 << iota
 	flagNoSlot
 	flagPending
+	flagAttachments // see extension.go
 	unknownFlags
 )
 
@@ -93,26 +103,34 @@ func (l *Lease) appendTaken(b []byte) []byte {
 	b = binary.AppendUvarint(b, uint64(l.Taken.Units))
 	b = binary.AppendUvarint(b, uint64(l.Taken.Period))
 	b = binary.AppendUvarint(b, uint64(l.Taken.Tick))
-	return append(b, boolByte(l.Taken.Kept)*flagKept|boolByte(l.NoSlot)*flagNoSlot|boolByte(l.Pending)*flagPending)
+	flags := boolByte(l.Taken.Kept)*flagKept | boolByte(l.NoSlot)*flagNoSlot | boolByte(l.Pending)*flagPending
+	if l.hasAttachments() {
+		return appendString(append(b, flags|flagAttachments), l.details.attachments)
+	}
+	return append(b, flags)
 }
-
-// appendReturned encodes what only the tombstone of a settled lease has.
-func (l *Lease) appendReturned(b []byte) []byte { return binary.AppendUvarint(b, uint64(l.returned)) }
 
 // size returns an upper bound of the bytes that the lease takes in a snapshot.
 func (l *Lease) size() int {
 	const taken = 3*binary.MaxVarintLen32 + 1
 	const rest = 1 + 3*8 + 2*binary.MaxVarintLen64 + 1 + 4*3 + taken // kind, run, nonce, instants, flag, lengths
-	return rest + len(l.Tier) + len(l.RunID) + len(l.TaskID) + len(l.RequestID)
+	return rest + len(l.Tier) + len(l.RunID) + len(l.TaskID) + len(l.RequestID) + l.details.size()
 }
 
-// appendTombstone encodes what is kept of a released lease: run, nonce and expiry, which is a difference to base. base
-// must be that of the snapshot or, in a change, the time of the change.
-func (l *Lease) appendTombstone(b []byte, base Instant) []byte {
-	b = binary.BigEndian.AppendUint64(b, l.Run.hi)
-	b = binary.BigEndian.AppendUint64(b, l.Run.lo)
-	b = binary.BigEndian.AppendUint64(b, l.Nonce)
-	return binary.AppendVarint(b, int64(l.Expiry-base))
+// maxTombstoneSize is an upper bound of the bytes that a tombstone, or a note of an ended lease, takes in a snapshot.
+const maxTombstoneSize = 1 + 3*8 + 2*binary.MaxVarintLen64 + 1 + 4
+
+// append encodes the run, the nonce and the expiry, and the returned units if the tombstone is settled. base must be that of
+// the snapshot or, in a change, the time of the change.
+func (t tombstone) append(b []byte, base Instant) []byte {
+	b = binary.BigEndian.AppendUint64(b, t.run.hi)
+	b = binary.BigEndian.AppendUint64(b, t.run.lo)
+	b = binary.BigEndian.AppendUint64(b, t.nonce)
+	b = binary.AppendVarint(b, int64(t.expiry-base))
+	if t.settled {
+		b = binary.AppendUvarint(b, uint64(t.returned))
+	}
+	return b
 }
 
 // append encodes the doubt, with its instant as a difference to base. base must be that of the snapshot or, in a
@@ -141,6 +159,8 @@ type reader struct {
 	shift Instant // what to add to the sender's instants to make them this node's: whole milliseconds
 	now   Instant // this node's
 	err   error   // the first error
+
+	validateOnly bool // leases are returned without their strings, which saves allocations
 }
 
 // newReader returns a reader that has read the header of b: the format, which must be the given one, and the base. The caller
@@ -284,34 +304,44 @@ func (r *reader) admitted(sent Instant, what string) Instant {
 // identity reads the 16 bytes of an identity. The caller must look at err before it uses the result.
 func (r *reader) identity() Identity { return Identity{r.uint64(), r.uint64()} }
 
-// string reads a length and so many bytes. The result does not share memory with them. If there are fewer bytes it
-// sets err and returns "".
-func (r *reader) string() string {
+// bytes reads a length and so many bytes, which stay part of the input. If there are fewer it sets err.
+func (r *reader) bytes() []byte {
 	n := r.number(0, uint64(len(r.b)), "length")
 	if n > uint64(len(r.b)) {
 		r.failShort()
-		return ""
+		return nil
 	}
-	s := string(r.b[:n])
+	b := r.b[:n]
 	r.b = r.b[n:]
-	return s
+	return b
 }
 
-// tombstone reads what Lease.appendTombstone has written. The expiry is this node's instant, and other fields are
-// zero. The caller must look at err before it uses the result.
-func (r *reader) tombstone() Lease {
-	return Lease{
-		Run: RunHash{r.uint64(), r.uint64()}, Nonce: r.uint64(), Expiry: r.instant("expiry"),
+// string is bytes, but the result does not share memory with the input.
+func (r *reader) string() string { return string(r.bytes()) }
+
+// tombstone reads what tombstone.append has written. The expiry is this node's instant.
+func (r *reader) tombstone(settled bool) tombstone {
+	t := tombstone{run: RunHash{r.uint64(), r.uint64()}, nonce: r.uint64(), expiry: r.instant("expiry"), settled: settled}
+	if settled {
+		t.returned = uint32(r.number(0, MaxLimit, "returned units"))
 	}
+	return t
 }
 
 // lease reads what Lease.append has written. The instants are this node's. The caller must look at err before it uses
 // the result.
 func (r *reader) lease() Lease {
-	l := r.tombstone()
-	l.Acquired = r.instant("acquired")
-	l.Adopted = r.bool()
-	l.Tier, l.RunID, l.TaskID, l.RequestID = r.string(), r.string(), r.string(), r.string()
+	t := r.tombstone(false)
+	l := Lease{Run: t.run, Nonce: t.nonce, Expiry: t.expiry, Acquired: r.instant("acquired"), Adopted: r.bool()}
+	tier, run, task, request := r.bytes(), r.bytes(), r.bytes(), r.bytes()
+	if r.validateOnly {
+		return l
+	}
+	text := string(tier) + string(run) + string(task) + string(request) // one allocation
+	l.Tier, text = text[:len(tier)], text[len(tier):]
+	l.RunID, text = text[:len(run)], text[len(run):]
+	l.TaskID, text = text[:len(task)], text[len(task):]
+	l.RequestID, l.details = parseRequestID(text)
 	return l
 }
 
@@ -329,14 +359,9 @@ func (r *reader) costedLease() Lease {
 		r.fail("the flags of a lease are %#x, must be below %#x", flags, unknownFlags)
 	}
 	l.Taken.Kept, l.NoSlot, l.Pending = flags&flagKept != 0, flags&flagNoSlot != 0, flags&flagPending != 0
-	return l
-}
-
-// settledLease reads what Lease.appendTombstone and then Lease.appendReturned have written. The expiry is this node's
-// instant. The caller must look at err before it uses the result.
-func (r *reader) settledLease() Lease {
-	l := r.tombstone()
-	l.settled, l.returned = true, uint32(r.number(0, MaxLimit, "returned units"))
+	if flags&flagAttachments != 0 {
+		l.details = r.attachments(l.details)
+	}
 	return l
 }
 

@@ -39,7 +39,7 @@ func (e expiring) compare(key Instant, run RunHash) int {
 	if e.key != key {
 		return cmp.Compare(e.key, key)
 	}
-	return cmp.Or(cmp.Compare(e.lease.granted.Run.hi, run.hi), cmp.Compare(e.lease.granted.Run.lo, run.lo))
+	return e.lease.granted.Run.compare(run)
 }
 
 // search returns the block that holds the lease with this key and run, and its index there. key is an instant less the
@@ -103,6 +103,17 @@ func (q *expiryList) remove(l *lease) {
 	}
 	q.join(block)
 	q.join(block - 1)
+}
+
+// move lets l, which must be in the list, expire at another instant.
+func (q *expiryList) move(l *lease, expiry Instant) {
+	if q.n == 1 { // remove would free the only block
+		l.key = expiry - q.offset
+		q.blocks[0][0].key = l.key
+		return
+	}
+	q.remove(l)
+	q.add(l, expiry)
 }
 
 // join makes one block of the given block and the next, if both are short. It does nothing if one of them
@@ -191,7 +202,7 @@ func (q *expiryList) live(now Instant) iter.Seq[*lease] {
 // granted never changes.
 type sharedLease struct {
 	expiry Instant
-	of     *lease // only what never changes: granted, final and read
+	of     *lease // only what never changes: granted and read
 }
 
 // lease returns a copy of the lease, with the expiry that it had at that moment. It needs no lock.

@@ -22,7 +22,7 @@ func (t *Table) GiveBack(k Key, units Cost, per time.Duration, run RunHash, nonc
 	}
 	set, run := p.sets.getOrCreate(r), leaseHash(run, true)
 	set.expireRun(run, now, p.lostLeases())
-	if _, ok := set.tombstones.byRun[run]; ok {
+	if set.tombstones.get(run) != nil {
 		return false, nil
 	}
 	// Copies, files and other holders know how a reservation is settled. So this is one that took the units when the first of them
@@ -32,10 +32,6 @@ func (t *Table) GiveBack(k Key, units Cost, per time.Duration, run RunHash, nonc
 		Taken: Taken{Units: uint32(min(units, MaxCost)), Period: uint32(MaxPer.Milliseconds()), Tick: 1},
 	}
 	p.addLease(k.ID, set, reserved, now)
-	reserved.settled, reserved.returned = true, reserved.Taken.Units
-	p.endLease(r, reserved, now)
-	if p.recorder != nil {
-		p.recorder.tombstone(k.ID, &reserved, now)
-	}
+	p.settle(k.ID, reserved, new(Cost), now)
 	return true, nil
 }

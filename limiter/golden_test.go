@@ -200,7 +200,7 @@ func TestEncodingIsStable(t *testing.T) {
 			t.Errorf("%s: a reservation ends as %+v, by the state %+v, by the changes %+v", story.name, a, b, c)
 		}
 	}
-	for kind := byte(changeHit); kind <= changeSettled; kind++ {
+	for kind := byte(changeHit); kind < changeSkippable; kind++ { // see extension_test.go for that
 		if !kinds[kind] {
 			t.Errorf("there is no golden change of kind %d", kind)
 		}

@@ -61,8 +61,8 @@ func (p *partition) inspect(id Identity, now Instant) (ks KeyState, live []share
 	}
 	ks.History = ks.History[max(0, len(ks.History)-MaxInspected):]
 	if set := p.sets.get(r); set != nil {
-		live = set.reservations.byExpiry.appendLive(set.live.byExpiry.appendLive(nil, now), now)
-		ks.Tombstones = set.tombstones.byExpiry.countLive(now)
+		live = set.share(now)
+		ks.Tombstones = set.tombstones.countLive(now)
 	}
 	return ks, live, inPeriod
 }
@@ -103,9 +103,9 @@ func (t *Table) Leases(p PartitionID, of *Identity, limit int, now Instant) (hel
 		if set == nil {
 			return
 		}
-		held = slices.Grow(held, min(int(set.live.byExpiry.n+set.reservations.byExpiry.n), limit-len(held)))
-		for _, of := range [...]*leases{&set.live, &set.reservations} {
-			for l := range of.byExpiry.live(now) {
+		held = slices.Grow(held, min(set.live.len()+set.reservations.len(), limit-len(held)))
+		for _, of := range set.lists() {
+			for l := range of.liveAt(now) {
 				if !l.granted.isListed() {
 					continue
 				}

@@ -241,7 +241,7 @@ func TestTombstoneBeatsLateRenewal(t *testing.T) {
 		t.Fatalf("a released lease was renewed: %v", err)
 	}
 	set := b.table.partitions[ref.Key.Partition].sets
-	if len(set.sets) != 1 || set.sets[0].tombstones.byExpiry.n != 1 {
+	if len(set.sets) != 1 || len(set.sets[0].tombstones.all) != 1 {
 		t.Fatal("no tombstone")
 	}
 	b.table.Sweep(b.now+Instant(30*time.Second)-1, 1000)
@@ -264,10 +264,10 @@ func TestTombstonesAreBounded(t *testing.T) {
 		b.now++
 	}
 	set := b.table.partitions[ref.Key.Partition].sets.sets[0]
-	if n := int(set.tombstones.byExpiry.n); n != maxTombstones || len(set.tombstones.byRun) != n {
+	if n := len(set.tombstones.all); n != maxTombstones {
 		t.Errorf("%d tombstones, want %d", n, maxTombstones)
 	}
-	if _, ok := set.tombstones.byRun[ref.Run]; !ok {
+	if set.tombstones.get(ref.Run) == nil {
 		t.Error("the latest tombstone is gone")
 	}
 }

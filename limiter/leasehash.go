@@ -1,5 +1,7 @@
 package limiter
 
+import "cmp"
+
 // A key keeps each lease and tombstone by a hash, in Lease.Run: that of its run, marked for each of the kinds below that it is of. This
 // file alone knows the marks.
 //
@@ -33,13 +35,9 @@ func (h RunHash) former(nonce uint64) RunHash {
 	return h.marked(formerKind)
 }
 
-// find returns the lease of s that has this nonce and is kept by run or by run.former(nonce); nil if there is none. So run may be
-// either of these hashes. The lease may have expired.
-func (s *leases) find(run RunHash, nonce uint64) *lease {
-	for _, hash := range [...]RunHash{run, run.former(nonce)} {
-		if l := s.byRun[hash]; l != nil && l.granted.Nonce == nonce {
-			return l
-		}
-	}
-	return nil
+func (h RunHash) compare(other RunHash) int {
+	return cmp.Or(cmp.Compare(h.hi, other.hi), cmp.Compare(h.lo, other.lo))
 }
+
+// andFormer returns the two hashes by which the lease with this nonce may be kept. h may be either.
+func (h RunHash) andFormer(nonce uint64) [2]RunHash { return [...]RunHash{h, h.former(nonce)} }

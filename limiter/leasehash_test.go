@@ -2,6 +2,8 @@ package limiter
 
 import (
 	"reflect"
+	"slices"
+	"sync/atomic"
 	"testing"
 )
 
@@ -33,7 +35,7 @@ func TestNoKindsOfLeasesShareAHash(t *testing.T) {
 
 // Two leases of one run, and two reservations with the same run_id and nonces, are each found as themselves.
 func TestLeasesOfOneRunStayApart(t *testing.T) {
-	var s leaseSet
+	s := leaseSet{memory: new(atomic.Int64)}
 	all := []Lease{{Nonce: 1}, {Nonce: 2}, {Nonce: 1, NoSlot: true}, {Nonce: 2, NoSlot: true}}
 	for i := range all {
 		all[i].Run, all[i].Expiry = leaseHash(RunHash{1, 2}, all[i].NoSlot), Instant(10+i)
@@ -45,25 +47,22 @@ func TestLeasesOfOneRunStayApart(t *testing.T) {
 		if (found == nil) != (l.Nonce == 1) || (dead == nil) != (l.Nonce == 2) {
 			t.Fatalf("%+v: the lease is %v, the tombstone %v", l, found, dead)
 		}
-		if found == nil {
-			found = dead
+		if found != nil {
+			dead = new(found.granted.tombstone())
 		}
-		if found.granted.Expiry != l.Expiry {
-			t.Errorf("%+v is taken for %+v", l, found.granted)
+		if dead.expiry != l.Expiry {
+			t.Errorf("%+v is taken for %+v", l, dead)
 		}
 	}
 }
 
 // What a further list has must expire and be prolonged too, and keep its set from being dropped.
 func TestNoListOfLeasesIsForgotten(t *testing.T) {
-	var s leaseSet
-	known := map[uintptr]bool{reflect.ValueOf(&s.ended).Pointer(): true}
-	for _, of := range s.expiring() {
-		known[reflect.ValueOf(of).Pointer()] = true
-	}
-	for field, v := range reflect.ValueOf(&s).Elem().Fields() {
-		if field.Type == reflect.TypeFor[leases]() && !known[v.UnsafeAddr()] {
-			t.Errorf("leaseSet.expiring lacks %s", field.Name)
+	s := leaseSet{live: new(leases), reservations: new(leases)}
+	for field, v := range reflect.ValueOf(s).Fields() {
+		isField := func(list *leases) bool { return reflect.ValueOf(list).Pointer() == v.Pointer() }
+		if lists := s.lists(); field.Type == reflect.TypeFor[*leases]() && !slices.ContainsFunc(lists[:], isField) {
+			t.Errorf("leaseSet.lists lacks %s", field.Name)
 		}
 	}
 }

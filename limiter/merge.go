@@ -67,7 +67,7 @@ func (t *Table) Merge(p PartitionID, other *Decoded, budget int, now Instant) (M
 	for ; len(other.leases) > 0 && work < budget; other.leases = other.leases[1:] {
 		l := other.leases[0]
 		part.mergeLeases(l.id, l.set, now)
-		work += keyWork * (1 + len(l.set.live.byRun) + len(l.set.reservations.byRun) + len(l.set.tombstones.byRun))
+		work += keyWork * (1 + l.set.len())
 	}
 	more, done := mergeHistories(other, budget-work, now)
 	batch, _ := part.recorder.takeInto(nil)
@@ -129,7 +129,7 @@ func (s *state) appendLeases(dst []keyLeases) []keyLeases {
 func metersFirst(all []keyLeases) []keyLeases {
 	isMeter := map[Identity]bool{}
 	for _, k := range all {
-		if l := k.set.reservations.byExpiry.first(); l != nil && l.granted.isOfMeter() {
+		if l := k.set.reservations.ordered().first(); l != nil && l.granted.isOfMeter() {
 			isMeter[k.id] = true
 		}
 	}
@@ -213,18 +213,14 @@ func (p *partition) mergeLeases(id Identity, other *leaseSet, now Instant) {
 	if set == nil {
 		set = new(leaseSet) // empty; there is a real one once something is added
 	}
-	for dead := range other.tombstones.byExpiry.live(now) {
-		if l := other.tombstones.current(dead); set.acceptsTombstone(&l, p.epoch) {
-			r := p.findOrInsert(id)
-			p.endLease(r, l, now)
-			set = p.sets.get(r)
-			if p.recorder != nil {
-				p.recorder.tombstone(id, &l, now)
-			}
+	for _, dead := range other.tombstones.all {
+		if dead.read = false; dead.expiry > now && set.acceptsTombstone(&dead, p.epoch) {
+			p.findOrInsert(id)
+			set = p.sets.get(p.recordEnd(id, dead, now))
 		}
 	}
-	for _, of := range [...]*leases{&other.live, &other.reservations} {
-		for live := range of.byExpiry.live(now) {
+	for _, of := range other.lists() {
+		for live := range of.liveAt(now) {
 			l := of.current(live)
 			l.Taken.Kept = l.Taken.Units > 0 // unless set has the same lease
 			if set.acceptsLease(&l) {
@@ -244,21 +240,25 @@ func (p *partition) mergeLeases(id Identity, other *leaseSet, now Instant) {
 // If s has a live lease of the run, the result is false only if the run was acquired again after that release: the
 // lease has another nonce than dead, and it expires no earlier, or it is of the epoch present and dead is not, or s knows dead
 // as that of a former lease.
-// If s has no such lease, the result is false only if s has a tombstone of the run that expires no earlier.
+// If s has no such lease, the result is false only if s has a tombstone of the run that expires no earlier, or if dead would displace
+// a tombstone that does.
 //
 // If dead ends a live lease that expires later, acceptsTombstone sets the expiry of dead to that of the lease.
-func (s *leaseSet) acceptsTombstone(dead *Lease, present Epoch) bool {
-	if of, l := s.leaseNamed(dead.Run, dead.Nonce); l != nil {
-		dead.Expiry = max(dead.Expiry, of.expiry(l))
+func (s *leaseSet) acceptsTombstone(dead *tombstone, present Epoch) bool {
+	if of, l := s.leaseNamed(dead.run, dead.nonce); l != nil {
+		dead.expiry = max(dead.expiry, of.expiry(l))
 		return true
 	}
-	if of, l := s.liveOf(dead.Run); l != nil {
-		sinceTakeover := present != 0 && epochOf(l.granted.Nonce) == present && epochOf(dead.Nonce) != present
-		known := s.tombstones.find(dead.Run, dead.Nonce) != nil
-		return of.expiry(l) < dead.Expiry && !sinceTakeover && !known // otherwise the run was acquired again after that release
+	if of, l := s.liveOf(dead.run); l != nil {
+		sinceTakeover := present != 0 && epochOf(l.granted.Nonce) == present && epochOf(dead.nonce) != present
+		known := s.tombstones.find(dead.run, dead.nonce) != nil
+		return of.expiry(l) < dead.expiry && !sinceTakeover && !known // otherwise the run was acquired again after that release
 	}
-	old, ok := s.tombstones.byRun[dead.Run]
-	return !ok || s.tombstones.expiry(old) < dead.Expiry
+	old := s.tombstones.get(dead.run)
+	if old == nil && len(s.tombstones.all) == maxTombstones {
+		old = &s.tombstones.all[0]
+	}
+	return old == nil || old.expiry < dead.expiry
 }
 
 // acceptsLease reports whether l, a live lease that another holder of the partition has, must replace what s has of
@@ -277,11 +277,11 @@ func (s *leaseSet) acceptsLease(l *Lease) bool {
 	if s.tombstones.find(l.Run, l.Nonce) != nil {
 		return false
 	}
-	if dead, ok := s.tombstones.byRun[l.Run]; ok && s.tombstones.expiry(dead) > l.Expiry && s.tombstones.byRun[l.Run.former(dead.granted.Nonce)] == nil {
+	if dead := s.tombstones.get(l.Run); dead != nil && dead.expiry > l.Expiry && s.tombstones.get(l.Run.former(dead.nonce)) == nil {
 		return false
 	}
 	of, held := s.liveOf(l.Run)
-	if old := s.ended.find(l.Run, l.Nonce); old != nil && (old.final || held != nil && held.granted.Nonce != l.Nonce) {
+	if _, old, ok := s.findEnded(l.Run, l.Nonce); ok && (old.final || held != nil && held.granted.Nonce != l.Nonce) {
 		return false
 	}
 	if held == nil {
@@ -293,10 +293,10 @@ func (s *leaseSet) acceptsLease(l *Lease) bool {
 	}
 	later := max(own.Expiry, l.Expiry)
 	named := own.Adopted && !l.Adopted
-	listed := l.hasNotes() && !own.hasNotes() // own was adopted, and then acquired again
+	listed := l.details != nil && own.details == nil // own was adopted, and then acquired again
 	accepts := named || listed || own.Expiry < l.Expiry
 	if listed {
-		own.RequestID = l.RequestID
+		own.RequestID, own.details = l.RequestID, l.details
 	}
 	if !own.Adopted {
 		*l = own

@@ -48,10 +48,10 @@ func (s *state) returnSettled(stored keyLeases, living *leaseSet, now Instant) {
 	if living == nil {
 		return
 	}
-	for _, list := range [...]*leases{&stored.set.live, &stored.set.reservations} {
-		for l := range list.byExpiry.live(beforeAll) {
-			if dead := living.tombstones.find(l.granted.Run, l.granted.Nonce); dead != nil && dead.granted.returned > 0 {
-				s.returnUnits(s.find(stored.id), stored.set, &l.granted, dead.granted.returned, now)
+	for _, list := range stored.set.lists() {
+		for l := range list.liveAt(beforeAll) {
+			if dead := living.tombstones.find(l.granted.Run, l.granted.Nonce); dead != nil && dead.returned > 0 {
+				s.returnUnits(s.find(stored.id), stored.set, &l.granted, dead.returned, now)
 			}
 		}
 	}

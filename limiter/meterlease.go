@@ -7,7 +7,7 @@ import (
 
 // What a lease takes of a meter is a reservation in the meter's record, with the run and the nonce of
 // the lease. Reservations are renewed and ended with their lease, which finds them by its list of
-// meters (see meterlist.go). A lease without a list falls back to the meters that its tier has now.
+// meters (see leaseDetails). A lease without a list falls back to the meters that its tier has now.
 //
 // A listed reservation can be missing from the files of release 0.1.0, which renewed by the policy
 // alone and so could let it expire. Its units are still counted then, and can't be given back.
@@ -21,7 +21,7 @@ func (s *meterTally) reserve(a *Acquisition) {
 	set := p.sets.getOrCreate(s.ev.h.record)
 	l := Lease{
 		Run: a.run(), Nonce: p.epoch.stamp(a.Nonce), Acquired: now, Expiry: now.Add(a.TTL), NoSlot: true, Pending: a.Pending,
-		Taken: set.taken(s.ev.tier, uint32(s.Cost), s.ev.h.retention), RequestID: s.ev.periodsNote(),
+		Taken: set.taken(s.ev.tier, uint32(s.Cost), s.ev.h.retention), details: s.ev.reservationDetails(),
 	}
 	set.expireRun(l.Run, now, p.lostLeases())
 	set.replaceRun(l) // one may be left of an earlier lease of the run, whose tier had lost the meter
@@ -82,13 +82,12 @@ func (t *Table) renewMeters(p *partition, k Key, l *Lease, expiry, now Instant) 
 		}
 	}
 	tier := t.tierOf(l)
-	if l.listsMeters() {
-		for name, reserved := range l.meterNames() {
-			if reserved {
-				renew(meterKey(k, tier, name))
-			}
+	for _, m := range l.meters() {
+		if m.Units > 0 {
+			renew(meterKey(k, tier, m.name))
 		}
-	} else if tier != nil {
+	}
+	if len(l.meters()) == 0 && tier != nil {
 		for _, m := range tier.meters {
 			renew(k.shifted(m.shift))
 		}
@@ -114,9 +113,9 @@ func (t *Table) settleMeters(p *partition, k Key, l *Lease, used Meters, now Ins
 			outcome.partial = true
 		}
 	}
-	for name := range l.meterNames() {
-		if tier == nil || tier.Meter(name) == nil {
-			end(name)
+	for _, m := range l.meters() {
+		if tier == nil || tier.Meter(m.name) == nil {
+			end(m.name)
 		}
 	}
 	if tier != nil {
@@ -149,7 +148,7 @@ func (p *partition) endUnusedMeter(meter Key, name string, l *Lease, named bool,
 // replaceStaleTombstone makes the tombstone in a meter that l didn't reserve describe the release of
 // l. It is left from an attempt that was given back, whose retry has the same nonce.
 func (p *partition) replaceStaleTombstone(meter Key, l *Lease, settled bool, now Instant) {
-	p.recordEnd(meter.ID, Lease{Run: l.Run, Nonce: l.Nonce, Expiry: l.Expiry, settled: settled}, now)
+	p.recordEnd(meter.ID, tombstone{run: l.Run, nonce: l.Nonce, expiry: l.Expiry, settled: settled}, now)
 }
 
 // settleMeter counts m, which is one of used, and reports whether its Cost now counts in place of
@@ -170,7 +169,7 @@ func (t *Table) settleMeter(p *partition, k Key, l *Lease, tier *Tier, m *Meter,
 	}
 	if dead := p.tombstoneIn(meter, l.Run, l.Nonce); dead != nil {
 		if !l.reservedNothingOf(m.Name) { // a merge has brought half of a release
-			return dead.granted.settled
+			return dead.settled
 		}
 		p.replaceStaleTombstone(meter, l, true, now)
 	}
@@ -224,7 +223,7 @@ func (t *Table) recordToSettle(p *partition, k Key, id Identity, limits *Tier, u
 }
 
 // tombstoneIn returns the tombstone with this run and nonce in the record of k, or nil.
-func (p *partition) tombstoneIn(k Key, run RunHash, nonce uint64) *lease {
+func (p *partition) tombstoneIn(k Key, run RunHash, nonce uint64) *tombstone {
 	if set := p.sets.get(p.find(k.ID)); set != nil {
 		return set.tombstones.find(run, nonce)
 	}

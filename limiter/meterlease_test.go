@@ -1,7 +1,6 @@
 package limiter
 
 import (
-	"maps"
 	"slices"
 	"strconv"
 	"testing"
@@ -228,8 +227,9 @@ func TestTheRetryOfAGivenBackRun(t *testing.T) {
 func TestMeterNamesAreQuotedAsByStrconv(t *testing.T) {
 	for _, name := range []string{"tokens", "a,b:0:", `a"b`, `a\b`, "a\tb", "\x7f", "\xff", "größe"} {
 		quoted := string(appendQuoted(nil, name))
-		l := Lease{RequestID: joinRequestID("req", quoted+`:5:60000:1,"z":0:60000:1,`)}
-		if got := maps.Collect(l.meterNames()); quoted != strconv.Quote(name) || !maps.Equal(got, map[string]bool{name: true, "z": false}) {
+		_, got := parseRequestID("req\t" + quoted + `:5:60000:1,"z":0:60000:1,`)
+		want := []leasedMeter{{name: name, Taken: Taken{Units: 5, Period: 60000, Tick: 1}}, {name: "z", Taken: Taken{Period: 60000, Tick: 1}}}
+		if quoted != strconv.Quote(name) || !slices.Equal(got.meters, want) || len(got.appendText(nil)) > got.size() {
 			t.Errorf("%q is written as %s, and read as %v", name, quoted, got)
 		}
 	}
@@ -238,7 +238,7 @@ func TestMeterNamesAreQuotedAsByStrconv(t *testing.T) {
 func TestALeaseOfAnOlderNodeFindsItsMetersByThePolicy(t *testing.T) {
 	for _, tierStays := range []bool{true, false} {
 		r := startRun(t)
-		r.editLease(func(l *Lease) { l.RequestID = "req" })
+		r.editLease(func(l *Lease) { l.details = nil })
 		want := [2]uint32{30}
 		if !tierStays {
 			r.policy, want = nil, [2]uint32{100}
@@ -404,26 +404,25 @@ func TestOperatorsSeeTheRequestIDWithoutTheMeters(t *testing.T) {
 func TestTheListOfMetersIsStable(t *testing.T) {
 	r := startRun(t)
 	r.editLease(func(l *Lease) {
-		if want := "req\t\"tokens\":100:60000:1,\"search\":0:60000:1,"; l.RequestID != want {
-			t.Errorf("got %q, want %q", l.RequestID, want)
+		if want := "req\t\"tokens\":100:60000:1,\"search\":0:60000:1,"; string(l.appendRequestID(nil)[1:]) != want {
+			t.Errorf("got %q, want %q", l.appendRequestID(nil)[1:], want)
 		}
 	})
 	for _, malformed := range []string{`a`, `"a`, `"a"`, `"a":1:60000,`, `"a":-1:60000:1,`, `"a":1:0:1,`, `"a":1:60000:0,`} {
-		l := Lease{RequestID: joinRequestID("req", malformed)}
-		if got := slices.Collect(l.meters()); len(got) > 0 {
+		if id, got := parseRequestID("req\t" + malformed); id != "req" || got != nil {
 			t.Errorf("%s is read as %+v", malformed, got)
 		}
 	}
 }
 
-// Both sizes are at the top of an allocator's size class.
+// Both limits are size classes of the allocator.
 func TestMetersAddNoMemoryToOtherLeases(t *testing.T) {
-	if l, set := unsafe.Sizeof(lease{}), unsafe.Sizeof(leaseSet{}); l > 144 || set > 384 {
+	if l, set := unsafe.Sizeof(lease{}), unsafe.Sizeof(leaseSet{}); l > 160 || set > 112 {
 		t.Errorf("a lease has %d bytes, and a set of leases %d", l, set)
 	}
 }
 
-func TestAReleaseWithoutMetersAllocatesOnlyItsTombstone(t *testing.T) {
+func TestARunWithoutMetersAllocatesLittle(t *testing.T) {
 	table := meteredTable(t, Config{MaxKeys: 1})
 	a := &Acquisition{Key: meteredKey, Tier: meteredTier(t, false), RunID: "r", TTL: MinTTL}
 	now := Instant(0)
@@ -432,7 +431,7 @@ func TestAReleaseWithoutMetersAllocatesOnlyItsTombstone(t *testing.T) {
 		g, _ := table.Acquire(a, now)
 		released(table, LeaseRef{Key: meteredKey, Nonce: g.Nonce}, now)
 	})
-	if allocs > 4 { // the lease and the tombstone, and a block of the expiry list for each
+	if allocs > 4 { // the lease, its list, a block of that, and the tombstones
 		t.Errorf("%v allocations", allocs)
 	}
 }

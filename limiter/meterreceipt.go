@@ -22,10 +22,10 @@ type settlement struct {
 // leaveReceipt stores the receipt of the release of l, a lease of k, if it needs one. It also replaces
 // the receipt of an attempt that was given back, which has the same nonce.
 func (p *partition) leaveReceipt(k Key, l *Lease, used Meters, outcome settlement, now Instant) {
-	// It expires just after the lease's own tombstone, so that maxTombstones doesn't drop it first.
-	receipt := Lease{Run: l.Run.marked(receiptKind), Nonce: l.Nonce, Expiry: l.Expiry + 1}
+	// It expires just after the lease's own tombstone, because at maxTombstones release 0.2.0 drops the first to expire.
+	receipt := tombstone{run: l.Run.marked(receiptKind), nonce: l.Nonce, expiry: l.Expiry + 1}
 	if !outcome.failed {
-		if !outcome.partial && p.tombstoneIn(k, receipt.Run, receipt.Nonce) == nil {
+		if !outcome.partial && p.tombstoneIn(k, receipt.run, receipt.nonce) == nil {
 			return
 		}
 		receipt.settled, receipt.returned = true, used.checksum()
@@ -34,7 +34,7 @@ func (p *partition) leaveReceipt(k Key, l *Lease, used Meters, outcome settlemen
 }
 
 // checksum identifies the names of the meters with a cost above 0, in any order. It is stored, so it
-// must not change, and it is below MaxLimit, as decoders require of Lease.returned.
+// must not change, and it is below MaxLimit, as decoders require of tombstone.returned.
 func (ms Meters) checksum() uint32 {
 	var sum uint64
 	for i := range ms {
@@ -52,12 +52,12 @@ func (ms Meters) checksum() uint32 {
 // all, and a checksum that differs marks all that have a cost and no tombstone.
 func (p *partition) settledMetersBefore(ref LeaseRef, used Meters) (counted bool) {
 	receipt := p.tombstoneIn(ref.Key, ref.run().marked(receiptKind), ref.Nonce)
-	failed := receipt != nil && !receipt.granted.settled
-	differs := receipt != nil && receipt.granted.returned != used.checksum()
+	failed := receipt != nil && !receipt.settled
+	differs := receipt != nil && receipt.returned != used.checksum()
 	counted = true
 	for i := range used {
 		dead := p.tombstoneIn(ref.Key.Meter(used[i].Name), ref.run(), ref.Nonce)
-		if failed || dead != nil && !dead.granted.settled || dead == nil && differs && used[i].Cost > 0 {
+		if failed || dead != nil && !dead.settled || dead == nil && differs && used[i].Cost > 0 {
 			used[i].Exactness, counted = Degraded, false
 		}
 	}

@@ -46,9 +46,9 @@ func (s Sections) appendAsKey(b []byte, base Instant) []byte {
 	if len(s) == 0 {
 		return b
 	}
-	b = new(timeline).append(appendIdentity(append(b, 1), notesKey), base)
+	b = new(timeline).append(appendIdentity(append(b, snapKey), notesKey), base)
 	n := note{kind: noteSections, sections: s}
-	return append(n.lease(base).appendToSnapshot(b, true, base), noMoreLeases)
+	return append(n.lease(base).appendToSnapshot(b, base), noMoreLeases)
 }
 
 func (s Sections) append(b []byte) []byte {
@@ -125,7 +125,7 @@ func (r *reader) optionalInstant() Instant {
 // notes reads the leases of notesKey in a snapshot, up to noMoreLeases, and applies the notes among them to s.
 func (r *reader) notes(s *state) {
 	for kind := r.byte(); kind != noMoreLeases; kind = r.byte() {
-		l, _ := r.leaseOf(kind)
+		l, _, _ := r.leaseOf(kind)
 		n := r.note(&l)
 		s.applyNote(&n)
 	}

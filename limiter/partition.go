@@ -12,6 +12,7 @@ type partition struct {
 	recorder *recorder // nil: changes are not recorded
 	state              // most decisions need only its first fields, which share a cache line with those above
 	paused   *recorder // the recorder during a Pause, when the field recorder is nil
+	_        [40]byte
 }
 
 // A state is what a partition knows of its keys. Leaving expired data in it changes no decision.
@@ -31,22 +32,30 @@ type state struct {
 	// replayed is the latest instant at which changes of another holder were made that this state has: entries may have
 	// been dropped that had expired then.
 	replayed Instant
+	// holderDecided is when the holder last admitted a request or granted a lease, as far as this copy
+	// knows, and holderEpoch is the epoch of its last lease. Only sweep needs them.
+	holderDecided Instant
+	holderEpoch   Epoch
 }
 
 // newState returns an empty state whose memory comes from the table's arenas. It belongs to no partition yet.
 // The caller must call release if it does not become one's.
 func (t *Table) newState() state {
-	return state{records: newRecords(t.records, nil), lastDoubt: noDoubt, largest: t.largest, chunks: chunkPool{arena: t.chunks}, periods: t.periods}
+	return state{
+		records: newRecords(t.records, nil), lastDoubt: noDoubt, largest: t.largest, chunks: chunkPool{arena: t.chunks}, periods: t.periods,
+		sets: leaseSets{memory: &t.leaseMemory},
+	}
 }
 
 // release empties the state and gives its memory back to the arenas. Records and chunks of it must not be used any
 // more. The state itself may be.
 func (s *state) release() {
 	s.records.release()
+	s.sets.release()
 	s.chunks.arena.freePages(s.chunks.pages)
 	*s = state{
 		records:   newRecords(s.records.arena, s.records.published),
-		lastDoubt: noDoubt, largest: s.largest, chunks: chunkPool{arena: s.chunks.arena}, periods: s.periods,
+		lastDoubt: noDoubt, largest: s.largest, chunks: chunkPool{arena: s.chunks.arena}, periods: s.periods, sets: s.sets,
 	}
 }
 

@@ -43,7 +43,7 @@ func (s *tally) reserveFor(check *PendingCheck, cost Cost, tier string) {
 	}
 	p.addLease(s.id, set, Lease{
 		Run: run, Tier: tier, Nonce: p.epoch.stamp(check.Nonce), Acquired: now, Expiry: now.Add(MinTTL), NoSlot: true, Pending: true,
-		Taken: set.taken(s.ev.tier, uint32(cost), s.ev.h.retention), RequestID: s.ev.periodsNote(),
+		Taken: set.taken(s.ev.tier, uint32(cost), s.ev.h.retention), details: s.ev.reservationDetails(),
 	}, now)
 	if !check.Last {
 		set.notePending(run)

@@ -73,7 +73,7 @@ func skipNumber(b []byte) []byte {
 // nextIdentity returns the key of the first change in b. ok is false if it has none or b ends. rest is what
 // follows the change if that is a hit, otherwise nil.
 func nextIdentity(b []byte) (id Identity, rest []byte, ok bool) {
-	if len(b) == 0 || b[0] == changeLargest || b[0] == changeExtended || b[0] == changeDoubt {
+	if len(b) == 0 || !namesKey(b[0]) {
 		return Identity{}, nil, false
 	}
 	hit := b[0] == changeHit

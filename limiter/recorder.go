@@ -197,18 +197,14 @@ func (r *recorder) lease(id Identity, l *Lease, now Instant) {
 	}
 }
 
-// tombstone records for the copies that l, a lease of the key id, was released at now. Of l it reads only Run, Nonce, Expiry,
-// settled and returned. It does not end the lease in the partition, which must be locked.
-func (r *recorder) tombstone(id Identity, l *Lease, now Instant) {
+// tombstone records for the copies that a lease of the key id was released at now.
+func (r *recorder) tombstone(id Identity, dead *tombstone, now Instant) {
 	kind := byte(changeTombstone)
-	if l.settled {
+	if dead.settled {
 		kind = changeSettled
 	}
 	r.begin(kind, now)
-	r.buf = l.appendTombstone(appendIdentity(r.buf, id), now)
-	if l.settled {
-		r.buf = l.appendReturned(r.buf)
-	}
+	r.buf = dead.append(appendIdentity(r.buf, id), now)
 }
 
 // extended records that all leases and tombstones of the partition expire later by the given time.

@@ -13,9 +13,12 @@ const maxExpiredReservations = 1024
 // reservations can still give back. s is the set of a meter.
 func (s *leaseSet) reservedSince(since, now Instant) uint64 {
 	since = max(since, s.resetAt)
-	list := &s.reservations
+	list := s.reservations
+	if list == nil {
+		return 0
+	}
 	units, seen := list.byAge.unitsAfter(since), 0
-	for l := range list.byExpiry.live(beforeAll) {
+	for l := range list.liveAt(beforeAll) {
 		if seen++; seen > maxExpiredReservations || list.expiry(l) > now {
 			break
 		}

@@ -102,7 +102,7 @@ func (t *Table) Acquire(a *Acquisition, now Instant) (Grant, error) {
 	return g.Grant, g.Err
 }
 
-// tableFull returns the answer to an acquisition for whose key there is no room.
+// tableFull returns the answer to an acquisition for whose key or lease there is no room.
 func (a *Acquisition) tableFull() Grant {
 	return Grant{Reason: ReasonTableFull, Exactness: Degraded, Limit: a.Tier.Concurrent(), Decision: Decision{
 		Reason: ReasonTableFull, Exactness: Degraded, Limit: a.Tier.Limit(),
@@ -125,7 +125,7 @@ func (p *partition) decideLocked(a *Acquisition, ev *evaluation, mayRetake bool)
 			err := a.again(ev, of.current(l), &g)
 			return g, false, err
 		}
-		if dead, ok := set.tombstones.byRun[run]; ok && SameAttempt(dead.granted.Nonce, a.Nonce) && !(mayRetake && dead.granted.settled) {
+		if dead := set.tombstones.get(run); dead != nil && SameAttempt(dead.nonce, a.Nonce) && !(mayRetake && dead.settled) {
 			return Grant{}, false, ErrGone
 		}
 	}
@@ -161,8 +161,8 @@ func (t *Table) grant(p *partition, a *Acquisition, ev *evaluation, meters []met
 	}
 	l := Lease{
 		Run: a.run(), RunID: a.RunID, TaskID: a.TaskID, Tier: a.Tier.leaseTier(),
-		RequestID: joinRequestID(a.RequestID, leaseNotes(ev, meters, g.Reason == ReasonNone)),
-		Nonce:     p.epoch.stamp(a.Nonce), Acquired: ev.now, Expiry: ev.now.Add(a.TTL), NoSlot: a.NoSlot, Pending: a.Pending,
+		RequestID: a.RequestID, details: ev.leaseDetails(meters, g.Reason == ReasonNone),
+		Nonce: p.epoch.stamp(a.Nonce), Acquired: ev.now, Expiry: ev.now.Add(a.TTL), NoSlot: a.NoSlot, Pending: a.Pending,
 	}
 	units := Cost(0)
 	if a.Cost != nil && g.Reason == ReasonNone {
@@ -202,7 +202,9 @@ func (a *Acquisition) findRoom(set *leaseSet, now Instant, g *Grant) (held uint3
 	}
 	g.Reason = ReasonConcurrencyLimited
 	if set != nil {
-		g.FreesIn = set.listOf(&Lease{NoSlot: a.NoSlot}).freesIn(now)
+		if g.FreesIn = set.live.freesIn(now); a.NoSlot {
+			g.FreesIn = set.reservations.freesIn(now)
+		}
 		if _, slots := set.undecided(now); !a.NoSlot && g.FreesIn > PendingWait && held-slots < limit {
 			g.FreesIn = PendingWait
 		}
@@ -237,17 +239,19 @@ func (p *partition) rejoin(a *Acquisition, now Instant) {
 	if a.takesNothing() {
 		return
 	}
-	of, l := p.sets.get(p.records.find(a.Key.ID)).liveOf(a.run())
+	set := p.sets.get(p.records.find(a.Key.ID))
+	of, l := set.liveOf(a.run())
 	held := of.current(l)
 	if !held.Adopted && !held.Pending {
 		return
 	}
 	if held.Adopted {
-		held.RunID, held.TaskID, held.RequestID, held.Adopted = a.RunID, a.TaskID, joinRequestID(a.RequestID, ""), false
+		held.RunID, held.TaskID, held.RequestID, held.Adopted = a.RunID, a.TaskID, a.RequestID, false
 		held.Tier = a.Tier.leaseTier() // which, unlike a renewal's tier, has the key's own meters
 	}
 	held.Pending = false
 	of.replaceGranted(l, held)
+	set.tidy()
 	if p.recorder != nil {
 		p.recorder.renewed(a.Key.ID, held, now)
 	}
@@ -324,7 +328,8 @@ func (s *leaseSet) provesEnded(ref LeaseRef) bool {
 	}
 	run := ref.run()
 	_, l := s.liveOf(run)
-	return l != nil || s.tombstones.find(run, ref.Nonce) != nil || s.ended.find(run, ref.Nonce) != nil
+	_, _, ended := s.findEnded(run, ref.Nonce)
+	return l != nil || ended || s.tombstones.find(run, ref.Nonce) != nil
 }
 
 // Release ends a lease and frees its slot. It returns false if the lease has ended before, as when a release is
@@ -345,17 +350,18 @@ func (t *Table) releaseUnknown(p *partition, set *leaseSet, ref LeaseRef, now In
 	if !p.lostLeases().mayInclude(ref.Nonce, now) || p.sets.isFull() {
 		return
 	}
-	dead := Lease{Run: ref.run(), Nonce: ref.Nonce, Expiry: now.Add(MaxTTL)}
+	dead := tombstone{run: ref.run(), nonce: ref.Nonce, expiry: now.Add(MaxTTL)}
 	if set != nil {
-		if old := set.ended.find(dead.Run, dead.Nonce); old != nil {
-			set.rememberEnded(set.ended.current(old), true)
+		if hash, note, ok := set.findEnded(dead.run, dead.nonce); ok {
+			note.final = true
+			set.ended[hash] = note
 			return
 		}
-		if set.tombstones.find(dead.Run, dead.Nonce) != nil {
+		if set.tombstones.find(dead.run, dead.nonce) != nil {
 			return
 		}
-		if _, next := set.liveOf(dead.Run); next != nil {
-			dead.Run = dead.Run.former(dead.Nonce)
+		if _, next := set.liveOf(dead.run); next != nil {
+			dead.run = dead.run.former(dead.nonce)
 		}
 	}
 	if p.find(ref.Key.ID) == nil && t.keys.Load() >= t.maxKeys {

@@ -5,6 +5,8 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/binary"
+	"hash"
+	"sync"
 
 	"github.com/dchest/siphash"
 )
@@ -26,14 +28,21 @@ func (r *LeaseRef) run() RunHash { return leaseHash(r.Run, r.NoSlot) }
 // A Sealer turns LeaseRefs into lease ids and back. Only who has the cluster's secret can make an id. It is
 // safe for concurrent use.
 type Sealer struct {
-	key        [32]byte
+	macs       *sync.Pool // of *macState
 	tier       [2]uint64
 	partitions int
 }
 
 // NewSealer returns the Sealer for a table of n partitions.
 func NewSealer(s Secrets, n int) *Sealer {
-	return &Sealer{key: s.seal, tier: s.identity, partitions: n}
+	newMAC := func() any { return &macState{Hash: hmac.New(sha256.New, s.seal[:])} }
+	return &Sealer{macs: &sync.Pool{New: newMAC}, tier: s.identity, partitions: n}
+}
+
+// A macState is an HMAC for reuse: creating one takes three times as long as sealing an id.
+type macState struct {
+	hash.Hash
+	room [maxIDBytes]byte // whatever is passed to a hash.Hash escapes to the heap
 }
 
 // The first byte of a lease id. Nodes of earlier versions refuse the id of a reservation.
@@ -63,7 +72,8 @@ const (
 	LeaseIDLen = ((leaseBody+sealLen)*8 + 5) / 6
 
 	secondBody = 2 + 16 + 8 // partition, identity and nonce of the second lease of a pair
-	pairIDLen  = ((leaseBody+secondBody+sealLen)*8 + 5) / 6
+	maxIDBytes = leaseBody + secondBody + sealLen
+	pairIDLen  = (maxIDBytes*8 + 5) / 6
 )
 
 var leaseEncoding = base64.RawURLEncoding.Strict()
@@ -76,7 +86,7 @@ func (s *Sealer) Tier(name string) uint64 {
 // Seal returns the lease id of ref, with LeaseIDLen characters of base64url: its fields, and the first 128
 // bits of an HMAC-SHA256 over them.
 func (s *Sealer) Seal(ref LeaseRef) string {
-	b := make([]byte, 0, leaseBody+sha256.Size)
+	b := make([]byte, 0, leaseBody+sealLen)
 	version := byte(leaseVersion)
 	if ref.NoSlot {
 		version = reservationVersion
@@ -89,31 +99,37 @@ func (s *Sealer) Seal(ref LeaseRef) string {
 	b = binary.BigEndian.AppendUint64(b, ref.Run.hi)
 	b = binary.BigEndian.AppendUint64(b, ref.Run.lo)
 	b = binary.BigEndian.AppendUint64(b, ref.Nonce)
-	b = s.mac(b, b)
-	return leaseEncoding.EncodeToString(b[:leaseBody+sealLen])
+	return s.encode(b)
+}
+
+// encode returns the id with this body.
+func (s *Sealer) encode(body []byte) string {
+	seal := s.mac(body)
+	var id [pairIDLen]byte
+	return string(leaseEncoding.AppendEncode(id[:0], append(body, seal[:]...)))
 }
 
 // Pair returns one id for two leases of the same run, such as those of a key and of its organization.
 // It has a few more characters than LeaseIDLen, but no more than 128. Open returns the first lease,
 // and OpenSecond the other. If one of the ids is not from Seal, Pair returns first.
 func (s *Sealer) Pair(first, second string) string {
-	a, b := s.unseal(first), s.unseal(second)
+	a, b := s.unseal(new(idBytes), first), s.unseal(new(idBytes), second)
 	if len(a) != leaseBody || len(b) != leaseBody {
 		return first
 	}
 	a[0] |= pairFlag
 	a = append(append(a, b[1:19]...), b[43:]...)
-	return leaseEncoding.EncodeToString(s.mac(a, a)[:len(a)+sealLen])
+	return s.encode(a)
 }
 
 // Share returns another ID for the lease of id, with the given role. It returns "" if id is not from Seal.
 func (s *Sealer) Share(id string, role LeaseRole) string {
-	b := s.unseal(id)
+	b := s.unseal(new(idBytes), id)
 	if len(b) != leaseBody {
 		return ""
 	}
 	b[0] = b[0]&versionMask | byte(role)<<roleShift
-	return leaseEncoding.EncodeToString(s.mac(b, b)[:leaseBody+sealLen])
+	return s.encode(b)
 }
 
 // RoleOf returns the role of an ID that Open has accepted.
@@ -128,7 +144,7 @@ func (s *Sealer) OpenSecond(id string) (ref LeaseRef, ok bool) {
 	if len(id) != pairIDLen {
 		return LeaseRef{}, false
 	}
-	b := s.unseal(id)
+	b := s.unseal(new(idBytes), id)
 	if b == nil {
 		return LeaseRef{}, false
 	}
@@ -141,29 +157,31 @@ func (s *Sealer) OpenSecond(id string) (ref LeaseRef, ok bool) {
 // Open returns the LeaseRef that a lease id names. ok is false if id was not sealed with this cluster's
 // secret, or names a partition that there is not. It does not tell whether the lease is live.
 func (s *Sealer) Open(id string) (ref LeaseRef, ok bool) {
-	b := s.unseal(id)
+	b := s.unseal(new(idBytes), id)
 	if b == nil {
 		return LeaseRef{}, false
 	}
 	return s.parse(b)
 }
 
-// unseal returns the bytes of an id without its seal, or nil if the id is not one of this cluster.
-func (s *Sealer) unseal(id string) []byte {
+type idBytes [maxIDBytes]byte
+
+// unseal decodes an id into room. It returns the bytes without the seal, or nil if the id is not one of this cluster.
+func (s *Sealer) unseal(room *idBytes, id string) []byte {
 	size, flag := leaseBody, byte(0)
 	if len(id) == pairIDLen {
 		size, flag = leaseBody+secondBody, pairFlag
 	} else if len(id) != LeaseIDLen {
 		return nil
 	}
-	b, err := leaseEncoding.DecodeString(id) // which passes over line ends
+	b, err := leaseEncoding.AppendDecode(room[:0], []byte(id)) // which passes over line ends
 	if err != nil || len(b) != size+sealLen || b[0]&pairFlag != flag {
 		return nil
 	}
 	if version := b[0] & versionMask; version != leaseVersion && version != reservationVersion {
 		return nil
 	}
-	if mac := s.mac(make([]byte, 0, sha256.Size), b[:size]); !hmac.Equal(mac[:sealLen], b[size:]) {
+	if seal := s.mac(b[:size]); !hmac.Equal(seal[:], b[size:]) {
 		return nil
 	}
 	return b[:size]
@@ -181,9 +199,11 @@ func (s *Sealer) parse(b []byte) (ref LeaseRef, ok bool) {
 	return ref, int(ref.Key.Partition) < s.partitions
 }
 
-// mac appends the HMAC-SHA256 of body to dst and returns the longer dst. dst and body may share memory.
-func (s *Sealer) mac(dst, body []byte) []byte {
-	h := hmac.New(sha256.New, s.key[:])
-	h.Write(body)
-	return h.Sum(dst)
+// mac returns the first bytes of the HMAC-SHA256 of body.
+func (s *Sealer) mac(body []byte) [sealLen]byte {
+	h := s.macs.Get().(*macState)
+	defer s.macs.Put(h)
+	h.Reset()
+	h.Write(append(h.room[:0], body...))
+	return [sealLen]byte(h.Sum(h.room[:0]))
 }

@@ -204,8 +204,8 @@ func (s *state) lastAcquired() (last Instant) {
 		if set == nil {
 			continue
 		}
-		for _, list := range [...]*leases{&set.live, &set.reservations} {
-			for _, l := range list.byRun {
+		for _, list := range set.lists() {
+			for l := range list.liveAt(beforeAll) {
 				last = max(last, l.granted.Acquired)
 			}
 		}

@@ -89,13 +89,13 @@ func (t *Table) SettleMeters(ref LeaseRef, cost *Cost, used Meters, now Instant)
 // it is more, the difference is counted at now, whatever the limits. If cost is nil, what was taken stays; it must be nil if
 // ended.Taken.Period is 0. The caller settles the lease's meters, and passes the difference, which is the result, to settleInPeriods. p must be locked.
 func (p *partition) settle(id Identity, ended Lease, cost *Cost, now Instant) (more uint32) {
-	taken := ended.Taken
+	taken, dead := ended.Taken, ended.tombstone()
 	if cost != nil {
 		real := uint32(min(*cost, MaxCost))
-		ended.settled = true
-		ended.returned, more = taken.Units-min(taken.Units, real), real-min(taken.Units, real)
+		dead.settled = true
+		dead.returned, more = taken.Units-min(taken.Units, real), real-min(taken.Units, real)
 	}
-	r := p.recordEnd(id, ended, now)
+	r := p.recordEnd(id, dead, now)
 	if more > 0 {
 		p.countMore(r, more, int64(taken.Tick), int64(taken.Period), now)
 	}
@@ -104,7 +104,7 @@ func (p *partition) settle(id Identity, ended Lease, cost *Cost, now Instant) (m
 
 // recordEnd calls endLease on the record of id, which must exist, and records that for the copies. It
 // returns the record.
-func (p *partition) recordEnd(id Identity, dead Lease, now Instant) *record {
+func (p *partition) recordEnd(id Identity, dead tombstone, now Instant) *record {
 	r := p.find(id)
 	p.endLease(r, dead, now)
 	if p.recorder != nil {
@@ -128,21 +128,21 @@ func (s *leaseSet) hasSettled(ref LeaseRef) bool {
 		return false
 	}
 	dead := s.tombstones.find(ref.run(), ref.Nonce)
-	return dead != nil && dead.granted.settled
+	return dead != nil && dead.settled
 }
 
 // endLease ends the lease with the run and nonce of dead, if the key of r has it, and takes up to dead.returned of its units out
-// of the history. In any case it keeps a tombstone until dead.Expiry, and returns that. A lease of the same run with another
+// of the history. In any case it keeps dead. A lease of the same run with another
 // nonce ends too if it expires earlier. s.sets must have room. The caller records the tombstone for the copies. The partition
 // must be locked.
-func (s *state) endLease(r *record, dead Lease, now Instant) *lease {
+func (s *state) endLease(r *record, dead tombstone, now Instant) {
 	set := s.sets.getOrCreate(r)
 	if dead.returned > 0 {
-		if _, l := set.leaseNamed(dead.Run, dead.Nonce); l != nil {
+		if _, l := set.leaseNamed(dead.run, dead.nonce); l != nil {
 			s.returnUnits(r, set, &l.granted, dead.returned, now)
 		}
 	}
-	return set.addTombstone(dead)
+	set.addTombstone(dead)
 }
 
 // returnUnits takes so many units out of the history in r and out of the periods of l, but no more than l.returnable, the oldest since l was acquired first.
@@ -183,7 +183,7 @@ func (s *leaseSet) unitsToKeep(largest uint32) uint32 {
 const maxReturnable = MaxLimit
 
 // returnable returns how many units the leases of s may return.
-func (s *leaseSet) returnable() uint64 { return s.live.returnable + s.reservations.returnable }
+func (s *leaseSet) returnable() uint64 { return s.live.returnable() + s.reservations.returnable() }
 
 // clearHistory forgets all hits in h, a history of the partition.
 func (s *state) clearHistory(h *history) {

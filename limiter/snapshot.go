@@ -97,7 +97,7 @@ func (r *reader) snapshot(s *state) {
 		}
 	}
 	var p timeline
-	for r.bool() {
+	for r.nextKey() {
 		id := r.identity()
 		r.timeline(&p)
 		if id == notesKey {
@@ -121,6 +121,20 @@ func (r *reader) snapshot(s *state) {
 	}
 }
 
+// nextKey reads up to the next key of a snapshot, and reports whether there is one.
+func (r *reader) nextKey() bool {
+	for {
+		switch kind := r.byte(); kind {
+		case snapKey, noMoreKeys:
+			return kind == snapKey
+		case snapSkippable:
+			r.skipField()
+		default:
+			r.fail("the kind of a record is %d, must be at most %d", kind, snapSkippable)
+		}
+	}
+}
+
 // leases decodes the leases and tombstones of one key into the set of rec, a record of s. It makes that set if there are any. r
 // must be behind the key's hits; leases also reads the closing noMoreLeases. After an error, which is in r.err, the set has a
 // part of them.
@@ -134,35 +148,34 @@ func (r *reader) leases(s *state, rec *record) {
 			r.fail("there are too many keys with leases")
 			return
 		}
-		l, live := r.leaseOf(kind)
+		l, dead, live := r.leaseOf(kind)
 		if r.err != nil {
 			return
 		}
 		set := s.sets.getOrCreate(rec)
-		mark, ok := set.tombstones.byRun[l.Run]
-		marked := ok && mark.granted.Nonce == l.Nonce // it was renewed or released since the state came from a disk
-		if live {
+		mark := set.tombstones.get(dead.run)
+		marked := mark != nil && mark.nonce == dead.nonce // it was renewed or released since the state came from a disk
+		if dead.read = !marked; live {
 			set.replaceRun(l).read = !marked
 		} else {
-			set.addTombstone(l).read = !marked
+			set.addTombstone(dead)
 		}
 	}
 }
 
-// leaseOf decodes a lease from a snapshot; if live is false it is a tombstone. kind is the byte before it, which the caller has
-// read. At noMoreLeases the caller must stop instead: that, like any unknown kind, sets r.err. The caller must look at r.err
-// before it uses the result.
-func (r *reader) leaseOf(kind byte) (l Lease, live bool) {
+// leaseOf decodes a lease or, if live is false, a tombstone from a snapshot. For a lease, dead is the tombstone that it would
+// leave. kind is the byte before it, which the caller has read. At noMoreLeases the caller must stop instead: that, like any
+// unknown kind, sets r.err.
+func (r *reader) leaseOf(kind byte) (l Lease, dead tombstone, live bool) {
 	switch kind {
 	case snapLease:
-		return r.lease(), true
+		l = r.lease()
 	case snapCostedLease:
-		return r.costedLease(), true
-	case snapTombstone:
-		return r.tombstone(), false
-	case snapSettledLease:
-		return r.settledLease(), false
+		l = r.costedLease()
+	case snapTombstone, snapSettledLease:
+		return l, r.tombstone(kind == snapSettledLease), false
+	default:
+		r.fail("the kind of a lease is %d, must be at most %d", kind, snapSettledLease)
 	}
-	r.fail("the kind of a lease is %d, must be at most %d", kind, snapSettledLease)
-	return l, false
+	return l, l.tombstone(), true
 }

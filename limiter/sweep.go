@@ -1,5 +1,7 @@
 package limiter
 
+import "time"
+
 // Sweep frees the memory of keys that need none any more: all their hits have left every window, and all their leases
 // have expired; a lease that was released counts until it would have expired. One call looks at no more than the
 // given places for a key (up to half of them are free), and at no more than maxSweptSlots places times the number of
@@ -37,7 +39,7 @@ const maxSweptSlots = 256
 const maxSweptLeases = 256
 
 // sweep forgets what has expired and removes the records that hold nothing. It begins at slot from: 0, or next from the last
-// call. While the partition may not be decided for, sweep keeps expired data for copyGrace longer. It looks at no more than
+// call. While the partition may not be decided for, sweep keeps expired data for longer: see sweepAsOf. It looks at no more than
 // maxSlots slots, and stops once it has forgotten maxSweptLeases leases; a key with many of them is looked at several times. It
 // locks p.mu itself.
 //
@@ -47,13 +49,10 @@ func (p *partition) sweep(now Instant, from uint32, maxSlots int) (next uint32, 
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now = p.advanceClock(now)
-	expired := now
-	if now >= p.permit {
-		expired -= Instant(copyGrace)
-	}
 	if p.doubts.active(CalendarMonth, now).exactness == 0 {
 		p.doubts, p.lastDoubt = nil, noDoubt
 	}
+	expired, lost := p.sweepAsOf(now)
 	i := from
 	for leases := 0; i < p.records.slots() && looked < maxSlots && leases < maxSweptLeases; looked++ {
 		r := p.records.at(i)
@@ -61,7 +60,7 @@ func (p *partition) sweep(now Instant, from uint32, maxSlots int) (next uint32, 
 			i++
 			continue
 		}
-		forgotten := p.expire(r, expired)
+		forgotten := p.expire(r, expired, lost)
 		leases += forgotten
 		switch {
 		case r.isEmpty() && r.leaseSet() == 0:
@@ -78,17 +77,32 @@ func (p *partition) sweep(now Instant, from uint32, maxSlots int) (next uint32, 
 	return i, looked, removed, false
 }
 
-// copyGrace is how much longer expired data is kept while this node may not decide for the partition. The
-// holder may have prolonged a lease by a change that is still on its way, or the next holder may prolong it.
-const copyGrace = MaxTTL
+// sweepAsOf returns up to which instant expired data may be forgotten, and which leases may be lost.
+//
+// Without a permit that is earlier than now: the holder may have prolonged a lease by a change that is
+// still on its way, or the next holder may prolong it. But nobody prolongs what had expired when the
+// holder last decided. So the copy of a busy partition needs no more memory than its holder.
+func (p *partition) sweepAsOf(now Instant) (expired Instant, lost lostLeases) {
+	if lost = p.lostLeases(); now < p.permit {
+		return now, lost
+	}
+	if lost.epoch == 0 {
+		lost.epoch = p.holderEpoch
+	}
+	return max(now-Instant(copyGrace), p.holderDecided-Instant(shiftError)), lost
+}
 
-// expire forgets what has expired at now of the key that r is of: its hits, and up to expireBatch leases and
-// tombstones. It returns how many leases and tombstones it forgot; a result below expireBatch means that no more have
-// expired. r stays, even if it is empty then: the caller removes it.
-func (s *state) expire(r *record, now Instant) (leases int) {
+const (
+	copyGrace  = MaxTTL      // the most by which a lease is prolonged
+	shiftError = time.Second // far more than the shifts of two changes from one holder differ
+)
+
+// expire forgets what has expired at now of the key that r is of: its hits, its tombstones and up to expireBatch leases. It
+// returns how many leases it forgot. r stays, even if it is empty then: the caller removes it.
+func (s *state) expire(r *record, now Instant, lost lostLeases) (leases int) {
 	h := s.history(r)
 	if h.expire(now); isPeriodRetention(int64(r.retention)) && s.isSuperseded(r) {
 		h.clear()
 	}
-	return s.sets.expire(r, now, s.lostLeases())
+	return s.sets.expire(r, now, lost)
 }

@@ -29,6 +29,10 @@ type Table struct {
 	smallest    atomic.Uint32 // with Displace: the smallest limit that a new key has had
 	reports     ExpectedReports
 
+	maxLeaseMemory      int64        // Config.MaxLeaseMemory
+	leaseMemory         atomic.Int64 // bytes: see leasememory.go
+	lastLeaseMemoryFull atomic.Int64 // Instant; 0: never
+
 	sweeping       sync.Mutex // guards both below: where the next sweep begins
 	sweepPartition int
 	sweepSlot      uint32

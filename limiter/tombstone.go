@@ -1,79 +1,211 @@
 package limiter
 
-// This file keeps what is left of leases that have ended, so that neither a late renewal nor another holder's state brings
+import "slices"
+
+// This file keeps what is left of leases that have ended, so that neither a late retry or renewal nor another holder's state brings
 // them back: tombstones until a lease would have expired, and after a crash notes in leaseSet.ended for longer. Without these notes
 // a lease that the new holder saw end would come back with each renewal for MaxTTL after a crash, beyond the tier's limit.
 
-// maxTombstones bounds the tombstones of one key: its runs may be short and its leases long.
+// A tombstone stands for a lease that was released, or replaced by another one of its run. A busy node
+// has millions, so it must not have pointers, which the garbage collector would scan.
+type tombstone struct {
+	run      RunHash // of a run's latest lease; an earlier one has RunHash.former
+	nonce    uint64
+	expiry   Instant // when the lease would have expired
+	returned uint32  // how many units the release gave back
+	settled  bool    // the release said what the run really cost
+	read     bool    // it came with a whole state: see Scope.OnlyNew
+}
+
+// tombstone returns the tombstone that l leaves if it ends without a settlement.
+func (l *Lease) tombstone() tombstone { return tombstone{run: l.Run, nonce: l.Nonce, expiry: l.Expiry} }
+
+// maxTombstones limits the tombstones of one key: its runs may be short and its leases long.
 const maxTombstones = 1024
 
-// rememberEnded notes in s.ended that l has ended, so that a renewal does not take it for lost in a crash. final says that l was
-// released, or replaced by another lease of its run: otherwise l has only expired. The note replaces that of the same run; a
-// final one with another nonce is kept too, by RunHash.former. expire drops all notes when no lease can be lost any more. The
-// caller removes l from its list. Nothing is recorded for the copies.
-func (s *leaseSet) rememberEnded(l Lease, final bool) {
-	if old, ok := s.ended.byRun[l.Run]; ok {
-		s.ended.remove(old)
-		if former := old.granted; old.final && former.Nonce != l.Nonce {
-			former.Run = former.Run.former(former.Nonce)
-			s.rememberEnded(former, true)
+// tombstones are those of one key. A search reads all of them, which takes under a microsecond and
+// needs no index. Pointers to them are valid until the next change.
+type tombstones struct {
+	all      []tombstone // in the order in which they were added; each run is there once
+	earliest Instant     // none expires before this instant
+}
+
+func (t *tombstones) index(run RunHash) int {
+	for i := range t.all {
+		if t.all[i].run == run {
+			return i
 		}
 	}
-	s.ended.add(Lease{Run: l.Run, Nonce: l.Nonce, Expiry: l.Expiry}).final = final
+	return -1
 }
 
-// supersede removes the lease or tombstone of l's run from the list of, which is one of s but not &s.ended. If the removed one
-// has another nonce than l, supersede keeps a tombstone of it as of a former lease, so that a late renewal cannot bring that
-// lease back once l has ended. If the list has nothing of that run, supersede does nothing. It does not add l, and records
-// nothing for the copies.
-func (s *leaseSet) supersede(of *leases, l Lease) {
-	old, ok := of.byRun[l.Run]
-	if !ok {
+// get returns the tombstone that is kept by this hash, or nil. It may have expired.
+func (t *tombstones) get(run RunHash) *tombstone {
+	if i := t.index(run); i >= 0 {
+		return &t.all[i]
+	}
+	return nil
+}
+
+// find returns the tombstone that has this nonce and is kept by run or by run.former(nonce), or nil.
+func (t *tombstones) find(run RunHash, nonce uint64) *tombstone {
+	former := run.former(nonce)
+	for i := range t.all {
+		if dead := &t.all[i]; dead.nonce == nonce && (dead.run == run || dead.run == former) {
+			return dead
+		}
+	}
+	return nil
+}
+
+// take removes and returns the tombstone that is kept by this hash.
+func (t *tombstones) take(run RunHash) (dead tombstone, ok bool) {
+	i := t.index(run)
+	if i < 0 {
+		return dead, false
+	}
+	dead = t.all[i]
+	t.all = slices.Delete(t.all, i, i+1)
+	return dead, true
+}
+
+// add adds dead, whose run must have no tombstone. At maxTombstones it drops the oldest. Dropping the
+// first to expire would let an organization's keys with long leases crowd out those with short ones.
+func (t *tombstones) add(dead tombstone) {
+	switch n := len(t.all); n {
+	case maxTombstones:
+		t.all = slices.Delete(t.all, 0, 1)
+	case cap(t.all):
+		t.shrinkOrGrow()
+	}
+	if len(t.all) == 0 || dead.expiry < t.earliest {
+		t.earliest = dead.expiry
+	}
+	t.all = append(t.all, dead)
+}
+
+// shrinkOrGrow leaves room for a quarter more tombstones. append would double the memory.
+func (t *tombstones) shrinkOrGrow() {
+	n := len(t.all)
+	t.all = append(slices.Grow([]tombstone(nil), min(n+n/4+1, maxTombstones)), t.all...)
+}
+
+// expire removes the tombstones that have expired at now, and passes each to onExpiry first.
+func (t *tombstones) expire(now Instant, onExpiry func(*tombstone)) {
+	if now < t.earliest || t.all == nil {
 		return
 	}
-	former := of.current(old)
-	of.remove(old)
-	if former.Nonce != l.Nonce {
-		former.Run = former.Run.former(former.Nonce)
-		s.keepTombstone(former).read = old.read
+	kept, earliest := t.all[:0], Instant(maxInstant)
+	for i := range t.all {
+		if dead := &t.all[i]; dead.expiry <= now {
+			onExpiry(dead)
+		} else {
+			kept, earliest = append(kept, *dead), min(earliest, dead.expiry)
+		}
+	}
+	switch t.all, t.earliest = kept, earliest; {
+	case len(kept) == 0:
+		t.all = nil
+	case len(kept) < cap(kept)/2:
+		t.shrinkOrGrow()
 	}
 }
 
-// keepTombstone adds a tombstone of a lease that has ended, in place of the one that s has by the same hash, and returns it.
-// Beyond maxTombstones, the one that expires first is dropped. That may be the new one. keepTombstone does not remove the live
-// lease, and records nothing for the copies.
-func (s *leaseSet) keepTombstone(ended Lease) *lease {
-	if old, ok := s.tombstones.byRun[ended.Run]; ok {
-		s.tombstones.remove(old)
+// extendAll lets all tombstones expire later by the given time.
+func (t *tombstones) extendAll(by Instant) {
+	for i := range t.all {
+		t.all[i].expiry = expiryOf(t.all[i].expiry, by)
 	}
-	dead := s.tombstones.add(Lease{Run: ended.Run, Nonce: ended.Nonce, Expiry: ended.Expiry, settled: ended.settled, returned: ended.returned})
-	if s.tombstones.byExpiry.n > maxTombstones {
-		s.tombstones.remove(s.tombstones.byExpiry.first())
+}
+
+// countLive returns how many tombstones expire after now.
+func (t *tombstones) countLive(now Instant) (n int) {
+	for i := range t.all {
+		if t.all[i].expiry > now {
+			n++
+		}
 	}
-	return dead
+	return n
+}
+
+// addTombstone keeps dead, and ends the lease with its run and nonce if s has that. A lease of the same
+// run with another nonce ends too if it expires earlier. It gives no units back, which state.endLease
+// does, and records nothing for the copies.
+func (s *leaseSet) addTombstone(dead tombstone) {
+	if list, l := s.leaseNamed(dead.run, dead.nonce); l != nil {
+		list.remove(l)
+	} else if list, l := s.liveOf(dead.run); l != nil && list.expiry(l) < dead.expiry {
+		s.supersedeLease(list, l, dead.nonce)
+	}
+	s.supersedeTombstone(dead.run, dead.nonce)
+	s.tombstones.add(dead)
+	s.tidy()
+}
+
+// supersedeLease removes old from its list, to make way for the lease or tombstone with this nonce.
+func (s *leaseSet) supersedeLease(list *leases, old *lease, nonce uint64) {
+	dead := list.tombstoneOf(old)
+	dead.read = old.read
+	list.remove(old)
+	s.keepAsFormer(dead, nonce)
+}
+
+// supersedeTombstone is supersedeLease for the tombstone of run, if there is one.
+func (s *leaseSet) supersedeTombstone(run RunHash, nonce uint64) {
+	if old, ok := s.tombstones.take(run); ok {
+		s.keepAsFormer(old, nonce)
+	}
+}
+
+// keepAsFormer keeps old, unless its successor has the same nonce. Otherwise a late renewal could bring
+// the old lease back once its successor has ended.
+func (s *leaseSet) keepAsFormer(old tombstone, successor uint64) {
+	if old.nonce != successor {
+		old.run = old.run.former(old.nonce)
+		s.tombstones.take(old.run)
+		s.tombstones.add(old)
+	}
 }
 
 // leaseNamed returns the live lease that a tombstone with this run and nonce ends, and the list that it is in; both are nil
 // if there is none. The tombstone may be that of a former lease: another holder may have given the run another one since.
 // The lease may have expired.
 func (s *leaseSet) leaseNamed(run RunHash, nonce uint64) (*leases, *lease) {
-	for _, of := range [...]*leases{&s.live, &s.reservations} {
-		if l := of.find(run, nonce); l != nil {
-			return of, l
+	for _, hash := range run.andFormer(nonce) {
+		if list, l := s.liveOf(hash); l != nil && l.granted.Nonce == nonce {
+			return list, l
 		}
 	}
 	return nil, nil
 }
 
-// addTombstone ends the lease with the Run and Nonce of ended, if s has it. In any case it keeps a tombstone until ended.Expiry.
-// A lease of the same run with another nonce ends too if it expires earlier; otherwise that lease stays. It gives no units back,
-// which state.endLease does, and records nothing for the copies. It returns the tombstone. The partition must be locked.
-func (s *leaseSet) addTombstone(ended Lease) *lease {
-	if of, l := s.leaseNamed(ended.Run, ended.Nonce); l != nil {
-		of.remove(l)
-	} else if of, l := s.liveOf(ended.Run); l != nil && of.expiry(l) < ended.Expiry {
-		s.supersede(of, ended)
+// An endedLease is a note in leaseSet.ended.
+type endedLease struct {
+	nonce  uint64
+	expiry Instant
+	final  bool // it was released, or replaced by another lease of its run. Otherwise it has only expired
+}
+
+// rememberEnded notes that a lease of run has ended, so that a renewal does not take it for lost in a crash. The note replaces
+// that of the same run, but a final one with another nonce is kept too, by RunHash.former. expire drops all notes when no lease
+// can be lost any more. Nothing is recorded for the copies.
+func (s *leaseSet) rememberEnded(run RunHash, note endedLease) {
+	if old, ok := s.ended[run]; ok && old.final && old.nonce != note.nonce {
+		delete(s.ended, run)
+		s.rememberEnded(run.former(old.nonce), old)
 	}
-	s.supersede(&s.tombstones, ended)
-	return s.keepTombstone(ended)
+	if s.ended == nil {
+		s.ended = make(map[RunHash]endedLease)
+	}
+	s.ended[run] = note
+}
+
+// findEnded returns the note about a lease, and the hash by which it is kept.
+func (s *leaseSet) findEnded(run RunHash, nonce uint64) (hash RunHash, note endedLease, ok bool) {
+	for _, hash := range run.andFormer(nonce) {
+		if note, ok := s.ended[hash]; ok && note.nonce == nonce {
+			return hash, note, true
+		}
+	}
+	return hash, note, false
 }

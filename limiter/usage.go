@@ -14,7 +14,7 @@ func (t *Table) LastFull() (at Instant, ever bool) {
 }
 
 // Memory returns how many bytes the table has taken from the system for keys and their histories, and how many of
-// them are in pages that partitions use. Leases are not included. It locks no partition.
+// them are in pages that partitions use. [Table.LeaseMemory] has the leases. It locks no partition.
 func (t *Table) Memory() (taken, used int64) {
 	records, recordsUsed := t.records.memory()
 	chunks, chunksUsed := t.chunks.memory()
