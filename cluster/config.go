@@ -45,6 +45,9 @@ type Config struct {
 	Version  string                 // of the program, for operators; may be empty
 	MaxKeys  int
 	WhenFull limiter.WhenFull
+	// MaxLeaseMemory is that of limiter.Config.
+	MaxLeaseMemory int64
+
 	Log      *slog.Logger                       // nil: slog.Default()
 	Problems func() []string                    // returns what is wrong with this node, for operators, a sentence each; nil: nothing
 	Notes    func() []string                    // returns what operators should know about it though it may be meant; nil: nothing

@@ -100,7 +100,7 @@ func Start(c Config) (_ *Node, err error) {
 		n.routes[i].Store(&route{})
 	}
 	n.table, err = limiter.NewTable(limiter.Config{
-		Partitions: c.Partitions, MaxKeys: c.MaxKeys, WhenFull: c.WhenFull,
+		Partitions: c.Partitions, MaxKeys: c.MaxKeys, WhenFull: c.WhenFull, MaxLeaseMemory: c.MaxLeaseMemory,
 		LargestLimit: c.Rules.LargestLimit, Shared: true, MaxBehind: maxBehind, Wake: n.changed.raise,
 		Tier: func(ref string) *limiter.Tier { return n.rules.Load().Tier(ref) },
 	})

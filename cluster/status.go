@@ -153,6 +153,10 @@ func (n *Node) problems() (all []string) {
 	if at, ever := n.table.LastFull(); n.table.Keys() >= n.MaxKeys || ever && n.Clock().Sub(at) < fullFor {
 		all = append(all, fmt.Sprintf(diagnosis.KeyTableFull+"%s (%d keys including replicas, --max-keys is %d)", whenFull(n.WhenFull), n.table.Keys(), n.MaxKeys))
 	}
+	if at, ever := n.table.LastLeaseMemoryFull(); ever && n.Clock().Sub(at) < fullFor {
+		all = append(all, fmt.Sprintf(diagnosis.LeaseMemoryUsedUp+", so new runs are denied (%d MiB including replicas, --max-lease-mib is %d)",
+			n.table.LeaseMemory()>>20, n.MaxLeaseMemory>>20))
+	}
 	all = append(all, n.diskProblems()...)
 	if n.hasJoined() { // else it is refused: see Refusal
 		if err := n.gossip.Unread(); err != nil {

@@ -17,6 +17,9 @@ const (
 	tombstoneBytes = int(unsafe.Sizeof(tombstone{}))
 )
 
+// MaxLeaseMemory returns Config.MaxLeaseMemory.
+func (t *Table) MaxLeaseMemory() int64 { return t.maxLeaseMemory }
+
 // LeaseMemory returns about how many bytes of Go's heap the table's leases and tombstones take.
 func (t *Table) LeaseMemory() int64 { return t.leaseMemory.Load() }
 

@@ -48,8 +48,10 @@ type Config struct {
 	MaxKeys    int    // required: how many keys can have a history or leases at the same time
 	// MaxCachedKeys lowers the capacity of the cache of key lookups, which is MaxKeys but at least a million. 0: it stays.
 	MaxCachedKeys int
-	WhenFull      limiter.WhenFull // what happens to new keys when there are MaxKeys
-	Log           *slog.Logger     // nil: slog.Default
+	// MaxLeaseMemory limits the bytes that leases and finished runs take: see limiter.Config. 0: no limit.
+	MaxLeaseMemory int64
+	WhenFull       limiter.WhenFull // what happens to new keys when there are MaxKeys
+	Log            *slog.Logger     // nil: slog.Default
 	// Trace says where to send the spans of traced calls. Its Log is ignored, and in a cluster also its Node and Version, as
 	// the node has its own. nil: calls are not traced.
 	Trace *trace.Config
@@ -214,7 +216,7 @@ func (c *Config) complete() (limiter.Secrets, error) {
 func (n *Node) beginAlone(c *Config) (err error) {
 	n.table, err = limiter.NewTable(limiter.Config{
 		Partitions: Partitions, MaxKeys: c.MaxKeys, WhenFull: c.WhenFull, LargestLimit: c.Policy.LargestLimit(),
-		Tier: func(ref string) *limiter.Tier { return n.decider.Tier(ref) },
+		MaxLeaseMemory: c.MaxLeaseMemory, Tier: func(ref string) *limiter.Tier { return n.decider.Tier(ref) },
 	})
 	if err != nil {
 		return err
@@ -243,6 +245,7 @@ func (n *Node) join(c *Config, secrets limiter.Secrets) (err error) {
 	of := *c.Cluster
 	of.Join, of.Network = seeds(of.Join), c.network
 	of.Partitions, of.MaxKeys, of.WhenFull, of.Log = c.partitions, c.MaxKeys, c.WhenFull, c.Log
+	of.MaxLeaseMemory = c.MaxLeaseMemory
 	of.GRPC = advertised(n.grpcLis.Addr(), of.Advertise)
 	if n.adminLis != nil {
 		of.Admin = advertised(n.adminLis.Addr(), of.Advertise)

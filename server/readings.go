@@ -13,6 +13,7 @@ import (
 func (n *Node) readings() metrics.Readings {
 	r := metrics.Readings{Keys: n.table.Keys(), Reloads: n.guards.reloads(), Expiry: n.guards.expiry(), Refusals: n.guards.refusals()}
 	r.TableTaken, r.TableUsed = n.table.Memory()
+	r.LeaseMemory, r.MaxLeaseMemory = n.table.LeaseMemory(), n.table.MaxLeaseMemory()
 	now, _ := n.clock()
 	lastFull, ever := n.table.LastFull()
 	r.TableFull, r.Displaced = ever && now.Sub(lastFull) < time.Minute, n.table.Displaced()

@@ -28,7 +28,7 @@ func sweepStep(keys, maxKeys int) int {
 }
 
 // sweep removes idle keys from the table, and updates n.topKeys, n.requests and n.overload. It blocks until ctx ends.
-// maxKeys is the capacity of the table: the sweep is faster when that is almost reached.
+// maxKeys is the capacity of the table: the sweep is faster when that, or the limit of lease memory, is almost reached.
 func (n *Node) sweep(ctx context.Context, maxKeys int) {
 	ticker := time.NewTicker(sweepEvery)
 	defer ticker.Stop()
@@ -44,7 +44,11 @@ func (n *Node) sweep(ctx context.Context, maxKeys int) {
 			n.topKeys.Tick(wall)
 			n.requests.Tick(wall)
 			n.overload.observe(n.rejectedCalls(), now)
-			n.table.Sweep(now, sweepStep(n.table.Keys(), maxKeys))
+			step := sweepStep(n.table.Keys(), maxKeys)
+			if limit := n.table.MaxLeaseMemory(); limit > 0 && n.table.LeaseMemory() > limit-limit/10 {
+				step = sweepKeys
+			}
+			n.table.Sweep(now, step)
 		}
 	}
 }

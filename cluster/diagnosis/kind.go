@@ -22,6 +22,7 @@ const (
 	CountsMissing         // counts were lost, so some keys may exceed their limits
 	LimitsHalved          // counts were lost, and --when-lost has halved the limits of those keys
 	Overloaded            // the node rejects calls for lack of CPU time
+	LeaseMemoryFull       // new runs are denied
 )
 
 // Nodes begin their problems and notes with these texts, so that KindOf recognizes them.
@@ -33,6 +34,8 @@ const (
 	CountsUnsaved  = "counts have not been saved to disk"
 	NodeOverloaded = "the node is overloaded"
 	SeedsUnreached = "the node could not reach any other node in --join"
+
+	LeaseMemoryUsedUp = "the memory for leases is full"
 )
 
 // Notes about lost counts contain one of these texts.
@@ -60,6 +63,8 @@ func KindOf(text string) Kind {
 		return TableDenies
 	case begins(KeyTableFull):
 		return TableFull
+	case begins(LeaseMemoryUsedUp):
+		return LeaseMemoryFull
 	case begins(SeedsUnreached):
 		return NoSeedReached
 	case begins(NodeOverloaded):

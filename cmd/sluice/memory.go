@@ -18,6 +18,13 @@ const (
 	cachedKeyBytes = 600 // a looked-up key takes up to 300 bytes of Go's heap, which doubles between collections
 )
 
+// Values of --max-lease-mib.
+const (
+	defaultLeaseMiB = 4096
+	minLeaseMiB     = 16 // the lowest that is chosen, however little memory there is
+	maxLeaseMiB     = 1 << 20
+)
+
 // A memoryLimit is how many bytes of memory this process may take.
 type memoryLimit struct {
 	bytes uint64
@@ -64,12 +71,22 @@ func (f *serveFlags) fitMemory(given bool, limits []memoryLimit, log *slog.Logge
 }
 
 // cachedKeysThatFit returns for how many looked-up keys the lowest of limits has room, next to a full
-// table of maxKeys keys. The cache gets at most the half of the memory that is not meant for the table.
+// table of maxKeys keys.
 func cachedKeysThatFit(maxKeys int, limits []memoryLimit) int {
+	return int(min(max(heapRoom(maxKeys, limits)/cachedKeyBytes, minKeys), math.MaxInt32))
+}
+
+// leaseMiBThatFit returns the default of --max-lease-mib. Leases are in Go's heap, which doubles between collections.
+func leaseMiBThatFit(maxKeys int, limits []memoryLimit) int {
+	return int(min(max(heapRoom(maxKeys, limits)/2>>20, minLeaseMiB), defaultLeaseMiB))
+}
+
+// heapRoom returns how many bytes the lowest of limits leaves next to a full table of maxKeys keys, but
+// at most the half of the memory that is not meant for the table.
+func heapRoom(maxKeys int, limits []memoryLimit) uint64 {
 	room := max(lowestLimit(limits).bytes, baseBytes) - baseBytes
 	table := min(uint64(max(maxKeys, 0))*keyBytes, room)
-	fit := min(room-table, room-room/keysShare) / cachedKeyBytes
-	return int(min(max(fit, minKeys), math.MaxInt32))
+	return min(room-table, room-room/keysShare)
 }
 
 // lowestLimit returns the lowest of limits, or one that allows everything if there are none.

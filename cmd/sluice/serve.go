@@ -32,7 +32,7 @@ type serveFlags struct {
 	httpFields                          bool
 	envoyRateLimit, envoyAuthz          bool
 	envoyConfig                         string
-	maxKeys, maxCachedKeys              int
+	maxKeys, maxCachedKeys, maxLeaseMiB int
 	traceEndpoint                       string
 	logs                                logFlags
 	ports                               portFlags
@@ -122,6 +122,9 @@ func (f *serveFlags) serve(cmd *cobra.Command, log *slog.Logger, hangups <-chan 
 	limits := memoryLimits()
 	f.fitMemory(cmd.Flags().Changed("max-keys"), limits, log)
 	f.maxCachedKeys = cachedKeysThatFit(f.maxKeys, limits)
+	if !cmd.Flags().Changed("max-lease-mib") {
+		f.maxLeaseMiB = leaseMiBThatFit(f.maxKeys, limits)
+	}
 	config, err := f.config(log)
 	if err != nil {
 		return err
@@ -159,6 +162,7 @@ func (f *serveFlags) add(to *pflag.FlagSet) {
 	to.StringVar(&f.policyFile, "policy", "", "policy `file`, which defines the tiers and assigns keys to them")
 	to.StringVar(&f.keyFile, "key-file", "", "`file` with the cluster secret, at least 16 bytes")
 	to.IntVar(&f.maxKeys, "max-keys", 10_000_000, "size of the key table, including replicas, up to 100,000,000. Each key uses about 100 bytes. The default is lowered to fit the available memory")
+	to.IntVar(&f.maxLeaseMiB, "max-lease-mib", defaultLeaseMiB, "memory for leases and finished runs in `MiB`, including replicas. At this limit, new runs are denied. The default is lowered to fit the available memory")
 	to.StringVar(&f.whenFull, "when-full", "closed", "how to treat new keys when the key table is full: open (allow without counting), displace (evict a key with very little usage) or closed (deny)")
 
 	to.StringVar(&f.traceEndpoint, "trace-endpoint", "", "`address` of an OpenTelemetry collector (OTLP over gRPC): host:port, or https://host:port for TLS. Only calls with a sampled traceparent are traced (default $OTEL_EXPORTER_OTLP_ENDPOINT)")
@@ -202,7 +206,10 @@ func (f *serveFlags) config(log *slog.Logger) (c server.Config, err error) {
 	c = server.Config{
 		GRPC: f.grpc, HTTP: f.http, HTTPTokenFile: f.httpTokenFile, HTTPFields: f.httpFields, EnvoyRateLimit: f.envoyRateLimit, EnvoyAuthz: f.envoyAuthz,
 		EnvoyConfig: f.envoyConfig, Admin: f.admin, PolicyFile: f.policyFile, MaxKeys: f.maxKeys, Log: log, Ports: f.ports.ports(),
-		Healthcheck: f.healthcheck, Metrics: f.metrics, MaxCachedKeys: f.maxCachedKeys,
+		Healthcheck: f.healthcheck, Metrics: f.metrics, MaxCachedKeys: f.maxCachedKeys, MaxLeaseMemory: int64(f.maxLeaseMiB) << 20,
+	}
+	if f.maxLeaseMiB < 1 || f.maxLeaseMiB > maxLeaseMiB {
+		return c, fmt.Errorf("--max-lease-mib: is %d, must be from 1 to %d", f.maxLeaseMiB, maxLeaseMiB)
 	}
 	if f.maxKeys < 1 || f.maxKeys > limiter.MaxKeys {
 		return c, fmt.Errorf("--max-keys: is %d, must be from 1 to %d", f.maxKeys, limiter.MaxKeys)

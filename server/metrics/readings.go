@@ -17,6 +17,9 @@ type Readings struct {
 	TableFull  bool   // a new key found no room within the last minute
 	Displaced  uint64 // keys that made room for new ones
 
+	LeaseMemory    int64 // bytes of leases and finished runs, including copies for other nodes
+	MaxLeaseMemory int64 // their limit; 0: none
+
 	Members    int // members in the node's view, including itself
 	Partitions []State
 	CopyLag    time.Duration // age of the oldest change that a copy lacks
@@ -92,6 +95,8 @@ var (
 	leasesDesc     = desc("sluice_leases_in_use", "Active leases in the partitions that this node holds. Sum over all nodes to get the cluster's total.")
 	tableTakenDesc = desc("sluice_table_bytes", "Memory allocated to the key table. The table reuses this memory and never releases it.")
 	tableUsedDesc  = desc("sluice_table_used_bytes", "Memory in the pages of the key table that currently contain keys.")
+	leaseBytesDesc = desc("sluice_lease_bytes", "Memory used by leases and by the records of finished runs, including replicas for other nodes.")
+	leaseLimitDesc = desc("sluice_lease_limit_bytes", "The value of sluice_lease_bytes at which this node denies new runs (--max-lease-mib).")
 	tableFullDesc  = desc("sluice_table_full", "1 if the key table had no room for a new key within the last minute, otherwise 0.")
 	displacedDesc  = desc("sluice_displaced_keys_total", "Keys evicted from the full key table to make room for new keys (--when-full=displace).")
 	membersDesc    = desc("sluice_members", "Nodes in the cluster as this node sees it, including this node.")
@@ -152,6 +157,8 @@ func (r *Readings) collect(to chan<- prometheus.Metric) {
 	gauge(leasesDesc, float64(r.Leases))
 	gauge(tableTakenDesc, float64(r.TableTaken))
 	gauge(tableUsedDesc, float64(r.TableUsed))
+	gauge(leaseBytesDesc, float64(r.LeaseMemory))
+	gauge(leaseLimitDesc, float64(r.MaxLeaseMemory))
 	gauge(tableFullDesc, oneIf(r.TableFull))
 	to <- counter(displacedDesc, r.Displaced)
 	gauge(membersDesc, float64(r.Members))
