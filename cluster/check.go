@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 
 	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/cluster/peer"
@@ -52,7 +51,8 @@ func (n *Node) CheckMeters(check limiter.KeyCheck, meters limiter.Meters, now li
 
 // Ask returns the answers to calls, in their order. Each is decided by the node that holds its partition: this one or another.
 // Ask blocks until all are answered, which takes until a moment after the last deadline at most: slowestRetry, or a tick if an
-// answer waits for the copies. The caller sets each call's Key, Deadline, and Tier or Of. An answer that is Undecided (nothing
+// answer waits for the copies. The caller sets each call's Key, Deadline, and Tier or Of, and must
+// not use the calls until Ask returns. Ask keeps no reference to them. An answer that is Undecided (nothing
 // was counted) or Unknown (it may have been) is final: Ask has retried already. Once ctx has ended, calls that are neither
 // decided nor forwarded yet are answered as Undecided.
 func (n *Node) Ask(ctx context.Context, calls []*peer.Call) []peer.Answer {
@@ -63,15 +63,9 @@ func (n *Node) Ask(ctx context.Context, calls []*peer.Call) []peer.Answer {
 
 // askOnce is Ask, but returns provisional denials as they are.
 func (n *Node) askOnce(ctx context.Context, calls []*peer.Call) []peer.Answer {
-	answers := make([]peer.Answer, len(calls))
-	var all sync.WaitGroup
-	all.Add(len(calls))
-	n.decide(ctx, calls, func(i int, a peer.Answer) {
-		answers[i] = a
-		all.Done()
-	})
-	all.Wait()
-	return answers
+	r := n.newAwaitedRequest(ctx, calls, nil)
+	r.decide()
+	return r.wait()
 }
 
 // Decide decides calls that another node has forwarded, or forwards them once more. It waits for their turn at the Gate, but not
@@ -92,64 +86,56 @@ func (h *handler) Decide(ctx context.Context, calls []*peer.Call, answer func(i 
 			untraced(i, a)
 		}
 	}
-	n.decide(ctx, calls, answer)
+	r := &request{node: n, ctx: ctx, calls: calls, respond: answer}
+	r.decide()
 }
 
 // decide has each call decided, here or by its holder. It blocks until the calls have their turn at the Gate, but not for
-// answers: it calls answer once for each call, from any goroutine, before or after it returns. i is the index in calls, which
-// must not change until all are answered. A node that sees too few members, or has just woken from a pause, answers Undecided at
-// once. The caller must not hold n.mu.
-func (n *Node) decide(ctx context.Context, calls []*peer.Call, answer func(i int, a peer.Answer)) {
-	now := n.Clock()
+// answers. A node that sees too few members, or has just woken from a pause, answers Undecided at once. The caller must not
+// hold Node.mu.
+func (r *request) decide() {
+	n, now := r.node, r.node.Clock()
 	refuses := n.refusing.Load() || n.pauses.refusing(now)
-	r := &request{node: n, ctx: ctx, calls: calls, answer: answer}
-	pending := make([]int, 0, len(calls))
-	for i, c := range calls {
+	pending := slices.Grow(r.few[:0], len(r.calls))
+	for i, c := range r.calls {
 		switch {
 		case refuses || int(c.Key.Partition) >= n.Partitions:
-			answer(i, peer.Answer{Undecided: true})
+			r.answer(i, peer.Answer{Undecided: true})
 		case n.arrivedTooLate(c, now):
 			n.counts.refused.Add(1)
-			answer(i, peer.Answer{Err: ErrOverloaded})
+			r.answer(i, peer.Answer{Err: ErrOverloaded})
 		default:
 			pending = append(pending, i)
 		}
 	}
 	changed := n.routesChanged.Load()
-	if waiting := r.tryInTurn(pending); len(waiting) > 0 {
+	if waiting := r.tryInTurn(pending, now); len(waiting) > 0 {
 		n.counts.waited.Add(uint64(len(waiting)))
 		r.tryLater(changed, waiting...)
 	}
 }
 
-// A request is a set of calls that were made together. Each is named by its index in calls.
-type request struct {
-	node    *Node
-	ctx     context.Context
-	calls   []*peer.Call
-	answer  func(i int, a peer.Answer) // to be called once for each call
-	retries retries
-}
-
 // try answers or forwards each call in pending, which has indexes in r.calls. It returns those for which it can do neither yet:
-// the caller must pass them to tryLater. It waits for no other node. The caller must not hold Node.mu.
-func (r *request) try(pending []int) (waiting []int) {
+// the caller must pass them to tryLater. It waits for no other node. The caller must not hold Node.mu, and must not change
+// pending afterwards.
+func (r *request) try(pending []int, now limiter.Instant) (waiting []int) {
 	type share struct {
 		holder string
 		calls  []int
 	}
 	forward := make([]share, 0, 4) // a map would be the largest allocation of a forwarded call
-	now := r.node.Clock()
-	for _, i := range r.decideGroups(pending) {
+	pending = r.decideGroups(pending)
+	for j, i := range pending {
 		switch next, holder := r.take(i, now); next {
 		case wait:
 			waiting = append(waiting, i)
 		case toHolder:
 			at := slices.IndexFunc(forward, func(s share) bool { return s.holder == holder })
 			if at < 0 {
-				at, forward = len(forward), append(forward, share{holder: holder})
+				forward = append(forward, share{holder, pending[j : j+1 : j+1]})
+			} else {
+				forward[at].calls = append(forward[at].calls, i)
 			}
-			forward[at].calls = append(forward[at].calls, i)
 		}
 	}
 	for _, s := range forward {
@@ -191,7 +177,7 @@ func (r *request) take(i int, now limiter.Instant) (next step, holder string) {
 	case now >= c.Deadline || r.ctx.Err() != nil:
 		r.answer(i, peer.Answer{Undecided: true, Holder: route.Holder})
 		return answered, ""
-	case route.permitted && r.decideHere(i) || r.repeatDenial(i, route):
+	case route.permitted && r.decideHere(i, route, now) || r.repeatDenial(i, route, now):
 		return answered, ""
 	case route.Held && (c.Hops > 0 || !n.unheard.Load()):
 		return wait, ""
@@ -207,26 +193,28 @@ func (r *request) take(i int, now limiter.Instant) (next step, holder string) {
 }
 
 // decideHere has this node's table decide r.calls[i], and answers it: now, or later if the answer must wait for the copies. It
-// returns false, with nothing counted or answered, if the table may not decide for the partition. The caller must not hold
-// Node.mu.
-func (r *request) decideHere(i int) bool {
-	n, c, now := r.node, r.calls[i], r.node.Clock()
+// returns false, with nothing counted or answered, if the table may not decide for the partition. route is that of the call's
+// partition. The caller must not hold Node.mu.
+func (r *request) decideHere(i int, route *route, now limiter.Instant) bool {
+	n, c := r.node, r.calls[i]
 	var a peer.Answer
 	tier := n.tier(c)
 	decided := decideCall(n.table, c, tier, now, &a) || n.catchUp(c.Key.Partition) && decideCall(n.table, c, tier, n.Clock(), &a)
 	if decided {
-		r.answerDecided(i, &a, now)
+		r.answerDecided(i, &a, route, now)
 	}
 	return decided
 }
 
 // answerDecided gives r.calls[i] the answer a, which this node's table decided at the instant at or
-// later. It does not block. The answer waits for the copies if it needs them, or if its permit has
-// expired: only they can tell that no other node has decided since.
-func (r *request) answerDecided(i int, a *peer.Answer, at limiter.Instant) {
-	n := r.node
-	n.trackReports(r.calls[i], a, at)
-	if n.needsCopies(r.calls[i], a) || a.Err == nil && n.Clock() >= max(a.Decision.Permit, a.Grant.Permit) {
+// later. route is what the partition had before that. answerDecided does not block. The answer waits for
+// the copies if it needs them, or if its permit has expired: only they can tell that no other node has
+// decided since.
+func (r *request) answerDecided(i int, a *peer.Answer, route *route, at limiter.Instant) {
+	n, c := r.node, r.calls[i]
+	n.trackReports(c, a, at)
+	waits := n.needsCopies(c, a) || a.Err == nil && n.Clock() >= max(a.Decision.Permit, a.Grant.Permit)
+	if waits && !n.stillHoldsWithoutCopy(c.Key.Partition, route) {
 		r.answerOnceCopied(i, *a, at)
 		return
 	}
@@ -243,15 +231,11 @@ func (r *request) forward(to, holder string, group []int) {
 	if len(group) >= TurnCalls && n.busy.refuses(to, sent) {
 		group = r.refuseChecks(group)
 	}
-	calls, copies := make([]*peer.Call, len(group)), make([]peer.Call, len(group))
-	for j, i := range group {
-		copies[j] = *r.calls[i]
-		copies[j].Hops++
-		calls[j] = &copies[j]
-	}
+	calls := r.beginHop(group)
 	spans := n.traceForward(calls, to)
 	n.transport.Forward(r.ctx, to, calls, func(j int, a peer.Answer) {
 		i := group[j]
+		calls[j].Hops--
 		if errors.Is(a.Err, ErrOverloaded) {
 			n.busy.note(to, n.Clock())
 		}
@@ -259,7 +243,7 @@ func (r *request) forward(to, holder string, group []int) {
 		a.Forwarded = true
 		spans.end(j, a)
 		n.counts.forwarded(&a)
-		if !a.Undecided || calls[j].Hops > 1 {
+		if !a.Undecided || calls[j].Hops > 0 {
 			n.denials.note(calls[j], &a, sent, n.Clock(), to == holder)
 			r.answer(i, a)
 			return
@@ -269,4 +253,21 @@ func (r *request) forward(to, holder string, group []int) {
 		}
 		r.tryLater(n.routesChanged.Load(), i)
 	})
+}
+
+// beginHop returns the calls of group, each with one more in Hops. The caller subtracts that when the
+// call comes back. Traced calls are copies, because traceForward changes them.
+func (r *request) beginHop(group []int) []*peer.Call {
+	if len(group) == 1 && r.calls[group[0]].Trace == nil {
+		r.calls[group[0]].Hops++
+		return r.calls[group[0]:][:1]
+	}
+	calls := make([]*peer.Call, len(group))
+	for j, i := range group {
+		if calls[j] = r.calls[i]; calls[j].Trace != nil {
+			calls[j] = new(*calls[j])
+		}
+		calls[j].Hops++
+	}
+	return calls
 }

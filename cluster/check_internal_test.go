@@ -82,7 +82,8 @@ func TestASlowCallDelaysNoOther(t *testing.T) {
 		}
 		first, second := make(chan peer.Answer, 1), make(chan peer.Answer, 1)
 		ctx, cancel := context.WithCancel(t.Context())
-		n.decide(ctx, calls, func(i int, a peer.Answer) { [2]chan peer.Answer{first, second}[i] <- a })
+		r := &request{node: n, ctx: ctx, calls: calls, respond: func(i int, a peer.Answer) { [2]chan peer.Answer{first, second}[i] <- a }}
+		r.decide()
 		if a := <-first; a.Undecided || !a.Decision.Allowed {
 			t.Errorf("it was answered only after the slow one: %+v", a)
 		}

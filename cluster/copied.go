@@ -29,6 +29,17 @@ func (n *Node) needsCopies(c *peer.Call, a *peer.Answer) bool {
 	return true
 }
 
+// stillHoldsWithoutCopy reports whether a decision that this node has just made for p has no copy to wait
+// for. before is the route that p had before the decision. It gives the result that a copyWaiter would
+// get, without the two goroutine switches.
+func (n *Node) stillHoldsWithoutCopy(p limiter.PartitionID, before *route) bool {
+	if !before.uncopied {
+		return false
+	}
+	until, _ := n.table.PermitOf(p)
+	return n.route(p) == before && n.Clock() < until
+}
+
 // A copyWaiter is such an answer, to one call of a request.
 type copyWaiter struct {
 	*request
@@ -84,16 +95,11 @@ func (r *request) answerOnceCopied(i int, a peer.Answer, at limiter.Instant) {
 // awaitCopies is answerOnceCopied for all calls, and blocks. It replaces the answers that can't be
 // confirmed with Unknown.
 func (n *Node) awaitCopies(ctx context.Context, calls []*peer.Call, answers []peer.Answer, at limiter.Instant) {
-	var copied sync.WaitGroup
-	copied.Add(len(calls))
-	r := &request{node: n, ctx: ctx, calls: calls, answer: func(i int, a peer.Answer) {
-		answers[i] = a
-		copied.Done()
-	}}
+	r := n.newAwaitedRequest(ctx, calls, answers)
 	for i, a := range answers {
 		r.answerOnceCopied(i, a, at)
 	}
-	copied.Wait()
+	r.wait()
 }
 
 // Confirm reports whether this node's decisions for the partitions, made at or after the instant

@@ -19,7 +19,7 @@ func TestADecisionAfterItsPermit(t *testing.T) {
 				for !n.route(key.Partition).Held {
 					key.Partition++
 				}
-				decided := n.Clock()
+				decided, route := n.Clock(), n.route(key.Partition)
 				d := n.Check(key, l.tier, 1, decided)
 				if !d.Allowed {
 					t.Fatalf("the holder decides %+v", d)
@@ -39,9 +39,9 @@ func TestADecisionAfterItsPermit(t *testing.T) {
 				answers := make(chan peer.Answer, 1)
 				r := &request{
 					node: n, ctx: t.Context(), calls: []*peer.Call{{Kind: peer.Check, Key: key, Cost: 1, Deadline: deadline}},
-					answer: func(_ int, a peer.Answer) { answers <- a },
+					respond: func(_ int, a peer.Answer) { answers <- a },
 				}
-				r.answerDecided(0, &peer.Answer{Decision: d}, decided)
+				r.answerDecided(0, &peer.Answer{Decision: d}, route, decided)
 				if a := <-answers; a.Unknown != replaced || a.Decision.Allowed == replaced {
 					t.Errorf("the answer is %+v", a)
 				}

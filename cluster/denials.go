@@ -140,11 +140,11 @@ func shorten(d *limiter.Decision, passed time.Duration) {
 // repeatDenial answers a check with a denial that its holder gave lately and would repeat. It returns false if none is known, or
 // if this node holds the partition itself. i is the check's index in r.calls, and route that of its partition. After false the
 // call is still to be answered.
-func (r *request) repeatDenial(i int, route *route) bool {
+func (r *request) repeatDenial(i int, route *route, now limiter.Instant) bool {
 	if route.Held {
 		return false
 	}
-	a, known := r.node.denials.find(r.calls[i], r.node.Clock())
+	a, known := r.node.denials.find(r.calls[i], now)
 	if known {
 		r.answer(i, a)
 	}

@@ -36,10 +36,10 @@ func (n *Node) SetGate(g Gate) { n.gate.Store(&g) }
 // Checks that the node has no time for are answered with ErrOverloaded. Calls about leases are not, as they are few, and
 // releasing a lease lets others in. pending and waiting are indexes in r.calls; the caller must pass waiting to tryLater. Without
 // a Gate, or with fewer than TurnCalls calls, it needs no turn.
-func (r *request) tryInTurn(pending []int) (waiting []int) {
+func (r *request) tryInTurn(pending []int, now limiter.Instant) (waiting []int) {
 	gate := r.node.gate.Load()
 	if gate == nil || len(pending) < TurnCalls {
-		return r.try(pending)
+		return r.try(pending, now)
 	}
 	var deadline limiter.Instant
 	for _, i := range pending {
@@ -47,16 +47,16 @@ func (r *request) tryInTurn(pending []int) (waiting []int) {
 	}
 	turn := (*gate).Enter(len(pending), deadline)
 	if turn == nil {
-		return r.try(r.refuseChecks(pending))
+		return r.try(r.refuseChecks(pending), r.node.Clock())
 	}
 	defer turn.Leave()
 	for len(pending) > TurnCalls {
-		now := r.endOfGroup(pending, TurnCalls)
-		waiting = append(waiting, r.try(pending[:now])...)
-		pending = pending[now:]
+		end := r.endOfGroup(pending, TurnCalls)
+		waiting = append(waiting, r.try(pending[:end], r.node.Clock())...)
+		pending = pending[end:]
 		turn.Share()
 	}
-	return append(waiting, r.try(pending)...)
+	return append(waiting, r.try(pending, r.node.Clock())...)
 }
 
 // arrivedTooLate reports whether a forwarded call was delayed so long that its answer would probably

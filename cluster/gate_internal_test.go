@@ -136,12 +136,13 @@ func TestTheNodeThatRefusesCountsAsOverloaded(t *testing.T) {
 			n.transport.SetPeers([]peer.Address{at})
 			testwait.Until(t, "they are connected", func() bool { return n.transport.UnreachableFor("via") == 0 })
 			answers := make(chan peer.Answer, TurnCalls)
-			r := &request{
-				node: n, ctx: t.Context(), answer: func(_ int, a peer.Answer) { answers <- a },
-				calls: []*peer.Call{{Kind: peer.Check, Deadline: n.Clock().Add(time.Minute)}},
+			r := &request{node: n, ctx: t.Context(), respond: func(_ int, a peer.Answer) { answers <- a }}
+			var all []int
+			for i := range TurnCalls {
+				all, r.calls = append(all, i), append(r.calls, &peer.Call{Kind: peer.Check, Deadline: n.Clock().Add(time.Minute)})
 			}
 			for range 2 {
-				r.forward("via", holder, make([]int, TurnCalls))
+				r.forward("via", holder, all)
 				for range TurnCalls {
 					if a := <-answers; !errors.Is(a.Err, ErrOverloaded) {
 						t.Fatalf("got %+v", a)

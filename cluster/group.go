@@ -62,14 +62,16 @@ func (r *request) decideGroup(group []int) (others []int) {
 	n, now := r.node, r.node.Clock()
 	var here []int
 	var calls []*peer.Call
+	var routes []*route
 	for _, i := range group {
 		c := r.calls[i]
 		c.Of = n.tier(c)
-		if c.Kind != peer.Acquire || c.Of == nil || !n.route(c.Key.Partition).permitted || now >= c.Deadline || r.ctx.Err() != nil {
+		route := n.route(c.Key.Partition)
+		if c.Kind != peer.Acquire || c.Of == nil || !route.permitted || now >= c.Deadline || r.ctx.Err() != nil {
 			others = append(others, i)
 			continue
 		}
-		here, calls = append(here, i), append(calls, c)
+		here, calls, routes = append(here, i), append(calls, c), append(routes, route)
 	}
 	if len(here) == 0 || len(here) == 1 && !calls[0].Peek { // one alone costs less
 		return group
@@ -79,7 +81,7 @@ func (r *request) decideGroup(group []int) (others []int) {
 		return group
 	}
 	for j := range answers {
-		r.answerDecided(here[j], &answers[j], now)
+		r.answerDecided(here[j], &answers[j], routes[j], now)
 	}
 	return others
 }

@@ -53,7 +53,7 @@ func (r *request) retry(changed *chan struct{}, delay time.Duration) {
 	s.waiting, s.pausing = nil, false
 	s.mu.Unlock()
 	changed = n.routesChanged.Load()
-	if waiting := r.try(calls); len(waiting) > 0 {
+	if waiting := r.try(calls, n.Clock()); len(waiting) > 0 {
 		r.tryLater(changed, waiting...)
 	}
 }

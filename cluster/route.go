@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"math"
+
 	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/limiter"
 )
@@ -12,6 +14,7 @@ type route struct {
 	Held      bool                 // by this node
 	Gen       ownership.Generation // of the holder
 	permitted bool                 // Held, with a permit when the route was published. The table knows whether that has expired
+	uncopied  bool                 // Held, without a registered copy
 	since     limiter.Instant      // when Holder last changed; 0: never
 }
 
@@ -29,6 +32,7 @@ func (n *Node) announceRoutes() {
 func (n *Node) publishLocked(p limiter.PartitionID) (changed bool) {
 	old, r, now := n.route(p), n.machine.Route(p), n.Clock()
 	next := route{Holder: r.Holder, Held: r.Held, Gen: r.Gen, permitted: r.Held && r.Until > now, since: old.since}
+	next.uncopied = r.Held && r.Replicated == math.MaxUint64
 	if next == *old {
 		return false
 	}

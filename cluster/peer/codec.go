@@ -27,6 +27,9 @@ func newCodec() codec { return codec{encoding.GetCodecV2("proto")} }
 // A rawMessage is a gRPC message that the sender has encoded itself, and that the receiver decodes itself.
 type rawMessage []byte
 
+// maxReusedMessage is the size up to which a stream keeps the memory of a received rawMessage for the next.
+const maxReusedMessage = 64 << 10
+
 // An envelope is a gRPC message with encoded frames or replication batches. An empty one says that its sender is alive.
 type envelope struct {
 	peerv1.Envelope
@@ -47,7 +50,7 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 	return c.CodecV2.Marshal(v)
 }
 
-// Unmarshal decodes data into v. A *rawMessage gets a copy of data. An envelope must be empty, and its receiver must release it.
+// Unmarshal decodes data into v. A *rawMessage is overwritten with a copy of data. An envelope must be empty, and its receiver must release it.
 // The envelope's messages and chunk are valid until then.
 func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 	switch m := v.(type) {
@@ -55,7 +58,11 @@ func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 		m.buffer = data.MaterializeToBuffer(&messageBuffers)
 		return m.UnmarshalVTUnsafe(m.buffer.ReadOnlyData())
 	case *rawMessage:
-		*m = data.Materialize()
+		if cap(*m) > maxReusedMessage {
+			*m = nil
+		}
+		*m = slices.Grow((*m)[:0], data.Len())[:data.Len()]
+		data.CopyTo(*m)
 		return nil
 	}
 	return c.CodecV2.Unmarshal(data, v)

@@ -184,8 +184,8 @@ func (f *forwarder) nextMessage() (m rawMessage, refused []pendingCall) {
 func (f *forwarder) receiveAnswers(stream grpc.ClientStream, silence *silenceTimer) error {
 	var answers []receivedAnswer
 	var calls []pendingCall
+	var m rawMessage
 	for {
-		var m rawMessage
 		silence.setWaiting(true)
 		err := stream.RecvMsg(&m)
 		silence.setWaiting(false)

@@ -2,10 +2,11 @@ package decide
 
 import (
 	"context"
-	"crypto/rand"
+	"encoding/binary"
 	"encoding/hex"
 	"log/slog"
 	"math"
+	"math/rand/v2"
 	"runtime/debug"
 	"time"
 
@@ -38,6 +39,7 @@ type Call struct {
 	rejected bool
 
 	deferred []deferred // items that the cluster is to decide
+	scratch  *scratch   // has deferred; nil until an item is deferred
 	permits  permits    // of the decisions of this node
 	lookups  lookups
 
@@ -74,6 +76,8 @@ func (s *Service) Begin(ctx context.Context, method metrics.Method, requestID st
 func (c *Call) End(err *error) {
 	if p := recover(); p != nil {
 		*err = Panicked(c.service.Log, c.method.String(), c.RequestID(), p)
+	} else {
+		c.releaseScratch()
 	}
 	code := status.Code(*err)
 	// The port logs the error that ends a stream, and CountRefusal logs rejections.
@@ -113,9 +117,10 @@ func (c *Call) RequestID() string {
 
 // NewRequestID returns a random request id.
 func NewRequestID() string {
-	var b [16]byte
-	_, _ = rand.Read(b[:]) // never fails
-	return hex.EncodeToString(b[:])
+	var id [16]byte
+	binary.LittleEndian.PutUint64(id[:8], rand.Uint64()) // an id is no secret, and crypto/rand is slower
+	binary.LittleEndian.PutUint64(id[8:], rand.Uint64())
+	return string(hex.AppendEncode(make([]byte, 0, 2*len(id)), id[:]))
 }
 
 // Began returns when the call began, by the node's clock.

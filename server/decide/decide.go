@@ -7,8 +7,6 @@ import (
 	"slices"
 	"time"
 
-	grpcpeer "google.golang.org/grpc/peer"
-
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
@@ -181,22 +179,6 @@ func (it *resolved) refuse(r *Result) {
 	}
 }
 
-// deferred is an item that the cluster is to decide.
-type deferred struct {
-	resolved
-	requestID string // the item's own, as it may be logged; "" if it has none
-	peek      bool   // it is decided together with a key that the policy refuses, and takes nothing
-	second    bool   // it is about the organization's part of a paired lease, and no item of the call
-}
-
-func (c *Call) deferItem(it *resolved, item *Item) {
-	d := deferred{resolved: *it}
-	if item.RequestID != "" {
-		d.requestID = c.requestIDOf(item)
-	}
-	c.deferred = append(c.deferred, d)
-}
-
 // ask has the cluster decide all deferred items, and sets results at each item's place, with Err if there is no decision. It
 // blocks until shortly after the Deadline at most. With together, all are allowed or none, and the caller must record the
 // results; else ask does. forwarded says that another node has decided one at least. Call it once: c.deferred is not emptied.
@@ -206,9 +188,9 @@ func (c *Call) ask(results []Result, together bool) (forwarded bool) {
 	}
 	var answers []peer.Answer
 	if together {
-		answers = c.askAll(c.deferredCalls(nil))
+		answers = c.askAll(c.callsTogether())
 	} else {
-		answers = c.service.Cluster.Ask(c.ctx, c.deferredCalls(c.flow()))
+		answers = c.service.Cluster.Ask(c.ctx, c.callsForEach())
 	}
 	wall := c.service.Now()
 	var overloaded error // the same for all checks of a batch that are refused
@@ -243,39 +225,6 @@ func (c *Call) ask(results []Result, together bool) (forwarded bool) {
 		}
 	}
 	return forwarded
-}
-
-// flow returns the peer.Call.Flow of the deferred items. All batches of a gRPC connection share one.
-// Over HTTP each batch has its own.
-func (c *Call) flow() any {
-	if c.list == "" {
-		return nil
-	}
-	if client, ok := grpcpeer.FromContext(c.ctx); ok {
-		return client.Addr
-	}
-	return &c.deferred[0]
-}
-
-// deferredCalls returns what the cluster is asked for the deferred items. The calls are in the order of c.deferred, and have the
-// call's Deadline. It sends nothing.
-func (c *Call) deferredCalls(flow any) []*peer.Call {
-	calls, memory := make([]*peer.Call, len(c.deferred)), make([]peer.Call, len(c.deferred))
-	deadline, trace := c.Deadline(), c.trace()
-	for i := range c.deferred {
-		d, call := &c.deferred[i], &memory[i]
-		if d.lease != nil {
-			*call = *d.lease
-		} else {
-			call.Kind, call.Key, call.Tier, call.Of, call.Cost, call.Explain = peer.Check, d.key, d.tier.Ref(), d.tier, uint32(d.cost), d.explain
-		}
-		call.Deadline, call.Trace, call.Peek, call.Flow = deadline, trace, d.peek, flow
-		call.ExpectsReport, call.MayBeReport = d.expectsReport, d.ofRule && d.cost > 1
-		call.IsOrganization = d.countsForOrganization()
-		call.Meters = slices.Clone(d.meters) // the call may wait to be sent after the item's memory is used again
-		calls[i] = call
-	}
-	return calls
 }
 
 // decidedBy says when an item was decided, and by whom.

@@ -61,7 +61,9 @@ func (c *Call) bindLease(it *resolved) {
 	if it.lease.AnyTier = it.ownTier; it.organizationOnly {
 		it.lease.Run = c.service.Hasher.RunOf(it.member, it.lease.RunID)
 	}
-	it.lease.RequestID = strings.Clone(c.RequestID()) // the lease outlives the request's headers
+	if it.lease.RequestID = strings.Clone(c.id); c.id == "" { // the lease outlives the request's headers
+		it.lease.RequestID = c.RequestID()
+	}
 }
 
 // checkTTL returns what is wrong with the time to live of a lease in the item at.
@@ -135,7 +137,7 @@ func (c *Call) Renew(renewals []Renewal, results []Result) error {
 			c.recordFailure(&Item{}, err)
 			continue
 		}
-		c.deferred = append(c.deferred, deferred{resolved: resolved{place: i, lease: call}})
+		c.addDeferred(&resolved{place: i, lease: call})
 		if c.deferSecond(renewals[i].LeaseID, call, nil, len(renewals)+len(paired)) {
 			paired = append(paired, i)
 		}
@@ -170,7 +172,7 @@ func (c *Call) deferSecond(leaseID string, call *peer.Call, used limiter.Meters,
 	if call.Kind == peer.Renew {
 		c.adoptAs(&second, adoptionTier)
 	}
-	c.deferred = append(c.deferred, deferred{resolved: resolved{place: place, lease: &second, meters: used}, second: true})
+	c.addDeferred(&resolved{place: place, lease: &second, meters: used}).second = true
 	return true
 }
 
@@ -244,7 +246,7 @@ func (d detached) Value(key any) any { return d.values.Value(key) }
 // askOnce has the cluster decide one release, and the second one of its pair if that is deferred.
 func (c *Call) askOnce(call *peer.Call, used limiter.Meters) (*Lease, error) {
 	var results [2]Result
-	c.deferred = append(c.deferred, deferred{resolved: resolved{lease: call, meters: used}})
+	c.addDeferred(&resolved{lease: call, meters: used})
 	c.askAboutLeases(results[:])
 	if err := cmp.Or(results[0].Err, results[1].Err); err != nil {
 		return nil, err

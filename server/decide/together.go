@@ -187,7 +187,7 @@ func (c *Call) decideTogether(all []resolved, results []Result) (forwarded bool,
 		if *r = (Result{}); all[i].refused != limiter.ReasonNone {
 			all[i].refuse(r)
 		} else {
-			c.deferred = append(c.deferred, deferred{resolved: all[i], peek: peek})
+			c.addDeferred(&all[i]).peek = peek
 		}
 	}
 	if len(c.deferred) > 0 && all[0].lease == nil {

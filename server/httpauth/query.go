@@ -15,8 +15,11 @@ import (
 
 // parseQuery returns the parameters in the query that can be parsed, unknown ones included. For unknown or malformed parts, as in
 // "lease=1;ttl=5s", it logs a warning, at most once a minute. They are no error, as the gateway's clients cannot correct them.
-// The log has nothing of the query, which may be a client's.
+// The log has nothing of the query, which may be a client's. The result must not be changed.
 func (s *Server) parseQuery(r *http.Request) url.Values {
+	if last := s.lastQuery.Load(); last != nil && last.raw == r.URL.RawQuery {
+		return last.values
+	}
 	query, err := url.ParseQuery(r.URL.RawQuery)
 	strange := err != nil
 	for name := range query {
@@ -24,8 +27,16 @@ func (s *Server) parseQuery(r *http.Request) url.Values {
 	}
 	if strange {
 		s.warn(r, &s.strangeQueries, "ignoring part of the /v1/auth query string: the valid parameters are "+strings.Join(parameters, ", ")+", separated by &")
+	} else {
+		s.lastQuery.Store(&parsedQuery{r.URL.RawQuery, query})
 	}
 	return query
+}
+
+// A parsedQuery is a valid query. A gateway sends the same one with every request.
+type parsedQuery struct {
+	raw    string
+	values url.Values
 }
 
 // parameters are those that the query of /v1/auth may have.

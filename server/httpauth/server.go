@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/overten/sluice/internal/throttle"
@@ -56,6 +57,7 @@ type Server struct {
 	http           *http.Server
 	badWaits       throttle.Throttle
 	strangeQueries throttle.Throttle
+	lastQuery      atomic.Pointer[parsedQuery]
 	date           dateCache
 	flows          flows
 }

@@ -3,32 +3,15 @@ package rpc
 import (
 	"context"
 	"sync"
-	"time"
 
 	"google.golang.org/grpc"
 
-	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server/api"
 	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/internal/admission"
 	"github.com/overten/sluice/server/metrics"
 )
-
-// A Clock reads a node's two clocks: now is monotonic and for decisions, wall is for what people read.
-type Clock func() (now limiter.Instant, wall time.Time)
-
-// origin is where clocks begin. It is so far above zero that everything that still counts when a node starts has an instant.
-const origin = limiter.Instant(3 * limiter.MaxPer)
-
-// NewClock returns a Clock that begins now.
-func NewClock() Clock {
-	start := time.Now()
-	return func() (limiter.Instant, time.Time) {
-		wall := time.Now()
-		return origin.Add(wall.Sub(start)), wall
-	}
-}
 
 // service answers the calls of gateways.
 type service struct {
