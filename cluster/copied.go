@@ -72,6 +72,8 @@ type uncopied struct {
 	// Guarded by Node.mu.
 	waiting  map[limiter.PartitionID][]*copyWaiter
 	resolved []*copyWaiter
+
+	allCopied signal // is raised when the last of waiting is resolved
 }
 
 // answerOnceCopied gives a call the answer a, which this node decided not before the instant at, as soon as every copy has the
@@ -170,7 +172,9 @@ func (n *Node) recheckLocked(p limiter.PartitionID) {
 		return resolved
 	})
 	if len(u.waiting[p]) == 0 {
-		delete(u.waiting, p)
+		if delete(u.waiting, p); len(u.waiting) == 0 {
+			u.allCopied.raise()
+		}
 	}
 }
 

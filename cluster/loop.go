@@ -60,3 +60,11 @@ func (s signal) raise() {
 	default:
 	}
 }
+
+// clear takes back a raise that nobody has received.
+func (s signal) clear() {
+	select {
+	case <-s:
+	default:
+	}
+}

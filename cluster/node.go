@@ -89,7 +89,7 @@ func Start(c Config) (_ *Node, err error) {
 	n := &Node{
 		Config: c, views: ring.NewBuilder(c.Partitions), started: time.Now(),
 		routes: make([]atomic.Pointer[route], c.Partitions), changed: newSignal(), urgent: newSignal(), merging: newSignal(),
-		superseded: make(chan struct{}), uncopied: uncopied{waiting: make(map[limiter.PartitionID][]*copyWaiter)},
+		superseded: make(chan struct{}), uncopied: uncopied{allCopied: newSignal(), waiting: make(map[limiter.PartitionID][]*copyWaiter)},
 		incidents: diagnosis.NewLog(c.Log), absences: absences{of: make(map[string]absence)},
 		ended: ended{changed: newSignal(), boot: make(map[string]uint64)},
 	}

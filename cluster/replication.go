@@ -16,6 +16,7 @@ const (
 	copyAfter      = 6 * time.Millisecond
 	copyAfterAlone = 100 * time.Millisecond
 	mergePause     = time.Millisecond
+	maxGroupPause  = 2 * time.Millisecond // see replicateAndPause
 )
 
 // setPaceLocked lets changes wait for copyAfterAlone, without the table's limit maxBehind, while this node is alone. When it no
@@ -36,12 +37,14 @@ func (n *Node) setPaceLocked() {
 // replicate sends changes to the copies until ctx ends: copyAfter the first change, or at once if an answer waits for the copies.
 // It blocks: Start runs it in one goroutine.
 func (n *Node) replicate(ctx context.Context) {
+	pause := time.NewTimer(maxGroupPause)
+	defer pause.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-n.urgent:
-			n.do(n.replicateLocked)
+			n.replicateAndPause(pause)
 			continue
 		case <-n.changed:
 		}
@@ -55,7 +58,28 @@ func (n *Node) replicate(ctx context.Context) {
 		case <-n.urgent:
 		case <-time.After(delay):
 		}
-		n.do(n.replicateLocked)
+		n.replicateAndPause(pause)
+	}
+}
+
+// replicateAndPause sends all changes to the copies. If several answers then wait for them, more are
+// about to come. So it pauses until the copies have responded, and those answers share the next round
+// trip, as in a database's group commit. A lone answer starts no pause.
+func (n *Node) replicateAndPause(timer *time.Timer) {
+	var crowded bool
+	n.do(func(m *ownership.Machine, now limiter.Instant) {
+		n.replicateLocked(m, now)
+		crowded = len(n.uncopied.waiting) > 1
+		n.uncopied.allCopied.clear()
+	})
+	if !crowded {
+		return
+	}
+	timer.Reset(maxGroupPause)
+	select {
+	case <-n.uncopied.allCopied:
+		timer.Stop()
+	case <-timer.C:
 	}
 }
 
