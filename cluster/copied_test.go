@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"sync"
 	"testing"
 	"time"
 
@@ -48,4 +49,42 @@ func TestADecisionAfterItsPermit(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Only a holder without a copy responds to an acquisition at once.
+func TestAnAcquisitionWaitsForItsCopy(t *testing.T) {
+	inBubble(t, func(t *testing.T, nw gossip.Network) {
+		l := startLinked(t, nw, 1)
+		n := l.nodes[0]
+		p := l.heldBy(n)[0]
+		withCopy := n.route(p)
+		if n.stillHoldsWithoutCopy(p, withCopy) {
+			t.Error("the partition seems to have no copy")
+		}
+		l.net.shutPort(n.Name)
+		if a := l.ask(n, int(p), peer.Call{Kind: peer.Acquire, RunID: "run", TTL: time.Minute}); !a.Unknown {
+			t.Errorf("without an acknowledgement: %+v", a)
+		}
+
+		alone := startNode(t, configOf(nw, "alone"))
+		l.eventually("a single node has a permit", func() bool { return alone.route(p).permitted })
+		if !alone.stillHoldsWithoutCopy(p, alone.route(p)) || alone.stillHoldsWithoutCopy(p, new(*alone.route(p))) {
+			t.Error("a single node must respond at once, but only if the route is still that of the decision")
+		}
+	})
+}
+
+// Time stands still in a bubble while anything can run, so a call that takes time has waited for a timer.
+func TestAcquisitionsWaitForNoTimer(t *testing.T) {
+	inBubble(t, func(t *testing.T, nw gossip.Network) {
+		l := startLinked(t, nw, 1)
+		began := time.Now()
+		var all sync.WaitGroup
+		for p := range l.nodes[0].Partitions {
+			all.Go(func() { l.run(p) })
+		}
+		if all.Wait(); time.Since(began) > 0 {
+			t.Errorf("they took %v", time.Since(began))
+		}
+	})
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // A request is a set of calls that were made together. Each is named by its index in calls, and is
-// answered exactly once, from any goroutine. Once all are answered, the memory of the calls may be reused.
+// answered exactly once, from any goroutine.
 type request struct {
 	node    *Node
 	ctx     context.Context

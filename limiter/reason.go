@@ -23,7 +23,7 @@ const (
 	ReasonKeyRevoked Reason = 5
 	// The key or its organization is suspended.
 	ReasonKeySuspended Reason = 6
-	// The node holds as many keys as it may, and this one is new.
+	// The node has no room for a new key, or no memory for a new lease.
 	ReasonTableFull Reason = 7
 	// The application hasn't said yet whose key this is: its lookup is still running, or has failed.
 	ReasonLookupPending Reason = 8

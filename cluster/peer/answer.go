@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/cluster/ownership"
+	"github.com/overten/sluice/limiter"
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 )
 
@@ -117,8 +118,8 @@ func (s *answerSender) receiveCalls(stream grpc.ServerStream) error {
 		if s.tooManyUnread() {
 			return errAnswersUnread
 		}
-		request := receivedRequests.Get().(*receivedRequest)
-		if err := request.decode(m); err != nil {
+		request, err := decodeRequest(m)
+		if err != nil {
 			return status.Error(codes.Internal, err.Error())
 		}
 		if keep := s.transport.OnKeep; keep != nil {
@@ -126,36 +127,34 @@ func (s *answerSender) receiveCalls(stream grpc.ServerStream) error {
 				keep(l)
 			}
 		}
-		s.decide(stream.Context(), request)
+		s.decide(stream.Context(), request.stamp, request.calls)
 	}
 }
 
-// decide passes the calls of one message to Handler.Decide, and blocks until that returns. A call whose deadline has passed on the
-// way is Undecided, and does not reach the Handler. If the other node's clock stood still, as in a virtual machine that was moved,
-// its calls seem to come late for a few seconds. Each answer goes to s.add, perhaps after decide has returned. The caller must not
-// use r again. Only receiveCalls may call decide.
-func (s *answerSender) decide(ctx context.Context, r *receivedRequest) {
+// decide passes the calls of one message to Handler.Decide, and blocks until that returns. stamp is when the other node sent them, by
+// its clock. A call whose deadline has passed on the way is Undecided, and does not reach the Handler. If the other node's clock stood
+// still, as in a virtual machine that was moved, its calls seem to come late for a few seconds. Each answer goes to s.add,
+// perhaps after decide has returned. The Handler keeps pointers into received, so the caller must not use that slice again. Only
+// receiveCalls may call decide.
+func (s *answerSender) decide(ctx context.Context, stamp limiter.Instant, received []receivedCall) {
 	now := s.transport.Clock()
-	s.offset.Observe(r.stamp, now)
-	sent := r.stamp.Add(s.offset.Min())
+	s.offset.Observe(stamp, now)
+	sent := stamp.Add(s.offset.Min())
 	returnTime := s.delays.observe(now.Sub(sent), now)
-	for i := range r.calls {
-		c := &r.calls[i]
+	calls := make([]*Call, 0, len(received))
+	ids := make([]callID, 0, len(received))
+	for i := range received {
+		c := &received[i]
 		id := callID{c.id, c.Kind}
 		if c.Deadline = sent.Add(c.remaining); c.Deadline <= now {
 			s.add(id, &Answer{Undecided: true})
 			continue
 		}
 		c.ReturnTime = returnTime
-		r.inTime, r.ids = append(r.inTime, &c.Call), append(r.ids, id)
+		calls, ids = append(calls, &c.Call), append(ids, id)
 	}
-	r.users.Store(int32(1 + len(r.inTime)))
-	defer r.release()
-	if len(r.inTime) > 0 {
-		s.transport.Handler.Decide(ctx, r.inTime, func(i int, a Answer) {
-			s.add(r.ids[i], &a)
-			r.release()
-		})
+	if len(calls) > 0 {
+		s.transport.Handler.Decide(ctx, calls, func(i int, a Answer) { s.add(ids[i], &a) })
 	}
 }
 

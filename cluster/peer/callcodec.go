@@ -1,14 +1,11 @@
 package peer
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"math"
 	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -97,50 +94,37 @@ type receivedCall struct {
 	remaining time.Duration // for so long after the request's stamp somebody waits for the answer
 }
 
-// A receivedRequest is a decoded ForwardRequest. Its memory is reused once all its calls are answered.
+// A receivedRequest is a decoded ForwardRequest.
 type receivedRequest struct {
 	stamp limiter.Instant // when it was sent, by the sender's clock
 	calls []receivedCall
 	kept  []limiter.KeptLease
-	tier  string // of the last call that was decoded, perhaps in an earlier request
-
-	inTime []*Call      // the calls that the Handler gets
-	ids    []callID     // of inTime
-	users  atomic.Int32 // unanswered calls, plus one until Handler.Decide has returned
 }
 
-var receivedRequests = sync.Pool{New: func() any { return new(receivedRequest) }}
-
-// decode sets r, which must be empty, and doesn't make it refer to b. It returns an error if b is too
-// large, or any part of it is not valid.
-func (r *receivedRequest) decode(b rawMessage) (err error) {
+// decodeRequest decodes a ForwardRequest. The result doesn't refer to b. If b is too large, or any part
+// of it is not valid, it returns only an error.
+func decodeRequest(b rawMessage) (receivedRequest, error) {
 	if isTooLarge(b) {
-		return errLargeMessage
+		return receivedRequest{}, errLargeMessage
 	}
 	m := peerv1.ForwardRequestFromVTPool()
 	defer m.ReturnToVTPool()
 	if err := m.UnmarshalVTUnsafe(b); err != nil {
-		return err
+		return receivedRequest{}, err
 	}
-	r.stamp, r.calls = limiter.Instant(m.Stamp), slices.Grow(r.calls, len(m.Calls))[:len(m.Calls)]
+	calls := make([]receivedCall, len(m.Calls))
+	tier := "" // of the previous call
 	for i, c := range m.Calls {
-		if err := r.calls[i].set(c, r.tier); err != nil {
-			return err
+		if err := calls[i].set(c, tier); err != nil {
+			return receivedRequest{}, err
 		}
-		r.tier = cmp.Or(r.calls[i].Tier, r.tier)
+		tier = calls[i].Tier
 	}
-	r.kept, err = keptOf(m.Kept)
-	return err
-}
-
-// release ends one of the uses that r.users counts.
-func (r *receivedRequest) release() {
-	if r.users.Add(-1) > 0 || cap(r.calls) > maxPooledItems {
-		return
+	kept, err := keptOf(m.Kept)
+	if err != nil {
+		return receivedRequest{}, err
 	}
-	clear(r.calls)
-	r.calls, r.kept, r.inTime, r.ids = r.calls[:0], nil, r.inTime[:0], r.ids[:0]
-	receivedRequests.Put(r)
+	return receivedRequest{limiter.Instant(m.Stamp), calls, kept}, nil
 }
 
 // maxRemaining is how far ahead the deadline of a received call may be; later ones are brought forward.

@@ -326,8 +326,3 @@ func FuzzCalls(f *testing.F) {
 		_, _ = decodeAnswers(nil, b)
 	})
 }
-
-func decodeRequest(b rawMessage) (*receivedRequest, error) {
-	r := new(receivedRequest)
-	return r, r.decode(b)
-}

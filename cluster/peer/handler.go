@@ -34,8 +34,8 @@ type Handler interface {
 	// Decide decides calls that another node forwarded. No further calls of that node are read until it returns, so
 	// it must not wait for other nodes. It calls answer once for each call, with the call's index, from any
 	// goroutine, even after it has returned; answer does not block. Nobody waits for an answer after the call's
-	// deadline, nor once ctx has ended. The calls belong to the Handler until it has returned and answered all of them.
-	// Those to renew or release a lease have their key only in Ref.
+	// deadline, nor once ctx has ended. The calls belong to the Handler. Those to renew or release a lease have their
+	// key only in Ref.
 	Decide(ctx context.Context, calls []*Call, answer func(i int, a Answer))
 	Operator
 }

@@ -95,6 +95,7 @@ func TestVariablesInQuotes(t *testing.T) {
 // The error for a value of the wrong type says what the flag expects.
 func TestValuesOfTheWrongType(t *testing.T) {
 	for _, c := range []struct{ flag, value, want string }{
+		{"max-lease-mib", "2G", `--max-lease-mib: "2G" is not a whole number`},
 		{"max-keys", "2M", `--max-keys: "2M" is not a whole number`},
 		{"envoy-authz", "yes", `--envoy-authz: "yes" is not true or false`},
 		{"bootstrap-after", "10", `--bootstrap-after: "10" is not a number with its unit`},

@@ -57,3 +57,16 @@ func TestTheLookupCacheFollowsMemory(t *testing.T) {
 		t.Errorf("without a limit: got %d", got)
 	}
 }
+
+func TestTheMemoryForLeasesFollowsMemory(t *testing.T) {
+	for _, c := range []struct{ mib, maxKeys, want int }{
+		{256, 130_000, 48},    // a quarter of what is left
+		{512, 4_000_000, 33},  // half of what a large table leaves
+		{32, 10_000_000, 16},  // never less
+		{1 << 20, 1000, 4096}, // never more
+	} {
+		if got := leaseMiBThatFit(c.maxKeys, []memoryLimit{{uint64(c.mib) << 20, "cgroup", true}}); got != c.want {
+			t.Errorf("%+v: got %d", c, got)
+		}
+	}
+}

@@ -91,11 +91,11 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "The key table is full, and {{ $value | humanize }} requests per second are denied as a result"
+          summary: "The key table or the memory for leases is full, and {{ $value | humanize }} requests per second are denied as a result"
           description: >-
-            Customers are affected. Keys that are not already in the table are denied. If the traffic is
-            legitimate, raise --max-keys and the nodes' memory. If someone is sending random keys, block the
-            sender in front of the gateway.
+            Customers are affected. New keys or new runs are denied, and sluice status says which. If the
+            traffic is legitimate, raise --max-keys or --max-lease-mib, and the nodes' memory. If someone is
+            sending random keys, block the sender in front of the gateway.
       # The "for" duration is longer than the rate window, so a single failed lookup never fires this alert.
       - alert: SluiceKeyLookupFailing
         expr: |

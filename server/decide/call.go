@@ -38,9 +38,9 @@ type Call struct {
 	request  *admission.Request // nil: the call needs no admission
 	rejected bool
 
-	deferred []deferred // items that the cluster is to decide
-	scratch  *scratch   // has deferred; nil until an item is deferred
-	permits  permits    // of the decisions of this node
+	deferred []deferred  // items that the cluster is to decide
+	pooled   *[]deferred // the memory of deferred; nil until it is needed
+	permits  permits     // of the decisions of this node
 	lookups  lookups
 
 	span     Span // nil: the call is not traced
@@ -76,9 +76,8 @@ func (s *Service) Begin(ctx context.Context, method metrics.Method, requestID st
 func (c *Call) End(err *error) {
 	if p := recover(); p != nil {
 		*err = Panicked(c.service.Log, c.method.String(), c.RequestID(), p)
-	} else {
-		c.releaseScratch()
 	}
+	c.releaseDeferred()
 	code := status.Code(*err)
 	// The port logs the error that ends a stream, and CountRefusal logs rejections.
 	if *err != nil && c.method != metrics.CheckStream && !c.rejected {

@@ -188,9 +188,9 @@ func (c *Call) ask(results []Result, together bool) (forwarded bool) {
 	}
 	var answers []peer.Answer
 	if together {
-		answers = c.askAll(c.callsTogether())
+		answers = c.askAll(c.deferredCalls(nil))
 	} else {
-		answers = c.service.Cluster.Ask(c.ctx, c.callsForEach())
+		answers = c.service.Cluster.Ask(c.ctx, c.deferredCalls(c.flow()))
 	}
 	wall := c.service.Now()
 	var overloaded error // the same for all checks of a batch that are refused

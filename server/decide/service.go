@@ -34,7 +34,7 @@ type Cluster interface {
 	// Undecided, nothing has changed: pass the checks to AskAll then.
 	CheckAll(checks []limiter.KeyCheck, now limiter.Instant) ([]limiter.KeyDecision, bool)
 	// Ask returns the answers to calls, in their order. It blocks until all are answered: at the latest some 50 ms after
-	// the last deadline, or after ctx has ended. It must keep no reference to calls.
+	// the last deadline, or after ctx has ended.
 	Ask(ctx context.Context, calls []*peer.Call) []peer.Answer
 	// AskAll is Ask for calls that are allowed together or not at all: checks or acquisitions, each for another key.
 	AskAll(ctx context.Context, calls []*peer.Call) []peer.Answer

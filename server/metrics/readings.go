@@ -142,7 +142,8 @@ func desc(name, help string, labels ...string) *prometheus.Desc {
 
 // readingDescs are the metrics that Readings.collect sends.
 var readingDescs = []*prometheus.Desc{
-	keysDesc, leasesDesc, tableTakenDesc, tableUsedDesc, tableFullDesc, displacedDesc, membersDesc, partitionsDesc, copyLagDesc, unsentDesc, incompleteDesc, lockDesc,
+	keysDesc, leasesDesc, tableTakenDesc, tableUsedDesc, tableFullDesc, displacedDesc, leaseBytesDesc, leaseLimitDesc,
+	membersDesc, partitionsDesc, copyLagDesc, unsentDesc, incompleteDesc, lockDesc,
 	diskWrittenDesc, diskSizeDesc, diskFailuresDesc, diskLagDesc, diskDamagedDesc,
 	viewsDesc, roundsDesc, lostDesc, waitsDesc, receivedDesc, forwardsDesc, credentialsDesc, expiryDesc, renewByDesc, refusalsDesc,
 	xdsConnectedDesc, xdsSinceDesc, xdsOutdatedDesc, xdsRulesDesc, xdsWrongDesc,

@@ -181,11 +181,11 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, job: sluice}
             exp_annotations:
-              summary: "The key table is full, and 2 requests per second are denied as a result"
+              summary: "The key table or the memory for leases is full, and 2 requests per second are denied as a result"
               description: &TableFull >-
-                Customers are affected. Keys that are not already in the table are denied. If the traffic is
-                legitimate, raise --max-keys and the nodes' memory. If someone is sending random keys, block
-                the sender in front of the gateway.
+                Customers are affected. New keys or new runs are denied, and sluice status says which. If the
+                traffic is legitimate, raise --max-keys or --max-lease-mib, and the nodes' memory. If someone
+                is sending random keys, block the sender in front of the gateway.
 
   - name: the table is full for runs
     interval: 15s
@@ -197,7 +197,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, job: sluice}
             exp_annotations:
-              summary: "The key table is full, and 1 requests per second are denied as a result"
+              summary: "The key table or the memory for leases is full, and 1 requests per second are denied as a result"
               description: *TableFull
 
   - name: decisions are not exact

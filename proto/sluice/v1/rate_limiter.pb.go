@@ -153,7 +153,7 @@ const (
 	Reason_REASON_KEY_REVOKED Reason = 5
 	// The key or its organization is suspended.
 	Reason_REASON_KEY_SUSPENDED Reason = 6
-	// The node holds as many keys as it may, and this one is new.
+	// The node has no room for a new key, or no memory for a new lease.
 	Reason_REASON_TABLE_FULL Reason = 7
 	// The application hasn't said yet whose key this is: its lookup is still running, or has failed.
 	Reason_REASON_LOOKUP_PENDING Reason = 8

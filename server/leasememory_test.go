@@ -1,0 +1,78 @@
+package server_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/overten/sluice/internal/testwait"
+	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
+	"github.com/overten/sluice/server"
+)
+
+func (m *member) acquire(t *testing.T, key string) *sluicev1.AcquireResponse {
+	t.Helper()
+	run, err := m.rpc.Acquire(t.Context(), &sluicev1.AcquireRequest{Key: key, Tier: "ten", RunId: "r", TtlMs: 600_000})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return run
+}
+
+// The last node ends up with far more leases than its limit allows, and loses none.
+func TestFullLeaseMemoryDeniesOnlyNewRuns(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		const limit = 20_000
+		c := newNodes(t)
+		for _, name := range []string{"a", "b", "c"} {
+			c.start(name, withProbes, func(c *server.Config) { c.MaxLeaseMemory = limit })
+		}
+		c.settle()
+		renew := new(sluicev1.RenewRequest)
+		for i := range 200 {
+			if run := c.any(i).acquire(t, key(i)); run.GetGranted() {
+				renew.Leases = append(renew.Leases, &sluicev1.LeaseRenewal{LeaseId: run.GetLeaseId(), TtlMs: 600_000})
+			} else if run.GetReason() != sluicev1.Reason_REASON_TABLE_FULL {
+				t.Fatalf("run %d: %v", i, run)
+			}
+		}
+		if n := len(renew.Leases); n < 50 || n > 100 { // two of three nodes have each lease, in about 470 bytes
+			t.Errorf("%d runs were granted", n)
+		}
+		a := c.by["a"]
+		if report := fmt.Sprint(a.healthReport(t)); !strings.Contains(report, "New runs are denied: the memory for leases is full on") {
+			t.Errorf("the status is %s", report)
+		}
+		if d := a.check(t, "new key"); !d.GetAllowed() {
+			t.Errorf("a check: %v", d)
+		}
+
+		c.stop("b")
+		c.stop("c")
+		var used, reportedLimit float64
+		_, page := a.page("/metrics")
+		for line := range strings.Lines(page) {
+			_, _ = fmt.Sscanf(line, "sluice_lease_bytes %g", &used)
+			_, _ = fmt.Sscanf(line, "sluice_lease_limit_bytes %g", &reportedLimit)
+		}
+		if reportedLimit != limit || used < 1.25*limit {
+			t.Errorf("the metrics report %g of %g bytes", used, reportedLimit)
+		}
+		renewed, err := a.rpc.Renew(t.Context(), renew)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i, lease := range renew.Leases {
+			released, err := a.rpc.Release(t.Context(), &sluicev1.ReleaseRequest{LeaseId: lease.GetLeaseId()})
+			if renewed.GetResults()[i].GetExpiresInMs() == 0 || !released.GetReleased() {
+				t.Fatalf("lease %d: %v, %v, %v", i, renewed.GetResults()[i], released, err)
+			}
+		}
+		if run := a.acquire(t, "another key"); !run.GetGranted() {
+			t.Errorf("after the releases: %v", run)
+		}
+		c.pass(2 * time.Minute)
+		testwait.Until(t, "the problem is gone", func() bool { return len(a.Cluster().Status().Problems) == 0 })
+	})
+}
