@@ -153,7 +153,7 @@ func (n *Node) problems() (all []string) {
 	if at, ever := n.table.LastFull(); n.table.Keys() >= n.MaxKeys || ever && n.Clock().Sub(at) < fullFor {
 		all = append(all, fmt.Sprintf(diagnosis.KeyTableFull+"%s (%d keys including replicas, --max-keys is %d)", whenFull(n.WhenFull), n.table.Keys(), n.MaxKeys))
 	}
-	if at, ever := n.table.LastLeaseMemoryFull(); ever && n.Clock().Sub(at) < fullFor {
+	if n.isLeaseMemoryFull() {
 		all = append(all, fmt.Sprintf(diagnosis.LeaseMemoryUsedUp+", so new runs are denied (%d MiB including replicas, --max-lease-mib is %d)",
 			n.table.LeaseMemory()>>20, n.MaxLeaseMemory>>20))
 	}
@@ -168,6 +168,14 @@ func (n *Node) problems() (all []string) {
 		all = append(all, n.Problems()...)
 	}
 	return all
+}
+
+// isLeaseMemoryFull reports whether new runs are being denied. Under load the memory keeps dropping
+// just below the limit, so it also counts as full if it nearly is and has recently denied a run.
+func (n *Node) isLeaseMemoryFull() bool {
+	used, limit := n.table.LeaseMemory(), n.MaxLeaseMemory
+	at, ever := n.table.LastLeaseMemoryFull()
+	return limit > 0 && (used >= limit || used >= limit-limit/10 && ever && n.Clock().Sub(at) < fullFor)
 }
 
 // diskLate is for how long counts may wait to be written before that is a problem.

@@ -102,7 +102,7 @@ func (t *Table) makeRoom(runs []acquiredKey) bool {
 		if !r.free || t.hasLeaseMemory(r.ev.now) && r.partition.sets.room() >= sets && r.insertAll(t, kept) {
 			continue
 		}
-		r.answer.Grant, r.free = r.tableFull(), false
+		r.answer.Grant, r.free = r.tableFull(r.answer.InUse), false
 		for i := range runs {
 			runs[i].removeNew(t)
 			removeNewMeters(t, runs[i].meters)

@@ -96,7 +96,7 @@ func (m *leaseModel) acquireAll(keys []int, all []Acquisition, now Instant) (gra
 			continue
 		}
 		if records++; records > m.maxKeys {
-			grants[i].Grant, granted = a.tableFull(), false
+			grants[i].Grant, granted = a.tableFull(grants[i].InUse), false
 			grants[i].Permit = forEver
 		}
 	}

@@ -85,6 +85,7 @@ func NewTable(c Config) (*Table, error) {
 	t.recordPages = make([]atomic.Pointer[recordPages], c.Partitions)
 	for i := range t.partitions {
 		t.partitions[i].state = t.newState()
+		t.partitions[i].sets.countIn(&t.leaseMemory)
 		t.partitions[i].records.published = &t.recordPages[i]
 		t.partitions[i].records.publish()
 		if !c.Shared {

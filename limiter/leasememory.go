@@ -1,6 +1,9 @@
 package limiter
 
-import "unsafe"
+import (
+	"sync/atomic"
+	"unsafe"
+)
 
 // Leases and tombstones are in Go's heap. The table estimates how much of it they take, and grants no
 // new leases above Config.MaxLeaseMemory. Nothing else is refused for that: a release, a renewal or
@@ -37,6 +40,18 @@ func (t *Table) hasLeaseMemory(now Instant) bool {
 	}
 	t.lastLeaseMemoryFull.Store(int64(now))
 	return false
+}
+
+// countIn has the sets count in the table's memory from now on. A Decoded state doesn't count: after a
+// restart, nodes keep such states for a minute, and customers' runs must not be denied for that.
+func (s *leaseSets) countIn(memory *atomic.Int64) {
+	memory.Add(s.memory.Load())
+	s.memory = memory
+	for _, set := range s.sets {
+		if set != nil {
+			set.memory = memory
+		}
+	}
 }
 
 // tidy frees the lists that are empty, and updates the table's count of memory. Every change that adds

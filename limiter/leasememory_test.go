@@ -132,10 +132,10 @@ func TestAtTheLimitOfLeaseMemoryOnlyNewRunsAreDenied(t *testing.T) {
 		if _, ever := b.table.LastLeaseMemoryFull(); ever {
 			t.Error("the limit is reported before it has denied a run")
 		}
-		for _, key := range []string{"k", "new key"} {
+		for key, inUse := range map[string]uint32{"k": uint32(len(refs)), "new key": 0} {
 			a := b.acquisition(key, "new run", time.Minute)
 			a.Cost = new(Cost(1))
-			if g, _ := b.acquire(a); g.Granted || g.Reason != ReasonTableFull || b.table.Check(a.Key, b.tier, 1, b.now).Remaining != 99 {
+			if g, _ := b.acquire(a); g.Granted || g.Reason != ReasonTableFull || g.InUse != inUse || b.table.Check(a.Key, b.tier, 1, b.now).Remaining != 99 {
 				t.Errorf("a run of %s: %+v", key, g)
 			}
 		}
@@ -173,6 +173,19 @@ func TestOtherNodesStatesIgnoreTheLimitOfLeaseMemory(t *testing.T) {
 		if load(limited) != nil || load(unlimited) != nil || limited.LeaseMemory() != unlimited.LeaseMemory() || limited.LeaseMemory() < 1000 {
 			t.Errorf("%s: %d bytes of leases, want %d", name, limited.LeaseMemory(), unlimited.LeaseMemory())
 		}
+	}
+}
+
+func TestAStateCountsAsLeaseMemoryOnceItIsInstalled(t *testing.T) {
+	snapshot, _ := sampleState()
+	table := sharedTable(t, Config{})
+	d, err := table.Decode(snapshot, nil, 0, sampledAt)
+	if err != nil || table.LeaseMemory() != 0 {
+		t.Fatalf("%d bytes after decoding, %v", table.LeaseMemory(), err)
+	}
+	table.Replace(0, d, sampledAt)
+	if checkLeaseMemory(t, table); table.LeaseMemory() == 0 {
+		t.Error("the installed state doesn't count")
 	}
 }
 

@@ -18,7 +18,7 @@ type leaseSet struct {
 	resetAt Instant
 	pending []RunHash // of the latest pending leases, the oldest first: see pending.go
 
-	memory  *atomic.Int64 // Table.leaseMemory
+	memory  *atomic.Int64 // that of its leaseSets
 	counted int64         // how much of that is this set's: see tidy
 }
 
@@ -132,7 +132,7 @@ func (s *leaseSet) inUse(now Instant) uint32 { return s.live.countLive(now) }
 type leaseSets struct {
 	sets   []*leaseSet   // by number; nil: the number is free
 	free   []uint32      // the free numbers
-	memory *atomic.Int64 // Table.leaseMemory
+	memory *atomic.Int64 // Table.leaseMemory, once the state is a partition's
 }
 
 // get returns the set of r's key, or nil if there is none. r may be nil.

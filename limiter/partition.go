@@ -1,6 +1,9 @@
 package limiter
 
-import "sync"
+import (
+	"sync"
+	"sync/atomic"
+)
 
 // A partition is a fixed share of all keys, with a lock of its own. The caller holds that lock for all methods of the partition and
 // of its state, but for sweep. Its size is a multiple of a cache line, so that partitions share none.
@@ -43,7 +46,7 @@ type state struct {
 func (t *Table) newState() state {
 	return state{
 		records: newRecords(t.records, nil), lastDoubt: noDoubt, largest: t.largest, chunks: chunkPool{arena: t.chunks}, periods: t.periods,
-		sets: leaseSets{memory: &t.leaseMemory},
+		sets: leaseSets{memory: new(atomic.Int64)},
 	}
 }
 

@@ -102,9 +102,9 @@ func (t *Table) Acquire(a *Acquisition, now Instant) (Grant, error) {
 	return g.Grant, g.Err
 }
 
-// tableFull returns the answer to an acquisition for whose key or lease there is no room.
-func (a *Acquisition) tableFull() Grant {
-	return Grant{Reason: ReasonTableFull, Exactness: Degraded, Limit: a.Tier.Concurrent(), Decision: Decision{
+// tableFull returns the answer to an acquisition for whose key or lease there is no room. inUse is how many slots the key has taken.
+func (a *Acquisition) tableFull(inUse uint32) Grant {
+	return Grant{Reason: ReasonTableFull, Exactness: Degraded, InUse: inUse, Limit: a.Tier.Concurrent(), Decision: Decision{
 		Reason: ReasonTableFull, Exactness: Degraded, Limit: a.Tier.Limit(),
 	}}
 }

@@ -64,6 +64,7 @@ func (t *Table) Replace(p PartitionID, d *Decoded, now Instant) (began Instant) 
 	}
 	s := *d.state
 	d.state, s.read = nil, false
+	s.sets.countIn(&t.leaseMemory)
 	if s.doubts != nil && s.doubts[0].exactness == Degraded {
 		began = max(s.doubts[0].since, 1)
 	}

@@ -4,9 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/overten/sluice/internal/testwait"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
 )
@@ -59,6 +57,9 @@ func TestFullLeaseMemoryDeniesOnlyNewRuns(t *testing.T) {
 		if reportedLimit != limit || used < 1.25*limit {
 			t.Errorf("the metrics report %g of %g bytes", used, reportedLimit)
 		}
+		if len(a.Cluster().Status().Problems) != 1 {
+			t.Errorf("above the limit: %q", a.Cluster().Status().Problems)
+		}
 		renewed, err := a.rpc.Renew(t.Context(), renew)
 		if err != nil {
 			t.Fatal(err)
@@ -72,7 +73,8 @@ func TestFullLeaseMemoryDeniesOnlyNewRuns(t *testing.T) {
 		if run := a.acquire(t, "another key"); !run.GetGranted() {
 			t.Errorf("after the releases: %v", run)
 		}
-		c.pass(2 * time.Minute)
-		testwait.Until(t, "the problem is gone", func() bool { return len(a.Cluster().Status().Problems) == 0 })
+		if problems := a.Cluster().Status().Problems; len(problems) > 0 {
+			t.Errorf("after the releases: %q", problems)
+		}
 	})
 }

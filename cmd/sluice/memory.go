@@ -76,9 +76,17 @@ func cachedKeysThatFit(maxKeys int, limits []memoryLimit) int {
 	return int(min(max(heapRoom(maxKeys, limits)/cachedKeyBytes, minKeys), math.MaxInt32))
 }
 
-// leaseMiBThatFit returns the default of --max-lease-mib. Leases are in Go's heap, which doubles between collections.
-func leaseMiBThatFit(maxKeys int, limits []memoryLimit) int {
-	return int(min(max(heapRoom(maxKeys, limits)/2>>20, minLeaseMiB), defaultLeaseMiB))
+// fitLeases is fitMemory for --max-lease-mib. Leases are in Go's heap, which doubles between collections.
+func (f *serveFlags) fitLeases(given bool, limits []memoryLimit, log *slog.Logger) {
+	if !given {
+		f.maxLeaseMiB = int(min(max(heapRoom(f.maxKeys, limits)/2>>20, minLeaseMiB), defaultLeaseMiB))
+		return
+	}
+	least := lowestLimit(limits)
+	if need := 2*uint64(max(f.maxLeaseMiB, 0)) + baseBytes>>20; need > least.bytes>>20 {
+		log.Warn("--max-lease-mib does not fit in memory, so this node may run out of memory before it denies new runs: lower --max-lease-mib or add memory",
+			"max_lease_mib", f.maxLeaseMiB, "need_mib", need, "memory_mib", least.bytes>>20, "limit", least.by)
+	}
 }
 
 // heapRoom returns how many bytes the lowest of limits leaves next to a full table of maxKeys keys, but

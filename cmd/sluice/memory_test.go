@@ -65,8 +65,17 @@ func TestTheMemoryForLeasesFollowsMemory(t *testing.T) {
 		{32, 10_000_000, 16},  // never less
 		{1 << 20, 1000, 4096}, // never more
 	} {
-		if got := leaseMiBThatFit(c.maxKeys, []memoryLimit{{uint64(c.mib) << 20, "cgroup", true}}); got != c.want {
-			t.Errorf("%+v: got %d", c, got)
+		f := serveFlags{maxKeys: c.maxKeys}
+		if f.fitLeases(false, []memoryLimit{{uint64(c.mib) << 20, "cgroup", true}}, nil); f.maxLeaseMiB != c.want {
+			t.Errorf("%+v: got %d", c, f.maxLeaseMiB)
+		}
+	}
+	for given, warns := range map[int]bool{96: false, 97: true} {
+		var log strings.Builder
+		f := serveFlags{maxLeaseMiB: given}
+		f.fitLeases(true, []memoryLimit{{256 << 20, "GOMEMLIMIT", false}}, slog.New(slog.NewTextHandler(&log, nil)))
+		if f.maxLeaseMiB != given || strings.Contains(log.String(), "does not fit") != warns {
+			t.Errorf("--max-lease-mib %d became %d, and the log has %q", given, f.maxLeaseMiB, &log)
 		}
 	}
 }

@@ -122,9 +122,7 @@ func (f *serveFlags) serve(cmd *cobra.Command, log *slog.Logger, hangups <-chan 
 	limits := memoryLimits()
 	f.fitMemory(cmd.Flags().Changed("max-keys"), limits, log)
 	f.maxCachedKeys = cachedKeysThatFit(f.maxKeys, limits)
-	if !cmd.Flags().Changed("max-lease-mib") {
-		f.maxLeaseMiB = leaseMiBThatFit(f.maxKeys, limits)
-	}
+	f.fitLeases(cmd.Flags().Changed("max-lease-mib"), limits, log)
 	config, err := f.config(log)
 	if err != nil {
 		return err

@@ -1214,8 +1214,8 @@ type AcquireRequest struct {
 	// A random number for this acquisition, the same in each of its retries: by it
 	// a retry is told from another request for the same run (see joined). An
 	// acquisition whose lease was released meanwhile is refused with
-	// FAILED_PRECONDITION, however late its retry arrives. 0: every call is an
-	// acquisition of its own.
+	// FAILED_PRECONDITION until the lease would have expired, if the release is
+	// among the key's last 1,024. 0: every call is an acquisition of its own.
 	Attempt uint64 `protobuf:"varint,7,opt,name=attempt,proto3" json:"attempt,omitempty"`
 	// Whether this is a reservation: the lease takes the units of request_cost, which
 	// is then required and at least 1, and no slot. The tier may have no runs. With meters
