@@ -35,8 +35,8 @@ func (c *Call) addDeferred(it *resolved) *deferred {
 	if c.pooled == nil {
 		c.pooled = deferredLists.Get().(*[]deferred)
 	}
-	c.deferred = append((*c.pooled)[:len(c.deferred)], deferred{resolved: *it})
-	*c.pooled = c.deferred
+	*c.pooled = append((*c.pooled)[:len(c.deferred)], deferred{resolved: *it})
+	c.deferred = *c.pooled
 	return &c.deferred[len(c.deferred)-1]
 }
 
