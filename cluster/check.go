@@ -51,10 +51,9 @@ func (n *Node) CheckMeters(check limiter.KeyCheck, meters limiter.Meters, now li
 
 // Ask returns the answers to calls, in their order. Each is decided by the node that holds its partition: this one or another.
 // Ask blocks until all are answered, which takes until a moment after the last deadline at most: slowestRetry, or a tick if an
-// answer waits for the copies. The caller sets each call's Key, Deadline, and Tier or Of, and must
-// not use the calls until Ask returns. An answer that is Undecided (nothing
-// was counted) or Unknown (it may have been) is final: Ask has retried already. Once ctx has ended, calls that are neither
-// decided nor forwarded yet are answered as Undecided.
+// answer waits for the copies. The caller sets each call's Key, Deadline, and Tier or Of, and must not use the calls until Ask
+// returns. An answer that is Undecided (nothing was counted) or Unknown (it may have been) is final: Ask has retried already.
+// Once ctx has ended, calls that are neither decided nor forwarded yet are answered as Undecided.
 func (n *Node) Ask(ctx context.Context, calls []*peer.Call) []peer.Answer {
 	answers := n.askOnce(ctx, calls)
 	n.settleProvisional(ctx, calls, answers)

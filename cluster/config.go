@@ -45,7 +45,7 @@ type Config struct {
 	Version  string                 // of the program, for operators; may be empty
 	MaxKeys  int
 	WhenFull limiter.WhenFull
-	// MaxLeaseMemory is that of limiter.Config.
+	// MaxLeaseMemory limits the bytes that leases and finished runs take. 0: no limit.
 	MaxLeaseMemory int64
 
 	Log      *slog.Logger                       // nil: slog.Default()

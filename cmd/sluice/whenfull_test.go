@@ -31,7 +31,7 @@ func TestDisplaceNeedsALargeTable(t *testing.T) {
 		want     bool
 	}{{"displace", 19_999, true}, {"displace", 20_000, false}, {"closed", 5, false}} {
 		var log bytes.Buffer
-		f := serveFlags{whenFull: test.whenFull, maxKeys: test.maxKeys, whenLost: "open"}
+		f := serveFlags{whenFull: test.whenFull, maxKeys: test.maxKeys, maxLeaseMiB: 1, whenLost: "open"}
 		if _, err := f.config(slog.New(slog.NewTextHandler(&log, nil))); err != nil {
 			t.Fatal(err)
 		}
