@@ -87,7 +87,7 @@ func (t *tombstones) add(dead tombstone) {
 // shrinkOrGrow leaves room for a quarter more tombstones. append would double the memory.
 func (t *tombstones) shrinkOrGrow() {
 	n := len(t.all)
-	t.all = append(slices.Grow([]tombstone(nil), min(n+n/4+1, maxTombstones)), t.all...)
+	t.all = append(make([]tombstone, 0, min(n+n/4+1, maxTombstones)), t.all...)
 }
 
 // expire removes the tombstones that have expired at now, and passes each to onExpiry first.
