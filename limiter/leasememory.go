@@ -1,9 +1,6 @@
 package limiter
 
-import (
-	"sync/atomic"
-	"unsafe"
-)
+import "sync/atomic"
 
 // Leases and tombstones are in Go's heap. The table estimates how much of it they take, and grants no
 // new leases above Config.MaxLeaseMemory. Nothing else is refused for that: a release, a renewal or
@@ -17,7 +14,7 @@ const (
 	leaseBytes     = 144 // in addition to Lease.size, which covers the strings and the details
 	mapEntryBytes  = 48
 	endedBytes     = 80
-	tombstoneBytes = int(unsafe.Sizeof(tombstone{}))
+	tombstoneBytes = 44
 )
 
 // MaxLeaseMemory returns Config.MaxLeaseMemory.

@@ -27,8 +27,8 @@ func TestTombstonesHaveNoPointers(t *testing.T) {
 	}
 	check(reflect.TypeFor[tombstone]())
 	check(reflect.TypeFor[endedLease]())
-	if tombstoneBytes > 40 {
-		t.Errorf("a tombstone has %d bytes", tombstoneBytes)
+	if size := reflect.TypeFor[tombstone]().Size(); size > 40 {
+		t.Errorf("a tombstone has %d bytes", size)
 	}
 }
 
