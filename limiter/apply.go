@@ -203,7 +203,7 @@ func (s *state) apply(c *change, now Instant) {
 	case changeMerged:
 		s.mergeHistory(s.findOrInsert(c.id), &c.timeline, expiredAt)
 	case changeLease, changeCostedLease:
-		s.sets.getOrCreate(s.findOrInsert(c.id)).replaceRun(c.lease).read = s.read
+		s.sets.getOrCreate(s.findOrInsert(c.id)).replaceRun(c.lease).granted.read = s.read
 		if c.lease.Acquired == c.at && !c.lease.Adopted {
 			s.holderDecided, s.holderEpoch = max(s.holderDecided, expiredAt), epochOf(c.lease.Nonce)
 		}

@@ -130,10 +130,10 @@ func (c *Capture) appendLeases(b []byte, set *capturedSet) []byte {
 	}
 	for _, e := range set.live {
 		l := e.lease()
-		if c.scope.OnlyNew && e.of.read && l.Acquired <= c.scope.Since {
+		if c.scope.OnlyNew && l.read && l.Acquired <= c.scope.Since {
 			continue
 		}
-		if l.Acquired > 0 && l.Acquired <= c.scope.Restored && !e.of.read {
+		if l.Acquired > 0 && l.Acquired <= c.scope.Restored && !l.read {
 			b = l.tombstone().appendMark(b, c.base)
 		}
 		l.Taken.Kept = l.Taken.Kept || l.Acquired <= set.resetAt

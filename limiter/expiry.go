@@ -202,7 +202,7 @@ func (q *expiryList) live(now Instant) iter.Seq[*lease] {
 // granted never changes.
 type sharedLease struct {
 	expiry Instant
-	of     *lease // only what never changes: granted and read
+	of     *lease // only what never changes: granted
 }
 
 // lease returns a copy of the lease, with the expiry that it had at that moment. It needs no lock.

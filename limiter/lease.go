@@ -27,6 +27,9 @@ type Lease struct {
 	NoSlot  bool // see Acquisition.NoSlot
 	Pending bool // see Acquisition.Pending
 
+	// read says that the lease came with a whole state, and was not renewed since: see Scope.OnlyNew.
+	// It is set right after the lease is stored, and storing a copy clears it.
+	read    bool
 	details *leaseDetails // nil for most leases
 }
 
@@ -56,7 +59,7 @@ func (l *Lease) isOfMeter() bool { return l.NoSlot && l.Tier == "" }
 
 // listed returns the lease as operators see it.
 func (l Lease) listed() Lease {
-	l.Tier, l.details = l.tierName(), nil
+	l.Tier, l.read, l.details = l.tierName(), false, nil
 	return l
 }
 

@@ -23,7 +23,11 @@ const fewLeases = 8
 type lease struct {
 	granted Lease   // Expiry is that of the grant: use leases.expiry
 	key     Instant // see expiring
-	read    bool    // it came with a whole state, and was not renewed since: see Scope.OnlyNew. It never changes
+}
+
+func newLease(granted Lease) *lease {
+	granted.read = false
+	return &lease{granted: granted}
 }
 
 // noLeases is the expiryList of a nil *leases. It must stay empty.
@@ -82,7 +86,7 @@ func (s *leases) get(run RunHash) *lease {
 
 // add adds a lease, which expires at granted.Expiry, and returns it. Its run must have none here.
 func (s *leases) add(granted Lease) *lease {
-	l := &lease{granted: granted}
+	l := newLease(granted)
 	s.byAge = s.byAge.add(granted.Acquired, int64(granted.meterUnits()))
 	s.units += uint64(granted.returnable())
 	s.byExpiry.add(l, granted.Expiry)
@@ -113,7 +117,7 @@ func (s *leases) remove(l *lease) {
 // expiry stays, whatever granted.Expiry says, and Acquired and Taken must be the same. l is not here afterwards. The caller records the change
 // for the copies.
 func (s *leases) replaceGranted(l *lease, granted Lease) *lease {
-	next := &lease{granted: granted}
+	next := newLease(granted)
 	if s.byRun != nil {
 		s.byRun[granted.Run] = next
 	}
@@ -140,7 +144,7 @@ func (s *leases) tombstoneOf(l *lease) tombstone {
 // than l: l is not here then. changed says that the caller must record it for the copies: if the lease expires later than before,
 // or this is its first renewal since it came with a whole state.
 func (s *leases) extend(l *lease, expiry Instant) (renewed *lease, changed bool) {
-	if l.read {
+	if l.granted.read {
 		l, changed = s.replaceGranted(l, l.granted), true
 	}
 	if expiry > s.expiry(l) {

@@ -11,7 +11,7 @@ import "sync/atomic"
 const (
 	setBytes       = 128
 	listBytes      = 96
-	leaseBytes     = 144 // in addition to Lease.size, which covers the strings and the details
+	leaseBytes     = 128 // in addition to Lease.size, which covers the strings and the details
 	mapEntryBytes  = 48
 	endedBytes     = 80
 	tombstoneBytes = 44

@@ -417,7 +417,7 @@ func TestTheListOfMetersIsStable(t *testing.T) {
 
 // Both limits are size classes of the allocator.
 func TestMetersAddNoMemoryToOtherLeases(t *testing.T) {
-	if l, set := unsafe.Sizeof(lease{}), unsafe.Sizeof(leaseSet{}); l > 160 || set > 112 {
+	if l, set := unsafe.Sizeof(lease{}), unsafe.Sizeof(leaseSet{}); l > 144 || set > 112 {
 		t.Errorf("a lease has %d bytes, and a set of leases %d", l, set)
 	}
 }

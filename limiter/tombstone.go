@@ -145,7 +145,7 @@ func (s *leaseSet) addTombstone(dead tombstone) {
 // supersedeLease removes old from its list, to make way for the lease or tombstone with this nonce.
 func (s *leaseSet) supersedeLease(list *leases, old *lease, nonce uint64) {
 	dead := list.tombstoneOf(old)
-	dead.read = old.read
+	dead.read = old.granted.read
 	list.remove(old)
 	s.keepAsFormer(dead, nonce)
 }

@@ -35,7 +35,7 @@ func TestFullLeaseMemoryDeniesOnlyNewRuns(t *testing.T) {
 				t.Fatalf("run %d: %v", i, run)
 			}
 		}
-		if n := len(renew.Leases); n < 50 || n > 100 { // two of three nodes have each lease, in about 470 bytes
+		if n := len(renew.Leases); n < 50 || n > 100 { // two of three nodes have each lease, in about 450 bytes
 			t.Errorf("%d runs were granted", n)
 		}
 		a := c.by["a"]
