@@ -25,6 +25,8 @@ const (
 // A KeyLookup says how to ask the application about keys that the policy doesn't list.
 type KeyLookup struct {
 	URL string
+	// ChangesURL is where the application serves its feed of changed keys. It may be empty.
+	ChangesURL string
 	// TokenFile and CAFile may be empty. [Load] makes relative paths start at the policy's folder.
 	TokenFile, CAFile string
 	Prefixes          []string      // only keys that begin with one are looked up; nil: all keys
@@ -66,12 +68,14 @@ func (l *KeyLookup) locateFiles(folder string) {
 // keyLookup reads the field key_lookup, and returns nil if it is absent. hasDefault says that the
 // file has a default tier.
 func (b *builder) keyLookup(f field, hasDefault bool) *KeyLookup {
-	m, ok := b.Mapping(f, "url", "token_file", "ca_file", "prefixes", "ttl", "max_stale", "on_failure")
+	m, ok := b.Mapping(f, "url", "changes_url", "token_file", "ca_file", "prefixes", "ttl", "max_stale", "on_failure")
 	if !ok {
 		return nil
 	}
+	b.Require(m.Get("url"))
 	l := &KeyLookup{
-		URL:            b.lookupURL(m.Get("url")),
+		URL:            b.lookupURL(m.Get("url"), "keys"),
+		ChangesURL:     b.lookupURL(m.Get("changes_url"), "changes"),
 		TokenFile:      b.path(m.Get("token_file")),
 		CAFile:         b.path(m.Get("ca_file")),
 		Prefixes:       b.prefixes(m.Get("prefixes")),
@@ -80,17 +84,15 @@ func (b *builder) keyLookup(f field, hasDefault bool) *KeyLookup {
 	}
 	// With less than two TTLs, the answer about a key in use could expire during its refresh.
 	l.MaxStale = b.duration(m.Get("max_stale"), max(defaultMaxStale, 2*l.TTL), 2*l.TTL, maxMaxStale)
-	if l.CAFile != "" && strings.HasPrefix(l.URL, "http:") {
+	if l.CAFile != "" && strings.HasPrefix(l.URL, "http:") && !strings.HasPrefix(l.ChangesURL, "https:") {
 		b.Report(m.Get("ca_file"), "has no effect, because url starts with http:// instead of https://")
 	}
 	return l
 }
 
-// lookupURL reads the application's URL. No problem repeats it, as it may have a secret in it.
-func (b *builder) lookupURL(f field) string {
-	if !b.Require(f) {
-		return ""
-	}
+// lookupURL reads a URL of the application, and returns "" if f is absent. route is for the example
+// in the error message, which doesn't repeat the URL because that may contain a secret.
+func (b *builder) lookupURL(f field, route string) string {
 	text, ok := b.Text(f)
 	if !ok {
 		return ""
@@ -98,7 +100,7 @@ func (b *builder) lookupURL(f field) string {
 	u, err := url.Parse(strings.TrimSpace(text))
 	switch {
 	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || strings.ContainsAny(u.Path, " \t"):
-		b.Report(f, "must be a URL such as https://app.internal/sluice/keys")
+		b.Report(f, "must be a URL such as https://app.internal/sluice/%s", route)
 	case u.User != nil:
 		b.Report(f, "must not contain a user or a password: put a token in a file, and set token_file to that file")
 	default:
@@ -186,4 +188,8 @@ func (w fingerprintHash) keyLookup(l *KeyLookup) {
 	w.number(int64(l.TTL))
 	w.number(int64(l.MaxStale))
 	w.boolean(l.UseDefaultTier)
+	if l.ChangesURL != "" { // so that a policy without a feed has the same fingerprint in 0.2.0
+		w.text("changes")
+		w.text(l.ChangesURL)
+	}
 }

@@ -54,6 +54,7 @@ func TestMistakesInKeyLookup(t *testing.T) {
 		"url: 'http://app', ttl: 30":                                 "ttl", "url: 'http://app', ttl: 10ms": "ttl", "url: 'http://app', max_stale: 59s": "max_stale",
 		"url: 'http://app', prefixes: []": "prefixes", "url: 'http://app', prefixes: sk_": "prefixes",
 		"url: 'http://app', prefixes: ['sk_*']": "prefixes[0]", "url: 'http://app', prefixes: [a, '']": "prefixes[1]",
+		"url: 'http://app', changes_url: /changes": "changes_url", "url: 'http://app', changes_url: 'https://me:hunter2@app'": "changes_url",
 		"url: 'http://app', on_failure: open": "on_failure", "url: 'http://app', on_failure: default_tier": "on_failure",
 	} {
 		_, err := Parse([]byte(withLookup(fields)))
@@ -67,7 +68,7 @@ func TestMistakesInKeyLookup(t *testing.T) {
 func TestEachSettingForCustomersChangesTheFingerprint(t *testing.T) {
 	base := withOrganizations("{acme: {tier: large}}", "acme")
 	files := []string{base, base + "count_organizations: true", withOrganizations("{acme: {tier: large, status: suspended}}", "acme")}
-	for _, fields := range []string{"", "token_file: a", "ca_file: a", "prefixes: [a]", "ttl: 1m", "max_stale: 2d", "on_failure: default_tier"} {
+	for _, fields := range []string{"", "token_file: a", "ca_file: a", "changes_url: 'https://app'", "prefixes: [a]", "ttl: 1m", "max_stale: 2d", "on_failure: default_tier"} {
 		files = append(files, base+"key_lookup: {url: 'https://app', "+fields+"}")
 	}
 	seen := map[string]string{}

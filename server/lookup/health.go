@@ -20,52 +20,7 @@ const (
 	maxBackoff = 500 * time.Millisecond
 
 	warnEvery = time.Minute
-	// slowRefresh is the lag of refreshes that counts as a problem.
-	slowRefresh = 5 * time.Second
 )
-
-// A Status says how lookups are going. Counters start when the policy gets its key_lookup.
-type Status struct {
-	Keys int  // known keys in the cache
-	Full bool // Keys has reached Config.MaxKeys
-
-	Succeeded, Failed       uint64 // requests
-	Found, Unknown, Invalid uint64 // keys in successful requests, including refreshes
-	Dropped                 uint64 // times that a new key was not looked up, because too many waited
-
-	Failure      string        // why the last request failed; "" if it didn't
-	FailingFor   time.Duration // since the first of the failures in a row
-	InvalidEntry string        // what was wrong with a recent entry; "" if there was none
-	RefreshLag   time.Duration // for how long the oldest refresh has been due
-}
-
-// Problems returns a sentence for what affects many keys, if anything does. s may be nil.
-func (s *Status) Problems() []string {
-	switch {
-	case s == nil:
-	case s.Failure != "":
-		return []string{"key lookups are failing, so new keys can't be verified and changes to known keys are not picked up: " + s.Failure}
-	case s.RefreshLag > slowRefresh:
-		return []string{fmt.Sprintf("key lookups are %v behind, so changes to keys are picked up late: speed up the application, or raise key_lookup.ttl",
-			s.RefreshLag.Round(time.Second))}
-	}
-	return nil
-}
-
-// Notes returns a sentence for each thing that affects single keys. s may be nil.
-func (s *Status) Notes() (notes []string) {
-	if s == nil {
-		return nil
-	}
-	if s.InvalidEntry != "" {
-		notes = append(notes, "the application returns an invalid entry for "+s.InvalidEntry)
-	}
-	if s.Full {
-		notes = append(notes, "the cache of key lookups is full, so the least recently used keys are evicted and have to wait for a new lookup: "+
-			"add memory, or raise --max-keys if the cache has a million keys or more")
-	}
-	return notes
-}
 
 // health tracks how the application responds, and logs what goes wrong.
 type health struct {

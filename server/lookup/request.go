@@ -81,7 +81,7 @@ func (w *worker) handleFailure(r *request, err error) {
 	case r.kind == retryRequest && n == 1:
 		e := r.refreshes[0]
 		w.health.foundInvalid(e.hash, fmt.Errorf("lookup requests fail when they include this key: %w", err), now)
-		w.apply(e, outcome{invalid: true}, r.asked, true)
+		w.apply(e, oldOutcome{invalid: true}, r.asked, true)
 	case r.kind == retryRequest:
 		w.queue.addRetry(r.refreshes[:n/2], now)
 		w.queue.addRetry(r.refreshes[n/2:], now)
@@ -128,30 +128,30 @@ func (w *worker) isIdle(e *entry, now instant, ttl time.Duration) bool {
 	return true
 }
 
-// An outcome is what a response has said about one key.
-type outcome struct {
+// An oldOutcome is what a response has said about one key.
+type oldOutcome struct {
 	record           record // exists if neither of the others is set
 	unknown, invalid bool
 }
 
 // outcomeOf reads a key's entry in a response, and counts it in t.
-func (w *worker) outcomeOf(e *entry, encoded json.RawMessage, t *tally) outcome {
+func (w *worker) outcomeOf(e *entry, encoded json.RawMessage, t *tally) oldOutcome {
 	r, _, err := parseEntry(encoded, e.hash, w.policy.Load())
 	switch {
 	case err != nil:
 		w.health.foundInvalid(e.hash, err, w.now())
-		return outcome{invalid: true}
+		return oldOutcome{invalid: true}
 	case !r.exists():
 		t.unknown++
-		return outcome{unknown: true}
+		return oldOutcome{unknown: true}
 	}
 	t.found++
-	return outcome{record: r}
+	return oldOutcome{record: r}
 }
 
 // apply stores the outcome of the request that was sent at asked, and schedules the key's next
 // refresh. refreshed says that e was a refresh or a retry, and not in a batch.
-func (w *worker) apply(e *entry, o outcome, asked instant, refreshed bool) {
+func (w *worker) apply(e *entry, o oldOutcome, asked instant, refreshed bool) {
 	s := w.table.lock(&e.hash)
 	defer s.mu.Unlock()
 	now := w.now()

@@ -22,6 +22,58 @@ import (
 
 var errNoKeys = errors.New(`the response must be a JSON object such as {"keys": {}}`)
 
+// An outcome is what a response says about one key. The zero outcome means that there is no such key.
+type outcome struct {
+	record  record
+	invalid error // what is wrong with the entry; the record doesn't exist then
+}
+
+// decodeKeys reads the response to a lookup.
+func decodeKeys(body []byte, p *policy.Policy) (map[Hash]outcome, error) {
+	entries, err := parseResponse(body)
+	outcomes := make(map[Hash]outcome, len(entries))
+	for hash, entry := range entries {
+		r, _, invalid := parseEntry(entry, hash, p)
+		outcomes[hash] = outcome{r, invalid}
+	}
+	return outcomes, err
+}
+
+// decodeReports is decodeKeys for operators. It returns a report for each of the hashes.
+func decodeReports(body []byte, p *policy.Policy, hashes []Hash) ([]Report, error) {
+	entries, err := parseResponse(body)
+	if err != nil {
+		return nil, err
+	}
+	reports := make([]Report, len(hashes))
+	for i, hash := range hashes {
+		r, ignored, invalid := parseEntry(entries[hash], hash, p)
+		reports[i] = Report{Invalid: invalid, Ignored: ignored}
+		if r.exists() {
+			reports[i].Answer, _ = r.resolve(p) // parseEntry has tried it
+		} else if invalid == nil {
+			reports[i].Answer = unknownKey
+		}
+	}
+	return reports, nil
+}
+
+// A page is a response of the feed of changes.
+type page struct {
+	keys   map[Hash]outcome
+	cursor string // empty if the response has none
+}
+
+// decodePage reads a response of the feed.
+func decodePage(body []byte, p *policy.Policy) (page, error) {
+	var top struct{ Cursor string }
+	if err := json.Unmarshal(body, &top); err != nil {
+		return page{}, errors.New(`the response must be a JSON object such as {"keys": {}, "cursor": "17"}`)
+	}
+	keys, err := decodeKeys(body, p)
+	return page{keys, top.Cursor}, err
+}
+
 // parseResponse returns the entries of a response by their hashes, still encoded. No error quotes
 // the response, which may have secrets in it.
 func parseResponse(body []byte) (map[Hash]json.RawMessage, error) {

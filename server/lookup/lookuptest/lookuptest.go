@@ -22,9 +22,10 @@ type App struct {
 	stats    Stats
 	asked    map[string]int
 	inFlight int
+	feed     feed
 }
 
-// Stats counts what an App has received.
+// Stats counts the lookups that an App has received.
 type Stats struct {
 	Requests, Hashes           int
 	MostInFlight, LargestBatch int
@@ -40,9 +41,11 @@ func (a *App) Serve(t testing.TB, lis net.Listener) string {
 }
 
 // Set gives a raw key an entry in JSON, such as {"tier": "pro"}. An empty entry deletes the key.
+// The feed of changes reports it.
 func (a *App) Set(key, entry string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	a.feed.changes = append(a.feed.changes, policy.HashKey(key))
 	if a.entries == nil {
 		a.entries = make(map[string]json.RawMessage)
 	}
@@ -53,14 +56,14 @@ func (a *App) Set(key, entry string) {
 	}
 }
 
-// SetLatency delays each response by d. The response has the entries of when the request arrived.
+// SetLatency delays the response to each lookup by d. The response has the entries of when the request arrived.
 func (a *App) SetLatency(d time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.latency = d
 }
 
-// Override has h write all responses, until it is called with nil.
+// Override has h write the responses to all lookups, until it is called with nil.
 func (a *App) Override(h http.HandlerFunc) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -88,6 +91,10 @@ func (a *App) Asked(key string) int {
 }
 
 func (a *App) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if r.URL.Path == changesPath {
+		a.serveChanges(w, r)
+		return
+	}
 	var req struct{ SHA256 []string }
 	if err := json.NewDecoder(r.Body).Decode(&req); err != nil || r.Method != http.MethodPost {
 		w.WriteHeader(http.StatusBadRequest)
