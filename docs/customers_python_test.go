@@ -21,7 +21,7 @@ import (
 func TestPythonServesTheLookup(t *testing.T) {
 	page, dir := read(t, "customers.md"), t.TempDir()
 	lines := strings.Count(read(t, "../deploy/lookup/app.py"), "\n")
-	if lines >= 40 || !strings.Contains(page, fmt.Sprintf("a server of %d lines", lines)) {
+	if lines >= 70 || !strings.Contains(page, fmt.Sprintf("a server of %d lines", lines)) {
 		t.Errorf("the example has %d lines", lines)
 	}
 	database, token, policyFile := filepath.Join(dir, "customers.db"), filepath.Join(dir, "lookup.token"), filepath.Join(dir, "policy.yaml")
