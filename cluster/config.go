@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 
+	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/cluster/gossip"
 	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/cluster/peer"
@@ -54,6 +55,9 @@ type Config struct {
 	Limited  func(most int) peer.LimitedKeys    // returns the keys that this node denied most, at most most; nil: not known
 	Requests func(most int) peer.LimitedKeys    // the same for all requests
 	Find     func(q peer.Query) []peer.FoundKey // returns the keys that match q, of those whose SHA-256 this node knows; nil: none
+
+	// Diagnose returns problems and notes with their codes, in addition to those of Problems and Notes. nil: there are none.
+	Diagnose func() (problems, notes []diagnosis.Message)
 
 	LookupsFailing func() bool // reports whether the last request for key_lookup failed; nil: never
 	Tracer         Tracer      // nil: nothing is traced

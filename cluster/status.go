@@ -21,15 +21,16 @@ func (n *Node) Status() peer.NodeStatus {
 	former := n.former()
 	s := peer.NodeStatus{
 		Name: n.Name, Boot: n.Boot(), Version: n.Version, State: peer.Joining, GRPC: n.GRPC, Peer: n.Peer, Admin: n.Admin,
-		Uptime: time.Since(n.started), Policy: n.rules.Load().Policy, Keys: n.table.Keys(), Problems: n.problems(), Former: former,
-		PlainPeers: n.transport.PlainPeers(), PolicyAge: n.rules.Load().policyAge(), Notes: n.notes(former),
+		Uptime: time.Since(n.started), Policy: n.rules.Load().Policy, Keys: n.table.Keys(), Former: former,
+		PlainPeers: n.transport.PlainPeers(), PolicyAge: n.rules.Load().policyAge(),
 		LookupsFailing:  n.LookupsFailing != nil && n.LookupsFailing(),
 		CalendarWindows: n.rules.Load().CalendarWindows, Wall: n.Wall(),
 	}
 	if n.XDS != nil {
 		s.XDS = n.XDS()
 	}
-	s.Problems = append(s.Problems, diagnosis.LostByGossip.Status(n.absences.lostByGossip(former, time.Now()))...)
+	s.ProblemDetails, s.NoteDetails = n.diagnose(former)
+	s.Problems, s.Notes = diagnosis.Texts(s.ProblemDetails), diagnosis.Texts(s.NoteDetails)
 	n.do(func(m *ownership.Machine, _ limiter.Instant) {
 		of := m.Status()
 		s.View, s.Members, s.Owned, s.Held, s.Waiting = of.View, of.Members, of.Owned, of.Held, of.Waiting
@@ -47,17 +48,32 @@ func (n *Node) Status() peer.NodeStatus {
 	return s
 }
 
-// notes returns what operators should know about this node though it may be meant, or is over. former are the former members.
-// Each is a sentence. The caller must not hold n.mu.
-func (n *Node) notes(former []peer.Former) (all []string) {
-	if n.Notes != nil {
-		all = n.Notes()
+// diagnose returns the node's problems and notes, including those from the callbacks of its Config.
+// The caller must not hold n.mu.
+func (n *Node) diagnose(former []peer.Former) (problems, notes []diagnosis.Message) {
+	if n.Diagnose != nil {
+		problems, notes = n.Diagnose()
 	}
+	lost := diagnosis.GossipLostNode.Messages(diagnosis.LostByGossip.Status(n.absences.lostByGossip(former, time.Now())))
+	return slices.Concat(n.problems(), problems, uncoded(n.Problems), lost), slices.Concat(notes, uncoded(n.Notes), n.notes(former))
+}
+
+func uncoded(callback func() []string) []diagnosis.Message {
+	if callback == nil {
+		return nil
+	}
+	return diagnosis.Uncoded(callback())
+}
+
+// notes returns what operators should know about this node though it may be meant, or is over. former are the former members.
+// The caller must not hold n.mu.
+func (n *Node) notes(former []peer.Former) (all []diagnosis.Message) {
 	if damage := n.Disk().Damage; damage != "" { // no problem: nothing more is lost by it, and whoever upgrades nodes need not wait
-		all = append(all, "the node could not read all stored counts at startup: "+damage)
+		all = append(all, diagnosis.DiskDamaged.Message("the node could not read all stored counts at startup: "+damage))
 	}
 	if n.DataDir == "" && n.rules.Load().CalendarWindows {
-		all = append(all, "the policy has calendar windows, and their quotas reset if all nodes stop. Set --data-dir to keep the counts")
+		all = append(all, diagnosis.NoDataDir.Message(
+			"the policy has calendar windows, and their quotas reset if all nodes stop. Set --data-dir to keep the counts"))
 	}
 	if !n.hasJoined() {
 		return all
@@ -65,9 +81,9 @@ func (n *Node) notes(former []peer.Former) (all []string) {
 	all = append(all, n.missingCounts()...)
 	if silent := n.absences.silent(former, n.hears); len(silent) > 0 {
 		if n.MinMembers > 1 {
-			return append(all, diagnosis.Silent.Status(silent)...)
+			return append(all, diagnosis.SilentPeers.Messages(diagnosis.Silent.Status(silent))...)
 		}
-		return append(all, diagnosis.SilentAndAlone.Status(silent)...)
+		return append(all, diagnosis.PossibleSplit.Messages(diagnosis.SilentAndAlone.Status(silent))...)
 	}
 	why := n.UnreachedSeeds()
 	if why == "" {
@@ -77,45 +93,49 @@ func (n *Node) notes(former []peer.Former) (all []string) {
 	if n.refusing.Load() {
 		effect = "is not making rate limit decisions"
 	}
-	return append(all, diagnosis.SeedsUnreached+", and "+effect+". If the other nodes are running, "+
-		"fix --join or open the gossip ports for TCP and UDP. Cause: "+why)
+	return append(all, diagnosis.NoSeedReached.Message(diagnosis.SeedsUnreached+", and "+effect+". If the other nodes are running, "+
+		"fix --join or open the gossip ports for TCP and UDP. Cause: "+why))
 }
 
-// missingCounts returns a sentence for each way in which counts are missing, for as long as they would have counted.
-func (n *Node) missingCounts() (all []string) {
+// missingCounts returns a note for each way in which counts are missing, for as long as they would have counted.
+func (n *Node) missingCounts() (all []diagnosis.Message) {
+	add := func(kind diagnosis.Kind, format string, args ...any) {
+		all = append(all, kind.Message(fmt.Sprintf(format, args...)))
+	}
 	n.do(func(m *ownership.Machine, now limiter.Instant) {
 		if count, missing := m.IncompletePartitions(); len(missing) > 0 {
-			all = append(all, fmt.Sprintf("%d partitions started without the counts in the --data-dir of %s, %s. "+
-				"Start those nodes to merge their counts", count, strings.Join(missing, ", "), diagnosis.MayExceedLimits))
+			add(diagnosis.CountsMissing, "%d partitions started without the counts in the --data-dir of %s, %s. "+
+				"Start those nodes to merge their counts", count, strings.Join(missing, ", "), diagnosis.MayExceedLimits)
 		}
 		if count := m.LostPartitions(); count > 0 && now.Sub(n.losses.lastLost) < m.LongestWindow {
-			all = append(all, fmt.Sprintf("the counts of %d partitions were lost in a failure, %s. "+
-				"This ends when the lost counts would have expired", count, lossEffect(n.Lost)))
+			kind, effect := lossEffect(n.Lost)
+			add(kind, "the counts of %d partitions were lost in a failure, %s. "+
+				"This ends when the lost counts would have expired", count, effect)
 		}
 		if now.Sub(n.losses.lastStored) >= m.LongestWindow {
 			return
 		}
 		if count := n.losses.late.Missed; count > 0 {
-			all = append(all, fmt.Sprintf("%d partitions may have lost counts, %s. "+
-				"A node came back without its --data-dir, or runs a version that discards the stored counts", count, diagnosis.MayExceedLimits))
+			add(diagnosis.CountsMissing, "%d partitions may have lost counts, %s. "+
+				"A node came back without its --data-dir, or runs a version that discards the stored counts", count, diagnosis.MayExceedLimits)
 		}
 		if count := n.losses.late.Dropped; count > 0 {
-			all = append(all, fmt.Sprintf("the node discarded the stored counts of %d partitions, %s. "+
-				"The other nodes had continued without those counts and cannot merge them", count, diagnosis.MayExceedLimits))
+			add(diagnosis.CountsMissing, "the node discarded the stored counts of %d partitions, %s. "+
+				"The other nodes had continued without those counts and cannot merge them", count, diagnosis.MayExceedLimits)
 		}
 	})
 	return all
 }
 
 // lossEffect returns what a loss of counts means for the keys, given the setting --when-lost.
-func lossEffect(lost ownership.Lost) string {
+func lossEffect(lost ownership.Lost) (diagnosis.Kind, string) {
 	switch lost {
 	case ownership.LostHalf:
-		return diagnosis.HalfOfLimits
+		return diagnosis.LimitsHalved, diagnosis.HalfOfLimits
 	case ownership.LostClosed:
-		return "so their keys get no decisions"
+		return diagnosis.LostKeysClosed, "so their keys get no decisions"
 	default:
-		return diagnosis.MayExceedLimits
+		return diagnosis.CountsMissing, diagnosis.MayExceedLimits
 	}
 }
 
@@ -147,25 +167,24 @@ func (n *Node) WhyWaiting() string {
 // fullFor is for how long a table counts as full after it had no room for a new key, as keys come and go.
 const fullFor = time.Minute
 
-// problems returns what is wrong with this node itself, a sentence each: a full table, the disk, gossip, and Config.Problems. It
-// is nil if nothing is.
-func (n *Node) problems() (all []string) {
+// problems returns what is wrong with this node's key table, leases, disk and gossip.
+func (n *Node) problems() (all []diagnosis.Message) {
 	if at, ever := n.table.LastFull(); n.table.Keys() >= n.MaxKeys || ever && n.Clock().Sub(at) < fullFor {
-		all = append(all, fmt.Sprintf(diagnosis.KeyTableFull+"%s (%d keys including replicas, --max-keys is %d)", whenFull(n.WhenFull), n.table.Keys(), n.MaxKeys))
+		kind, effect := whenFull(n.WhenFull)
+		all = append(all, kind.Message(fmt.Sprintf(
+			diagnosis.KeyTableFull+"%s (%d keys including replicas, --max-keys is %d)", effect, n.table.Keys(), n.MaxKeys)))
 	}
 	if n.isLeaseMemoryFull() {
-		all = append(all, fmt.Sprintf(diagnosis.LeaseMemoryUsedUp+", so new runs are denied (%d MiB including replicas, --max-lease-mib is %d)",
-			n.table.LeaseMemory()>>20, n.MaxLeaseMemory>>20))
+		all = append(all, diagnosis.LeaseMemoryFull.Message(fmt.Sprintf(
+			diagnosis.LeaseMemoryUsedUp+", so new runs are denied (%d MiB including replicas, --max-lease-mib is %d)",
+			n.table.LeaseMemory()>>20, n.MaxLeaseMemory>>20)))
 	}
-	all = append(all, n.diskProblems()...)
+	all = append(all, diagnosis.DiskBehind.Messages(n.diskProblems())...)
 	if n.hasJoined() { // else it is refused: see Refusal
 		if err := n.gossip.Unread(); err != nil {
-			all = append(all, "cannot gossip with the running nodes: "+err.Error())
+			all = append(all, diagnosis.GossipUnreadable.Message("cannot gossip with the running nodes: "+err.Error()))
 		}
-		all = append(all, n.gossip.Closed()...)
-	}
-	if n.Problems != nil {
-		all = append(all, n.Problems()...)
+		all = append(all, diagnosis.GossipPortClosed.Messages(n.gossip.Closed())...)
 	}
 	return all
 }
@@ -196,14 +215,14 @@ func (n *Node) diskProblems() (all []string) {
 }
 
 // whenFull says what happens to a new key while the table is full.
-func whenFull(w limiter.WhenFull) string {
+func whenFull(w limiter.WhenFull) (diagnosis.Kind, string) {
 	switch w {
 	case limiter.Open:
-		return "requests with new keys are allowed without being counted"
+		return diagnosis.TableFull, "requests with new keys are allowed without being counted"
 	case limiter.Displace:
-		return "each new key replaces a barely used key, or is denied if there is no such key"
+		return diagnosis.TableFull, "each new key replaces a barely used key, or is denied if there is no such key"
 	default:
-		return diagnosis.NewKeysDenied
+		return diagnosis.TableDenies, diagnosis.NewKeysDenied
 	}
 }
 

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/cluster/gossip"
 	"github.com/overten/sluice/server/internal/admission"
 )
@@ -18,6 +19,6 @@ func SetNetwork(c *Config, network gossip.Network) { c.network = network }
 func SetAdmission(c *Config, controller *admission.Controller) { c.admission = controller }
 
 // Problems returns what the node's status reports, even if it has no cluster.
-func Problems(n *Node) []string { return n.problems() }
+func Problems(n *Node) []string { return diagnosis.Texts(n.problems()) }
 
 const MaxAdminDrain = maxAdminDrain

@@ -57,8 +57,8 @@ func TestFullLeaseMemoryDeniesOnlyNewRuns(t *testing.T) {
 		if reportedLimit != limit || used < 1.25*limit {
 			t.Errorf("the metrics report %g of %g bytes", used, reportedLimit)
 		}
-		if len(a.Cluster().Status().Problems) != 1 {
-			t.Errorf("above the limit: %q", a.Cluster().Status().Problems)
+		if got := a.Cluster().Status().ProblemDetails; len(got) != 1 || got[0].Code != "lease_memory_full" {
+			t.Errorf("above the limit: %q", got)
 		}
 		renewed, err := a.rpc.Renew(t.Context(), renew)
 		if err != nil {

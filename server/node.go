@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cluster"
+	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/cluster/gossip"
 	"github.com/overten/sluice/internal/testhook"
 	"github.com/overten/sluice/limiter"
@@ -256,19 +257,13 @@ func (n *Node) join(c *Config, secrets limiter.Secrets) (err error) {
 		return now
 	}
 	of.Wall = n.wallTime
-	// Other nodes can ask for this one's status before cluster.Start has returned, and these functions read n.cluster.
+	// Other nodes can ask for this one's status before cluster.Start has returned, and Diagnose reads n.cluster.
 	var started atomic.Bool
-	of.Problems = func() []string {
+	of.Diagnose = func() (problems, notes []diagnosis.Message) {
 		if !started.Load() {
-			return nil
+			return nil, nil
 		}
-		return n.problems()
-	}
-	of.Notes = func() []string {
-		if !started.Load() {
-			return nil
-		}
-		return n.notes()
+		return n.problems(), n.notes()
 	}
 	of.Limited, of.Requests, of.Find = n.limited, n.busiest, n.finder(limiter.NewHasher(secrets, c.partitions))
 	of.LookupsFailing = n.lookupsFailing

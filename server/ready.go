@@ -90,36 +90,38 @@ func (n *Node) unreachedPeer() string {
 
 // problems returns what is wrong with this node, for operators. Problems of the cluster itself are not included. The result is
 // nil if nothing is wrong. The caller needs no lock.
-func (n *Node) problems() (all []string) {
+func (n *Node) problems() (all []diagnosis.Message) {
 	if n.currentPhase() == joining {
 		if why, ok := strings.CutPrefix(n.notReady(), "joining: "); ok { // else its state says enough
-			all = append(all, why)
+			all = append(all, diagnosis.NodeJoining.Message(why))
 		}
 	} else if apart := n.unreachedPeer(); apart != "" {
-		all = append(all, apart)
+		all = append(all, diagnosis.PeerUnreachable.Message(apart))
 	}
 	policyErr, rulesErr := n.reloader.Problems()
 	if policyErr != nil {
-		all = append(all, diagnosis.PolicyRejected+", so the previous policy stays in effect. Fix this before you restart the node: "+causes(policyErr))
+		all = append(all, diagnosis.FileRejected.Message(diagnosis.PolicyRejected+
+			", so the previous policy stays in effect. Fix this before you restart the node: "+causes(policyErr)))
 	}
 	if rulesErr != nil {
-		all = append(all, diagnosis.RulesRejected+" in whole or in part. The previous rules stay in effect for the rejected parts. Fix these errors: "+causes(rulesErr))
+		all = append(all, diagnosis.FileRejected.Message(diagnosis.RulesRejected+
+			" in whole or in part. The previous rules stay in effect for the rejected parts. Fix these errors: "+causes(rulesErr)))
 	}
 	if n.xds != nil {
 		all = append(all, n.xds.problems()...)
 	}
 	now, _ := n.clock()
-	all = append(all, n.overload.problems(now)...)
-	return append(all, n.lookups.Status().Problems()...)
+	all = append(all, diagnosis.Overloaded.Messages(n.overload.problems(now))...)
+	return append(all, lookupProblems(n.lookups.Status(), n.currentPolicy().KeyLookup())...)
 }
 
-// notes returns sentences for operators about what may be a mistake or on purpose: callers in plain text, and a replica that
-// counts alone. The node must have a cluster.
-func (n *Node) notes() []string {
-	all := append(n.plainTextNotes(), n.lookups.Status().Notes()...)
+// notes returns what operators should know although it may be on purpose: callers in plain text, single keys
+// with lookup trouble, and a replica that counts alone. The node must have a cluster.
+func (n *Node) notes() []diagnosis.Message {
+	all := append(diagnosis.PlainText.Messages(n.plainTextNotes()), lookupNotes(n.lookups.Status())...)
 	if n.unjoined {
 		if top, _ := n.cluster.Topology(); len(top.Members) <= 1 { // others may have joined it
-			all = append(all, countsAlone)
+			all = append(all, diagnosis.CountsAlone.Message(countsAlone))
 		}
 	}
 	return all

@@ -185,7 +185,7 @@ func TestASettledNodeIsReady(t *testing.T) {
 	})
 }
 
-// The first line of sluice status depends on the kind of each problem, which is recognized by its wording.
+// The first line of sluice status depends on the kind of each problem. An admin port of 0.2.0 passes on only the wording.
 func TestProblemsAreRecognized(t *testing.T) {
 	for whenFull, want := range map[limiter.WhenFull]diagnosis.Kind{
 		limiter.Closed: diagnosis.TableDenies, limiter.Open: diagnosis.TableFull, limiter.Displace: diagnosis.TableFull,
@@ -202,6 +202,9 @@ func TestProblemsAreRecognized(t *testing.T) {
 			problems := a.Cluster().Status().Problems
 			if len(problems) != 2 || diagnosis.KindOf(problems[0]) != want || diagnosis.KindOf(problems[1]) != diagnosis.FileRejected {
 				t.Errorf("--when-full %v: %q are not recognized", whenFull, problems)
+			}
+			if got := a.Cluster().Status().ProblemDetails; len(got) != 2 || got[0].Code != want.Code() || got[1].Code != "file_rejected" {
+				t.Errorf("--when-full %v: wrong codes in %q", whenFull, got)
 			}
 		})
 	}

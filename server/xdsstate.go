@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/internal/chanlock"
 	"github.com/overten/sluice/server/envoy/rules"
@@ -159,17 +160,18 @@ func (x *xdsRules) whyNoRules() string {
 }
 
 // problems returns what is wrong with the rules, for operators. It returns nil if nothing is, and takes x.mu itself.
-func (x *xdsRules) problems() (all []string) {
+func (x *xdsRules) problems() (all []diagnosis.Message) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	switch {
 	case x.response == nil:
-		all = append(all, "calls from Envoy are failing: the node has no Envoy rules, because "+x.whyOutdatedLocked())
+		all = append(all, diagnosis.XDSRulesMissing.Message("calls from Envoy are failing: the node has no Envoy rules, because "+x.whyOutdatedLocked()))
 	case !x.outdated.IsZero():
-		all = append(all, "the node's Envoy rules may be out of date, because "+x.whyOutdatedLocked())
+		all = append(all, diagnosis.XDSRulesOutdated.Message("the node's Envoy rules may be out of date, because "+x.whyOutdatedLocked()))
 	}
 	if x.wrong > 0 {
-		all = append(all, "some rules from the xDS server are invalid, so they keep their previous versions or are skipped: "+x.firstMistakesLocked())
+		all = append(all, diagnosis.XDSRulesInvalid.Message(
+			"some rules from the xDS server are invalid, so they keep their previous versions or are skipped: "+x.firstMistakesLocked()))
 	}
 	return all
 }

@@ -1,86 +1,122 @@
 package diagnosis
 
-import (
-	"slices"
-	"strings"
-)
-
-// A Kind classifies a problem or a note in a node's status, for the cases that the status has no field for.
+// A Kind classifies a problem or a note in the cluster's status. Its number is local to a process:
+// other nodes and scripts see its Code.
 type Kind int
 
-// The kinds that KindOf recognizes.
+// The kinds of problems and notes.
 const (
-	Other            Kind = iota
-	FileRejected          // the policy or Envoy's rules are invalid, and the previous ones stay in effect
-	TableDenies           // the key table is full, and all new keys are denied
-	TableFull             // the key table is full, and --when-full may let new keys in
-	DiskBehind            // counts don't reach --data-dir
-	GossipPortClosed      // TCP or UDP is blocked, but the node is still a member
-	SilentPeers           // former members may still run, but this node needs --min-members to decide
-	PossibleSplit         // former members may still run and decide by themselves
-	NoSeedReached         // the node has met none of those in --join
-	CountsMissing         // counts were lost, so some keys may exceed their limits
-	LimitsHalved          // counts were lost, and --when-lost has halved the limits of those keys
-	Overloaded            // the node rejects calls for lack of CPU time
-	LeaseMemoryFull       // new runs are denied
+	Other            Kind = iota // a text without a code that KindOf doesn't recognize
+	FileRejected                 // the policy or Envoy's rules are invalid, and the previous ones stay in effect
+	TableDenies                  // the key table is full, and all new keys are denied
+	TableFull                    // the key table is full, and --when-full may let new keys in
+	DiskBehind                   // counts don't reach --data-dir
+	GossipPortClosed             // TCP or UDP is blocked, but the node is still a member
+	SilentPeers                  // former members may still run, but this node needs --min-members to decide
+	PossibleSplit                // former members may still run and decide by themselves
+	NoSeedReached                // the node has met none of those in --join
+	CountsMissing                // counts were lost, so some keys may exceed their limits
+	LimitsHalved                 // counts were lost, and --when-lost has halved the limits of those keys
+	Overloaded                   // the node rejects calls for lack of CPU time
+	LeaseMemoryFull              // new runs are denied
+	LostKeysClosed               // counts were lost, and --when-lost gives those keys no decisions
+	DiskDamaged                  // some stored counts could not be read at startup
+	NoDataDir                    // the policy has calendar windows, but the node has no --data-dir
+	GossipUnreadable             // the node can't read the gossip of the running nodes
+	GossipLostNode               // gossip has lost a node that still sends heartbeats
+	PeerUnreachable              // there is no connection to another member
+	PlainText                    // callers or nodes connect without TLS to a port that offers it
+	CountsAlone                  // the node replaces envoyproxy/ratelimit and has no --join
+	XDSRulesMissing              // the node has no rules, so Envoy's calls fail
+	XDSRulesOutdated             // the node may lack the xDS server's latest rules
+	XDSRulesInvalid              // some rules are skipped or keep their previous versions
+
+	// Key lookups. The kinds that end in Open are for on_failure: default_tier.
+	LookupsFailing     // the application is down, so uncached keys are denied
+	LookupsFailingOpen // the application is down, so uncached keys get the default tier
+	KeysUnverified     // the application responds, but some customers' keys are denied
+	KeysUnverifiedOpen // the application responds, but some customers' keys get the default tier
+	RefreshesLate      // changes to keys take longer than the TTL
+	FeedStopped        // changes to keys take up to the TTL
+	LookupProblem      // another problem, as from a gateway of a later release
+	InvalidEntry       // the application returns an entry that can't be used
+	LookupCacheFull    // evicted keys have to wait for a lookup
+
+	// Found by comparing the statuses of all members.
+	TooFewNodes         // there are fewer members than the operator expects
+	NodeDown            // a member has vanished
+	NodeNotResponding   // a member didn't send its status
+	NodeJoining         // a member makes no decisions yet
+	NodeRefusing        // a member sees fewer nodes than --min-members
+	NodeDraining        // a member is shutting down
+	ViewsDiffer         // the members disagree about who is in the cluster
+	PoliciesDiffer      // the members have different policies
+	ClocksDiffer        // the members' wall clocks are apart
+	PartitionsNotHeld   // no responding member holds them
+	PartitionsHeldTwice // two members decide for them
+	PartitionsWaiting   // their holder has no permit
+	NoReplica           // a crash would lose counts
+	CountsUnsent        // a former holder has not handed over its counts
+
+	Unknown // a code of a later release
 )
 
-// Nodes begin their problems and notes with these texts, so that KindOf recognizes them.
-const (
-	PolicyRejected = "the policy file was rejected"
-	RulesRejected  = "the --envoy-config files were rejected"
-	KeyTableFull   = "the key table is full, so "
-	NewKeysDenied  = "requests with new keys are denied" // follows KeyTableFull
-	CountsUnsaved  = "counts have not been saved to disk"
-	NodeOverloaded = "the node is overloaded"
-	SeedsUnreached = "the node could not reach any other node in --join"
-
-	LeaseMemoryUsedUp = "the memory for leases is full"
-)
-
-// Notes about lost counts contain one of these texts.
-const (
-	MayExceedLimits = "so their keys may exceed their limits"
-	HalfOfLimits    = "so their keys get half of their limits"
-)
-
-// KindOf returns the kind of a problem or a note.
-func KindOf(text string) Kind {
-	begins := func(prefixes ...string) bool {
-		return slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(text, p) })
-	}
-	switch {
-	case begins(PolicyRejected, RulesRejected):
-		return FileRejected
-	case begins(TCPClosed.prefix(), UDPClosed.prefix()):
-		return GossipPortClosed
-	case begins(Silent.prefix()):
-		if strings.Contains(text, splitEffect) {
-			return PossibleSplit
-		}
-		return SilentPeers
-	case begins(KeyTableFull + NewKeysDenied):
-		return TableDenies
-	case begins(KeyTableFull):
-		return TableFull
-	case begins(LeaseMemoryUsedUp):
-		return LeaseMemoryFull
-	case begins(SeedsUnreached):
-		return NoSeedReached
-	case begins(NodeOverloaded):
-		return Overloaded
-	case begins(CountsUnsaved):
-		return DiskBehind
-	case strings.Contains(text, MayExceedLimits):
-		return CountsMissing
-	case strings.Contains(text, HalfOfLimits):
-		return LimitsHalved
-	}
-	return Other
+// codes are part of the protocols and of sluice status -o json. Never change or reuse one.
+var codes = [...]string{
+	Other:               "other",
+	FileRejected:        "file_rejected",
+	TableDenies:         "key_table_denies",
+	TableFull:           "key_table_full",
+	DiskBehind:          "disk_behind",
+	GossipPortClosed:    "gossip_port_closed",
+	SilentPeers:         "silent_peers",
+	PossibleSplit:       "possible_split",
+	NoSeedReached:       "no_seed_reached",
+	CountsMissing:       "counts_missing",
+	LimitsHalved:        "limits_halved",
+	Overloaded:          "overloaded",
+	LeaseMemoryFull:     "lease_memory_full",
+	LostKeysClosed:      "lost_keys_closed",
+	DiskDamaged:         "disk_damaged",
+	NoDataDir:           "no_data_dir",
+	GossipUnreadable:    "gossip_unreadable",
+	GossipLostNode:      "gossip_lost_node",
+	PeerUnreachable:     "peer_unreachable",
+	PlainText:           "plain_text",
+	CountsAlone:         "counts_alone",
+	XDSRulesMissing:     "xds_rules_missing",
+	XDSRulesOutdated:    "xds_rules_outdated",
+	XDSRulesInvalid:     "xds_rules_invalid",
+	LookupsFailing:      "lookups_failing",
+	LookupsFailingOpen:  "lookups_failing_open",
+	KeysUnverified:      "keys_unverified",
+	KeysUnverifiedOpen:  "keys_unverified_open",
+	RefreshesLate:       "refreshes_late",
+	FeedStopped:         "feed_stopped",
+	LookupProblem:       "lookup_problem",
+	InvalidEntry:        "invalid_entry",
+	LookupCacheFull:     "lookup_cache_full",
+	TooFewNodes:         "too_few_nodes",
+	NodeDown:            "node_down",
+	NodeNotResponding:   "node_not_responding",
+	NodeJoining:         "node_joining",
+	NodeRefusing:        "node_refusing",
+	NodeDraining:        "node_draining",
+	ViewsDiffer:         "views_differ",
+	PoliciesDiffer:      "policies_differ",
+	ClocksDiffer:        "clocks_differ",
+	PartitionsNotHeld:   "partitions_not_held",
+	PartitionsHeldTwice: "partitions_held_twice",
+	PartitionsWaiting:   "partitions_waiting",
+	NoReplica:           "no_replica",
+	CountsUnsent:        "counts_unsent",
+	Unknown:             "unknown",
 }
 
-// prefix returns what the incident's status says before the names of the nodes.
-func (i Incident) prefix() string {
-	prefix, _, _ := strings.Cut(i.status, "%s")
-	return prefix
+// Code returns the stable name of k, such as "key_table_full".
+func (k Kind) Code() string {
+	if k < 0 || int(k) >= len(codes) {
+		return codes[Unknown]
+	}
+	return codes[k]
 }

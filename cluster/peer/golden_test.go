@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/limiter"
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
@@ -181,6 +182,17 @@ func (noted) Status() NodeStatus {
 	return NodeStatus{Name: "n1", Notes: []string{"callers speak plain text"}}
 }
 
+// coded is a node whose problems and notes have codes.
+type coded struct{ Handler }
+
+func (coded) Status() NodeStatus {
+	return NodeStatus{
+		Name:           "n1",
+		ProblemDetails: []diagnosis.Message{{Code: "feed_stopped", Text: "no changes", Gateway: "g:1"}},
+		NoteDetails:    []diagnosis.Message{diagnosis.PlainText.Message("no TLS")},
+	}
+}
+
 // monthly is a node whose policy has calendar windows, next to one that doesn't support them.
 type monthly struct{ Handler }
 
@@ -288,6 +300,9 @@ func operatorMessages(t *testing.T) map[string]proto.Message {
 	s = &service{transport: &Transport{Config: Config{Handler: noted{}}}}
 	status, err = s.Status(ctx, new(peerv1.StatusRequest))
 	answer("status_noted", status, err)
+	s = &service{transport: &Transport{Config: Config{Handler: coded{}}}}
+	status, err = s.Status(ctx, new(peerv1.StatusRequest))
+	answer("status_coded", status, err)
 	s = &service{transport: &Transport{Config: Config{Handler: reserving{}}}}
 	listed, err = s.Leases(ctx, leases)
 	answer("leases_reserved", listed, err)

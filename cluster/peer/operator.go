@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/limiter"
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 )
@@ -63,6 +64,7 @@ func (t *Transport) Status(ctx context.Context, name string) (NodeStatus, error)
 		XDS:            xdsStatusOf(m.GetXds()),
 
 		CalendarWindows: m.GetCalendarWindows(), RejectsCalendars: m.GetRejectsCalendars(),
+		ProblemDetails: messagesOf(m.GetProblemDetails()), NoteDetails: messagesOf(m.GetNoteDetails()),
 	}
 	if m.GetWallUnixMs() != 0 {
 		s.Wall = time.UnixMilli(m.GetWallUnixMs())
@@ -87,6 +89,7 @@ func (s *service) Status(context.Context, *peerv1.StatusRequest) (*peerv1.Status
 		Xds:            n.XDS.toProto(),
 
 		CalendarWindows: n.CalendarWindows, RejectsCalendars: n.RejectsCalendars,
+		ProblemDetails: messagesToProto(n.ProblemDetails), NoteDetails: messagesToProto(n.NoteDetails),
 	}
 	if !n.Wall.IsZero() {
 		m.WallUnixMs = n.Wall.UnixMilli()
@@ -95,6 +98,20 @@ func (s *service) Status(context.Context, *peerv1.StatusRequest) (*peerv1.Status
 		m.Former = append(m.Former, &peerv1.FormerMember{Name: f.Name, Grpc: f.GRPC, GoneNs: nonNegativeNanos(f.Gone), Left: f.Left})
 	}
 	return m, nil
+}
+
+func messagesOf(messages []*peerv1.StatusMessage) (all []diagnosis.Message) {
+	for _, m := range messages {
+		all = append(all, diagnosis.Message{Code: m.GetCode(), Text: m.GetText(), Gateway: m.GetGateway()})
+	}
+	return all
+}
+
+func messagesToProto(messages []diagnosis.Message) (all []*peerv1.StatusMessage) {
+	for _, m := range messages {
+		all = append(all, &peerv1.StatusMessage{Code: m.Code, Text: m.Text, Gateway: m.Gateway})
+	}
+	return all
 }
 
 // Inspect asks the node of that name, which may be this one, what it knows of a key, and blocks until the answer has come or ctx

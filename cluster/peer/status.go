@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"time"
 
+	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -34,6 +35,9 @@ type NodeStatus struct {
 	PlainPeers []string      // nodes that are connected to it in plain text although its port takes TLS too
 	PolicyAge  time.Duration // since it replaced its policy; 0: it has the one that it started with, or does not report it
 	Notes      []string      // what operators should know though it is no problem
+
+	// ProblemDetails and NoteDetails are Problems and Notes with their codes. They are nil for a node of 0.2.0.
+	ProblemDetails, NoteDetails []diagnosis.Message
 
 	LookupsFailing bool       // its last request for key_lookup failed
 	XDS            *XDSStatus // nil: it gets no rules by xDS

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"github.com/overten/sluice/cluster/diagnosis"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	"github.com/overten/sluice/server/admin/health"
 )
@@ -17,8 +18,27 @@ type statusJSON struct {
 	Members    []memberJSON `json:"members"`
 	Former     []formerJSON `json:"former"`          // nodes that were members lately
 	Notes      []string     `json:"notes,omitempty"` // what is no problem
-	headline   string
-	details    string
+
+	// The entries of Problems and Notes, with their codes.
+	ProblemDetails []messageJSON `json:"problem_details,omitempty"`
+	NoteDetails    []messageJSON `json:"note_details,omitempty"`
+
+	headline string
+	details  string
+}
+
+// messageJSON is a problem or a note with its code.
+type messageJSON struct {
+	Code    string `json:"code"`
+	Text    string `json:"text"`
+	Gateway string `json:"gateway,omitempty"` // that has the problem
+}
+
+func messagesJSON(messages []diagnosis.Message) (all []messageJSON) {
+	for _, m := range messages {
+		all = append(all, messageJSON(m))
+	}
+	return all
 }
 
 // vanished is the state of a former member that did not leave in good order.
@@ -60,6 +80,8 @@ type memberJSON struct {
 	XDS        *xdsJSON `json:"xds,omitempty"`
 
 	ClockOffset *clockOffsetJSON `json:"clock_offset,omitempty"` // nil: it is not known
+
+	ProblemDetails []messageJSON `json:"problem_details,omitempty"` // Problems with their codes
 }
 
 // clockOffsetJSON is the range of how far a member's wall clock is ahead of the answering node's.
@@ -102,16 +124,18 @@ func statusOf(resp *adminv1.MembersResponse, expected int) statusJSON {
 	s := statusJSON{
 		Healthy: r.Healthy(), Agree: resp.GetAgree(), Problems: append([]string{}, r.Problems...), AnsweredBy: resp.GetAnsweredBy(),
 		Partitions: resp.GetPartitions(), Held: r.Held, Permitted: r.Permitted, Members: []memberJSON{}, Former: []formerJSON{}, Notes: r.Notes,
+		ProblemDetails: messagesJSON(r.ProblemDetails), NoteDetails: messagesJSON(r.NoteDetails),
 		headline: r.Headline, details: r.Details,
 	}
 	for _, m := range resp.GetMembers() {
+		problems := health.ProblemsOf(m)
 		s.Members = append(s.Members, memberJSON{
 			Name: m.GetName(), Error: m.GetError(), State: health.State(m), Version: m.GetVersion(),
 			Boot: m.GetBoot(), UptimeMS: m.GetUptimeMs(), GRPC: m.GetGrpcAddress(), Peer: m.GetPeerAddress(), Admin: m.GetAdminAddress(),
 			View: health.View(m), ViewMembers: m.GetViewMembers(), Policy: m.GetPolicy(), Keys: m.GetKeys(),
 			Owned: m.GetOwned(), Held: m.GetHeld(), Waiting: m.GetWaiting(), Copies: m.GetCopies(), Uncopied: m.GetUncopied(),
-			Unsent: m.GetUnsent(), CopyLagMS: m.GetCopyLagMs(), Problems: m.GetProblems(), PlainPeers: m.GetPlainPeers(),
-			XDS: xdsOf(m.GetXds()), ClockOffset: clockOffsetOf(m.GetClockOffset()),
+			Unsent: m.GetUnsent(), CopyLagMS: m.GetCopyLagMs(), Problems: diagnosis.Texts(problems), PlainPeers: m.GetPlainPeers(),
+			XDS: xdsOf(m.GetXds()), ClockOffset: clockOffsetOf(m.GetClockOffset()), ProblemDetails: messagesJSON(problems),
 		})
 	}
 	for _, f := range resp.GetFormer() {

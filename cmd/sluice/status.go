@@ -39,7 +39,7 @@ table has these columns:
   lag           how far the replicas of the node's partitions are behind
   keys          how many keys the node has in memory, including replicas
 
-Use -o json for more details about each node.
+Use -o json for more details about each node, and for a stable code for each problem.
 
 A cluster is healthy when all of these are true:
   - Every node responds and is serving.

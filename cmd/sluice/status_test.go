@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/internal/memnet"
 	"github.com/overten/sluice/internal/racetest"
@@ -92,6 +93,29 @@ func TestStatusNotHealthy(t *testing.T) {
 		var s statusJSON
 		if err := json.Unmarshal([]byte(out), &s); err != nil || code != exitUnhealthy || s.Healthy || len(s.Problems) != 1 || !strings.Contains(s.Problems[0], name) {
 			t.Errorf("%s: exit code %d, problems %q, %v", name, code, s.Problems, err)
+		}
+	}
+}
+
+func TestStatusJSONHasCodes(t *testing.T) {
+	o := three()
+	m := &o.members[1]
+	m.ProblemDetails = []diagnosis.Message{{Code: "of_a_later_release", Text: "own"}, {Code: "feed_stopped", Text: "reported", Gateway: "web:80"}}
+	m.NoteDetails = []diagnosis.Message{diagnosis.NoDataDir.Message("noted")}
+	m.Problems, m.Notes = diagnosis.Texts(m.ProblemDetails), diagnosis.Texts(m.NoteDetails)
+	_, out, _ := command(t, "", "status", "--admin", o.serve(t), "-o", "json")
+	var compact bytes.Buffer
+	if err := json.Compact(&compact, []byte(out)); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{
+		`"problems":["node-a: own","reported"]`,
+		`"problem_details":[{"code":"of_a_later_release","text":"node-a: own"},{"code":"feed_stopped","text":"reported","gateway":"web:80"}]`,
+		`"note_details":[{"code":"no_data_dir","text":"node-a: noted"}]`,
+		`"problems":["own"],"problem_details":[{"code":"of_a_later_release","text":"own"}]`,
+	} {
+		if !strings.Contains(compact.String(), want) {
+			t.Errorf("%s is missing from %s", want, &compact)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/cluster/peer"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
@@ -147,6 +148,7 @@ func (m *member) toProto() *adminv1.Member {
 		Copies: clampUint32(m.Copies), Uncopied: clampUint32(m.Uncopied), Unsent: clampUint32(m.Unsent), CopyLagMs: ceilMillis(m.CopyLag),
 		Problems: m.Problems, PlainPeers: m.PlainPeers, PolicyAgeMs: ceilMillis64(m.PolicyAge), Notes: m.Notes,
 		LookupsFailing: m.LookupsFailing, CalendarWindows: m.CalendarWindows, RejectsCalendars: m.RejectsCalendars,
+		ProblemDetails: messagesToProto(m.ProblemDetails), NoteDetails: messagesToProto(m.NoteDetails),
 	}
 	if offset := m.ClockOffset; offset != nil {
 		out.ClockOffset = &adminv1.ClockOffset{MinMs: offset.Min.Milliseconds(), MaxMs: offset.Max.Milliseconds()}
@@ -161,6 +163,13 @@ func (m *member) toProto() *adminv1.Member {
 		out.State = adminv1.NodeState_NODE_STATE_UNSPECIFIED
 	}
 	return out
+}
+
+func messagesToProto(messages []diagnosis.Message) (all []*adminv1.StatusMessage) {
+	for _, m := range messages {
+		all = append(all, &adminv1.StatusMessage{Code: m.Code, Text: m.Text, Gateway: m.Gateway})
+	}
+	return all
 }
 
 // errorText returns why a member did not answer, never "".

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/overten/sluice/cluster/diagnosis"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
@@ -26,9 +27,11 @@ func (r *Report) checkClocks(answered []*adminv1.Member) {
 	switch {
 	case difference == "":
 	case slices.ContainsFunc(answered, (*adminv1.Member).GetCalendarWindows):
-		r.Problems = append(r.Problems, difference+". Calendar windows renew early or late by that amount. Synchronize the clocks with NTP")
+		r.ProblemDetails = append(r.ProblemDetails, diagnosis.ClocksDiffer.Message(difference+
+			". Calendar windows renew early or late by that amount. Synchronize the clocks with NTP"))
 	default:
-		r.Notes = append(r.Notes, difference+". Sliding windows are not affected. Synchronize the clocks with NTP before you use calendar windows")
+		r.NoteDetails = append(r.NoteDetails, diagnosis.ClocksDiffer.Message(difference+
+			". Sliding windows are not affected. Synchronize the clocks with NTP before you use calendar windows"))
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/overten/sluice/cluster/diagnosis"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
@@ -21,6 +22,8 @@ type Report struct {
 	Notes     []string // what operators should know though it is no problem
 	Held      uint32   // partitions held by the members that answered
 	Permitted uint32   // how many of Held their holders are permitted to decide for at the moment
+
+	ProblemDetails, NoteDetails []diagnosis.Message // Problems and Notes with their codes
 }
 
 // Healthy reports whether there are no problems.
@@ -35,12 +38,13 @@ func Of(resp *adminv1.MembersResponse, expected int) Report {
 		r.Held += m.GetHeld()
 		r.Permitted += m.GetHeld() - min(m.GetHeld(), m.GetWaiting())
 	}
-	r.Problems = slices.Concat(
+	r.ProblemDetails = slices.Concat(
 		missingMembers(resp, expected), memberProblems(resp.GetMembers()), disagreements(answered),
 		r.holdingProblems(resp, len(answered) < len(resp.GetMembers())), copyProblems(answered, len(resp.GetMembers()) > 1),
 	)
-	r.Notes = append(plainTextNotes(answered), reports(answered, (*adminv1.Member).GetNotes)...)
+	r.NoteDetails = append(diagnosis.PlainText.Messages(plainTextNotes(answered)), reports(answered, notesOf)...)
 	r.checkClocks(answered)
+	r.Problems, r.Notes = diagnosis.Texts(r.ProblemDetails), diagnosis.Texts(r.NoteDetails)
 	r.Headline, r.Details = r.headline(resp, answered, expected), r.details(resp, answered)
 	return r
 }
@@ -70,12 +74,12 @@ func awaited(resp *adminv1.MembersResponse, expected int) []*adminv1.FormerMembe
 }
 
 // missingMembers returns a problem for each awaited member, and one if there are fewer members than expected.
-func missingMembers(resp *adminv1.MembersResponse, expected int) (problems []string) {
+func missingMembers(resp *adminv1.MembersResponse, expected int) (problems messages) {
 	if members := len(resp.GetMembers()); members < expected {
-		problems = append(problems, fmt.Sprintf("the cluster has only %d of %d expected nodes. Start the missing nodes, or check their --join flag", members, expected))
+		problems.add(diagnosis.TooFewNodes, "the cluster has only %d of %d expected nodes. Start the missing nodes, or check their --join flag", members, expected)
 	}
 	for _, f := range awaited(resp, expected) {
-		problems = append(problems, fmt.Sprintf("%s went down %s ago. Restart it. If the node is gone for good, run: sluice forget %[1]s", f.GetName(), Ago(f.GetGoneMs())))
+		problems.add(diagnosis.NodeDown, "%s went down %s ago. Restart it. If the node is gone for good, run: sluice forget %[1]s", f.GetName(), Ago(f.GetGoneMs()))
 	}
 	return problems
 }
@@ -99,39 +103,27 @@ var stateAdvice = map[adminv1.NodeState]string{
 	adminv1.NodeState_NODE_STATE_DRAINING: ": it is handing its partitions to other nodes before it shuts down. Wait for it to exit",
 }
 
+var stateKinds = map[adminv1.NodeState]diagnosis.Kind{
+	adminv1.NodeState_NODE_STATE_JOINING:  diagnosis.NodeJoining,
+	adminv1.NodeState_NODE_STATE_REFUSING: diagnosis.NodeRefusing,
+	adminv1.NodeState_NODE_STATE_DRAINING: diagnosis.NodeDraining,
+}
+
 // memberProblems returns the problems of single members: no answer, a state other than serving, and what a member reports
 // itself.
-func memberProblems(members []*adminv1.Member) (problems []string) {
+func memberProblems(members []*adminv1.Member) (problems messages) {
 	for _, m := range members {
 		if m.GetError() != "" {
-			problems = append(problems, fmt.Sprintf("%s is not responding (%s). Check that the node is running and that its --peer port is reachable", m.GetName(), m.GetError()))
+			problems.add(diagnosis.NodeNotResponding, "%s is not responding (%s). Check that the node is running and that its --peer port is reachable",
+				m.GetName(), m.GetError())
 		}
 	}
 	for _, m := range members {
 		if m.GetError() == "" && m.GetState() != adminv1.NodeState_NODE_STATE_SERVING {
-			problems = append(problems, m.GetName()+" is "+State(m)+stateAdvice[m.GetState()])
+			problems.add(stateKinds[m.GetState()], "%s is %s%s", m.GetName(), State(m), stateAdvice[m.GetState()])
 		}
 	}
-	return append(problems, reports(members, (*adminv1.Member).GetProblems)...)
-}
-
-// reports returns a line "a, b: text" for each different text that the function of returns for members, with the names of those
-// that have it.
-func reports(members []*adminv1.Member, of func(*adminv1.Member) []string) (all []string) {
-	reporters := map[string][]string{} // by text
-	var texts []string
-	for _, m := range members {
-		for _, text := range of(m) {
-			if reporters[text] == nil {
-				texts = append(texts, text)
-			}
-			reporters[text] = append(reporters[text], m.GetName())
-		}
-	}
-	for _, text := range texts {
-		all = append(all, strings.Join(reporters[text], ", ")+": "+text)
-	}
-	return all
+	return slices.Concat(problems, reports(members, ProblemsOf), gatewayProblems(members))
 }
 
 // policyPatience is how long after a change of the policy members may have different ones. On Kubernetes a changed
@@ -141,7 +133,7 @@ const policyPatience = 2 * time.Minute
 // policySpreads reports whether a member replaced its policy so recently that the others may yet follow. It is false if a
 // member reports a problem, as that may be a policy that it refused.
 func policySpreads(members []*adminv1.Member) bool {
-	if slices.ContainsFunc(members, func(m *adminv1.Member) bool { return len(m.GetProblems()) > 0 }) {
+	if slices.ContainsFunc(members, func(m *adminv1.Member) bool { return len(ProblemsOf(m)) > 0 }) {
 		return false
 	}
 	return slices.ContainsFunc(members, func(m *adminv1.Member) bool {
@@ -157,19 +149,20 @@ func policiesDiffer(answered []*adminv1.Member) bool {
 
 // disagreements returns a problem if the members that answered have different views or policies, or if none of them has a
 // view yet. Different policies are no problem for policyPatience after a change.
-func disagreements(answered []*adminv1.Member) (problems []string) {
+func disagreements(answered []*adminv1.Member) (problems messages) {
 	if viewsDiffer(answered) {
-		problems = append(problems, "the nodes disagree about who is in the cluster. Their views are "+
-			strings.Join(groupByValue(answered, View), ", ")+". If this lasts, check the network between the nodes")
+		problems.add(diagnosis.ViewsDiffer, "the nodes disagree about who is in the cluster. Their views are %s. "+
+			"If this lasts, check the network between the nodes", strings.Join(groupByValue(answered, View), ", "))
 	} else if len(answered) > 0 && answered[0].GetViewId() == 0 {
-		problems = append(problems, "no node has joined the cluster yet. If this lasts, check --join")
+		problems.add(diagnosis.NodeJoining, "no node has joined the cluster yet. If this lasts, check --join")
 	}
 	if policiesDiffer(answered) {
 		remedy := "Deploy the same --policy and --envoy-config files to every node"
 		if slices.ContainsFunc(answered, func(m *adminv1.Member) bool { return m.GetXds() != nil }) {
 			remedy = "Give every node the same --policy file and the same xDS rules"
 		}
-		problems = append(problems, "the nodes have different policies: "+strings.Join(groupByValue(answered, (*adminv1.Member).GetPolicy), ", ")+". "+remedy)
+		problems.add(diagnosis.PoliciesDiffer, "the nodes have different policies: %s. %s",
+			strings.Join(groupByValue(answered, (*adminv1.Member).GetPolicy), ", "), remedy)
 	}
 	return problems
 }
@@ -177,39 +170,38 @@ func disagreements(answered []*adminv1.Member) (problems []string) {
 // holdingProblems returns a problem if partitions have no holder, or two that may decide. A holder that others have replaced without its
 // knowing is not permitted to: copyProblems names it. someSilent is true if a member did not answer, as that member may be the
 // holder. r.Held and r.Permitted must be set. It returns nil if there is no problem, and does not add to r.Problems.
-func (r *Report) holdingProblems(resp *adminv1.MembersResponse, someSilent bool) []string {
-	all := resp.GetPartitions()
-	switch {
+func (r *Report) holdingProblems(resp *adminv1.MembersResponse, someSilent bool) (problems messages) {
+	switch all := resp.GetPartitions(); {
 	case r.Held < all && someSilent:
-		return []string{countAre(all-r.Held, "partition") + " not held by any responding node. Check the nodes that did not respond"}
+		problems.add(diagnosis.PartitionsNotHeld, "%s not held by any responding node. Check the nodes that did not respond",
+			countAre(all-r.Held, "partition"))
 	case r.Held < all:
-		return []string{countAre(all-r.Held, "partition") + " not held by any node, so some requests get no decision. " +
-			"If this lasts more than 10 seconds, check the network between the nodes"}
+		problems.add(diagnosis.PartitionsNotHeld, "%s not held by any node, so some requests get no decision. "+
+			"If this lasts more than 10 seconds, check the network between the nodes", countAre(all-r.Held, "partition"))
 	case r.Permitted > all:
-		return []string{countAre(r.Permitted-all, "partition") + " held by two nodes at once, so some keys can get twice their limit. " +
-			"If this lasts, check the network between the nodes"}
+		problems.add(diagnosis.PartitionsHeldTwice, "%s held by two nodes at once, so some keys can get twice their limit. "+
+			"If this lasts, check the network between the nodes", countAre(r.Permitted-all, "partition"))
 	}
-	return nil
+	return problems
 }
 
 // copyProblems returns the problems of partitions whose calls have to wait, or whose counts a crash would lose. answered has the
 // members that answered. Pass true for several if the cluster has more than one member, silent ones included: only then can
 // copies exist.
-func copyProblems(answered []*adminv1.Member, several bool) (problems []string) {
-	add := func(format string, args ...any) { problems = append(problems, fmt.Sprintf(format, args...)) }
+func copyProblems(answered []*adminv1.Member, several bool) (problems messages) {
 	for _, m := range answered {
 		if m.GetWaiting() > 0 {
-			add("%s can't make decisions for %d of its partitions right now, so calls for those keys wait. "+
+			problems.add(diagnosis.PartitionsWaiting, "%s can't make decisions for %d of its partitions right now, so calls for those keys wait. "+
 				"If this lasts, check the nodes' CPU and the network between them", m.GetName(), m.GetWaiting())
 		}
 	}
 	for _, m := range answered {
 		if m.GetUncopied() > 0 && several {
-			add("%s holds %s without a replica, so a crash of this node would lose counts. "+
+			problems.add(diagnosis.NoReplica, "%s holds %s without a replica, so a crash of this node would lose counts. "+
 				"If this lasts, check the other nodes", m.GetName(), plural(m.GetUncopied(), "partition"))
 		}
 		if m.GetUnsent() > 0 {
-			add("%s has not yet handed over the counts of %s that it used to hold. "+
+			problems.add(diagnosis.CountsUnsent, "%s has not yet handed over the counts of %s that it used to hold. "+
 				"If this lasts, start any missing nodes", m.GetName(), plural(m.GetUnsent(), "partition"))
 		}
 	}

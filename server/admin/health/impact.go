@@ -108,15 +108,19 @@ func inState(state adminv1.NodeState) func(*adminv1.Member) bool {
 	return func(m *adminv1.Member) bool { return m.GetState() == state }
 }
 
+func hasKind(kinds ...diagnosis.Kind) func(diagnosis.Message) bool {
+	return func(m diagnosis.Message) bool { return slices.Contains(kinds, m.Kind()) }
+}
+
 func hasProblem(kind diagnosis.Kind) func(*adminv1.Member) bool {
 	return func(m *adminv1.Member) bool {
-		return slices.ContainsFunc(m.GetProblems(), func(text string) bool { return diagnosis.KindOf(text) == kind })
+		return slices.ContainsFunc(ProblemsOf(m), hasKind(kind))
 	}
 }
 
 func anyNote(members []*adminv1.Member, kinds ...diagnosis.Kind) bool {
 	return slices.ContainsFunc(members, func(m *adminv1.Member) bool {
-		return slices.ContainsFunc(m.GetNotes(), func(text string) bool { return slices.Contains(kinds, diagnosis.KindOf(text)) })
+		return slices.ContainsFunc(notesOf(m), hasKind(kinds...))
 	})
 }
 
@@ -133,6 +137,12 @@ func noteFindings(answered []*adminv1.Member) (all findings) {
 	}
 	if anyNote(answered, diagnosis.NoSeedReached) {
 		all.add(maybeAffected, "No other node in --join can be reached")
+	}
+	if anyNote(answered, diagnosis.InvalidEntry) { // the key keeps an outdated entry, or can't be verified
+		all.add(maybeAffected, "The application returns invalid entries")
+	}
+	if slices.ContainsFunc(answered, hasUnclassifiedNote) {
+		all.add(maybeAffected, "See the notes below")
 	}
 	return all
 }
@@ -236,9 +246,7 @@ func nodeFindings(answered []*adminv1.Member) (all findings) {
 	all.about(answered, hasProblem(diagnosis.TableDenies), affected, "New keys are denied: the key table is full on %s")
 	all.about(answered, hasProblem(diagnosis.LeaseMemoryFull), affected, "New runs are denied: the memory for leases is full on %s")
 	all.about(answered, hasProblem(diagnosis.Overloaded), affected, "%s [is|are] overloaded")
-	if slices.ContainsFunc(answered, (*adminv1.Member).GetLookupsFailing) {
-		all.add(affected, "Key lookups are failing, so new keys can't be verified")
-	}
+	all = append(all, lookupFindings(answered)...)
 
 	all.about(answered, hasProblem(diagnosis.TableFull), maybeAffected, "The key table is full on %s")
 	all.about(answered, func(m *adminv1.Member) bool { return m.GetWaiting() > 0 }, maybeAffected, "%s can't make decisions for some keys")
@@ -253,6 +261,9 @@ func nodeFindings(answered []*adminv1.Member) (all findings) {
 	}
 	all.about(answered, func(m *adminv1.Member) bool { return m.GetUnsent() > 0 }, maybeAffected, "%s [has|have] not handed over some counts yet")
 	all.about(answered, hasUnclassifiedProblem, maybeAffected, "%s [reports|report] a problem (see below)")
+	if len(gatewayProblems(answered)) > 0 {
+		all.add(maybeAffected, "A gateway reports a problem (see below)")
+	}
 
 	all.about(answered, inState(adminv1.NodeState_NODE_STATE_DRAINING), notAffected, "%s [is|are] shutting down")
 	all.about(answered, hasProblem(diagnosis.FileRejected), notAffected, "%s rejected a configuration file")
@@ -264,9 +275,17 @@ func nodeFindings(answered []*adminv1.Member) (all findings) {
 	return all
 }
 
-// hasUnclassifiedProblem reports whether m has a problem that is not known to be harmless, and has
-// no finding of its own. Examples are late key lookups, outdated xDS rules and an unreachable peer.
+// hasUnclassifiedProblem reports whether m has a problem that is not known to be harmless. Examples
+// are outdated xDS rules, an unreachable peer and any code of a later release.
 func hasUnclassifiedProblem(m *adminv1.Member) bool {
-	harmless := []diagnosis.Kind{diagnosis.FileRejected, diagnosis.DiskBehind, diagnosis.GossipPortClosed}
-	return slices.ContainsFunc(m.GetProblems(), func(text string) bool { return !slices.Contains(harmless, diagnosis.KindOf(text)) })
+	harmless := hasKind(diagnosis.FileRejected, diagnosis.DiskBehind, diagnosis.GossipPortClosed)
+	return len(slices.DeleteFunc(ProblemsOf(m), harmless)) > 0
+}
+
+// hasUnclassifiedNote reports whether m has a note that is not known to be harmless. Other is
+// harmless, because each note of 0.2.0 that concerns customers is recognized or comes with a problem.
+func hasUnclassifiedNote(m *adminv1.Member) bool {
+	harmless := hasKind(diagnosis.Other, diagnosis.SilentPeers, diagnosis.DiskDamaged, diagnosis.NoDataDir,
+		diagnosis.PlainText, diagnosis.CountsAlone, diagnosis.LookupCacheFull)
+	return len(slices.DeleteFunc(notesOf(m), harmless)) > 0
 }

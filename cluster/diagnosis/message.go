@@ -1,0 +1,50 @@
+package diagnosis
+
+import "slices"
+
+// A Message is a problem or a note in a status.
+type Message struct {
+	// Code is that of a Kind. It stays a string so that codes of later releases are passed on
+	// unchanged. It is "" if the text came without one.
+	Code    string
+	Text    string // for people
+	Gateway string // the name of the sluice gateway that has the problem; "" if a node has it
+}
+
+// Message returns a message of kind k.
+func (k Kind) Message(text string) Message { return Message{Code: k.Code(), Text: text} }
+
+// Messages returns a message of kind k for each text.
+func (k Kind) Messages(texts []string) (all []Message) {
+	for _, text := range texts {
+		all = append(all, k.Message(text))
+	}
+	return all
+}
+
+// Uncoded returns a message without a code for each text.
+func Uncoded(texts []string) (all []Message) {
+	for _, text := range texts {
+		all = append(all, Message{Text: text})
+	}
+	return all
+}
+
+// Kind returns the kind that m's code names, or Unknown. It looks at the text only if there is no code.
+func (m Message) Kind() Kind {
+	if m.Code == "" {
+		return KindOf(m.Text)
+	}
+	if i := slices.Index(codes[:], m.Code); i >= 0 {
+		return Kind(i)
+	}
+	return Unknown
+}
+
+// Texts returns the text of each message, or nil if there are none.
+func Texts(messages []Message) (texts []string) {
+	for _, m := range messages {
+		texts = append(texts, m.Text)
+	}
+	return texts
+}

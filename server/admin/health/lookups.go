@@ -1,0 +1,68 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/overten/sluice/cluster/diagnosis"
+	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
+)
+
+const lookupsFailing = "Key lookups are failing, so new keys can't be verified"
+
+// lookupImpacts says what each problem of key lookups means for customers, the gravest first. The
+// default tier counts as affected, because paying customers lose their limits and revoked keys get in.
+var lookupImpacts = []struct {
+	kind      diagnosis.Kind
+	impact    impact
+	atNodes   string
+	atGateway string // a format with %s for the gateways
+}{
+	{diagnosis.LookupsFailing, affected, lookupsFailing,
+		"New keys get 503: lookups fail at %s"},
+	{diagnosis.KeysUnverified, affected, "Some keys can't be verified, so their requests are denied",
+		"Unverified keys get 503 at %s"},
+	{diagnosis.LookupsFailingOpen, affected, "Key lookups are failing, so new keys get the default tier",
+		"New keys get the default tier at %s"},
+	{diagnosis.KeysUnverifiedOpen, affected, "Some keys can't be verified, so they get the default tier",
+		"Unverified keys get the default tier at %s"},
+	{diagnosis.RefreshesLate, maybeAffected, "Lookups are behind, so upgrades and revocations are late",
+		"Key changes are late at %s"},
+	{diagnosis.FeedStopped, maybeAffected, "The feed is behind, so upgrades and revocations are late",
+		"The change feed is behind at %s"},
+}
+
+// lookupFindings returns the findings about the key lookups of nodes and gateways.
+func lookupFindings(answered []*adminv1.Member) (all findings) {
+	flagged := func(m *adminv1.Member) bool { // 0.2.0 has only the flag, whatever on_failure says
+		return m.GetLookupsFailing() && !hasProblem(diagnosis.LookupsFailingOpen)(m)
+	}
+	if slices.ContainsFunc(answered, flagged) {
+		all.add(affected, lookupsFailing)
+	}
+	reported := gatewayProblems(answered)
+	for _, l := range lookupImpacts {
+		if slices.ContainsFunc(answered, hasProblem(l.kind)) {
+			all.add(l.impact, l.atNodes)
+		}
+		var gateways []string
+		for _, problem := range reported {
+			if problem.Kind() == l.kind {
+				gateways = append(gateways, problem.Gateway)
+			}
+		}
+		if gateways != nil {
+			all = append(all, gatewayFinding(l.impact, l.atGateway, gateways))
+		}
+	}
+	return all
+}
+
+// gatewayFinding names the gateway if there is only one and its name fits. Otherwise it counts them.
+func gatewayFinding(i impact, format string, gateways []string) finding {
+	named := finding{impact: i, text: fmt.Sprintf(format, "gateway "+gateways[0])}
+	if len(gateways) == 1 && len(named.line()) <= maxHeadline {
+		return named
+	}
+	return finding{impact: i, text: fmt.Sprintf(format, plural(uint32(len(gateways)), "gateway"))}
+}

@@ -1,0 +1,45 @@
+package server
+
+import (
+	"github.com/overten/sluice/cluster/diagnosis"
+	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/server/lookup"
+)
+
+// lookupProblems returns the problems in s with their codes. Both arguments are nil without a key_lookup.
+func lookupProblems(s *lookup.Status, settings *policy.KeyLookup) (all []diagnosis.Message) {
+	useDefaultTier := settings != nil && settings.UseDefaultTier
+	for _, p := range s.Diagnose() {
+		all = append(all, lookupKind(p.Kind, useDefaultTier).Message(p.Text))
+	}
+	return all
+}
+
+// lookupKind returns the kind of a lookup problem in the status. What customers notice depends on
+// whether unverified keys get the default tier.
+func lookupKind(kind lookup.ProblemKind, useDefaultTier bool) diagnosis.Kind {
+	switch {
+	case kind == lookup.Failing && useDefaultTier:
+		return diagnosis.LookupsFailingOpen
+	case kind == lookup.Failing:
+		return diagnosis.LookupsFailing
+	case kind == lookup.KeysUnverified && useDefaultTier:
+		return diagnosis.KeysUnverifiedOpen
+	case kind == lookup.KeysUnverified:
+		return diagnosis.KeysUnverified
+	case kind == lookup.RefreshesLate:
+		return diagnosis.RefreshesLate
+	case kind == lookup.FeedStopped:
+		return diagnosis.FeedStopped
+	}
+	return diagnosis.LookupProblem
+}
+
+// lookupNotes returns the notes in s, which may be nil, with their codes.
+func lookupNotes(s *lookup.Status) []diagnosis.Message {
+	if s == nil {
+		return nil
+	}
+	invalid, full := lookup.Status{InvalidEntry: s.InvalidEntry}, lookup.Status{Full: s.Full}
+	return append(diagnosis.InvalidEntry.Messages(invalid.Notes()), diagnosis.LookupCacheFull.Messages(full.Notes())...)
+}
