@@ -110,6 +110,18 @@ groups:
             Customers may be affected. Cached keys keep working, but new keys may be denied. Plan changes and
             revocations are delayed. Check your application's lookup endpoint first. The log of this instance
             shows the cause. Don't restart nodes or gateways, because a restart empties the cache of keys.
+      # Policies with a feed usually have a long ttl, so a revoked key may keep working for an hour or more.
+      - alert: SluiceKeyFeedStopped
+        expr: |
+          max by (job, namespace, service, instance) (sluice_key_lookup_feed_lag_seconds) > 60
+        for: 3m
+        labels: {severity: page}
+        annotations:
+          summary: "The feed of key changes on {{ $labels.instance }} has stopped or is running late"
+          description: >-
+            Customers may be affected. Upgrades, suspensions and revocations take up to key_lookup.ttl instead
+            of a second. Check your application's endpoint for key_lookup.changes_url. The log of this instance
+            shows the cause. Sluice catches up by itself when the feed works again.
       - alert: SluiceKeyLookupInvalid
         expr: |
           sum by (job, namespace, service) (increase(sluice_key_lookup_keys_total{result="invalid"}[10m])) > 0

@@ -33,7 +33,7 @@ func everything() *prometheus.Registry {
 			Keys: 1, Leases: 2, TableTaken: 3, TableUsed: 4, Members: 5, Partitions: []State{{"held", 6}}, CopyLag: 7 * time.Millisecond,
 			Unsent: 8, Views: 9, Rounds: []Rounds{{"promote", 10, 11}}, Waits: 12, Received: 13, Forwards: []Result{{"decided", 14}},
 			Reloads: []Reloads{{"grpc", 15, 16}}, Expiry: []Expiry{{"grpc", time.Unix(18, 0), time.Unix(17, 0)}}, Refusals: []Refusals{{"grpc", "plain_text", 19}},
-			XDS: &XDS{Version: "1", Fingerprint: "0123456789abcdef"}, Lookups: new(lookup.Status),
+			XDS: &XDS{Version: "1", Fingerprint: "0123456789abcdef"}, Lookups: &lookup.Status{Feed: new(lookup.FeedStatus)},
 		}
 	})
 	return registryOf(m, "v1")

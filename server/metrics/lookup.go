@@ -13,9 +13,10 @@ var (
 	lookupCachedDesc  = desc("sluice_key_lookup_cached_keys", "Known keys in the key lookup cache.")
 	lookupFailingDesc = desc("sluice_key_lookup_failing_seconds", "How long key lookup requests have been failing. 0 if the last request succeeded.")
 	lookupLagDesc     = desc("sluice_key_lookup_refresh_lag_seconds", "How long the most overdue cached key has been waiting for a refresh.")
+	feedLagDesc       = desc("sluice_key_lookup_feed_lag_seconds", "Time since the feed of key changes was last read to its end.")
 )
 
-var lookupDescs = []*prometheus.Desc{lookupRequestsDesc, lookupKeysDesc, lookupCachedDesc, lookupFailingDesc, lookupLagDesc}
+var lookupDescs = []*prometheus.Desc{lookupRequestsDesc, lookupKeysDesc, lookupCachedDesc, lookupFailingDesc, lookupLagDesc, feedLagDesc}
 
 // collectLookups sends the metrics of key lookups, or none if s is nil.
 func collectLookups(to chan<- prometheus.Metric, s *lookup.Status) {
@@ -31,4 +32,7 @@ func collectLookups(to chan<- prometheus.Metric, s *lookup.Status) {
 	to <- prometheus.MustNewConstMetric(lookupCachedDesc, prometheus.GaugeValue, float64(s.Keys))
 	to <- prometheus.MustNewConstMetric(lookupFailingDesc, prometheus.GaugeValue, s.FailingFor.Seconds())
 	to <- prometheus.MustNewConstMetric(lookupLagDesc, prometheus.GaugeValue, s.RefreshLag.Seconds())
+	if s.Feed != nil {
+		to <- prometheus.MustNewConstMetric(feedLagDesc, prometheus.GaugeValue, s.Feed.Lag.Seconds())
+	}
 }

@@ -636,6 +636,31 @@ tests:
       - {eval_time: 9m, alertname: SluiceGatewayUndecided, exp_alerts: []}
       - {eval_time: 9m, alertname: SluiceTableFull, exp_alerts: []}
 
+  - name: the feed stops for ten minutes on a node and a gateway, and for two minutes on another node
+    interval: 15s
+    input_series:
+      - {series: 'sluice_key_lookup_feed_lag_seconds{job="sluice",instance="a"}', values: '0+15x40 0.4x20'}
+      - {series: 'sluice_key_lookup_feed_lag_seconds{job="sluice",instance="b"}', values: '0+15x8 0.4x52'}
+      - {series: 'sluice_key_lookup_feed_lag_seconds{job="gateway",instance="g"}', values: '0+15x40 0.4x20'}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: SluiceKeyFeedStopped, exp_alerts: []}
+      - {eval_time: 4m, alertname: SluiceKeyFeedStopped, exp_alerts: []}
+      - eval_time: 5m
+        alertname: SluiceKeyFeedStopped
+        exp_alerts:
+          - exp_labels: {severity: page, job: sluice, instance: a}
+            exp_annotations:
+              summary: "The feed of key changes on a has stopped or is running late"
+              description: &KeyFeedStopped >-
+                Customers may be affected. Upgrades, suspensions and revocations take up to key_lookup.ttl instead
+                of a second. Check your application's endpoint for key_lookup.changes_url. The log of this instance
+                shows the cause. Sluice catches up by itself when the feed works again.
+          - exp_labels: {severity: page, job: gateway, instance: g}
+            exp_annotations:
+              summary: "The feed of key changes on g has stopped or is running late"
+              description: *KeyFeedStopped
+      - {eval_time: 11m, alertname: SluiceKeyFeedStopped, exp_alerts: []}
+
   - name: the application returns an invalid entry
     interval: 15s
     input_series:

@@ -1188,6 +1188,9 @@ tests:
           alertname: SluiceKeyLookupFailing
           exp_alerts: []
         - eval_time: 2m
+          alertname: SluiceKeyFeedStopped
+          exp_alerts: []
+        - eval_time: 2m
           alertname: SluiceKeyLookupInvalid
           exp_alerts: []
         - eval_time: 2m
@@ -1287,6 +1290,9 @@ tests:
           alertname: SluiceKeyLookupFailing
           exp_alerts: []
         - eval_time: 5m
+          alertname: SluiceKeyFeedStopped
+          exp_alerts: []
+        - eval_time: 5m
           alertname: SluiceKeyLookupInvalid
           exp_alerts: []
         - eval_time: 5m
@@ -1386,6 +1392,9 @@ tests:
           alertname: SluiceKeyLookupFailing
           exp_alerts: []
         - eval_time: 20m
+          alertname: SluiceKeyFeedStopped
+          exp_alerts: []
+        - eval_time: 20m
           alertname: SluiceKeyLookupInvalid
           exp_alerts: []
         - eval_time: 20m
@@ -1483,6 +1492,9 @@ tests:
           exp_alerts: []
         - eval_time: 39m
           alertname: SluiceKeyLookupFailing
+          exp_alerts: []
+        - eval_time: 39m
+          alertname: SluiceKeyFeedStopped
           exp_alerts: []
         - eval_time: 39m
           alertname: SluiceKeyLookupInvalid
