@@ -64,3 +64,5 @@ require_known_keys: false
 # Sluice can also look up keys, tiers and organizations in your application. docs/customers.md
 # explains how to set up lookups. For example:
 #     key_lookup: {url: "https://app.internal/sluice/keys", token_file: lookup.token, prefixes: [sk_live_]}
+# With the optional feed of changes, upgrades and revocations take about a second, even with a long ttl:
+#     key_lookup: {url: "https://app.internal/sluice/keys", changes_url: "https://app.internal/sluice/changes", ttl: 1h}

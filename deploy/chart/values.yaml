@@ -122,6 +122,9 @@ policy:
     # the port of key_lookup.url in `document`. Set the port if you use existingConfigMap, or if the
     # application's Service has a different targetPort.
     port: 0
+    # The same for the feed of changes, if key_lookup.changes_url has another host or port than
+    # key_lookup.url. With 0, the chart uses the port of changes_url in `document`.
+    changesPort: 0
 
 # The chart doesn't create Secrets, so create them before you install. README.md has the commands.
 # In each entry, `name` is the Secret's name and `key` is the key within the Secret.

@@ -104,6 +104,14 @@ func TestNetworkPolicyLetsLookupsOut(t *testing.T) {
 		"{document: {key_lookup: {url: 'http://app'}}, lookup: {port: 3000}}":      {dns, 3000},
 		"{existingConfigMap: limits, lookup: {port: 3000}}":                        {dns, 3000},
 		"{existingConfigMap: limits, document: {key_lookup: {url: 'http://app'}}}": {dns},
+
+		"{document: {key_lookup: {url: 'https://app', changes_url: 'https://feed/changes'}}}":                       {dns, 443},
+		"{document: {key_lookup: {url: 'https://app', changes_url: 'https://app:9443'}}}":                           {dns, 443, 9443},
+		"{document: {key_lookup: {url: 'http://app', changes_url: 'http://app:80/changes'}}, lookup: {port: 3000}}": {dns, 3000},
+		"{document: {key_lookup: {url: 'http://app', changes_url: 'http://feed'}}, lookup: {port: 3000}}":           {dns, 3000, 80},
+		"{document: {key_lookup: {url: 'http://app', changes_url: 'http://feed'}}, lookup: {changesPort: 3001}}":    {dns, 80, 3001},
+		"{document: {key_lookup: {url: 'http://app', changes_url: 'https://feed'}}, lookup: {caSecret: ca}}":        {dns, 80, 443},
+		"{existingConfigMap: limits, lookup: {port: 3000, changesPort: 3001}}":                                      {dns, 3000, 3001},
 	} {
 		var open []int32
 		for _, rule := range only[*networking.NetworkPolicy](t, objectsOf(t, "policy: "+policy))[0].Spec.Egress {

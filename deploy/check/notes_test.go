@@ -79,6 +79,7 @@ func TestNotesSayWhoReachesTheNodes(t *testing.T) {
 		{"secrets: {gossipKey: {mode: require}}", "To check the cluster's health", "Gossip"},
 		{"config: {traceEndpoint: 'collector:4317'}", "Add a rule to networkPolicy.extraEgress", "Prometheus"},
 		{"policy: {document: {key_lookup: {url: 'http://app'}}}", "port 80 for key lookups", "WARNING"},
+		{"policy: {document: {key_lookup: {url: 'http://app', changes_url: 'http://app:81'}}}", "port 81 for the feed", "WARNING"},
 		{"policy: {existingConfigMap: a, lookup: {token: {name: b}}}", "WARNING: key lookups will fail", "ca_file"},
 		{"policy: {existingConfigMap: a, lookup: {caSecret: b, port: 8443}}", "\n  ca_file: lookup-ca.crt\n", "WARNING"},
 	} {

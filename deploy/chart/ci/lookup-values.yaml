@@ -1,8 +1,10 @@
-# Nodes look up keys in an application that requires a token and uses a private CA.
+# Nodes look up keys in an application that has a feed of changes, requires a token and uses a private CA.
 policy:
   document:
     key_lookup:
       url: https://app.shop.svc/sluice/keys
+      changes_url: https://app.shop.svc/sluice/changes
+      ttl: 1h
       prefixes: [sk_live_]
   lookup:
     token: {name: sluice-lookup}

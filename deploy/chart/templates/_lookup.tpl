@@ -1,7 +1,8 @@
 {{/*
 What the values say about key lookups, as YAML:
-  files: the mounted files, by the field of key_lookup that names them
-  port:  the application's port for the network policy, or 0 if it is unknown
+  files:       the mounted files, by the field of key_lookup that names them
+  port:        the application's port for the network policy, or 0 if it is unknown
+  changesPort: the same for the feed of changes, or 0 if the feed needs no port of its own
 policy.lookup may be missing, because `helm upgrade --reuse-values` leaves out new defaults.
 */}}
 {{- define "sluice.lookup" -}}
@@ -14,13 +15,22 @@ policy.lookup may be missing, because `helm upgrade --reuse-values` leaves out n
 {{- $_ := set $files "ca_file" "lookup-ca.crt" -}}
 {{- end -}}
 {{- $port := $values.port | default 0 -}}
-{{- if and (not $port) (not .Values.policy.existingConfigMap) -}}
-{{- with ((.Values.policy.document).key_lookup).url -}}
-{{- $explicit := regexFind "^https?://[^/?#]+" . | regexFind ":[0-9]+$" | trimPrefix ":" -}}
-{{- $port = $explicit | default (hasPrefix "https:" . | ternary 443 80) -}}
+{{- $changesPort := $values.changesPort | default 0 -}}
+{{- with and (not .Values.policy.existingConfigMap) (.Values.policy.document).key_lookup -}}
+{{- $address := include "sluice.urlAddress" .url -}}
+{{- $port = $port | default (splitList ":" $address | last) -}}
+{{- /* A feed at the lookup's address has the lookup's targetPort too. */ -}}
+{{- if and .changes_url (ne (include "sluice.urlAddress" .changes_url) $address) -}}
+{{- $changesPort = $changesPort | default (include "sluice.urlAddress" .changes_url | splitList ":" | last) -}}
 {{- end -}}
 {{- end -}}
-{{- toYaml (dict "files" $files "port" (int $port)) -}}
+{{- toYaml (dict "files" $files "port" (int $port) "changesPort" (int $changesPort)) -}}
+{{- end -}}
+
+{{/* The host and port of a URL, as host:port. */}}
+{{- define "sluice.urlAddress" -}}
+{{- $host := regexFind "^https?://[^/?#]+" . | splitList "/" | last -}}
+{{- $host }}{{ if not (regexMatch ":[0-9]+$" $host) }}:{{ hasPrefix "https:" . | ternary 443 80 }}{{ end -}}
 {{- end -}}
 
 {{/* policy.document, with the mounted files named in its key_lookup. */}}
@@ -71,11 +81,13 @@ configMap:
 {{- if and (.Values.policy.lookup).caSecret (.Values.policy.lookup).caConfigMap -}}
 {{- fail "policy.lookup.caSecret: can't be used together with policy.lookup.caConfigMap. Remove one of the two values" -}}
 {{- end -}}
-{{- if gt (int $lookup.port) 65535 -}}
-{{- fail "policy.document.key_lookup.url: the port must be at most 65535" -}}
-{{- end -}}
 {{- with and (not .Values.policy.existingConfigMap) (.Values.policy.document).key_lookup -}}
 {{- $settings := . -}}
+{{- range $field, $url := pick . "url" "changes_url" -}}
+{{- if gt (include "sluice.urlAddress" $url | splitList ":" | last | int) 65535 -}}
+{{- fail (printf "policy.document.key_lookup.%s: the port must be at most 65535" $field) -}}
+{{- end -}}
+{{- end -}}
 {{- range $field, $value := dict "token_file" "policy.lookup.token.name" "ca_file" "policy.lookup.caSecret or caConfigMap" -}}
 {{- $path := get $settings $field -}}
 {{- $mounted := get $lookup.files $field -}}
@@ -87,7 +99,7 @@ configMap:
 {{- fail (printf "policy.document.key_lookup.%s: this file doesn't exist in the pods. Remove this field and set %s instead" $field $value) -}}
 {{- end -}}
 {{- end -}}
-{{- if and (hasPrefix "http:" .url) (or .ca_file $lookup.files.ca_file) -}}
+{{- if and (hasPrefix "http:" .url) (not (hasPrefix "https:" (.changes_url | default ""))) (or .ca_file $lookup.files.ca_file) -}}
 {{- fail "policy.document.key_lookup.url: starts with http://, so the CA has no effect. Use https:// or remove the CA" -}}
 {{- end -}}
 {{- end -}}

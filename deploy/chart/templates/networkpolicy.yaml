@@ -56,10 +56,13 @@ spec:
     - ports:
         - {port: {{ splitList ":" . | last }}, protocol: TCP}
     {{- end }}
-    {{- with (include "sluice.lookup" . | fromYaml).port }}
-    # Your application, for key lookups.
+    {{- $lookup := include "sluice.lookup" . | fromYaml }}
+    {{- with list $lookup.port $lookup.changesPort | compact | uniq }}
+    # Your application, for key lookups and the feed of changes.
     - ports:
+        {{- range . }}
         - {port: {{ int . }}, protocol: TCP}
+        {{- end }}
     {{- end }}
     {{- with .Values.networkPolicy.extraEgress }}
     {{- toYaml . | nindent 4 }}
