@@ -64,21 +64,35 @@ func (c *Call) isLookedUpByCaller(item *Item) bool { return item.Tier != "" && c
 // If organization is not nil, it gets that of the key.
 func (c *Call) lookUp(it *resolved, item *Item, organization *policy.Organization) {
 	it.lookedUp = true
+	if c.isLookedUpByCaller(item) {
+		c.useGatewayAccount(it, item)
+		c.noteGatewayKey(it, item)
+		return
+	}
 	var answer lookup.Answer
 	pending := c.lookups.pending[it.listed] // so that the checks of a key stay in order if the answer arrives between them
-	isAddress := lookedup.IsAddress(item.Key) && c.isLookedUpByCaller(item)
-	if pending == nil && !isAddress {
+	if pending == nil {
 		answer, pending = c.service.Lookups.Get(c.rules.policy, item.Key, it.listed)
 	}
 	switch {
-	case c.isLookedUpByCaller(item): // this node's own answer only gives operators the name
-		c.useGatewayAccount(it, item)
 	case pending == nil:
 		c.useAnswer(it, &answer, organization)
 	case !c.deferLookup(it, it.listed, pending):
 		answer = pending.Answer(c.rules.policy)
 		c.useAnswer(it, &answer, organization)
 	}
+}
+
+// noteGatewayKey tells the cache about a key that a gateway has looked up, so that operators can see
+// its name.
+func (c *Call) noteGatewayKey(it *resolved, item *Item) {
+	if lookedup.IsAddress(item.Key) {
+		return
+	}
+	c.service.Lookups.Note(c.rules.policy, item.Key, it.listed, func(cached lookup.Answer) bool {
+		return cached.Status == policy.Active && cached.Tier.Ref() == it.tier.Ref() && cached.Tier.RenewsOn() == it.tier.RenewsOn() &&
+			(item.Organization == "" || item.Organization == cached.Organization.Name)
+	})
 }
 
 // deferLookup rejects an item for now, because its lookup is running. If the call waits for lookups, it

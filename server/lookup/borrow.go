@@ -16,38 +16,66 @@ type Fallback func(ctx context.Context, p *policy.Policy, hashes []Hash) []Known
 // borrowTimeout leaves a proxy's request time to pass, even if one of the other caches is silent.
 const borrowTimeout = 100 * time.Millisecond
 
-// startBorrowing answers the waiting keys from Config.Fallback if the application is down, so that
-// they don't wait for the next probe.
-func (w *worker) startBorrowing() {
-	if w.config.Fallback == nil || w.borrowing.Load() || !w.health.seemsDown(0) {
+// startBorrowing asks Config.Fallback about the keys that callers wait for, if the application seems
+// to be down. After that it ends the abandoned jobs. While the application is down, it also wakes
+// the callers whose key has an answer now, or would have to wait for the next request.
+func (d *dispatcher) startBorrowing(c *condition) {
+	if d.borrowing || !c.seemsDown && len(d.abandoned) == 0 {
 		return
 	}
-	batches := w.queue.takeBatches()
-	if len(batches) == 0 {
+	var sent []*job
+	for _, r := range d.urgent.inFlight {
+		sent = append(sent, r.jobs...)
+	}
+	queued, abandoned, down := d.queue.appendWaiting(nil), d.abandoned, c.down
+	for _, b := range d.urgent.retries {
+		queued = append(queued, b.jobs...)
+	}
+	hashes := offer(sent, queued, abandoned)
+	if len(hashes) == 0 && len(abandoned) == 0 {
 		return
 	}
-	w.borrowing.Store(true)
-	w.tasks.Go(func() {
-		w.abandon(batches, false)
+	d.borrowing, d.abandoned = true, nil
+	d.tasks.Go(func() {
+		d.borrow(hashes)
+		d.forEachLocked(abandoned, d.endLocked)
+		if down {
+			d.forEachLocked(queued, func(_ *shard, j *job) { j.wakeLocked() })
+			d.forEachLocked(sent, wakeIfKnown)
+		}
 		time.Sleep(minGap) // so that a flood of random keys reaches the other caches in batches
-		w.borrowing.Store(false)
-		w.signal()
+		d.borrowed <- struct{}{}
 	})
 }
 
-// borrow gives the new keys in batches the newest answer that Config.Fallback has, with its age. Such
-// a key counts as idle, so it is looked up again as soon as the application is back.
-func (w *worker) borrow(batches []*batch) {
+// offer returns the keys of the jobs that it hasn't returned before.
+func offer(lists ...[]*job) (hashes []Hash) {
+	for _, j := range slices.Concat(lists...) {
+		if !j.offered {
+			j.offered, hashes = true, append(hashes, j.entry.hash)
+		}
+	}
+	return hashes
+}
+
+func wakeIfKnown(_ *shard, j *job) {
+	if j.entry.record.exists() {
+		j.wakeLocked()
+	}
+}
+
+func (w *worker) forEachLocked(jobs []*job, f func(*shard, *job)) {
+	for _, j := range jobs {
+		s := w.table.lock(&j.entry.hash)
+		f(s, j)
+		s.mu.Unlock()
+	}
+}
+
+// borrow gives keys the newest answer that Config.Fallback has, with its age.
+func (w *worker) borrow(hashes []Hash) {
 	if w.config.Fallback == nil {
 		return
-	}
-	var hashes []Hash
-	for _, b := range batches {
-		for _, e := range b.entries {
-			if !b.idle {
-				hashes = append(hashes, e.hash)
-			}
-		}
 	}
 	ctx, cancel := context.WithTimeout(w.ctx, borrowTimeout)
 	defer cancel()
@@ -61,11 +89,13 @@ func (w *worker) borrow(batches []*batch) {
 	}
 }
 
+// keepBorrowed stores another cache's answer. It is looked up again as soon as the application is back.
 func (w *worker) keepBorrowed(hash Hash, r record, asked instant) {
 	s := w.table.lock(&hash)
 	defer s.mu.Unlock()
-	if e, _ := s.find(&hash); e != nil && (!e.record.exists() || asked > e.asked) {
+	if e, _ := s.find(&hash); e != nil && !w.isCurrent(e, w.now()) && (!e.record.exists() || asked > e.asked) {
 		w.table.setLocked(s, e, r, asked)
+		e.doubtful = true
 	}
 }
 

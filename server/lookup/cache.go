@@ -6,7 +6,6 @@ import (
 	"errors"
 	"iter"
 	"log/slog"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -25,7 +24,7 @@ type Config struct {
 	MaxKeys int
 	// Identify returns the identity of a key, which the cache keeps for [Cache.All].
 	Identify func(key string) limiter.Key
-	// Fallback is asked about new keys whose lookup has failed.
+	// Fallback is asked about the keys that callers wait for while the application seems to be down.
 	Fallback Fallback
 	// Members is asked about organizations of which the cache has no key.
 	Members MemberSource
@@ -59,10 +58,7 @@ func (c *Cache) SetPolicy(p *policy.Policy) {
 	case w == nil:
 		c.worker.Store(startWorker(&c.config, p))
 	default:
-		if old := w.policy.Swap(p); !SameConnection(old.KeyLookup(), l) {
-			w.setClient(nil)
-		}
-		w.signal()
+		w.setPolicy(p)
 	}
 }
 
@@ -112,115 +108,69 @@ func (c *Cache) Get(p *policy.Policy, key string, hash Hash) (Answer, *Pending) 
 	}
 	var last Answer
 	if e != nil {
-		e.used = now
-		// A new key in use awaits a retry. It must stay out of other keys' requests, which it might make fail.
-		if last = e.answer(p, now); e.inUse && (last.Answered || !e.record.exists()) {
+		c.identifyLocked(e, key)
+		if last = e.answer(p, now); w.useLocked(s, e, now) && last.Answered {
 			return last, nil
 		}
 	}
 	if r := s.rejection(&hash, now); r != nil {
-		if r.unknown {
-			return unknownKey, nil
-		}
-		return last, nil
+		return w.rejectedAnswer(r, &last, now), nil
 	}
 	if e == nil {
 		e = &entry{hash: hash, used: now}
-		if c.config.Identify != nil {
-			k := c.config.Identify(key)
-			e.identity, e.partition = k.ID, k.Partition
-		}
+		c.identifyLocked(e, key)
 	}
-	if e.batch == nil && !w.enqueueLocked(s, e, now) || last.Answered && w.health.seemsDown(now-e.batch.began) {
+	j := w.awaitLocked(s, e, now)
+	if j == nil || last.Answered && w.health.condition(now).down {
 		return last, nil
 	}
-	return Answer{}, &Pending{worker: w, entry: e, began: e.batch.began, done: e.batch.done, known: last.Answered}
+	return Answer{}, &Pending{worker: w, job: j, done: j.done, known: last.Answered}
 }
 
-// enqueueLocked has e looked up, and adds it to its shard s. It returns false if too many keys wait.
-func (w *worker) enqueueLocked(s *shard, e *entry, now instant) bool {
-	b, first := w.queue.add(e, e.record.exists(), now)
-	if b == nil {
-		w.health.dropped()
-		return false
-	}
-	e.batch, s.entries[slotOf(&e.hash)] = b, e
-	if first {
-		w.signal()
-	}
-	return true
-}
-
-// A Pending is a lookup that had not finished when Get or GetOrganization returned.
-type Pending struct {
-	worker *worker
-	entry  *entry  // nil for an organization
-	search *search // nil for a key
-	began  instant
-	done   chan struct{}
-	known  bool // there is a last answer to fall back on
-}
-
-// maxFutileWaiters is how many calls may wait for new keys while most of them wait in vain. Gateways
-// limit their in-flight calls, and fail open beyond that limit. So a flood of random keys must not
-// hold their calls.
-const maxFutileWaiters = 128
-
-// minIdleWait is how long an idle key waits for even a fast application before it gets its last
-// answer, if its caller has the time. A hiccup must not let a revoked key in.
-const minIdleWait = 200 * time.Millisecond
-
-// Wait blocks until all the lookups have finished or failed, for timeout at most, or until ctx ends.
-// It may return at once in a flood of unknown keys, or while lookups fail.
-func Wait(ctx context.Context, timeout time.Duration, all ...*Pending) {
-	if len(all) == 0 || timeout <= 0 {
-		return
-	}
-	w := all[0].worker
-	defer w.waiters.Add(-1)
-	if w.waiters.Add(1) > maxFutileWaiters && !all[0].known && (w.health.waitingIsFutile() || w.hangs()) {
-		return
-	}
-	needsOtherCaches := slices.ContainsFunc(all, func(l *Pending) bool { return l.search != nil })
-	if w.settings().UseDefaultTier && w.health.seemsDown(0) && !needsOtherCaches {
-		return // each request would be slow for the length of the outage, only to pass anyway
-	}
-	if !slices.ContainsFunc(all, func(l *Pending) bool { return !l.known }) { // each has a last answer to fall back on
-		newest := slices.MaxFunc(all, func(a, b *Pending) int { return cmp.Compare(a.began, b.began) })
-		timeout = min(timeout, newest.began+w.health.idleWait()-w.now())
-	}
-	timer := time.NewTimer(timeout)
-	defer timer.Stop()
-	for _, pending := range all {
-		select {
-		case <-pending.done:
-			continue
-		case <-timer.C:
-		case <-ctx.Done():
-		case <-w.ctx.Done():
-		}
-		return
-	}
-}
-
-// Answer returns what is known of the key now, without blocking. p is the policy that Get had. If
-// the lookup of an idle key has failed or is overdue, that is the key's last answer. So it is if
-// the key would otherwise get the default tier, which a revoked key must not.
-func (l *Pending) Answer(p *policy.Policy) Answer {
-	if l.search != nil {
-		return l.organizationAnswer(p)
-	}
-	w, e := l.worker, l.entry
-	now := w.now()
-	s := w.table.lock(&e.hash)
-	defer s.mu.Unlock()
-	switch {
-	case e.unknown:
+func (w *worker) rejectedAnswer(r *reject, last *Answer, now instant) Answer {
+	if r.why == noSuchKey {
 		return unknownKey
-	case e.batch != nil && e.batch.done == l.done && !p.KeyLookup().UseDefaultTier && !w.health.seemsDown(now-l.began):
-		return Answer{}
 	}
-	return e.answer(p, now)
+	if !last.Answered {
+		w.health.unverifiedAsInvalid(now)
+	}
+	return *last
+}
+
+func (c *Cache) identifyLocked(e *entry, key string) {
+	if e.identity == (limiter.Identity{}) && c.config.Identify != nil {
+		k := c.config.Identify(key)
+		e.identity, e.partition = k.ID, k.Partition
+	}
+}
+
+// Note is Get for a key that the caller has looked up itself, so that only operators need this
+// cache's answer. The key is looked up once, in the background, and is not refreshed. If agrees says
+// that the caller has a different answer, the key is looked up again, at most once in a TTL.
+func (c *Cache) Note(p *policy.Policy, key string, hash Hash, agrees func(Answer) bool) {
+	w := c.worker.Load()
+	if w == nil {
+		return
+	}
+	now := w.now()
+	s := w.table.lock(&hash)
+	defer s.mu.Unlock()
+	e, taken := s.find(&hash)
+	if taken || e == nil && s.rejection(&hash, now) != nil {
+		return
+	}
+	if e == nil {
+		e = &entry{hash: hash}
+	}
+	c.identifyLocked(e, key)
+	if !e.inUse {
+		e.used = now // so that it isn't the first to be evicted
+	}
+	if !w.isCurrent(e, now) {
+		if last := e.answer(p, now); !last.Answered || !agrees(last) {
+			w.refreshSoonLocked(s, e, now)
+		}
+	}
 }
 
 // Peek returns the last answer about a key, or the zero Answer. It neither starts a lookup nor
@@ -241,7 +191,7 @@ func (c *Cache) Peek(hash Hash) Answer {
 // A KnownKey is a key in the cache, with its last answer.
 type KnownKey struct {
 	Hash Hash
-	Key  limiter.Key   // see Config.Identify
+	Key  limiter.Key   // see Config.Identify; zero for a key from the feed that has had no request
 	Age  time.Duration // since the application was asked
 	Answer
 }
@@ -310,7 +260,10 @@ func (c *Cache) Status() *Status {
 	}
 	now, ttl := w.now(), w.settings().TTL
 	s := w.health.snapshot(now, ttl)
-	s.Keys, s.RefreshLag = int(w.table.known.Load()), w.queue.lag(now, ttl)
+	s.Keys, s.RefreshLag = int(w.table.known.Load()), max(now-instant(w.lateSince.Load()), 0)
+	if f := w.feed.Load(); f != nil {
+		s.Feed = f.status(now)
+	}
 	s.Full = s.Keys >= c.config.MaxKeys
 	return s
 }

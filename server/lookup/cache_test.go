@@ -119,7 +119,7 @@ func TestAnswersOutlastAnOutage(t *testing.T) {
 				r.wants("busy", "pro", true)
 
 				r.app.Override(outage)
-				r.wants("idle", "pro", true) // before anything has failed
+				r.wantsPatiently("idle", "pro") // before anything has failed
 				r.wants("new", "no answer", true)
 				for range 60 {
 					pass(5 * time.Second)
@@ -156,7 +156,7 @@ func TestStatusRecoversWithoutTraffic(t *testing.T) {
 		}
 		r.app.Override(nil)
 		pass(time.Minute)
-		if s := r.Status(); s.Problems() != nil || r.app.Stats().Requests != 3 { // with a probe and a retry
+		if s := r.Status(); s.Problems() != nil || r.app.Stats().Requests != 3 { // with two retries
 			t.Errorf("%+v after %d requests", s, r.app.Stats().Requests)
 		}
 	})
@@ -274,14 +274,13 @@ func TestAnOverloadKeepsKnownKeysFresh(t *testing.T) {
 		r.use(tiers, "ttl: 1s")
 		r.app.Set("a", pro)
 		r.wants("a", "pro", true)
-		pass(800 * time.Millisecond) // the refresh is due in 100 ms
 		r.app.Set("a", free)
 		for i := range 60_000 {
 			r.get(fmt.Sprint("random-", i))
 		}
-		pass(3 * latency)
+		pass(time.Second + latency)
 		r.wants("a", "free", false)
-		if s := r.Status(); s.Dropped < 9000 || s.Keys != 1 {
+		if s := r.Status(); s.Dropped < 9000 || s.Keys != 1 || s.Unknown > 40_000 { // the flood is still queued
 			t.Errorf("%+v", s)
 		}
 	})
@@ -385,10 +384,11 @@ func TestARevokedIdleKeyIsLookedUpDespiteAFloodOrOneFailure(t *testing.T) {
 		func(r *rig) { r.flood(600_000, 10*time.Millisecond, func(int) {}) },
 		func(r *rig) {
 			r.app.Override(func(w http.ResponseWriter, req *http.Request) {
-				r.app.Override(nil) // before the response, because a probe follows at once
+				r.app.Override(nil) // before the response, because a retry follows at once
 				lookuptest.Fail(w, req)
 			})
-			r.wants("random", "no answer", true)
+			r.get("random")
+			pass(latency)
 		},
 	} {
 		inRig(t, 0, func(r *rig) {
@@ -432,15 +432,19 @@ func (r *rig) waitersOf(prefix, entry string) int64 {
 	return waiters.Load()
 }
 
-func TestAnIdleKeyDoesNotWaitLongForAnApplicationThatHangs(t *testing.T) {
+// At first a hang looks like a slow response, which may revoke the key.
+func TestAnIdleKeyGetsItsLastAnswerOnceTheApplicationHangs(t *testing.T) {
 	inRig(t, 0, func(r *rig) {
 		r.app.Set("a", pro)
 		r.wants("a", "pro", true)
 		pass(12 * ttl)
 		r.app.Override(lookuptest.Hang)
-		if got, waited := r.ask("a", time.Second); got != "pro" || waited > 4*latency {
-			t.Errorf("got %q after %v", got, waited)
-		}
+		r.wants("a", "no answer", true)
+		pass(time.Second) // Retry-After
+		r.wantsProblem(lookup.Failing, "not responding")
+		r.wants("a", "pro", true)
+		pass(4 * time.Second)
+		r.wants("a", "pro", false)
 	})
 }
 

@@ -63,7 +63,7 @@ func newClient(l *policy.KeyLookup, dial DialFunc, log *slog.Logger) (*client, e
 		DialTLSContext: func(ctx context.Context, _, address string) (net.Conn, error) {
 			return connect(ctx, dial, address, credentials)
 		},
-		MaxIdleConnsPerHost:    maxInFlight,
+		MaxIdleConnsPerHost:    maxInFlight + 1, // one is the feed's
 		IdleConnTimeout:        90 * time.Second,
 		MaxResponseHeaderBytes: 64 << 10,
 	}}, nil
@@ -89,13 +89,39 @@ func connect(ctx context.Context, dial DialFunc, address string, credentials *se
 	return encrypted, nil
 }
 
-// fetch asks about up to MaxBatch keys, and returns the entries of the response.
-func (c *client) fetch(ctx context.Context, hashes []Hash) (map[Hash]json.RawMessage, error) {
+// The fields of the policy that errors name.
+const (
+	urlField        = "key_lookup.url"
+	changesURLField = "key_lookup.changes_url"
+)
+
+var (
+	errTooLarge      = fmt.Errorf("the response is larger than %d MiB: return fewer keys", maxResponse>>20)
+	errCursorExpired = errors.New("the application responded with status 410, so the cursor has expired, and all keys are looked up again")
+)
+
+// lookUp asks about up to MaxBatch keys, and returns the body of the response.
+func (c *client) lookUp(ctx context.Context, hashes []Hash) ([]byte, error) {
+	return c.post(ctx, urlField, c.url, encodeRequest(hashes))
+}
+
+// changes returns the page of the feed at address that follows a cursor.
+func (c *client) changes(ctx context.Context, address, cursor string, p *policy.Policy) (page, error) {
+	request, _ := json.Marshal(map[string]string{"since": cursor}) // strings can always be encoded
+	body, err := c.post(ctx, changesURLField, address, request)
+	if err != nil {
+		return page{}, err
+	}
+	return decodePage(body, p)
+}
+
+// post sends JSON to the address in a field of the policy, and returns the body of the response.
+func (c *client) post(ctx context.Context, field, address string, request []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url, bytes.NewReader(encodeRequest(hashes)))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, address, bytes.NewReader(request))
 	if err != nil {
-		return nil, explain(ctx, err)
+		return nil, explain(ctx, field, err)
 	}
 	req.Header = http.Header{
 		"Content-Type": {"application/json"}, "Accept": {"application/json"}, "User-Agent": {"sluice"},
@@ -106,20 +132,20 @@ func (c *client) fetch(ctx context.Context, hashes []Hash) (map[Hash]json.RawMes
 	}
 	resp, err := c.transport.RoundTrip(req)
 	if err != nil {
-		return nil, explain(ctx, err)
+		return nil, explain(ctx, field, err)
 	}
 	defer func() { _ = resp.Body.Close() }()
 	if resp.StatusCode != http.StatusOK {
-		return nil, statusError(resp.StatusCode)
+		return nil, statusError(field, resp.StatusCode)
 	}
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponse+1))
 	switch {
 	case err != nil:
-		return nil, explain(ctx, err)
+		return nil, explain(ctx, field, err)
 	case len(body) > maxResponse:
-		return nil, fmt.Errorf("the response is larger than %d MiB: return only the requested keys", maxResponse>>20)
+		return nil, errTooLarge
 	}
-	return parseResponse(body)
+	return body, nil
 }
 
 func encodeRequest(hashes []Hash) []byte {
@@ -133,22 +159,24 @@ func encodeRequest(hashes []Hash) []byte {
 	return append(b, "]}"...)
 }
 
-func statusError(status int) error {
+func statusError(field string, status int) error {
 	hint := ", not 200"
 	switch {
+	case status == http.StatusGone && field == changesURLField:
+		return errCursorExpired
 	case status == http.StatusUnauthorized || status == http.StatusForbidden:
 		hint = ": check that key_lookup.token_file contains the token without the word Bearer, and that the route does not require a CSRF token"
 	case status == http.StatusNotFound || status == http.StatusMethodNotAllowed:
-		hint = ": check that key_lookup.url accepts POST, and returns 200 for unknown keys too"
+		hint = ": check that " + field + " accepts POST, and returns 200 even if it finds no keys"
 	case status/100 == 3:
-		hint = ": redirects are not followed, so put the final address into key_lookup.url"
+		hint = ": redirects are not followed, so put the final address into " + field
 	}
 	return fmt.Errorf("the application responded with status %d%s", status, hint)
 }
 
 // explain returns the error of a request in words for an operator. It leaves out the URL, whose
 // query may be a secret, and whatever the other side has sent.
-func explain(ctx context.Context, err error) error {
+func explain(ctx context.Context, field string, err error) error {
 	if wrapped, ok := errors.AsType[*url.Error](err); ok {
 		err = wrapped.Err
 	}
@@ -162,11 +190,11 @@ func explain(ctx context.Context, err error) error {
 	case unknownCA:
 		return fmt.Errorf("%w: set key_lookup.ca_file to the application's CA certificate", err)
 	case plainText:
-		return errors.New("the application does not use TLS on this port: check key_lookup.url")
+		return errors.New("the application does not use TLS on this port: check " + field)
 	case certificate, network, ctx.Err() != nil:
 		return err
 	}
-	return errors.New("the application closed the connection, or did not respond with HTTP: check key_lookup.url and the application's log")
+	return errors.New("the application closed the connection, or did not respond with HTTP: check " + field + " and the application's log")
 }
 
 // CheckFiles returns an error if the token or the CA of the policy's key_lookup can't be used.
@@ -205,19 +233,9 @@ func Ask(ctx context.Context, p *policy.Policy, hashes ...Hash) ([]Report, error
 }
 
 func (c *client) report(ctx context.Context, p *policy.Policy, hashes []Hash) ([]Report, error) {
-	entries, err := c.fetch(ctx, hashes)
+	body, err := c.lookUp(ctx, hashes)
 	if err != nil {
 		return nil, err
 	}
-	reports := make([]Report, len(hashes))
-	for i, hash := range hashes {
-		r, ignored, invalid := parseEntry(entries[hash], hash, p)
-		reports[i] = Report{Invalid: invalid, Ignored: ignored}
-		if r.exists() {
-			reports[i].Answer, _ = r.resolve(p) // parseEntry has tried it
-		} else if invalid == nil {
-			reports[i].Answer = unknownKey
-		}
-	}
-	return reports, nil
+	return decodeReports(body, p, hashes)
 }

@@ -10,22 +10,34 @@
 //	 ├───failed────┘  │              │  └────── waiting ◀───Get────┘
 //	 └──5 s── unknown ◀──────────────┘
 //
-// A key in use is answered from memory. An idle key waits like a new one, but keeps its last answer
-// in case the application is down. An invalid entry counts as a failure for that key only, and so
-// does a key that makes whole requests fail: see request.go.
+// A key in use is answered from memory. An idle key waits like a new one, unless its answer is
+// younger than the TTL, and keeps its last answer in case the application is down. Keys from the
+// feed of changes and from [Cache.Note] start as idle. An invalid entry counts as a failure for that
+// key only, and so does a key that makes whole requests fail.
+//
+// # Parts
+//
+// Callers put jobs into the queue, and the sweep makes one for each key in use in every round. One
+// goroutine, the dispatcher, turns jobs into requests, and decides what follows a failure (retry.go).
+// The feed polls in a goroutine of its own (feed.go). freshness.go decides which answers may be used.
 //
 // # Invariants
 //
-//   - While the application keeps up, an answer in use is at most one TTL and two lookups old.
+//   - While the application keeps up, an answer in use is at most one TTL and one lookup old.
 //   - No answer is used after MaxStale, and an answer never replaces one that was asked for later.
-//   - At most maxInFlight requests run at a time, and they start at least minGap apart.
-//   - New keys can't starve refreshes, nor the other way round: each has a share of every request.
-//   - Unknown keys live in a table of fixed size. Only a known key can evict a known key.
+//   - An idle key gets an answer older than the TTL only if lookups keep failing or hang, if its own
+//     entry is invalid, or if it would otherwise get the default tier.
+//   - At most maxInFlight lookups run at a time, and they start minGap apart on average.
+//   - Keys that callers wait for never share a request with refreshes, and neither kind can starve
+//     the other.
+//   - Unknown keys live in a table of fixed size. Only a known key can evict a known key, and a key
+//     from the feed never evicts one that is in use.
 //   - Raw keys are not kept.
 //
 // # Locks
 //
-// A shard's lock comes before the queue's and the member index's. None is held during a request.
+// A shard's lock comes before those of the queue, the member index and health. None is held during a
+// request.
 //
 // This package belongs to the implementation and may change without notice.
 package lookup

@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -11,51 +12,146 @@ import (
 )
 
 const (
-	maxInFlight = 4
-	// Requests start from minGap to maxGap apart. A slow application gets them evenly spread, so
-	// that no key waits for a whole request before its own can start.
-	minGap = 12 * time.Millisecond
-	maxGap = 50 * time.Millisecond
-	// After each failure in a row the gap doubles, up to maxBackoff.
+	// After so many failures in a row, refreshes pause until a request with one known key succeeds.
+	checkAfter = 5
+	// After so many, including such a request, the application is down.
+	downAfter = 8
+	// While it is down, the gap between a lane's requests doubles with each failure, up to maxBackoff.
 	maxBackoff = 500 * time.Millisecond
+	// hangAfter is how long the application must leave all requests unanswered to seem down. It is
+	// less than a second, so that a customer's retry after a 503 gets the last answer.
+	hangAfter = 750 * time.Millisecond
 
-	warnEvery = time.Minute
+	// unverifiedFor is how long the status reports that a customer's request had no answer.
+	unverifiedFor = 10 * time.Second
+	warnEvery     = time.Minute
 )
 
-// health tracks how the application responds, and logs what goes wrong.
+// health tracks how the application responds to lookups, and logs what goes wrong.
 type health struct {
 	log                        *slog.Logger
 	failureLines, invalidLines throttle.Throttle
 
-	mu           sync.Mutex // guards the rest
-	status       Status     // its counters, Failure and InvalidEntry
-	failures     int        // in a row
-	failingSince instant
-	warned       bool    // of the current failures
-	lastGood     instant // when the newest request that succeeded was sent
-	invalidAt    instant
-	latency      time.Duration // moving average of successful requests
-	unknownShare float64       // moving average of the keys that callers waited for
+	mu       sync.Mutex // guards the rest
+	status   Status     // its counters and texts
+	inFlight []*request
+	lastGood instant       // when the newest request that succeeded was sent
+	slowest  time.Duration // of the recent successful requests
+
+	failures                  int     // in a row
+	failingSince, lastFailure instant // when the first of them was sent, and when the last ended
+	checkFailed               bool    // one of them was a request with only a known key
+	warned                    bool    // of them
+
+	invalidAt, unverifiedAt, missedAt instant
+	unknownShare                      float64 // moving average of the keys that callers waited for
 }
 
-// A tally counts what a response said about its keys.
-type tally struct{ found, unknown int }
+// A condition is the application's health at one moment.
+type condition struct {
+	failures              int
+	lastGood, lastFailure instant
+	hangsAt               instant // when it seems down unless a request succeeds
 
-func (h *health) succeeded(r *request, took time.Duration, waited, refreshed *tally, now instant) {
+	// seemsDown is enough to use an idle key's last answer when its caller has run out of time, and to
+	// borrow answers. Callers still wait, because a retry or a slow response may come in time.
+	seemsDown bool
+	// down means that callers don't wait if there is a last answer, and that requests are rare.
+	down    bool
+	flooded bool // most new keys turn out to be unknown
+}
+
+func (h *health) condition(now instant) condition {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	return h.conditionLocked(now)
+}
+
+func (h *health) conditionLocked(now instant) condition {
+	c := condition{failures: h.failures, lastGood: h.lastGood, lastFailure: h.lastFailure, hangsAt: never, flooded: h.unknownShare > 0.5}
+	if since := h.silentSinceLocked(); since != never {
+		c.hangsAt = since + max(hangAfter, 2*h.slowest)
+	}
+	c.seemsDown = h.failures > 1 || now >= c.hangsAt
+	c.down = h.failures >= downAfter && h.checkFailed || h.failures > 0 && now >= c.hangsAt
+	return c
+}
+
+// silentSinceLocked returns when the first request after the last successful one was sent.
+func (h *health) silentSinceLocked() instant {
+	since := never
+	if h.failures > 0 {
+		since = h.failingSince
+	}
+	for _, r := range h.inFlight {
+		if r.asked >= h.lastGood {
+			since = min(since, r.asked)
+		}
+	}
+	return since
+}
+
+// needsCheck reports whether it is time to find out if any lookup works.
+func (c *condition) needsCheck() bool { return c.down || c.failures >= checkAfter }
+
+// backoff returns the least time between the starts of two requests in a lane.
+func (c *condition) backoff() time.Duration {
+	if !c.down {
+		return 0
+	}
+	return min(minGap<<min(max(c.failures-downAfter, 0)+1, 8), maxBackoff)
+}
+
+func (h *health) sent(r *request) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.inFlight = append(h.inFlight, r)
+}
+
+func (h *health) endedLocked(r *request) {
+	h.inFlight = slices.DeleteFunc(h.inFlight, func(other *request) bool { return other == r })
+}
+
+func (h *health) succeeded(r *request, t tally) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.endedLocked(r)
 	if h.warned {
-		h.log.Info("key lookups are working again", "failed_for", (now - h.failingSince).Round(time.Millisecond))
+		h.log.Info("key lookups are working again", "failed_for", (r.asked + r.took - h.failingSince).Round(time.Millisecond))
 	}
-	h.failures, h.warned, h.status.Failure, h.lastGood = 0, false, "", max(h.lastGood, r.asked)
-	if h.status.Succeeded++; h.status.Succeeded == 1 {
-		h.latency = took
+	if !t.anyFound && h.checkFailed && h.missedAt > h.failingSince { // real keys may still fail
+		h.status.Unverified, h.unverifiedAt = "recent lookups have failed, except those that found no key: "+h.status.Failure, h.missedAt
 	}
-	h.latency += (took - h.latency) / 4
-	const weightOfPast = 100 // keys
-	h.unknownShare = (weightOfPast*h.unknownShare + float64(waited.unknown)) / float64(weightOfPast+waited.found+waited.unknown)
-	h.status.Found += uint64(waited.found + refreshed.found)
-	h.status.Unknown += uint64(waited.unknown + refreshed.unknown)
+	h.failures, h.checkFailed, h.warned, h.status.Failure, h.lastGood = 0, false, false, "", max(h.lastGood, r.asked)
+	h.slowest = max(r.took, h.slowest*3/4)
+	if t.awaited {
+		const weightOfPast = 100 // keys
+		h.unknownShare = (weightOfPast*h.unknownShare + float64(t.unknown)) / float64(weightOfPast+t.found+t.unknown)
+	}
+	h.status.Succeeded++
+	h.status.Found += uint64(t.found)
+	h.status.Unknown += uint64(t.unknown)
+}
+
+// failed notes a failed request. It says nothing about the application if a later one has succeeded.
+func (h *health) failed(r *request) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.endedLocked(r)
+	if h.status.Failed++; r.asked < h.lastGood {
+		return
+	}
+	if h.failures++; h.failures == 1 {
+		h.failingSince = r.asked
+	}
+	h.checkFailed = h.checkFailed || len(r.jobs) == 0
+	h.status.Failure, h.lastFailure = r.err.Error(), r.asked+r.took
+	// An outage is logged even soon after another, or the last line would say that lookups work.
+	if requests := h.failureLines.Count(time.Now(), warnEvery); requests > 0 || !h.warned && h.lastFailure-h.failingSince >= time.Second {
+		h.warned = true
+		h.log.Warn("a key lookup failed: known keys keep their cached results, and new keys can't be verified",
+			"error", h.status.Failure, "requests", max(requests, 1))
+	}
 }
 
 func (h *health) foundInvalid(key Hash, err error, now instant) {
@@ -70,95 +166,52 @@ func (h *health) foundInvalid(key Hash, err error, now instant) {
 	}
 }
 
-// failed notes a failed request, and reports whether the application may be down. It isn't if a
-// later request has succeeded.
-func (h *health) failed(r *request, err error, now instant) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.status.Failed++; r.asked < h.lastGood {
-		return false
-	}
-	if h.failures++; h.failures == 1 {
-		h.failingSince = now
-	}
-	h.status.Failure = err.Error()
-	// An outage is logged even soon after another, or the last line would say that lookups work.
-	if requests := h.failureLines.Count(time.Now(), warnEvery); requests > 0 || !h.warned && now-h.failingSince >= time.Second {
-		h.warned = true
-		h.log.Warn("a key lookup failed: known keys keep their cached results, and new keys can't be verified",
-			"error", err.Error(), "requests", max(requests, 1))
-	}
-	return true
-}
-
-func (h *health) dropped() {
+func (h *health) dropped(now instant) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.status.Dropped++
+	h.status.Unverified, h.unverifiedAt = "too many new keys are waiting for a lookup: block the source if this is a flood of random keys", now
 }
 
-func (h *health) isFailing() bool {
+// missed notes that a caller has got no answer, and reports whether an outage explains that.
+func (h *health) missed(now instant) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.failures > 0
+	h.missedAt = now
+	return h.conditionLocked(now).down
 }
 
-// gap returns the least time between the starts of two requests.
-func (h *health) gap() time.Duration {
+// unverified notes why a customer's request has got no answer.
+func (h *health) unverified(why string, now instant) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.gapLocked()
+	h.status.Unverified, h.unverifiedAt = why, now
 }
 
-func (h *health) gapLocked() time.Duration {
-	gap := min(max(h.latency/maxInFlight, minGap), maxGap)
-	if h.failures > 1 {
-		return min(gap<<min(h.failures-1, 8), maxBackoff)
-	}
-	return gap
-}
-
-// seemsDown reports whether the application keeps failing, or takes clearly longer than usual for a lookup
-// that has waited for so long.
-func (h *health) seemsDown(waited time.Duration) bool {
+func (h *health) unverifiedAsInvalid(now instant) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.failures > 1 || waited > h.usualWaitLocked()
-}
-
-// isOverdue reports whether a caller gets the last answer in place of a lookup that has taken so long.
-func (h *health) isOverdue(waited time.Duration) bool {
-	return h.seemsDown(0) || waited >= h.idleWait()
-}
-
-// idleWait returns for how long a lookup is awaited if there is a last answer to fall back on.
-func (h *health) idleWait() time.Duration { return max(2*h.usualWait(), minIdleWait) }
-
-// usualWait returns how long a lookup takes at most while the application responds as usual.
-func (h *health) usualWait() time.Duration {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.usualWaitLocked()
-}
-
-func (h *health) usualWaitLocked() time.Duration { return h.gapLocked() + h.latency*3/2 }
-
-// waitingIsFutile reports whether most new keys wait in vain, as in a flood of random keys.
-func (h *health) waitingIsFutile() bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.failures > 0 || h.unknownShare > 0.5
+	h.status.Unverified, h.unverifiedAt = "the application returns an invalid entry for "+h.status.InvalidEntry, now
 }
 
 func (h *health) snapshot(now instant, ttl time.Duration) *Status {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	s := h.status
+	s, since := h.status, h.silentSinceLocked()
 	if h.failures > 0 {
 		s.FailingFor = now - h.failingSince
 	}
+	switch seemsDown, missed := h.conditionLocked(now).seemsDown, h.missedAt > since; {
+	case !seemsDown && !missed: // a single failure, whose retry is on its way
+		s.Failure = ""
+	case seemsDown && missed && h.failures == 0:
+		s.Failure, s.FailingFor = "the application is not responding", now-since
+	}
 	if now-h.invalidAt > max(2*ttl, time.Minute) { // by then a key in use would have been reported again
 		s.InvalidEntry = ""
+	}
+	if now-h.unverifiedAt > unverifiedFor {
+		s.Unverified = ""
 	}
 	return &s
 }

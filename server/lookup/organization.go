@@ -39,8 +39,7 @@ type search struct {
 type organizationState struct {
 	last      Answer // zero if it is too old, or invalid under the policy
 	hasMember bool
-	current   bool          // last may be used without a lookup
-	waited    time.Duration // for the newest member's running lookup
+	current   bool // last may be used without a lookup
 }
 
 // GetOrganization is Get for a call that names an organization which p doesn't list, without any of
@@ -62,13 +61,13 @@ func (c *Cache) GetOrganization(p *policy.Policy, id string) (Answer, *Pending) 
 		return unknownKey, nil
 	}
 	s := w.startSearch(hash, state.hasMember, w.config.Members != nil)
-	if state.last.Answered && w.health.isOverdue(state.waited) {
+	if state.last.Answered && w.health.condition(now).down {
 		return state.last, nil
 	}
 	if s == nil {
 		return Answer{}, nil
 	}
-	return Answer{}, &Pending{worker: w, search: s, began: now - state.waited, done: s.done, known: state.last.Answered}
+	return Answer{}, &Pending{worker: w, search: s, done: s.done, known: state.last.Answered}
 }
 
 // useOrganization returns the state of an organization, and counts as a use of its newest member.
@@ -78,18 +77,15 @@ func (w *worker) useOrganization(p *policy.Policy, organization *Hash, now insta
 		return organizationState{}
 	}
 	defer s.mu.Unlock()
-	e.used = now
-	return e.organizationState(p, now)
+	w.useLocked(s, e, now)
+	return w.organizationState(e, p, now)
 }
 
-func (e *entry) organizationState(p *policy.Policy, now instant) organizationState {
+func (w *worker) organizationState(e *entry, p *policy.Policy, now instant) organizationState {
 	state, age := organizationState{hasMember: true}, now-e.asked
-	if e.batch != nil {
-		state.waited = now - e.batch.began
-	}
 	if o, err := e.record.organization(p); age <= p.KeyLookup().MaxStale && (err == nil || o.Status != policy.Active) {
 		state.last = Answer{Answered: true, Status: o.Status, Tier: o.Tier, Organization: o, OrganizationOnly: true}
-		state.current = e.inUse || age < p.KeyLookup().TTL
+		state.current = w.isCurrent(e, now)
 	}
 	return state
 }
@@ -106,8 +102,10 @@ func (l *Pending) organizationAnswer(p *policy.Policy) Answer {
 	switch state := w.useOrganization(p, &l.search.organization, now); {
 	case ended && !state.hasMember && l.search.exhaustive:
 		return unknownKey
-	case ended || state.current || w.health.isOverdue(now-l.began):
+	case ended || state.current || w.fallsBack(p, now):
 		return state.last
+	case state.hasMember:
+		w.health.unverified("a request could not wait for the lookup of its organization: "+slowLookupFix, now)
 	}
 	return Answer{}
 }
@@ -139,7 +137,7 @@ func (w *worker) refreshMembers(organization *Hash) bool {
 		if e == nil {
 			return false
 		}
-		current := e.organizationState(w.policy.Load(), w.now()).current
+		current := w.organizationState(e, w.policy.Load(), w.now()).current
 		s.mu.Unlock()
 		if current || e == tried {
 			return true
@@ -151,17 +149,17 @@ func (w *worker) refreshMembers(organization *Hash) bool {
 
 // lookUpAgain looks up known keys, and waits for the outcome.
 func (w *worker) lookUpAgain(entries []*entry) {
-	var batches []*batch
+	var lookups []chan struct{}
 	for _, e := range entries {
 		s, now := w.table.lock(&e.hash), w.now()
-		if !e.removed && s.rejection(&e.hash, now) == nil && (e.batch != nil || w.enqueueLocked(s, e, now)) {
-			batches = append(batches, e.batch)
+		if e.record.exists() && s.rejection(&e.hash, now) == nil {
+			lookups = append(lookups, w.awaitLocked(s, e, now).done) // there is always room for a known key
 		}
 		s.mu.Unlock()
 	}
-	for _, b := range batches {
+	for _, done := range lookups {
 		select {
-		case <-b.done:
+		case <-done:
 		case <-w.ctx.Done():
 		}
 	}
@@ -223,7 +221,7 @@ func (w *worker) keepCopy(k *KnownKey, r record, asked instant) {
 	s, now := w.table.lock(&k.Hash), w.now()
 	defer s.mu.Unlock()
 	e, taken := s.find(&k.Hash)
-	if rejected := s.rejection(&k.Hash, now); taken || rejected != nil && rejected.unknown || e != nil && e.record.exists() && e.asked >= asked {
+	if rejected := s.rejection(&k.Hash, now); taken || rejected != nil && rejected.why == noSuchKey || e != nil && e.record.exists() && e.asked >= asked {
 		return
 	}
 	if e == nil {
@@ -231,6 +229,7 @@ func (w *worker) keepCopy(k *KnownKey, r record, asked instant) {
 		s.entries[slotOf(&k.Hash)] = e
 	}
 	w.table.setLocked(s, e, r, asked)
+	e.doubtful = w.feed.Load() != nil
 }
 
 // Members returns what another cache needs to answer for an organization, given the SHA-256 of its

@@ -163,8 +163,8 @@ func TestAnIdleOrganizationOutlastsAnOutage(t *testing.T) {
 			r.app.Override(outage)
 			other.get("b") // so that it knows of the outage
 			r.wantsOrganization("o", "pro", true)
-			r.wantsOrganization("o", "pro", false)
 			pass(time.Minute)
+			r.wantsOrganization("o", "pro", false)
 			other.wantsOrganization("o", "pro", true)
 			other.wantsOrganization("o", "pro", false)
 			pass(12 * time.Minute)
@@ -272,7 +272,7 @@ func TestABorrowedKeyKeepsItsKind(t *testing.T) {
 		defer other.Close()
 		other.SetPolicy(r.policy)
 		r.app.Override(lookuptest.Fail)
-		other.wants("shares", "pro", true)
+		other.wantsPatiently("shares", "pro")
 		if a, _ := other.get("shares"); !a.OrganizationOnly {
 			t.Errorf("%+v", a)
 		}

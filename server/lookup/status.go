@@ -17,7 +17,7 @@ type Status struct {
 	Found, Unknown, Invalid uint64 // keys in successful requests, including refreshes
 	Dropped                 uint64 // times that a new key was not looked up, because too many waited
 
-	Failure      string        // why the last request failed; "" if it didn't
+	Failure      string        // why requests are failing; "" if they aren't
 	FailingFor   time.Duration // since the first of the failures in a row
 	InvalidEntry string        // what was wrong with a recent entry; "" if there was none
 	RefreshLag   time.Duration // for how long the oldest refresh has been due

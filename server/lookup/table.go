@@ -3,6 +3,8 @@ package lookup
 import (
 	"encoding/binary"
 	"hash/maphash"
+	"math"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,11 +16,21 @@ import (
 const (
 	shards         = 64
 	rejectsInShard = 1024
-	evictionSample = 8 // keys among which the one that has been idle longest is evicted
+	evictionSample = 8  // keys among which the one that has been idle longest is evicted
+	roomSample     = 64 // keys among which a key from the feed looks for one that is not in use
+
+	// rejectFor is how long an unknown key or an invalid entry is remembered, at most one TTL.
+	rejectFor = 5 * time.Second
 )
 
 // An instant is the time since the worker started, by the monotonic clock.
 type instant = time.Duration
+
+// Instants that come after and before all others, and leave room for arithmetic.
+const (
+	never   instant = math.MaxInt64 / 2
+	longAgo         = -never
+)
 
 // An id is the half of a hash by which a shard remembers a rejected key.
 type id [16]byte
@@ -26,22 +38,24 @@ type id [16]byte
 func idOf(hash *Hash) id { return id(hash[:len(id{})]) }
 
 // An entry is a key that is known, or is being looked up. The lock of its shard guards all fields
-// but the links, and hash, identity and partition, which never change.
+// but the links, and hash, which never changes.
 type entry struct {
 	hash     Hash
 	identity limiter.Identity // with partition the result of Config.Identify; as a limiter.Key they would take more memory
 	record   record           // the last valid answer, if there is one
-	asked    instant          // when the request for record was sent
+	asked    instant          // when the request for record was sent, or when the feed reported it
 	used     instant
-	batch    *batch // that callers wait for; nil: none does
+	waiting  *job // the lookup that callers wait for, if there is one
 
 	previous, next *entry // links in the memberIndex
 
 	partition limiter.PartitionID
 
-	inUse   bool // it is among the refreshes or retries, or in a request from there
-	removed bool // its shard no longer has it
-	unknown bool // it was removed because the application doesn't have it
+	inUse      bool // the sweep refreshes it: see isInUse
+	refreshing bool // see refreshSoonLocked
+	doubtful   bool // record may lack a change that the feed will not report again
+	removed    bool // its shard no longer has it
+	unknown    bool // it was removed because the application doesn't have it
 }
 
 // answer returns the entry's last answer, or the zero Answer if that is no longer valid under p.
@@ -53,17 +67,26 @@ func (e *entry) answer(p *policy.Policy, now instant) Answer {
 	return a
 }
 
-// A reject remembers that a key was unknown or its entry invalid.
+type rejectReason uint8
+
+const (
+	noSuchKey rejectReason = iota
+	invalidEntry
+	breaksRequests
+)
+
+// A reject remembers why the lookup of a key has given no record.
 type reject struct {
-	id      id
-	until   instant
-	unknown bool
+	id    id
+	until instant
+	why   rejectReason
 }
 
 type shard struct {
 	mu      sync.Mutex             // guards the rest, and the entries
 	entries map[uint64]*entry      // by slotOf
 	rejects [rejectsInShard]reject // a new one overwrites the one in its slot
+	visited instant                // by the sweep
 }
 
 // slotOf returns a key's place in shard.entries. It is only a part of the hash, to save memory.
@@ -88,6 +111,18 @@ func (s *shard) rejection(hash *Hash, now instant) *reject {
 		return r
 	}
 	return nil
+}
+
+// isSuspect reports whether a key made requests fail when it was last looked up.
+func (s *shard) isSuspect(hash *Hash) bool {
+	r := s.rejectSlot(hash)
+	return r.why == breaksRequests && r.id == idOf(hash)
+}
+
+func (s *shard) forgetRejection(hash *Hash) {
+	if r := s.rejectSlot(hash); r.id == idOf(hash) {
+		*r = reject{}
+	}
 }
 
 // A table has the entries of a cache.
@@ -116,28 +151,43 @@ func (t *table) lock(hash *Hash) *shard {
 // setLocked gives e, an entry of s, a record. If that makes too many known keys, it evicts another.
 func (t *table) setLocked(s *shard, e *entry, r record, asked instant) {
 	if !e.record.exists() && t.known.Add(1) > t.maxKeys {
-		t.evictLocked(s)
+		if victim := s.idlest(evictionSample); victim != nil {
+			t.removeLocked(s, victim)
+		}
 	}
 	t.members.set(e, r, asked)
+	e.doubtful = false
+	s.forgetRejection(&e.hash)
 }
 
-func (t *table) evictLocked(s *shard) {
-	var idlest *entry
+// makeRoomLocked reports whether s can take another known key without evicting one that is in use.
+func (t *table) makeRoomLocked(s *shard, now instant, ttl time.Duration) bool {
+	if t.known.Load() < t.maxKeys {
+		return true
+	}
+	victim := s.idlest(roomSample)
+	if victim == nil || now-victim.used < idleTTLs*ttl {
+		return false
+	}
+	t.removeLocked(s, victim)
+	return true
+}
+
+// idlest returns the one that has been idle longest among some known keys, or nil if there are none.
+func (s *shard) idlest(sample int) (idlest *entry) {
 	sampled := 0
 	for _, e := range s.entries { // in random order
-		if !e.record.exists() || e.batch != nil {
+		if !e.record.exists() || e.waiting != nil {
 			continue
 		}
 		if idlest == nil || e.used < idlest.used {
 			idlest = e
 		}
-		if sampled++; sampled == evictionSample {
+		if sampled++; sampled == sample {
 			break
 		}
 	}
-	if idlest != nil {
-		t.removeLocked(s, idlest)
-	}
+	return idlest
 }
 
 func (t *table) removeLocked(s *shard, e *entry) {
@@ -145,20 +195,29 @@ func (t *table) removeLocked(s *shard, e *entry) {
 		t.known.Add(-1)
 	}
 	t.members.set(e, record{}, e.asked)
-	e.removed = true
+	e.removed, e.inUse = true, false
 	delete(s.entries, slotOf(&e.hash))
 }
 
-// expire removes the idle entries of one shard that were asked for before oldest.
-func (t *table) expire(shard int, oldest instant) {
-	s := &t.shards[shard%shards]
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, e := range s.entries {
-		if !e.inUse && e.batch == nil && e.asked < oldest {
-			t.removeLocked(s, e)
+// randomKnownKey returns a key that the application has found, and has had no trouble with.
+func (t *table) randomKnownKey() (Hash, bool) {
+	for i, first := 0, rand.IntN(shards); i < shards && t.known.Load() > 0; i++ {
+		if hash, ok := t.shards[(first+i)%shards].knownKey(); ok {
+			return hash, true
 		}
 	}
+	return Hash{}, false
+}
+
+func (s *shard) knownKey() (Hash, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, e := range s.entries { // in random order
+		if e.record.exists() && !s.isSuspect(&e.hash) {
+			return e.hash, true
+		}
+	}
+	return Hash{}, false
 }
 
 // appendEntries appends a copy of each entry of s to list, with the fields that a KnownKey needs.
