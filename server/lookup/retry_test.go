@@ -272,7 +272,7 @@ func TestRequestsShrinkToWhatTheApplicationAccepts(t *testing.T) {
 
 func TestRequestsGrowAgainWhenTheyHaveTo(t *testing.T) {
 	inRig(t, 0, func(r *rig) {
-		const keys = 3000
+		const keys = 5000
 		var limited atomic.Bool
 		limited.Store(true)
 		r.intercept(func(hashes []string) int { return statusIf(limited.Load() && len(hashes) > 10, http.StatusForbidden) })
