@@ -44,7 +44,7 @@ check-release: build test-deploy test-browser compare-ratelimit ## Run the pre-r
 
 .PHONY: lint
 lint: ## Lint the Go code and the protos
-	$(TOOL) golangci-lint run --build-tags gateways ./...
+	$(TOOL) golangci-lint run --build-tags gateways,databases ./...
 	cd bench && $(GO) vet ./...
 	$(TOOL) buf lint
 
@@ -257,6 +257,13 @@ captures:
 test-python:
 	$(GO) test -pgo=off -tags python -run Python ./docs ./limiter/contract ./client/httplimit ./cmd/sluice/internal/gateway
 
+# Test the examples of deploy/lookup with SQLite and with a PostgreSQL server, which it installs.
+.PHONY: install-postgresql test-databases
+install-postgresql:
+	command -v initdb >/dev/null || ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1 || $(call install,postgresql)
+test-databases: install-postgresql
+	$(GO) test -pgo=off -count 1 -tags databases ./deploy/lookup $(ARGS)
+
 # The clients of other languages are tested before nodes of this program.
 .PHONY: bin/clients/sluice
 bin/clients/sluice:
@@ -351,7 +358,7 @@ manifests: ## Render the Helm chart with its default values to deploy/manifests
 		sed -e '/helm.sh\/chart:/d' -e '/managed-by:/d' -e '/^# Source:/d' sluice.yaml.new; } > sluice.yaml && rm sluice.yaml.new
 
 .PHONY: test-deploy
-test-deploy: test-alerts test-image test-chart test-schemas ## Test the Helm chart, manifests, image, dashboard and alerts
+test-deploy: test-alerts test-image test-chart test-schemas test-databases ## Test the Helm chart, manifests, image, dashboard, alerts and SQL
 	$(CHECK) $(GO) test -vet=off -count 1 ./compatible
 
 # Lint and render the chart with each sample of values, into bin/deploy, and run real nodes as its pods. Test what make dist packs.

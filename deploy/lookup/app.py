@@ -28,7 +28,7 @@ def lookup(db: sqlite3.Connection, hashes: list[str]) -> str:
 def changes(db: sqlite3.Connection, since: str) -> tuple[int, str]:
     if since == "":
         return 200, json.dumps({"keys": {}, "cursor": db.execute(CHANGES + "ORDER BY id DESC").fetchone()[0]})
-    rows = db.execute(CHANGES + "WHERE id >= ? ORDER BY id", [since.partition(":")[0]])
+    rows = db.execute(CHANGES + "WHERE id >= ? ORDER BY id LIMIT 20000", [since.partition(":")[0]])
     cursor, _ = next(rows, (None, None))
     if cursor != since:  # the cursor's row has been deleted, or was never in this database
         return 410, '{"error": "the cursor has expired"}'

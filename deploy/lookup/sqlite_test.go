@@ -1,0 +1,129 @@
+//go:build databases
+
+package lookup_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/overten/sluice/internal/testwait"
+)
+
+const token = "0123456789abcdef"
+
+// A sqliteApp is a running app.py.
+type sqliteApp struct {
+	t                        *testing.T
+	database, tokenFile, url string
+}
+
+func startSQLite(t *testing.T, schema string) *sqliteApp {
+	dir := t.TempDir()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	address := listener.Addr().String()
+	listener.Close()
+	app := &sqliteApp{t, filepath.Join(dir, "customers.db"), filepath.Join(dir, "token"), "http://" + address}
+	if err := os.WriteFile(app.tokenFile, []byte(token), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	app.exec(schema)
+	_, port, _ := net.SplitHostPort(address)
+	server := exec.CommandContext(t.Context(), "python3", "app.py", app.database, app.tokenFile, port)
+	if err := server.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = server.Wait() })
+	testwait.NoError(t, "app.py listens", func() error {
+		conn, err := net.Dial("tcp", address)
+		if err != nil {
+			return err
+		}
+		return conn.Close()
+	})
+	return app
+}
+
+func (a *sqliteApp) exec(sql string) {
+	a.t.Helper()
+	const program = "import sqlite3, sys; db = sqlite3.connect(sys.argv[1]); db.executescript(sys.stdin.read()); db.close()"
+	cmd := exec.CommandContext(a.t.Context(), "python3", "-c", program, a.database)
+	cmd.Stdin = strings.NewReader(sql)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		a.t.Fatalf("%.200s: %v: %s", sql, err, out)
+	}
+}
+
+func (a *sqliteApp) post(path, bearer string, request map[string]any) (int, string) {
+	a.t.Helper()
+	encoded, _ := json.Marshal(request)
+	req, _ := http.NewRequestWithContext(a.t.Context(), http.MethodPost, a.url+path, strings.NewReader(string(encoded)))
+	req.Header.Set("Authorization", "Bearer "+bearer)
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		a.t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	body, _ := io.ReadAll(resp.Body)
+	return resp.StatusCode, string(body)
+}
+
+func (a *sqliteApp) lookUp(hashes ...string) string {
+	_, body := a.post("/sluice/keys", token, map[string]any{"sha256": hashes})
+	return body
+}
+
+func (a *sqliteApp) poll(since string) (int, string) {
+	return a.post("/sluice/changes", token, map[string]any{"since": since})
+}
+
+func (a *sqliteApp) keyLookup() string {
+	return fmt.Sprintf("url: '%s/sluice/keys', changes_url: '%[1]s/sluice/changes?v=1', token_file: %q", a.url, a.tokenFile)
+}
+
+func TestSQLite(t *testing.T) {
+	testExample(t, func(t *testing.T) example { return startSQLite(t, read(t, "schema.sql")) })
+}
+
+func TestSQLiteFeedNeedsTheToken(t *testing.T) {
+	app := startSQLite(t, read(t, "schema.sql"))
+	if status, _ := app.post("/sluice/changes", "wrong", map[string]any{"since": ""}); status != http.StatusUnauthorized {
+		t.Errorf("status %d", status)
+	}
+}
+
+func TestSQLiteFeedCanBeAddedLater(t *testing.T) {
+	schema := read(t, "schema.sql")
+	tables, _, _ := strings.Cut(schema, "-- The rest is for the feed")
+	app := startSQLite(t, tables+addOrganizations+";"+addKeys("acme", 1, 1))
+	if status, _ := app.poll(""); status != http.StatusInternalServerError || len(decode(t, app.lookUp(hash(1))).Keys) != 1 {
+		t.Fatalf("without its tables, the feed has the status %d and the lookup returns %s", status, app.lookUp(hash(1)))
+	}
+	app.exec(schema)
+	feed := newReader(t, app)
+	app.exec(schema + upgradeAcme)
+	feed.expect("1 active acme/pro")
+}
+
+func TestSQLiteCursorExpiresAfterARestore(t *testing.T) {
+	app := startSQLite(t, read(t, "schema.sql")+addOrganizations)
+	backup := app.database + ".backup"
+	app.exec("VACUUM INTO '" + backup + "';" + addKeys("acme", 1, 1))
+	feed := newReader(t, app)
+	if err := os.Rename(backup, app.database); err != nil {
+		t.Fatal(err)
+	}
+	feed.expectExpired()
+	app.exec(addKeys("acme", 2, 3)) // the cursor's id exists again
+	feed.expectExpired()
+}
