@@ -155,7 +155,7 @@ stale: proto proto-clients manifests nginx-conf
 	cd bench && $(GO) mod tidy -diff
 	cd deploy/check && $(GO) mod tidy -diff
 	cd deploy/image && $(GO) mod tidy -diff
-	@git diff --exit-code -- proto limiter client clients server && test -z "$$(git ls-files --others --exclude-standard proto clients)" || \
+	@git diff --exit-code -- proto internal limiter client clients server && test -z "$$(git ls-files --others --exclude-standard proto internal clients)" || \
 		{ echo 'generated code is stale: run make proto proto-clients and commit'; exit 1; }
 	@git diff --exit-code -- deploy/manifests || \
 		{ echo 'the manifests are not what the chart makes: run make manifests and commit'; exit 1; }

@@ -5,14 +5,14 @@ inputs:
       - proto/google
 plugins:
   - local: [go, tool, -modfile=tools.mod, protoc-gen-go]
-    out: proto
-    opt: paths=source_relative
+    out: .
+    opt: module=github.com/overten/sluice
   - local: [go, tool, -modfile=tools.mod, protoc-gen-go-grpc]
-    out: proto
-    opt: paths=source_relative
+    out: .
+    opt: module=github.com/overten/sluice
   # Encoding and decoding without reflection, for the packages whose messages are on the way of each call.
   - local: [go, tool, -modfile=tools.mod, protoc-gen-go-vtproto]
-    out: proto
+    out: .
     types:
       - sluice.envoy.v1
       - sluice.peer.v1.Envelope
@@ -21,7 +21,7 @@ plugins:
       - sluice.peer.v1.ForwardRequest
       - sluice.peer.v1.ForwardResponse
     opt:
-      - paths=source_relative
+      - module=github.com/overten/sluice
       - features=size+marshal+unmarshal_unsafe+pool
       - pool=github.com/overten/sluice/proto/sluice/envoy/v1.RateLimitRequest
       - pool=github.com/overten/sluice/proto/sluice/envoy/v1.Descriptor

@@ -17,6 +17,7 @@ import (
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/cluster/gossip"
+	"github.com/overten/sluice/internal/gatewayv1"
 	"github.com/overten/sluice/internal/testhook"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
@@ -113,6 +114,7 @@ type Node struct {
 	topKeys  *topkeys.Sketch // of denials
 	requests *topkeys.Sketch
 	overload overloadWatch
+	gateways gatewayReports
 	seen     keynames.Seen
 	reloader *reload.Reloader // owns the policy and the rules for Envoy; see currentPolicy
 	xds      *xdsRules        // nil: the node gets no rules by xDS
@@ -130,6 +132,7 @@ func Start(c Config) (_ *Node, err error) {
 		return nil, err
 	}
 	n := &Node{log: c.Log, network: c.network, clock: c.Clock, failed: make(chan error, 6), metrics: metrics.New()}
+	n.gateways.clock = c.Clock
 	n.initReplica(&c)
 	n.topKeys, n.requests = topkeys.New(n.wallTime()), topkeys.NewSparse(n.wallTime())
 	if err := n.initPolicy(&c); err != nil {
@@ -263,7 +266,7 @@ func (n *Node) join(c *Config, secrets limiter.Secrets) (err error) {
 		if !started.Load() {
 			return nil, nil
 		}
-		return n.problems(), n.notes()
+		return append(n.problems(), n.gateways.problems()...), n.notes()
 	}
 	of.Limited, of.Requests, of.Find = n.limited, n.busiest, n.finder(limiter.NewHasher(secrets, c.partitions))
 	of.LookupsFailing = n.lookupsFailing
@@ -306,6 +309,7 @@ func (n *Node) serve(c *Config, secrets limiter.Secrets) {
 	n.rpc = rpc.NewServer(port)
 	if n.cluster != nil {
 		n.cluster.SetGate(n.rpc.Gate())
+		gatewayv1.RegisterGatewayServiceServer(n.rpc, &n.gateways)
 	}
 	envoy.Register(n.rpc, n.envoyServices(c))
 	ctx, stop := context.WithCancel(context.Background())

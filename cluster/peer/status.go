@@ -29,7 +29,7 @@ type NodeStatus struct {
 	Uncopied int           // of those held: without a registered copy
 	Unsent   int           // partitions with writes from a former holding of this node that the present holder may lack
 	CopyLag  time.Duration // age of the oldest change that a registered copy has not acknowledged
-	Problems []string      // what is wrong with the node itself, a sentence each
+	Problems []string      // what is wrong with the node itself or with a gateway that reports to it, a sentence each
 	Former   []Former      // nodes that it knew as members lately
 
 	PlainPeers []string      // nodes that are connected to it in plain text although its port takes TLS too

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"net"
 	"net/url"
+	"os"
 	"slices"
 	"strconv"
 	"sync"
@@ -145,7 +146,9 @@ func (run *gatewayRun) serveOperators(ctx context.Context, gw *gateway.Gateway, 
 // the gateway cannot start or requests were cut off. run.clients must be open; serve closes it. serve blocks. It makes and closes
 // the client of the limiter, and starts run.background and waits for its end.
 func (run *gatewayRun) serve(ctx context.Context) error {
-	limiter, err := client.New(run.config.Limiter, slices.Concat(run.options, run.config.ClientOptions(), []client.Option{client.WithLogger(run.log)})...)
+	reporter := &gateway.Reporter{Name: gatewayName(run.clients.Addr())}
+	own := []client.Option{client.WithLogger(run.log), reporter.ClientOption()}
+	limiter, err := client.New(run.config.Limiter, slices.Concat(run.options, run.config.ClientOptions(), own)...)
 	if err != nil {
 		run.clients.Close()
 		return err
@@ -178,6 +181,7 @@ func (run *gatewayRun) serve(ctx context.Context) error {
 	}
 	run.log.Info("ready", "listen", run.clients.Addr().String(), "admin", run.admin, "upstream", run.upstream.Redacted(), "limiter", run.config.Limiter)
 	tasks.Go(func() { run.warnWithoutNode(served, limiter) })
+	tasks.Go(func() { reporter.Run(served, gw) })
 	stopping := make(chan time.Time, 1)
 	defer context.AfterFunc(ctx, func() { stopping <- time.Now() })()
 	err = gw.Serve(ctx, run.clients)
@@ -189,6 +193,16 @@ func (run *gatewayRun) serve(ctx context.Context) error {
 	}
 	run.log.Info("stopped")
 	return nil
+}
+
+// gatewayName returns what sluice status calls the gateway that listens at addr. It has the host
+// name, because many gateways listen at the same address, such as 0.0.0.0:8080.
+func gatewayName(addr net.Addr) string {
+	host, err := os.Hostname()
+	if _, port, splitErr := net.SplitHostPort(addr.String()); err == nil && splitErr == nil {
+		return host + ":" + port
+	}
+	return addr.String()
 }
 
 // minSettleTime is how long pending settlements are retried even if requests have used up the drain timeout.

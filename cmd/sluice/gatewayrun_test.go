@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"context"
+	"errors"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -21,7 +22,9 @@ import (
 	"github.com/overten/sluice/internal/memnet"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testlog"
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/server"
+	"github.com/overten/sluice/server/lookup/lookuptest"
 	"github.com/overten/sluice/server/secure"
 	"github.com/overten/sluice/server/secure/pkitest"
 	"github.com/overten/sluice/server/secure/securerpc"
@@ -78,6 +81,34 @@ func TestGatewayWarnsWithoutANode(t *testing.T) {
 			t.Errorf("%s: a request got %d", lines.Text(), status)
 		}
 	}
+}
+
+// The gateway rejects the customer without calling a node, and the nodes have no trouble of their own.
+func TestStatusShowsAGatewayWhoseLookupsFail(t *testing.T) {
+	c := startTwoNodes(t)
+	app := httptest.NewServer(http.HandlerFunc(lookuptest.Fail))
+	defer app.Close()
+	dir := t.TempDir()
+	for name, text := range map[string]string{
+		"policy.yaml":  "{tiers: {free: {windows: [{limit: 10}]}}, key_lookup: {url: '" + app.URL + "'}}",
+		"gateway.yaml": "{limiter: '" + c.addr + "', policy: policy.yaml, anonymous: {tier: free}}",
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	listen, _ := gatewayAddresses(t, "--config", filepath.Join(dir, "gateway.yaml"))
+	_, port, _ := strings.Cut(listen, ":")
+	want := regexp.MustCompile(`^not healthy: customers are affected\. .*\n  - gateway \S+:` + port + ":")
+	testwait.NoError(t, "the status names the gateway", func() error {
+		if status, _ := get(t, http.DefaultClient, "http://"+listen, "sk_live_customer"); status != 503 {
+			t.Fatalf("a request got %d", status)
+		}
+		if _, out, _ := command(t, "", "status", "--admin", c.admin); !want.MatchString(out) {
+			return errors.New(out)
+		}
+		return nil
+	})
 }
 
 // The warning names the cause, what clients get meanwhile, and the flags that fix it.

@@ -23,8 +23,9 @@ const statusHelp = `Show whether the cluster is healthy and whether customers ar
 
 The first line starts with "healthy" or "not healthy". Customers count as affected when requests
 get no decision, or when limits are not applied correctly. Each problem is listed below that line.
-A problem can appear for a few seconds while a node joins or leaves. This command checks only the
-nodes, so it can't detect a gateway that is unable to reach them.
+A problem can appear for a few seconds while a node joins or leaves. This command also shows key
+lookup problems that sluice gateway reports to the nodes. It can't detect a gateway that is unable
+to reach the nodes.
 
 Sluice divides keys into partitions, and one node makes the decisions for each partition. The
 table has these columns:
@@ -47,6 +48,7 @@ A cluster is healthy when all of these are true:
   - Every partition is being served. With two or more nodes, every partition also has a replica.
   - No node reports a problem, such as a full key table, a rejected policy file, invalid or
     outdated xDS rules, a failing disk, or key lookups that fail or run late.
+  - No sluice gateway has reported a problem with its key lookups in the last 10 seconds.
   - No node has gone down in the last 24 hours without coming back. If a node is gone for good,
     run sluice forget. For nodes that run as ratelimit, any new node replaces one that is down.
 

@@ -597,7 +597,7 @@ type Member struct {
 	// rounded up. 0: all copies are up to date.
 	CopyLagMs uint32 `protobuf:"varint,20,opt,name=copy_lag_ms,json=copyLagMs,proto3" json:"copy_lag_ms,omitempty"`
 	// What it says is wrong with it, a sentence each: a full table of keys, a policy that it
-	// refused, another member that it cannot connect to.
+	// refused, another member that it cannot connect to. It includes what gateways have reported to it.
 	Problems []string `protobuf:"bytes,21,rep,name=problems,proto3" json:"problems,omitempty"`
 	// The names of nodes that are connected to it in plain text, though it has a certificate for
 	// other nodes. With --peer-tls-mode=require it would refuse them.

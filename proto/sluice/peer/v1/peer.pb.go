@@ -3796,7 +3796,7 @@ type StatusResponse struct {
 	Unsent uint32 `protobuf:"varint,18,opt,name=unsent,proto3" json:"unsent,omitempty"`
 	// The age of the oldest change that a copy has not acknowledged.
 	CopyLagNs uint64 `protobuf:"varint,19,opt,name=copy_lag_ns,json=copyLagNs,proto3" json:"copy_lag_ns,omitempty"`
-	// What is wrong with the node itself, a sentence each.
+	// What is wrong with the node itself or with a gateway that reports to it, a sentence each.
 	Problems []string `protobuf:"bytes,20,rep,name=problems,proto3" json:"problems,omitempty"`
 	// Nodes that it knew as members and that are none any more.
 	Former []*FormerMember `protobuf:"bytes,21,rep,name=former,proto3" json:"former,omitempty"`

@@ -1,0 +1,99 @@
+package server
+
+import (
+	"context"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/overten/sluice/cluster/diagnosis"
+	"github.com/overten/sluice/internal/gatewayv1"
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/server/lookup"
+	"github.com/overten/sluice/server/rpc"
+)
+
+// Any caller of the gRPC port can send reports, so a node limits what it keeps.
+const (
+	reportLifetime = 10 * time.Second
+	maxReports     = 64
+	maxGatewayName = 80  // bytes
+	maxReportText  = 500 // bytes
+)
+
+var reportedKinds = map[gatewayv1.ProblemKind]lookup.ProblemKind{
+	gatewayv1.ProblemKind_PROBLEM_KIND_LOOKUPS_FAILING: lookup.Failing,
+	gatewayv1.ProblemKind_PROBLEM_KIND_KEYS_UNVERIFIED: lookup.KeysUnverified,
+	gatewayv1.ProblemKind_PROBLEM_KIND_REFRESHES_LATE:  lookup.RefreshesLate,
+	gatewayv1.ProblemKind_PROBLEM_KIND_FEED_STOPPED:    lookup.FeedStopped,
+}
+
+// notInName matches what doesn't belong in a gateway's name, which appears in the first line of sluice status.
+var notInName = regexp.MustCompile(`[^\w.:-]`)
+
+// gatewayReports keeps the problems that instances of sluice gateway have reported recently. A
+// gateway rejects unverified keys without calling a node, so the status would not show them otherwise.
+type gatewayReports struct {
+	gatewayv1.UnimplementedGatewayServiceServer
+	clock rpc.Clock
+
+	mu      sync.Mutex // guards reports
+	reports []gatewayReport
+}
+
+type gatewayReport struct {
+	diagnosis.Message
+	at limiter.Instant
+}
+
+// ReportProblem implements gatewayv1.GatewayServiceServer.
+func (g *gatewayReports) ReportProblem(_ context.Context, req *gatewayv1.ReportProblemRequest) (*gatewayv1.ReportProblemResponse, error) {
+	name := notInName.ReplaceAllString(truncate(req.GetGateway(), maxGatewayName), "_")
+	if name == "" {
+		return nil, status.Error(codes.InvalidArgument, "gateway: is empty: send the gateway's host name and port")
+	}
+	// Commands of 0.2.0 classify a problem by how its text begins, so the caller must not choose that.
+	text := "gateway " + name + ": " + oneLine(truncate(req.GetText(), maxReportText))
+	kind := lookupKind(reportedKinds[req.GetKind()], req.GetUseDefaultTier())
+	g.add(diagnosis.Message{Code: kind.Code(), Text: text, Gateway: name})
+	return new(gatewayv1.ReportProblemResponse), nil
+}
+
+// truncate returns at most limit bytes of text, without splitting a character.
+func truncate(text string, limit int) string {
+	return strings.ToValidUTF8(text[:min(len(text), limit)], "")
+}
+
+func (g *gatewayReports) add(m diagnosis.Message) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	now := g.expireLocked()
+	i := slices.IndexFunc(g.reports, func(r gatewayReport) bool { return r.Gateway == m.Gateway && r.Code == m.Code })
+	switch {
+	case i >= 0:
+		g.reports[i] = gatewayReport{m, now}
+	case len(g.reports) < maxReports:
+		g.reports = append(g.reports, gatewayReport{m, now})
+	}
+}
+
+func (g *gatewayReports) problems() (all []diagnosis.Message) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.expireLocked()
+	for _, r := range g.reports {
+		all = append(all, r.Message)
+	}
+	return all
+}
+
+func (g *gatewayReports) expireLocked() (now limiter.Instant) {
+	now, _ = g.clock()
+	g.reports = slices.DeleteFunc(g.reports, func(r gatewayReport) bool { return now.Sub(r.at) >= reportLifetime })
+	return now
+}
