@@ -272,17 +272,17 @@ func TestRequestsShrinkToWhatTheApplicationAccepts(t *testing.T) {
 
 func TestRequestsGrowAgainWhenTheyHaveTo(t *testing.T) {
 	inRig(t, 0, func(r *rig) {
-		const keys = 5000
+		const keys = 8000
 		var limited atomic.Bool
 		limited.Store(true)
 		r.intercept(func(hashes []string) int { return statusIf(limited.Load() && len(hashes) > 10, http.StatusForbidden) })
 		r.app.SetLatency(time.Millisecond)
-		r.use(tiers, "ttl: 2s")
+		r.use(tiers, "ttl: 10s")
 		r.fill(keys, pro)
-		pass(30 * time.Second)
+		pass(50 * time.Second)
 		r.wantsProblem(lookup.RefreshesLate, "behind")
 		limited.Store(false)
-		pass(45 * time.Second)
+		pass(40 * time.Second)
 		if lag := r.Status().RefreshLag; lag > 0 {
 			t.Errorf("refreshes are %v behind", lag)
 		}
