@@ -43,8 +43,8 @@ func newPolicyCheck() *cobra.Command {
 with its line number and exits with 2. Add --key to see the limits of one API key.
 
 If the policy's key_lookup applies to that key, check sends the key's hash to your application and
-shows the response. It exits with 2 if the request fails or the key's entry is invalid. Without
---key, check never calls your application.
+shows the response. If the policy has a changes_url, check polls that feed too. It exits with 2 if a
+request fails or the key's entry is invalid. Without --key, check never calls your application.
 
 FILE can also be a configuration file or directory in the format of envoyproxy/ratelimit. To check
 that such a configuration works together with a policy, pass the policy as FILE and the
@@ -131,7 +131,7 @@ func checkPolicy(ctx context.Context, w io.Writer, output outputFlag, path, envo
 			fmt.Fprintf(w, "\ncombined fingerprint of the policy and the rules, which nodes compare: %s\n", out.EnvoyConfig.WithPolicy)
 		}
 	})
-	if err == nil && ofKey.lookup.failed() {
+	if err == nil && (ofKey.lookup.failed() || ofKey.lookup.feedFailed()) {
 		return exitError(exitFailed)
 	}
 	return err

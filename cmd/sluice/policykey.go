@@ -183,7 +183,8 @@ func renewalWarnings(p *policy.Policy) []string {
 }
 
 // policyWarnings returns a text for each thing that is valid in p and probably a mistake, or nil: a window that never denies a
-// request, a renews_on without an effect, a listed hash of an empty key, and a file of key_lookup that can't be used here.
+// request, a renews_on without an effect, a listed hash of an empty key, and a key_lookup with only one URL that uses
+// TLS or with a file that can't be used here.
 func policyWarnings(p *policy.Policy) (all []string) {
 	for _, tier := range p.Tiers() {
 		for _, t := range append([]*limiter.Tier{tier}, tier.Meters()...) {
@@ -196,6 +197,7 @@ func policyWarnings(p *policy.Policy) (all []string) {
 		}
 	}
 	all = append(all, renewalWarnings(p)...)
+	all = append(all, keyLookupWarnings(p.KeyLookup())...)
 	for _, nothing := range []string{"", "\n", "\r\n"} {
 		if r, err := p.Resolve(nothing, ""); err == nil && r.Known {
 			all = append(all, "keys: "+policy.HashKey(nothing)[:12]+"… is the SHA-256 of an empty string: hash the key again with sluice policy hash")

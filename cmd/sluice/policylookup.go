@@ -15,7 +15,8 @@ import (
 
 // keyLookupJSON is a policy's key_lookup, as `policy check -o json` prints it.
 type keyLookupJSON struct {
-	URL        string   `json:"url"` // without its query
+	URL        string   `json:"url"`                   // without its query
+	ChangesURL string   `json:"changes_url,omitempty"` // without its query
 	TokenFile  string   `json:"token_file,omitempty"`
 	CAFile     string   `json:"ca_file,omitempty"`
 	Prefixes   []string `json:"prefixes,omitempty"`
@@ -30,7 +31,7 @@ func keyLookupToJSON(l *policy.KeyLookup) *keyLookupJSON {
 		return nil
 	}
 	out := &keyLookupJSON{
-		URL: withoutQuery(l.URL), TokenFile: l.TokenFile, CAFile: l.CAFile, Prefixes: l.Prefixes,
+		URL: withoutQuery(l.URL), ChangesURL: withoutQuery(l.ChangesURL), TokenFile: l.TokenFile, CAFile: l.CAFile, Prefixes: l.Prefixes,
 		TTLMS: l.TTL.Milliseconds(), MaxStaleMS: l.MaxStale.Milliseconds(), OnFailure: "deny",
 	}
 	if l.UseDefaultTier {
@@ -55,9 +56,25 @@ func printKeyLookup(w io.Writer, l *policy.KeyLookup) {
 	}
 	fmt.Fprintf(w, "lookups go to %s, %s\n", withoutQuery(l.URL),
 		textUnless(l.TokenFile != "", "without a token")+textUnless(l.TokenFile == "", "with the token in "+l.TokenFile))
+	if l.ChangesURL != "" {
+		fmt.Fprintf(w, "changes to keys are polled from %s\n", withoutQuery(l.ChangesURL))
+	}
 	fmt.Fprintf(w, "responses are refreshed every %s, and stay valid for %s if the refresh fails; a key without a response %s\n",
 		limiter.FormatPeriod(l.TTL), limiter.FormatPeriod(l.MaxStale),
 		textUnless(l.UseDefaultTier, "is denied")+textUnless(!l.UseDefaultTier, "gets the default tier"))
+}
+
+// keyLookupWarnings returns the probable mistakes in l, which may be nil.
+func keyLookupWarnings(l *policy.KeyLookup) []string {
+	if l == nil || l.ChangesURL == "" || strings.HasPrefix(l.URL, "https:") == strings.HasPrefix(l.ChangesURL, "https:") {
+		return nil
+	}
+	plain, encrypted := "changes_url", "url"
+	if strings.HasPrefix(l.URL, "http:") {
+		plain, encrypted = encrypted, plain
+	}
+	return []string{fmt.Sprintf("key_lookup.%s starts with http://, although %s uses TLS. Both carry the same token and entries, "+
+		"so use https:// for both", plain, encrypted)}
 }
 
 // The outcomes of a keyLookupResult.
@@ -76,11 +93,30 @@ type keyLookupResult struct {
 	SHA256  string   `json:"sha256,omitempty"` // that the application was asked about
 	Error   string   `json:"error,omitempty"`
 	Ignored []string `json:"ignored_fields,omitempty"`
+
+	Feed *feedResult `json:"feed,omitempty"` // nil: the feed of changes was not polled
+}
+
+// A feedResult says how polling the feed of changes went.
+type feedResult struct {
+	OK    bool   `json:"ok"`
+	Error string `json:"error,omitempty"`
+}
+
+// tryFeed returns nil if p has no feed.
+func tryFeed(ctx context.Context, p *policy.Policy) *feedResult {
+	if p.KeyLookup().ChangesURL == "" {
+		return nil
+	}
+	if err := lookup.CheckFeed(ctx, p); err != nil {
+		return &feedResult{Error: err.Error()}
+	}
+	return &feedResult{OK: true}
 }
 
 // ask completes k with the application's answer.
 func (k *checkedKey) ask(ctx context.Context, p *policy.Policy) {
-	k.lookup = &keyLookupResult{Outcome: lookupFound, SHA256: hex.EncodeToString(k.SHA256[:])}
+	k.lookup = &keyLookupResult{Outcome: lookupFound, SHA256: hex.EncodeToString(k.SHA256[:]), Feed: tryFeed(ctx, p)}
 	reports, err := lookup.Ask(ctx, p, k.SHA256)
 	if err != nil {
 		k.lookup.Outcome, k.lookup.Error = lookupFailed, err.Error()
@@ -101,6 +137,9 @@ func (k *checkedKey) ask(ctx context.Context, p *policy.Policy) {
 // failed reports whether the application gave no usable answer. r may be nil.
 func (r *keyLookupResult) failed() bool { return r != nil && r.Error != "" }
 
+// feedFailed reports whether the feed of changes was polled, and doesn't work. r may be nil.
+func (r *keyLookupResult) feedFailed() bool { return r != nil && r.Feed != nil && !r.Feed.OK }
+
 // print writes the lines about the lookup, or nothing if r is nil.
 func (r *keyLookupResult) print(w io.Writer) {
 	if r == nil {
@@ -116,5 +155,10 @@ func (r *keyLookupResult) print(w io.Writer) {
 	}[r.Outcome])
 	if len(r.Ignored) > 0 {
 		fmt.Fprintf(w, "ignored %s: unknown field, check the spelling\n", strings.Join(r.Ignored, ", "))
+	}
+	if r.feedFailed() {
+		fmt.Fprintf(w, "feed    the poll failed: %s\n", r.Feed.Error)
+	} else if r.Feed != nil {
+		fmt.Fprintln(w, "feed    the application returns a cursor")
 	}
 }

@@ -2,9 +2,11 @@ package main
 
 import (
 	"encoding/json"
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -75,6 +77,53 @@ func TestPolicyCheckAloneContactsNoApplication(t *testing.T) {
 	code, out, _ = checkText(t, strings.Replace(text, "lookup.token", "missing.token", 1))
 	if code != 0 || !strings.Contains(out, "warning: key_lookup.token_file") {
 		t.Errorf("without the token: %d %s", code, out)
+	}
+}
+
+func TestPolicyCheckTriesTheFeed(t *testing.T) {
+	app, text := lookupPolicy(t)
+	app.Set("sk_secret", `{"tier": "pro"}`)
+	if _, out, _ := checkText(t, text, "--key", "sk_secret", "-o", "json"); strings.Contains(out, "feed") || strings.Contains(out, "changes") {
+		t.Errorf("without a feed: %s", out)
+	}
+	text = regexp.MustCompile(`url: '(.*)/keys\?code=secret'`).ReplaceAllString(text, "$0, changes_url: '$1/changes?code=secret'")
+	if code, out, _ := checkText(t, text); code != 0 || !strings.Contains(out, "/changes\n") || app.Polls() > 0 {
+		t.Errorf("without --key: %d, %d polls\n%s", code, app.Polls(), out)
+	}
+	for _, c := range []struct {
+		feed http.HandlerFunc
+		code int
+		want string
+	}{
+		{nil, 0, "feed    the application returns a cursor\n"},
+		{lookuptest.Fail, exitFailed, "feed    the poll failed: the application responded with status 500"},
+	} {
+		app.OverrideFeed(c.feed)
+		code, out, stderr := checkText(t, text, "--key", "sk_secret")
+		jsonCode, encoded, _ := checkText(t, text, "--key", "sk_secret", "-o", "json")
+		if code != c.code || !strings.Contains(out, c.want) || !strings.Contains(out, "key     active") || strings.Contains(out+stderr+encoded, "secret") {
+			t.Errorf("%d %s\n%s\nwant %s", code, stderr, out, c.want)
+		}
+		var got policyJSON
+		if err := json.Unmarshal([]byte(encoded), &got); err != nil || jsonCode != c.code || got.Key.Status != "active" ||
+			got.Key.Lookup.Feed.OK != (c.code == 0) || !strings.HasSuffix(got.KeyLookup.ChangesURL, "/changes") {
+			t.Errorf("%d %v %s", jsonCode, err, encoded)
+		}
+	}
+}
+
+func TestPolicyCheckWarnsIfOnlyOneURLUsesTLS(t *testing.T) {
+	for urls, want := range map[string]string{
+		"url: 'https://app', changes_url: 'http://app'":  "warning: key_lookup.changes_url starts with http://",
+		"url: 'http://app', changes_url: 'https://app'":  "warning: key_lookup.url starts with http://",
+		"url: 'https://app', changes_url: 'https://app'": "",
+		"url: 'http://app', changes_url: 'http://app'":   "",
+		"url: 'https://app'":                             "",
+	} {
+		code, out, _ := checkText(t, "tiers: {free: {windows: [{limit: 10}]}}\nkey_lookup: {"+urls+"}")
+		if code != 0 || !strings.Contains(out, want) || strings.Contains(out, "warning") != (want != "") {
+			t.Errorf("%s: %d %s", urls, code, out)
+		}
 	}
 }
 
