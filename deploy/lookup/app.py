@@ -19,6 +19,8 @@ WHERE k.sha256 IN (SELECT value FROM json_each(?))
 """
 CHANGES = "SELECT id || ':' || tag, sha256 FROM key_changes "
 database, token_file, port = sys.argv[1:]
+# Opening the first connection and closing the last one lock the database, which would make writers fail.
+kept_open = sqlite3.connect(database).executescript("PRAGMA schema_version")
 
 
 def lookup(db: sqlite3.Connection, hashes: list[str]) -> str:

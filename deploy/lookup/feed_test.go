@@ -12,6 +12,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/server/lookup"
 )
 
 // An example is an application with an empty database. This file has the tests that all must pass.
@@ -30,6 +34,7 @@ func testExample(t *testing.T, start func(*testing.T) example) {
 		"repeated changes":   testRepeatedChanges,
 		"pruning":            testPruning,
 		"foreign cursors":    testForeignCursors,
+		"cache":              testCache,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, start) })
 	}
@@ -228,5 +233,40 @@ func testForeignCursors(t *testing.T, start func(*testing.T) example) {
 		own + "x", own + "/", own + "/a/b/c/d", own[1:],
 	} {
 		(&reader{t, app, cursor}).expectExpired()
+	}
+}
+
+// The ttl is a day, so only the feed can bring the changes.
+func testCache(t *testing.T, start func(*testing.T) example) {
+	app := start(t)
+	p, err := policy.Parse([]byte("tiers: {free: {windows: [{limit: 1}]}, pro: {windows: [{limit: 2}]}}\n" +
+		"key_lookup: {ttl: 1d, " + app.keyLookup() + "}"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	const key = "sk_live_first"
+	resolved, _ := p.Resolve(key, "")
+	app.exec(addOrganizations)
+	if err := lookup.CheckFeed(t.Context(), p); err != nil {
+		t.Fatal(err)
+	}
+	cache := lookup.New(lookup.Config{})
+	t.Cleanup(cache.Close)
+	cache.SetPolicy(p)
+	for _, step := range []struct {
+		sql, tier string
+		status    policy.Status
+	}{
+		{"INSERT INTO api_keys (sha256, organization_id) VALUES ('" + policy.HashKey(key) + "', 'acme')", "free", policy.Active},
+		{upgradeAcme, "pro", policy.Active},
+		{"UPDATE organizations SET status = 'suspended'", "", policy.Suspended},
+		{"UPDATE organizations SET status = 'active'; DELETE FROM key_changes", "pro", policy.Active},
+		{"DELETE FROM organizations", "", policy.Unknown},
+	} {
+		app.exec(step.sql)
+		testwait.Until(t, step.sql, func() bool {
+			a, _ := cache.Get(p, key, resolved.SHA256)
+			return a.Answered && a.Status == step.status && (step.tier == "" || a.Tier.Name() == step.tier)
+		})
 	}
 }

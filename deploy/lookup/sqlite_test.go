@@ -120,10 +120,21 @@ func TestSQLiteCursorExpiresAfterARestore(t *testing.T) {
 	backup := app.database + ".backup"
 	app.exec("VACUUM INTO '" + backup + "';" + addKeys("acme", 1, 1))
 	feed := newReader(t, app)
-	if err := os.Rename(backup, app.database); err != nil {
-		t.Fatal(err)
+	const restore = "import sqlite3, sys; sqlite3.connect(sys.argv[1]).backup(sqlite3.connect(sys.argv[2]))"
+	if out, err := exec.CommandContext(t.Context(), "python3", "-c", restore, backup, app.database).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
 	}
 	feed.expectExpired()
 	app.exec(addKeys("acme", 2, 3)) // the cursor's id exists again
 	feed.expectExpired()
+}
+
+// Closing the last connection deletes the write-ahead log under an exclusive lock. The sqlite3
+// command doesn't wait for locks, so polls would make some of its statements fail.
+func TestSQLitePollsDoNotLockTheDatabase(t *testing.T) {
+	app := startSQLite(t, read(t, "schema.sql"))
+	newReader(t, app).expect()
+	if _, err := os.Stat(app.database + "-wal"); err != nil {
+		t.Error(err)
+	}
 }
