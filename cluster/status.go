@@ -177,7 +177,7 @@ func (n *Node) problems() (all []diagnosis.Message) {
 	if n.isLeaseMemoryFull() {
 		all = append(all, diagnosis.LeaseMemoryFull.Message(fmt.Sprintf(
 			diagnosis.LeaseMemoryUsedUp+", so new runs are denied (%d MiB including replicas, --max-lease-mib is %d)",
-			n.table.LeaseMemory()>>20, n.MaxLeaseMemory>>20)))
+			n.table.LeaseMemory()>>20, n.table.MaxLeaseMemory()>>20)))
 	}
 	all = append(all, diagnosis.DiskBehind.Messages(n.diskProblems())...)
 	if n.hasJoined() { // else it is refused: see Refusal
@@ -192,7 +192,7 @@ func (n *Node) problems() (all []diagnosis.Message) {
 // isLeaseMemoryFull reports whether new runs are being denied. Under load the memory keeps dropping
 // just below the limit, so it also counts as full if it nearly is and has recently denied a run.
 func (n *Node) isLeaseMemoryFull() bool {
-	used, limit := n.table.LeaseMemory(), n.MaxLeaseMemory
+	used, limit := n.table.LeaseMemory(), n.table.MaxLeaseMemory()
 	at, ever := n.table.LastLeaseMemoryFull()
 	return limit > 0 && (used >= limit || used >= limit-limit/10 && ever && n.Clock().Sub(at) < fullFor)
 }

@@ -76,8 +76,9 @@ func NewTable(c Config) (*Table, error) {
 	}
 	t := &Table{
 		partitions: make([]partition, c.Partitions), maxKeys: int64(c.MaxKeys), whenFull: c.WhenFull,
-		largest: c.LargestLimit, periods: new(periods), tier: c.Tier, maxLeaseMemory: c.MaxLeaseMemory,
+		largest: c.LargestLimit, periods: new(periods), tier: c.Tier,
 	}
+	t.SetMaxLeaseMemory(c.MaxLeaseMemory)
 	t.smallest.Store(MaxLimit)
 	t.SetMaxBehind(c.MaxBehind)
 	t.dirty.words, t.dirty.wake = make([]atomic.Uint64, (c.Partitions+63)/64), c.Wake

@@ -17,8 +17,11 @@ const (
 	tombstoneBytes = 44
 )
 
-// MaxLeaseMemory returns Config.MaxLeaseMemory.
-func (t *Table) MaxLeaseMemory() int64 { return t.maxLeaseMemory }
+// MaxLeaseMemory returns Config.MaxLeaseMemory, or what SetMaxLeaseMemory has replaced it with.
+func (t *Table) MaxLeaseMemory() int64 { return t.maxLeaseMemory.Load() }
+
+// SetMaxLeaseMemory replaces Config.MaxLeaseMemory. Leases that exist stay, even above the new limit.
+func (t *Table) SetMaxLeaseMemory(bytes int64) { t.maxLeaseMemory.Store(bytes) }
 
 // LeaseMemory returns about how many bytes of Go's heap the table's leases and tombstones take.
 func (t *Table) LeaseMemory() int64 { return t.leaseMemory.Load() }
@@ -32,7 +35,7 @@ func (t *Table) LastLeaseMemoryFull() (at Instant, ever bool) {
 
 // hasLeaseMemory reports whether a new lease may be granted, and notes now if not.
 func (t *Table) hasLeaseMemory(now Instant) bool {
-	if t.maxLeaseMemory == 0 || t.LeaseMemory() < t.maxLeaseMemory {
+	if limit := t.MaxLeaseMemory(); limit <= 0 || t.LeaseMemory() < limit {
 		return true
 	}
 	t.lastLeaseMemoryFull.Store(int64(now))

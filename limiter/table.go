@@ -29,7 +29,7 @@ type Table struct {
 	smallest    atomic.Uint32 // with Displace: the smallest limit that a new key has had
 	reports     ExpectedReports
 
-	maxLeaseMemory      int64        // Config.MaxLeaseMemory
+	maxLeaseMemory      atomic.Int64 // at first Config.MaxLeaseMemory
 	leaseMemory         atomic.Int64 // bytes: see leasememory.go
 	lastLeaseMemoryFull atomic.Int64 // Instant; 0: never
 

@@ -78,3 +78,24 @@ func TestFullLeaseMemoryDeniesOnlyNewRuns(t *testing.T) {
 		}
 	})
 }
+
+func TestTheMemoryForLeasesFollowsKeyLookups(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		plain := parsed(t, customerTiers)
+		withLookups := parsed(t, customerTiers+"key_lookup: {url: 'http://127.0.0.1:1/keys', prefixes: [sk_]}")
+		node := newNodes(t).start("a", withProbes, func(c *server.Config) {
+			c.Policy, c.MaxLeaseMemory, c.MaxLeaseMemoryWithLookups = withLookups, 5000, 1000
+		})
+		wantLimit := func(bytes string) {
+			t.Helper()
+			if _, page := node.page("/metrics"); !strings.Contains(page, "sluice_lease_limit_bytes "+bytes+"\n") {
+				t.Errorf("the limit is not %s", bytes)
+			}
+		}
+		wantLimit("1000")
+		node.SetPolicy(plain)
+		wantLimit("5000")
+		node.SetPolicy(withLookups)
+		wantLimit("1000")
+	})
+}

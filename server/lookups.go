@@ -33,6 +33,22 @@ func (c *Config) cacheCapacity() int {
 	return capacity
 }
 
+// leaseMemory returns the limit of the memory for leases while the node has the policy p.
+func (c *Config) leaseMemory(p *policy.Policy) int64 {
+	if p.KeyLookup() != nil && c.MaxLeaseMemoryWithLookups > 0 {
+		return c.MaxLeaseMemoryWithLookups
+	}
+	return c.MaxLeaseMemory
+}
+
+// shareMemory changes the limit of the memory for leases if the new policy p adds or removes key_lookup.
+func (n *Node) shareMemory(c *Config, p *policy.Policy) {
+	if limit := c.leaseMemory(p); limit != n.table.MaxLeaseMemory() {
+		n.table.SetMaxLeaseMemory(limit)
+		n.log.Info("changed the memory limit for leases, which share their memory with the cache of key lookups", "max_lease_mib", limit>>20)
+	}
+}
+
 // answersOfPeers is the node's lookup.Fallback. Proxies spread a customer's requests over all nodes,
 // so in an outage of the application each node needs the answer that any of them has.
 func (n *Node) answersOfPeers(ctx context.Context, p *policy.Policy, hashes []lookup.Hash) []lookup.KnownKey {

@@ -52,8 +52,11 @@ type Config struct {
 	MaxCachedKeys int
 	// MaxLeaseMemory limits the bytes that leases and finished runs take: see limiter.Config. 0: no limit.
 	MaxLeaseMemory int64
-	WhenFull       limiter.WhenFull // what happens to new keys when there are MaxKeys
-	Log            *slog.Logger     // nil: slog.Default
+	// MaxLeaseMemoryWithLookups replaces MaxLeaseMemory while the policy has a key_lookup, whose cache
+	// needs memory too. 0: MaxLeaseMemory always applies.
+	MaxLeaseMemoryWithLookups int64
+	WhenFull                  limiter.WhenFull // what happens to new keys when there are MaxKeys
+	Log                       *slog.Logger     // nil: slog.Default
 	// Trace says where to send the spans of traced calls. Its Log is ignored, and in a cluster also its Node and Version, as
 	// the node has its own. nil: calls are not traced.
 	Trace *trace.Config
@@ -220,7 +223,7 @@ func (c *Config) complete() (limiter.Secrets, error) {
 func (n *Node) beginAlone(c *Config) (err error) {
 	n.table, err = limiter.NewTable(limiter.Config{
 		Partitions: Partitions, MaxKeys: c.MaxKeys, WhenFull: c.WhenFull, LargestLimit: c.Policy.LargestLimit(),
-		MaxLeaseMemory: c.MaxLeaseMemory, Tier: func(ref string) *limiter.Tier { return n.decider.Tier(ref) },
+		MaxLeaseMemory: c.leaseMemory(c.Policy), Tier: func(ref string) *limiter.Tier { return n.decider.Tier(ref) },
 	})
 	if err != nil {
 		return err
@@ -249,7 +252,7 @@ func (n *Node) join(c *Config, secrets limiter.Secrets) (err error) {
 	of := *c.Cluster
 	of.Join, of.Network = seeds(of.Join), c.network
 	of.Partitions, of.MaxKeys, of.WhenFull, of.Log = c.partitions, c.MaxKeys, c.WhenFull, c.Log
-	of.MaxLeaseMemory = c.MaxLeaseMemory
+	of.MaxLeaseMemory = c.leaseMemory(c.Policy)
 	of.GRPC = advertised(n.grpcLis.Addr(), of.Advertise)
 	if n.adminLis != nil {
 		of.Admin = advertised(n.adminLis.Addr(), of.Advertise)

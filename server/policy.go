@@ -13,7 +13,7 @@ func (n *Node) initPolicy(c *Config) (err error) {
 	}
 	n.reloader, err = reload.New(reload.Config{
 		PolicyFile: c.PolicyFile, Policy: c.Policy, EnvoySettings: envoySettings(c),
-		Publish: n.publish, Metrics: n.metrics, Log: n.log,
+		Publish: func(next *reload.Snapshot) { n.publish(c, next) }, Metrics: n.metrics, Log: n.log,
 	})
 	if err != nil {
 		return err
@@ -26,13 +26,14 @@ func (n *Node) initPolicy(c *Config) (err error) {
 func (n *Node) currentPolicy() *policy.Policy { return n.reloader.Current().Policy }
 
 // publish passes a new snapshot to the parts of a started node. Only n.reloader calls it.
-func (n *Node) publish(next *reload.Snapshot) {
+func (n *Node) publish(c *Config, next *reload.Snapshot) {
 	if n.cluster != nil {
 		n.cluster.SetRules(next.ClusterRules()) // first, as calls may ask the cluster about new tiers and periods at once
 	}
 	if next.Policy == n.currentPolicy() {
 		return
 	}
+	n.shareMemory(c, next.Policy)
 	n.decider.SetPolicy(next.Policy)
 	if n.admin != nil {
 		n.admin.SetPolicy(next.Policy)

@@ -155,8 +155,8 @@ func (n *Node) settlesSoon(ctx context.Context) bool {
 // logReady logs that the node is ready, and its main settings.
 func (n *Node) logReady(c *Config) {
 	settings := []any{"grpc", n.Addr(), "http", n.HTTPAddr(), "policy", c.Policy.Fingerprint(), "tiers", len(c.Policy.Tiers()), "known_keys", c.Policy.Keys(), "max_keys", c.MaxKeys}
-	if c.MaxLeaseMemory > 0 {
-		settings = append(settings, "max_lease_mib", c.MaxLeaseMemory>>20)
+	if limit := c.leaseMemory(c.Policy); limit > 0 {
+		settings = append(settings, "max_lease_mib", limit>>20)
 	}
 	if c.Policy.KeyLookup() != nil {
 		settings = append(settings, "max_cached_keys", c.cacheCapacity())

@@ -154,6 +154,7 @@ func (run *gatewayRun) serve(ctx context.Context) error {
 		return err
 	}
 	defer limiter.Close()
+	run.config.MaxCachedKeys = gatewayCacheKeys(memoryLimits())
 	gw, err := gateway.New(run.config, run.upstream, limiter, run.log)
 	if err != nil {
 		run.clients.Close()
@@ -179,7 +180,7 @@ func (run *gatewayRun) serve(ctx context.Context) error {
 	for _, do := range run.background {
 		tasks.Go(func() { do(served, gw) })
 	}
-	run.log.Info("ready", "listen", run.clients.Addr().String(), "admin", run.admin, "upstream", run.upstream.Redacted(), "limiter", run.config.Limiter)
+	run.logReady()
 	tasks.Go(func() { run.warnWithoutNode(served, limiter) })
 	tasks.Go(func() { reporter.Run(served, gw) })
 	stopping := make(chan time.Time, 1)
@@ -203,6 +204,15 @@ func gatewayName(addr net.Addr) string {
 		return host + ":" + port
 	}
 	return addr.String()
+}
+
+// logReady logs that the gateway is ready, and its main settings.
+func (run *gatewayRun) logReady() {
+	settings := []any{"listen", run.clients.Addr().String(), "admin", run.admin, "upstream", run.upstream.Redacted(), "limiter", run.config.Limiter}
+	if run.config.Policy.KeyLookup() != nil {
+		settings = append(settings, "max_cached_keys", run.config.MaxCachedKeys)
+	}
+	run.log.Info("ready", settings...)
 }
 
 // minSettleTime is how long pending settlements are retried even if requests have used up the drain timeout.

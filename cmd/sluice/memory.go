@@ -6,6 +6,8 @@ import (
 	"runtime/debug"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
+
+	"github.com/overten/sluice/server/lookup"
 )
 
 // Estimates from which fitMemory computes --max-keys.
@@ -15,7 +17,9 @@ const (
 	keysShare = 2        // one half of the remaining memory is for keys, the other for longer histories, leases and the cache of key lookups
 	minKeys   = 100_000  // the lowest --max-keys that is chosen, however little memory there is
 
-	cachedKeyBytes = 600 // a looked-up key takes up to 300 bytes of Go's heap, which doubles between collections
+	cachedKeyBytes = 600    // a looked-up key takes up to 300 bytes of Go's heap, which doubles between collections
+	minCachedKeys  = 10_000 // the smallest cache that is chosen, however little memory there is
+	leasesShare    = 5      // with key lookups, leases get a fifth of heapRoom, and the cache gets the rest
 )
 
 // Values of --max-lease-mib.
@@ -70,12 +74,6 @@ func (f *serveFlags) fitMemory(given bool, limits []memoryLimit, log *slog.Logge
 	log.Info("lowered --max-keys to fit the available memory", "max_keys", f.maxKeys, "memory_mib", least.bytes>>20, "limit", least.by)
 }
 
-// cachedKeysThatFit returns for how many looked-up keys the lowest of limits has room, next to a full
-// table of maxKeys keys.
-func cachedKeysThatFit(maxKeys int, limits []memoryLimit) int {
-	return int(min(max(heapRoom(maxKeys, limits)/cachedKeyBytes, minKeys), math.MaxInt32))
-}
-
 // fitLeases is fitMemory for --max-lease-mib. Leases are in Go's heap, which doubles between collections.
 func (f *serveFlags) fitLeases(given bool, limits []memoryLimit, log *slog.Logger) {
 	if !given {
@@ -87,6 +85,28 @@ func (f *serveFlags) fitLeases(given bool, limits []memoryLimit, log *slog.Logge
 		log.Warn("--max-lease-mib does not fit in memory, so this node may run out of memory before it denies new runs: lower --max-lease-mib or add memory",
 			"max_lease_mib", f.maxLeaseMiB, "need_mib", need, "memory_mib", least.bytes>>20, "limit", least.by)
 	}
+}
+
+// fitLookups divides the memory that leases would have by themselves between the cache of key lookups
+// and the leases. The result applies only while the policy has a key_lookup. leasesGiven says that the
+// user has set --max-lease-mib, which then stays. Call it after fitMemory and fitLeases.
+func (f *serveFlags) fitLookups(leasesGiven bool, limits []memoryLimit) {
+	room := max(heapRoom(f.maxKeys, limits), 2*minLeaseMiB<<20)
+	cache := min(room-room/leasesShare, uint64(max(f.maxKeys, lookup.DefaultMaxKeys))*cachedKeyBytes)
+	if leasesGiven {
+		others := baseBytes + uint64(max(f.maxKeys, 0))*keyBytes + 2*uint64(max(f.maxLeaseMiB, 0))<<20
+		cache = min(cache, max(lowestLimit(limits).bytes, others)-others)
+	} else {
+		f.leaseMiBWithLookups = int(min((room-cache)/2>>20, defaultLeaseMiB))
+	}
+	f.maxCachedKeys = int(max(cache/cachedKeyBytes, minCachedKeys))
+}
+
+// gatewayCacheKeys returns how many looked-up keys a gateway may cache. The cache gets half of the
+// lowest of limits at most, and the other half is for connections and prompts.
+func gatewayCacheKeys(limits []memoryLimit) int {
+	room := max(lowestLimit(limits).bytes, baseBytes) - baseBytes
+	return int(min(max(room/2/cachedKeyBytes, minCachedKeys), lookup.DefaultMaxKeys))
 }
 
 // heapRoom returns how many bytes the lowest of limits leaves next to a full table of maxKeys keys, but

@@ -40,21 +40,45 @@ func TestMaxKeysFollowMemory(t *testing.T) {
 	}
 }
 
-func TestTheLookupCacheFollowsMemory(t *testing.T) {
-	for _, c := range []struct{ mib, maxKeys, want int }{
-		{512, 2_348_810, 391_468},    // half of what is left, with the default --max-keys
-		{512, 100_000, 391_468},      // histories need the rest
-		{512, 4_000_000, 116_270},    // what a large table leaves
-		{32, 10_000_000, 100_000},    // never less
-		{1280, 4_000_000, 1_062_557}, // a million fit
+func TestTheLookupCacheSharesMemoryWithLeases(t *testing.T) {
+	for _, c := range []struct{ mib, maxKeys, givenLeases, wantKeys, wantLeases int }{
+		{512, 2_348_810, 0, 313_174, 22},     // the default --max-keys
+		{512, 100_000, 0, 313_174, 22},       // histories need the rest
+		{512, 4_000_000, 0, 93_016, 6},       // what a large table leaves
+		{32, 10_000_000, 0, 44_739, 3},       // never less
+		{1536, 1_300_000, 0, 1_029_002, 73},  // a million fit
+		{2048, 1_000_000, 0, 1_000_000, 209}, // leases get what a million keys leave
+		{1 << 20, 1000, 0, 1_000_000, 4096},  // never more
+		{512, 100_000, 50, 313_174, 0},       // a given limit for leases stays
+		{512, 100_000, 200, 67_219, 0},       // and the cache makes room for it
+		{512, 100_000, 4096, minCachedKeys, 0},
 	} {
-		limits := []memoryLimit{{1 << 40, "machine", true}, {uint64(c.mib) << 20, "cgroup", true}}
-		if got := cachedKeysThatFit(c.maxKeys, limits); got != c.want {
-			t.Errorf("%+v: got %d", c, got)
+		limits := []memoryLimit{{1 << 50, "machine", true}, {uint64(c.mib) << 20, "cgroup", true}}
+		f := serveFlags{maxKeys: c.maxKeys, maxLeaseMiB: c.givenLeases}
+		if f.fitLookups(c.givenLeases > 0, limits); f.maxCachedKeys != c.wantKeys || f.leaseMiBWithLookups != c.wantLeases {
+			t.Errorf("%+v: got %d keys and %d MiB", c, f.maxCachedKeys, f.leaseMiBWithLookups)
 		}
 	}
-	if got := cachedKeysThatFit(1, nil); got < 100_000_000 {
-		t.Errorf("without a limit: got %d", got)
+}
+
+func TestTheDefaultsFitIntoMemoryTogether(t *testing.T) {
+	for bytes := uint64(128 << 20); bytes < 1<<38; bytes += bytes / 7 {
+		limits, log := []memoryLimit{{bytes, "cgroup", true}}, slog.New(slog.DiscardHandler)
+		f := serveFlags{maxKeys: 10_000_000}
+		f.fitMemory(false, limits, log)
+		f.fitLeases(false, limits, log)
+		f.fitLookups(false, limits)
+		if need := baseBytes + f.maxKeys*keyBytes + f.maxCachedKeys*cachedKeyBytes + 2*f.leaseMiBWithLookups<<20; uint64(need) > bytes {
+			t.Errorf("a node with %d MiB may need %d MiB", bytes>>20, need>>20)
+		}
+	}
+}
+
+func TestTheGatewaysCacheFollowsMemory(t *testing.T) {
+	for mib, want := range map[uint64]int{32: minCachedKeys, 512: 391_468, 1280: 1_000_000, 1 << 20: 1_000_000} {
+		if got := gatewayCacheKeys([]memoryLimit{{mib << 20, "cgroup", true}}); got != want {
+			t.Errorf("%d MiB: got %d keys, want %d", mib, got, want)
+		}
 	}
 }
 

@@ -33,6 +33,7 @@ type serveFlags struct {
 	envoyRateLimit, envoyAuthz          bool
 	envoyConfig                         string
 	maxKeys, maxCachedKeys, maxLeaseMiB int
+	leaseMiBWithLookups                 int // replaces maxLeaseMiB while the policy has a key_lookup; 0: nothing does
 	traceEndpoint                       string
 	logs                                logFlags
 	ports                               portFlags
@@ -121,8 +122,8 @@ func (f *serveFlags) serve(cmd *cobra.Command, log *slog.Logger, hangups <-chan 
 	}
 	limits := memoryLimits()
 	f.fitMemory(cmd.Flags().Changed("max-keys"), limits, log)
-	f.maxCachedKeys = cachedKeysThatFit(f.maxKeys, limits)
 	f.fitLeases(cmd.Flags().Changed("max-lease-mib"), limits, log)
+	f.fitLookups(cmd.Flags().Changed("max-lease-mib"), limits)
 	config, err := f.config(log)
 	if err != nil {
 		return err
@@ -205,6 +206,7 @@ func (f *serveFlags) config(log *slog.Logger) (c server.Config, err error) {
 		GRPC: f.grpc, HTTP: f.http, HTTPTokenFile: f.httpTokenFile, HTTPFields: f.httpFields, EnvoyRateLimit: f.envoyRateLimit, EnvoyAuthz: f.envoyAuthz,
 		EnvoyConfig: f.envoyConfig, Admin: f.admin, PolicyFile: f.policyFile, MaxKeys: f.maxKeys, Log: log, Ports: f.ports.ports(),
 		Healthcheck: f.healthcheck, Metrics: f.metrics, MaxCachedKeys: f.maxCachedKeys, MaxLeaseMemory: int64(f.maxLeaseMiB) << 20,
+		MaxLeaseMemoryWithLookups: int64(f.leaseMiBWithLookups) << 20,
 	}
 	if f.maxLeaseMiB < 1 || f.maxLeaseMiB > maxLeaseMiB {
 		return c, fmt.Errorf("--max-lease-mib: is %d, must be from 1 to %d", f.maxLeaseMiB, maxLeaseMiB)

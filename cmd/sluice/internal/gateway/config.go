@@ -70,6 +70,9 @@ type Config struct {
 	SyncCeiling time.Duration
 	// Memory limits the memory that clients can hold.
 	Memory Memory
+	// MaxCachedKeys limits the cache of key lookups. 0: lookup.DefaultMaxKeys. It is not in the
+	// configuration file, and only [New] reads it.
+	MaxCachedKeys int
 	// UpstreamKey is what the upstream gets in place of the client's key. Empty: it gets the client's.
 	UpstreamKey string
 	// UpstreamKeyHeader is the header in which the upstream gets UpstreamKey: as a Bearer token in

@@ -12,6 +12,6 @@ func (g *Gateway) DialUpstreamWith(dial dialFunc) {
 // DialLookupsWith makes the gateway connect to the application with dial. Call it right after New.
 func (g *Gateway) DialLookupsWith(dial lookup.DialFunc) {
 	g.lookups.Close()
-	g.lookups = lookup.New(lookup.Config{Log: g.log, Dial: dial})
+	g.lookups = lookup.New(lookup.Config{Log: g.log, MaxKeys: g.rules.Load().MaxCachedKeys, Dial: dial})
 	g.lookups.SetPolicy(g.rules.Load().Policy)
 }

@@ -85,7 +85,7 @@ func New(cfg Config, upstream *url.URL, limiter Limiter, logger *slog.Logger) (*
 	g := &Gateway{
 		DrainTimeout: DefaultDrainTimeout,
 		upstream:     upstream, limiter: limiter, log: logger,
-		lookups: lookup.New(lookup.Config{Log: logger}),
+		lookups: lookup.New(lookup.Config{Log: logger, MaxKeys: cfg.MaxCachedKeys}),
 		metrics: metrics.NewGateway(),
 		pending: pendingPrompts{bytes: map[string]int{}},
 	}
