@@ -195,7 +195,7 @@ func TestOnFailureCanGiveTheDefaultTier(t *testing.T) {
 		}
 		c.app.Override(nil)
 		time.Sleep(time.Second)
-		if after := w.auth(keyRequest{key: "sk_new", cost: 1}); during != (answer{200, 2, 1}) || revoked.status != 401 || after != (answer{200, 6, 4}) {
+		if after := w.auth(keyRequest{key: "sk_new", cost: 1}); during != (answer{200, 2, 1}) || revoked.status != 401 || after != (answer{200, 6, 5}) {
 			t.Errorf("during the outage %+v and %+v, after it %+v", during, revoked, after)
 		}
 	})

@@ -82,7 +82,7 @@ func checkNewKeys(t *testing.T, app *lookuptest.App, c *client.Client, timeout, 
 			}
 			time.Sleep(2 * latency) // all nodes have finished
 			left := uint32(10)
-			if first.Allowed {
+			if first.Allowed && latency < timeout { // otherwise it has counted under the default tier, apart from the key
 				left--
 			}
 			if d, err := c.Check(t.Context(), client.CheckRequest{Key: key, Cost: client.Cost(0)}); err != nil || d.Remaining != left {

@@ -5,7 +5,11 @@
 // Only callers of the gRPC API can use it. Proxies don't pass their clients' headers on as metadata.
 package lookedup
 
-import "strings"
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"strings"
+)
 
 // Metadata is the name of gRPC metadata with any value. In a call that has it, the tier or limits
 // that an item names take the place of a lookup. The policy's list of keys still wins. A tier's
@@ -23,6 +27,24 @@ func OrganizationKey(id string) string { return organizationPrefix + id }
 func OrganizationID(key string) (id string, ok bool) {
 	return strings.CutPrefix(key, organizationPrefix)
 }
+
+// unverifiedSuffix has a space, so no valid API key ends with it.
+const unverifiedSuffix = " unverified"
+
+// UnverifiedKey returns the key under which on_failure: default_tier counts the requests of a key
+// that the application has said nothing about. Gateways and nodes use the same one.
+//
+// It begins like the API key, so key_lookup.prefixes cover it, and nodes of 0.2.0 accept it even with
+// require_known_keys. It is as secret as the API key, and has at most 256 bytes.
+func UnverifiedKey(key string) string {
+	const kept = 200
+	hash := sha256.Sum256([]byte(key))
+	return key[:min(len(key), kept)] + " " + hex.EncodeToString(hash[:16]) + unverifiedSuffix
+}
+
+// IsUnverifiedKey reports whether a key in a call with Metadata is a result of UnverifiedKey, which
+// the application is never asked about.
+func IsUnverifiedKey(key string) bool { return strings.HasSuffix(key, unverifiedSuffix) }
 
 // AddressPrefix begins the key of a client's address. It has a colon, so no key that the gateway
 // accepts from a client begins with it.

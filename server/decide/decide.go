@@ -108,7 +108,7 @@ func (c *Call) FinishEach(results []Result) error {
 	if !c.isPermitted(c.permits.until) && !c.confirm(results) {
 		return paused()
 	}
-	if c.hasPendingItems() {
+	if c.hasPendingItems() || c.lookups.seeksLeases {
 		c.finishDeferredLookups(results)
 	}
 	c.ask(results, false)
@@ -116,10 +116,10 @@ func (c *Call) FinishEach(results []Result) error {
 }
 
 // prefetch has the processor load the records of keys that are about to be decided, side by side. It changes nothing, and skips
-// items without a key.
+// items that have no key or are refused. Those may have no tier.
 func (c *Call) prefetch(all []resolved) {
 	for i := range all {
-		if it := &all[i]; it.key != (limiter.Key{}) && it.pending == nil {
+		if it := &all[i]; it.key != (limiter.Key{}) && it.refused == limiter.ReasonNone {
 			c.service.Table.Expect(it.key)
 			if len(it.meters) > 0 {
 				c.service.Table.ExpectMeters(it.key, it.tier, it.meters)
@@ -137,7 +137,7 @@ func (c *Call) decideHere(it *resolved, item *Item, r *Result, now limiter.Insta
 	case r.Err != nil:
 		c.recordFailure(item, r.Err)
 		return
-	case it.refused != limiter.ReasonNone && it.pending == nil:
+	case it.refused != limiter.ReasonNone && it.pending == nil && !it.seeksFallbackLease:
 		it.refuse(r)
 	case it.lease != nil || it.pending != nil:
 		c.deferItem(it, item)
@@ -245,6 +245,9 @@ func (c *Call) record(it *resolved, item *Item, r *Result, by decidedBy) {
 	}
 	if why := it.liftShadow(r); why != limiter.ReasonNone && (it.lease == nil || !by.overruled) {
 		c.recordShadow(it, why)
+	}
+	if it.inFallback {
+		c.finishFallback(it, r)
 	}
 	r.DecidedAt = by.wall.UnixNano()
 	r.ResetUnix = resetUnix(r.DecidedAt, &r.Decision)

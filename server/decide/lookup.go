@@ -41,6 +41,9 @@ type lookups struct {
 	pending map[lookup.Hash]*lookup.Pending
 
 	callerKnown, callerLooksUp bool
+
+	forProxy    bool // the call is a proxy's, about a customer's request
+	seeksLeases bool // an item has seeksFallbackLease
 }
 
 // SetLookupWait says whether the call waits for lookups. Call it before the call decides.
@@ -86,7 +89,7 @@ func (c *Call) lookUp(it *resolved, item *Item, organization *policy.Organizatio
 // noteGatewayKey tells the cache about a key that a gateway has looked up, so that operators can see
 // its name.
 func (c *Call) noteGatewayKey(it *resolved, item *Item) {
-	if lookedup.IsAddress(item.Key) {
+	if lookedup.IsAddress(item.Key) || lookedup.IsUnverifiedKey(item.Key) {
 		return
 	}
 	c.service.Lookups.Note(c.rules.policy, item.Key, it.listed, func(cached lookup.Answer) bool {
@@ -111,15 +114,11 @@ func (c *Call) deferLookup(it *resolved, hash lookup.Hash, pending *lookup.Pendi
 }
 
 func (c *Call) useAnswer(it *resolved, a *lookup.Answer, organization *policy.Organization) {
-	it.unanswered = !a.Answered
-	switch p := c.rules.policy; {
-	case a.Answered:
-		c.useAccount(it, new(answeredAccount(a)), organization)
-	case p.KeyLookup().UseDefaultTier:
-		it.tier, it.refused = p.DefaultTier(), limiter.ReasonNone
-	default:
-		it.refused = limiter.ReasonLookupPending
+	if it.unanswered = !a.Answered; it.unanswered {
+		it.refused = limiter.ReasonLookupPending // unless fallBackIfUnverified lifts that
+		return
 	}
+	c.useAccount(it, new(answeredAccount(a)), organization)
 }
 
 // decisionReserve is how long before its Deadline a call stops waiting for lookups, or a third of its
@@ -166,6 +165,7 @@ func (c *Call) finishLookup(it *resolved, organization *policy.Organization) err
 	case c.ctx.Err() != nil: // the caller has left, perhaps because another node has counted its request
 	case !it.isOrganization:
 		c.useAnswer(it, &answer, organization)
+		c.fallBackIfUnverified(it)
 	default:
 		if err := c.useOrganizationAnswer(it, &answer); err != nil {
 			return err
@@ -187,8 +187,8 @@ func (c *Call) hasPendingItems() bool {
 	return len(c.lookups.pending) > 0 && slices.ContainsFunc(c.deferred, func(d deferred) bool { return d.pending != nil })
 }
 
-// finishDeferredLookups waits for the deferred items that are pending. It decides those that turn out
-// to be rejected, and leaves the others in c.deferred.
+// finishDeferredLookups waits for the deferred items that are pending or seek a fallback lease. It
+// decides those that turn out to be rejected, and leaves the others in c.deferred.
 func (c *Call) finishDeferredLookups(results []Result) {
 	c.awaitLookups()
 	rest := c.deferred[:0]
@@ -201,7 +201,7 @@ func (c *Call) finishDeferredLookups(results []Result) {
 				continue
 			}
 		}
-		if d.refused == limiter.ReasonNone {
+		if c.rejoinFallbackLease(&d.resolved); d.refused == limiter.ReasonNone {
 			rest = append(rest, *d)
 			continue
 		}

@@ -20,6 +20,7 @@ func (c *Call) WithOrganization(item Item) (Result, error) {
 	if p := c.rules.policy; p.KeyLookup() == nil && p.Organizations() == 0 {
 		return c.One(item)
 	}
+	c.lookups.forProxy = true
 	items := []Item{item}
 	if err := c.admit(items); err != nil {
 		return Result{}, err
@@ -48,6 +49,7 @@ func (c *Call) decideWithOrganization(item Item) (Result, error) {
 			return Result{}, err
 		}
 	}
+	c.rejoinFallbackLease(key)
 	if !c.countsOrganization(key, &organization) {
 		c.decideHere(key, &item, &results[0], c.now, c.wall)
 		if err := c.FinishEach(results[:1]); err != nil {

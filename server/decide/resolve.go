@@ -39,6 +39,10 @@ type resolved struct {
 	organizationOnly   bool             // the API key has no limits of its own, so key is its organization's
 	listedOrganization bool             // key is that of an organization in the policy
 	skipsOrganization  bool             // the API key has an organization, which the call doesn't count
+
+	inFallback         bool         // key is fallbackKey
+	seeksFallbackLease bool         // the run may have a lease under fallbackKey
+	fallbackKey        *limiter.Key // see fallback.go; nil if the item can't need it
 }
 
 // resolve validates item, the one at the index place of the call, and overwrites *it with its key, tier and cost by the policy. A
@@ -69,7 +73,10 @@ func (c *Call) resolve(it *resolved, item *Item, place int, organization *policy
 	if err != nil {
 		return err
 	}
-	return c.resolveUnits(it, item)
+	if err = c.resolveUnits(it, item); err == nil && c.rules.hasFallback {
+		c.prepareFallback(it, item)
+	}
+	return err
 }
 
 // resolveKey is the part of resolve for an API key, or for an organization that the policy lists.

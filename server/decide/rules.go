@@ -17,6 +17,7 @@ type rules struct {
 	tierNames map[uint64]string              // by the hash in lease references
 
 	limitsNameMeters bool // limits may have meters that the policy doesn't know
+	hasFallback      bool // the policy has on_failure: default_tier
 }
 
 // tierCounters has the counters of a tier. A tier of the same name in the next policy keeps them.
@@ -32,6 +33,7 @@ func newRules(p *policy.Policy, names *keynames.Names, sealer *limiter.Sealer, c
 	r := &rules{policy: p, names: names, tiers: make(map[*limiter.Tier]tierCounters, len(tiers)+1), tierNames: make(map[uint64]string, len(tiers))}
 	_, hasCallLimits := p.CallLimits()
 	r.limitsNameMeters = hasCallLimits && p.MeterBounds() == nil
+	r.hasFallback = p.KeyLookup() != nil && p.KeyLookup().UseDefaultTier
 	kept := make(map[string]*denialLines)
 	if old != nil {
 		for _, of := range old.tiers {

@@ -72,7 +72,8 @@ type Service struct {
 	ended context.Context // ends with CutOff
 	end   context.CancelFunc
 
-	denied deniedKeys
+	denied       deniedKeys
+	fallbackRuns fallbackRuns
 
 	shadowLines, refusalLines, otherTierLines, meterLines   throttle.Throttle
 	tierLines                                               throttle.Set
@@ -100,7 +101,7 @@ func New(c Config) *Service {
 	if c.Admission == nil {
 		c.Admission = admission.New(admission.NewPoller())
 	}
-	s := &Service{Config: c, denied: deniedKeys{seed: maphash.MakeSeed()}}
+	s := &Service{Config: c, denied: deniedKeys{seed: maphash.MakeSeed()}, fallbackRuns: fallbackRuns{seed: maphash.MakeSeed()}}
 	s.ended, s.end = context.WithCancel(context.Background())
 	s.SetPolicy(c.Policy)
 	return s

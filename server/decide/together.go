@@ -70,7 +70,7 @@ func (c *Call) resolveTogether(all []resolved, items []Item) error {
 		return err
 	}
 	for i := range all {
-		if all[i].skipsOrganization {
+		if c.rejoinFallbackLease(&all[i]); all[i].skipsOrganization {
 			key := c.service.Hasher.Organization(organizations[i].Name)
 			all[i].skipsOrganization = !slices.ContainsFunc(all, func(it resolved) bool { return it.key == key })
 		}

@@ -43,12 +43,13 @@ func (s *rateLimit) settleKeyReports(ctx context.Context, items []decide.Item, r
 }
 
 // mayHaveLeftUnits reports whether a check may have been rejected although its key has units left.
-// A shadow tier hides that: it allows the check, and shows neither remaining units nor a reset.
+// A shadow tier hides that: it allows the check, and shows neither remaining units nor a reset. So does
+// the denial of an unverified key that has the default tier.
 func mayHaveLeftUnits(r *decide.Result) bool {
 	if r.Allowed {
 		return r.Remaining == 0 && r.Reset == 0
 	}
-	return r.Remaining > 0
+	return r.Remaining > 0 || r.Reason == limiter.ReasonLookupPending
 }
 
 // showRemaining lowers the remaining units in a result after its report has taken some.

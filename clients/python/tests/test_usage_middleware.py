@@ -7,6 +7,7 @@ import json
 import pytest
 
 from sluice import FakeSluice, UsageMiddleware, bearer, uploads
+from sluice.v1 import rate_limiter_pb2 as pb
 
 REQUEST = {"messages": [{"content": "x" * 400}], "max_tokens": 500, "stream": True}  # reserves 100 + 500
 ANSWER = {"object": "chat.completion", "usage": {"prompt_tokens": 900, "completion_tokens": 100}}
@@ -133,6 +134,20 @@ def test_rejected_requests(body, path, status, message, caplog):
 def test_what_is_reserved(body, path, options, reserved, monkeypatch):
     monkeypatch.setattr(uploads, "MAX_BODY", 1000)
     assert post(FakeSluice(meters={"tokens": 10000}), route(JSON, b"{"), body, path, **options)[1][1] == reserved
+
+
+def test_a_prompt_above_the_limit_of_an_unverified_key_may_be_retried(monkeypatch):
+    limiter = FakeSluice(meters={"tokens": 1000})
+    decide = limiter._memory._decide
+
+    def deny_as_unverified(request):
+        decision = decide(request)
+        decision.reason, decision.retry_after_ms = pb.REASON_LOOKUP_PENDING, 1000
+        return decision
+
+    monkeypatch.setattr(limiter._memory, "_decide", deny_as_unverified)
+    status, *_ = post(limiter, route(JSON, BODY, END), {"prompt": "x" * 4004}, "/v1/completions")
+    assert status == 503
 
 
 def test_background_means_nothing_on_other_routes():

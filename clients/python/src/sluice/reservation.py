@@ -59,7 +59,8 @@ class Reservation:
         if decision.allowed:
             return decision
         limit = min(filter(None, map(_smallest_limit, states.values())), default=0)
-        if 0 < limit < need.prompt:
+        # The limit of a key that is not verified yet is the default tier's, and the real one may be higher.
+        if 0 < limit < need.prompt and decision.reason != "lookup_pending":
             never = replace(decision, reason="cost_exceeds_limit", denied_by=self._meter, retry_after=None)
             raise PromptTooLarge(never, need.prompt, limit)
         raise LimitReached(self._with_early_retry(decision, need))

@@ -69,7 +69,7 @@ func (c *caller) countedOrganization() string {
 
 // peek returns a check of the caller's key that takes nothing.
 func (c *caller) peek() client.CheckRequest {
-	return client.CheckRequest{Key: c.key, Tier: c.named, Organization: c.countedOrganization(), Cost: client.Cost(0)}
+	return client.CheckRequest{Key: c.countedKey(), Tier: c.named, Organization: c.countedOrganization(), Cost: client.Cost(0)}
 }
 
 // suspension returns the error for a suspended caller.

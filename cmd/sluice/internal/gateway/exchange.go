@@ -149,6 +149,9 @@ func (x *exchange) beginResponse(verdict *admit.Verdict) {
 // route with API, apiWait may replace wait, also 0. refuse lifts the ceiling, and sets x.status and x.refusal. It returns
 // normally, and the caller must write nothing more.
 func (x *exchange) refuse(e contract.Error, wait time.Duration) {
+	if x.caller.unverified {
+		e, wait = x.fallbackRefusal(e, wait)
+	}
 	x.refusal = e.Code
 	if x.route.API != "" && !x.caller.awaitsLookup() {
 		wait = apiWait(e.Code, wait)

@@ -42,7 +42,7 @@ func (x *exchange) key() string {
 	if x.preflight {
 		return "preflights of " + x.caller.key
 	}
-	return x.caller.key
+	return x.caller.countedKey()
 }
 
 // limiterRequest returns what the request takes from its limits. One that is rejected anyway takes
@@ -106,6 +106,9 @@ func (x *exchange) admit() admit.Verdict {
 	now := time.Now()
 	x.gateway.metrics.Decided(now.Sub(asked))
 	x.comparePolicies(verdict.Decision, now)
+	if x.caller.unverified {
+		verdict = x.fallbackVerdict(&req, verdict)
+	}
 	if x.caller.lookedUp && verdict.Reason == client.KeyUnknown {
 		x.gateway.warn("the nodes rejected a key that this gateway looked up successfully: give the nodes a policy with the same key_lookup settings", "request_id", x.id)
 	}

@@ -36,7 +36,7 @@ func (c *caller) useAnswer(p *policy.Policy, a *lookup.Answer) {
 	switch {
 	case a.Answered:
 		c.tier, c.status = a.Tier, a.Status
-	case p.KeyLookup().UseDefaultTier:
+	case p.KeyLookup().UseDefaultTier: // see fallback.go
 		c.tier, c.status = p.DefaultTier(), policy.Active
 	}
 	c.setOrganization(&a.Organization, a.OrganizationOnly)

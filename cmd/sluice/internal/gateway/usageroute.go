@@ -141,6 +141,10 @@ func (x *exchange) readUsage() (usageReport, *rejection) {
 	if x.rules.LimitingOff {
 		return usageReport{}, reject(admit.Unavailable())
 	}
+	if x.caller.unverified { // the default tier's numbers are not the customer's
+		x.caller.endFallback()
+		return usageReport{}, reject(admit.Denial(client.LookupPending, 0))
+	}
 	if d := x.rules.usageReads.check(x.caller.key, time.Now()); !d.Allowed {
 		e := contract.Error{Code: contract.RateLimitExceeded, Message: "This API key reads its usage too often. Please try again in a second."}
 		return usageReport{}, reject(e, d.RetryAfter)

@@ -1,0 +1,61 @@
+package gateway
+
+import (
+	"time"
+
+	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/internal/admit"
+	"github.com/overten/sluice/internal/lookedup"
+	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/limiter/policy"
+)
+
+// With key_lookup.on_failure: default_tier, a key that can't be verified gets the default tier, but in
+// a count of its own. The customer's real usage and billing day stay as they are, and the client caches
+// the default tier's denials under another key than the customer's. Whatever the default tier doesn't
+// allow is rejected as with on_failure: deny, because the customer's real plan may well allow it.
+//
+// Nodes do the same in server/decide/fallback.go. They need not know that a gateway's key is unverified.
+
+// countedKey returns the key that the caller's requests have in calls to the limiter.
+func (c *caller) countedKey() string {
+	if c.unverified && c.status == policy.Active {
+		return lookedup.UnverifiedKey(c.key)
+	}
+	return c.key
+}
+
+// fallbackVerdict returns the verdict for an unverified key, from the default tier's verdict v.
+func (x *exchange) fallbackVerdict(req *admit.Request, v admit.Verdict) admit.Verdict {
+	switch v.Reason {
+	case client.RateLimited, client.ConcurrencyLimited, client.CostExceedsLimit:
+		x.caller.endFallback()
+		return admit.Local(req, client.Decision{Reason: client.LookupPending, Exactness: client.Exact})
+	}
+	// The request that takes the last unit must not announce a long wait either.
+	d := &v.Decision
+	if d.Remaining == 0 && d.Reset > contract.LookupRetryAfter {
+		d.Reset, d.ResetAt = contract.LookupRetryAfter, time.Time{}
+	}
+	for name, m := range d.Meters {
+		if m.Remaining == 0 && m.Reset > contract.LookupRetryAfter {
+			m.Reset, m.ResetAt = contract.LookupRetryAfter, time.Time{}
+			d.Meters[name] = m
+		}
+	}
+	return v
+}
+
+// fallbackRefusal returns the error and the wait that an unverified key gets in place of e and wait.
+// It replaces the errors that depend on the tier: for its routes, models, body size and token limit.
+func (x *exchange) fallbackRefusal(e contract.Error, wait time.Duration) (contract.Error, time.Duration) {
+	switch e.Code {
+	case contract.Forbidden, contract.PayloadTooLarge, contract.ValidationError:
+		x.caller.endFallback()
+		return admit.Denial(client.LookupPending, 0)
+	}
+	return e, wait
+}
+
+// endFallback makes an unverified caller one that is rejected until its key has been looked up.
+func (c *caller) endFallback() { c.status = policy.Unknown }
