@@ -25,16 +25,21 @@ type operatorRig struct {
 
 const acmeEntry = `{"tier": "pro", "name": "Acme CI", "organization": {"id": "org_17", "name": "Acme", "tier": "company"}}`
 
-func newOperatorRig(t *testing.T) *operatorRig {
+func newOperatorRig(t *testing.T) *operatorRig { return newOperatorRigWith(t, "ttl: 1h") }
+
+// newOperatorRigWith takes more settings of key_lookup, in which FEED stands for the URL of the feed.
+func newOperatorRigWith(t *testing.T, settings string) *operatorRig {
 	r := &operatorRig{t: t, app: new(lookuptest.App), nodes: newNodes(t)}
+	url := r.app.Serve(t, listen(t))
 	p, err := policy.Parse([]byte(`
 tiers:
   free: {windows: [{limit: 1, per: 1h}]}
   pro: {windows: [{limit: 10, per: 1h}], concurrent: 2}
   company: {windows: [{limit: 100, per: 1h}], concurrent: 5}
+  monthly: {windows: [{limit: 100, per: calendar_month}]}
 default_tier: free
 call_limits: {limit: 1000, per: 1h, concurrent: 10}
-key_lookup: {url: "` + r.app.Serve(t, listen(t)) + `", prefixes: [sk_], ttl: 1h}
+key_lookup: {url: "` + url + `", prefixes: [sk_], ` + strings.ReplaceAll(settings, "FEED", lookuptest.ChangesURL(url)) + `}
 `))
 	if err != nil {
 		t.Fatal(err)
@@ -69,6 +74,9 @@ func (r *operatorRig) expect(req *adminv1.InspectRequest, want ...string) {
 		k, err := admin.Inspect(r.t.Context(), req)
 		got := fmt.Sprintf("[%s|%s|%s] tier=%s %v assumed=%t found=%t problem=%q", k.GetName(), k.GetOrganization(), k.GetMemberOf(),
 			k.GetTier(), k.GetStatus(), k.GetTierAssumed(), k.GetFound(), k.GetLookupProblem())
+		d := k.GetDatabase()
+		got += fmt.Sprintf(" database=%v|%s|%s|%s outdated=%v denied=%t notes=%v", d.GetStatus(), d.GetTier(), d.GetMemberOf(), d.GetMemberOfTier(),
+			k.GetOutdatedNodes(), k.GetDeniedEverywhere(), k.GetLookupNotes())
 		if err != nil {
 			got = err.Error()
 		}
@@ -107,12 +115,12 @@ func TestInspectFindsLookedUpKeysAtEveryNode(t *testing.T) {
 
 		// The caches are not due for a refresh, and still have the first entry.
 		r.app.Set("sk_acme", `{"limits": "=7/1m", "organization": {"id": "org_17", "tier": "pro", "status": "suspended"}}`)
-		r.expect(&adminv1.InspectRequest{Key: "sk_acme"}, "tier==7/1m KEY_STATUS_SUSPENDED assumed=false")
-		r.expect(organizationRequest("org_17"), "tier=pro KEY_STATUS_SUSPENDED assumed=false")
+		r.expect(&adminv1.InspectRequest{Key: "sk_acme"}, "tier=pro KEY_STATUS_ACTIVE assumed=false", "database=KEY_STATUS_SUSPENDED|=7/1m|org_17|pro ")
+		r.expect(organizationRequest("org_17"), "tier=company KEY_STATUS_ACTIVE assumed=false", "database=KEY_STATUS_SUSPENDED|pro|| ")
 		r.app.Set("sk_acme", `{"tier": "gold"}`)
 		r.expect(&adminv1.InspectRequest{Key: "sk_acme"}, "tier=pro KEY_STATUS_ACTIVE assumed=true", "no tier gold")
 		r.app.Set("sk_acme", "")
-		r.expect(&adminv1.InspectRequest{Name: "Acme CI"}, "tier= KEY_STATUS_UNKNOWN")
+		r.expect(&adminv1.InspectRequest{Name: "Acme CI"}, "tier=pro KEY_STATUS_ACTIVE", "database=KEY_STATUS_UNKNOWN|", "It now says: no such key")
 		r.expect(organizationRequest("org_17"), "tier=company KEY_STATUS_ACTIVE assumed=true", "no longer belongs")
 
 		for i := range 12 {

@@ -52,6 +52,33 @@ type keyJSON struct {
 	MemberOfRenewsOn uint32 `json:"member_of_renews_on,omitempty"`
 
 	WarmUpMS uint32 `json:"warm_up_ms,omitempty"`
+
+	Database         *databaseJSON `json:"database,omitempty"` // nil: it is not known to differ from what is enforced
+	OutdatedNodes    []string      `json:"outdated_nodes,omitempty"`
+	ChangeWithinMS   uint32        `json:"change_within_ms,omitempty"`
+	DeniedEverywhere bool          `json:"denied_everywhere,omitempty"` // only for a looked-up key
+	LookupNotes      []string      `json:"lookup_notes,omitempty"`
+}
+
+// databaseJSON is what the application returns for a key or an organization.
+type databaseJSON struct {
+	Status           string `json:"status"`
+	Tier             string `json:"tier,omitempty"`
+	RenewsOn         uint32 `json:"renews_on,omitempty"`
+	MemberOf         string `json:"member_of,omitempty"`
+	MemberOfTier     string `json:"member_of_tier,omitempty"`
+	MemberOfRenewsOn uint32 `json:"member_of_renews_on,omitempty"`
+	OrganizationOnly bool   `json:"organization_only,omitempty"`
+}
+
+func databaseOf(d *adminv1.DatabaseEntry) *databaseJSON {
+	if d == nil {
+		return nil
+	}
+	return &databaseJSON{
+		Status: enumName(d.GetStatus(), "KEY_STATUS_"), Tier: d.GetTier(), RenewsOn: d.GetRenewsOn(), OrganizationOnly: d.GetOrganizationOnly(),
+		MemberOf: d.GetMemberOf(), MemberOfTier: d.GetMemberOfTier(), MemberOfRenewsOn: d.GetMemberOfRenewsOn(),
+	}
 }
 
 // meterUsageJSON is how much of one meter a key has used.
@@ -124,7 +151,8 @@ func keyOf(resp *adminv1.InspectResponse) keyJSON {
 		Windows: []usageJSON{}, History: []admissionJSON{}, Leases: []leaseJSON{},
 		LookedUp: resp.GetLookedUp(), LookupProblem: resp.GetLookupProblem(), MemberOf: resp.GetMemberOf(), MemberOfName: resp.GetMemberOfName(),
 		RenewsOn: resp.GetRenewsOn(), MemberOfRenewsOn: resp.GetMemberOfRenewsOn(), WarmUpMS: resp.GetWarmUpMs(),
-		OrganizationOnly: resp.GetOrganizationOnly(),
+		OrganizationOnly: resp.GetOrganizationOnly(), Database: databaseOf(resp.GetDatabase()), OutdatedNodes: resp.GetOutdatedNodes(),
+		ChangeWithinMS: resp.GetChangeWithinMs(), DeniedEverywhere: resp.GetDeniedEverywhere(), LookupNotes: resp.GetLookupNotes(),
 	}
 	for _, w := range resp.GetWindows() {
 		out.Windows = append(out.Windows, usageOf(w))

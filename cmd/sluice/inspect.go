@@ -33,8 +33,8 @@ If the policy lists the key, inspect shows the tier from the policy. For other k
 or --limit. Without these flags, it uses the tier of the key's latest request, which nodes remember
 for one to two minutes. After that, inspect assumes the default tier and marks it as assumed.
 
-If the policy has key_lookup, inspect looks the key up in your application. If the lookup fails,
-inspect reports the failure and shows the newest cached response.
+If the policy has key_lookup, inspect shows the status and tier that the nodes are enforcing. It also
+looks the key up in your application, and reports a difference or a failed lookup.
 
 For a key that has no limits of its own, inspect shows the usage and runs of its organization.
 
@@ -112,6 +112,9 @@ func (k keyJSON) print(w io.Writer) {
 	if k.LookedUp {
 		printWrapped(w, "lookup     ", cmp.Or(k.LookupProblem, "your application responded just now"))
 	}
+	for _, note := range k.LookupNotes {
+		printWrapped(w, "           ", note)
+	}
 	printWrapped(w, "held by    ", fmt.Sprintf("%s, partition %d, generation %s%s", dash(k.Holder), k.Partition, dash(k.Generation), waits))
 	printWrapped(w, "replicas   ", copies)
 	printWrapped(w, "exactness  ", dash(explainExactness(k.Exactness, millis(k.WarmUpMS), time.Now())))
@@ -188,12 +191,13 @@ func tierLine(k keyJSON) string {
 	}
 	switch k.Status {
 	case "active":
-		return tier + textUnless(!k.Shadow, asShadow) + textUnless(!k.Assumed, " (assumed, because the key has no recent request. To see another tier, pass --tier or --limit)")
+		return tier + textUnless(!k.Shadow, asShadow) + textUnless(k.Database == nil, " (the database differs: see below)") +
+			textUnless(!k.Assumed, " (assumed, because the key has no recent request. To see another tier, pass --tier or --limit)")
 	case "":
 		return "unknown until the key's next request. To see its tier and name now, pass --key"
 	case "unknown":
 		if k.LookedUp {
-			return "none: your application doesn't know this key, so all its requests are denied"
+			return "none: your application doesn't know this key" + textUnless(!k.allDenied(), ", so all its requests are denied")
 		}
 		return "none: the policy doesn't list this key, so all its requests are denied"
 	}
@@ -212,10 +216,14 @@ func unconfirmedTierLine(k keyJSON) string {
 // deniedAs returns the end of the tier line for a key or organization that is suspended or revoked.
 func deniedAs(k keyJSON) string {
 	if k.Organization != "" {
-		return fmt.Sprintf(", but the organization is %s: all requests from its keys are denied", k.Status)
+		return ", but the organization is " + k.Status + textUnless(!k.allDenied(), ": all requests from its keys are denied")
 	}
-	return fmt.Sprintf(", but the key%s is %s: all its requests are denied", textUnless(k.MemberOf == "", " or its organization"), k.Status)
+	return fmt.Sprintf(", but the key%s is %s", textUnless(k.MemberOf == "", " or its organization"), k.Status) +
+		textUnless(!k.allDenied(), ": all its requests are denied")
 }
+
+// allDenied reports whether a status other than active holds everywhere. A cache may have an older one.
+func (k keyJSON) allDenied() bool { return !k.LookedUp || k.DeniedEverywhere }
 
 // What follows the name of a tier if the policy has other limits for the key, or if the tier is a shadow.
 const (

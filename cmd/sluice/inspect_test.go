@@ -10,6 +10,7 @@ import (
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
+	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
 // busy is a key with history and leases, as its holder tells it.
@@ -244,5 +245,34 @@ func TestAListedKeyWithoutLimitsShowsItsOrganizationAndIsNotReset(t *testing.T) 
 				t.Errorf("%v %s: %d %s", args, flag, code, stderr)
 			}
 		}
+	}
+}
+
+func TestInspectClaimsADenialOfALookedUpKeyOnlyIfItHoldsEverywhere(t *testing.T) {
+	for _, status := range []adminv1.KeyStatus{adminv1.KeyStatus_KEY_STATUS_REVOKED, adminv1.KeyStatus_KEY_STATUS_UNKNOWN} {
+		for _, organization := range []string{"", "org_17"} {
+			for _, everywhere := range []bool{false, true} {
+				k := keyOf(&adminv1.InspectResponse{LookedUp: true, Status: status, Organization: organization, DeniedEverywhere: everywhere})
+				if line := tierLine(k); strings.Contains(line, "are denied") != everywhere {
+					t.Errorf("denied everywhere is %t: %s", everywhere, line)
+				}
+			}
+		}
+	}
+}
+
+func TestInspectSaysThatTheDatabaseDiffers(t *testing.T) {
+	k := keyOf(&adminv1.InspectResponse{
+		LookedUp: true, Status: adminv1.KeyStatus_KEY_STATUS_ACTIVE, Tier: "pro", OutdatedNodes: []string{"a"}, ChangeWithinMs: 32_000,
+		Database: &adminv1.DatabaseEntry{Status: adminv1.KeyStatus_KEY_STATUS_REVOKED}, LookupNotes: []string{"A note."},
+	})
+	var text strings.Builder
+	k.print(&text)
+	if !strings.Contains(text.String(), "pro (the database differs") || !strings.Contains(text.String(), "A note.") {
+		t.Error(text.String())
+	}
+	encoded, _ := json.Marshal(k)
+	if want := `"database":{"status":"revoked"},"outdated_nodes":["a"],"change_within_ms":32000`; !strings.Contains(string(encoded), want) {
+		t.Errorf("%s lacks %s", encoded, want)
 	}
 }

@@ -35,8 +35,9 @@ type subject struct {
 	name         string
 	organization string // the name under which the policy lists it, or its id in the application; "": it is a key
 
-	lookedUp bool          // the application defines it
-	cached   *cachedAnswer // the newest answer that a node has; nil: none was found
+	lookedUp bool           // the application defines it
+	cached   *cachedAnswer  // the newest answer that a node has; nil: none was found
+	answers  *cachedAnswers // of all nodes; nil: they were not collected
 }
 
 // names finds the keys and organizations of one policy by their hashes.
@@ -197,25 +198,31 @@ func (s *service) byHash(ctx context.Context, n *names, text string) (subject, e
 	return fit[0], nil
 }
 
-// find asks all nodes for the keys that match q. It returns these, and the nodes that did not answer, each with the reason. It
-// blocks for memberTimeout at most, or searchTimeout for a search. n supplies the names.
+// find asks all nodes for the keys that match q. It returns those whose identity is known, and the nodes that did not answer,
+// each with the reason. n supplies the names.
 func (s *service) find(ctx context.Context, n *names, q peer.Query) (found map[limiter.Identity]subject, unanswered []string) {
+	byNode, unanswered := s.findByNode(ctx, q)
+	found = make(map[limiter.Identity]subject)
+	for _, keys := range byNode {
+		for _, k := range keys {
+			if c := n.ofFound(k); k.Key != (limiter.Key{}) && c.outranks(found[k.Key.ID]) {
+				found[k.Key.ID] = c
+			}
+		}
+	}
+	return found, unanswered
+}
+
+// findByNode returns each node's matches for q. It blocks for memberTimeout at most, or searchTimeout for a search.
+func (s *service) findByNode(ctx context.Context, q peer.Query) (byNode map[string][]peer.FoundKey, unanswered []string) {
 	timeout := timeoutFor(ctx)
 	if q.SearchCache {
 		timeout = timeoutUpTo(ctx, searchTimeout)
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	answers, errs := s.cluster.Find(ctx, q)
-	found = make(map[limiter.Identity]subject)
-	for _, keys := range answers {
-		for _, k := range keys {
-			if c := n.ofFound(k); c.outranks(found[k.Key.ID]) {
-				found[k.Key.ID] = c
-			}
-		}
-	}
-	return found, reasons(errs)
+	byNode, errs := s.cluster.Find(ctx, q)
+	return byNode, reasons(errs)
 }
 
 // outranks reports whether s says more than other, which is about the same identity or zero. Of two
@@ -262,7 +269,7 @@ func (n *names) ambiguous(by string, fit []subject) error {
 		if tier != nil {
 			lines[i] += ", tier " + tier.Name()
 		}
-		lines[i] += c.cachedDetails()
+		lines[i] += n.cachedDetails(c)
 	}
 	slices.Sort(lines)
 	count, source := fmt.Sprint(len(fit)), "the policy file"

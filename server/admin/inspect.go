@@ -66,6 +66,10 @@ func (s *service) Inspect(ctx context.Context, req *adminv1.InspectRequest) (*ad
 	resp.OrganizationOnly = resolved.OrganizationOnly
 	resp.Name, resp.Sha256, resp.Organization = of.name, of.digits(), of.organization
 	resp.TierAssumed, resp.LookedUp, resp.LookupProblem = resolved.assumed, of.lookedUp, resolved.problem
+	if e := resolved.enforcement; e != nil {
+		e.addTo(resp)
+		resp.DeniedEverywhere = s.deniedEverywhere(ctx, names, e)
+	}
 	return resp, nil
 }
 
@@ -75,6 +79,8 @@ type standing struct {
 	assumed  bool   // the tier is a guess, or may be outdated
 	noStatus bool   // nobody knows the status
 	problem  string // why the application's current answer is missing
+
+	enforcement *enforcement // nil unless there is an answer of the application
 }
 
 // standingOf returns the standing of the subject that req names, and adds to of what the application

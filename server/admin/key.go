@@ -49,14 +49,14 @@ func (s *service) subjectOf(ctx context.Context, n *names, req keyRequest) (subj
 	}
 	if req.GetTier() == policy.OrganizationTier {
 		if _, listed := n.policy.Organization(raw); !listed && n.looksUp() {
-			return s.lookedUpOrganization(ctx, n, key, raw), nil
+			return s.lookedUp(ctx, n, subject{key: key, organization: raw}), nil
 		}
 		_, err := n.policy.Resolve(raw, policy.OrganizationTier)
 		return n.of(key, [sha256.Size]byte{}), resolveError(err)
 	}
 	r, _ := n.policy.Resolve(raw, "") // an error is about the tier of a key that is not listed
 	if r.LookUp {
-		return s.lookedUpKey(ctx, n, key, r.SHA256), nil
+		return s.lookedUp(ctx, n, subject{key: key, sha256: r.SHA256}), nil
 	}
 	return n.of(key, r.SHA256), nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,13 +16,12 @@ import (
 	"github.com/overten/sluice/server/lookup"
 )
 
-// Each node caches only the keys that it had requests for. So operators' calls ask all nodes and take
-// the newest answer, which makes the result the same at every node. Only Inspect also asks the
-// application, because the cached answer about an idle key can be a day old.
+// Each node has its own cache. So operators' calls ask all nodes, which makes the result the same at
+// every node. Lists take the newest answer. Calls about one key also ask the application: see enforced.go.
 
 // Sentences for errors and problems.
 const (
-	cachedSince = "A node caches only the keys that have sent it a request since the node started"
+	cachedSince = "A node can find only the keys that have sent it a request since the node started"
 	fromLastUse = "The tier shown comes from the key's latest request."
 )
 
@@ -30,6 +30,11 @@ type cachedAnswer struct {
 	lookup.Answer
 	hash lookup.Hash
 	age  time.Duration
+	node string // that has it; "": it doesn't matter, or the answer comes from the application
+}
+
+func (n *names) cachedAnswerOf(k peer.FoundKey, node string) *cachedAnswer {
+	return &cachedAnswer{keynames.AnswerOf(n.policy, k.Answer), k.SHA256, k.Answer.Age, node}
 }
 
 func (n *names) looksUp() bool { return n.policy.KeyLookup() != nil }
@@ -39,7 +44,7 @@ func (n *names) ofFound(k peer.FoundKey) subject {
 	if k.Answer == nil {
 		return n.of(k.Key, k.SHA256)
 	}
-	return n.ofCached(k.Key, &cachedAnswer{keynames.AnswerOf(n.policy, k.Answer), k.SHA256, k.Answer.Age})
+	return n.ofCached(k.Key, n.cachedAnswerOf(k, ""))
 }
 
 // ofCached returns the subject with this Key, which is the key that c is about or its organization.
@@ -55,21 +60,15 @@ func (n *names) ofCached(key limiter.Key, c *cachedAnswer) subject {
 	return subject{key: key, sha256: c.hash, name: c.Name, lookedUp: true, cached: c}
 }
 
-// lookedUpKey returns the subject for a key that the policy leaves to the application.
-func (s *service) lookedUpKey(ctx context.Context, n *names, key limiter.Key, hash lookup.Hash) subject {
-	if found, _ := s.find(ctx, n, peer.Query{Hashes: []lookup.Hash{hash}}); found[key.ID].lookedUp {
-		return found[key.ID]
+// lookedUp completes a key or an organization that the policy leaves to the application with what the
+// nodes have cached about it. It may not exist, or no node may have it.
+func (s *service) lookedUp(ctx context.Context, n *names, of subject) subject {
+	answers := s.cachedAbout(ctx, n, of)
+	if c := answers.newest(); c != nil {
+		of = n.ofCached(of.key, c)
 	}
-	return subject{key: key, sha256: hash, lookedUp: true}
-}
-
-// lookedUpOrganization returns the subject for an organization that the policy doesn't list. It may
-// not exist, or no node may have one of its keys.
-func (s *service) lookedUpOrganization(ctx context.Context, n *names, key limiter.Key, id string) subject {
-	if found, _ := s.find(ctx, n, peer.Query{SearchCache: true, Keys: []limiter.Key{key}}); found[key.ID].lookedUp {
-		return found[key.ID]
-	}
-	return subject{key: key, organization: id, lookedUp: true}
+	of.lookedUp, of.answers = true, answers
+	return of
 }
 
 // cachedKeys returns the cached answers for the entries of a top list, by hash. A node that has
@@ -84,10 +83,9 @@ func (s *service) cachedKeys(ctx context.Context, n *names, keys []ranked) map[l
 	if len(q.Hashes) == 0 || !n.looksUp() {
 		return nil
 	}
-	found, _ := s.find(ctx, n, q) // without a node's answer some keys have no name
-	byHash := make(map[lookup.Hash]*cachedAnswer, len(found))
-	for _, c := range found {
-		byHash[c.sha256] = c.cached
+	byHash := make(map[lookup.Hash]*cachedAnswer)
+	for _, c := range slices.Backward(s.findCached(ctx, n, q).all) { // without a node's answer some keys have no name
+		byHash[c.hash] = c
 	}
 	return byHash
 }
@@ -114,7 +112,7 @@ func (s subject) resolution() policy.Resolution {
 }
 
 // cachedDetails returns what tells s apart from others of its name, as the end of a line.
-func (s subject) cachedDetails() (text string) {
+func (n *names) cachedDetails(s subject) (text string) {
 	if s.cached == nil {
 		return ""
 	}
@@ -128,6 +126,9 @@ func (s subject) cachedDetails() (text string) {
 	if r.Organization != nil {
 		text += ", member of " + r.Organization.Name
 	}
+	if s.cached.age > n.changeTime() {
+		text += ", as of " + health.Ago(floorMillis64(s.cached.age)) + " ago"
+	}
 	return text
 }
 
@@ -138,24 +139,28 @@ func (s *service) lookedUpStanding(ctx context.Context, n *names, of *subject, r
 			*of = n.of(of.key, used.SHA256)
 			return standing{Resolution: used}, nil
 		} else if used.LookUp {
-			of.sha256 = used.SHA256
+			of.sha256, of.answers = used.SHA256, nil
 		}
 	}
-	fresh, err := s.askAbout(ctx, of)
+	e := s.enforcementOf(ctx, n, *of)
+	shown := e.shown()
 	switch {
-	case err == nil && fresh.Status == policy.Unknown:
+	case shown == nil:
+		return n.guessStanding(req, last, e.problem)
+	case shown.Status == policy.Unknown:
 		of.name, of.cached = "", nil
-		return standing{}, nil
-	case err == nil:
-		*of = n.ofCached(of.key, fresh)
-		return standing{Resolution: of.resolution()}, nil
-	case of.cached != nil:
-		r := of.resolution()
-		age := health.Ago(floorMillis64(of.cached.age))
-		return standing{Resolution: r, assumed: r.Tier != nil, problem: fmt.Sprintf("%v. Showing the newest cached result, from %s ago.", err, age)}, nil
+		return standing{enforcement: e}, nil
 	}
-	return n.guessStanding(req, last, err)
+	*of = n.ofCached(of.key, shown)
+	st := standing{Resolution: of.resolution(), enforcement: e}
+	if e.problem != nil {
+		st.assumed = st.Tier != nil
+		st.problem = fmt.Sprintf("%v. Showing the cached result from %s ago.", e.problem, health.Ago(floorMillis64(shown.age)))
+	}
+	return st, nil
 }
+
+var errMemberLeft = errors.New("the cached key that was used to find this organization no longer belongs to it")
 
 // askAbout returns the application's current answer about a key, or about one key of an organization.
 func (s *service) askAbout(ctx context.Context, of *subject) (*cachedAnswer, error) {
@@ -177,7 +182,7 @@ func (s *service) askAbout(ctx context.Context, of *subject) (*cachedAnswer, err
 	case reports[0].Invalid != nil:
 		return nil, fmt.Errorf("the application's entry is invalid: %w", reports[0].Invalid)
 	case of.organization != "" && reports[0].Organization.Name != of.organization:
-		return nil, errors.New("the cached key that was used to find this organization no longer belongs to it")
+		return nil, errMemberLeft
 	}
 	return &cachedAnswer{Answer: reports[0].Answer, hash: hash}, nil
 }

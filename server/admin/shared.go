@@ -31,11 +31,9 @@ func (s *service) keyStanding(ctx context.Context, n *names, of subject) standin
 	if !of.lookedUp || of.organization != "" {
 		return standing{Resolution: n.policy.Listed(of.sha256)}
 	}
-	fresh, err := s.askAbout(ctx, &of)
-	if err == nil {
-		of.cached = fresh
-	} else if of.cached == nil {
-		return standing{noStatus: true, problem: err.Error()}
+	e := s.enforcementOf(ctx, n, of)
+	if of.cached = e.shown(); of.cached == nil {
+		return standing{noStatus: true, problem: e.problem.Error()}
 	}
 	return standing{Resolution: of.resolution()}
 }

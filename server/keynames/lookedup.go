@@ -1,7 +1,6 @@
 package keynames
 
 import (
-	"maps"
 	"slices"
 
 	"golang.org/x/text/unicode/norm"
@@ -13,7 +12,11 @@ import (
 )
 
 // FindLookedUp returns the keys in cache that match q, and the organizations of cached keys that do.
-// With q.SearchCache it reads the whole cache, but allocates only for the matches.
+// With q.SearchCache it reads the whole cache, but allocates only for the matches. An organization is
+// in the result several times if its keys disagree about it.
+//
+// A key from the feed has no identity until its first request. q.Hashes and q.MembersOf return it with
+// a zero Key. A search doesn't return it, but finds its organization.
 func FindLookedUp(cache *lookup.Cache, hasher limiter.Hasher, q peer.Query) (found []peer.FoundKey) {
 	for _, hash := range q.Hashes {
 		if k, ok := cache.Known(hash); ok {
@@ -32,7 +35,11 @@ func FindLookedUp(cache *lookup.Cache, hasher limiter.Hasher, q peer.Query) (fou
 	for k := range cache.All() {
 		s.visit(&k)
 	}
-	return slices.AppendSeq(append(found, s.keys...), maps.Values(s.organizations))
+	found = append(found, s.keys...)
+	for _, versions := range s.organizations {
+		found = append(found, versions...)
+	}
+	return found
 }
 
 // A search collects the cached keys and organizations that match a query.
@@ -43,13 +50,13 @@ type search struct {
 	most   int                       // matches by name or prefix, of keys and of organizations each
 
 	keys          []peer.FoundKey
-	organizations map[limiter.Identity]peer.FoundKey // each with the newest answer about one of its keys
+	organizations map[limiter.Identity][]peer.FoundKey // see withVersion
 }
 
 func newSearch(hasher limiter.Hasher, q peer.Query) *search {
 	s := &search{
 		hasher: hasher, query: q, most: peer.MaxFound,
-		wanted: make(map[limiter.Identity]bool, len(q.Keys)), organizations: make(map[limiter.Identity]peer.FoundKey),
+		wanted: make(map[limiter.Identity]bool, len(q.Keys)), organizations: make(map[limiter.Identity][]peer.FoundKey),
 	}
 	if q.Name != (limiter.Key{}) {
 		s.most = peer.MaxNamed
@@ -62,20 +69,36 @@ func newSearch(hasher limiter.Hasher, q peer.Query) *search {
 
 func (s *search) visit(k *lookup.KnownKey) {
 	byHash := s.query.Prefix != "" && HasPrefix(k.Hash, s.query.Prefix)
-	if s.wanted[k.Key.ID] || len(s.keys) < s.most && (byHash || s.matches(k.Key.ID, k.Name)) {
+	if k.Key != (limiter.Key{}) && (s.wanted[k.Key.ID] || len(s.keys) < s.most && (byHash || s.matches(k.Key.ID, k.Name))) {
 		s.keys = append(s.keys, foundKey(k.Key, k))
 	}
 	if k.Organization.Name == "" {
 		return
 	}
 	key := s.hasher.Organization(k.Organization.Name)
-	if before, ok := s.organizations[key.ID]; ok {
-		if k.Age < before.Answer.Age {
-			s.organizations[key.ID] = foundKey(key, k)
-		}
-	} else if s.wanted[key.ID] || len(s.organizations) < s.most && s.matches(key.ID, k.Organization.DisplayName) {
-		s.organizations[key.ID] = foundKey(key, k)
+	versions := s.organizations[key.ID]
+	if versions != nil || s.wanted[key.ID] || len(s.organizations) < s.most && s.matches(key.ID, k.Organization.DisplayName) {
+		s.organizations[key.ID] = withVersion(versions, key, k)
 	}
+}
+
+// maxVersions is from how many versions of an organization on only another status adds one more.
+const maxVersions = 8
+
+// withVersion adds what k says about its organization to versions, which has the newest answer for each
+// status and tier. Keys are refreshed one by one, so after a change a node enforces several versions.
+func withVersion(versions []peer.FoundKey, organization limiter.Key, k *lookup.KnownKey) []peer.FoundKey {
+	said := account("", k.Organization.Tier, k.Organization.Status)
+	i := slices.IndexFunc(versions, func(v peer.FoundKey) bool {
+		return v.Answer.Organization.Status == said.Status && (v.Answer.Organization.Tier == said.Tier || len(versions) >= maxVersions)
+	})
+	if i < 0 {
+		return append(versions, foundKey(organization, k))
+	}
+	if k.Age < versions[i].Answer.Age {
+		versions[i] = foundKey(organization, k)
+	}
+	return versions
 }
 
 // matches reports whether the query's prefix fits id, or its name fits name.

@@ -97,12 +97,9 @@ func httpCode(err error) int {
 // newKeyAnswer returns what the page shows of resp, and keeps resp. The bar chart covers the tier's longest sliding window or,
 // if resp has no windows, resp.HorizonMs.
 func newKeyAnswer(resp *adminv1.InspectResponse) *keyAnswer {
-	a := &keyAnswer{Key: resp, Status: keyStatus[resp.GetStatus()], Exact: exactness[resp.GetExactness()]}
+	a := &keyAnswer{Key: resp, Status: statusText(resp), Exact: exactness[resp.GetExactness()]}
 	if left := millis(resp.GetWarmUpMs()); left > 0 {
 		a.Exact = accuracy{"warming up", "Requests from before Sluice started aren't counted. The warm-up ends in " + brief(left) + "."}
-	}
-	if resp.GetLookedUp() && resp.GetStatus() == adminv1.KeyStatus_KEY_STATUS_UNKNOWN {
-		a.Status = "unknown: your application doesn't know this key, so all its requests are denied"
 	}
 	span := resp.GetHorizonMs()
 	if len(resp.GetWindows()) > 0 {
@@ -130,6 +127,25 @@ func newKeyAnswer(resp *adminv1.InspectResponse) *keyAnswer {
 	a.Over = limiter.FormatPeriod(millis(span))
 	a.Bars, a.Counted = bars(resp.GetHistory(), span)
 	return a
+}
+
+// statusText returns the status of a key for people, or "" if it is not known.
+func statusText(resp *adminv1.InspectResponse) string {
+	text, consequence := keyStatus[resp.GetStatus()], ": all its requests are denied"
+	switch resp.GetStatus() {
+	case adminv1.KeyStatus_KEY_STATUS_UNSPECIFIED, adminv1.KeyStatus_KEY_STATUS_ACTIVE:
+		return text
+	case adminv1.KeyStatus_KEY_STATUS_UNKNOWN:
+		consequence = ", so all its requests are denied"
+		if resp.GetLookedUp() {
+			text = "unknown: your application doesn't know this key"
+		}
+	default:
+	}
+	if resp.GetLookedUp() && !resp.GetDeniedEverywhere() { // a cache may have an older status
+		return text
+	}
+	return text + consequence
 }
 
 // newWindow returns what the page shows of a window. meter names the meter that it belongs to; "": it is the tier's own.

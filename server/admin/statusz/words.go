@@ -51,8 +51,8 @@ var exactness = map[adminv1.Exactness]accuracy{
 }
 
 var keyStatus = map[adminv1.KeyStatus]string{
-	adminv1.KeyStatus_KEY_STATUS_UNKNOWN:   "unknown: the policy doesn't list this key, so all its requests are denied",
-	adminv1.KeyStatus_KEY_STATUS_SUSPENDED: "suspended: all its requests are denied",
-	adminv1.KeyStatus_KEY_STATUS_REVOKED:   "revoked: all its requests are denied",
+	adminv1.KeyStatus_KEY_STATUS_UNKNOWN:   "unknown: the policy doesn't list this key",
+	adminv1.KeyStatus_KEY_STATUS_SUSPENDED: "suspended",
+	adminv1.KeyStatus_KEY_STATUS_REVOKED:   "revoked",
 	adminv1.KeyStatus_KEY_STATUS_ACTIVE:    "active",
 }

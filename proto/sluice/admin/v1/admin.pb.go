@@ -1172,7 +1172,8 @@ type InspectResponse struct {
 	// Whether the key or one of its meters has history or leases.
 	Found bool `protobuf:"varint,2,opt,name=found,proto3" json:"found,omitempty"`
 	// What the directory says of the key. A key that is not active is denied whatever
-	// its windows say.
+	// its windows say. For a looked-up key the status, tier and organization are those that nodes
+	// enforce, which may differ from the database. If nodes disagree, one that allows the key counts.
 	Status KeyStatus `protobuf:"varint,3,opt,name=status,proto3,enum=sluice.admin.v1.KeyStatus" json:"status,omitempty"`
 	// The tier that counts. Empty if status is KEY_STATUS_UNKNOWN: the key has none.
 	Tier string `protobuf:"bytes,4,opt,name=tier,proto3" json:"tier,omitempty"`
@@ -1237,8 +1238,23 @@ type InspectResponse struct {
 	// Whether the key has no limits of its own. The tier, placement, counts and leases are then those
 	// of the organization in member_of, and identity is empty if no node has had a call for the key.
 	OrganizationOnly bool `protobuf:"varint,28,opt,name=organization_only,json=organizationOnly,proto3" json:"organization_only,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// What the application returns now, if a node or gateway still enforces something else. Absent:
+	// no difference is known, or the key is not looked up.
+	Database *DatabaseEntry `protobuf:"bytes,29,opt,name=database,proto3" json:"database,omitempty"`
+	// The names of the nodes that enforce something other than database, sorted. Empty if database
+	// is absent, or if only a sluice gateway is behind.
+	OutdatedNodes []string `protobuf:"bytes,30,rep,name=outdated_nodes,json=outdatedNodes,proto3" json:"outdated_nodes,omitempty"`
+	// How long a change in the database can take to reach every node and gateway while lookups work,
+	// in milliseconds: key_lookup.ttl plus 2 seconds. 0: there is no answer of the application.
+	ChangeWithinMs uint32 `protobuf:"varint,31,opt,name=change_within_ms,json=changeWithinMs,proto3" json:"change_within_ms,omitempty"`
+	// Whether the application and all nodes agree that a looked-up key or organization may not be
+	// used, and no recent request suggests that a gateway still allows it. Unset if it is not looked up.
+	DeniedEverywhere bool `protobuf:"varint,32,opt,name=denied_everywhere,json=deniedEverywhere,proto3" json:"denied_everywhere,omitempty"`
+	// Sentences for people about where the caches differ from the database or from each other, and how
+	// long that can last. Empty: there is nothing to say.
+	LookupNotes   []string `protobuf:"bytes,33,rep,name=lookup_notes,json=lookupNotes,proto3" json:"lookup_notes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *InspectResponse) Reset() {
@@ -1467,6 +1483,141 @@ func (x *InspectResponse) GetOrganizationOnly() bool {
 	return false
 }
 
+func (x *InspectResponse) GetDatabase() *DatabaseEntry {
+	if x != nil {
+		return x.Database
+	}
+	return nil
+}
+
+func (x *InspectResponse) GetOutdatedNodes() []string {
+	if x != nil {
+		return x.OutdatedNodes
+	}
+	return nil
+}
+
+func (x *InspectResponse) GetChangeWithinMs() uint32 {
+	if x != nil {
+		return x.ChangeWithinMs
+	}
+	return 0
+}
+
+func (x *InspectResponse) GetDeniedEverywhere() bool {
+	if x != nil {
+		return x.DeniedEverywhere
+	}
+	return false
+}
+
+func (x *InspectResponse) GetLookupNotes() []string {
+	if x != nil {
+		return x.LookupNotes
+	}
+	return nil
+}
+
+// DatabaseEntry is what the application returns for a key or an organization.
+type DatabaseEntry struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The status, which takes the organization's into account. KEY_STATUS_UNKNOWN: there is no such key.
+	Status KeyStatus `protobuf:"varint,1,opt,name=status,proto3,enum=sluice.admin.v1.KeyStatus" json:"status,omitempty"`
+	// The name of the tier, or the custom limits. Empty: none.
+	Tier string `protobuf:"bytes,2,opt,name=tier,proto3" json:"tier,omitempty"`
+	// As InspectResponse.renews_on.
+	RenewsOn uint32 `protobuf:"varint,3,opt,name=renews_on,json=renewsOn,proto3" json:"renews_on,omitempty"`
+	// The id of the key's organization. Empty: none.
+	MemberOf string `protobuf:"bytes,4,opt,name=member_of,json=memberOf,proto3" json:"member_of,omitempty"`
+	// That organization's tier or custom limits. Empty: none.
+	MemberOfTier string `protobuf:"bytes,5,opt,name=member_of_tier,json=memberOfTier,proto3" json:"member_of_tier,omitempty"`
+	// As InspectResponse.member_of_renews_on.
+	MemberOfRenewsOn uint32 `protobuf:"varint,6,opt,name=member_of_renews_on,json=memberOfRenewsOn,proto3" json:"member_of_renews_on,omitempty"`
+	// Whether the key has no limits of its own.
+	OrganizationOnly bool `protobuf:"varint,7,opt,name=organization_only,json=organizationOnly,proto3" json:"organization_only,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *DatabaseEntry) Reset() {
+	*x = DatabaseEntry{}
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DatabaseEntry) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DatabaseEntry) ProtoMessage() {}
+
+func (x *DatabaseEntry) ProtoReflect() protoreflect.Message {
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DatabaseEntry.ProtoReflect.Descriptor instead.
+func (*DatabaseEntry) Descriptor() ([]byte, []int) {
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *DatabaseEntry) GetStatus() KeyStatus {
+	if x != nil {
+		return x.Status
+	}
+	return KeyStatus_KEY_STATUS_UNSPECIFIED
+}
+
+func (x *DatabaseEntry) GetTier() string {
+	if x != nil {
+		return x.Tier
+	}
+	return ""
+}
+
+func (x *DatabaseEntry) GetRenewsOn() uint32 {
+	if x != nil {
+		return x.RenewsOn
+	}
+	return 0
+}
+
+func (x *DatabaseEntry) GetMemberOf() string {
+	if x != nil {
+		return x.MemberOf
+	}
+	return ""
+}
+
+func (x *DatabaseEntry) GetMemberOfTier() string {
+	if x != nil {
+		return x.MemberOfTier
+	}
+	return ""
+}
+
+func (x *DatabaseEntry) GetMemberOfRenewsOn() uint32 {
+	if x != nil {
+		return x.MemberOfRenewsOn
+	}
+	return 0
+}
+
+func (x *DatabaseEntry) GetOrganizationOnly() bool {
+	if x != nil {
+		return x.OrganizationOnly
+	}
+	return false
+}
+
 // Meter is one meter of a key.
 type Meter struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1485,7 +1636,7 @@ type Meter struct {
 
 func (x *Meter) Reset() {
 	*x = Meter{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[11]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1497,7 +1648,7 @@ func (x *Meter) String() string {
 func (*Meter) ProtoMessage() {}
 
 func (x *Meter) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[11]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1510,7 +1661,7 @@ func (x *Meter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Meter.ProtoReflect.Descriptor instead.
 func (*Meter) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{11}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Meter) GetName() string {
@@ -1560,7 +1711,7 @@ type Placement struct {
 
 func (x *Placement) Reset() {
 	*x = Placement{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[12]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1572,7 +1723,7 @@ func (x *Placement) String() string {
 func (*Placement) ProtoMessage() {}
 
 func (x *Placement) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[12]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1585,7 +1736,7 @@ func (x *Placement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Placement.ProtoReflect.Descriptor instead.
 func (*Placement) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{12}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Placement) GetPartition() uint32 {
@@ -1650,7 +1801,7 @@ type Window struct {
 
 func (x *Window) Reset() {
 	*x = Window{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[13]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1662,7 +1813,7 @@ func (x *Window) String() string {
 func (*Window) ProtoMessage() {}
 
 func (x *Window) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[13]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1675,7 +1826,7 @@ func (x *Window) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Window.ProtoReflect.Descriptor instead.
 func (*Window) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{13}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Window) GetLimit() uint32 {
@@ -1740,7 +1891,7 @@ type Admission struct {
 
 func (x *Admission) Reset() {
 	*x = Admission{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[14]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1752,7 +1903,7 @@ func (x *Admission) String() string {
 func (*Admission) ProtoMessage() {}
 
 func (x *Admission) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[14]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1765,7 +1916,7 @@ func (x *Admission) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Admission.ProtoReflect.Descriptor instead.
 func (*Admission) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{14}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Admission) GetAgeMs() uint32 {
@@ -1816,7 +1967,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[15]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1828,7 +1979,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[15]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1841,7 +1992,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{15}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Lease) GetRunId() string {
@@ -1943,7 +2094,7 @@ type ListLeasesRequest struct {
 
 func (x *ListLeasesRequest) Reset() {
 	*x = ListLeasesRequest{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[16]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1955,7 +2106,7 @@ func (x *ListLeasesRequest) String() string {
 func (*ListLeasesRequest) ProtoMessage() {}
 
 func (x *ListLeasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[16]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1968,7 +2119,7 @@ func (x *ListLeasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLeasesRequest.ProtoReflect.Descriptor instead.
 func (*ListLeasesRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{16}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ListLeasesRequest) GetKey() string {
@@ -1998,7 +2149,7 @@ type ListLeasesResponse struct {
 
 func (x *ListLeasesResponse) Reset() {
 	*x = ListLeasesResponse{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[17]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2010,7 +2161,7 @@ func (x *ListLeasesResponse) String() string {
 func (*ListLeasesResponse) ProtoMessage() {}
 
 func (x *ListLeasesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[17]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2023,7 +2174,7 @@ func (x *ListLeasesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLeasesResponse.ProtoReflect.Descriptor instead.
 func (*ListLeasesResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{17}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ListLeasesResponse) GetLeases() []*Lease {
@@ -2063,7 +2214,7 @@ type ResetRequest struct {
 
 func (x *ResetRequest) Reset() {
 	*x = ResetRequest{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[18]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2075,7 +2226,7 @@ func (x *ResetRequest) String() string {
 func (*ResetRequest) ProtoMessage() {}
 
 func (x *ResetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[18]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2088,7 +2239,7 @@ func (x *ResetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRequest.ProtoReflect.Descriptor instead.
 func (*ResetRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{18}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ResetRequest) GetKey() string {
@@ -2145,7 +2296,7 @@ type MeterOfKey struct {
 
 func (x *MeterOfKey) Reset() {
 	*x = MeterOfKey{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[19]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2157,7 +2308,7 @@ func (x *MeterOfKey) String() string {
 func (*MeterOfKey) ProtoMessage() {}
 
 func (x *MeterOfKey) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[19]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2170,7 +2321,7 @@ func (x *MeterOfKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MeterOfKey.ProtoReflect.Descriptor instead.
 func (*MeterOfKey) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{19}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *MeterOfKey) GetKey() string {
@@ -2228,7 +2379,7 @@ type ResetResponse struct {
 
 func (x *ResetResponse) Reset() {
 	*x = ResetResponse{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[20]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2240,7 +2391,7 @@ func (x *ResetResponse) String() string {
 func (*ResetResponse) ProtoMessage() {}
 
 func (x *ResetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[20]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2253,7 +2404,7 @@ func (x *ResetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetResponse.ProtoReflect.Descriptor instead.
 func (*ResetResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{20}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ResetResponse) GetFound() bool {
@@ -2304,7 +2455,7 @@ type ListLimitedRequest struct {
 
 func (x *ListLimitedRequest) Reset() {
 	*x = ListLimitedRequest{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[21]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2316,7 +2467,7 @@ func (x *ListLimitedRequest) String() string {
 func (*ListLimitedRequest) ProtoMessage() {}
 
 func (x *ListLimitedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[21]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2329,7 +2480,7 @@ func (x *ListLimitedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLimitedRequest.ProtoReflect.Descriptor instead.
 func (*ListLimitedRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{21}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListLimitedRequest) GetLimit() uint32 {
@@ -2370,7 +2521,7 @@ type ListLimitedResponse struct {
 
 func (x *ListLimitedResponse) Reset() {
 	*x = ListLimitedResponse{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[22]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2382,7 +2533,7 @@ func (x *ListLimitedResponse) String() string {
 func (*ListLimitedResponse) ProtoMessage() {}
 
 func (x *ListLimitedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[22]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2395,7 +2546,7 @@ func (x *ListLimitedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLimitedResponse.ProtoReflect.Descriptor instead.
 func (*ListLimitedResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{22}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListLimitedResponse) GetKeys() []*LimitedKey {
@@ -2480,7 +2631,7 @@ type LimitedKey struct {
 
 func (x *LimitedKey) Reset() {
 	*x = LimitedKey{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[23]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2492,7 +2643,7 @@ func (x *LimitedKey) String() string {
 func (*LimitedKey) ProtoMessage() {}
 
 func (x *LimitedKey) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[23]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2505,7 +2656,7 @@ func (x *LimitedKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedKey.ProtoReflect.Descriptor instead.
 func (*LimitedKey) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{23}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *LimitedKey) GetIdentity() string {
@@ -2663,7 +2814,7 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\tR\x04tier\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x12\n" +
-	"\x04hash\x18\x04 \x01(\tR\x04hash\"\x9c\b\n" +
+	"\x04hash\x18\x04 \x01(\tR\x04hash\"\xf9\t\n" +
 	"\x0fInspectResponse\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\tR\bidentity\x12\x14\n" +
 	"\x05found\x18\x02 \x01(\bR\x05found\x122\n" +
@@ -2700,7 +2851,20 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\x13member_of_renews_on\x18\x1a \x01(\rR\x10memberOfRenewsOn\x12\x1c\n" +
 	"\n" +
 	"warm_up_ms\x18\x1b \x01(\rR\bwarmUpMs\x12+\n" +
-	"\x11organization_only\x18\x1c \x01(\bR\x10organizationOnly\"\x97\x01\n" +
+	"\x11organization_only\x18\x1c \x01(\bR\x10organizationOnly\x12:\n" +
+	"\bdatabase\x18\x1d \x01(\v2\x1e.sluice.admin.v1.DatabaseEntryR\bdatabase\x12%\n" +
+	"\x0eoutdated_nodes\x18\x1e \x03(\tR\routdatedNodes\x12(\n" +
+	"\x10change_within_ms\x18\x1f \x01(\rR\x0echangeWithinMs\x12+\n" +
+	"\x11denied_everywhere\x18  \x01(\bR\x10deniedEverywhere\x12!\n" +
+	"\flookup_notes\x18! \x03(\tR\vlookupNotes\"\x93\x02\n" +
+	"\rDatabaseEntry\x122\n" +
+	"\x06status\x18\x01 \x01(\x0e2\x1a.sluice.admin.v1.KeyStatusR\x06status\x12\x12\n" +
+	"\x04tier\x18\x02 \x01(\tR\x04tier\x12\x1b\n" +
+	"\trenews_on\x18\x03 \x01(\rR\brenewsOn\x12\x1b\n" +
+	"\tmember_of\x18\x04 \x01(\tR\bmemberOf\x12$\n" +
+	"\x0emember_of_tier\x18\x05 \x01(\tR\fmemberOfTier\x12-\n" +
+	"\x13member_of_renews_on\x18\x06 \x01(\rR\x10memberOfRenewsOn\x12+\n" +
+	"\x11organization_only\x18\a \x01(\bR\x10organizationOnly\"\x97\x01\n" +
 	"\x05Meter\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
 	"\awindows\x18\x02 \x03(\v2\x17.sluice.admin.v1.WindowR\awindows\x12\x1a\n" +
@@ -2836,7 +3000,7 @@ func file_sluice_admin_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_sluice_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_sluice_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_sluice_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_sluice_admin_v1_admin_proto_goTypes = []any{
 	(NodeState)(0),              // 0: sluice.admin.v1.NodeState
 	(KeyStatus)(0),              // 1: sluice.admin.v1.KeyStatus
@@ -2853,19 +3017,20 @@ var file_sluice_admin_v1_admin_proto_goTypes = []any{
 	(*XdsStatus)(nil),           // 12: sluice.admin.v1.XdsStatus
 	(*InspectRequest)(nil),      // 13: sluice.admin.v1.InspectRequest
 	(*InspectResponse)(nil),     // 14: sluice.admin.v1.InspectResponse
-	(*Meter)(nil),               // 15: sluice.admin.v1.Meter
-	(*Placement)(nil),           // 16: sluice.admin.v1.Placement
-	(*Window)(nil),              // 17: sluice.admin.v1.Window
-	(*Admission)(nil),           // 18: sluice.admin.v1.Admission
-	(*Lease)(nil),               // 19: sluice.admin.v1.Lease
-	(*ListLeasesRequest)(nil),   // 20: sluice.admin.v1.ListLeasesRequest
-	(*ListLeasesResponse)(nil),  // 21: sluice.admin.v1.ListLeasesResponse
-	(*ResetRequest)(nil),        // 22: sluice.admin.v1.ResetRequest
-	(*MeterOfKey)(nil),          // 23: sluice.admin.v1.MeterOfKey
-	(*ResetResponse)(nil),       // 24: sluice.admin.v1.ResetResponse
-	(*ListLimitedRequest)(nil),  // 25: sluice.admin.v1.ListLimitedRequest
-	(*ListLimitedResponse)(nil), // 26: sluice.admin.v1.ListLimitedResponse
-	(*LimitedKey)(nil),          // 27: sluice.admin.v1.LimitedKey
+	(*DatabaseEntry)(nil),       // 15: sluice.admin.v1.DatabaseEntry
+	(*Meter)(nil),               // 16: sluice.admin.v1.Meter
+	(*Placement)(nil),           // 17: sluice.admin.v1.Placement
+	(*Window)(nil),              // 18: sluice.admin.v1.Window
+	(*Admission)(nil),           // 19: sluice.admin.v1.Admission
+	(*Lease)(nil),               // 20: sluice.admin.v1.Lease
+	(*ListLeasesRequest)(nil),   // 21: sluice.admin.v1.ListLeasesRequest
+	(*ListLeasesResponse)(nil),  // 22: sluice.admin.v1.ListLeasesResponse
+	(*ResetRequest)(nil),        // 23: sluice.admin.v1.ResetRequest
+	(*MeterOfKey)(nil),          // 24: sluice.admin.v1.MeterOfKey
+	(*ResetResponse)(nil),       // 25: sluice.admin.v1.ResetResponse
+	(*ListLimitedRequest)(nil),  // 26: sluice.admin.v1.ListLimitedRequest
+	(*ListLimitedResponse)(nil), // 27: sluice.admin.v1.ListLimitedResponse
+	(*LimitedKey)(nil),          // 28: sluice.admin.v1.LimitedKey
 }
 var file_sluice_admin_v1_admin_proto_depIdxs = []int32{
 	9,  // 0: sluice.admin.v1.MembersResponse.members:type_name -> sluice.admin.v1.Member
@@ -2876,36 +3041,38 @@ var file_sluice_admin_v1_admin_proto_depIdxs = []int32{
 	10, // 5: sluice.admin.v1.Member.problem_details:type_name -> sluice.admin.v1.StatusMessage
 	10, // 6: sluice.admin.v1.Member.note_details:type_name -> sluice.admin.v1.StatusMessage
 	1,  // 7: sluice.admin.v1.InspectResponse.status:type_name -> sluice.admin.v1.KeyStatus
-	16, // 8: sluice.admin.v1.InspectResponse.placement:type_name -> sluice.admin.v1.Placement
+	17, // 8: sluice.admin.v1.InspectResponse.placement:type_name -> sluice.admin.v1.Placement
 	2,  // 9: sluice.admin.v1.InspectResponse.exactness:type_name -> sluice.admin.v1.Exactness
-	17, // 10: sluice.admin.v1.InspectResponse.windows:type_name -> sluice.admin.v1.Window
-	18, // 11: sluice.admin.v1.InspectResponse.history:type_name -> sluice.admin.v1.Admission
-	19, // 12: sluice.admin.v1.InspectResponse.leases:type_name -> sluice.admin.v1.Lease
-	15, // 13: sluice.admin.v1.InspectResponse.meters:type_name -> sluice.admin.v1.Meter
-	17, // 14: sluice.admin.v1.Meter.windows:type_name -> sluice.admin.v1.Window
-	19, // 15: sluice.admin.v1.ListLeasesResponse.leases:type_name -> sluice.admin.v1.Lease
-	23, // 16: sluice.admin.v1.ResetRequest.only:type_name -> sluice.admin.v1.MeterOfKey
-	3,  // 17: sluice.admin.v1.ListLimitedRequest.by:type_name -> sluice.admin.v1.Ranking
-	27, // 18: sluice.admin.v1.ListLimitedResponse.keys:type_name -> sluice.admin.v1.LimitedKey
-	3,  // 19: sluice.admin.v1.ListLimitedResponse.by:type_name -> sluice.admin.v1.Ranking
-	17, // 20: sluice.admin.v1.LimitedKey.window:type_name -> sluice.admin.v1.Window
-	4,  // 21: sluice.admin.v1.AdminService.Members:input_type -> sluice.admin.v1.MembersRequest
-	7,  // 22: sluice.admin.v1.AdminService.Forget:input_type -> sluice.admin.v1.ForgetRequest
-	13, // 23: sluice.admin.v1.AdminService.Inspect:input_type -> sluice.admin.v1.InspectRequest
-	20, // 24: sluice.admin.v1.AdminService.ListLeases:input_type -> sluice.admin.v1.ListLeasesRequest
-	22, // 25: sluice.admin.v1.AdminService.Reset:input_type -> sluice.admin.v1.ResetRequest
-	25, // 26: sluice.admin.v1.AdminService.ListLimited:input_type -> sluice.admin.v1.ListLimitedRequest
-	5,  // 27: sluice.admin.v1.AdminService.Members:output_type -> sluice.admin.v1.MembersResponse
-	8,  // 28: sluice.admin.v1.AdminService.Forget:output_type -> sluice.admin.v1.ForgetResponse
-	14, // 29: sluice.admin.v1.AdminService.Inspect:output_type -> sluice.admin.v1.InspectResponse
-	21, // 30: sluice.admin.v1.AdminService.ListLeases:output_type -> sluice.admin.v1.ListLeasesResponse
-	24, // 31: sluice.admin.v1.AdminService.Reset:output_type -> sluice.admin.v1.ResetResponse
-	26, // 32: sluice.admin.v1.AdminService.ListLimited:output_type -> sluice.admin.v1.ListLimitedResponse
-	27, // [27:33] is the sub-list for method output_type
-	21, // [21:27] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	18, // 10: sluice.admin.v1.InspectResponse.windows:type_name -> sluice.admin.v1.Window
+	19, // 11: sluice.admin.v1.InspectResponse.history:type_name -> sluice.admin.v1.Admission
+	20, // 12: sluice.admin.v1.InspectResponse.leases:type_name -> sluice.admin.v1.Lease
+	16, // 13: sluice.admin.v1.InspectResponse.meters:type_name -> sluice.admin.v1.Meter
+	15, // 14: sluice.admin.v1.InspectResponse.database:type_name -> sluice.admin.v1.DatabaseEntry
+	1,  // 15: sluice.admin.v1.DatabaseEntry.status:type_name -> sluice.admin.v1.KeyStatus
+	18, // 16: sluice.admin.v1.Meter.windows:type_name -> sluice.admin.v1.Window
+	20, // 17: sluice.admin.v1.ListLeasesResponse.leases:type_name -> sluice.admin.v1.Lease
+	24, // 18: sluice.admin.v1.ResetRequest.only:type_name -> sluice.admin.v1.MeterOfKey
+	3,  // 19: sluice.admin.v1.ListLimitedRequest.by:type_name -> sluice.admin.v1.Ranking
+	28, // 20: sluice.admin.v1.ListLimitedResponse.keys:type_name -> sluice.admin.v1.LimitedKey
+	3,  // 21: sluice.admin.v1.ListLimitedResponse.by:type_name -> sluice.admin.v1.Ranking
+	18, // 22: sluice.admin.v1.LimitedKey.window:type_name -> sluice.admin.v1.Window
+	4,  // 23: sluice.admin.v1.AdminService.Members:input_type -> sluice.admin.v1.MembersRequest
+	7,  // 24: sluice.admin.v1.AdminService.Forget:input_type -> sluice.admin.v1.ForgetRequest
+	13, // 25: sluice.admin.v1.AdminService.Inspect:input_type -> sluice.admin.v1.InspectRequest
+	21, // 26: sluice.admin.v1.AdminService.ListLeases:input_type -> sluice.admin.v1.ListLeasesRequest
+	23, // 27: sluice.admin.v1.AdminService.Reset:input_type -> sluice.admin.v1.ResetRequest
+	26, // 28: sluice.admin.v1.AdminService.ListLimited:input_type -> sluice.admin.v1.ListLimitedRequest
+	5,  // 29: sluice.admin.v1.AdminService.Members:output_type -> sluice.admin.v1.MembersResponse
+	8,  // 30: sluice.admin.v1.AdminService.Forget:output_type -> sluice.admin.v1.ForgetResponse
+	14, // 31: sluice.admin.v1.AdminService.Inspect:output_type -> sluice.admin.v1.InspectResponse
+	22, // 32: sluice.admin.v1.AdminService.ListLeases:output_type -> sluice.admin.v1.ListLeasesResponse
+	25, // 33: sluice.admin.v1.AdminService.Reset:output_type -> sluice.admin.v1.ResetResponse
+	27, // 34: sluice.admin.v1.AdminService.ListLimited:output_type -> sluice.admin.v1.ListLimitedResponse
+	29, // [29:35] is the sub-list for method output_type
+	23, // [23:29] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_sluice_admin_v1_admin_proto_init() }
@@ -2913,14 +3080,14 @@ func file_sluice_admin_v1_admin_proto_init() {
 	if File_sluice_admin_v1_admin_proto != nil {
 		return
 	}
-	file_sluice_admin_v1_admin_proto_msgTypes[16].OneofWrappers = []any{}
+	file_sluice_admin_v1_admin_proto_msgTypes[17].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_sluice_admin_v1_admin_proto_rawDesc), len(file_sluice_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   24,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
