@@ -126,21 +126,25 @@ func printPolicyKey(w io.Writer, r checkedKey) {
 
 // statusText says who knows the key, and whether it may be used.
 func (k *checkedKey) statusText() string {
+	denied := ": all its requests are denied"
+	if k.LookUp {
+		denied = ": nodes and gateways deny it once their caches have this result"
+	}
 	switch o := k.Organization; {
 	case k.lookup.failed():
 		return "not verified"
 	case k.LookUp && k.Status == policy.Unknown:
-		return "unknown to the application: all its requests are denied"
+		return "unknown to the application" + denied
 	case k.LookUp && k.Status == policy.Active:
 		return "active, according to the application"
 	case o != nil && o.Status != policy.Active && o.Status == k.Status:
-		return fmt.Sprintf("%v with its organization %s: all its requests are denied", k.Status, o.Name)
+		return fmt.Sprintf("%v with its organization %s%s", k.Status, o.Name, denied)
 	case k.Known && k.Status == policy.Active:
 		return "listed"
 	case k.Known || k.LookUp:
-		return fmt.Sprintf("%v: all its requests are denied", k.Status)
+		return k.Status.String() + denied
 	case k.Status == policy.Unknown:
-		return "not listed: all its requests are denied"
+		return "not listed" + denied
 	case k.Tier == nil:
 		return "not listed: requests must name its tier"
 	}

@@ -42,7 +42,7 @@ func TestPolicyCheckShowsWhatTheApplicationAnswers(t *testing.T) {
 				"shared  10 per 1m; 0 runs, for all keys of the organization o1 (Acme)\n"},
 		{"sk_secret", `{"organization": {"id": "o1", "tier": "pro"}}`, lookupFound, 0,
 			"tier    pro, from its organization: the key has no limits of its own\nshared  60 per 1m; 5 runs, for all keys of the organization o1\n"},
-		{"sk_secret", `{"status": "revoked", "organization": {"id": "o1"}}`, lookupFound, 0, "key     revoked: all"},
+		{"sk_secret", `{"status": "revoked", "organization": {"id": "o1"}}`, lookupFound, 0, "key     revoked: nodes and gateways deny it once"},
 		{"sk_secret", `{"tier": "pro", "organization": {"id": "late"}}`, lookupFound, 0, "suspended with its organization late"},
 		{"sk_secret", `{"tier": "pro", "staus": "revoked"}`, lookupFound, 0, "ignored staus:"},
 		{"sk_secret", `{"tier": "gold"}`, lookupInvalid, exitFailed, "invalid: tier: the policy has no tier gold"},

@@ -3,7 +3,6 @@ package policy
 import (
 	"crypto/sha256"
 	"iter"
-	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -92,8 +91,12 @@ func HasKey(name string, isKey func(word string) bool) bool {
 		looksSo := (strings.HasPrefix(word, "sk_") || strings.HasPrefix(word, "sk-")) && strings.ContainsAny(word, "_0123456789")
 		return looksSo || len(word) >= minSecret && isKey(word)
 	}
-	words := strings.FieldsFunc(name, func(r rune) bool { return strings.ContainsRune(` ,;:()[]"'`, r) })
-	return isSecret(name) || slices.ContainsFunc(words, isSecret)
+	for word := range strings.FieldsFuncSeq(name, func(r rune) bool { return strings.ContainsRune(` ,;:()[]"'`, r) }) {
+		if isSecret(word) {
+			return true
+		}
+	}
+	return isSecret(name)
 }
 
 // minSecret is the length of the shortest key that counts as a secret. A shorter one, such as a customer's number, may be

@@ -150,7 +150,7 @@ func TestAnswersOutlastAnOutage(t *testing.T) {
 func TestStatusRecoversWithoutTraffic(t *testing.T) {
 	inRig(t, 0, func(r *rig) {
 		r.app.Override(lookuptest.Fail)
-		r.wants("a", "no answer", true)
+		r.ask("a", latency*3/2) // it gives up during the first retry
 		if problems := r.Status().Problems(); len(problems) != 1 || !strings.Contains(problems[0], "status 500") {
 			t.Errorf("problems: %q", problems)
 		}
