@@ -29,11 +29,15 @@ const (
 	lookedUp           source = "looked up"
 	listedOrganization source = "looked up in a listed organization"
 	customLimits       source = "looked up with custom limits"
+	announced          source = "cached from the feed before its first request"
 )
 
 // sources returns those that a customer with this shape and plan can have.
-func sources(s shape, plan *limiter.Tier) []source {
+func (w *world) sources(s shape, plan *limiter.Tier) []source {
 	all := []source{lookedUp, listed}
+	if w.hasFeed { // which changes nothing for listed keys
+		all = []source{lookedUp, announced}
+	}
 	if s != alone {
 		all = append(all, listedOrganization)
 	}
@@ -65,7 +69,9 @@ func placements(s shape, nodes int) []placement {
 type account struct {
 	shape                 shape
 	plan, keyTier         string // as in story
+	signedUp              bool   // until then the application has none of its keys
 	keySuspended          bool   // only the first key
+	keyDeleted            bool   // only the first key
 	organizationSuspended bool
 }
 
@@ -104,7 +110,7 @@ func (w *world) addCustomers() {
 			if !way.supports(s, shape) {
 				continue
 			}
-			for _, source := range few(sources(shape, plan)) {
+			for _, source := range few(w.sources(shape, plan)) {
 				for _, at := range few(placements(shape, len(w.nodes))) {
 					w.addCustomer(&customer{
 						account:   account{shape: shape, plan: s.plan, keyTier: cmp.Or(s.keyTier, "roomy")},
@@ -120,6 +126,7 @@ func (w *world) addCustomers() {
 func few[T any](all []T) []T { return all[:racetest.Few(len(all))] }
 
 func (w *world) addCustomer(c *customer) {
+	c.signedUp = !w.story.beforeSignUp && c.source != announced
 	c.keys[first] = w.nameHeldBy(c.placement.keys, keyPrefix, w.hasher.Key)
 	c.keys[sibling] = c.keys[first]
 	if c.shape != alone {
@@ -191,8 +198,12 @@ func (c *customer) ownTier() string {
 	return map[shape]string{alone: c.plan, member: c.keyTier}[c.shape]
 }
 
-// entry returns what the application says about one of the customer's keys.
+// entry returns what the application says about one of the customer's keys, or "" if it doesn't
+// have the key.
 func (c *customer) entry(key string, p *policy.Policy) string {
+	if !c.signedUp || c.keyDeleted && key == c.keys[first] {
+		return ""
+	}
 	fields := func(tierName, status string) map[string]any {
 		all := map[string]any{"status": status}
 		switch tier, ok := p.Tier(tierName); {

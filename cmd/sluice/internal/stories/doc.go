@@ -4,5 +4,6 @@
 //   - table_test.go has the stories, and steps_test.go the steps that they consist of.
 //   - ways_test.go lists the ways in, and what each protocol can't support.
 //   - customer_test.go has the kinds of customers.
+//   - feed_test.go has what differs with the feed of changes. Stories run with and without it.
 //   - world_test.go runs a story. All customers share one cluster and take each step together.
 package stories

@@ -92,7 +92,7 @@ const (
 type cause struct {
 	status int
 	code   contract.Code
-	text   string // follows the subject
+	text   string // follows the subject; "" if the message never names one
 	alone  string // the whole message for a key without an organization, if it names no subject
 }
 
@@ -105,6 +105,7 @@ var (
 	requestQuota = cause{429, contract.RateLimitExceeded, "has used up its monthly quota of requests. It renews on 2000-02-01 at 00:00 UTC.", ""}
 	tokenQuota   = cause{429, contract.RateLimitExceeded, "has used up its monthly quota of tokens. It renews on 2000-02-01 at 00:00 UTC.", ""}
 	suspension   = cause{403, contract.Forbidden, "is suspended.", ""}
+	unknownKey   = cause{401, contract.InvalidAPIKey, "", contract.Error{Code: contract.InvalidAPIKey}.Body().Message}
 )
 
 func (d denied) check(c *customer, _ kind, got visible) error {
@@ -113,7 +114,7 @@ func (d denied) check(c *customer, _ kind, got visible) error {
 		code: d.why.code, message: d.message(c),
 	}
 	switch d.why {
-	case suspension: // no limit was checked, so the numbers are placeholders
+	case suspension, unknownKey: // no limit was checked, so the numbers are placeholders
 		want.limit, want.left, want.reset, want.tokensLeft = got.limit, got.left, got.reset, got.tokensLeft
 	case concurrency: // a slot may come free at any time, so the wait is a random hint
 		want.retryAfter, want.reset, want.tokensLeft = max(got.retryAfter, 1), got.reset, got.tokensLeft
@@ -123,7 +124,7 @@ func (d denied) check(c *customer, _ kind, got visible) error {
 
 func (d denied) message(c *customer) string {
 	switch {
-	case c.shape == alone && d.why.alone != "":
+	case d.why.text == "", c.shape == alone && d.why.alone != "":
 		return d.why.alone
 	case c.shape == alone || d.by == theKey:
 		return "This API key " + d.why.text

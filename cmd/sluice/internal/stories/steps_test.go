@@ -215,16 +215,25 @@ type wait time.Duration
 
 func (d wait) play(*world) { time.Sleep(time.Duration(d)) }
 
-// change edits the account in the policy or in the application's database. It then waits 3 s, until
-// cached lookups and denials have expired.
+// change edits the account in the policy or in the application's database. It takes 3 s, until cached
+// lookups and denials have expired. With the feed it takes as long, but the edit comes 2 s before the end.
 type change func(*account)
 
 func (edit change) play(w *world) {
+	end := time.Now().Add(lookupTTL + time.Second)
+	if w.hasFeed {
+		time.Sleep(time.Until(end) - feedDeadline)
+	}
+	edit.commit(w)
+	time.Sleep(time.Until(end))
+}
+
+func (edit change) commit(w *world) {
+	w.polls.closeFor(pollInterval)
 	for _, c := range w.customers {
 		edit(&c.account)
 	}
 	w.publish()
-	time.Sleep(lookupTTL + time.Second)
 }
 
 // loseNode kills a node without a handoff.

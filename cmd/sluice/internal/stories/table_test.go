@@ -8,6 +8,7 @@ import (
 	"github.com/overten/sluice/cluster/gossip/gossiptest"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testhook"
+	"github.com/overten/sluice/server/lookup/lookuptest"
 )
 
 func TestMain(m *testing.M) {
@@ -18,10 +19,12 @@ func TestMain(m *testing.M) {
 func TestStories(t *testing.T) {
 	for _, s := range stories {
 		for _, nodes := range []int{1, 3} {
-			if nodes >= s.minNodes {
-				t.Run(fmt.Sprintf("%s/nodes=%d", s.name, nodes), func(t *testing.T) {
-					racetest.Bubble(t, func(t *testing.T) { newWorld(t, &s, nodes).play() })
-				})
+			for _, hasFeed := range []bool{false, true} {
+				if nodes >= s.minNodes && (hasFeed || !s.needsFeed) {
+					t.Run(fmt.Sprintf("%s/nodes=%d/feed=%t", s.name, nodes, hasFeed), func(t *testing.T) {
+						racetest.Bubble(t, func(t *testing.T) { newWorld(t, &s, nodes, hasFeed).play() })
+					})
+				}
 			}
 		}
 	}
@@ -39,6 +42,9 @@ type story struct {
 	minNodes int
 	needs    feature // of the way in; see gaps
 	steps    []step
+
+	needsFeed    bool // it runs only with the feed of changes
+	beforeSignUp bool // at first the application has none of the customer's keys
 }
 
 const tiers = `
@@ -203,6 +209,62 @@ var stories = []story{
 		change(func(a *account) { a.organizationSuspended = false }),
 		send{by: sibling, want: passes{limit: 3, left: 1, reset: second(60)}},
 		counts{plan: used{requests: 2}, key: used{requests: 1}},
+	}},
+
+	{name: "sign up with a key that was just rejected", plan: "basic", needsFeed: true, beforeSignUp: true, steps: []step{
+		send{want: denied{why: unknownKey}},
+		change(func(a *account) { a.signedUp = true }),
+		send{want: passes{limit: 3, left: 2, reset: second(63)}},
+		send{by: sibling, want: passes{limit: 3, left: 1, reset: second(63)}},
+		counts{plan: used{requests: 2}, key: used{requests: 1}},
+	}},
+	{name: "upgrade while being rate limited", plan: "basic", needsFeed: true, steps: []step{
+		send{want: passes{limit: 3, left: 2, reset: second(60)}},
+		send{want: passes{limit: 3, left: 1, reset: second(60)}},
+		send{by: sibling, want: passes{limit: 3, left: 0, reset: second(60)}},
+		changeWhileRetrying{edit: func(a *account) { a.plan = "pro" }, want: passes{limit: 20, left: 16, reset: second(60)}},
+		send{by: sibling, want: passes{limit: 20, left: 15, reset: second(60)}},
+		counts{plan: used{requests: 5}, key: used{requests: 3}},
+	}},
+	{name: "have a key deleted", plan: "basic", needsFeed: true, steps: []step{
+		send{want: passes{limit: 3, left: 2, reset: second(60)}},
+		change(func(a *account) { a.keyDeleted = true }),
+		send{want: denied{why: unknownKey}},
+		change(func(a *account) { a.keyDeleted = false }),
+		send{want: passes{limit: 3, left: 1, reset: second(60)}},
+		counts{plan: used{requests: 2}, key: used{requests: 2}},
+	}},
+	{name: "use another key after one was deleted", plan: "basic", shapes: []shape{member, organizationOnly}, needsFeed: true, steps: []step{
+		send{want: passes{limit: 3, left: 2, reset: second(60)}},
+		change(func(a *account) { a.keyDeleted = true }),
+		send{by: sibling, want: passes{limit: 3, left: 1, reset: second(60)}},
+		counts{plan: used{requests: 2}, key: used{requests: 1}},
+	}},
+	{name: "have a key suspended during an outage", plan: "basic", needsFeed: true, steps: []step{
+		send{want: passes{limit: 3, left: 2, reset: second(60)}},
+		outage(lookuptest.Fail),
+		change(func(a *account) { a.keySuspended = true }),
+		wait(20 * time.Second),
+		send{want: passes{limit: 3, left: 1, reset: second(60)}},
+		outage(nil),
+		wait(feedDeadline),
+		send{want: denied{by: theKey, why: suspension}},
+		outage(lookuptest.Hang),
+		change(func(a *account) { a.keySuspended = false }),
+		wait(20 * time.Second),
+		outage(nil),
+		wait(5*time.Second + feedDeadline), // the last poll hangs until its timeout
+		send{want: passes{limit: 3, left: 0, reset: second(60)}},
+	}},
+	{name: "upgrade during an outage that outlasts the log of changes", plan: "basic", needsFeed: true, steps: []step{
+		send{want: passes{limit: 3, left: 2, reset: second(60)}},
+		outage(lookuptest.Fail),
+		change(func(a *account) { a.plan = "pro" }),
+		expireCursors{},
+		outage(nil),
+		wait(feedDeadline),
+		send{want: passes{limit: 20, left: 18, reset: second(60)}},
+		send{by: sibling, want: passes{limit: 20, left: 17, reset: second(60)}},
 	}},
 
 	{name: "use up the month's requests", plan: "monthly", steps: []step{

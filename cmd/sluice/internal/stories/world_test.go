@@ -34,9 +34,10 @@ const (
 
 // A world is a cluster, an application and all ways in, with the customers of one story.
 type world struct {
-	t     *testing.T
-	story *story
-	step  int
+	t       *testing.T
+	story   *story
+	step    int
+	hasFeed bool // the policy has a changes_url
 
 	dir     string // has the files of the nodes and the gateway
 	log     testlog.Log
@@ -44,6 +45,8 @@ type world struct {
 	losses  losses
 	app     lookuptest.App
 	appURL  string
+	entries map[string]string // that the application has, by key
+	polls   pollGate
 	policy  *policy.Policy
 	reloads []func() // of ways that read the policy file
 
@@ -58,16 +61,19 @@ type world struct {
 }
 
 // newWorld must be called in a bubble.
-func newWorld(t *testing.T, s *story, nodes int) *world {
-	w := &world{t: t, story: s, dir: t.TempDir(), byKey: map[string]*customer{}}
+func newWorld(t *testing.T, s *story, nodes int, hasFeed bool) *world {
+	w := &world{t: t, story: s, hasFeed: hasFeed, dir: t.TempDir(), entries: map[string]string{}, byKey: map[string]*customer{}}
 	t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist and net/http leave timers behind
 	time.Sleep(time.Until(start.Add(-10 * time.Second)))
 
-	w.appURL = w.app.Serve(t, w.listen())
+	w.appURL = w.serve(w.polls.inFrontOf(&w.app)) + "/keys"
 	w.publish()
 	w.startCluster(nodes)
 	w.addCustomers()
 	w.publish()
+	if hasFeed {
+		w.app.ExpireCursors() // so that these keys have to be looked up, as if they were older than the nodes
+	}
 	w.worker = w.jsonCaller(w.workersNode())
 	senders := map[*way]sender{}
 	for _, way := range ways {
@@ -75,6 +81,9 @@ func newWorld(t *testing.T, s *story, nodes int) *world {
 	}
 	for _, c := range w.customers {
 		c.send = senders[c.way]
+	}
+	if hasFeed {
+		w.announceCustomers()
 	}
 	if time.Now().After(start) {
 		t.Fatal("the cluster was not ready at the start of the story")
@@ -138,12 +147,13 @@ func (w *world) publish() {
 		for _, key := range c.distinctKeys() {
 			if c.source == listed {
 				keys.WriteString(c.policyKey(key))
-			} else {
-				w.app.Set(key, c.entry(key, w.policy))
+			} else if entry := c.entry(key, w.policy); entry != w.entries[key] { // the feed must report only real changes
+				w.entries[key] = entry
+				w.app.Set(key, entry)
 			}
 		}
 	}
-	text := tiers + fmt.Sprintf("require_known_keys: true\ncall_limits: {}\nkey_lookup: {url: %q, prefixes: [%s], ttl: %v}\n", w.appURL, keyPrefix, lookupTTL)
+	text := tiers + fmt.Sprintf("require_known_keys: true\ncall_limits: {}\nkey_lookup: {url: %q, prefixes: [%s], %s}\n", w.appURL, keyPrefix, w.lookupSettings())
 	if organizations.Len() > 0 {
 		text += "count_organizations: true\norganizations:\n" + organizations.String()
 	}
