@@ -22,13 +22,16 @@ type lookupCommand struct {
 	rate               int // of known customers, for each gateway
 	active             int // keys of known customers, from the start of the database
 	ttl, outage, flood time.Duration
+	feed               feedOptions
 
 	app      *application.Application
 	stack    *stack.Stack
 	gateways []*entrance
-	handed   atomic.Int64 // how many keys unusedKey has returned
-	warmed   time.Time    // when the nodes last got all active keys
-	missed   int          // targets
+	handed   atomic.Int64     // how many keys unusedKey has returned
+	spared   int              // the same for spareKey
+	idle     map[string]usage // with -feed: of each process, before its cache was filled
+	warmed   time.Time        // when the nodes last got all active keys
+	missed   int              // targets
 }
 
 // An entrance is a gateway, or the HTTP port of a node.
@@ -51,29 +54,40 @@ func (c *lookupCommand) lookupPolicy() string {
 	for name, limit := range map[string]int{"small": smallLimit, "basic": basicLimit, "pro": proLimit, "company": 1_000_000} {
 		policy += fmt.Sprintf("  %s: {windows: [{limit: %d, per: 1h}]}\n", name, limit)
 	}
-	policy += fmt.Sprintf("key_lookup: {url: %q, token_file: %s, prefixes: [%s], ttl: %.0fs}\n", application.URL, fleet.TokenFile, keyPrefix, c.ttl.Seconds())
-	return policy + "keys:\n" + listed(probeKey, "company")
+	policy += fmt.Sprintf("key_lookup: {url: %q, token_file: %s, prefixes: [%s], ttl: %.0fs", application.URL, fleet.TokenFile, keyPrefix, c.ttl.Seconds())
+	if c.feed.on {
+		policy += fmt.Sprintf(", changes_url: %q", application.ChangesURL)
+	}
+	return policy + "}\nkeys:\n" + listed(probeKey, "company")
 }
 
 func (c *lookupCommand) parse(args []string, root, dir string) error {
 	flags := c.flags("lookup", root, dir, 1000)
 	flags.Var(&c.parts, "parts", "`regexp` of the parts to run, such as 'new|restart'; default all")
 	flags.IntVar(&c.rate, "rate", 100, "requests a second of known customers, through each gateway")
-	flags.IntVar(&c.active, "active", 100_000, "keys of known customers")
-	flags.DurationVar(&c.ttl, "ttl", 30*time.Second, "the ttl of key_lookup")
+	flags.IntVar(&c.active, "active", 100_000, "keys of known customers; with -feed the default is a million")
+	flags.DurationVar(&c.ttl, "ttl", 30*time.Second, "the ttl of key_lookup; with -feed the default is 1h")
 	flags.DurationVar(&c.outage, "outage", 5*time.Minute, "how long the application is down")
 	flags.DurationVar(&c.flood, "flood", time.Minute, "how long each flood of random keys lasts")
+	c.feed.define(flags)
 	if err := c.parseFlags(flags, args); err != nil {
 		return err
 	}
 	if c.rate < 1 || min(c.ttl, c.outage, c.flood) < time.Second {
 		return errors.New("-rate must be positive, and -ttl, -outage and -flood at least 1s")
 	}
-	if c.active < peekBatch || c.active > application.Keys/2 || c.active%peekBatch != 0 {
-		return fmt.Errorf("-active is %d, must be a multiple of %d, and at most %d", c.active, peekBatch, application.Keys/2)
-	}
 	if !c.only.Has(stack.Nginx.Name) && !c.only.Has(stack.Envoy.Name) && !c.only.Has(stack.Sluice.Name) {
 		return errors.New("-only selects nothing: name nginx, envoy or sluice")
+	}
+	if c.feed.on {
+		return c.finishFeedFlags(flags)
+	}
+	return c.checkActive(peekBatch, application.Keys/2)
+}
+
+func (c *lookupCommand) checkActive(least, most int) error {
+	if c.active < least || c.active > most || c.active%peekBatch != 0 {
+		return fmt.Errorf("-active is %d, must be a multiple of %d from %d to %d", c.active, peekBatch, least, most)
 	}
 	return nil
 }
@@ -86,7 +100,11 @@ func (c *lookupCommand) build(ctx context.Context) error {
 func lookupCallers() []string { return []string{"n1", "n2", "n3", stack.Sluice.Name} }
 
 func (c *lookupCommand) run(ctx context.Context) (err error) {
-	if c.app, err = application.Start(ctx, c.root, logs(c.dir), lookupCallers()); err != nil {
+	keys := application.Keys
+	if c.feed.on {
+		keys = c.active
+	}
+	if c.app, err = application.Start(ctx, c.root, logs(c.dir), keys, lookupCallers()); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, c.app.Close()) }()
@@ -106,7 +124,11 @@ func (c *lookupCommand) run(ctx context.Context) (err error) {
 }
 
 func (c *lookupCommand) launchGateways(ctx context.Context) error {
-	for i, target := range []stack.Target{stack.Nginx, stack.Envoy, stack.Sluice} {
+	sluice := stack.Sluice
+	if c.feed.on {
+		sluice = stack.SluiceWith(fillRoute)
+	}
+	for i, target := range []stack.Target{stack.Nginx, stack.Envoy, sluice} {
 		if !c.only.Has(target.Name) {
 			continue
 		}
@@ -121,7 +143,7 @@ func (c *lookupCommand) launchGateways(ctx context.Context) error {
 		if err := g.Await(ctx, stack.Decided); err != nil {
 			return err
 		}
-		if target.Name == stack.Sluice.Name {
+		if target.Name == stack.Sluice.Name && !c.feed.on {
 			if err := c.warmGateway(ctx, e); err != nil {
 				return err
 			}
@@ -135,13 +157,22 @@ type lookupPart struct {
 	play func(context.Context) error
 }
 
+// plan returns all parts, and what must be done before each.
+func (c *lookupCommand) plan() (parts []lookupPart, prepare func(context.Context) error) {
+	if c.feed.on {
+		return c.feedParts(), c.fillOnce
+	}
+	parts = []lookupPart{{"new", c.playNewKeys}, {"changes", c.playChanges}, {"restart", c.playRestart}, {"outage", c.playOutage}}
+	return append(parts, c.randomParts()...), c.warmNodes
+}
+
 func (c *lookupCommand) runParts(ctx context.Context) error {
-	parts := []lookupPart{{"new", c.playNewKeys}, {"changes", c.playChanges}, {"restart", c.playRestart}, {"outage", c.playOutage}}
-	for _, part := range append(parts, c.randomParts()...) {
+	parts, prepare := c.plan()
+	for _, part := range parts {
 		if !c.parts.Has(part.name) {
 			continue
 		}
-		if err := c.warmNodes(ctx); err != nil {
+		if err := prepare(ctx); err != nil {
 			return err
 		}
 		fmt.Printf("%s (load average %s)\n", part.name, loadAverage())
@@ -174,8 +205,8 @@ func loadAverage() string {
 	return lastMinute
 }
 
-// unusedKey returns the number of a key in the database that Sluice has not seen, and whose
-// organization it has not seen either.
+// unusedKey returns the number of a key that Sluice has not seen, and whose organization it has not
+// seen either. The key is in the database, except with -feed.
 func (c *lookupCommand) unusedKey() int {
 	return c.active + int(c.handed.Add(1))*application.KeysPerOrganization
 }
@@ -185,6 +216,32 @@ func (c *lookupCommand) nodeEntrances() (all []*entrance) {
 		all = append(all, &entrance{name: n.Name, address: n.HTTPAddress(), path: "/v1/auth"})
 	}
 	return all
+}
+
+// A cacheOwner is a process that looks up keys.
+type cacheOwner struct {
+	name, adminAddress string
+	pid                int
+}
+
+func (c *lookupCommand) cacheOwners() (all []cacheOwner) {
+	for _, n := range c.stack.Nodes() {
+		all = append(all, cacheOwner{n.Name, n.AdminAddress(), n.PID()})
+	}
+	if e := c.sluiceGateway(); e != nil {
+		all = append(all, cacheOwner{e.name, e.gateway.AdminAddress(), e.gateway.PID()})
+	}
+	return all
+}
+
+// sluiceGateway returns nil if -only leaves `sluice gateway` out.
+func (c *lookupCommand) sluiceGateway() *entrance {
+	for _, e := range c.gateways {
+		if e.name == stack.Sluice.Name {
+			return e
+		}
+	}
+	return nil
 }
 
 // sleep waits for d, or until ctx ends.

@@ -72,7 +72,7 @@ const watchEvery = 200 * time.Millisecond
 
 func (c *lookupCommand) playChanges(ctx context.Context) error {
 	habits := []habit{
-		{name: "in use"}, // changed right after its lookup, which is the worst case
+		{name: "in use"}, // changed right after its lookup, so it has to wait for the next refresh
 		{name: "rate limited", limited: true},
 		{name: "idle for 3 ttl", before: 3 * c.ttl},
 		{name: "idle for 2 ttl, and until ttl + 1.5 s after the change", before: 2 * c.ttl, after: c.ttl + 1500*time.Millisecond},

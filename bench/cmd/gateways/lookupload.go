@@ -19,7 +19,11 @@ import (
 
 // knownCustomers returns connections that together go through the active keys, again and again.
 func (c *lookupCommand) knownCustomers(e *entrance, connections int) (*traffic.Pool, error) {
-	source := func() []byte { return bearer(e.path, application.Key(int(e.next.Add(1))%c.active)) }
+	keys := c.active
+	if c.feed.on {
+		keys -= c.spareKeys()
+	}
+	source := func() []byte { return bearer(e.path, application.Key(int(e.next.Add(1))%keys)) }
 	return traffic.Connect(e.address, slices.Repeat([]traffic.Source{source}, connections))
 }
 
@@ -94,11 +98,20 @@ func dialNode(n *fleet.Node) (*grpc.ClientConn, error) {
 	return grpc.NewClient("passthrough:///"+n.Address(), grpc.WithTransportCredentials(insecure.NewCredentials()))
 }
 
-// peekBatch is how many keys countHits checks in a call.
+// peekBatch is how many keys a request from peeks has.
 const peekBatch = 100
 
+// peeks returns checks without cost for consecutive keys.
+func peeks(first int) *sluicev1.CheckBatchRequest {
+	request := new(sluicev1.CheckBatchRequest)
+	for i := range peekBatch {
+		request.Checks = append(request.Checks, &sluicev1.CheckRequest{Key: application.Key(first + i), Cost: new(uint32)})
+	}
+	return request
+}
+
 // countHits checks all active keys at a node without cost, and returns the sum of their counts. It
-// spreads them over one ttl, as customers would: keys that arrive in a burst are also refreshed in one.
+// spreads them over one ttl, so that the node has time to look up those that it hasn't cached.
 func (c *lookupCommand) countHits(ctx context.Context, n *fleet.Node) (int, error) {
 	conn, err := dialNode(n)
 	if err != nil {
@@ -109,10 +122,7 @@ func (c *lookupCommand) countHits(ctx context.Context, n *fleet.Node) (int, erro
 	batches := time.Duration(c.active / peekBatch)
 	interval := c.ttl / batches
 	every(ctx, interval, interval*batches, func() {
-		request, first := new(sluicev1.CheckBatchRequest), int(next.Add(peekBatch))-peekBatch
-		for i := range peekBatch {
-			request.Checks = append(request.Checks, &sluicev1.CheckRequest{Key: application.Key(first + i), Cost: new(uint32)})
-		}
+		request := peeks(int(next.Add(peekBatch)) - peekBatch)
 		response, _ := sluicev1.NewRateLimiterServiceClient(conn).CheckBatch(ctx, request) // an error leaves keys unanswered
 		for _, result := range response.GetResults() {
 			if d := result.GetDecision(); d.GetAllowed() {

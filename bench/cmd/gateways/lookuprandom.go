@@ -11,7 +11,6 @@ import (
 
 	"github.com/overten/sluice/bench/internal/fleet"
 	"github.com/overten/sluice/bench/internal/process"
-	"github.com/overten/sluice/bench/internal/stack"
 	"github.com/overten/sluice/bench/internal/traffic"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
@@ -64,22 +63,14 @@ func (c *lookupCommand) playRandom(ctx context.Context, flood func(context.Conte
 // and after each sixth of it.
 func (c *lookupCommand) sampleMemory(ctx context.Context) map[string][]int64 {
 	const samples = 7
-	pids, megabytes := map[string]int{}, map[string][]int64{}
-	for _, n := range c.stack.Nodes() {
-		pids[n.Name] = n.PID()
-	}
-	for _, e := range c.gateways {
-		if e.name == stack.Sluice.Name {
-			pids[e.name] = e.gateway.PID()
-		}
-	}
+	megabytes := map[string][]int64{}
 	for i := range samples {
 		if i > 0 {
 			sleep(ctx, c.flood/(samples-1))
 		}
-		for name, pid := range pids {
-			m, _ := process.ReadMemory(pid) // a process that has ended fails the run anyway
-			megabytes[name] = append(megabytes[name], m.Resident/1e6)
+		for _, o := range c.cacheOwners() {
+			m, _ := process.ReadMemory(o.pid) // a process that has ended fails the run anyway
+			megabytes[o.name] = append(megabytes[o.name], m.Resident/1e6)
 		}
 	}
 	return megabytes

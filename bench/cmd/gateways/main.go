@@ -4,6 +4,7 @@
 //	go run ./cmd/gateways speed -only nginx -before ~/sluice-main
 //	go run ./cmd/gateways flood -clients DIR     # whether a busy customer gets past its limit
 //	go run ./cmd/gateways lookup                 # whether keys from a database keep their targets
+//	go run ./cmd/gateways lookup -feed           # the same with a feed of changes and a million keys
 //
 // It runs itself again in a network namespace, so it needs Linux, the program ip, and user
 // namespaces or root. It exits with 1 if a flood broke a limit, a target was missed or something

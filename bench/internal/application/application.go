@@ -1,4 +1,4 @@
-// Package application runs the example of deploy/lookup on a database with a million keys, behind a
+// Package application runs the example of deploy/lookup on a large database, behind a
 // proxy that delays, counts and breaks its requests. It listens on fixed ports, so it needs a
 // network namespace.
 package application
@@ -21,7 +21,7 @@ import (
 	"github.com/overten/sluice/bench/internal/process"
 )
 
-// The contents of the database. Every key has the tier basic, and every organization the tier company.
+// The usual contents of the database. Every key has the tier basic, and every organization the tier company.
 const (
 	Keys                = 1_000_000
 	KeysPerOrganization = 10
@@ -30,7 +30,10 @@ const (
 const (
 	// URL is the url of a policy's key_lookup.
 	URL = "http://" + proxyAddress + "/sluice/keys"
+	// ChangesURL is its changes_url.
+	ChangesURL = "http://" + proxyAddress + changesPath
 
+	changesPath  = "/sluice/changes"
 	proxyAddress = "127.0.0.1:8000"
 	appPort      = "8001"
 	appAddress   = "127.0.0.1:" + appPort
@@ -52,6 +55,18 @@ func UpdateOrganization(n int, assignment string) string {
 	return fmt.Sprintf("UPDATE organizations SET %s WHERE id = 'org_%d';", assignment, n/KeysPerOrganization)
 }
 
+// InsertCustomer returns statements that add the nth key and its organization, which must both be new.
+func InsertCustomer(n int) string {
+	return fmt.Sprintf("INSERT INTO organizations (id, tier) VALUES ('org_%d', 'company');"+
+		"INSERT INTO api_keys (sha256, tier, organization_id) VALUES ('%x', 'basic', 'org_%[1]d');",
+		n/KeysPerOrganization, sha256.Sum256([]byte(Key(n))))
+}
+
+// DeleteKeys returns a statement that deletes all keys of the nth key's organization.
+func DeleteKeys(n int) string {
+	return fmt.Sprintf("DELETE FROM api_keys WHERE organization_id = 'org_%d';", n/KeysPerOrganization)
+}
+
 // An Application is the running example with its Proxy.
 type Application struct {
 	*Proxy
@@ -59,9 +74,9 @@ type Application struct {
 	program  *process.Program
 }
 
-// Start creates the database in dir, and starts the example of the checkout root. It accepts the
-// [fleet.Token] of each caller.
-func Start(ctx context.Context, root, dir string, callers []string) (*Application, error) {
+// Start creates a database with this many keys in dir, and starts the example of the checkout root.
+// It accepts the [fleet.Token] of each caller.
+func Start(ctx context.Context, root, dir string, keys int, callers []string) (*Application, error) {
 	example, tokenFile := filepath.Join(root, "deploy", "lookup"), filepath.Join(dir, "application.tokens")
 	a := &Application{Proxy: new(Proxy), database: filepath.Join(dir, "customers.db")}
 	var tokens strings.Builder
@@ -72,7 +87,7 @@ func Start(ctx context.Context, root, dir string, callers []string) (*Applicatio
 	if err != nil {
 		return nil, err
 	}
-	if err := a.python(ctx, fillScript, filepath.Join(example, "schema.sql"), strconv.Itoa(Keys), strconv.Itoa(KeysPerOrganization)); err != nil {
+	if _, err := a.python(ctx, fillScript, filepath.Join(example, "schema.sql"), strconv.Itoa(keys), strconv.Itoa(KeysPerOrganization)); err != nil {
 		return nil, err
 	}
 	line := []string{"python3", filepath.Join(example, "app.py"), a.database, tokenFile, appPort}
@@ -97,13 +112,24 @@ func (a *Application) awaitListener(ctx context.Context) error {
 
 // Execute runs SQL statements in one transaction.
 func (a *Application) Execute(ctx context.Context, statements ...string) error {
-	const script = "import sqlite3, sys; sqlite3.connect(sys.argv[1]).executescript(sys.argv[2])"
-	return a.python(ctx, script, "BEGIN;"+strings.Join(statements, "")+"COMMIT;")
+	_, err := a.Commit(ctx, statements...)
+	return err
 }
 
-func (a *Application) python(ctx context.Context, script string, args ...string) error {
-	_, err := process.Output(exec.CommandContext(ctx, "python3", append([]string{"-c", script, a.database}, args...)...))
-	return err
+// Commit is Execute, and returns the time just before the transaction was committed.
+func (a *Application) Commit(ctx context.Context, statements ...string) (time.Time, error) {
+	const script = "import sqlite3, sys, time; db = sqlite3.connect(sys.argv[1]); db.executescript(sys.argv[2]); " +
+		"print(time.time_ns()); db.commit()"
+	output, err := a.python(ctx, script, "BEGIN;"+strings.Join(statements, ""))
+	if err != nil {
+		return time.Time{}, err
+	}
+	nanoseconds, err := strconv.ParseInt(output, 10, 64)
+	return time.Unix(0, nanoseconds), err
+}
+
+func (a *Application) python(ctx context.Context, script string, args ...string) (output string, err error) {
+	return process.Output(exec.CommandContext(ctx, "python3", append([]string{"-c", script, a.database}, args...)...))
 }
 
 // Close stops the application, and deletes the database, which is too large to keep with the logs.

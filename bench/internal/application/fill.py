@@ -10,6 +10,7 @@ keys, size = map(int, sys.argv[3:])
 rows = ((hashlib.sha256(b"sk_live_%016x" % n).hexdigest(), f"Customer {n}", f"org_{n // size}") for n in range(keys))
 
 db = sqlite3.connect(database)
+db.execute("PRAGMA cache_size = -500000")  # in KiB; the index of organizations is written in random order
 db.executescript(Path(schema).read_text())
 db.executemany(
     "INSERT INTO organizations (id, name, tier) VALUES (?, ?, 'company')",

@@ -14,18 +14,32 @@ import (
 
 // Page returns a page of the node's port for operators, such as /metrics. It blocks until all of it has come.
 func (n *Node) Page(ctx context.Context, path string) (string, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.AdminAddress()+path, nil)
+	return readPage(ctx, n.Name, "http://"+n.AdminAddress()+path)
+}
+
+// Metric returns the sum of a metric over all its labels, from the admin port of a node or of
+// `sluice gateway`. It returns 0 if the process has no such metric.
+func Metric(ctx context.Context, adminAddress, name string) (uint64, error) {
+	page, err := readPage(ctx, adminAddress, "http://"+adminAddress+"/metrics")
+	if err != nil {
+		return 0, err
+	}
+	return sumOf(page, name)
+}
+
+func readPage(ctx context.Context, process, url string) (string, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return "", err
 	}
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
-		return "", fmt.Errorf("%s: %w", n.Name, err)
+		return "", fmt.Errorf("%s: %w", process, err)
 	}
 	defer resp.Body.Close()
 	b, err := io.ReadAll(resp.Body)
 	if err == nil && resp.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%s: %s: %s", n.Name, path, resp.Status)
+		err = fmt.Errorf("%s: %s: %s", process, req.URL.Path, resp.Status)
 	}
 	return string(b), err
 }

@@ -80,6 +80,9 @@ func (s *Stack) launch(t Target, address string, plain bool) (*Gateway, error) {
 // PID returns the id of the gateway's first process.
 func (g *Gateway) PID() int { return g.program.PID() }
 
+// AdminAddress returns the address of the admin port of `sluice gateway`.
+func (g *Gateway) AdminAddress() string { return gatewayAdmin }
+
 // Served reports whether a request has reached the API.
 func Served(r traffic.Response) bool { return r.Status == http.StatusOK }
 

@@ -54,6 +54,11 @@ var (
 	HTTPLimitAllowance = Target{Name: "httplimit-allowance", app: true, prepare: goApp(allowanceCommand)}
 )
 
+// SluiceWith returns the target Sluice with further lines in its configuration.
+func SluiceWith(settings string) Target {
+	return Target{Name: Sluice.Name, prepare: sluiceGateway("fail: open\n" + settings)}
+}
+
 // copyFiles copies the configurations of all proxies, with or without the limiter.
 func (l launch) copyFiles() error {
 	if l.plain {
