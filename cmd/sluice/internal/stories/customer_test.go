@@ -55,12 +55,14 @@ const entryNode, doomedNode, workerNode = 0, 1, 2
 
 // placements returns each relation that matters between the entry node and the holders of a
 // customer's counts. They also include each relation to the node that a story loses.
-func placements(s shape, nodes int) []placement {
+func (w *world) placements(s shape) []placement {
 	switch {
-	case nodes == 1:
+	case len(w.nodes) == 1:
 		return []placement{{0, 0}}
 	case s == alone:
 		return []placement{{keys: 1}, {keys: 0}}
+	case w.hasFeed && !w.story.needsFeed: // to save time, as the story has all of them without the feed
+		return []placement{{1, 2}, {0, 1}}
 	}
 	return []placement{{1, 2}, {1, 1}, {1, 0}, {0, 1}, {0, 0}}
 }
@@ -111,7 +113,7 @@ func (w *world) addCustomers() {
 				continue
 			}
 			for _, source := range few(w.sources(shape, plan)) {
-				for _, at := range few(placements(shape, len(w.nodes))) {
+				for _, at := range few(w.placements(shape)) {
 					w.addCustomer(&customer{
 						account:   account{shape: shape, plan: s.plan, keyTier: cmp.Or(s.keyTier, "roomy")},
 						startedAs: shape, source: source, placement: at, way: way, leases: map[string]string{},
