@@ -96,6 +96,9 @@ func (c *lookupCommand) newSeries(ctx context.Context) (all []*series, err error
 // takeSample changes the nth key of every series, in one transaction. Customers use these keys from
 // a random time before it, so the change has a random phase to both polls and cached denials.
 func (c *lookupCommand) takeSample(ctx context.Context, all []*series, nth int) error {
+	if err := forEach(all, func(s *series) error { return s.prepare(ctx, s.keys[nth]) }); err != nil {
+		return err
+	}
 	trying, stop := context.WithCancel(ctx)
 	defer stop()
 	var statements []string
@@ -114,12 +117,22 @@ func (c *lookupCommand) takeSample(ctx context.Context, all []*series, nth int) 
 		return err
 	}
 	for i, s := range all {
-		if !slices.ContainsFunc(seen[i], func(x sighting) bool { return x.at.Before(changed) && s.isReady(x.reply) }) {
-			return fmt.Errorf("before its %s, a key never had the expected limit at %s", s.name, s.gateway.name)
-		}
 		s.times = append(s.times, timeToHold(seen[i], changed, s.shows))
 	}
 	return nil
+}
+
+// prepare uses a key until it is in the state that its change starts from.
+func (s *series) prepare(ctx context.Context, key int) error {
+	for began := time.Now(); ; sleep(ctx, sampleEvery) {
+		r := s.gateway.ask(ctx, application.Key(key))
+		if s.isReady(r) {
+			return nil
+		}
+		if time.Since(began) > patience || ctx.Err() != nil {
+			return fmt.Errorf("a key is not ready for its %s: %s responds with %s and a limit of %d", s.name, s.gateway.name, r.outcome(), r.limit)
+		}
+	}
 }
 
 // isReady reports whether a reply shows the state that the key must have before its change.
@@ -136,16 +149,16 @@ type sighting struct {
 	at time.Time
 }
 
-// keepTrying sends a request with a key in every sampleEvery, until trying ends. It returns the
-// replies in the order of their arrival.
+// keepTrying sends a request with a key in every sampleEvery, until trying ends. It waits for each
+// reply, so that it can't overload a slow machine. That can only make a change look slower.
 func (e *entrance) keepTrying(ctx, trying context.Context, key int) (seen []sighting) {
-	var mu sync.Mutex // guards seen
-	every(trying, sampleEvery, time.Hour, func() {
-		r := e.ask(ctx, application.Key(key))
-		mu.Lock()
-		defer mu.Unlock()
+	transport := new(http.Transport)
+	defer transport.CloseIdleConnections()
+	for trying.Err() == nil {
+		r := e.askOver(ctx, transport, application.Key(key))
 		seen = append(seen, sighting{r, time.Now()})
-	})
+		sleep(trying, sampleEvery-r.took)
+	}
 	return seen
 }
 

@@ -38,7 +38,10 @@ func (r reply) outcome() string {
 }
 
 // ask sends one request with a key, over a new connection.
-func (e *entrance) ask(ctx context.Context, key string) reply {
+func (e *entrance) ask(ctx context.Context, key string) reply { return e.askOver(ctx, nil, key) }
+
+// askOver is ask with a transport that keeps its connection open. It may be nil.
+func (e *entrance) askOver(ctx context.Context, kept *http.Transport, key string) reply {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+e.address+e.path, nil)
@@ -46,9 +49,13 @@ func (e *entrance) ask(ctx context.Context, key string) reply {
 		return reply{}
 	}
 	request.Header.Set("Authorization", "Bearer "+key)
-	request.Close = true
+	client := http.DefaultClient
+	request.Close = kept == nil
+	if kept != nil {
+		client = &http.Client{Transport: kept}
+	}
 	began := time.Now()
-	response, err := http.DefaultClient.Do(request)
+	response, err := client.Do(request)
 	if err != nil {
 		return reply{took: time.Since(began)}
 	}
