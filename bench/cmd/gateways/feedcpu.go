@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/overten/sluice/bench/internal/fleet"
 	"github.com/overten/sluice/bench/internal/process"
 )
 
@@ -60,12 +61,12 @@ func (c *lookupCommand) playCPU(ctx context.Context) error {
 		note("-quiet is below %v, so these figures may leave out garbage collection", fullQuiet)
 	}
 	for _, o := range c.cacheOwners() {
-		cached, errKeys := o.cachedKeys(ctx)
+		cached, errKeys := fleet.Metric(ctx, o.adminAddress, "sluice_key_lookup_cached_keys")
 		memory, errMemory := process.ReadMemory(o.pid)
 		if err := errors.Join(errKeys, errMemory); err != nil {
 			return err
 		}
-		c.judge(cached >= c.active, "%s: %d keys cached (at least %d), %d MB resident", o.name, cached, c.active, memory.Resident/1e6)
+		c.judge(int(cached) >= c.active, "%s: %d keys cached (at least %d), %d MB resident", o.name, cached, c.active, memory.Resident/1e6)
 		c.judgeUsage(o.name, c.idle[o.name], full[o.name])
 	}
 	return nil

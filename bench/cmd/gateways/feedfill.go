@@ -2,9 +2,8 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"slices"
+	"net/http"
 	"sync/atomic"
 	"time"
 
@@ -16,13 +15,14 @@ import (
 
 const (
 	// `sluice gateway` looks up the key of a request to fillPath, and then rejects it for its tier.
-	// So filling its cache leaves no counts in the nodes, whose upkeep would pass for that of lookups.
+	// It calls no node, so the nodes get no counts, whose CPU time would be taken for that of lookups.
 	fillPath  = "/fill"
-	fillRoute = "routes: [{pattern: " + fillPath + ", tiers: [small]}]\n"
+	fillRoute = "routes: [{pattern: " + fillPath + ", tiers: [small], unlimited: true}]\n"
 
-	// The number of keys in flight at each process. The application's delay makes filling slow with fewer.
-	fillWindow  = 3000
-	fillTimeout = 15 * time.Minute
+	// How many keys are in flight at a node and at the gateway. The application's delay makes filling
+	// slow with fewer.
+	fillWindow, fillConnections = 3000, 1500
+	fillTimeout                 = 15 * time.Minute
 )
 
 // fillOnce makes every active key a key in use at each node and at `sluice gateway`. Before that it
@@ -41,13 +41,14 @@ func (c *lookupCommand) fillOnce(ctx context.Context) (err error) {
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, fillTimeout)
 	defer cancel()
-	err = forEach(c.cacheOwners(), func(o cacheOwner) error {
-		if i := slices.IndexFunc(c.stack.Nodes(), func(n *fleet.Node) bool { return n.Name == o.name }); i >= 0 {
-			return c.fillNode(ctx, c.stack.Nodes()[i])
-		}
-		return c.fillGateway(ctx, o)
-	})
-	if err != nil {
+	var fills []func() error
+	for _, n := range c.stack.Nodes() {
+		fills = append(fills, func() error { return c.fillNode(ctx, n) })
+	}
+	if e := c.sluiceGateway(); e != nil {
+		fills = append(fills, func() error { return c.fillGateway(ctx, e) })
+	}
+	if err := forEach(fills, func(fill func() error) error { return fill() }); err != nil {
 		return fmt.Errorf("filling the caches: %w", err)
 	}
 	c.warmed = time.Now()
@@ -91,28 +92,8 @@ func allowsAll(ctx context.Context, client sluicev1.RateLimiterServiceClient, re
 	return err == nil
 }
 
-// fillGateway sends the active keys to `sluice gateway`, again and again until it has cached all.
-func (c *lookupCommand) fillGateway(ctx context.Context, o cacheOwner) error {
-	var next atomic.Int64
-	source := func() []byte { return bearer(fillPath, application.Key(int(next.Add(1))%c.active)) }
-	pool, err := traffic.Connect(c.sluiceGateway().address, slices.Repeat([]traffic.Source{source}, fillWindow))
-	if err != nil {
-		return err
-	}
-	defer pool.Close()
-	for {
-		tally, _ := pool.Flood(ctx, 2*time.Second, patience)
-		cached, err := o.cachedKeys(ctx)
-		if cached >= c.active {
-			return nil
-		}
-		if err = errors.Join(err, ctx.Err()); err != nil {
-			return fmt.Errorf("%s has not cached all keys, and its last responses were %v: %w", o.name, tally, err)
-		}
-	}
-}
-
-func (o cacheOwner) cachedKeys(ctx context.Context) (int, error) {
-	keys, err := fleet.Metric(ctx, o.adminAddress, "sluice_key_lookup_cached_keys")
-	return int(keys), err
+// fillGateway sends every active key to `sluice gateway`, until the gateway has looked it up.
+func (c *lookupCommand) fillGateway(ctx context.Context, e *entrance) error {
+	request := func(key int) []byte { return bearer(fillPath, application.Key(key)) }
+	return traffic.SendAll(ctx, e.address, fillConnections, c.active, request, http.StatusForbidden)
 }

@@ -91,3 +91,19 @@ func TestPaceSpreadsRequestsOverASecond(t *testing.T) {
 		t.Errorf("got %v, want 429: 5", got)
 	}
 }
+
+func TestSendAllRepeatsARequestUntilItHasTheStatus(t *testing.T) {
+	address, sent := serve(t)
+	paths := []string{"/counted", "/last", "/counted", "/counted"}
+	var asked []int
+	request := func(i int) []byte {
+		asked = append(asked, i)
+		return Get(address, paths[len(asked)-1])
+	}
+	if err := SendAll(t.Context(), address, 1, 3, request, http.StatusOK); err != nil {
+		t.Fatal(err)
+	}
+	if want := []int{0, 1, 1, 2}; !slices.Equal(asked, want) || sent().Status(http.StatusOK) != 3 {
+		t.Errorf("sent the requests %v, want %v; the responses were %v", asked, want, sent())
+	}
+}
