@@ -38,6 +38,9 @@ func (w *world) sources(s shape, plan *limiter.Tier) []source {
 	if w.hasFeed { // which changes nothing for listed keys
 		all = []source{lookedUp, announced}
 	}
+	if w.story.fallback != "" {
+		all = []source{lookedUp}
+	}
 	if s != alone {
 		all = append(all, listedOrganization)
 	}

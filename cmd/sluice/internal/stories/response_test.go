@@ -70,6 +70,14 @@ func (p passes) check(_ *customer, k kind, got visible) error {
 	return compare(got, visible{status: k.status(), limit: p.limit, left: p.left, reset: p.reset.Unix(), tokensLeft: p.tokensLeft})
 }
 
+// passesAtAnyReset is passes for a request whose reset depends on how long lookups have taken.
+type passesAtAnyReset passes
+
+func (p passesAtAnyReset) check(c *customer, k kind, got visible) error {
+	p.reset = time.Unix(got.reset, 0)
+	return passes(p).check(c, k, got)
+}
+
 // denied expects an error with these headers.
 type denied struct {
 	by          subject
@@ -101,11 +109,12 @@ var (
 		429, contract.RateLimitExceeded, "has reached its rate limit. Please wait a moment and try again.",
 		contract.Error{Code: contract.RateLimitExceeded}.Body().Message,
 	}
-	concurrency  = cause{429, contract.RateLimitExceeded, "has as many concurrent runs as its tier allows. Please wait until one of them has finished.", ""}
-	requestQuota = cause{429, contract.RateLimitExceeded, "has used up its monthly quota of requests. It renews on 2000-02-01 at 00:00 UTC.", ""}
-	tokenQuota   = cause{429, contract.RateLimitExceeded, "has used up its monthly quota of tokens. It renews on 2000-02-01 at 00:00 UTC.", ""}
-	suspension   = cause{403, contract.Forbidden, "is suspended.", ""}
-	unknownKey   = cause{401, contract.InvalidAPIKey, "", contract.Error{Code: contract.InvalidAPIKey}.Body().Message}
+	concurrency   = cause{429, contract.RateLimitExceeded, "has as many concurrent runs as its tier allows. Please wait until one of them has finished.", ""}
+	requestQuota  = cause{429, contract.RateLimitExceeded, "has used up its monthly quota of requests. It renews on 2000-02-01 at 00:00 UTC.", ""}
+	tokenQuota    = cause{429, contract.RateLimitExceeded, "has used up its monthly quota of tokens. It renews on 2000-02-01 at 00:00 UTC.", ""}
+	suspension    = cause{403, contract.Forbidden, "is suspended.", ""}
+	unverifiedKey = cause{503, contract.ServiceUnavailable, "", "This API key could not be verified yet. Please try again in a second."}
+	unknownKey    = cause{401, contract.InvalidAPIKey, "", contract.Error{Code: contract.InvalidAPIKey}.Body().Message}
 )
 
 func (d denied) check(c *customer, _ kind, got visible) error {
@@ -114,7 +123,7 @@ func (d denied) check(c *customer, _ kind, got visible) error {
 		code: d.why.code, message: d.message(c),
 	}
 	switch d.why {
-	case suspension, unknownKey: // no limit was checked, so the numbers are placeholders
+	case suspension, unknownKey, unverifiedKey: // no limit was checked, so the numbers are placeholders
 		want.limit, want.left, want.reset, want.tokensLeft = got.limit, got.left, got.reset, got.tokensLeft
 	case concurrency: // a slot may come free at any time, so the wait is a random hint
 		want.retryAfter, want.reset, want.tokensLeft = max(got.retryAfter, 1), got.reset, got.tokensLeft

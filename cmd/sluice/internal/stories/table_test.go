@@ -37,7 +37,10 @@ type story struct {
 	// otherwise on the key.
 	plan string
 	// keyTier is the tier of keys that have their own limits in an organization. The default is roomy.
-	keyTier  string
+	keyTier string
+	// fallback is the default tier for on_failure: default_tier. The story then happens only to keys
+	// that are not in any cache at the start.
+	fallback string
 	shapes   []shape // of the customers that it can happen to; nil: all
 	minNodes int
 	needs    feature // of the way in; see gaps
@@ -289,6 +292,39 @@ var stories = []story{
 		wait(151 * time.Second),
 		send{kind: completion, want: passes{limit: 4, left: 3, reset: nextMonthEnd, tokensLeft: 900}},
 		counts{plan: used{requests: 1, tokens: 42}, key: used{requests: 3, tokens: 1042}},
+	}},
+
+	{name: "use up the default tier in an outage", plan: "pro", fallback: "monthly", shapes: []shape{alone, organizationOnly}, steps: []step{
+		outage(lookuptest.Fail),
+		send{want: passes{limit: 4, left: 3, reset: monthEnd}},
+		send{want: passes{limit: 4, left: 2, reset: monthEnd}},
+		send{want: passes{limit: 4, left: 1, reset: monthEnd}},
+		send{want: passesAtAnyReset{limit: 4, left: 0}},
+		send{want: denied{why: unverifiedKey, retryAfter: 1}},
+		counts{},
+		outage(nil),
+		wait(2 * time.Second),
+		send{want: passesAtAnyReset{limit: 20, left: 19}},
+		counts{plan: used{requests: 1}},
+	}},
+	{name: "settle a job that began in an outage", plan: "monthly", fallback: "basic", shapes: []shape{alone, organizationOnly}, needs: leases, steps: []step{
+		outage(lookuptest.Fail),
+		send{kind: job, run: "a", want: passesAtAnyReset{limit: 3, left: 2, tokensLeft: 900}},
+		outage(nil),
+		wait(2 * time.Second),
+		send{want: passes{limit: 4, left: 3, reset: monthEnd}},
+		renew{run: "a"},
+		finish{run: "a", cost: 3, tokens: 700},
+		counts{plan: used{requests: 1}},
+	}},
+	{name: "retry a run that began in an outage", plan: "monthly", fallback: "basic", shapes: []shape{alone, organizationOnly}, needs: leases | runIDs, steps: []step{
+		outage(lookuptest.Fail),
+		send{kind: job, run: "a", want: passesAtAnyReset{limit: 3, left: 2, tokensLeft: 900}},
+		outage(nil),
+		wait(2 * time.Second),
+		retry{run: "a"},
+		finish{run: "a", cost: 3, tokens: 700},
+		counts{},
 	}},
 
 	{name: "lose a node", plan: "monthly", minNodes: 3, steps: []step{

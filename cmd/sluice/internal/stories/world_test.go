@@ -153,7 +153,11 @@ func (w *world) publish() {
 			}
 		}
 	}
-	text := tiers + fmt.Sprintf("require_known_keys: true\ncall_limits: {}\nkey_lookup: {url: %q, prefixes: [%s], %s}\n", w.appURL, keyPrefix, w.lookupSettings())
+	text, settings := tiers, w.lookupSettings()
+	if w.story.fallback != "" {
+		text, settings = text+"default_tier: "+w.story.fallback+"\n", settings+", on_failure: default_tier"
+	}
+	text += fmt.Sprintf("require_known_keys: true\ncall_limits: {}\nkey_lookup: {url: %q, prefixes: [%s], %s}\n", w.appURL, keyPrefix, settings)
 	if organizations.Len() > 0 {
 		text += "count_organizations: true\norganizations:\n" + organizations.String()
 	}
