@@ -19,8 +19,6 @@ WHERE k.sha256 IN (SELECT value FROM json_each(?))
 """
 CHANGES = "SELECT id || ':' || tag, sha256 FROM key_changes "
 database, token_file, port = sys.argv[1:]
-# Opening the first connection and closing the last one lock the database, which would make writers fail.
-kept_open = sqlite3.connect(database).executescript("PRAGMA schema_version")
 
 
 def lookup(db: sqlite3.Connection, hashes: list[str]) -> str:
@@ -31,8 +29,7 @@ def changes(db: sqlite3.Connection, since: str) -> tuple[int, str]:
     if since == "":
         return 200, json.dumps({"keys": {}, "cursor": db.execute(CHANGES + "ORDER BY id DESC").fetchone()[0]})
     rows = db.execute(CHANGES + "WHERE id >= ? ORDER BY id LIMIT 20000", [since.partition(":")[0]])
-    cursor, _ = next(rows, (None, None))
-    if cursor != since:  # the cursor's row has been deleted, or was never in this database
+    if (cursor := next(rows, [None])[0]) != since:  # the cursor's row has been deleted, or was never in this database
         return 410, '{"error": "the cursor has expired"}'
     keys: dict[str, object] = {}
     for cursor, sha256 in rows:
@@ -45,17 +42,21 @@ def changes(db: sqlite3.Connection, since: str) -> tuple[int, str]:
 class Handler(BaseHTTPRequestHandler):
     protocol_version, disable_nagle_algorithm = "HTTP/1.1", True  # keep connections open
 
+    def handle(self) -> None:  # a connection for each request would be slower, and would briefly lock out writers
+        with closing(sqlite3.connect(database)) as self.db:
+            self.db.execute("PRAGMA mmap_size = 2000000000")
+            super().handle()
+
     def do_POST(self) -> None:
         tokens = [f"Bearer {token}".encode() for token in Path(token_file).read_text().split()]
         if not any(hmac.compare_digest(self.headers.get("Authorization", "").encode(), t) for t in tokens):
             return self.send_error(401)
         request = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         try:
-            with closing(sqlite3.connect(database)) as db:
-                if self.path.partition("?")[0] == "/sluice/changes":
-                    status, body = changes(db, str(request["since"]))
-                else:
-                    status, body = 200, '{"keys":%s}' % lookup(db, request["sha256"])
+            if self.path.partition("?")[0] == "/sluice/changes":
+                status, body = changes(self.db, str(request["since"]))
+            else:
+                status, body = 200, '{"keys":%s}' % lookup(self.db, request["sha256"])
         except sqlite3.Error as error:  # "no such table: key_changes" means that schema.sql must be run again
             return self.send_error(500, str(error))
         self.send_response_only(status)

@@ -138,14 +138,14 @@ func (c *client) post(ctx context.Context, field, address string, request []byte
 	if resp.StatusCode != http.StatusOK {
 		return nil, statusError(field, resp.StatusCode)
 	}
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponse+1))
-	switch {
+	body := bytes.NewBuffer(make([]byte, 0, min(max(resp.ContentLength, 0), maxResponse)+bytes.MinRead))
+	switch _, err := body.ReadFrom(io.LimitReader(resp.Body, maxResponse+1)); {
 	case err != nil:
 		return nil, explain(ctx, field, err)
-	case len(body) > maxResponse:
+	case body.Len() > maxResponse:
 		return nil, errTooLarge
 	}
-	return body, nil
+	return body.Bytes(), nil
 }
 
 func encodeRequest(hashes []Hash) []byte {

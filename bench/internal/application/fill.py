@@ -11,6 +11,7 @@ rows = ((hashlib.sha256(b"sk_live_%016x" % n).hexdigest(), f"Customer {n}", f"or
 
 db = sqlite3.connect(database)
 db.execute("PRAGMA cache_size = -500000")  # in KiB; the index of organizations is written in random order
+db.execute("PRAGMA temp_store = MEMORY")  # for the triggers
 db.executescript(Path(schema).read_text())
 db.executemany(
     "INSERT INTO organizations (id, name, tier) VALUES (?, ?, 'company')",
