@@ -193,6 +193,10 @@ func TestOnFailureCanGiveTheDefaultTier(t *testing.T) {
 		if waited := time.Since(began); waited > 0 {
 			t.Errorf("requests waited %v for an application that is down", waited)
 		}
+		w.auth(keyRequest{key: "sk_new", cost: 1})
+		if code, h := w.authorize("sk_new", "", "1"); code != 503 || h.Get("Retry-After") != "1" {
+			t.Errorf("above the default tier's limit for an hour: %d, %v", code, h)
+		}
 		c.app.Override(nil)
 		time.Sleep(time.Second)
 		if after := w.auth(keyRequest{key: "sk_new", cost: 1}); during != (answer{200, 2, 1}) || revoked.status != 401 || after != (answer{200, 6, 5}) {

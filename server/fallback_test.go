@@ -18,7 +18,7 @@ import (
 
 const fallbackPolicy = `
 tiers:
-  free: {windows: [{limit: 2, per: calendar_month}], concurrent: 1, meters: {tokens: [{limit: 50, per: calendar_day}]}}
+  free: {windows: [{limit: 2, per: calendar_month}], concurrent: 1, meters: {tokens: [{limit: 50, per: calendar_day}], search: [{limit: 1}]}}
   pro: {windows: [{limit: 100, per: calendar_month}], concurrent: 2, meters: {tokens: [{limit: 500, per: calendar_month}]}}
   hourly: {windows: [{limit: 100, per: 1h}]}
 default_tier: free
@@ -138,7 +138,7 @@ func TestTheFallbackKeepsALongerHistory(t *testing.T) {
 	})
 }
 
-func TestTheFallbackOnlyAsksToRetry(t *testing.T) {
+func TestTheFallbackOnlyAsksToRetrySoon(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFallback(t, 1).ways[0]
 		tokens := func(n uint32) map[string]uint32 { return map[string]uint32{"tokens": n} }
@@ -167,9 +167,14 @@ func TestTheFallbackOnlyAsksToRetry(t *testing.T) {
 			}
 		}
 
+		search := &sluicev1.CheckRequest{Key: "sk_searches", Meters: map[string]uint32{"search": 1}}
+		w.decision(search)
+		if d := w.decision(search); d.GetReason() != sluicev1.Reason_REASON_RATE_LIMITED || d.GetRetryAfterMs() < 59_000 {
+			t.Errorf("a limit for a minute: got %v", d)
+		}
 		w.run(&sluicev1.AcquireRequest{Key: "sk_busy", RunId: "a", TtlMs: 30_000})
-		if got := w.run(&sluicev1.AcquireRequest{Key: "sk_busy", RunId: "b", TtlMs: 30_000}); got.GetReason() != sluicev1.Reason_REASON_LOOKUP_PENDING ||
-			got.GetRetryAfterMs() != 1000 || got.Decision != nil {
+		if got := w.run(&sluicev1.AcquireRequest{Key: "sk_busy", RunId: "b", TtlMs: 30_000}); got.GetReason() != sluicev1.Reason_REASON_CONCURRENCY_LIMITED ||
+			got.GetRetryAfterMs() > 60_000 {
 			t.Errorf("a second run: got %v", got)
 		}
 		if code, h := w.authorize("sk_used", "", "1"); code != 503 || h.Get("Retry-After") != "1" || h.Get("X-Should-Retry") != "" {

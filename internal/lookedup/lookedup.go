@@ -9,6 +9,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"strings"
+	"time"
 )
 
 // Metadata is the name of gRPC metadata with any value. In a call that has it, the tier or limits
@@ -41,6 +42,10 @@ func UnverifiedKey(key string) string {
 	hash := sha256.Sum256([]byte(key))
 	return key[:min(len(key), kept)] + " " + hex.EncodeToString(hash[:16]) + unverifiedSuffix
 }
+
+// MaxUnverifiedWait is the longest wait that the default tier may announce to an unverified key. The
+// key gets its own limits as soon as it is verified, so a longer wait would mislead a paying customer.
+const MaxUnverifiedWait = time.Minute
 
 // IsUnverifiedKey reports whether a key in a call with Metadata is a result of UnverifiedKey, which
 // the application is never asked about.

@@ -4,6 +4,7 @@ import (
 	"github.com/overten/sluice/internal/lookedup"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
+	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
 // This file implements key_lookup.on_failure: default_tier.
@@ -15,13 +16,14 @@ import (
 //
 //	key         call                          result
 //	unverified  request that fits the tier    allowed, and counted in the fallback count
-//	unverified  request that doesn't fit      LOOKUP_PENDING, as with on_failure: deny
+//	unverified  request that fits in a minute denied by the default tier, unless a quota is the cause
+//	unverified  any other request             LOOKUP_PENDING, as with on_failure: deny
 //	unverified  peek                          LOOKUP_PENDING
 //	verified    request or peek               decided by the key's own count
 //	either      renewal or release            the lease ID says which count has the lease
 //	either      acquisition of a running run  see fallbackruns.go
 //
-// The default tier's denials would be false for a paying customer, and clients would cache them.
+// The default tier's quotas and long waits would be false for a paying customer, and clients would cache them.
 // LOOKUP_PENDING is true, asks for a retry in a second, and is cached by nobody.
 
 // prepareFallback gives a resolved item its fallbackKey if it may need one, and lets it fall back if
@@ -66,26 +68,25 @@ func (c *Call) isPeek(it *resolved) bool {
 }
 
 // finishFallback completes r, the result of an item in the fallback count. It removes everything that
-// would make the customer wait for the default tier's windows.
+// would make the customer wait long for the default tier's windows.
 func (c *Call) finishFallback(it *resolved, r *Result) {
-	switch passes, why, _ := r.Verdict(); {
-	case passes:
-		shortenReset(&r.Decision)
-		for i := range r.Meters {
-			shortenReset(&r.Meters[i].Decision)
-		}
-		if it.lease != nil {
-			c.service.fallbackRuns.add(it)
-		}
-	case why != limiter.ReasonTableFull:
+	switch passes, why, wait := r.Verdict(); {
+	case passes && it.lease != nil:
+		c.service.fallbackRuns.add(it)
+	case passes || why == limiter.ReasonTableFull:
+	case wait == 0 || max(wait, r.FullRetryAfter) > lookedup.MaxUnverifiedWait || it.deniedCalendar(r) != sluicev1.Calendar_CALENDAR_UNSPECIFIED:
 		denyAsUnverified(r)
+	}
+	shortenReset(&r.Decision)
+	for i := range r.Meters {
+		shortenReset(&r.Meters[i].Decision)
 	}
 }
 
 // shortenReset keeps a request that takes the last unit from announcing a long wait. The key gets its
 // own limits as soon as it is verified.
 func shortenReset(d *limiter.Decision) {
-	if d.Remaining == 0 && d.Reset > contract.LookupRetryAfter {
+	if d.Remaining == 0 && d.Reset > lookedup.MaxUnverifiedWait {
 		d.Reset, d.ResetDate = contract.LookupRetryAfter, 0
 	}
 }

@@ -12,8 +12,8 @@ import (
 
 // With key_lookup.on_failure: default_tier, a key that can't be verified gets the default tier, but in
 // a count of its own. The customer's real usage and billing day stay as they are, and the client caches
-// the default tier's denials under another key than the customer's. Whatever the default tier doesn't
-// allow is rejected as with on_failure: deny, because the customer's real plan may well allow it.
+// the default tier's denials under another key than the customer's. Whatever the default tier won't
+// allow within a minute is rejected as with on_failure: deny, because the customer's real plan may allow it.
 //
 // Nodes do the same in server/decide/fallback.go. They need not know that a gateway's key is unverified.
 
@@ -27,18 +27,20 @@ func (c *caller) countedKey() string {
 
 // fallbackVerdict returns the verdict for an unverified key, from the default tier's verdict v.
 func (x *exchange) fallbackVerdict(req *admit.Request, v admit.Verdict) admit.Verdict {
+	d := &v.Decision
 	switch v.Reason {
 	case client.RateLimited, client.ConcurrencyLimited, client.CostExceedsLimit:
-		x.caller.endFallback()
-		return admit.Local(req, client.Decision{Reason: client.LookupPending, Exactness: client.Exact})
+		if v.RetryAfter == 0 || max(v.RetryAfter, d.FullRetryAfter) > lookedup.MaxUnverifiedWait || d.DeniedCalendar != client.Sliding {
+			x.caller.endFallback()
+			return admit.Local(req, client.Decision{Reason: client.LookupPending, Exactness: client.Exact})
+		}
 	}
 	// The request that takes the last unit must not announce a long wait either.
-	d := &v.Decision
-	if d.Remaining == 0 && d.Reset > contract.LookupRetryAfter {
+	if d.Remaining == 0 && d.Reset > lookedup.MaxUnverifiedWait {
 		d.Reset, d.ResetAt = contract.LookupRetryAfter, time.Time{}
 	}
 	for name, m := range d.Meters {
-		if m.Remaining == 0 && m.Reset > contract.LookupRetryAfter {
+		if m.Remaining == 0 && m.Reset > lookedup.MaxUnverifiedWait {
 			m.Reset, m.ResetAt = contract.LookupRetryAfter, time.Time{}
 			d.Meters[name] = m
 		}

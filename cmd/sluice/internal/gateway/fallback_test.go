@@ -37,15 +37,10 @@ func (r result) wantUnverified(t *testing.T) {
 func TestTheFallbackHasItsOwnCount(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		r := newFallbackRig(t, "free")
-		for left := range int64(9) {
+		for left := range int64(10) {
 			r.post(t, "/", customer, "").wantPassed(t, 10, 9-left)
 		}
-		last := r.post(t, "/", customer, "")
-		if reset := last.number(t, "X-RateLimit-Reset"); last.status != 200 || reset > time.Now().Unix()+2 {
-			t.Errorf("the last unit: got %d, %v", last.status, last.header)
-		}
-		r.post(t, "/", customer, "").wantUnverified(t)
-		r.wantMetric(t, `sluice_gateway_requests_total{code="lookup_pending",outcome="refused"} 1`)
+		r.post(t, "/", customer, "").wantError(t, contract.RateLimitExceeded)
 
 		r.app.Override(nil)
 		time.Sleep(2 * time.Second)
@@ -53,7 +48,19 @@ func TestTheFallbackHasItsOwnCount(t *testing.T) {
 
 		r.app.Override(lookuptest.Fail)
 		time.Sleep(30 * time.Second)
+		r.post(t, "/", customer, "").wantError(t, contract.RateLimitExceeded)
+	})
+}
+
+func TestTheFallbackNeverAnnouncesALongWait(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
+		r := newFallbackRig(t, "hourly")
+		last := r.post(t, "/", customer, "")
+		if reset := last.number(t, "X-RateLimit-Reset"); last.status != 200 || reset > time.Now().Unix()+2 {
+			t.Errorf("the last unit: got %d, %v", last.status, last.header)
+		}
 		r.post(t, "/", customer, "").wantUnverified(t)
+		r.wantMetric(t, `sluice_gateway_requests_total{code="lookup_pending",outcome="refused"} 1`)
 	})
 }
 

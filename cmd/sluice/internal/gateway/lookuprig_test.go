@@ -27,6 +27,7 @@ tiers:
   free: {windows: [{limit: 10}], concurrent: 1, max_body: 1KiB}
   pro: {windows: [{limit: 60}], concurrent: 2, max_body: 1MiB, meters: {tokens: [{limit: 1000, per: 1h}], search: [{limit: 2}]}}
   team: {windows: [{limit: 3}], concurrent: 1, meters: {tokens: [{limit: 200, per: 1h}]}}
+  hourly: {windows: [{limit: 1, per: 1h}]}
   anonymous: {windows: [{limit: 5}]}
 call_limits: {limit: 1000}
 organizations: {acme: {tier: team}}
