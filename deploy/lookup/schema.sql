@@ -5,7 +5,7 @@ CREATE TABLE IF NOT EXISTS organizations (
   tier       TEXT NOT NULL,
   status     TEXT NOT NULL DEFAULT 'active',
   created_at TEXT NOT NULL DEFAULT CURRENT_TIMESTAMP  -- in UTC; monthly quotas reset on this day of the month
-);
+) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS api_keys (
   sha256          TEXT PRIMARY KEY,  -- the SHA-256 of the API key, in lowercase hex
   name            TEXT,
@@ -14,7 +14,7 @@ CREATE TABLE IF NOT EXISTS api_keys (
   created_at      TEXT NOT NULL DEFAULT CURRENT_TIMESTAMP,
   organization_id TEXT REFERENCES organizations,
   CHECK (tier IS NOT NULL OR organization_id IS NOT NULL)
-);
+) WITHOUT ROWID;
 PRAGMA journal_mode = WAL;  -- lets lookups and writes run without blocking each other
 
 -- The rest is for the feed of changes. SQLite has one writer at a time, so ids are in commit order.

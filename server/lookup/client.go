@@ -100,15 +100,16 @@ var (
 	errCursorExpired = errors.New("the application responded with status 410, so the cursor has expired, and all keys are looked up again")
 )
 
-// lookUp asks about up to MaxBatch keys, and returns the body of the response.
-func (c *client) lookUp(ctx context.Context, hashes []Hash) ([]byte, error) {
-	return c.post(ctx, urlField, c.url, encodeRequest(hashes))
+// lookUp asks about up to MaxBatch keys, and returns the body of the response. It uses the memory
+// of buffer, which may be nil.
+func (c *client) lookUp(ctx context.Context, hashes []Hash, buffer []byte) ([]byte, error) {
+	return c.post(ctx, urlField, c.url, encodeRequest(hashes), buffer)
 }
 
 // changes returns the page of the feed at address that follows a cursor.
 func (c *client) changes(ctx context.Context, address, cursor string, p *policy.Policy) (page, error) {
 	request, _ := json.Marshal(map[string]string{"since": cursor}) // strings can always be encoded
-	body, err := c.post(ctx, changesURLField, address, request)
+	body, err := c.post(ctx, changesURLField, address, request, nil)
 	if err != nil {
 		return page{}, err
 	}
@@ -116,7 +117,7 @@ func (c *client) changes(ctx context.Context, address, cursor string, p *policy.
 }
 
 // post sends JSON to the address in a field of the policy, and returns the body of the response.
-func (c *client) post(ctx context.Context, field, address string, request []byte) ([]byte, error) {
+func (c *client) post(ctx context.Context, field, address string, request, buffer []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, address, bytes.NewReader(request))
@@ -138,7 +139,7 @@ func (c *client) post(ctx context.Context, field, address string, request []byte
 	if resp.StatusCode != http.StatusOK {
 		return nil, statusError(field, resp.StatusCode)
 	}
-	body := bytes.NewBuffer(make([]byte, 0, min(max(resp.ContentLength, 0), maxResponse)+bytes.MinRead))
+	body := bytes.NewBuffer(buffer[:0])
 	switch _, err := body.ReadFrom(io.LimitReader(resp.Body, maxResponse+1)); {
 	case err != nil:
 		return nil, explain(ctx, field, err)
@@ -233,7 +234,7 @@ func Ask(ctx context.Context, p *policy.Policy, hashes ...Hash) ([]Report, error
 }
 
 func (c *client) report(ctx context.Context, p *policy.Policy, hashes []Hash) ([]Report, error) {
-	body, err := c.lookUp(ctx, hashes)
+	body, err := c.lookUp(ctx, hashes, nil)
 	if err != nil {
 		return nil, err
 	}

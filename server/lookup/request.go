@@ -2,6 +2,7 @@ package lookup
 
 import (
 	"fmt"
+	"sync"
 	"time"
 )
 
@@ -16,32 +17,43 @@ type request struct {
 	err  error
 }
 
+// A response holds the application's response to a request. Its memory is reused, because refreshes
+// would otherwise make most of a process's garbage, and each collection has to scan the whole cache.
+type response struct {
+	body     []byte
+	outcomes map[Hash]outcome
+}
+
+var responses = sync.Pool{New: func() any { return &response{outcomes: make(map[Hash]outcome)} }}
+
 // send makes a request. If it succeeds, send completes its jobs.
 func (w *worker) send(r *request) {
-	outcomes, err := w.fetch(r.hashes)
+	resp := responses.Get().(*response)
+	defer responses.Put(resp)
+	defer clear(resp.outcomes)
+	err := w.fetch(r.hashes, resp)
 	r.took, r.err = w.now()-r.asked, err
 	switch {
 	case w.ctx.Err() != nil:
 	case err != nil:
 		w.health.failed(r)
 	default:
-		w.health.succeeded(r, tallyOf(r.jobs, outcomes))
+		w.health.succeeded(r, tallyOf(r.jobs, resp.outcomes))
 		for _, j := range r.jobs {
-			w.complete(j, outcomes[j.entry.hash], r.asked, invalidEntry)
+			w.complete(j, resp.outcomes[j.entry.hash], r.asked, invalidEntry)
 		}
 	}
 }
 
-func (w *worker) fetch(hashes []Hash) (map[Hash]outcome, error) {
+func (w *worker) fetch(hashes []Hash, resp *response) error {
 	c, err := w.openClient()
 	if err != nil {
-		return nil, err
+		return err
 	}
-	body, err := c.lookUp(w.ctx, hashes)
-	if err != nil {
-		return nil, err
+	if resp.body, err = c.lookUp(w.ctx, hashes, resp.body); err != nil {
+		return err
 	}
-	return decodeKeys(body, w.policy.Load())
+	return decodeKeys(resp.body, w.policy.Load(), resp.outcomes)
 }
 
 // A tally counts what a response has said about its keys.

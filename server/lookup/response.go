@@ -28,13 +28,13 @@ type outcome struct {
 	invalid error // what is wrong with the entry; the record doesn't exist then
 }
 
-// decodeKeys reads the response to a lookup.
-func decodeKeys(body []byte, p *policy.Policy) (map[Hash]outcome, error) {
+// decodeKeys reads the response to a lookup, and adds its entries to outcomes.
+func decodeKeys(body []byte, p *policy.Policy, outcomes map[Hash]outcome) error {
 	keys, _ := splitResponse(body)
 	if keys == "" {
-		return nil, errNoKeys // taking it for "no such keys" would lock out every customer
+		return errNoKeys // taking it for "no such keys" would lock out every customer
 	}
-	return decodeEntries(keys, p)
+	return decodeEntries(keys, p, outcomes)
 }
 
 // decodeReports is decodeKeys for operators. It returns a report for each of the hashes.
@@ -79,8 +79,8 @@ func decodePage(body []byte, p *policy.Policy) (page, error) {
 	case len(text) > maxCursor:
 		return page{}, fmt.Errorf("the response's cursor field has %d bytes, must have at most %d", len(text), maxCursor)
 	}
-	outcomes, err := decodeEntries(keys, p)
-	if err != nil {
+	outcomes := make(map[Hash]outcome)
+	if err := decodeEntries(keys, p, outcomes); err != nil {
 		return page{}, err
 	}
 	return page{outcomes, strings.Clone(text)}, nil
@@ -99,14 +99,11 @@ func splitResponse(body []byte) (keys, cursor value) {
 	return keys, cursor
 }
 
-func decodeEntries(keys value, p *policy.Policy) (map[Hash]outcome, error) {
-	const typicalEntry = 256 // bytes
-	outcomes := make(map[Hash]outcome, min(len(keys)/typicalEntry, MaxBatch))
-	err := eachEntry(keys, func(hash Hash, entry value) {
+func decodeEntries(keys value, p *policy.Policy, outcomes map[Hash]outcome) error {
+	return eachEntry(keys, func(hash Hash, entry value) {
 		r, invalid := decodeEntry(entry, hash, p)
 		outcomes[hash] = outcome{r, invalid}
 	})
-	return outcomes, err
 }
 
 // eachEntry calls visit for each member of a response's keys field whose name is a hash.

@@ -99,7 +99,7 @@ func fullResponse() []byte {
 
 func TestDecodingAllocatesLittlePerKey(t *testing.T) {
 	p, body := decodingPolicy(t, ""), fullResponse()
-	if perKey := testing.AllocsPerRun(1, func() { _, _ = decodeKeys(body, p) }) / MaxBatch; perKey > 5 {
+	if perKey := testing.AllocsPerRun(1, func() { _ = decodeKeys(body, p, map[Hash]outcome{}) }) / MaxBatch; perKey > 5 {
 		t.Errorf("%v allocations per key", perKey)
 	}
 }
@@ -148,7 +148,7 @@ func BenchmarkDecode(b *testing.B) {
 			b.ReportAllocs()
 			b.SetBytes(int64(len(body)))
 			for b.Loop() {
-				if _, err := decodeKeys(body, p); err != nil {
+				if err := decodeKeys(body, p, map[Hash]outcome{}); err != nil {
 					b.Fatal(err)
 				}
 			}
