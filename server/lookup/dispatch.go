@@ -30,9 +30,9 @@ type lane struct {
 	lastStart instant
 	latency   time.Duration // moving average of successful requests
 
-	retries  []*batch // in the order of their failures
-	retrying int      // jobs in retries
-	retried  bool     // the last request was a retry
+	retries  []*batch
+	retrying int  // jobs in retries
+	retried  bool // the last request was a retry
 }
 
 // A dispatcher decides what is sent when. Only the goroutine that calls run uses it.
@@ -203,14 +203,14 @@ func (d *dispatcher) finish(r *request) {
 	d.limit.succeeded(len(r.hashes), backedUp, now)
 }
 
-// firstDeadline returns the earliest deadline of the refreshes that are next in line.
+// firstDeadline returns the earliest deadline of the refreshes that have yet to be sent.
 func (d *dispatcher) firstDeadline() instant {
 	_, first := d.queue.refreshBacklog()
 	if len(d.sweep.jobs) > 0 {
 		first = min(first, d.sweep.jobs[0].deadline)
 	}
-	if len(d.background.retries) > 0 {
-		first = min(first, d.background.retries[0].jobs[0].deadline)
+	for _, b := range d.background.retries {
+		first = min(first, b.jobs[0].deadline)
 	}
 	return first
 }

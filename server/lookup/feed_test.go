@@ -70,6 +70,7 @@ func TestNoChangeIsMissed(t *testing.T) {
 		for i := range keys {
 			change(i)
 		}
+		r.useFeed(tiers)
 		for round := range 150 {
 			for range 30 {
 				switch random.IntN(16) {
@@ -192,6 +193,22 @@ func TestABorrowedAnswerIsLookedUpAgain(t *testing.T) {
 		pass(2 * time.Second)
 		r.wants("a", "free", true)
 	})
+}
+
+func TestASignUpBeforeTheFirstCursorIsNotMissed(t *testing.T) {
+	for _, took := range []time.Duration{latency, 2 * time.Second} { // the lookup ends before or after the first poll
+		inRig(t, 0, func(r *rig) {
+			r.use(tiers, "ttl: 1h")
+			r.app.SetLatency(took)
+			r.get("a")
+			pass(time.Second)
+			r.app.Set("a", pro)
+			r.app.SetLatency(latency)
+			r.useFeed(tiers)
+			pass(1500 * time.Millisecond)
+			r.wants("a", "pro", true)
+		})
+	}
 }
 
 func TestABacklogIsReadPageAfterPage(t *testing.T) {

@@ -98,6 +98,9 @@ func (w *worker) complete(j *job, o outcome, asked instant, ifInvalid rejectReas
 		w.table.setLocked(s, e, o.record, asked)
 	default:
 		w.rejectLocked(s, e, noSuchKey, now)
+		if asked <= instant(w.feedStart.Load()) { // the feed wouldn't report a sign-up right after it
+			s.forgetRejection(&e.hash)
+		}
 	}
 	if j.awaited {
 		e.inUse = e.record.exists()

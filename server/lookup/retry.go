@@ -52,8 +52,14 @@ func (l *lane) newBatch(jobs []*job) *batch {
 	return &batch{jobs: jobs}
 }
 
+// addRetry queues b. It goes first, so that a size that works is found quickly, unless it is a single key
+// that keeps failing.
 func (l *lane) addRetry(b *batch) {
-	l.retries, l.retrying = append(l.retries, b), l.retrying+len(b.jobs)
+	place := 0
+	if len(b.jobs) == 1 && b.failures >= splitAfter {
+		place = len(l.retries)
+	}
+	l.retries, l.retrying = slices.Insert(l.retries, place, b), l.retrying+len(b.jobs)
 }
 
 // retryIsNext reports whether the lane's next request is a retry. Retries take turns with other keys.
@@ -83,8 +89,8 @@ func (d *dispatcher) hashesOf(b *batch) []Hash {
 	if len(hashes) > 0 && (b.failures%3 == 0 || len(hashes) >= d.limit.size) {
 		return hashes
 	}
-	switch known, ok := d.table.randomKnownKey(); {
-	case ok && !slices.Contains(hashes, known):
+	switch known, ok := d.table.randomKnownKey(hashes); {
+	case ok:
 		return append(hashes, known)
 	case len(hashes) == 0:
 		return []Hash{d.lastFailed}

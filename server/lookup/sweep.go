@@ -5,6 +5,10 @@ import (
 	"time"
 )
 
+// catchUpGap is the time between two refreshes of a sweep that is behind, unless twice its regular pace is
+// faster. At full speed it would swamp an application that has just come back, and delay waiting callers.
+const catchUpGap = time.Second / 2500
+
 // A sweep refreshes the keys in use at an even rate, however they arrived. It visits one shard after
 // the other, and spreads a shard's refreshes over the time until it visits the next. It also
 // removes expired answers. Only the dispatcher's goroutine uses it.
@@ -16,7 +20,8 @@ type sweep struct {
 	ttl    time.Duration
 	since  instant // when ttl was set
 	shard  int     // the next to visit
-	next   instant // when to visit it
+	due    instant // when that visit is due by the regular pace
+	next   instant // when it will happen, which is later while the sweep catches up
 	jobs   []*job  // sorted by due
 
 	unchecked int // how many shards recheck has yet to search
@@ -41,23 +46,33 @@ func (s *sweep) nextStep() instant {
 // step does the next piece of work, if one is due.
 func (s *sweep) step(now instant) {
 	if ttl := s.worker.settings().TTL; ttl != s.ttl { // visit the last shard again, at the new pace
-		s.ttl, s.since, s.next, s.jobs, s.shard = ttl, now, now, nil, (s.shard+shards-1)%shards
+		s.ttl, s.since, s.due, s.next, s.jobs, s.shard = ttl, now, now, now, nil, (s.shard+shards-1)%shards
 	}
 	if s.worker.wantRecheck.Swap(false) {
 		s.unchecked = shards
+		s.worker.table.forgetRejections()
 	}
 	if s.mayRecheck() {
 		s.unchecked--
 		s.recheck(&s.worker.table.shards[s.unchecked], now)
 	}
 	if len(s.jobs) < MaxBatch && now >= s.next {
-		start, length := max(s.next, now-s.round()), s.round()/shards // one round is enough to catch up
-		jobs := s.visit(&s.worker.table.shards[s.shard], now)
-		for i, j := range jobs {
-			j.due = start + length/time.Duration(len(jobs))*time.Duration(i)
-		}
-		s.jobs, s.shard, s.next = append(s.jobs, jobs...), (s.shard+1)%shards, start+length
+		s.schedule(s.visit(&s.worker.table.shards[s.shard], now), now)
+		s.shard = (s.shard + 1) % shards
 	}
+}
+
+// schedule spreads the refreshes of a shard over the time until the next visit.
+func (s *sweep) schedule(jobs []*job, now instant) {
+	start, length := s.due, s.round()/shards
+	s.due = max(s.due, now-s.round()) + length // one round is enough to catch up
+	if s.due < now {
+		start, length = now, min(length/2, time.Duration(len(jobs))*catchUpGap)
+	}
+	for i, j := range jobs {
+		j.due = start + length/time.Duration(len(jobs))*time.Duration(i)
+	}
+	s.jobs, s.next = append(s.jobs, jobs...), start+length
 }
 
 // visit returns a refresh for each key of a shard that is in use.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/server/lookup"
+	"github.com/overten/sluice/server/lookup/lookuptest"
 )
 
 func TestRefreshesAreSpreadEvenly(t *testing.T) {
@@ -27,6 +28,26 @@ func TestRefreshesAreSpreadEvenly(t *testing.T) {
 		if s := r.app.Stats(); s.Hashes-start.Hashes > 2*keys*11/10 || s.Requests-start.Requests > 60*5 || r.Status().RefreshLag > 0 {
 			t.Errorf("from %+v to %+v: %+v", start, s, r.Status())
 		}
+	})
+}
+
+func TestRefreshesCatchUpGentlyAfterAnOutage(t *testing.T) {
+	inRig(t, 0, func(r *rig) {
+		const keys = 15_000
+		r.fill(keys, pro)
+		pass(2 * time.Second)
+		r.app.Override(lookuptest.Fail)
+		r.fill(keys, free)
+		pass(3 * ttl)
+		r.app.Override(nil)
+		for i := range 7 {
+			before := r.app.Stats().Hashes
+			if pass(time.Second); r.app.Stats().Hashes-before > 4000 {
+				t.Fatalf("%d refreshes in second %d", r.app.Stats().Hashes-before, i)
+			}
+		}
+		r.wantsAll(keys, "free")
+		r.wantsNoProblem()
 	})
 }
 
@@ -61,6 +82,9 @@ func TestBothLanesShareTheRequestRate(t *testing.T) {
 		r.fill(2000, pro)
 		pass(8 * time.Second)
 		before := r.Status()
+		if before.Failed > 20 {
+			t.Errorf("%d requests have failed before the size was found", before.Failed)
+		}
 		r.flood(5000, time.Second, func(int) {})
 		s := r.Status()
 		if s.Succeeded+s.Failed-before.Succeeded-before.Failed > 84 || s.Found-before.Found < 400 || s.Unknown-before.Unknown < 400 {

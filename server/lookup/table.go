@@ -5,6 +5,7 @@ import (
 	"hash/maphash"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -199,21 +200,31 @@ func (t *table) removeLocked(s *shard, e *entry) {
 	delete(s.entries, slotOf(&e.hash))
 }
 
-// randomKnownKey returns a key that the application has found, and has had no trouble with.
-func (t *table) randomKnownKey() (Hash, bool) {
+func (t *table) forgetRejections() {
+	for i := range t.shards {
+		s := &t.shards[i]
+		s.mu.Lock()
+		clear(s.rejects[:])
+		s.mu.Unlock()
+	}
+}
+
+// randomKnownKey returns a key that the application has found and has had no trouble with, other than
+// those in except.
+func (t *table) randomKnownKey(except []Hash) (Hash, bool) {
 	for i, first := 0, rand.IntN(shards); i < shards && t.known.Load() > 0; i++ {
-		if hash, ok := t.shards[(first+i)%shards].knownKey(); ok {
+		if hash, ok := t.shards[(first+i)%shards].knownKey(except); ok {
 			return hash, true
 		}
 	}
 	return Hash{}, false
 }
 
-func (s *shard) knownKey() (Hash, bool) {
+func (s *shard) knownKey(except []Hash) (Hash, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, e := range s.entries { // in random order
-		if e.record.exists() && !s.isSuspect(&e.hash) {
+		if e.record.exists() && !s.isSuspect(&e.hash) && !slices.Contains(except, e.hash) {
 			return e.hash, true
 		}
 	}
