@@ -119,8 +119,9 @@ func TestAnswersOutlastAnOutage(t *testing.T) {
 				r.wants("busy", "pro", true)
 
 				r.app.Override(outage)
-				r.wantsPatiently("idle", "pro") // before anything has failed
 				r.wants("new", "no answer", true)
+				r.wants("random", "no answer", true)
+				r.wantsPatiently("idle", "pro") // before a request has timed out
 				for range 60 {
 					pass(5 * time.Second)
 					r.wants("busy", "pro", false)
@@ -407,8 +408,10 @@ func TestARevokedIdleKeyIsLookedUpDespiteAFloodOrOneFailure(t *testing.T) {
 func TestFewCallsWaitWhileTheApplicationHangs(t *testing.T) {
 	inRig(t, 0, func(r *rig) {
 		r.app.Override(lookuptest.Hang)
-		r.get("first")
-		pass(time.Second)
+		for i := range 3 {
+			r.get(fmt.Sprint(i))
+			pass(time.Second / 3)
+		}
 		if n := r.waitersOf("random", ""); n != 128 {
 			t.Errorf("%d calls waited", n)
 		}
@@ -432,20 +435,25 @@ func (r *rig) waitersOf(prefix, entry string) int64 {
 	return waiters.Load()
 }
 
-// At first a hang looks like a slow response, which may revoke the key.
+// One request without a response may just be slow, and may revoke the key.
 func TestAnIdleKeyGetsItsLastAnswerOnceTheApplicationHangs(t *testing.T) {
-	inRig(t, 0, func(r *rig) {
-		r.app.Set("a", pro)
-		r.wants("a", "pro", true)
-		pass(12 * ttl)
-		r.app.Override(lookuptest.Hang)
-		r.wants("a", "no answer", true)
-		pass(time.Second) // Retry-After
-		r.wantsProblem(lookup.Failing, "not responding")
-		r.wants("a", "pro", true)
-		pass(4 * time.Second)
-		r.wants("a", "pro", false)
-	})
+	for otherRequests, retry := range map[int]string{0: "no answer", 2: "pro"} {
+		inRig(t, 0, func(r *rig) {
+			r.app.Set("a", pro)
+			r.wants("a", "pro", true)
+			pass(12 * ttl)
+			r.app.Override(lookuptest.Hang)
+			r.wants("a", "no answer", true)
+			for i := range otherRequests {
+				r.wants(fmt.Sprint(i), "no answer", true)
+			}
+			pass(time.Second) // Retry-After
+			r.wantsProblem(lookup.Failing, "not responding")
+			r.wants("a", retry, true)
+			pass(4 * time.Second)
+			r.wants("a", "pro", false)
+		})
+	}
 }
 
 func TestEachOutageIsLogged(t *testing.T) {

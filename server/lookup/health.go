@@ -18,8 +18,9 @@ const (
 	downAfter = 8
 	// While it is down, the gap between a lane's requests doubles with each failure, up to maxBackoff.
 	maxBackoff = 500 * time.Millisecond
-	// hangAfter is how long the application must leave all requests unanswered to seem down. It is
-	// less than a second, so that a customer's retry after a 503 gets the last answer.
+	// hangAfter is how long the application must go without a good response to seem down, if requests
+	// have failed or block all connections. A single slow request doesn't show that. It is less than a
+	// second, so that a customer's retry after a 503 gets the last answer.
 	hangAfter = 750 * time.Millisecond
 
 	// unverifiedFor is how long the status reports that a customer's request had no answer.
@@ -51,7 +52,7 @@ type health struct {
 type condition struct {
 	failures              int
 	lastGood, lastFailure instant
-	hangsAt               instant // when it seems down unless a request succeeds
+	hangsAt               instant // when it will have been silent for too long
 
 	// seemsDown is enough to use an idle key's last answer when its caller has run out of time, and to
 	// borrow answers. Callers still wait, because a retry or a slow response may come in time.
@@ -72,9 +73,20 @@ func (h *health) conditionLocked(now instant) condition {
 	if since := h.silentSinceLocked(); since != never {
 		c.hangsAt = since + max(hangAfter, 2*h.slowest)
 	}
-	c.seemsDown = h.failures > 1 || now >= c.hangsAt
-	c.down = h.failures >= downAfter && h.checkFailed || h.failures > 0 && now >= c.hangsAt
+	c.down = h.failures >= downAfter && h.checkFailed || h.failures > 0 && h.lastFailure >= c.hangsAt
+	c.seemsDown = c.down || h.failures > 1 || now >= c.hangsAt && h.isBlockedLocked()
 	return c
+}
+
+// isBlockedLocked reports whether no connection is left for the keys that callers wait for.
+func (h *health) isBlockedLocked() bool {
+	urgent := 0
+	for _, r := range h.inFlight {
+		if r.isUrgent() {
+			urgent++
+		}
+	}
+	return urgent >= maxUrgentInFlight || len(h.inFlight) >= maxInFlight
 }
 
 // silentSinceLocked returns when the first request after the last successful one was sent.
@@ -124,7 +136,7 @@ func (h *health) succeeded(r *request, t tally) {
 	}
 	h.failures, h.checkFailed, h.warned, h.status.Failure, h.lastGood = 0, false, false, "", max(h.lastGood, r.asked)
 	h.slowest = max(r.took, h.slowest*3/4)
-	if t.awaited {
+	if r.isUrgent() {
 		const weightOfPast = 100 // keys
 		h.unknownShare = (weightOfPast*h.unknownShare + float64(t.unknown)) / float64(weightOfPast+t.found+t.unknown)
 	}
@@ -201,10 +213,10 @@ func (h *health) snapshot(now instant, ttl time.Duration) *Status {
 	if h.failures > 0 {
 		s.FailingFor = now - h.failingSince
 	}
-	switch seemsDown, missed := h.conditionLocked(now).seemsDown, h.missedAt > since; {
-	case !seemsDown && !missed: // a single failure, whose retry is on its way
+	switch c, missed := h.conditionLocked(now), h.missedAt > since; {
+	case !c.seemsDown && !missed: // a single failure, whose retry is on its way
 		s.Failure = ""
-	case seemsDown && missed && h.failures == 0:
+	case missed && h.failures == 0 && now >= c.hangsAt:
 		s.Failure, s.FailingFor = "the application is not responding", now-since
 	}
 	if now-h.invalidAt > max(2*ttl, time.Minute) { // by then a key in use would have been reported again

@@ -17,6 +17,8 @@ type request struct {
 	err  error
 }
 
+func (r *request) isUrgent() bool { return len(r.jobs) > 0 && r.jobs[0].awaited }
+
 // A response holds the application's response to a request. Its memory is reused, because refreshes
 // would otherwise make most of a process's garbage, and each collection has to scan the whole cache.
 type response struct {
@@ -60,11 +62,10 @@ func (w *worker) fetch(hashes []Hash, resp *response) error {
 type tally struct {
 	found, unknown int
 	anyFound       bool // also if it wasn't the key of a job
-	awaited        bool // callers were waiting for the keys
 }
 
 func tallyOf(jobs []*job, outcomes map[Hash]outcome) tally {
-	t := tally{awaited: len(jobs) > 0 && jobs[0].awaited}
+	var t tally
 	for _, o := range outcomes {
 		if t.anyFound = o.record.exists(); t.anyFound {
 			break

@@ -192,14 +192,28 @@ func TestARevokedIdleKeyWaitsForASlowResponse(t *testing.T) {
 	}
 }
 
+func TestARevokedIdleKeyStaysOutDuringOneVerySlowLookup(t *testing.T) {
+	inRig(t, 0, func(r *rig) {
+		r.fill(1, pro)
+		pass(12 * ttl)
+		r.app.Set("0", revoked)
+		r.app.SetLatency(4500 * time.Millisecond)
+		for range 22 {
+			r.wants("0", "no answer", true)
+		}
+		r.wants("0", "revoked", true)
+	})
+}
+
 func TestAnApplicationThatIsAlwaysSlowDoesNotSeemDown(t *testing.T) {
 	inRig(t, 0, func(r *rig) {
 		r.app.SetLatency(2 * time.Second)
 		r.fill(1, pro)
 		pass(12 * ttl)
 		r.app.Set("0", revoked)
-		for range 9 {
+		for i := range 9 {
 			r.wants("0", "no answer", true)
+			r.get(fmt.Sprint("random", i)) // these take all connections
 		}
 		r.wantsPatiently("0", "revoked")
 	})
