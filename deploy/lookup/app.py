@@ -32,8 +32,8 @@ def changes(db: sqlite3.Connection, since: str) -> tuple[int, str]:
     if (cursor := next(rows, [None])[0]) != since:  # the cursor's row has been deleted, or was never in this database
         return 410, '{"error": "the cursor has expired"}'
     keys: dict[str, object] = {}
-    for cursor, sha256 in rows:
-        keys[sha256] = None  # stays null if the key has been deleted
+    for position, sha256 in rows:
+        cursor, keys[sha256] = position, None  # stays null if the key has been deleted
         if len(keys) == 1000:
             break
     return 200, json.dumps({"keys": keys | json.loads(lookup(db, list(keys))), "cursor": cursor})
@@ -56,7 +56,7 @@ class Handler(BaseHTTPRequestHandler):
             if self.path.partition("?")[0] == "/sluice/changes":
                 status, body = changes(self.db, str(request["since"]))
             else:
-                status, body = 200, '{"keys":%s}' % lookup(self.db, request["sha256"])
+                status, body = 200, '{"keys":' + lookup(self.db, request["sha256"]) + "}"
         except sqlite3.Error as error:  # "no such table: key_changes" means that schema.sql must be run again
             return self.send_error(500, str(error))
         self.send_response_only(status)
