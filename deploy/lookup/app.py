@@ -53,7 +53,7 @@ class Handler(BaseHTTPRequestHandler):
             return self.send_error(401)
         request = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         try:
-            if self.path.partition("?")[0] == "/sluice/changes":
+            if "since" in request:
                 status, body = changes(self.db, str(request["since"]))
             else:
                 status, body = 200, '{"keys":' + lookup(self.db, request["sha256"]) + "}"

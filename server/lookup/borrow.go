@@ -93,7 +93,8 @@ func (w *worker) borrow(hashes []Hash) {
 func (w *worker) keepBorrowed(hash Hash, r record, asked instant) {
 	s := w.table.lock(&hash)
 	defer s.mu.Unlock()
-	if e, _ := s.find(&hash); e != nil && !w.isCurrent(e, w.now()) && (!e.record.exists() || asked > e.asked) {
+	e, _ := s.find(&hash)
+	if e != nil && !w.isCurrent(e, w.now()) && s.isNews(e, asked) {
 		w.table.setLocked(s, e, r, asked)
 		e.doubtful = true
 	}

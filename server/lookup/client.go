@@ -96,6 +96,7 @@ const (
 )
 
 var (
+	errTimeout       = errors.New("the application did not respond in time")
 	errTooLarge      = fmt.Errorf("the response is larger than %d MiB: return fewer keys", maxResponse>>20)
 	errCursorExpired = errors.New("the application responded with status 410, so the cursor has expired, and all keys are looked up again")
 )
@@ -187,7 +188,7 @@ func explain(ctx context.Context, field string, err error) error {
 	_, network := errors.AsType[net.Error](err)
 	switch {
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
-		return errors.New("the application did not respond in time")
+		return errTimeout
 	case unknownCA:
 		return fmt.Errorf("%w: set key_lookup.ca_file to the application's CA certificate", err)
 	case plainText:

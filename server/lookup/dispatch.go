@@ -28,7 +28,7 @@ const (
 type lane struct {
 	inFlight  []*request
 	lastStart instant
-	latency   time.Duration // moving average of successful requests
+	patience  patience
 
 	retries  []*batch
 	retrying int  // jobs in retries
@@ -117,7 +117,7 @@ func (d *dispatcher) urgentDue(c *condition) instant {
 		}
 		// Requests are spread out, or a key would wait for a whole request to end before its own starts.
 		connections := min(maxUrgentInFlight, maxInFlight-len(d.background.inFlight))
-		gap = min(max(d.urgent.latency/time.Duration(connections), minGap), maxGap)
+		gap = min(max(d.urgent.patience.latency/time.Duration(connections), minGap), maxGap)
 	}
 	return d.earliest(&d.urgent, maxUrgentInFlight, max(gap, c.backoff()))
 }
@@ -176,7 +176,10 @@ func (d *dispatcher) start(l *lane, b *batch, now instant) {
 	if b == nil {
 		return
 	}
-	r := &request{batch: b, lane: l, hashes: d.hashesOf(b), asked: now}
+	r := &request{batch: b, lane: l, hashes: d.hashesOf(b), asked: now, timeout: requestTimeout}
+	if len(b.jobs) > 0 && !d.health.condition(now).down { // otherwise the application may have become slow
+		r.timeout = l.patience.timeout(b.failures, now)
+	}
 	l.inFlight, l.lastStart, d.nextSlot = append(l.inFlight, r), now, max(d.nextSlot, now)+minGap
 	d.health.sent(r)
 	d.tasks.Go(func() {
@@ -188,17 +191,13 @@ func (d *dispatcher) start(l *lane, b *batch, now instant) {
 func (d *dispatcher) finish(r *request) {
 	l, now := r.lane, d.now()
 	l.inFlight = slices.DeleteFunc(l.inFlight, func(other *request) bool { return other == r })
-	if r.err != nil {
+	if l.patience.ended(r.took, r.err, now); r.err != nil {
 		d.handleFailure(r, now)
 		return
 	}
 	if r.failures > 0 {
 		d.unreliableUntil = now + unreliableFor
 	}
-	if l.latency == 0 {
-		l.latency = r.took
-	}
-	l.latency += (r.took - l.latency) / 4
 	backedUp := d.firstDeadline() < now-time.Second || d.queue.waiting() > maxInFlight*d.limit.size
 	d.limit.succeeded(len(r.hashes), backedUp, now)
 }

@@ -46,6 +46,7 @@ type feed struct {
 	failures int     // since a cursor was last accepted
 	warned   bool    // of those failures
 	warnings throttle.Throttle
+	patience patience
 
 	mu       sync.Mutex // guards the rest
 	caughtUp instant
@@ -95,12 +96,7 @@ func (f *feed) run(ctx context.Context) {
 
 // poll reads and applies one page, and reports whether more seem to be waiting.
 func (f *feed) poll(ctx context.Context) (more bool, err error) {
-	w := f.worker
-	c, err := w.openClient()
-	if err != nil {
-		return false, err
-	}
-	p, err := c.changes(ctx, f.url, f.cursor, w.policy.Load())
+	p, err := f.fetch(ctx)
 	if f.cursor != "" && (errors.Is(err, errCursorExpired) || errors.Is(err, errTooLarge)) {
 		f.cursor = "" // this page will never arrive
 	}
@@ -110,7 +106,7 @@ func (f *feed) poll(ctx context.Context) (more bool, err error) {
 	if f.cursor == "" {
 		return false, f.begin(&p)
 	}
-	w.applyChanges(p.keys)
+	f.worker.applyChanges(p.keys)
 	if p.cursor == "" && len(p.keys) > 0 {
 		return false, errNoCursor
 	}
@@ -125,6 +121,19 @@ func (f *feed) poll(ctx context.Context) (more bool, err error) {
 	}
 	f.succeeded(!more)
 	return more, nil
+}
+
+func (f *feed) fetch(ctx context.Context) (page, error) {
+	w, began := f.worker, f.worker.now()
+	c, err := w.openClient()
+	if err != nil {
+		return page{}, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, f.patience.timeout(f.failures, began))
+	defer cancel()
+	p, err := c.changes(ctx, f.url, f.cursor, w.policy.Load())
+	f.patience.ended(w.now()-began, err, w.now())
+	return p, err
 }
 
 // begin takes the response to an empty cursor.
@@ -187,9 +196,7 @@ func (w *worker) recheckAnswersUntil(start instant) {
 func (w *worker) applyChanges(keys map[Hash]outcome) {
 	now := w.now()
 	for hash, o := range keys {
-		if o.invalid != nil {
-			w.health.foundInvalid(hash, o.invalid, now)
-		}
+		w.health.noteEntry(hash, o.invalid, now)
 		w.applyChange(hash, &o, now)
 	}
 }
@@ -206,6 +213,9 @@ func (w *worker) applyChange(hash Hash, o *outcome, now instant) {
 		}
 	}
 	switch {
+	case e == nil && o.invalid == nil && !o.record.exists(): // so that it isn't borrowed from a cache that is behind
+		*s.rejectSlot(&hash) = reject{idOf(&hash), now, noSuchKey}
+		return
 	case e == nil:
 		return
 	case o.invalid != nil: // it may name a tier that the next policy has

@@ -195,6 +195,49 @@ func TestABorrowedAnswerIsLookedUpAgain(t *testing.T) {
 	})
 }
 
+func TestADeletedKeyIsNotBorrowedBack(t *testing.T) {
+	inRig(t, 0, func(r *rig) {
+		r.join("a", memberOf("o", "pro"))
+		k, _ := r.Known(sha256.Sum256([]byte("a")))
+		cached := time.Now()
+		outdated := func() []lookup.KnownKey {
+			return []lookup.KnownKey{{Hash: k.Hash, Age: time.Since(cached), Answer: k.Answer}}
+		}
+		r.Close()
+		r.Cache = lookup.New(lookup.Config{
+			Log: r.log.Logger(0), Dial: r.network.Dial,
+			Fallback: func(context.Context, *policy.Policy, []lookup.Hash) []lookup.KnownKey { return outdated() },
+			Members: func(context.Context, *policy.Policy, []lookup.Hash) ([]lookup.KnownKey, bool) {
+				return outdated(), true
+			},
+		})
+		defer r.Close()
+		r.useFeed(tiers)
+		pass(time.Second)
+		r.app.Set("a", "")
+		pass(time.Minute) // the feed reports the deletion of a key that isn't cached
+		r.useFeed(tiers)
+		r.app.Override(lookuptest.Fail)
+		r.wantsPatiently("a", "no answer")
+		r.wantsOrganization("o", "unknown", true)
+	})
+}
+
+func TestTheNoteAboutAnInvalidEntryEndsWithItsFix(t *testing.T) {
+	inFeedRig(t, 0, func(r *rig) {
+		for _, step := range []struct {
+			entry string
+			notes int
+		}{{`{"tier": "gold"}`, 1}, {pro, 0}} {
+			r.app.Set("a", step.entry)
+			r.app.Set("b", free)
+			if pass(time.Second); len(r.Status().Notes()) != step.notes {
+				t.Errorf("after %s: %q", step.entry, r.Status().Notes())
+			}
+		}
+	})
+}
+
 func TestASignUpBeforeTheFirstCursorIsNotMissed(t *testing.T) {
 	for _, took := range []time.Duration{latency, 2 * time.Second} { // the lookup ends before or after the first poll
 		inRig(t, 0, func(r *rig) {
@@ -254,6 +297,7 @@ func TestABrokenFeedIsReportedAndTheTTLStillHolds(t *testing.T) {
 		"key_lookup.changes_url accepts POST": respond(http.StatusNotFound, "secret"),
 		"did not respond in time":             lookuptest.Hang,
 		"must be a JSON object":               respond(http.StatusOK, "<html>secret"),
+		`such as {"keys": {}, "cursor"`:       respond(http.StatusOK, `{"changes": {"secret": null}, "cursor": "1"}`),
 		"has no cursor":                       respond(http.StatusOK, `{"keys": {}}`),
 		"status 410":                          rejectsEveryCursor,
 	} {

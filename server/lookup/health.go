@@ -1,6 +1,7 @@
 package lookup
 
 import (
+	"cmp"
 	"encoding/hex"
 	"fmt"
 	"log/slog"
@@ -44,6 +45,7 @@ type health struct {
 	checkFailed               bool    // one of them was a request with only a known key
 	warned                    bool    // of them
 
+	invalidKey                        Hash // that status.InvalidEntry is about
 	invalidAt, unverifiedAt, missedAt instant
 	unknownShare                      float64 // moving average of the keys that callers waited for
 }
@@ -166,9 +168,17 @@ func (h *health) failed(r *request) {
 	}
 }
 
-func (h *health) foundInvalid(key Hash, err error, now instant) {
+// noteEntry notes what is wrong with a key's entry. If err is nil, it ends the report about that key.
+func (h *health) noteEntry(key Hash, err error, now instant) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if err == nil {
+		if key == h.invalidKey {
+			h.status.InvalidEntry = ""
+		}
+		return
+	}
+	h.invalidKey = key
 	digits := hex.EncodeToString(key[:8])
 	h.status.Invalid++
 	h.status.InvalidEntry, h.invalidAt = fmt.Sprintf("the key with hash %s: %v", digits, err), now
@@ -203,7 +213,7 @@ func (h *health) unverified(why string, now instant) {
 func (h *health) unverifiedAsInvalid(now instant) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.status.Unverified, h.unverifiedAt = "the application returns an invalid entry for "+h.status.InvalidEntry, now
+	h.status.Unverified, h.unverifiedAt = "the application returns an invalid entry for "+cmp.Or(h.status.InvalidEntry, "a key"), now
 }
 
 func (h *health) snapshot(now instant, ttl time.Duration) *Status {
@@ -214,7 +224,7 @@ func (h *health) snapshot(now instant, ttl time.Duration) *Status {
 		s.FailingFor = now - h.failingSince
 	}
 	switch c, missed := h.conditionLocked(now), h.missedAt > since; {
-	case !c.seemsDown && !missed: // a single failure, whose retry is on its way
+	case !c.down && !missed: // retries are on their way, and no caller has noticed
 		s.Failure = ""
 	case missed && h.failures == 0 && now >= c.hangsAt:
 		s.Failure, s.FailingFor = "the application is not responding", now-since

@@ -221,13 +221,13 @@ func (w *worker) keepCopy(k *KnownKey, r record, asked instant) {
 	s, now := w.table.lock(&k.Hash), w.now()
 	defer s.mu.Unlock()
 	e, taken := s.find(&k.Hash)
-	if rejected := s.rejection(&k.Hash, now); taken || rejected != nil && rejected.why == noSuchKey || e != nil && e.record.exists() && e.asked >= asked {
-		return
-	}
 	if e == nil {
 		e = &entry{hash: k.Hash, identity: k.Key.ID, partition: k.Key.Partition, used: now}
-		s.entries[slotOf(&k.Hash)] = e
 	}
+	if taken || !s.isNews(e, asked) {
+		return
+	}
+	s.entries[slotOf(&k.Hash)] = e
 	w.table.setLocked(s, e, r, asked)
 	e.doubtful = w.feed.Load() != nil
 }

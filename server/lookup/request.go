@@ -1,6 +1,7 @@
 package lookup
 
 import (
+	"context"
 	"fmt"
 	"sync"
 	"time"
@@ -9,9 +10,10 @@ import (
 // A request is one call of the application's lookup endpoint.
 type request struct {
 	*batch
-	lane   *lane
-	hashes []Hash // those of the jobs, and perhaps one more: see hashesOf
-	asked  instant
+	lane    *lane
+	hashes  []Hash // those of the jobs, and perhaps one more: see hashesOf
+	asked   instant
+	timeout time.Duration
 
 	took time.Duration
 	err  error
@@ -33,7 +35,7 @@ func (w *worker) send(r *request) {
 	resp := responses.Get().(*response)
 	defer responses.Put(resp)
 	defer clear(resp.outcomes)
-	err := w.fetch(r.hashes, resp)
+	err := w.fetch(r, resp)
 	r.took, r.err = w.now()-r.asked, err
 	switch {
 	case w.ctx.Err() != nil:
@@ -47,12 +49,14 @@ func (w *worker) send(r *request) {
 	}
 }
 
-func (w *worker) fetch(hashes []Hash, resp *response) error {
+func (w *worker) fetch(r *request, resp *response) error {
 	c, err := w.openClient()
 	if err != nil {
 		return err
 	}
-	if resp.body, err = c.lookUp(w.ctx, hashes, resp.body); err != nil {
+	ctx, cancel := context.WithTimeout(w.ctx, r.timeout)
+	defer cancel()
+	if resp.body, err = c.lookUp(ctx, r.hashes, resp.body); err != nil {
 		return err
 	}
 	return decodeKeys(resp.body, w.policy.Load(), resp.outcomes)
@@ -85,9 +89,7 @@ func tallyOf(jobs []*job, outcomes map[Hash]outcome) tally {
 // invalid, the key is rejected for the reason ifInvalid.
 func (w *worker) complete(j *job, o outcome, asked instant, ifInvalid rejectReason) {
 	e, now := j.entry, w.now()
-	if o.invalid != nil {
-		w.health.foundInvalid(e.hash, o.invalid, now)
-	}
+	w.health.noteEntry(e.hash, o.invalid, now)
 	s := w.table.lock(&e.hash)
 	defer s.mu.Unlock()
 	switch {
@@ -100,7 +102,7 @@ func (w *worker) complete(j *job, o outcome, asked instant, ifInvalid rejectReas
 	default:
 		w.rejectLocked(s, e, noSuchKey, now)
 		if asked <= instant(w.feedStart.Load()) { // the feed wouldn't report a sign-up right after it
-			s.forgetRejection(&e.hash)
+			s.rejectSlot(&e.hash).until = now
 		}
 	}
 	if j.awaited {

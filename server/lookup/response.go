@@ -30,7 +30,7 @@ type outcome struct {
 
 // decodeKeys reads the response to a lookup, and adds its entries to outcomes.
 func decodeKeys(body []byte, p *policy.Policy, outcomes map[Hash]outcome) error {
-	keys, _ := splitResponse(body)
+	keys, _, _ := splitResponse(body)
 	if keys == "" {
 		return errNoKeys // taking it for "no such keys" would lock out every customer
 	}
@@ -39,7 +39,7 @@ func decodeKeys(body []byte, p *policy.Policy, outcomes map[Hash]outcome) error 
 
 // decodeReports is decodeKeys for operators. It returns a report for each of the hashes.
 func decodeReports(body []byte, p *policy.Policy, hashes []Hash) ([]Report, error) {
-	keys, _ := splitResponse(body)
+	keys, _, _ := splitResponse(body)
 	if keys == "" {
 		return nil, errNoKeys
 	}
@@ -69,10 +69,10 @@ type page struct {
 // decodePage reads a response of the feed. Unlike a lookup's response it may leave out empty keys,
 // because that locks nobody out.
 func decodePage(body []byte, p *policy.Policy) (page, error) {
-	keys, cursor := splitResponse(body)
+	keys, cursor, hasOtherData := splitResponse(body)
 	text := cursor.text()
 	switch {
-	case keys == "" && cursor == "":
+	case keys == "" && (cursor == "" || hasOtherData): // the changes may be under another name
 		return page{}, errNoPage
 	case text == "" && !cursor.isEmpty():
 		return page{}, errCursorType
@@ -87,16 +87,19 @@ func decodePage(body []byte, p *policy.Policy) (page, error) {
 }
 
 // splitResponse returns the fields of a response. Both are missing if it is not a JSON object.
-func splitResponse(body []byte) (keys, cursor value) {
+// hasOtherData says that another field is an object or an array with content.
+func splitResponse(body []byte) (keys, cursor value, hasOtherData bool) {
 	for name, v := range parseJSON(bytes.TrimPrefix(body, []byte("\ufeff"))).members() {
 		switch name {
 		case "keys":
 			keys = v
 		case "cursor":
 			cursor = v
+		default:
+			hasOtherData = hasOtherData || (v[0] == '{' || v[0] == '[') && !v.isEmptyCollection()
 		}
 	}
-	return keys, cursor
+	return keys, cursor, hasOtherData
 }
 
 func decodeEntries(keys value, p *policy.Policy, outcomes map[Hash]outcome) error {

@@ -9,7 +9,7 @@ import (
 
 // A request can fail for several reasons, and the steps after a failure tell them apart:
 //
-//   - One of the application's servers is broken. The batch is sent again at once.
+//   - One of the application's servers is broken. The batch is sent again at once. See also patience.
 //   - The application fails if it finds no row. A retry also has a key that is known to exist.
 //   - The request is too large, or the application can't serialize one row. The batch is split in
 //     halves until they succeed, or until one key is left and counts as invalid. See batchLimit.
@@ -107,7 +107,7 @@ func (d *dispatcher) handleFailure(r *request, now instant) {
 		b.failures += splitAfter - 1
 	}
 	n, tries := len(b.jobs), splitAfter
-	if now < d.unreliableUntil {
+	if now < max(d.unreliableUntil, r.lane.patience.impatientUntil) {
 		tries = splitAfterIfUnreliable
 	}
 	d.limit.failed(len(r.hashes), b.failures >= tries)

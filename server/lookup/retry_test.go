@@ -2,6 +2,7 @@ package lookup_test
 
 import (
 	"fmt"
+	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -46,6 +47,76 @@ func TestBrokenServersBehindARoundRobinBalancer(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAServerThatHangsBehindARoundRobinBalancer(t *testing.T) {
+	for _, withFeed := range []bool{false, true} {
+		inRig(t, 0, func(r *rig) {
+			var turn atomic.Int64
+			r.serve(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+				if turn.Add(1)%2 == 0 {
+					_, _ = io.Copy(io.Discard, req.Body)
+					lookuptest.Hang(w, req)
+				} else {
+					r.app.ServeHTTP(w, req)
+				}
+			}))
+			within := ttl + 2*time.Second
+			if withFeed {
+				r.useFeed(tiers)
+				within = 2 * time.Second
+			}
+			r.app.SetLatency(5 * time.Millisecond)
+			const keys, learning = 1000, 150 // the first requests have to time out
+			for i := range keys {
+				r.app.Set(fmt.Sprint(i), pro)
+				if got, waited := r.ask(fmt.Sprint(i), time.Second); got != "pro" && i >= learning {
+					t.Fatalf("key %d got %q after %v: %+v", i, got, waited, r.Status())
+				}
+				pass(100 * time.Millisecond)
+			}
+			for i := range 50 {
+				r.app.Set(fmt.Sprint(i), revoked)
+			}
+			pass(within)
+			r.wantsAll(50, "revoked")
+			if s := r.Status(); s.Invalid > 0 {
+				t.Errorf("%+v", s)
+			}
+		})
+	}
+}
+
+func TestSlowRequestsAreNotRepeatedAfterALongHang(t *testing.T) {
+	inRig(t, 0, func(r *rig) {
+		r.app.Override(lookuptest.Hang)
+		r.get("first")
+		pass(time.Minute)
+		r.app.Override(nil)
+		pass(6 * time.Second)
+		r.wants("second", "unknown", true)
+		r.app.SetLatency(9 * latency)
+		r.wantsPatiently("third", "unknown")
+	})
+}
+
+func TestASlowApplicationIsNotCutOffAfterAHang(t *testing.T) {
+	inRig(t, 0, func(r *rig) {
+		r.app.SetLatency(time.Millisecond)
+		r.app.Override(lookuptest.Hang)
+		r.get("first")
+		pass(time.Second)
+		r.app.Override(nil)
+		pass(5 * time.Second)
+		r.wants("second", "unknown", true)
+		r.app.SetLatency(2 * time.Second)
+		r.app.Set("a", pro)
+		for range 10 {
+			r.get("a")
+			pass(500 * time.Millisecond)
+		}
+		r.wants("a", "pro", false)
+	})
 }
 
 func TestRandomFailuresNeitherShrinkRequestsNorDelayChanges(t *testing.T) {

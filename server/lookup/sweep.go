@@ -50,7 +50,7 @@ func (s *sweep) step(now instant) {
 	}
 	if s.worker.wantRecheck.Swap(false) {
 		s.unchecked = shards
-		s.worker.table.forgetRejections()
+		s.worker.table.expireRejections(now)
 	}
 	if s.mayRecheck() {
 		s.unchecked--

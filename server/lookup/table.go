@@ -120,6 +120,16 @@ func (s *shard) isSuspect(hash *Hash) bool {
 	return r.why == breaksRequests && r.id == idOf(hash)
 }
 
+// isNews reports whether another cache's answer, which was asked for at asked, is newer than what s knows
+// about e. That includes a deletion, until a flood of unknown keys makes s forget it.
+func (s *shard) isNews(e *entry, asked instant) bool {
+	if e.record.exists() {
+		return asked > e.asked
+	}
+	r := s.rejectSlot(&e.hash)
+	return r.why != noSuchKey || r.id != idOf(&e.hash) || asked >= r.until
+}
+
 func (s *shard) forgetRejection(hash *Hash) {
 	if r := s.rejectSlot(hash); r.id == idOf(hash) {
 		*r = reject{}
@@ -200,11 +210,14 @@ func (t *table) removeLocked(s *shard, e *entry) {
 	delete(s.entries, slotOf(&e.hash))
 }
 
-func (t *table) forgetRejections() {
+// expireRejections lets every rejected key be looked up again.
+func (t *table) expireRejections(now instant) {
 	for i := range t.shards {
 		s := &t.shards[i]
 		s.mu.Lock()
-		clear(s.rejects[:])
+		for j := range s.rejects {
+			s.rejects[j].until = min(s.rejects[j].until, now)
+		}
 		s.mu.Unlock()
 	}
 }
