@@ -22,7 +22,7 @@ database, token_file, port = sys.argv[1:]
 
 
 def lookup(db: sqlite3.Connection, hashes: list[str]) -> str:
-    return db.execute(LOOKUP, [json.dumps(hashes)]).fetchone()[0]
+    return str(db.execute(LOOKUP, [json.dumps(hashes)]).fetchone()[0])
 
 
 def changes(db: sqlite3.Connection, since: str) -> tuple[int, str]:
