@@ -28,7 +28,7 @@ const (
 type lane struct {
 	inFlight  []*request
 	lastStart instant
-	patience  patience
+	latency   latency
 
 	retries  []*batch
 	retrying int  // jobs in retries
@@ -42,6 +42,7 @@ type dispatcher struct {
 	background lane // for refreshes, and for checking whether the application is back
 	sweep      sweep
 	limit      batchLimit
+	patience   patience
 	nextSlot   instant // when the next request could start if all were minGap apart
 	lastFailed Hash    // a key of the last request that failed
 	finished   chan *request
@@ -117,7 +118,7 @@ func (d *dispatcher) urgentDue(c *condition) instant {
 		}
 		// Requests are spread out, or a key would wait for a whole request to end before its own starts.
 		connections := min(maxUrgentInFlight, maxInFlight-len(d.background.inFlight))
-		gap = min(max(d.urgent.patience.latency/time.Duration(connections), minGap), maxGap)
+		gap = min(max(time.Duration(d.urgent.latency)/time.Duration(connections), minGap), maxGap)
 	}
 	return d.earliest(&d.urgent, maxUrgentInFlight, max(gap, c.backoff()))
 }
@@ -176,10 +177,8 @@ func (d *dispatcher) start(l *lane, b *batch, now instant) {
 	if b == nil {
 		return
 	}
-	r := &request{batch: b, lane: l, hashes: d.hashesOf(b), asked: now, timeout: requestTimeout}
-	if len(b.jobs) > 0 && !d.health.condition(now).down { // otherwise the application may have become slow
-		r.timeout = l.patience.timeout(b.failures, now)
-	}
+	timeout := d.patience.timeout(l.latency, max(b.failures, d.health.condition(now).failures), now)
+	r := &request{batch: b, lane: l, hashes: d.hashesOf(b), asked: now, timeout: timeout}
 	l.inFlight, l.lastStart, d.nextSlot = append(l.inFlight, r), now, max(d.nextSlot, now)+minGap
 	d.health.sent(r)
 	d.tasks.Go(func() {
@@ -191,10 +190,11 @@ func (d *dispatcher) start(l *lane, b *batch, now instant) {
 func (d *dispatcher) finish(r *request) {
 	l, now := r.lane, d.now()
 	l.inFlight = slices.DeleteFunc(l.inFlight, func(other *request) bool { return other == r })
-	if l.patience.ended(r.took, r.err, now); r.err != nil {
+	if d.patience.ended(r.took, r.err, now); r.err != nil {
 		d.handleFailure(r, now)
 		return
 	}
+	l.latency.add(r.took)
 	if r.failures > 0 {
 		d.unreliableUntil = now + unreliableFor
 	}

@@ -47,6 +47,7 @@ type feed struct {
 	warned   bool    // of those failures
 	warnings throttle.Throttle
 	patience patience
+	latency  latency
 
 	mu       sync.Mutex // guards the rest
 	caughtUp instant
@@ -129,10 +130,13 @@ func (f *feed) fetch(ctx context.Context) (page, error) {
 	if err != nil {
 		return page{}, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, f.patience.timeout(f.failures, began))
+	ctx, cancel := context.WithTimeout(ctx, f.patience.timeout(f.latency, f.failures, began))
 	defer cancel()
 	p, err := c.changes(ctx, f.url, f.cursor, w.policy.Load())
-	f.patience.ended(w.now()-began, err, w.now())
+	now := w.now()
+	if f.patience.ended(now-began, err, now); err == nil {
+		f.latency.add(now - began)
+	}
 	return p, err
 }
 

@@ -273,6 +273,17 @@ func TestABacklogIsReadPageAfterPage(t *testing.T) {
 	})
 }
 
+func TestOnlyTheFirstPollThatHangsTakesLong(t *testing.T) {
+	inFeedRig(t, 0, func(r *rig) {
+		r.app.OverrideFeed(lookuptest.Hang)
+		pass(6 * time.Second)
+		r.app.OverrideFeed(nil)
+		r.app.Set("a", pro)
+		pass(time.Second)
+		r.wants("a", "pro", false)
+	})
+}
+
 func TestABusyFeedIsNotPolledWithoutAPause(t *testing.T) {
 	inFeedRig(t, 0, func(r *rig) {
 		before := r.app.Polls()

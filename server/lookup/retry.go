@@ -107,7 +107,7 @@ func (d *dispatcher) handleFailure(r *request, now instant) {
 		b.failures += splitAfter - 1
 	}
 	n, tries := len(b.jobs), splitAfter
-	if now < max(d.unreliableUntil, r.lane.patience.impatientUntil) {
+	if now < d.unreliableUntil || d.patience.isImpatient(now) {
 		tries = splitAfterIfUnreliable
 	}
 	d.limit.failed(len(r.hashes), b.failures >= tries)
