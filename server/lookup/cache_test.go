@@ -121,7 +121,10 @@ func TestAnswersOutlastAnOutage(t *testing.T) {
 				r.app.Override(outage)
 				r.wants("new", "no answer", true)
 				r.wants("random", "no answer", true)
-				r.wantsPatiently("idle", "pro") // before a request has timed out
+				if name == "hangs" { // before a request has timed out
+					pass(400 * time.Millisecond)
+				}
+				r.wants("idle", "pro", true)
 				for range 60 {
 					pass(5 * time.Second)
 					r.wants("busy", "pro", false)
@@ -275,11 +278,15 @@ func TestAnOverloadKeepsKnownKeysFresh(t *testing.T) {
 		r.use(tiers, "ttl: 1s")
 		r.app.Set("a", pro)
 		r.wants("a", "pro", true)
+		for r.app.Asked("a") < 2 {
+			pass(time.Millisecond)
+		}
+		pass(840 * time.Millisecond) // the next refresh is due in 100 ms
 		r.app.Set("a", free)
 		for i := range 60_000 {
 			r.get(fmt.Sprint("random-", i))
 		}
-		pass(time.Second + latency)
+		pass(3 * latency)
 		r.wants("a", "free", false)
 		if s := r.Status(); s.Dropped < 9000 || s.Keys != 1 || s.Unknown > 40_000 { // the flood is still queued
 			t.Errorf("%+v", s)
