@@ -95,7 +95,7 @@ func (t *Tier) prepareRenewals() {
 		t.anyCalendar, monthly = t.anyCalendar || m.hasCalendar, monthly || m.counts(months)
 	}
 	if monthly {
-		t.renewals = new(renewals)
+		t.renewals, t.quotas = new(renewals), &quotaVariants{plain: t}
 		t.renewals[0].Store(t)
 	}
 }

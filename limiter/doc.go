@@ -99,6 +99,7 @@
 //	meter, meterlease          further counts of a key, and what leases take of them
 //	reserved                   how much of a meter may come back
 //	calendar, calendartier     dates, days and months; tiers that renew on another day
+//	quota                      tiers with one customer's monthly limits
 //	calendarcount              which period a key is in, and how its windows are decided
 //	calendarrecord             how the counts of periods are stored
 //	calendarlease              how leases settle in their periods

@@ -89,6 +89,8 @@ type Tier struct {
 	calendarTick [calendarUnits]int64 // ms: the quantum of the windows with each unit; 0: there is none
 	sliding      *Tier                // for checkCalendarFast: the sliding window alone; nil for other tiers
 	renewals     *renewals            // nil: neither the tier nor a meter has a CalendarMonth
+	quota        Quota                // see WithQuota
+	quotas       *quotaVariants       // shared by all variants of the tier; nil if renewals is
 }
 
 // A window is a Window in the units that decisions are made in.

@@ -1,0 +1,141 @@
+package limiter
+
+import (
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+// QuotaRequests is the name by which a [Quota] refers to the tier's own windows, rather than to a meter.
+const QuotaRequests = "requests"
+
+// A Quota has monthly limits that replace those of a tier for one customer. The zero value replaces
+// nothing. Quotas can be compared with ==.
+type Quota struct {
+	text string // see String
+}
+
+// NewQuota returns the quota with these limits. The keys are QuotaRequests and the names of meters.
+// The error names the limit that is invalid. The result shares no memory with the names.
+func NewQuota(limits map[string]uint32) (Quota, error) {
+	if len(limits) > MaxTierMeters+1 {
+		return Quota{}, fmt.Errorf("has %d limits, must have at most %d", len(limits), MaxTierMeters+1)
+	}
+	var text []byte
+	for _, name := range slices.Sorted(maps.Keys(limits)) {
+		if name == "" || len(name) > MaxTierName || strings.ContainsAny(name, ",=") {
+			return Quota{}, fmt.Errorf("each name must be %s or the name of a meter", QuotaRequests)
+		}
+		if limit := limits[name]; limit < 1 || limit > MaxLimit {
+			return Quota{}, fmt.Errorf("a limit is %d, must be from 1 to %d", limit, MaxLimit)
+		}
+		text = fmt.Appendf(text, ",%s=%d", name, limits[name])
+	}
+	return Quota{strings.TrimPrefix(string(text), ",")}, nil
+}
+
+// String returns the limits sorted by name, as in "requests=150000,tokens=9000000".
+func (q Quota) String() string { return q.text }
+
+// All yields the names and their limits, sorted by name.
+func (q Quota) All() iter.Seq2[string, uint32] {
+	return func(yield func(string, uint32) bool) {
+		for rest := q.text; rest != ""; {
+			var pair string
+			pair, rest, _ = strings.Cut(rest, ",")
+			name, digits, _ := strings.Cut(pair, "=")
+			limit, _ := strconv.ParseUint(digits, 10, 32) // NewQuota wrote them
+			if !yield(name, uint32(limit)) {
+				return
+			}
+		}
+	}
+}
+
+// Quota returns the argument of [Tier.WithQuota] that made t or the tier whose meter t is, or zero.
+func (t *Tier) Quota() Quota { return t.quota }
+
+// HasWindow reports whether the tier's own windows (name is QuotaRequests), or those of the meter
+// with that name, include the calendar window per.
+func (t *Tier) HasWindow(name string, per time.Duration) bool {
+	if name != QuotaRequests {
+		t = t.Meter(name)
+	}
+	return t != nil && slices.ContainsFunc(t.spec.Windows, func(w Window) bool { return w.Per == per })
+}
+
+// WithQuota returns the tier with the limits of q in its CalendarMonth windows, in place of any
+// earlier quota. It ignores limits without such a window, which [Tier.HasWindow] finds. t must not be
+// a meter.
+//
+// The result has the same Name and Ref, so whoever sends the Ref to another node must also send the
+// quota. WithQuota allocates nothing for a quota that was used recently.
+func (t *Tier) WithQuota(q Quota) *Tier {
+	if q == t.quota || t.renewals == nil {
+		return t
+	}
+	plain := t.quotas.plain
+	if q == (Quota{}) {
+		return plain.RenewingOn(int(t.renewsOn))
+	}
+	slot := plain.quotas.slot(q)
+	variant := slot.Load()
+	if variant == nil || variant.quota != q {
+		variant = plain.newWithQuota(q)
+		slot.Store(variant)
+	}
+	return variant.RenewingOn(int(t.renewsOn))
+}
+
+// newWithQuota returns a new tier like t, which NewTier has made, with the limits of q.
+func (t *Tier) newWithQuota(q Quota) *Tier {
+	limits := maps.Collect(q.All())
+	spec := t.spec
+	spec.Windows = withMonthlyLimit(spec.Windows, limits[QuotaRequests])
+	for _, m := range t.meters {
+		spec.Meters = append(spec.Meters, MeterSpec{m.meter, withMonthlyLimit(m.spec.Windows, limits[m.meter])})
+	}
+	variant, _ := NewTier(spec) // t is valid, and so are the limits
+	variant.quota, variant.quotas = q, t.quotas
+	for _, m := range variant.meters {
+		m.quota = q
+	}
+	return variant
+}
+
+// withMonthlyLimit returns a copy of windows in which each CalendarMonth has the limit, unless that is 0.
+func withMonthlyLimit(windows []Window, limit uint32) []Window {
+	windows = slices.Clone(windows)
+	for i := range windows {
+		if windows[i].Per == CalendarMonth && limit > 0 {
+			windows[i].Limit = limit
+		}
+	}
+	return windows
+}
+
+// quotaVariants caches the variants of one tier for the quotas that were used recently. Two quotas
+// may share a slot, which only costs the time to build a tier again.
+type quotaVariants struct {
+	plain *Tier                      // without a quota, renewing on the 1st
+	slots atomic.Pointer[quotaSlots] // nil until a quota is used
+}
+
+type quotaSlots [4093]atomic.Pointer[Tier]
+
+func (v *quotaVariants) slot(q Quota) *atomic.Pointer[Tier] {
+	if v.slots.Load() == nil {
+		v.slots.CompareAndSwap(nil, new(quotaSlots))
+	}
+	var hash uint32
+	for _, c := range []byte(q.text) {
+		hash = hash*31 + uint32(c)
+	}
+	slots := v.slots.Load()
+	return &slots[hash%uint32(len(slots))]
+}
