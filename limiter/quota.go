@@ -39,6 +39,24 @@ func NewQuota(limits map[string]uint32) (Quota, error) {
 	return Quota{strings.TrimPrefix(string(text), ",")}, nil
 }
 
+// ParseQuota is the inverse of [Quota.String], and returns false for any other text. It allocates
+// nothing, so the result shares the memory of text.
+func ParseQuota(text string) (Quota, bool) {
+	if text == "" {
+		return Quota{}, true
+	}
+	previous, count := "", 0
+	for pair := range strings.SplitSeq(text, ",") {
+		name, digits, _ := strings.Cut(pair, "=")
+		limit, err := strconv.ParseUint(digits, 10, 32)
+		if count++; err != nil || digits[0] == '0' || limit > MaxLimit || name <= previous || len(name) > MaxTierName || count > MaxTierMeters+1 {
+			return Quota{}, false
+		}
+		previous = name
+	}
+	return Quota{text}, true
+}
+
 // String returns the limits sorted by name, as in "requests=150000,tokens=9000000".
 func (q Quota) String() string { return q.text }
 
@@ -94,6 +112,7 @@ func (t *Tier) WithQuota(q Quota) *Tier {
 
 // newWithQuota returns a new tier like t, which NewTier has made, with the limits of q.
 func (t *Tier) newWithQuota(q Quota) *Tier {
+	q.text = strings.Clone(q.text) // it may be part of a message
 	limits := maps.Collect(q.All())
 	spec := t.spec
 	spec.Windows = withMonthlyLimit(spec.Windows, limits[QuotaRequests])

@@ -19,7 +19,7 @@ type Answer struct {
 	Answered bool
 	// Status takes the organization's into account. It is Unknown if there is no such key.
 	Status       policy.Status
-	Tier         *limiter.Tier // may be nil unless the key is Active
+	Tier         *limiter.Tier // with its quota; may be nil unless the key is Active
 	Name         string
 	Organization policy.Organization // its Name is empty if the key has none
 	// OrganizationOnly says that the key has no limits of its own. Its requests count only for the
@@ -30,13 +30,15 @@ type Answer struct {
 // unknownKey is the answer about a key that the application doesn't have.
 var unknownKey = Answer{Answered: true, Status: policy.Unknown}
 
-// The texts of a record. A tier is a tier's name, or limits.
+// The texts of a record. A tier is a tier's name, or limits. A quota is a limiter.Quota's String.
 const (
 	tierText = iota
 	nameText
 	organizationText
 	organizationTierText
 	organizationNameText
+	quotaText
+	organizationQuotaText
 	texts
 )
 
@@ -44,15 +46,15 @@ const (
 // them, so it stays right when the policy changes. Its texts share one string to save memory.
 type record struct {
 	packed                         string
-	ends                           [texts]uint16
-	status, organizationStatus     policy.Status // status is Unknown in the zero record
-	renewsOn, organizationRenewsOn uint8         // 0: the entry doesn't say
+	ends                           [texts - 1]uint16 // the last text ends with packed
+	status, organizationStatus     policy.Status     // status is Unknown in the zero record
+	renewsOn, organizationRenewsOn uint8             // 0: the entry doesn't say
 }
 
 func newRecord(all [texts]string, status, organizationStatus policy.Status) record {
 	r := record{packed: strings.Join(all[:], ""), status: status, organizationStatus: organizationStatus}
 	end := 0
-	for i, text := range all {
+	for i, text := range all[:len(r.ends)] {
 		end += len(text)
 		r.ends[i] = uint16(end)
 	}
@@ -62,16 +64,20 @@ func newRecord(all [texts]string, status, organizationStatus policy.Status) reco
 func (r *record) exists() bool { return r.status != policy.Unknown }
 
 func (r *record) text(i int) string {
-	if i == 0 {
+	switch i {
+	case 0:
 		return r.packed[:r.ends[0]]
+	case len(r.ends):
+		return r.packed[r.ends[i-1]:]
 	}
 	return r.packed[r.ends[i-1]:r.ends[i]]
 }
 
 // describedOrganization returns the ID of the key's organization if the record has all that a call
 // about the organization needs, and otherwise "". The entry of a revoked key may leave out the tier.
+// That of an active key has none only if the policy lists the organization.
 func (r *record) describedOrganization() string {
-	if r.text(organizationTierText) == "" && r.organizationStatus == policy.Active {
+	if r.text(organizationTierText) == "" && r.organizationStatus == policy.Active && r.status != policy.Active {
 		return ""
 	}
 	return r.text(organizationText)
@@ -83,12 +89,17 @@ func (r *record) describedOrganization() string {
 func (r *record) resolve(p *policy.Policy) (Answer, error) {
 	a := Answer{Answered: true, Status: r.status, Name: r.text(nameText)}
 	var err, organizationErr error
-	a.Tier, err = tierOf(p, r.text(tierText), r.renewsOn)
+	if a.Tier, err = tierOf(p, r.text(tierText), r.renewsOn); err == nil {
+		a.Tier, err = withQuota(a.Tier, r.text(quotaText))
+	}
 	if r.text(organizationText) != "" {
 		a.Organization, organizationErr = r.organization(p)
 		a.Status = a.Status.Within(a.Organization.Status)
 		if tier := r.text(tierText); tier == "" || tier == policy.OrganizationTier {
 			a.Tier, a.OrganizationOnly, err = a.Organization.Tier, true, nil
+			if r.text(quotaText) != "" {
+				err = errQuotaOnMember
+			}
 		}
 	}
 	switch {
@@ -102,15 +113,18 @@ func (r *record) resolve(p *policy.Policy) (Answer, error) {
 }
 
 // organization returns the key's organization, also with an error. If the policy lists it, the
-// policy's tier, name and renewal day win, but both sides can suspend it.
+// policy's tier, name and renewal day win, but both sides can suspend it, and the record's quota applies.
 func (r *record) organization(p *policy.Policy) (o policy.Organization, err error) {
 	if listed, ok := p.Organization(r.text(organizationText)); ok {
 		o = *listed
 		o.Status = o.Status.Within(r.organizationStatus)
-		return o, nil
+	} else {
+		o = policy.Organization{Name: r.text(organizationText), DisplayName: r.text(organizationNameText), Status: r.organizationStatus}
+		o.Tier, err = tierOf(p, r.text(organizationTierText), r.organizationRenewsOn)
 	}
-	o = policy.Organization{Name: r.text(organizationText), DisplayName: r.text(organizationNameText), Status: r.organizationStatus}
-	o.Tier, err = tierOf(p, r.text(organizationTierText), r.organizationRenewsOn)
+	if err == nil {
+		o.Tier, err = withQuota(o.Tier, r.text(organizationQuotaText))
+	}
 	return o, err
 }
 

@@ -108,6 +108,12 @@ func recordOf(p *policy.Policy, a *Answer) (record, bool) {
 		}
 		return policy.NameWithRenewalDay(t)
 	}
+	quota := func(t *limiter.Tier) string {
+		if t == nil {
+			return ""
+		}
+		return t.Quota().String()
+	}
 	o, own := &a.Organization, a.Tier
 	if a.OrganizationOnly {
 		own = nil
@@ -117,6 +123,7 @@ func recordOf(p *policy.Policy, a *Answer) (record, bool) {
 	r := newRecord([texts]string{
 		tierText: name(own), nameText: a.Name,
 		organizationText: o.Name, organizationTierText: name(o.Tier), organizationNameText: o.DisplayName,
+		quotaText: quota(own), organizationQuotaText: quota(o.Tier),
 	}, a.Status, o.Status)
 	_, err := r.resolve(p)
 	return r, err == nil && r.exists()

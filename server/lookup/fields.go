@@ -31,6 +31,7 @@ func decodeEntry(entry value, key Hash, p *policy.Policy) (record, error) {
 	own.requireObject()
 	status, organizationStatus := own.readStatus(), policy.Active
 	all[tierText], all[nameText] = own.readTier(), own.readName(key)
+	all[quotaText] = own.readQuota().String()
 	renewsOn, organizationRenewsOn := own.readRenewalDay(), uint8(0)
 	shared := readFields(own.organization, organizationPath)
 	if !shared.isNoOrganization(p) {
@@ -38,13 +39,14 @@ func decodeEntry(entry value, key Hash, p *policy.Policy) (record, error) {
 		organizationStatus, organizationRenewsOn = shared.readStatus(), shared.readRenewalDay()
 		all[organizationText] = shared.readID(key)
 		all[organizationTierText], all[organizationNameText] = shared.readTier(), shared.readName(key)
+		all[organizationQuotaText] = shared.readQuota().String()
 	}
 	status = status.Within(organizationStatus)
 	if status == policy.Active {
 		if err := cmp.Or(own.err, shared.err); err != nil {
 			return record{}, err
 		}
-	} else if _, err := tierOf(p, strings.Clone(all[organizationTierText]), 0); err != nil || shared.err != nil { // p may keep the text
+	} else if shared.err != nil || !hasValidOrganizationTier(p, all) {
 		all[organizationTierText] = "" // so that calls about the organization don't rely on this entry
 	}
 	r := newRecord(all, status, organizationStatus)
@@ -55,6 +57,18 @@ func decodeEntry(entry value, key Hash, p *policy.Policy) (record, error) {
 	return r, nil
 }
 
+// hasValidOrganizationTier reports whether the organization's tier and quota are valid under p.
+func hasValidOrganizationTier(p *policy.Policy, all [texts]string) bool {
+	tier, err := tierOf(p, strings.Clone(all[organizationTierText]), 0) // p may keep the text
+	if listed, ok := p.Organization(all[organizationText]); ok {
+		tier = listed.Tier
+	}
+	if err == nil {
+		_, err = withQuota(tier, all[organizationQuotaText])
+	}
+	return err == nil
+}
+
 // What precedes the name of a field in an error.
 const (
 	keyPath          = ""
@@ -63,7 +77,7 @@ const (
 
 // A fields is a key's entry or its organization. Its read methods keep the first problem in err.
 type fields struct {
-	status, tier, limits, name, renewsOn, id, organization value
+	status, tier, limits, name, renewsOn, quota, id, organization value
 
 	object value
 	path   string
@@ -91,6 +105,8 @@ func (f *fields) set(name string, v value) bool {
 		f.name = v
 	case name == "renews_on":
 		f.renewsOn = v
+	case name == "quota":
+		f.quota = v
 	case name == "id" && f.path == organizationPath:
 		f.id = v
 	case name == "organization" && f.path == keyPath:
@@ -141,9 +157,11 @@ func (f *fields) readText(name string, v value) string {
 	return text
 }
 
-// readStatus accepts fewer empty values than the other fields, because false or 0 may mean "not active".
+// hasStatus accepts fewer empty values than the other fields, because false or 0 may mean "not active".
+func (f *fields) hasStatus() bool { return !f.status.isNull() && f.status != `""` }
+
 func (f *fields) readStatus() policy.Status {
-	if f.status.isNull() || f.status == `""` {
+	if !f.hasStatus() {
 		return policy.Active
 	}
 	text := f.status.text()

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"math"
 	"strings"
 	"testing"
 
@@ -15,6 +16,7 @@ import (
 func FuzzEntry(f *testing.F) {
 	p := decodingPolicy(f, "")
 	f.Add(`{"tier": "pro", "name": "A\u0000", "organization": {"id": 1, "limits": "=5/1m;2;tokens=9/1h"}}`)
+	f.Add(`{"tier": "pro", "quota": {"requests": 1.5e5, "tokens": null}, "organization": {"id": 1, "tier": "pro", "quota": {"requests": "7"}}}`)
 	f.Add(`{"status": "revoked", "tier": "` + strings.Repeat("x", 70_000) + `"}`)
 	f.Add(`{"tier": "pro", "limits": [], "renews_on": 0, "organization": {"id": 0, "name": false}}`)
 	f.Fuzz(func(t *testing.T, entry string) {
@@ -25,7 +27,7 @@ func FuzzEntry(f *testing.F) {
 		a, resolveErr := r.resolve(p)
 		lacksTier := a.Tier == nil || a.Organization.Name != "" && a.Organization.Tier == nil
 		if err != nil || resolveErr != nil || a.Status == policy.Active && lacksTier || a.Name != policy.CleanName(a.Name) ||
-			strings.ContainsFunc(a.Name+a.Organization.Name+a.Organization.DisplayName, isControl) || len(r.packed) != int(r.ends[texts-1]) {
+			strings.ContainsFunc(a.Name+a.Organization.Name+a.Organization.DisplayName, isControl) || len(r.packed) > math.MaxUint16 {
 			t.Errorf("%+v, %v, %v", a, err, resolveErr)
 		}
 	})

@@ -1,0 +1,48 @@
+package policy
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/overten/sluice/limiter"
+)
+
+var errQuotaWithLimits = errors.New("quota: cannot be combined with limits: use a tier that has a calendar_month window")
+
+// ApplyQuota returns [limiter.Tier.WithQuota], or t itself if q is zero. It fails if t lacks a
+// calendar_month window for one of q's limits. The error begins with the field's name, "quota".
+func ApplyQuota(t *limiter.Tier, q limiter.Quota) (*limiter.Tier, error) {
+	if q == (limiter.Quota{}) {
+		return t, nil
+	}
+	if IsCallLimits(t.Name()) {
+		return nil, errQuotaWithLimits
+	}
+	for name := range q.All() {
+		if !t.HasWindow(name, limiter.CalendarMonth) {
+			return nil, noMonthlyWindow(t, name)
+		}
+	}
+	return t.WithQuota(q), nil
+}
+
+func noMonthlyWindow(t *limiter.Tier, name string) error {
+	const fix = "add one to the tier, or remove this limit from the quota"
+	switch {
+	case name == limiter.QuotaRequests:
+		return fmt.Errorf("%s: the tier %s has no calendar_month window: %s", QuotaField(name), t.Name(), fix)
+	case t.Meter(name) == nil:
+		return fmt.Errorf("%s: the tier %s has no meter with this name: use %s or the name of a meter that has a calendar_month window",
+			QuotaField(name), t.Name(), limiter.QuotaRequests)
+	}
+	return fmt.Errorf("%s: this meter has no calendar_month window in the tier %s: %s", QuotaField(name), t.Name(), fix)
+}
+
+// QuotaField returns how an error refers to one limit of a quota, as in "quota.tokens". It leaves out
+// a name that may be a secret.
+func QuotaField(name string) string {
+	if Showable(name) {
+		return "quota." + name
+	}
+	return "quota.(hidden)"
+}
