@@ -114,8 +114,10 @@ func (s *state) applyChanges(b []byte, from, first uint64, shift time.Duration, 
 	s.records.reserve(newKeys) // old data directories have merges whose keys come in order, see insertInOrder
 	r = again
 	batch := hits[:0]
+	var rewritten Identity // the record that the previous change has emptied, or zero
 	for seq := from; r.change(&c); seq++ {
-		if seq < first {
+		isSetUsage := c.kind == changeHit && c.id == rewritten
+		if rewritten = c.rewrittenRecord(); seq < first || isSetUsage && s.onlyRequests {
 			continue
 		}
 		hit := c.kind == changeHit

@@ -17,7 +17,8 @@ type naiveSpan struct{ from, to time.Time }
 // naiveUnits are the units of one request in one period.
 type naiveUnits struct {
 	naiveSpan
-	n int
+	n     int
+	setIn *naiveCalendar // the calendar whose count was set since; nil if it wasn't
 }
 
 // A naiveCalendar has all units that a key or meter has ever taken in days, or in months.
@@ -129,6 +130,7 @@ func TestCalendarWindowsEqualTheNaiveCalendar(t *testing.T) {
 	for _, what := range []string{
 		"allowed", "denied", "leap day", "the 31st counts the 1st", "billing day", "short month", "tier changed", "extended",
 		"clock behind", "less", "more", "settled after the boundary", "not named", "expired", "reset", "taken over", "restarted", "merged",
+		"set", "set to 0", "less after a set", "more after a set",
 	} {
 		if seen[what] < *calendarSteps/10_000 {
 			t.Errorf("%s: only %d times", what, seen[what])
@@ -219,6 +221,8 @@ func (w *calendarWorld) step() {
 		w.moveOrMerge()
 	case op < 187 && w.r.IntN(3) == 0:
 		w.reset([]string{"", "tokens"}[w.r.IntN(2)])
+	case op < 191:
+		w.setUsage([]string{"", "tokens"}[w.r.IntN(2)], []time.Duration{CalendarDay, CalendarMonth}[w.r.IntN(2)])
 	default:
 		w.holder.Sweep(w.now, 1000)
 		w.copy.Sweep(w.now, 1000)
@@ -294,6 +298,39 @@ func (w *calendarWorld) reset(meter string) {
 	w.seen["reset"]++
 }
 
+func (w *calendarWorld) setUsage(meter string, per time.Duration) {
+	update := UsageUpdate{Key: calendarKey, Per: per, RenewsOn: w.renewsOn, Used: uint32(max(w.r.IntN(40)-10, 0))}
+	if meter != "" {
+		update.Key = calendarKey.Meter(meter)
+	}
+	c := w.counts[meter].calendars[per]
+	span, before, _ := c.current(w.wall(), w.renewsOn)
+	for _, u := range c.taken {
+		u.n, u.setIn = 0, c
+	}
+	c.taken = append(c.taken, &naiveUnits{naiveSpan: span, n: int(update.Used)})
+	_, _, renewal := c.current(w.wall(), w.renewsOn)
+	for range 1 + w.r.IntN(2) { // repeating it changes nothing
+		got, err := w.holder.SetUsage(update, w.now)
+		if w.must(err); int(got.Before) != before || !got.End.Time().Equal(renewal) {
+			w.t.Errorf("%+v: %d were used until %v, want %d until %v", update, got.Before, got.End.Time(), before, renewal)
+		}
+		before = int(update.Used)
+	}
+	w.note("set", update.Used > 0)
+	w.note("set to 0", update.Used == 0)
+	w.compareStates()
+}
+
+// settleAfterSet counts what a run has used beyond its reservation in the running period of c, if there is one.
+func (w *calendarWorld) settleAfterSet(c *naiveCalendar, more int) {
+	if latest := c.latest(); more > 0 && latest.to.After(w.wall()) {
+		c.taken = append(c.taken, &naiveUnits{naiveSpan: latest, n: more})
+	}
+	w.note("more after a set", more > 0)
+	w.note("less after a set", more < 0)
+}
+
 // states returns what each window of a meter, or of the tier for "", says to a cost.
 func (w *calendarWorld) states(meter string, cost int) (states []WindowState) {
 	c := w.counts[meter]
@@ -351,7 +388,7 @@ func (w *calendarWorld) take(tier *Tier, meter string, units int) (taken []*naiv
 	for _, window := range limitsOf(tier, meter).Windows() {
 		if calendar := c.calendars[window.Per]; calendar != nil {
 			span, _, _ := calendar.current(w.wall(), tier.RenewsOn())
-			taken = append(taken, &naiveUnits{span, units})
+			taken = append(taken, &naiveUnits{naiveSpan: span, n: units})
 			calendar.taken = append(calendar.taken, taken[len(taken)-1])
 		}
 	}
@@ -431,6 +468,9 @@ func (w *calendarWorld) compareNumbers(meter string, got Decision) {
 }
 
 func (w *calendarWorld) compareStates() {
+	usage, err := w.holder.Usage(UsageQuery{Key: calendarKey, Tier: w.tier}, w.now)
+	w.must(err)
+	read := map[string][]WindowState{"": usage.Windows, "tokens": usage.Meters[0]}
 	for meter, key := range map[string]Key{"": calendarKey, "tokens": calendarKey.Meter("tokens")} {
 		_, got := w.holder.Explain(key, limitsOf(w.tier, meter), 0, w.now)
 		want := w.states(meter, 0)
@@ -441,6 +481,12 @@ func (w *calendarWorld) compareStates() {
 		}
 		if !slices.Equal(got, want) {
 			w.t.Errorf("%q:\n got %+v\nwant %+v", meter, got, want)
+		}
+		for i := range want {
+			want[i].RetryAfter = 0 // there is no request
+		}
+		if !slices.Equal(read[meter], want) {
+			w.t.Errorf("usage of %q:\n got %+v\nwant %+v", meter, read[meter], want)
 		}
 	}
 }
@@ -485,6 +531,10 @@ func (w *calendarWorld) settle() {
 			continue
 		}
 		for _, u := range l.taken[meter] {
+			if u.setIn != nil && reserved > 0 {
+				w.settleAfterSet(u.setIn, units-reserved)
+				continue
+			}
 			for _, calendar := range w.counts[meter].calendars {
 				calendar.joinLatest(u)
 			}

@@ -59,9 +59,11 @@ func (s *state) periodToSettle(id Identity, unit calendarUnit, own period, reser
 // settleInPeriods counts units that l, a lease or reservation of the key or meter id, has used beyond what it
 // took. limits has the windows of that key or meter in the current policy, and may be nil.
 func (t *Table) settleInPeriods(p *partition, id Identity, l *Lease, limits *Tier, units uint32, now Instant) {
-	all, dated := l.periods()
-	if !dated {
-		all = t.periodsNow(p, id, limits, false, now)
+	all, _ := l.periods()
+	for unit, running := range t.periodsNow(p, id, limits, false, now) {
+		if all[unit].end == 0 { // the lease is older than the window, or than a SetUsage
+			all[unit] = running
+		}
 	}
 	t.countInPeriods(p, id, all, l.Taken.Units, units, now)
 }

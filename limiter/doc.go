@@ -125,5 +125,6 @@
 //	fit, mergestored           the counts of a disk that arrives after the partition has begun
 //	encoding, leasetext        all of this as bytes
 //	extension                  what later releases may add to those bytes
-//	inspect, usage             what operators ask
+//	readusage, setusage        the usage of a key, and how operators replace it
+//	inspect, occupancy         what else operators ask
 package limiter

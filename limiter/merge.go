@@ -85,6 +85,7 @@ func (t *Table) addPieces(d *Decoded, pieces []Piece, shift time.Duration, now I
 	histories := map[Identity]*timeline{} // a key may be in thousands of pieces, and is written once
 	for _, piece := range pieces {
 		s := t.newState()
+		s.onlyRequests = true
 		_, err := s.applyChanges(piece.Bytes, piece.From, piece.First, shift, now)
 		d.state.largest = max(d.state.largest, s.largest)
 		d.leases = s.appendLeases(d.leases)

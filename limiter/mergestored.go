@@ -161,12 +161,7 @@ func (p *partition) replaceHits(id Identity, own, kept, taken *timeline, now Ins
 		if taken = mergeTimelines(kept, taken); slices.EqualFunc(own.entries, taken.entries, sameEntry) {
 			return
 		}
-		rewrite := &note{kind: noteRewrite, key: id}
-		p.applyNote(rewrite)
-		if p.recorder != nil {
-			p.recorder.note(rewrite, now)
-			p.recorder.reset(id, now)
-		}
+		p.recordRewrite(id, now)
 	}
 	if len(taken.entries) == 0 {
 		return

@@ -39,6 +39,9 @@ type state struct {
 	// knows, and holderEpoch is the epoch of its last lease. Only sweep needs them.
 	holderDecided Instant
 	holderEpoch   Epoch
+	// onlyRequests says that the state collects the requests that a former holder has admitted. It skips the
+	// counts of SetUsage.
+	onlyRequests bool
 }
 
 // newState returns an empty state whose memory comes from the table's arenas. It belongs to no partition yet.

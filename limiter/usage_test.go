@@ -1,72 +1,143 @@
 package limiter
 
 import (
-	"fmt"
+	"bytes"
+	"errors"
 	"testing"
 	"time"
 )
 
-// Memory grows with the number of keys. A sweep frees that of idle keys, to be used again.
-func TestMemoryFollowsTheKeys(t *testing.T) {
-	table, tier := newUsageTable(t)
-	if taken, used := table.Memory(); taken != 0 || used != 0 {
-		t.Errorf("empty: %d bytes taken, %d used", taken, used)
-	}
-	const keys = 20_000
-	now := Instant(time.Hour)
-	for i := range keys {
-		table.Check(usageKey(i), tier, 1, now)
-	}
-	taken, used := table.Memory()
-	if used < keys*64 || taken < used || taken > 2*used+4<<20 {
-		t.Errorf("%d keys: %d bytes taken, %d used", keys, taken, used)
-	}
-	for range keys { // far more often than it takes
-		if table.Sweep(now.Add(2*time.Minute), keys); table.Keys() == 0 {
-			break
-		}
-	}
-	if after, left := table.Memory(); after != taken || left != 0 {
-		t.Errorf("after the sweep: %d bytes taken, %d used; want %d and none", after, left, taken)
+// The oracle in calendar_oracle_test.go covers the usual results of Usage and SetUsage.
+
+func (r *calendarRig) set(used uint32) {
+	r.t.Helper()
+	if _, err := r.table.SetUsage(UsageUpdate{Key: r.key, Per: CalendarMonth, RenewsOn: r.tier.RenewsOn(), Used: used}, r.now); err != nil {
+		r.t.Fatal(err)
 	}
 }
 
-// CountLeases counts live leases, whether expired ones were swept or not.
-func TestCountLeases(t *testing.T) {
-	table, tier := newUsageTable(t)
-	now := Instant(time.Hour)
-	k := usageKey(1)
-	for i, ttl := range []time.Duration{time.Second, time.Minute, time.Minute} {
-		a := Acquisition{Key: k, Tier: tier, Run: RunHashOf(1, uint64(i)), RunID: fmt.Sprint(i), TTL: ttl, Nonce: uint64(i)}
-		if g, err := table.Acquire(&a, now); err != nil || !g.Granted {
-			t.Fatal(g, err)
-		}
-	}
-	for _, tt := range []struct {
-		after time.Duration
-		want  int
-	}{{0, 3}, {time.Second, 2}, {time.Minute, 0}} {
-		if n := table.CountLeases(k.Partition, now.Add(tt.after)); n != tt.want {
-			t.Errorf("after %v: %d leases, want %d", tt.after, n, tt.want)
-		}
-	}
-}
-
-// newUsageTable returns an empty table and a tier for it.
-func newUsageTable(t *testing.T) (*Table, *Tier) {
-	t.Helper()
-	table, err := NewTable(Config{Partitions: 7, MaxKeys: 100_000, LargestLimit: 10})
+func (r *calendarRig) usage(q UsageQuery) KeyUsage {
+	r.t.Helper()
+	q.Key = r.key
+	u, err := r.table.Usage(q, r.now)
 	if err != nil {
+		r.t.Fatal(err)
+	}
+	return u
+}
+
+func TestReadingUsageWithTheWrongTierChangesNothing(t *testing.T) {
+	r := newCalendarRig(t, Config{}, "2027-03-10")
+	r.tier = mustTier(t, Window{5, time.Minute})
+	r.take(3)
+	r.table.Record(0, true)
+	before, _ := r.table.Snapshot(nil, 0, 0)
+	hourly := mustTier(t, Window{5000, time.Hour}, Window{9, CalendarMonth})
+	if got := r.usage(UsageQuery{Tier: hourly}).Windows; got[0].Used != 3 || got[1].Used != 0 {
+		t.Errorf("%+v", got)
+	}
+	if after, _ := r.table.Snapshot(nil, 0, 0); !bytes.Equal(before, after) || r.table.Take(0).Last != 0 {
+		t.Error("the state has changed")
+	}
+	r.until("2027-03-10 00:01:01")
+	if got := r.usage(UsageQuery{Tier: hourly}).Windows[0]; got.Used != 0 {
+		t.Errorf("the hour has %d units that the key's own tier has forgotten", got.Used)
+	}
+}
+
+func TestUsageCountsRunsButNoReservations(t *testing.T) {
+	r := newCalendarRig(t, Config{}, "2027-03-10")
+	r.tier = goldenTier(t, TierSpec{Name: "t", Windows: []Window{{10, CalendarMonth}}, Concurrent: 3})
+	r.reserve(2)
+	if _, err := r.table.Acquire(&Acquisition{Key: r.key, Tier: r.tier, Run: RunHash{9, 9}, TTL: time.Minute}, r.now); err != nil {
 		t.Fatal(err)
 	}
-	tier, err := NewTier(TierSpec{Name: "used", Windows: []Window{{Limit: 10, Per: time.Minute}}, Concurrent: 5})
-	if err != nil {
-		t.Fatal(err)
+	r.set(7)
+	if u := r.usage(UsageQuery{Tier: r.tier}); u.Runs != 1 || u.Windows[0].Used != 7 {
+		t.Errorf("%+v", u)
 	}
-	return table, tier
 }
 
-// usageKey returns one of many keys.
-func usageKey(i int) Key {
-	return Key{Partition: PartitionID(i % 7), ID: IdentityOf(uint64(i)*0x9e3779b97f4a7c15, uint64(i)*0xbf58476d1ce4e5b9)}
+func TestUsageFindsTheRenewalDayInTheStoredMonth(t *testing.T) {
+	for _, c := range []struct {
+		day             int
+		used, read, end string
+		want            uint32
+	}{
+		{17, "2027-03-20", "2027-04-16", "2027-04-17", 4},
+		{17, "2027-03-20", "2027-04-17", "2027-05-17", 0}, // a month from the 1st would still have the units
+		{31, "2027-02-10", "2027-03-01", "2027-03-31", 0},
+		{28, "2027-02-10", "2027-03-01", "2027-03-28", 0},
+		{1, "2027-03-20", "2027-03-31", "2027-04-01", 4},
+	} {
+		r := newCalendarRig(t, Config{}, c.used)
+		plain := goldenTier(t, TierSpec{Name: "t", Windows: []Window{{10, time.Minute}}, Meters: []MeterSpec{{"tokens", []Window{{10, CalendarMonth}}}}})
+		if u := r.usage(UsageQuery{Tier: plain, StoredRenewalDay: true}); u.RenewsOn != 0 {
+			t.Errorf("a key without counts renews on %d", u.RenewsOn)
+		}
+		r.table.CheckMeters(KeyCheck{Key: r.key, Tier: plain.RenewingOn(c.day), Cost: 1}, tokens(4), r.now)
+		r.until(c.read)
+		u := r.usage(UsageQuery{Tier: plain, StoredRenewalDay: true})
+		if w := u.Meters[0][0]; u.RenewsOn != c.day || w.Used != c.want || !w.End.Time().Equal(utc(t, c.end)) {
+			t.Errorf("%+v: %d used until %v, renewing on %d", c, w.Used, w.End.Time(), u.RenewsOn)
+		}
+	}
+}
+
+func TestUsageIsAsSureAsItsLeastSureWindow(t *testing.T) {
+	r := newCalendarRig(t, Config{}, "2027-03-10")
+	r.tier = goldenTier(t, TierSpec{Name: "t", Windows: []Window{{10, time.Minute}}, Meters: []MeterSpec{{"tokens", []Window{{10, CalendarMonth}}}}})
+	r.table.Doubt(0, Recovering, r.now, false)
+	for _, c := range []struct {
+		wall string
+		want Exactness
+	}{{"2027-03-31", Recovering}, {"2027-04-01 00:00:01", Exact}} {
+		r.until(c.wall)
+		if got := r.usage(UsageQuery{Tier: r.tier}).Exactness; got != c.want {
+			t.Errorf("at %s: %v, want %v", c.wall, got, c.want)
+		}
+	}
+}
+
+func TestAFormerHoldersSetUsageIsNotAddedToTheRepeatedOne(t *testing.T) {
+	winner, loser := newCalendarRig(t, Config{}, "2027-03-10"), newCalendarRig(t, Config{}, "2027-03-10")
+	loser.table.Record(0, true)
+	loser.set(0)
+	loser.take(1)
+	first := take(loser.table)
+	loser.set(6)
+	loser.take(2)
+	winner.set(6)
+	mergeAll(t, winner.table, []Piece{first, take(loser.table)}, winner.now)
+	winner.want(6+1+2, "2027-04-01")
+}
+
+func TestSetUsageChangesNothingAfterAnError(t *testing.T) {
+	r := newCalendarRig(t, Config{MaxKeys: 2}, "2027-03-10")
+	r.take(3)
+	valid := UsageUpdate{Key: r.key, Per: CalendarMonth, RenewsOn: 1, Used: 5}
+	for name, change := range map[string]func(*UsageUpdate){
+		"sliding window": func(u *UsageUpdate) { u.Per = time.Minute },
+		"no day":         func(u *UsageUpdate) { u.RenewsOn = 0 },
+		"day 32":         func(u *UsageUpdate) { u.RenewsOn = 32 },
+		"too much":       func(u *UsageUpdate) { u.Used = MaxLimit + 1 },
+		"no room":        func(u *UsageUpdate) { u.Key = randomKey(2) },
+	} {
+		u := valid
+		change(&u)
+		if _, err := r.table.SetUsage(u, r.now); err == nil || errors.Is(err, ErrTableFull) != (name == "no room") {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+	r.want(3, "2027-04-01")
+	r.set(MaxLimit) // the table is full, but has this key
+	r.want(MaxLimit, "2027-04-01")
+
+	r.table.Permit(0, r.now)
+	if _, err := r.table.SetUsage(valid, r.now); !errors.Is(err, ErrUndecided) {
+		t.Errorf("setting without a permit: %v", err)
+	}
+	if _, err := r.table.Usage(UsageQuery{Key: r.key, Tier: r.tier}, r.now); !errors.Is(err, ErrUndecided) {
+		t.Errorf("reading without a permit: %v", err)
+	}
 }

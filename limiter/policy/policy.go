@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/overten/sluice/limiter"
@@ -102,7 +103,11 @@ type Policy struct {
 	fingerprint         string
 	unusedRenewalDays   []string
 
-	parsed parsedLimits
+	parsed    parsedLimits
+	calendars struct { // see calendarWindows
+		once    sync.Once
+		windows map[string][]limiter.Window
+	}
 }
 
 // Default returns a new copy of the policy of a node without a policy file: the tiers free (the default), pro

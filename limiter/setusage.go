@@ -1,0 +1,151 @@
+package limiter
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// This file replaces the count of a key's current day or month.
+//
+// It needs no kind of change of its own. Copies and files get a noteRewrite for each period record,
+// which empties it, and then one hit with the new count. All of that is recorded under one lock, so it
+// travels in one batch.
+//
+// What holds:
+//   - Right after the call, the period's count is the given one, whatever came before. So repeating
+//     the call is harmless.
+//   - Sliding windows, the other calendar unit, leases and their slots stay as they are.
+//   - A lease from before the call never lowers the new count, because its reserved units are no
+//     longer there. It still adds what it uses beyond its reservation.
+//   - A holder that yields doesn't pass the new count on as admitted requests. Its operator
+//     got an error if the copy lacks the count, and repeats the call, so a merge would double the count.
+
+// ErrTableFull is an error of [Table.SetUsage].
+var ErrTableFull = errors.New("the key table is full")
+
+// A UsageUpdate is a new count for the current period of a key or a meter.
+type UsageUpdate struct {
+	Key      Key           // that of a key, or a result of Key.Meter
+	Per      time.Duration // CalendarDay or CalendarMonth
+	RenewsOn int           // the renewal day, from 1 to MaxRenewalDay; ignored for CalendarDay
+	Used     uint32        // 0 to MaxLimit
+}
+
+// A UsageChange is the result of a [UsageUpdate].
+type UsageChange struct {
+	Before uint32 // the count that was replaced
+	End    Date   // when the period ends
+}
+
+// unit returns the kind of the period, or an error that names the invalid field.
+func (u *UsageUpdate) unit() (calendarUnit, error) {
+	switch {
+	case u.Used > MaxLimit:
+		return 0, fmt.Errorf("used is %d, must be from 0 to %d", u.Used, MaxLimit)
+	case u.Per == CalendarDay:
+		return days, nil
+	case u.Per != CalendarMonth:
+		return 0, errors.New("per must be calendar_day or calendar_month")
+	case u.RenewsOn < 1 || u.RenewsOn > MaxRenewalDay:
+		return 0, fmt.Errorf("renews_on is %d, must be from 1 to %d", u.RenewsOn, MaxRenewalDay)
+	}
+	return months, nil
+}
+
+// SetUsage replaces the count of the period in which the key counts at now, and records that for the
+// copies. The error is ErrUndecided, ErrTableFull, or names an invalid field. Nothing has changed then.
+//
+// A stored state that is merged later adds its units to the new count. So nodes don't call SetUsage
+// while a disk is awaited.
+func (t *Table) SetUsage(u UsageUpdate, now Instant) (UsageChange, error) {
+	unit, err := u.unit()
+	if err != nil {
+		return UsageChange{}, err
+	}
+	p := &t.partitions[u.Key.Partition]
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now = p.advanceClock(now)
+	if !t.mayDecide(p, now) {
+		return UsageChange{}, ErrUndecided
+	}
+	today := t.wallClock().date(now)
+	before := p.currentPeriod(u.Key.ID, unit, uint8(u.RenewsOn), today, now)
+	target := u.Key.ID.ofPeriod(unit, before.period)
+	if u.Used > 0 && p.find(target) == nil {
+		if !t.hasRoomFor(p, u.Key.ID) {
+			return UsageChange{}, ErrTableFull
+		}
+		t.recordOf(p, target)
+	}
+	p.detachLeases(u.Key.ID, unit, now)
+	for _, id := range p.periodRecords(u.Key.ID) {
+		if of, _ := id.period(); of == unit && (id != target || u.Used == 0) {
+			p.recordRewrite(id, now)
+		}
+	}
+	if u.Used > 0 {
+		p.noteRewrite(target, now)
+		p.countMore(p.find(target), u.Used, 1, unit.retention(), now)
+	}
+	after := p.currentPeriod(u.Key.ID, unit, uint8(u.RenewsOn), today, now)
+	return UsageChange{Before: before.used, End: after.renewal}, nil
+}
+
+// hasRoomFor reports whether the family of id may get another record. It follows claimRoom, but
+// displaces no other key.
+func (t *Table) hasRoomFor(p *partition, id Identity) bool {
+	return t.records.hasRoom() && t.chunks.hasRoom() && (t.keys.Load() < t.maxKeys || p.knowsFamily(id))
+}
+
+// noteRewrite empties the history of id, and records that for the copies. Unlike after a reset, the
+// key's leases can still return their units.
+func (p *partition) noteRewrite(id Identity, now Instant) {
+	rewrite := &note{kind: noteRewrite, key: id}
+	p.applyNote(rewrite)
+	if p.recorder != nil {
+		p.recorder.note(rewrite, now)
+	}
+}
+
+// recordRewrite is noteRewrite followed by a changeReset, which frees the empty record on the copies.
+func (p *partition) recordRewrite(id Identity, now Instant) {
+	p.noteRewrite(id, now)
+	if p.recorder != nil {
+		p.recorder.reset(id, now)
+	}
+}
+
+// rewrittenRecord returns the record that c empties if c is a noteRewrite, and otherwise zero. A hit of
+// that record in the very next change is the count of a SetUsage.
+func (c *change) rewrittenRecord() Identity {
+	if c.kind == changeNote && c.note.kind == noteRewrite {
+		return c.note.key
+	}
+	return Identity{}
+}
+
+// detachLeases makes the live leases of the key or meter id forget their period of this unit, so that
+// they return nothing to it. It records them for the copies.
+func (p *partition) detachLeases(id Identity, unit calendarUnit, now Instant) {
+	set := p.sets.get(p.find(id))
+	if set == nil {
+		return
+	}
+	for _, list := range set.lists() {
+		for _, l := range slices.Collect(list.liveAt(now)) {
+			if periods, _ := l.granted.periods(); periods[unit] == (period{}) {
+				continue
+			}
+			granted, details := list.current(l), *l.granted.details
+			details.periods[unit], granted.details = period{}, &details
+			list.replaceGranted(l, granted)
+			if p.recorder != nil {
+				p.recorder.renewed(id, granted, now)
+			}
+		}
+	}
+	set.tidy()
+}
