@@ -52,3 +52,12 @@ func (a Alone) AskAll(ctx context.Context, calls []*peer.Call) []peer.Answer {
 	answers, _ := decideTogether(a.Table, calls, a.Clock())
 	return answers
 }
+
+// Usage returns the usage of keys, in the order of queries.
+func (a Alone) Usage(_ context.Context, queries []limiter.UsageQuery) []peer.Result[limiter.KeyUsage] {
+	results := make([]peer.Result[limiter.KeyUsage], len(queries))
+	for i, q := range queries {
+		results[i].Value, results[i].Err = a.Table.Usage(q, a.Clock())
+	}
+	return results
+}

@@ -135,7 +135,7 @@ func Start(c Config) (_ *Node, err error) {
 	n.transport = peer.New(peer.Config{
 		Name: c.Name, Listener: lis, Cluster: c.Secrets, Handler: (*handler)(n), Log: c.Log, Clock: c.Clock,
 		ServerOptions: c.PeerServer, DialOptions: c.PeerDial, Dial: c.dialer(),
-		ForgetMember: n.forgetMember, OwnEnvoyRules: c.EnvoyRules, Abilities: c.Abilities, OnKeep: n.keep,
+		ForgetMember: n.forgetMember, OwnEnvoyRules: c.EnvoyRules, Abilities: c.Abilities, OnKeep: n.keep, Usage: (*handler)(n),
 	})
 	n.mu.Unlock()
 	n.transport.SetBoot(n.Boot())

@@ -225,3 +225,13 @@ func (m *Machine) hasWantedOffer(p limiter.PartitionID) bool {
 	o := m.disk.offers[p]
 	return o != nil && o.Whole
 }
+
+// OffersHits reports whether this node has stored hits that a holder may still merge.
+func (m *Machine) OffersHits() bool {
+	for _, o := range m.disk.offers {
+		if o.HasHits {
+			return true
+		}
+	}
+	return false
+}

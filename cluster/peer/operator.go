@@ -24,13 +24,22 @@ func (t *Transport) operatorClient(name string) (peerv1.PeerServiceClient, error
 	if name == t.Name {
 		return nil, nil
 	}
+	conn, err := t.operatorConn(name)
+	if err != nil {
+		return nil, err
+	}
+	return peerv1.NewPeerServiceClient(conn), nil
+}
+
+// operatorConn returns the connection of the stream for calls to another node.
+func (t *Transport) operatorConn(name string) (*grpc.ClientConn, error) {
 	at := ""
 	if n := t.findNode(name); n != nil {
 		n.mu.Lock()
 		conn, addr := n.callConn, n.addr
 		n.mu.Unlock()
 		if conn != nil {
-			return peerv1.NewPeerServiceClient(conn), nil
+			return conn, nil
 		}
 		if addr != "" {
 			at = " at " + addr

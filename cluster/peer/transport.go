@@ -48,6 +48,8 @@ type Config struct {
 	// OnKeep gets what other nodes pass to Transport.Keep, with a partition that may not exist. It must
 	// not block, and may be nil.
 	OnKeep func(limiter.KeptLease)
+	// Usage reads and sets usage. If it is nil, other nodes get the responses of the previous release.
+	Usage UsageHandler
 }
 
 // An Address is where a node listens for other nodes.
@@ -113,6 +115,9 @@ func New(c Config) *Transport {
 	}
 	t.server = grpc.NewServer(append(options, c.ServerOptions...)...)
 	peerv1.RegisterPeerServiceServer(t.server, &service{transport: t})
+	if c.Usage != nil {
+		peerv1.RegisterPeerUsageServiceServer(t.server, &usageService{handler: c.Usage})
+	}
 	t.goroutines.Go(func() {
 		if err := t.server.Serve(c.Listener); err != nil && !errors.Is(err, grpc.ErrServerStopped) {
 			t.fail(fmt.Errorf("the peer port has stopped accepting connections: %w", err))
