@@ -143,12 +143,12 @@ func (w *worker) refreshMembers(organization *Hash) bool {
 			return true
 		}
 		tried = e
-		w.lookUpAgain(w.table.members.newest(organization, membersAtOnce))
+		w.lookUpAgain(w.ctx, w.table.members.newest(organization, membersAtOnce))
 	}
 }
 
-// lookUpAgain looks up known keys, and waits for the outcome.
-func (w *worker) lookUpAgain(entries []*entry) {
+// lookUpAgain looks up known keys, and waits for the outcome or until ctx ends.
+func (w *worker) lookUpAgain(ctx context.Context, entries []*entry) {
 	var lookups []chan struct{}
 	for _, e := range entries {
 		s, now := w.table.lock(&e.hash), w.now()
@@ -160,6 +160,7 @@ func (w *worker) lookUpAgain(entries []*entry) {
 	for _, done := range lookups {
 		select {
 		case <-done:
+		case <-ctx.Done():
 		case <-w.ctx.Done():
 		}
 	}
@@ -204,25 +205,32 @@ func (w *worker) copyMembersFor(searches []*search) {
 	}
 	ctx, cancel := context.WithTimeout(w.ctx, borrowTimeout)
 	defer cancel()
-	p, asked := w.policy.Load(), w.now()
-	members, complete := w.config.Members(ctx, p, organizations)
-	for _, k := range members {
-		if r, ok := recordOf(p, &k.Answer); ok {
-			w.keepCopy(&k, r, asked-k.Age)
-		}
-	}
+	complete := w.copyMembersOf(ctx, organizations, w.now())
 	for _, s := range searches {
 		s.copied <- complete
 	}
 }
 
+// copyMembersOf copies the newest members of the organizations from the other caches, and reports
+// whether all of those have responded. Keys that are new to this cache count as last used at used.
+func (w *worker) copyMembersOf(ctx context.Context, organizations []Hash, used instant) (complete bool) {
+	p, asked := w.policy.Load(), w.now()
+	members, complete := w.config.Members(ctx, p, organizations)
+	for _, k := range members {
+		if r, ok := recordOf(p, &k.Answer); ok {
+			w.keepCopy(&k, r, asked-k.Age, used)
+		}
+	}
+	return complete
+}
+
 // keepCopy adds another cache's key as an idle key, unless this cache knows better.
-func (w *worker) keepCopy(k *KnownKey, r record, asked instant) {
-	s, now := w.table.lock(&k.Hash), w.now()
+func (w *worker) keepCopy(k *KnownKey, r record, asked, used instant) {
+	s := w.table.lock(&k.Hash)
 	defer s.mu.Unlock()
 	e, taken := s.find(&k.Hash)
 	if e == nil {
-		e = &entry{hash: k.Hash, identity: k.Key.ID, partition: k.Key.Partition, used: now}
+		e = &entry{hash: k.Hash, identity: k.Key.ID, partition: k.Key.Partition, used: used}
 	}
 	if taken || !s.isNews(e, asked) {
 		return
