@@ -16,6 +16,9 @@ type renewals [MaxRenewalDay]atomic.Pointer[Tier]
 // HasCalendarWindows reports whether the tier or one of its meters has a calendar window.
 func (t *Tier) HasCalendarWindows() bool { return t.anyCalendar }
 
+// HasMonthlyWindows reports whether the tier or one of its meters has a CalendarMonth.
+func (t *Tier) HasMonthlyWindows() bool { return t.renewals != nil }
+
 // RenewsOn returns the day of the month on which the tier's CalendarMonth windows begin.
 func (t *Tier) RenewsOn() int { return int(t.renewsOn) }
 

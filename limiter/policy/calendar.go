@@ -1,7 +1,6 @@
 package policy
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -51,7 +50,7 @@ func (b *builder) renewalDay(f field) uint8 {
 
 // noteRenewalDay remembers the field renews_on of a key or an organization if it has no effect on tier.
 func (b *builder) noteRenewalDay(f field, tier *limiter.Tier) {
-	if f.Given() && tier != nil && tier.RenewingOn(2) == tier.RenewingOn(1) {
+	if f.Given() && tier != nil && !tier.HasMonthlyWindows() {
 		b.policy.unusedRenewalDays = append(b.policy.unusedRenewalDays, f.Path)
 	}
 }
@@ -72,44 +71,41 @@ func NameWithRenewalDay(t *limiter.Tier) string {
 // HasCalendarWindow reports whether any tier has the calendar window per for name, which is
 // limiter.QuotaRequests or the name of a meter.
 func (p *Policy) HasCalendarWindow(name string, per time.Duration) bool {
-	return slices.ContainsFunc(p.calendarWindows()[name], func(w limiter.Window) bool { return w.Per == per })
+	all := p.CalendarTier()
+	return all != nil && all.HasWindow(name, per)
 }
 
 // CalendarTier returns a tier for reading the days and months of a key whose tier is not known, or nil
 // if the policy has no calendar windows. It has each kind of calendar window that the policy has, for
 // requests and for each meter, with limiter.MaxLimit as the limit.
 //
-// If only meters have such windows, the tier's own window is a filler, for which HasCalendarWindow is false.
+// If only meters have such windows, the tier's own window is a sliding one that means nothing.
 func (p *Policy) CalendarTier() *limiter.Tier {
-	all := p.calendarWindows()
-	if len(all) == 0 {
+	p.calendar.once.Do(func() { p.calendar.tier = p.newCalendarTier() })
+	return p.calendar.tier
+}
+
+func (p *Policy) newCalendarTier() *limiter.Tier {
+	kinds := make(map[string][]limiter.Window) // by meter; "": the tiers' own
+	for _, per := range [...]time.Duration{limiter.CalendarDay, limiter.CalendarMonth} {
+		kind := limiter.Window{Limit: limiter.MaxLimit, Per: per}
+		for t := range p.limits {
+			if known := kinds[t.MeterName()]; t.HasWindow(limiter.QuotaRequests, per) && !slices.Contains(known, kind) {
+				kinds[t.MeterName()] = append(known, kind)
+			}
+		}
+	}
+	if len(kinds) == 0 {
 		return nil
 	}
 	spec := limiter.TierSpec{Name: "(calendar)", Windows: []limiter.Window{{Limit: limiter.MaxLimit, Per: limiter.MinPer}}}
-	for name, windows := range all {
-		if name == limiter.QuotaRequests {
+	for meter, windows := range kinds {
+		if meter == "" {
 			spec.Windows = windows
 		} else {
-			spec.Meters = append(spec.Meters, limiter.MeterSpec{Name: name, Windows: windows})
+			spec.Meters = append(spec.Meters, limiter.MeterSpec{Name: meter, Windows: windows})
 		}
 	}
 	tier, _ := limiter.NewTier(spec) // a policy has no more meters than a tier may have
 	return tier
-}
-
-// calendarWindows returns the kinds of calendar windows by the name of what they count, days first.
-func (p *Policy) calendarWindows() map[string][]limiter.Window {
-	p.calendars.once.Do(func() {
-		p.calendars.windows = make(map[string][]limiter.Window)
-		for _, per := range [...]time.Duration{limiter.CalendarDay, limiter.CalendarMonth} {
-			kind := limiter.Window{Limit: limiter.MaxLimit, Per: per}
-			for t := range p.limits {
-				name := cmp.Or(t.MeterName(), limiter.QuotaRequests)
-				if known := p.calendars.windows[name]; t.HasWindow(limiter.QuotaRequests, per) && !slices.Contains(known, kind) {
-					p.calendars.windows[name] = append(known, kind)
-				}
-			}
-		}
-	})
-	return p.calendars.windows
 }

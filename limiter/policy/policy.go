@@ -103,10 +103,10 @@ type Policy struct {
 	fingerprint         string
 	unusedRenewalDays   []string
 
-	parsed    parsedLimits
-	calendars struct { // see calendarWindows
-		once    sync.Once
-		windows map[string][]limiter.Window
+	parsed   parsedLimits
+	calendar struct { // see CalendarTier
+		once sync.Once
+		tier *limiter.Tier
 	}
 }
 

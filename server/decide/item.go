@@ -3,6 +3,7 @@ package decide
 import (
 	"time"
 
+	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
@@ -179,6 +180,8 @@ func listOf(m metrics.Method) (name string, minItems, maxItems int) {
 		return "runs", 1, limiter.MaxTogether
 	case metrics.Renew:
 		return "leases", 0, 10_000
+	case metrics.Usage:
+		return "organizations", 0, peer.MaxUsageItems
 	}
 	return "", 0, 1
 }

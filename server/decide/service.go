@@ -62,6 +62,8 @@ type Config struct {
 	WhyUndecided func() string
 	// Admission decides when calls start, and rejects them under overload. nil: the Service makes one.
 	Admission *admission.Controller
+	// UsageReader serves Call.Usage. nil: Table does.
+	UsageReader UsageReader
 }
 
 // A Service decides for all ports of a node. Its methods are safe for concurrent use.
@@ -83,11 +85,15 @@ type Service struct {
 // New returns a Service that is ready for calls. The fields of c up to Log must be set, which it does not check. It starts no
 // goroutine, though c.Lookups may.
 func New(c Config) *Service {
+	alone := cluster.Alone{Table: c.Table, Clock: func() limiter.Instant {
+		now, _ := c.Clock()
+		return now
+	}}
 	if c.Cluster == nil {
-		c.Cluster = cluster.Alone{Table: c.Table, Clock: func() limiter.Instant {
-			now, _ := c.Clock()
-			return now
-		}}
+		c.Cluster = alone
+	}
+	if c.UsageReader == nil {
+		c.UsageReader = alone
 	}
 	if c.WhyUndecided == nil {
 		c.WhyUndecided = func() string { return "" }

@@ -70,48 +70,53 @@ func withRetryAfter[P any, R interface{ GetRetryAfterMs() uint32 }](f func(*deci
 	}
 }
 
-// asJSON returns a handler that serves a gRPC method in JSON. The fields have the names of the .proto files. If tokens are configured, the
-// caller must send one. The handler reads the body, begins and ends the call, which metrics know by kind, gives method decideTime
-// to decide it, and writes the response or the error.
+// asJSON returns a handler that serves a gRPC method in JSON. The fields have the names of the .proto
+// files. Metrics know the call by kind.
 func asJSON[M any, P message[M], R proto.Message](s *Server, kind metrics.Method, method jsonMethod[P, R]) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if s.Tokens != nil && !s.trusted(r) {
-			s.refuseToken(w, r)
+		body, ok := s.readTrustedJSON(w, r)
+		if !ok {
 			return
 		}
 		req := P(new(M))
-		if e := readJSON(w, r, req); e != nil {
-			contract.WriteError(w, *e)
+		if err := protojson.Unmarshal(body, req); err != nil {
+			contract.WriteError(w, *badJSON(body, req.ProtoReflect().Descriptor(), err))
 			return
 		}
 		if keys := keysOf(req); len(keys) > 0 {
 			identify(w, r, keys...)
 		}
-		arrival := s.arrival(r, "", decideTime) // after the upload, which may take longer
-		ctx, cancel := context.WithDeadline(&arrival, arrival.Arrived.Add(decideTime))
-		defer cancel()
-		resp, err := func() (_ R, err error) {
-			c := s.Decider.Begin(ctx, kind, valueOf(w.Header(), contract.HeaderRequestID))
-			defer c.End(&err)
-			return method(&c, w.Header(), req)
-		}()
-		s.holdBack(r, &arrival)
-		if err != nil {
-			e := s.contractError(w, err)
-			if status.Code(err) == codes.Unavailable { // the caller is a program of the operators, and not a client of their API
-				e.Message = status.Convert(err).Message()
-			}
-			contract.WriteError(w, e)
-			return
-		}
-		body, err := protojson.MarshalOptions{UseProtoNames: true, EmitUnpopulated: true}.Marshal(resp)
-		if err != nil {
-			contract.WriteError(w, s.contractError(w, err))
-			return
-		}
-		w.Header().Set("Content-Type", "application/json")
-		_, _ = w.Write(append(body, '\n'))
+		s.serveCall(w, r, kind, decideTime, func(c *decide.Call) (proto.Message, error) { return method(c, w.Header(), req) })
 	}
+}
+
+// serveCall runs method in a call with the given timeout, and writes its response or its error. The
+// request's body must have been read.
+func (s *Server) serveCall(w http.ResponseWriter, r *http.Request, kind metrics.Method, timeout time.Duration, method func(*decide.Call) (proto.Message, error)) {
+	arrival := s.arrival(r, "", timeout)
+	ctx, cancel := context.WithDeadline(&arrival, arrival.Arrived.Add(timeout))
+	defer cancel()
+	resp, err := func() (_ proto.Message, err error) {
+		c := s.Decider.Begin(ctx, kind, valueOf(w.Header(), contract.HeaderRequestID))
+		defer c.End(&err)
+		return method(&c)
+	}()
+	s.holdBack(r, &arrival)
+	if err != nil {
+		e := s.contractError(w, err)
+		if status.Code(err) == codes.Unavailable { // the caller is a program of the operators, and not a client of their API
+			e.Message = status.Convert(err).Message()
+		}
+		contract.WriteError(w, e)
+		return
+	}
+	body, err := protojson.MarshalOptions{UseProtoNames: true, EmitUnpopulated: true}.Marshal(resp)
+	if err != nil {
+		contract.WriteError(w, s.contractError(w, err))
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	_, _ = w.Write(append(body, '\n'))
 }
 
 // keysOf returns the API keys in a request. They are not validated, and may be empty. It returns nil for requests without keys,
@@ -134,22 +139,24 @@ func keysOf(req proto.Message) (keys []string) {
 	return keys
 }
 
-// readJSON reads the body of a request into m. The error quotes nothing of the body. It returns nil on success. It writes no
-// answer: the caller sends the error. The body must be application/json, with at most maxBody bytes.
-func readJSON(w http.ResponseWriter, r *http.Request, m proto.Message) *contract.Error {
-	if kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || kind != "application/json" {
-		return &contract.Error{Code: contract.InvalidRequest, Message: "Content-Type must be application/json."}
+// readTrustedJSON returns the body of a request to a JSON method. It writes an error and returns false
+// if the caller lacks a required token, or if the body is too large or not application/json.
+func (s *Server) readTrustedJSON(w http.ResponseWriter, r *http.Request) (body []byte, ok bool) {
+	if s.Tokens != nil && !s.trusted(r) {
+		s.refuseToken(w, r)
+		return nil, false
 	}
-	b, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
+	if kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || kind != "application/json" {
+		contract.WriteError(w, contract.Error{Code: contract.InvalidRequest, Message: "Content-Type must be application/json."})
+		return nil, false
+	}
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
 	var tooLarge *http.MaxBytesError
 	switch {
 	case errors.As(err, &tooLarge):
-		return &contract.Error{Code: contract.PayloadTooLarge, Message: fmt.Sprintf("The body must have at most %d bytes.", maxBody)}
+		contract.WriteError(w, contract.Error{Code: contract.PayloadTooLarge, Message: fmt.Sprintf("The body must have at most %d bytes.", maxBody)})
 	case err != nil:
-		return &contract.Error{Code: contract.InvalidRequest, Message: "The body could not be read."}
+		contract.WriteError(w, contract.Error{Code: contract.InvalidRequest, Message: "The body could not be read."})
 	}
-	if err := protojson.Unmarshal(b, m); err != nil {
-		return badJSON(b, m.ProtoReflect().Descriptor(), err)
-	}
-	return nil
+	return body, err == nil
 }

@@ -17,11 +17,11 @@ import (
 
 	"go.yaml.in/yaml/v4"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter"
-	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
 const (
@@ -215,13 +215,14 @@ func TestOpenAPIDescribesWhatIsServed(t *testing.T) {
 			}
 		}
 	}
-	if len(doc.Paths) != 13 {
+	if len(doc.Paths) != 14 {
 		t.Errorf("%d paths are described", len(doc.Paths))
 	}
 	for name, schema := range doc.Components.Schemas {
-		of := sluicev1.File_sluice_v1_rate_limiter_proto.Messages().ByName(protoreflect.Name(name))
+		described, _ := protoregistry.GlobalFiles.FindDescriptorByName("sluice.v1." + protoreflect.FullName(name))
+		of, _ := described.(protoreflect.MessageDescriptor)
 		if of == nil {
-			enum := sluicev1.File_sluice_v1_rate_limiter_proto.Enums().ByName(protoreflect.Name(name))
+			enum, _ := described.(protoreflect.EnumDescriptor)
 			if enum == nil && name != "Error" && name != "Status" {
 				t.Errorf("there is no message %s", name)
 			}
@@ -243,7 +244,7 @@ func TestOpenAPIDescribesWhatIsServed(t *testing.T) {
 		if described := slices.Sorted(maps.Keys(schema.Properties)); !slices.Equal(described, fields) {
 			t.Errorf("%s: described are %v, its fields are %v", name, described, fields)
 		}
-		if !strings.Contains(name, "Request") && name != "LeaseRenewal" {
+		if !strings.Contains(name, "Request") && name != "LeaseRenewal" && name != "Organization" {
 			sentAlways(t, of, schema.Required)
 		}
 		for i := range of.Fields().Len() {
@@ -258,7 +259,7 @@ func TestOpenAPIDescribesWhatIsServed(t *testing.T) {
 			t.Errorf("%s is not described", reference[1])
 		}
 	}
-	for _, method := range []string{"check", "check/batch", "check/all", "acquire", "acquire/all", "renew", "release"} {
+	for _, method := range []string{"check", "check/batch", "check/all", "acquire", "acquire/all", "renew", "release", "usage"} {
 		if responses := fmt.Sprint(doc.Paths["/v1/"+method]["post"]); !strings.Contains(responses, "Response]") {
 			t.Errorf("%s: its answer has no schema", method)
 		}

@@ -132,6 +132,16 @@ paths:
         "200": {description: "The lease was released, or had already ended.", content: {application/json: {schema: {$ref: "#/components/schemas/ReleaseResponse"}}}}
         "401": {$ref: "#/components/responses/Unauthorized"}
         default: {$ref: "#/components/responses/Error"}
+  /v1/usage:
+    post:
+      operationId: usage
+      summary: Read the usage of up to 1,000 organizations, without counting anything
+      security: *trusted
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/UsageRequest"}}}}
+      responses:
+        "200": {description: "The response has the usage or an error for each organization, in request order.", content: {application/json: {schema: {$ref: "#/components/schemas/UsageResponse"}}}}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        default: {$ref: "#/components/responses/Error"}
   /v1/openapi.yaml:
     get:
       operationId: openapi
@@ -369,6 +379,63 @@ components:
         released: {type: boolean, description: "True if this call released the lease. False if the lease had already been released or had expired."}
         settled: {type: boolean, description: "True if Sluice counted the actual cost, either in this call or in an earlier release of the same lease."}
         meters_settled: {type: boolean, description: "True if Sluice counted the actual usage of the meters, either in this call or in an earlier release of the same lease."}
+    UsageRequest:
+      type: object
+      properties: {organizations: {type: array, maxItems: 1000, items: {$ref: "#/components/schemas/Organization"}}}
+    Organization:
+      description: "The organization object of a key lookup, in any form that a lookup accepts. The policy and the nodes' lookup caches win over the plan that it describes."
+      type: object
+      required: [id]
+      properties:
+        id: {type: string, minLength: 1, maxLength: 200}
+        tier: {type: string, description: "The name of a tier in the policy."}
+        limits: {type: string, description: "Custom limits in place of a tier, such as `=600/1m;20`."}
+        renews_on: {type: integer, minimum: 0, maximum: 31, description: "The billing day. The default is the day on which the stored month ends, or else the 1st."}
+        quota: {type: object, additionalProperties: {type: integer, minimum: 1, maximum: 1000000000}, description: "Monthly limits that replace the tier's, for `requests` and for meters."}
+        status: {type: string, description: "`active`, `suspended` or `revoked`."}
+        name: {type: string}
+    UsageResponse:
+      type: object
+      required: [results]
+      properties: {results: {type: array, items: {$ref: "#/components/schemas/UsageResult"}}}
+    UsageResult:
+      description: "The result for one organization. It contains either the usage or an error."
+      type: object
+      required: [id]
+      properties: {id: {type: string}, usage: {$ref: "#/components/schemas/OrganizationUsage"}, error: {$ref: "#/components/schemas/Status"}}
+    OrganizationUsage:
+      type: object
+      required: [tier, source, renews_on, status, name, windows, meters, runs_in_use, exactness, shadow]
+      properties:
+        tier: {type: string, description: "The value is empty if no tier is known. The windows are then the policy's kinds of calendar windows, without limits."}
+        source: {$ref: "#/components/schemas/PlanSource"}
+        renews_on: {type: integer, description: "The billing day. The value is 0 if the day isn't known, or if there is no monthly window."}
+        status: {type: string, description: "`active`, `suspended` or `revoked`. The value is empty if the status isn't known."}
+        name: {type: string}
+        windows: {type: array, items: {$ref: "#/components/schemas/WindowUsage"}, description: "The windows that count requests."}
+        meters: {type: object, additionalProperties: {$ref: "#/components/schemas/MeterUsage"}}
+        runs_in_use: {type: integer}
+        runs_limit: {type: integer, description: "The concurrency limit. The field is absent if no tier is known."}
+        exactness: {$ref: "#/components/schemas/Exactness"}
+        shadow: {type: boolean, description: "True if the tier is a dry run, whose limits deny nothing."}
+    MeterUsage:
+      type: object
+      required: [windows]
+      properties: {windows: {type: array, items: {$ref: "#/components/schemas/WindowUsage"}}}
+    WindowUsage:
+      type: object
+      required: [calendar, per_ms, used]
+      properties:
+        calendar: {$ref: "#/components/schemas/Calendar"}
+        per_ms: {type: integer}
+        limit: {type: integer, description: "The field is absent if no tier is known."}
+        used: {type: integer, description: "The count includes what runs in progress have reserved."}
+        remaining: {type: integer, description: "The field is absent if no tier is known."}
+        reset_unix: {type: string, format: int64, example: "1801440000", description: "When a calendar window's period ends, or when a sliding window's remaining amount next increases, in Unix seconds. The field is absent for an unused sliding window, and for an unused month whose billing day isn't known."}
+    PlanSource:
+      description: "Where the tier and the billing day come from. The value is PLAN_SOURCE_UNSPECIFIED if no tier is known."
+      type: string
+      enum: [PLAN_SOURCE_UNSPECIFIED, PLAN_SOURCE_POLICY, PLAN_SOURCE_LOOKUP, PLAN_SOURCE_REQUEST]
     Subject:
       type: string
       description: "Whether the key or its organization is the cause of a denial. The value is SUBJECT_UNSPECIFIED if the request was allowed, or if a limit denied a key that has no organization."

@@ -98,6 +98,7 @@ func (s *Server) pages() http.Handler {
 	mux.HandleFunc("POST /v1/acquire/all", asJSON(s, metrics.AcquireAll, withRetryAfter(api.AcquireAll)))
 	mux.HandleFunc("POST /v1/renew", asJSON(s, metrics.Renew, withoutHeaders(api.Renew)))
 	mux.HandleFunc("POST /v1/release", asJSON(s, metrics.Release, withoutHeaders(api.Release)))
+	mux.HandleFunc("POST /v1/usage", s.usage)
 	mux.HandleFunc("GET /v1/openapi.yaml", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/yaml")
 		_, _ = w.Write(openAPI)

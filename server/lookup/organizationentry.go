@@ -40,3 +40,13 @@ func DecodeOrganization(raw []byte) (OrganizationEntry, error) {
 	}
 	return o, nil
 }
+
+// Plan returns the tier that the entry describes, with its billing day and quota. The error begins with
+// the name of the invalid field.
+func (o *OrganizationEntry) Plan(p *policy.Policy) (*limiter.Tier, error) {
+	tier, err := tierOf(p, o.Tier, uint8(o.RenewsOn))
+	if err != nil {
+		return nil, err
+	}
+	return policy.ApplyQuota(tier, o.Quota)
+}

@@ -21,10 +21,11 @@ const (
 	Release
 	CheckAll
 	AcquireAll
+	Usage
 	methods
 )
 
-var methodNames = [methods]string{"Check", "CheckBatch", "CheckStream", "Acquire", "Renew", "Release", "CheckAll", "AcquireAll"}
+var methodNames = [methods]string{"Check", "CheckBatch", "CheckStream", "Acquire", "Renew", "Release", "CheckAll", "AcquireAll", "Usage"}
 
 func (m Method) String() string { return methodNames[m] }
 

@@ -27,6 +27,8 @@ func admittedAs(fullName string) (method metrics.Method, ok bool) {
 		return metrics.Acquire, true
 	case sluicev1.RateLimiterService_AcquireAll_FullMethodName:
 		return metrics.AcquireAll, true
+	case sluicev1.UsageService_Usage_FullMethodName:
+		return metrics.Usage, true
 	}
 	return metrics.Check, strings.HasPrefix(fullName, "/envoy.service.")
 }
@@ -62,7 +64,7 @@ func (s *service) tap(ctx context.Context, info *tap.Info) (context.Context, err
 	r := &call.Request
 	*r = admission.Request{Context: ctx, Flow: &conn.flow, Arrived: conn.arrival(), Timeout: timeoutOf(ctx, now)}
 	r.BesideFloods = conn.reader.BesideFloods()
-	if method == metrics.CheckBatch { // its handler knows its size
+	if method == metrics.CheckBatch || method == metrics.Usage { // its handler knows its size
 		return call, nil
 	}
 	r.Acquires = method == metrics.Acquire || method == metrics.AcquireAll

@@ -110,6 +110,8 @@ func (in *generatedRequest[M, P]) receive(buffer mem.Buffer) {
 		in.err = decide.CheckMeterCount(rpcerror.Field{}, itemsOf(b, usedMetersField))
 	case *sluicev1.RenewRequest:
 		in.err = checkCount(metrics.Renew, b)
+	case *sluicev1.UsageRequest:
+		in.err = checkUsage(b)
 	}
 	if in.err == nil && proto.Unmarshal(b, m) != nil {
 		in.err = malformed(m, b)
@@ -119,6 +121,17 @@ func (in *generatedRequest[M, P]) receive(buffer mem.Buffer) {
 // checkCount returns an error if the request b of a method has too many items in its first field.
 func checkCount(method metrics.Method, b []byte) error {
 	return decide.CheckLength(method, max(itemsOf(b, 1), 1))
+}
+
+// maxUsageRequest is the size of the largest UsageRequest in bytes. It limits the memory of the quotas.
+const maxUsageRequest = 4 << 20
+
+// checkUsage returns an error if the encoded UsageRequest b is too large.
+func checkUsage(b []byte) error {
+	if len(b) > maxUsageRequest {
+		return rpcerror.Field{Name: "organizations"}.OutOfRange("has %d bytes, must have at most %d", len(b), maxUsageRequest)
+	}
+	return checkCount(metrics.Usage, b)
 }
 
 // The numbers of the field meters in an AcquireRequest and in a ReleaseRequest.

@@ -74,6 +74,7 @@ func NewServer(c Config) *Server {
 	_, s.alone = c.Decider.Cluster.(cluster.Alone)
 	s.named, s.notReady = []string{""}, c.NotReady
 	s.RegisterService(describe(), s.service)
+	s.RegisterService(describeUsage(), s.service)
 	healthgrpc.RegisterHealthServer(s, s.Health())
 	if c.Topology != nil {
 		sluicev1.RegisterTopologyServiceServer(s, &topologyServer{

@@ -53,3 +53,10 @@ func describe() *grpc.ServiceDesc {
 	}}
 	return &d
 }
+
+// describeUsage is describe for the UsageService.
+func describeUsage() *grpc.ServiceDesc {
+	d := sluicev1.UsageService_ServiceDesc
+	d.HandlerType, d.Methods = (*any)(nil), []grpc.MethodDesc{generated(metrics.Usage, api.Usage)}
+	return &d
+}

@@ -1,0 +1,190 @@
+package decide
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"google.golang.org/grpc/codes"
+
+	"github.com/overten/sluice/cluster"
+	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/internal/rpcerror"
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/limiter/policy"
+	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
+	"github.com/overten/sluice/server/internal/admission"
+	"github.com/overten/sluice/server/lookup"
+)
+
+// A UsageReader reads the usage of keys at their holders. cluster.Node and cluster.Alone implement it.
+type UsageReader interface {
+	Usage(ctx context.Context, queries []limiter.UsageQuery) []peer.Result[limiter.KeyUsage]
+}
+
+// OrganizationUsage is the result of [Call.Usage] for one organization.
+type OrganizationUsage struct {
+	ID  string // empty if the request has no valid one
+	Err error  // if it is set, only ID is valid
+
+	Source sluicev1.PlanSource // unspecified if no tier is known
+	// Tier has the windows that were read. If no tier is known, it is the policy's CalendarTier, and may be nil.
+	Tier   *limiter.Tier
+	Status policy.Status // Unknown if nobody has said
+	Name   string
+	limiter.KeyUsage
+	ReadAt time.Time // the waits in KeyUsage began no later
+
+	guessesRenewalDay bool
+}
+
+// Usage returns the usage of organizations, and changes nothing. Each is described by the JSON
+// object that a key lookup would return. The results are in the same order.
+func (c *Call) Usage(organizations [][]byte) ([]OrganizationUsage, error) {
+	if err := c.setLength(len(organizations)); err != nil {
+		return nil, err
+	}
+	results, entries := make([]OrganizationUsage, len(organizations)), make([]lookup.OrganizationEntry, len(organizations))
+	err := c.forEachAdmitted(len(organizations), func(i int) {
+		var err error
+		if entries[i], err = lookup.DecodeOrganization(organizations[i]); err == nil {
+			results[i], err = c.describedPlan(&entries[i])
+		}
+		if results[i].ID = entries[i].ID; err != nil {
+			results[i].Err = c.invalidOrganization(i, err)
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	now, _ := c.service.Clock()
+	wait := c.Deadline().Sub(now)
+	ctx, cancel := context.WithTimeout(c.ctx, wait)
+	defer cancel()
+	lookups, cancelLookups := context.WithTimeout(ctx, wait/2)
+	defer cancelLookups()
+	c.preferKnownPlans(lookups, entries, results)
+	c.readUsage(ctx, results)
+	for i := range results {
+		if err := results[i].Err; err != nil {
+			c.recordFailure(&Item{}, err)
+		}
+	}
+	return results, nil
+}
+
+// forEachAdmitted calls work for n items as fast as the node has time for them, or returns the error
+// of a rejection. What the call waits for afterwards doesn't count as a sign of overload.
+func (c *Call) forEachAdmitted(n int, work func(i int)) error {
+	r := admission.Claim(c.ctx)
+	if r != nil {
+		if !c.service.Admission.Submit(r, n, 0, c.service.Admission.Now()) || !c.Await(r) {
+			c.CountRefusal(n)
+			return Overloaded()
+		}
+		defer r.End(false)
+		defer r.Leave()
+	}
+	for i := range n {
+		if r != nil && i > 0 && i%cluster.TurnCalls == 0 {
+			r.Share()
+		}
+		work(i)
+	}
+	return nil
+}
+
+// describedPlan returns the plan that the caller has sent. An invalid one is an error even if the
+// policy or the cache would win, so that a mistake doesn't stay hidden until the next restart.
+func (c *Call) describedPlan(o *lookup.OrganizationEntry) (OrganizationUsage, error) {
+	u := OrganizationUsage{Status: o.Status, Name: o.Name, guessesRenewalDay: o.RenewsOn == 0}
+	if o.Tier == "" {
+		if u.Tier = c.rules.policy.CalendarTier(); u.Tier != nil {
+			u.Tier = u.Tier.RenewingOn(o.RenewsOn)
+		}
+		return u, nil
+	}
+	var err error
+	u.Tier, err = o.Plan(c.rules.policy)
+	u.Source, u.Status = sluicev1.PlanSource_PLAN_SOURCE_REQUEST, o.Status.Within(policy.Active)
+	return u, err
+}
+
+// preferKnownPlans replaces the caller's plans with those of the lookup caches and the policy.
+func (c *Call) preferKnownPlans(ctx context.Context, entries []lookup.OrganizationEntry, results []OrganizationUsage) {
+	var ids []string
+	var places []int
+	for i := range results {
+		if results[i].Err == nil {
+			ids, places = append(ids, results[i].ID), append(places, i)
+		}
+	}
+	// If another node's cache can't be read, the result's Source tells the caller whose plan was used.
+	answers, _ := c.service.Lookups.Organizations(ctx, c.rules.policy, ids)
+	for j, i := range places {
+		u := &results[i]
+		switch listed, isListed := c.rules.policy.Organization(u.ID); {
+		case answers[j].Answered && isListed:
+			u.usePlan(&answers[j].Organization, sluicev1.PlanSource_PLAN_SOURCE_POLICY)
+		case answers[j].Answered:
+			u.usePlan(&answers[j].Organization, sluicev1.PlanSource_PLAN_SOURCE_LOOKUP)
+		case isListed:
+			o, err := c.listedPlan(listed, &entries[i])
+			if u.usePlan(&o, sluicev1.PlanSource_PLAN_SOURCE_POLICY); err != nil {
+				u.Err = c.invalidOrganization(i, err)
+			}
+		}
+	}
+}
+
+// listedPlan returns the plan of a listed organization that no cache knows. The application can add a
+// quota and a suspension to it, so the caller's description stands in for those.
+func (c *Call) listedPlan(listed *policy.Organization, described *lookup.OrganizationEntry) (o policy.Organization, err error) {
+	if o = *listed; c.rules.policy.KeyLookup() != nil {
+		o.Status = o.Status.Within(described.Status)
+		o.Tier, err = policy.ApplyQuota(o.Tier, described.Quota)
+	}
+	return o, err
+}
+
+func (u *OrganizationUsage) usePlan(o *policy.Organization, source sluicev1.PlanSource) {
+	u.Status, u.Name = o.Status, o.DisplayName
+	if o.Tier != nil { // a suspended organization needs none
+		u.Tier, u.Source, u.guessesRenewalDay = o.Tier, source, false
+	}
+}
+
+// noWindows is read for an organization without a tier if the policy has no calendar windows. That
+// still finds its runs.
+var noWindows, _ = limiter.NewTier(limiter.TierSpec{Name: "(none)", Windows: []limiter.Window{{Limit: 1, Per: limiter.MinPer}}})
+
+// readUsage sets the usage or the error of each result that has no error yet.
+func (c *Call) readUsage(ctx context.Context, results []OrganizationUsage) {
+	var queries []limiter.UsageQuery
+	var places []int
+	for i := range results {
+		if u := &results[i]; u.Err == nil {
+			q := limiter.UsageQuery{Key: c.service.Hasher.Organization(u.ID), Tier: cmp.Or(u.Tier, noWindows), StoredRenewalDay: u.guessesRenewalDay}
+			queries, places = append(queries, q), append(places, i)
+		}
+	}
+	all := c.service.UsageReader.Usage(ctx, queries)
+	readAt := c.service.Now()
+	for j, r := range all {
+		switch u := &results[places[j]]; {
+		case errors.Is(r.Err, peer.ErrNoUsage):
+			u.Err = rpcerror.New(codes.FailedPrecondition, contract.ServiceUnavailable, r.Err.Error())
+		case r.Err != nil:
+			u.Err = rpcerror.Unavailable("the usage could not be read: " + r.Err.Error())
+		default:
+			u.KeyUsage, u.ReadAt = r.Value, readAt
+		}
+	}
+}
+
+func (c *Call) invalidOrganization(place int, err error) error {
+	return rpcerror.BadRequest(contract.InvalidRequest, fmt.Sprintf("/%s/%d", c.list, place), fmt.Sprintf("%s[%d]", c.list, place), err.Error())
+}
