@@ -58,6 +58,19 @@ type keyJSON struct {
 	ChangeWithinMS   uint32        `json:"change_within_ms,omitempty"`
 	DeniedEverywhere bool          `json:"denied_everywhere,omitempty"` // only for a looked-up key
 	LookupNotes      []string      `json:"lookup_notes,omitempty"`
+
+	Quota           map[string]uint32 `json:"quota,omitempty"`          // monthly limits from the database
+	LimitsUnknown   bool              `json:"limits_unknown,omitempty"` // no tier is known, so the windows have null as limit and remaining
+	CountsUnknown   bool              `json:"counts_unknown,omitempty"`
+	WindowsComplete bool              `json:"windows_complete,omitempty"`
+	UnverifiedFound bool              `json:"unverified_found,omitempty"` // see resetJSON
+
+	MemberOfUsage   *keyJSON      `json:"member_of_usage,omitempty"`
+	UnverifiedUsage *keyJSON      `json:"unverified_usage,omitempty"`
+	RecentDenials   []denialsJSON `json:"recent_denials,omitempty"`
+	Verdict         *verdictJSON  `json:"verdict,omitempty"` // nil: the node runs 0.2.0
+
+	resetLine string // the text for Reset
 }
 
 // databaseJSON is what the application returns for a key or an organization.
@@ -91,22 +104,26 @@ type meterUsageJSON struct {
 
 // usageJSON is how much of one window a key has used.
 type usageJSON struct {
-	Limit        uint32 `json:"limit"`
-	PerMS        uint32 `json:"per_ms"`
-	Used         uint64 `json:"used"`
-	Remaining    uint32 `json:"remaining"`
-	ResetAfterMS uint32 `json:"reset_after_ms"`
-	Calendar     string `json:"calendar,omitempty"` // "": it is a sliding window
-	EndsUnix     int64  `json:"ends_unix,omitempty"`
+	Limit        *uint32 `json:"limit"` // nil: see keyJSON.LimitsUnknown
+	PerMS        uint32  `json:"per_ms"`
+	Used         uint64  `json:"used"`
+	Remaining    *uint32 `json:"remaining"`
+	ResetAfterMS uint32  `json:"reset_after_ms"`
+	Calendar     string  `json:"calendar,omitempty"` // "": it is a sliding window
+	EndsUnix     int64   `json:"ends_unix,omitempty"`
 }
 
-// window returns the limit and the period of u.
+// window returns the limit and the period of u. An unknown limit is 0.
 func (u *usageJSON) window() limiter.Window {
-	return limiter.Window{Limit: u.Limit, Per: health.Period(u.PerMS, u.Calendar)}
+	w := limiter.Window{Per: health.Period(u.PerMS, u.Calendar)}
+	if u.Limit != nil {
+		w.Limit = *u.Limit
+	}
+	return w
 }
 
 func usageOf(w *adminv1.Window) usageJSON {
-	return usageJSON{w.GetLimit(), w.GetPerMs(), w.GetUsed(), w.GetRemaining(), w.GetResetAfterMs(), w.GetCalendar(), w.GetEndsUnix()}
+	return usageJSON{new(w.GetLimit()), w.GetPerMs(), w.GetUsed(), new(w.GetRemaining()), w.GetResetAfterMs(), w.GetCalendar(), w.GetEndsUnix()}
 }
 
 // admissionJSON is an entry of a key's history: units that were admitted together.
@@ -153,6 +170,14 @@ func keyOf(resp *adminv1.InspectResponse) keyJSON {
 		RenewsOn: resp.GetRenewsOn(), MemberOfRenewsOn: resp.GetMemberOfRenewsOn(), WarmUpMS: resp.GetWarmUpMs(),
 		OrganizationOnly: resp.GetOrganizationOnly(), Database: databaseOf(resp.GetDatabase()), OutdatedNodes: resp.GetOutdatedNodes(),
 		ChangeWithinMS: resp.GetChangeWithinMs(), DeniedEverywhere: resp.GetDeniedEverywhere(), LookupNotes: resp.GetLookupNotes(),
+		Quota: resp.GetQuota(), CountsUnknown: resp.GetCountsUnknown(), WindowsComplete: resp.GetWindowsComplete(),
+		RecentDenials: denialsOf(resp.GetRecentDenials()), Verdict: verdictOf(resp.GetVerdict()),
+	}
+	if usage := resp.GetMemberOfUsage(); usage != nil {
+		out.MemberOfUsage = new(keyOf(usage))
+	}
+	if usage := resp.GetUnverifiedUsage(); usage != nil {
+		out.UnverifiedUsage = new(keyOf(usage))
 	}
 	for _, w := range resp.GetWindows() {
 		out.Windows = append(out.Windows, usageOf(w))
@@ -164,6 +189,7 @@ func keyOf(resp *adminv1.InspectResponse) keyJSON {
 		}
 		out.Meters = append(out.Meters, meter)
 	}
+	out.addPeriods(resp.GetPeriods(), time.Now())
 	for _, a := range resp.GetHistory() {
 		out.History = append(out.History, admissionJSON{a.GetAgeMs(), a.GetUnits()})
 	}

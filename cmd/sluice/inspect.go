@@ -5,29 +5,23 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/overten/sluice/limiter/policy"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
-	"github.com/overten/sluice/server/admin/health"
 )
 
-// newInspect returns the command `sluice inspect`.
-func newInspect() *cobra.Command {
-	var (
-		flags nodeFlags
-		tier  tierFlags
-		of    keyFlags
-		reset bool
-	)
-	cmd := &cobra.Command{
-		Use:   "inspect --key KEY",
-		Short: "Show a key's usage and limits, and the node that holds the key",
-		Long: `Inspect shows a key's usage of each window and meter, its recent requests and its in-flight runs.
-It also shows which node holds the key, and whether the counts are exact. Inspect doesn't count as
-a request. It lists the 50 oldest runs, and -o json lists all runs.
+// inspectHelp is the long help of `sluice inspect`.
+const inspectHelp = `Inspect says whether a request would pass now. If not, it says which limit of the key or its
+organization denies the request, and until when. It also mentions denials of the last two minutes.
+
+Below that verdict are the usage of each window and meter, the recent requests and the in-flight
+runs. Inspect also shows which node holds the key, and whether the counts are exact. Inspect doesn't
+count as a request. It lists the 50 oldest runs, and -o json lists all runs.
 
 If the policy lists the key, inspect shows the tier from the policy. For other keys, it uses --tier
 or --limit. Without these flags, it uses the tier of the key's latest request, which nodes remember
@@ -36,42 +30,54 @@ for one to two minutes. After that, inspect assumes the default tier and marks i
 If the policy has key_lookup, inspect shows the status and tier that the nodes are enforcing. It also
 looks the key up in your application, and reports a difference or a failed lookup.
 
-For a key that has no limits of its own, inspect shows the usage and runs of its organization.
+For a key in an organization, inspect also shows the organization's usage.
+
+After a restart, no node knows the plan of an organization from your application until its next
+request. Inspect then shows the current day's and month's usage without limits. To see the limits
+too, pass --tier and --renews-on, or inspect one of the organization's keys.
 
 If you don't have the API key, use --name or --hash. The value must match exactly one key.
-  - A name or SHA-256 finds a key from the policy or from your application. A running node must
-    have received a request for that key.
-  - An organization from your application is found after a request for one of its keys.
+  - A full SHA-256 finds a key from the policy or from your application, and its organization. The
+    key's own counts are found only if a running node has received a request for that key.
+  - A name from your application, or the start of a SHA-256, is found only after such a request.
   - An identity (the hash that sluice top shows) finds any key that has counted usage.
 
 To keep the key out of the process list, use --key - or set SLUICE_KEY.
 
-The exit code is 0 if the key was shown, even if it has no usage, and 2 on an error. Passing a
-key's name or hash as --key is an error.`,
+The exit code is 0 if the key was shown, whatever the verdict, and 2 on an error. Passing a name,
+a hash or an organization's ID as --key is an error.`
+
+// newInspect returns the command `sluice inspect`.
+func newInspect() *cobra.Command {
+	var (
+		flags nodeFlags
+		query inspectFlags
+		reset bool
+	)
+	cmd := &cobra.Command{
+		Use:   "inspect --key KEY",
+		Short: "Show whether a customer's requests pass, and the customer's usage and limits",
+		Long:  inspectHelp,
 		Example: `  sluice inspect --key sk_live_abc
   sluice inspect --key sk_live_abc --tier pro -o json
   sluice inspect --name 'Acme GmbH'
   sluice inspect --hash a36fe1e25db5
   sluice inspect --organization acme
+  sluice inspect --organization org_17 --tier pro --renews-on 17
   pass show api/key | sluice inspect --key - --admin 10.0.0.2:7090
   sluice inspect --key sk_live_abc --reset            # show the key, then reset its usage`,
 		Args: onlyFlags,
 		RunE: flags.withAdmin(func(cmd *cobra.Command, _ []string, admin adminv1.AdminServiceClient) error {
-			req, err := of.read(cmd)
+			req, err := query.read(cmd)
 			if err != nil {
 				return err
 			}
-			named, err := tier.text()
-			if err != nil {
-				return err
-			}
-			if req.Tier != "" && named != "" {
-				return errors.New("--organization: an organization gets its tier from the policy or your application: remove --tier and --limit")
-			}
-			req.Tier += named
 			resp, err := admin.Inspect(cmd.Context(), req)
 			if err != nil {
-				return tier.rename(explainSubject(req.GetTier(), err))
+				return query.explain(req, err)
+			}
+			if resp.GetVerdict() == nil && (req.GetOrganizationTier() != "" || req.GetRenewsOn() > 0) {
+				return errors.New("--organization: the node is too old to accept a plan: upgrade it, or remove --tier, --limit and --renews-on")
 			}
 			out := keyOf(resp)
 			if reset {
@@ -79,22 +85,87 @@ key's name or hash as --key is an error.`,
 				if err != nil {
 					return explainSubject(req.GetTier(), err)
 				}
-				out.Reset, out.Forgotten = new(r.GetFound()), forgottenOf(r)
+				out.Reset, out.Forgotten, out.UnverifiedFound = new(r.GetFound()), forgottenOf(r), r.GetUnverifiedFound()
+				out.resetLine = resetLine(r)
 			}
 			return flags.output.print(cmd.OutOrStdout(), out, out.print)
 		}),
 	}
 	flags.addForOperators(cmd)
-	tier.add(cmd)
-	of.add(cmd)
+	query.add(cmd)
 	cmd.Flags().BoolVar(&reset, "reset", false, "after showing the key, reset its usage so that its full limit is available")
 	return cmd
 }
 
+// inspectFlags say whom to inspect, and with which plan if the nodes know none.
+type inspectFlags struct {
+	subject  keyFlags
+	tier     tierFlags
+	renewsOn string // not a number flag, which would read 08 as octal
+}
+
+func (f *inspectFlags) add(cmd *cobra.Command) {
+	f.tier.add(cmd)
+	f.subject.add(cmd)
+	cmd.Flags().StringVar(&f.renewsOn, "renews-on", "", "billing `day` (1 to 31) of an organization whose plan no node knows; the default is that of its stored month")
+}
+
+func (f *inspectFlags) read(cmd *cobra.Command) (*adminv1.InspectRequest, error) {
+	req, err := f.subject.read(cmd)
+	if err != nil {
+		return nil, err
+	}
+	tier, err := f.tier.text()
+	if err != nil {
+		return nil, err
+	}
+	if req.GetTier() == policy.OrganizationTier {
+		req.OrganizationTier = tier
+	} else {
+		req.Tier = tier
+	}
+	if f.renewsOn != "" {
+		day, err := strconv.ParseUint(f.renewsOn, 10, 8)
+		if err != nil || day < 1 || day > 31 {
+			return nil, errors.New("--renews-on: must be a day of the month, from 1 to 31")
+		}
+		req.RenewsOn = uint32(day)
+	}
+	req.WithRecentDenials = true
+	return req, nil
+}
+
+// explain makes the node's error name the flag that caused it.
+func (f *inspectFlags) explain(req *adminv1.InspectRequest, err error) error {
+	if e := invalidField(err, "organization_tier"); e != nil {
+		e.field, e.flag = "tier", "--tier"
+	}
+	return f.tier.rename(explainSubject(req.GetTier(), err))
+}
+
 // print writes k to w as text, in lines of at most lineWidth columns where the content allows.
 func (k keyJSON) print(w io.Writer) {
-	copies := cmp.Or(strings.Join(k.Copies, ", "), "none: no other node has a copy of these counts")
-	waits := textUnless(k.Permitted, ". This node can't decide right now, so requests wait")
+	printVerdict(w, k.Verdict)
+	printPlan(w, k)
+	if !k.CountsUnknown {
+		printPlacement(w, k)
+		printWindows(w, k)
+	}
+	printOtherCount(w, "organization "+k.MemberOf, k.MemberOfUsage)
+	if u := k.UnverifiedUsage; u != nil {
+		printOtherCount(w, "separate count while the key is unverified (hash "+shortHash(u.Identity)+")", u)
+	}
+	if !k.CountsUnknown {
+		printHistory(w, k)
+		printLeases(w, k)
+	}
+	if k.resetLine != "" {
+		fmt.Fprintf(w, "\n%s\n", k.resetLine)
+	}
+}
+
+// printPlan writes the lines that say who k is, and which plan it has.
+func printPlan(w io.Writer, k keyJSON) {
 	if name := k.label(); name != "" {
 		printWrapped(w, "name       ", name)
 	}
@@ -106,6 +177,9 @@ func (k keyJSON) print(w io.Writer) {
 		printWrapped(w, "member of  ", memberLine(k))
 	}
 	printWrapped(w, "tier       ", tierLine(k))
+	if len(k.Quota) > 0 {
+		printWrapped(w, "quota      ", quotaText(k.Quota))
+	}
 	if k.RenewsOn > 0 {
 		printWrapped(w, "renews on  ", renewalText(k.RenewsOn))
 	}
@@ -115,15 +189,14 @@ func (k keyJSON) print(w io.Writer) {
 	for _, note := range k.LookupNotes {
 		printWrapped(w, "           ", note)
 	}
+}
+
+func printPlacement(w io.Writer, k keyJSON) {
+	copies := cmp.Or(strings.Join(k.Copies, ", "), "none: no other node has a copy of these counts")
+	waits := textUnless(k.Permitted, ". This node can't decide right now, so requests wait")
 	printWrapped(w, "held by    ", fmt.Sprintf("%s, partition %d, generation %s%s", dash(k.Holder), k.Partition, dash(k.Generation), waits))
 	printWrapped(w, "replicas   ", copies)
 	printWrapped(w, "exactness  ", dash(explainExactness(k.Exactness, millis(k.WarmUpMS), time.Now())))
-	printWindows(w, k)
-	printHistory(w, k)
-	printLeases(w, k)
-	if k.Reset != nil {
-		fmt.Fprintf(w, "\n%s\n", resetLine(*k.Reset, k.Forgotten))
-	}
 }
 
 // memberLine returns the text for the line "member of" of inspect.
@@ -133,48 +206,7 @@ func memberLine(k keyJSON) string {
 		return name + ". This key has no limits of its own. The tier, usage and runs below are those of the whole organization"
 	}
 	return name + textUnless(k.MemberOfRenewsOn == 0, ", which renews on "+renewalText(k.MemberOfRenewsOn)) +
-		". Its limits apply too. To see them, use --organization instead of --key"
-}
-
-// printWindows writes a table of the windows of k's tier and meters, if there are any. Below it a line names each meter that the
-// tier lacks, and each of which leases have reserved units.
-func printWindows(w io.Writer, k keyJSON) {
-	rows := append([][]string{{"window", "used", "remaining", "resets in"}}, usageRows("", k.Windows, k.Truncated)...)
-	for _, m := range k.Meters {
-		rows = append(rows, usageRows(m.Name, m.Windows, m.Truncated)...)
-	}
-	if len(rows) > 1 {
-		fmt.Fprint(w, "\n", table("", rows))
-	}
-	for _, m := range k.Meters {
-		if len(m.Windows) == 0 {
-			fmt.Fprintf(w, "%s: this tier has no such meter. To see its usage, pass --tier or --limit\n", m.Name)
-		}
-		if m.Reserved > 0 {
-			fmt.Fprintf(w, "%s: %d of the used units are reserved by leases and not settled yet\n", m.Name, m.Reserved)
-		}
-	}
-}
-
-// usageRows returns a row for each of windows: the window, what is used, what remains, and how long until that grows. meter is
-// the name of their meter, or "" for the tier's own. truncated says that the node left out older entries of the history: the
-// numbers of sliding windows are then marked "at least" or "at most".
-func usageRows(meter string, windows []usageJSON, truncated bool) (rows [][]string) {
-	for _, win := range windows {
-		exact := !truncated || win.Calendar != ""
-		least, most := textUnless(exact, "at least "), textUnless(exact, "at most ") // what is left out counts too
-		grows := "-"
-		if win.ResetAfterMS > 0 {
-			grows = most + health.Wait(millis(win.ResetAfterMS))
-		}
-		if win.Calendar != "" {
-			grows = "renews " + health.Date(win.EndsUnix)
-		}
-		rows = append(rows, []string{
-			meterWindowText(meter, win.window()), least + fmt.Sprint(win.Used), most + fmt.Sprint(win.Remaining), grows,
-		})
-	}
-	return rows
+		". Its limits apply too" + textUnless(k.MemberOfUsage != nil, ". To see them, use --organization instead of --key")
 }
 
 // renewalText returns a renewal day for people.
@@ -234,15 +266,22 @@ const (
 // maxPrintedLeases is how many leases of a key the text has. A tier may allow tens of thousands.
 const maxPrintedLeases = 50
 
+// runs returns how many leases hold a slot, and how many units the others reserve.
+func (k keyJSON) runs() (runs int, reserved uint64) {
+	for _, l := range k.Leases {
+		if l.WithoutSlot {
+			reserved += uint64(l.RequestCost)
+		} else {
+			runs++
+		}
+	}
+	return runs, reserved
+}
+
 // printLeases writes how many runs hold a slot of the key and what is reserved, and a table of the first maxPrintedLeases of
 // k.Leases, which must have the oldest first. For an unknown key without runs it writes nothing of runs.
 func printLeases(w io.Writer, k keyJSON) {
-	runs, reserved := len(k.Leases), uint64(0)
-	for _, l := range k.Leases {
-		if l.WithoutSlot {
-			runs, reserved = runs-1, reserved+uint64(l.RequestCost)
-		}
-	}
+	runs, reserved := k.runs()
 	switch {
 	case k.Status == "unknown" && runs == 0:
 	case k.Tier == "":

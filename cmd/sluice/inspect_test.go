@@ -72,9 +72,9 @@ func TestInspectIdleKey(t *testing.T) {
 // A key on standard input has the same effect as one on the command line.
 func TestInspectReadsTheKey(t *testing.T) {
 	addr := busy().serve(t)
-	_, want, _ := command(t, "", "inspect", "--admin", addr, "--key", operatedKey)
+	_, want, _ := command(t, "", "inspect", "--admin", addr, "--key", operatedKey, "--tier", "pro")
 	for _, in := range []string{operatedKey, operatedKey + "\n", operatedKey + "\r\n"} {
-		if code, out, stderr := command(t, in, "inspect", "--admin", addr, "--key", "-"); code != 0 || out != want {
+		if code, out, stderr := command(t, in, "inspect", "--admin", addr, "--key", "-", "--tier", "pro"); code != 0 || out != want {
 			t.Errorf("%q: %d %s\n%s", in, code, stderr, out)
 		}
 	}
@@ -125,7 +125,10 @@ func TestOrganizationsAreInspectedAndReset(t *testing.T) {
 		{[]string{"reset", "--key", "acme"}, "nobody holds the partition"},
 		{[]string{"reset", "--organization", "nobody"}, `--organization: no such organization in the policy or in the nodes' lookup caches. This flag takes an ID: to search by display name, use --name`},
 		{[]string{"inspect", "--organization", "nobody"}, `--organization: no such organization in the policy or in the nodes' lookup caches. This flag takes an ID: to search by display name, use --name`},
-		{[]string{"inspect", "--organization", "acme", "--tier", "pro"}, "remove --tier and --limit"},
+		{[]string{"inspect", "--organization", "acme", "--tier", "gold"}, "--tier: the node's policy has no such tier"},
+		{[]string{"inspect", "--organization", "acme", "--limit", "5/1m"}, "--limit: "},
+		{[]string{"inspect", "--organization", "acme", "--renews-on", "32"}, "--renews-on: must be a day of the month"},
+		{[]string{"inspect", "--key", "acme", "--renews-on", "08"}, "--renews-on: applies only to an organization"},
 		{[]string{"reset", "--organization", "acme", "--key", "k"}, "--organization: can't be combined with --key"},
 		{[]string{"reset"}, "--key: is missing"},
 	} {

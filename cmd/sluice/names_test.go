@@ -119,6 +119,12 @@ func (c *twoNodes) says(code int, pattern string, args ...string) string {
 	return out
 }
 
+func (c *twoNodes) identityOf(key string) string {
+	c.Helper()
+	_, rest, _ := strings.Cut(c.says(0, `\nidentity `, "inspect", "--key", key), "\nidentity ")
+	return strings.Fields(rest)[0]
+}
+
 func TestCustomersByName(t *testing.T) {
 	t.Setenv("SLUICE_NAME", "Idle") // the node's, where commands run beside one
 	c := startTwoNodes(t)
@@ -142,10 +148,10 @@ func TestCustomersByName(t *testing.T) {
 	unlisted, quiet := top.Keys[0].Identity, top.Keys[2].Identity
 
 	for _, by := range [][]string{{"--name", " 4711"}, {"--hash", sha("sk_quiet")}, {"--hash", quiet[:8]}, {"--key", "sk_quiet"}} {
-		c.says(0, `(?s)^name +4711\nidentity +`+quiet+`.*tier +small\n.*3 per 1d +2 +1 `, append([]string{"inspect"}, by...)...)
+		c.says(0, `(?s)\n\nname +4711\nidentity +`+quiet+`.*tier +small\n.*3 per 1d +2 +1 `, append([]string{"inspect"}, by...)...)
 	}
-	c.says(0, `(?s)^identity +`+unlisted+`.*10 per 1d +6 `, "inspect", "--hash", unlisted[:12])
-	c.says(0, `(?s)^name +Acme Holding \(organization\)\n.*10 per 1d +1 `, "inspect", "--name", "Acme Holding")
+	c.says(0, `(?s)\n\nidentity +`+unlisted+`.*10 per 1d +6 `, "inspect", "--hash", unlisted[:12])
+	c.says(0, `(?s)\n\nname +Acme Holding \(organization\)\n.*10 per 1d +1 `, "inspect", "--name", "Acme Holding")
 
 	c.says(2, `--name: has 2 matches.*\n(  hash \w{16} \(Twins\), tier large\n){2}$`, "reset", "--name", "Twins")
 	c.says(2, `closest match is hash `+sha("sk_mueller")+`\w{4} \(Müller & Söhne\)`, "reset", "--name", "Mueller & Soehne")
@@ -174,14 +180,14 @@ func TestCustomersByName(t *testing.T) {
 func TestNamesAndHashesInTheWrongPlace(t *testing.T) {
 	c := startTwoNodes(t)
 	c.call(2, "check", "--key", "sk_mueller")
-	identity := strings.Fields(c.says(0, `^name`, "inspect", "--key", "sk_mueller"))[5]
+	identity := c.identityOf("sk_mueller")
 	for text, flag := range map[string]string{
 		"Müller & Söhne": "--name", "Mu\u0308ller & So\u0308hne": "--name", identity[:12]: "--hash", policy.HashKey("sk_mueller")[:12]: "--hash",
 	} {
 		for _, command := range []string{"inspect", "reset"} {
 			c.says(2, `^sluice: --key: is not a known key, but it matches [a-z ]+\. Use `+flag+` instead\n$`, command, "--key", text)
 		}
-		c.says(0, `(?s)^name +Müller & Söhne\n.*3 per 1d +2 `, "inspect", flag, text)
+		c.says(0, `(?s)\n\nname +Müller & Söhne\n.*3 per 1d +2 `, "inspect", flag, text)
 		if page := c.page(text); !strings.Contains(page, "<dt>Identity</dt><dd><code>"+identity) {
 			t.Errorf("the form does not find %s:\n%s", text, page)
 		}
@@ -196,7 +202,7 @@ func TestNamesAndHashesInTheWrongPlace(t *testing.T) {
 func TestAScopedKeyIsFoundByItsText(t *testing.T) {
 	c := startTwoNodes(t)
 	c.call(4, "check", "--key", "sk_mueller/search", "--tier", "small")
-	identity := strings.Fields(c.says(0, `^identity`, "inspect", "--key", "sk_mueller/search"))[1]
+	identity := c.identityOf("sk_mueller/search")
 	c.says(0, `\n`+identity+` +- +small `, "top")
 	c.says(0, `(?s)tier +small\n.*3 per 1d +3 +0 `, "inspect", "--hash", identity)
 

@@ -19,6 +19,8 @@ type resetJSON struct {
 	Identity string `json:"identity,omitempty"` // of a key that was found by its name or hash
 	ownerJSON
 	Forgotten []string `json:"forgotten,omitempty"` // the meters that had anything, and "requests"; absent if no meter had
+
+	UnverifiedFound bool `json:"unverified_found,omitempty"` // the separate count of an unverified key had anything
 }
 
 // newReset returns the command `sluice reset`.
@@ -36,6 +38,9 @@ their leases. Resetting an organization doesn't reset the usage of its individua
 
 A key that has no limits of its own can't be reset, because its usage is shared with the other keys
 of its organization. Use --organization instead.
+
+With on_failure: default_tier, a key has a separate count while its lookup fails. Reset clears that
+count too, if you pass --key.
 
 The value of --name or --hash must match exactly one key. See sluice inspect --help.
 
@@ -59,11 +64,11 @@ the key's latest request. To reset such a meter reliably, name it with --meter.`
 			if err != nil {
 				return explainSubject(req.GetTier(), err)
 			}
-			out := resetJSON{Found: resp.GetFound(), ownerJSON: ownerOf(resp), Forgotten: forgottenOf(resp)}
+			out := resetJSON{Found: resp.GetFound(), ownerJSON: ownerOf(resp), Forgotten: forgottenOf(resp), UnverifiedFound: resp.GetUnverifiedFound()}
 			if req.GetKey() == "" {
 				out.Identity = resp.GetIdentity()
 			}
-			line := resetLine(out.Found, out.Forgotten)
+			line := resetLine(resp)
 			if out.Name != "" || out.Identity != "" {
 				line += ", for " + cmp.Or(out.label(), out.Identity)
 			}
@@ -102,14 +107,16 @@ func forgottenOf(resp *adminv1.ResetResponse) []string {
 	return resp.GetForgotten()
 }
 
-// resetLine returns a line, without a line break, that says what a reset did. found says whether there was anything to forget.
-// forgotten is the result of forgottenOf, and may be nil.
-func resetLine(found bool, forgotten []string) string {
-	if len(forgotten) > 0 {
-		return "reset: usage cleared (" + strings.Join(forgotten, ", ") + ")"
+// resetLine returns a line, without a line break, that says what a reset did.
+func resetLine(resp *adminv1.ResetResponse) string {
+	const separate = "the separate count from when the key was unverified"
+	meters := forgottenOf(resp)
+	switch {
+	case !resp.GetFound():
+		return "reset: there was no usage to clear"
+	case resp.GetUnverifiedFound() && len(resp.GetForgotten()) == 0:
+		return "reset: usage cleared, but only in " + separate
 	}
-	if found {
-		return "reset: usage cleared"
-	}
-	return "reset: there was no usage to clear"
+	return "reset: usage cleared" + textUnless(len(meters) == 0, " ("+strings.Join(meters, ", ")+")") +
+		textUnless(!resp.GetUnverifiedFound(), ", including "+separate)
 }

@@ -178,7 +178,7 @@ func (k *limitedKeyJSON) figures(now time.Time) []string {
 	switch w := k.Window; {
 	case w != nil:
 		return []string{
-			fmt.Sprintf("%d (%d %%)", w.Used, 100*w.Used/uint64(max(1, w.Limit))), meterWindowText(k.Meter, w.window()),
+			fmt.Sprintf("%d (%d %%)", w.Used, 100*w.Used/uint64(max(1, w.window().Limit))), meterWindowText(k.Meter, w.window()),
 		}
 	case k.Denials != nil:
 		ago := health.Ago(uint64(max(0, now.Sub(k.Since)) / time.Millisecond))

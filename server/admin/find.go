@@ -38,6 +38,8 @@ type subject struct {
 	lookedUp bool           // the application defines it
 	cached   *cachedAnswer  // the newest answer that a node has; nil: none was found
 	answers  *cachedAnswers // of all nodes; nil: they were not collected
+
+	uncounted error // for a key whose identity no node knows: the error for a call that needs its counts
 }
 
 // names finds the keys and organizations of one policy by their hashes.
@@ -112,8 +114,8 @@ func (s *service) named(ctx context.Context, n *names, name string) (fit []subje
 }
 
 // byName returns the one key or organization that has this name. No error repeats the name: it may be an API key. For a key it
-// asks all nodes for the identity, which blocks. It fails if none or several have the name, or if no node has had a call for the
-// key. n is the current s.names. The errors are gRPC errors for the operator.
+// asks all nodes for the identity, which blocks. It fails if none or several have the name.
+// n is the current s.names. The errors are gRPC errors for the operator.
 func (s *service) byName(ctx context.Context, n *names, name string) (subject, error) {
 	name = plainName(name)
 	if length := utf8.RuneCountInString(name); length == 0 || length > policy.MaxName {
@@ -123,7 +125,7 @@ func (s *service) byName(ctx context.Context, n *names, name string) (subject, e
 	switch {
 	case len(fit) == 0 && n.looksUp():
 		return subject{}, field("name").Invalid("no key or organization has exactly this name in the policy or in a node's cache. " +
-			cachedSince + ". Try the API key itself" + silent(unanswered))
+			cachedSince + ". Try the API key itself, its full SHA-256, or the organization's ID" + silent(unanswered))
 	case len(fit) == 0:
 		return subject{}, field("name").Invalid("no key or organization in the policy has this name" + nearest(n.all(), name))
 	case len(fit) > 1:
@@ -138,10 +140,10 @@ func (s *service) byName(ctx context.Context, n *names, name string) (subject, e
 	for _, c := range found {
 		return c, nil
 	}
-	if n.hasCounts(fit[0]) {
-		return fit[0], nil
+	if !n.hasCounts(fit[0]) {
+		fit[0].uncounted = unseen("name", fit[0], unanswered)
 	}
-	return subject{}, unseen("name", fit[0], unanswered)
+	return fit[0], nil
 }
 
 // hashPrefix returns the hex digits of text, and whether they can be the beginning of a hash.
@@ -174,8 +176,8 @@ func (s *service) hashed(ctx context.Context, n *names, prefix string) (fit []su
 
 // byHash returns the one key or organization whose identity or SHA-256 begins with text. No error repeats text. text needs
 // minPrefix hex digits at least, and surePrefix while a node does not answer. It asks all nodes, which blocks. It fails if none
-// or several fit, or if no node has had a call for the key. n is the current s.names. The errors are gRPC errors for the
-// operator.
+// or several fit, but a full SHA-256 that none fits is left to the application. n is the current s.names. The errors are gRPC
+// errors for the operator.
 func (s *service) byHash(ctx context.Context, n *names, text string) (subject, error) {
 	prefix, ok := hashPrefix(text)
 	if !ok {
@@ -183,15 +185,17 @@ func (s *service) byHash(ctx context.Context, n *names, text string) (subject, e
 	}
 	fit, unanswered := s.hashed(ctx, n, prefix)
 	switch {
+	case len(fit) == 0 && n.looksUp() && len(prefix) == 2*sha256.Size:
+		return unseenLookedUp(prefix, unanswered), nil
 	case len(fit) == 0 && n.looksUp():
 		return subject{}, field("hash").Invalid("matches no sha256 in the policy or in a node's cache, and no identity of a key with counts. " +
-			cachedSince + ". Try the API key itself" + silent(unanswered))
+			cachedSince + ". Try the API key itself, or all 64 digits of its SHA-256" + silent(unanswered))
 	case len(fit) == 0:
 		return subject{}, field("hash").Invalid("matches no sha256 in the policy, and no identity of a key with counts" + silent(unanswered))
 	case len(fit) > 1:
 		return subject{}, n.ambiguous("hash", fit)
 	case !n.hasCounts(fit[0]):
-		return subject{}, unseen("hash", fit[0], unanswered)
+		fit[0].uncounted = unseen("hash", fit[0], unanswered)
 	case len(unanswered) > 0 && len(prefix) < surePrefix:
 		return subject{}, field("hash").Invalid(fmt.Sprintf("must have %d digits while a node is not responding%s", surePrefix, silent(unanswered)))
 	}
@@ -254,6 +258,15 @@ func silent(unanswered []string) (text string) {
 func unseen(by string, of subject, unanswered []string) error {
 	return field(by).Invalid("the policy lists " + of.String() + ", but the key's counts can't be found. No node has seen a request for the key " +
 		"since the node started or the key was listed. Try again after the key's next request, or use the API key itself or its identity" + silent(unanswered))
+}
+
+// unseenLookedUp returns the subject for a full SHA-256, in hex, that only the application can know.
+func unseenLookedUp(digits string, unanswered []string) subject {
+	of := subject{lookedUp: true}
+	_, _ = hex.Decode(of.sha256[:], []byte(digits)) // hashPrefix has checked them
+	of.uncounted = field("hash").Invalid("matches no key in the policy or in a node's cache, so the key's counts can't be found. " +
+		cachedSince + ". Try the API key itself, or the key's organization" + silent(unanswered))
+	return of
 }
 
 // ambiguous returns the gRPC error for a request whose field by, "name" or "hash", fits all subjects in fit. The error lists up

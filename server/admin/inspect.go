@@ -4,20 +4,25 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
-	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	"github.com/overten/sluice/server/admin/health"
+	"github.com/overten/sluice/server/admin/internal/verdict"
 )
 
-// Inspect returns what the cluster knows of one key: its tier, how much of each window is used, and its leases. req names the key
-// by exactly one of key, name and hash. It counts nothing, and blocks while it asks other nodes. A key for which nothing is
-// counted is no error: Found is false. Errors are gRPC errors.
+// Inspect returns what the cluster knows of one key or organization: whether a request would pass,
+// its tier, how much of each window is used, and its leases. It counts nothing, and blocks while it
+// asks other nodes. A key for which nothing is counted is no error: Found is false.
 func (s *service) Inspect(ctx context.Context, req *adminv1.InspectRequest) (*adminv1.InspectResponse, error) {
 	names := s.names.Load()
-	of, err := s.subjectOf(ctx, names, req)
+	supplied, err := names.suppliedPlanOf(req)
+	if err != nil {
+		return nil, err
+	}
+	of, err := s.findSubject(ctx, names, req)
 	if err != nil {
 		return nil, err
 	}
@@ -26,36 +31,86 @@ func (s *service) Inspect(ctx context.Context, req *adminv1.InspectRequest) (*ad
 	if err != nil {
 		return nil, cmp.Or(s.mistaken(ctx, names, of, req), resolveError(err))
 	}
-	counted := names.countedKey(of, resolved.Resolution)
-	st, err := s.cluster.Inspect(ctx, counted, resolved.Tier)
-	if err != nil {
+	if of.uncounted != nil && !of.lookedUp && resolved.Organization == nil && resolved.Status == policy.Active {
+		return nil, of.uncounted // there is nothing to show but the policy's entry
+	}
+	in := &inspection{service: s, names: names, req: req, subject: of, standing: resolved, last: last, supplied: supplied}
+	if err := in.read(ctx); err != nil {
 		return nil, s.clusterError(err)
 	}
-	if likely := names.tierKeeping(st, resolved.Tier); resolved.assumed && !of.lookedUp && likely != resolved.Tier {
-		resolved.Tier = likely
-		if st, err = s.cluster.Inspect(ctx, counted, likely); err != nil { // the exactness depends on the tier
-			return nil, s.clusterError(err)
-		}
-	}
-	resp := inspectResponse(counted, st, resolved.Resolution)
-	if resolved.Tier != nil {
-		if resp.Windows, err = s.windowsOf(ctx, limiter.KeyCheck{Key: counted, Tier: resolved.Tier}, st); err != nil {
-			return nil, s.clusterError(err)
-		}
-	}
-	if err := s.inspectMeters(ctx, names.meterNames(resolved.Tier, last), counted, resolved.Tier, resp); err != nil {
-		return nil, s.clusterError(err)
-	}
-	if resp.GetExactness() == adminv1.Exactness_EXACTNESS_DEGRADED && resolved.Tier != nil {
-		resp.WarmUpMs = ceilMillis(s.warmUp(ctx, of.key, resolved.Tier, resp.GetMeters()))
-	}
-	if !resp.GetFound() {
+	if !in.resp.GetFound() && supplied.tier == nil {
 		if err := s.mistaken(ctx, names, of, req); err != nil {
 			return nil, err
 		}
 	}
-	if resolved.noStatus {
-		resp.Status = adminv1.KeyStatus_KEY_STATUS_UNSPECIFIED
+	in.addRecentDenials(ctx)
+	in.addOrganizationUsage(ctx)
+	in.addUnverifiedUsage(ctx)
+	in.describe(ctx)
+	in.resp.Verdict = verdict.Of(in.facts(time.Now()))
+	return in.resp, nil
+}
+
+// An inspection is the state of one call of Inspect.
+type inspection struct {
+	*service
+	names    *names
+	req      *adminv1.InspectRequest
+	subject  subject
+	standing standing
+	last     lastUse
+	supplied suppliedPlan
+
+	resp          *adminv1.InspectResponse
+	unverifiedKey limiter.Key // the separate count, as found among the recent denials; zero: it wasn't
+	notes         []string    // for the verdict
+}
+
+// read sets in.resp to the counts of the subject, and settles which tier they are shown for.
+func (in *inspection) read(ctx context.Context) (err error) {
+	in.applySuppliedPlan(ctx)
+	resolved := &in.standing
+	counted := in.names.countedKey(in.subject, resolved.Resolution)
+	if counted == (limiter.Key{}) {
+		in.resp = &adminv1.InspectResponse{CountsUnknown: true}
+		describeTier(in.resp, resolved.Tier)
+		return nil
+	}
+	st, err := in.cluster.Inspect(ctx, counted, resolved.Tier)
+	if err != nil {
+		return err
+	}
+	if likely := in.names.tierKeeping(st, resolved.Tier); resolved.assumed && !in.subject.lookedUp && likely != resolved.Tier {
+		resolved.Tier = likely
+		if st, err = in.cluster.Inspect(ctx, counted, likely); err != nil { // the exactness depends on the tier
+			return err
+		}
+	}
+	in.resp, err = in.countsOf(ctx, limiter.KeyCheck{Key: counted, Tier: resolved.Tier}, st, in.names.meterNames(resolved.Tier, in.last))
+	if err == nil && resolved.Tier == nil && in.resp.GetFound() {
+		in.addPeriods(ctx, counted)
+	}
+	return err
+}
+
+// addOrganizationUsage adds the counts of the organization of a key that has limits of its own.
+// The key's own counts are worth showing without them, so the verdict reports a failure.
+func (in *inspection) addOrganizationUsage(ctx context.Context) {
+	o := in.standing.Organization
+	if o == nil || o.Tier == nil || in.standing.OrganizationOnly || in.subject.organization != "" {
+		return
+	}
+	if usage, err := in.readCount(ctx, in.hasher.Organization(o.Name), o.Tier); err == nil {
+		usage.Organization, usage.Name, usage.Status = o.Name, o.DisplayName, keyStatus(o.Status)
+		in.resp.MemberOfUsage = usage
+	}
+}
+
+// describe adds who the subject is, its status, and how the caches differ from the database.
+func (in *inspection) describe(ctx context.Context) {
+	resp, of, resolved := in.resp, in.subject, in.standing
+	if !resolved.noStatus {
+		resp.Status = keyStatus(resolved.Status)
 	}
 	if o := resolved.Organization; o != nil && of.organization == "" {
 		resp.MemberOf, resp.MemberOfName, resp.MemberOfRenewsOn = o.Name, o.DisplayName, health.RenewalDay(o.Tier)
@@ -63,14 +118,31 @@ func (s *service) Inspect(ctx context.Context, req *adminv1.InspectRequest) (*ad
 	if of.key != (limiter.Key{}) {
 		resp.Identity = of.key.ID.String()
 	}
-	resp.OrganizationOnly = resolved.OrganizationOnly
+	resp.OrganizationOnly, resp.OwnLimits = resolved.OrganizationOnly, resolved.Tier != nil && resolved.OwnLimits()
 	resp.Name, resp.Sha256, resp.Organization = of.name, of.digits(), of.organization
 	resp.TierAssumed, resp.LookedUp, resp.LookupProblem = resolved.assumed, of.lookedUp, resolved.problem
 	if e := resolved.enforcement; e != nil {
 		e.addTo(resp)
-		resp.DeniedEverywhere = s.deniedEverywhere(ctx, names, e)
+		resp.DeniedEverywhere = in.deniedEverywhere(ctx, in.names, e)
+		if resolved.Status != policy.Active && in.names.listsKeysOf(of.organization) {
+			resp.DeniedEverywhere = false
+			resp.LookupNotes = append(resp.LookupNotes, "The status in your database doesn't apply to the keys that the policy lists for this organization.")
+		}
 	}
-	return resp, nil
+}
+
+// facts returns what the verdict is based on. in.resp must be complete.
+func (in *inspection) facts(now time.Time) *verdict.Facts {
+	p, resolved := in.names.policy, in.standing
+	o := resolved.Organization
+	return &verdict.Facts{
+		InspectResponse: in.resp, Now: now, Notes: append(in.notes, in.caveats()...),
+		StatusIsOrganizations:   o != nil && o.Status != policy.Active && o.Status == resolved.Status,
+		Unverified:              resolved.unverified,
+		HasFallback:             in.names.hasFallback(),
+		ProxiesSkipOrganization: o != nil && resolved.Known && !resolved.OrganizationOnly && !p.CountsOrganizations(),
+		UsesRuns:                slices.ContainsFunc(p.Tiers(), func(t *limiter.Tier) bool { return t.Concurrent() > 0 }),
+	}
 }
 
 // A standing is the tier and status of a subject, and how certain they are.
@@ -79,6 +151,8 @@ type standing struct {
 	assumed  bool   // the tier is a guess, or may be outdated
 	noStatus bool   // nobody knows the status
 	problem  string // why the application's current answer is missing
+
+	unverified bool // it is a key whose lookup fails, and no node has a cached result
 
 	enforcement *enforcement // nil unless there is an answer of the application
 }
@@ -89,6 +163,9 @@ func (s *service) standingOf(ctx context.Context, n *names, of *subject, req key
 	if of.lookedUp {
 		return s.lookedUpStanding(ctx, n, of, req, last)
 	}
+	if o := n.organizations[of.key.ID]; o != nil && o.Status == policy.Active && n.looksUp() {
+		return s.listedOrganizationStanding(ctx, n, of, o), nil
+	}
 	r, assumed, err := n.resolve(*of, req, last)
 	if r.LookUp { // from the latest request: the application may have deleted the key since
 		of.lookedUp = true
@@ -97,39 +174,15 @@ func (s *service) standingOf(ctx context.Context, n *names, of *subject, req key
 	return standing{Resolution: r, assumed: assumed, noStatus: req.GetKey() == "" && r.Tier == nil && !r.Known}, err
 }
 
-// inspectResponse builds the response from what the key's holder knows, for the tier and status that the policy gives the key.
-// resolved.Tier may be nil. The caller adds the identity, the names, the windows and the meters.
-func inspectResponse(key limiter.Key, st peer.KeyStatus, resolved policy.Resolution) *adminv1.InspectResponse {
-	resp := &adminv1.InspectResponse{
-		Found: st.Found, Status: keyStatus(resolved.Status), Exactness: adminv1.Exactness(st.Exactness),
-		Placement: &adminv1.Placement{
-			Partition: uint32(st.Partition), Holder: st.Node, Generation: st.Generation,
-			Copies: slices.Sorted(slices.Values(st.Copies)), Permitted: st.Permitted,
-		},
-		HorizonMs: ceilMillis(st.State.Horizon), Tombstones: clampUint32(st.State.Tombstones),
-		HistoryTruncated: len(st.State.History) >= limiter.MaxInspected, // true also for a history of just this length
+// caveats returns sentences for a verdict that may not be about the customer whom the operator means.
+func (in *inspection) caveats() []string {
+	p, resp := in.names.policy, in.resp
+	switch {
+	case in.supplied.tier != nil && in.standing.noStatus && !resp.GetFound():
+		return []string{"Nothing is counted for this organization, and no node knows it. Check the spelling of its ID."}
+	case resp.GetLookedUp() && resp.GetCountsUnknown() && resp.GetStatus() == adminv1.KeyStatus_KEY_STATUS_UNKNOWN &&
+		len(p.KeyLookup().Prefixes) > 0 && !p.RequireKnownKeys():
+		return []string{"That applies only if the key begins with one of key_lookup.prefixes. Other keys can't be found by their SHA-256."}
 	}
-	for _, a := range historyOf(st) {
-		resp.History = append(resp.History, &adminv1.Admission{AgeMs: floorMillis(a.age), Units: a.units})
-	}
-	if resolved.Tier != nil {
-		resp.Tier, resp.Concurrent = resolved.Tier.Name(), resolved.Tier.Concurrent()
-		resp.Shadow, resp.OwnLimits = resolved.Tier.Shadow(), resolved.OwnLimits()
-		resp.RenewsOn = health.RenewalDay(resolved.Tier)
-	}
-	for _, l := range st.State.Leases {
-		resp.Leases = append(resp.Leases, leaseProto(peer.LeaseStatus{
-			Node: st.Node, Key: key, RunID: l.RunID, TaskID: l.TaskID, RequestID: l.RequestID, Tier: l.Tier,
-			Age: st.Age(l.Acquired), Left: -st.Age(l.Expiry), Units: l.Taken.Units, NoSlot: l.NoSlot,
-		}))
-	}
-	sortLeases(resp.Leases)
-	return resp
-}
-
-// sortLeases sorts the oldest leases first. They are the likeliest to be leaked.
-func sortLeases(leases []*adminv1.Lease) {
-	slices.SortFunc(leases, func(a, b *adminv1.Lease) int {
-		return cmp.Or(cmp.Compare(b.GetAgeMs(), a.GetAgeMs()), cmp.Compare(a.GetIdentity(), b.GetIdentity()), cmp.Compare(a.GetRunId(), b.GetRunId()))
-	})
+	return nil
 }

@@ -76,7 +76,10 @@ func TestInspect(t *testing.T) {
 			{RunId: "young", TaskId: "t", RequestId: "req-2", Tier: "two", AgeMs: 1_000, ExpiresInMs: 29_001, Identity: id, Holder: "c"},
 		},
 	}
-	if !proto.Equal(got, want) {
+	if outcome := got.GetVerdict().GetOutcome(); outcome != adminv1.Outcome_OUTCOME_PARTLY_DENIED {
+		t.Errorf("with all slots in use, the outcome is %v", outcome)
+	}
+	if want.Verdict = got.GetVerdict(); !proto.Equal(got, want) {
 		t.Errorf("got %v,\nwant %v", got, want)
 	}
 	if len(c.asked) != 1 || c.asked[0] != key || tier == nil || tier.Name() != "two" {

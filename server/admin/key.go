@@ -1,9 +1,11 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
+	"slices"
 
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
@@ -34,6 +36,12 @@ type keyRequest interface {
 // it may ask all nodes, which blocks. The error is ready for the operator. n is the current s.names. A key that is given as text
 // need not be known to the policy or to any node.
 func (s *service) subjectOf(ctx context.Context, n *names, req keyRequest) (subject, error) {
+	of, err := s.findSubject(ctx, n, req)
+	return of, cmp.Or(err, of.uncounted)
+}
+
+// findSubject is subjectOf, but also returns a key whose counts can't be found: see subject.uncounted.
+func (s *service) findSubject(ctx context.Context, n *names, req keyRequest) (subject, error) {
 	raw, name, hash := req.GetKey(), req.GetName(), req.GetHash()
 	switch {
 	case name != "" && raw+hash != "", hash != "" && raw != "":
@@ -69,10 +77,12 @@ var (
 	errIsName       = field("key").Invalid("is not a known key, but it matches a name in the policy. Use --name instead")
 	errIsCachedName = field("key").Invalid("is not a known key, but it matches a customer's name. Use --name instead")
 	errIsHash       = field("key").Invalid("is not a known key, but it matches the start of a hash. Use --hash instead")
+
+	errIsOrganization = field("key").Invalid("is not a known key, but it is the ID of an organization. Use --organization instead")
 )
 
-// mistaken returns errIsName or errIsHash if the key of req, for which nothing is counted, is rather the name or the hash of
-// another, and an error for an organization that nobody knows. It is not enough that it looks like a hash, as many API keys do. Else it returns nil, also if req names no key by its
+// mistaken returns one of the errors above if the key of req, for which nothing is counted, is rather a name, a hash or an
+// organization's ID, and an error for an organization that nobody knows. It is not enough that it looks like a hash, as many API keys do. Else it returns nil, also if req names no key by its
 // text. of is what subjectOf returned for req. It may ask all nodes, which blocks.
 func (s *service) mistaken(ctx context.Context, n *names, of subject, req keyRequest) error {
 	switch doubtful := of.lookedUp && of.cached == nil; {
@@ -82,6 +92,9 @@ func (s *service) mistaken(ctx context.Context, n *names, of subject, req keyReq
 		return nil
 	}
 	switch fit, _ := s.named(ctx, n, req.GetKey()); {
+	case slices.ContainsFunc(fit, func(c subject) bool { return c.organization == req.GetKey() }),
+		n.looksUp() && s.hasUsage(ctx, n, n.hasher.Organization(req.GetKey())):
+		return errIsOrganization
 	case len(fit) > 0 && fit[0].lookedUp:
 		return errIsCachedName
 	case len(fit) > 0:

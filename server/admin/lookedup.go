@@ -146,21 +146,61 @@ func (s *service) lookedUpStanding(ctx context.Context, n *names, of *subject, r
 	shown := e.shown()
 	switch {
 	case shown == nil:
-		return n.guessStanding(req, last, e.problem)
+		st, err := n.guessStanding(req, last, e.problem)
+		st.unverified = of.organization == ""
+		return st, err
 	case shown.Status == policy.Unknown:
 		of.name, of.cached = "", nil
 		return standing{enforcement: e}, nil
 	}
 	*of = n.ofCached(of.key, shown)
-	st := standing{Resolution: of.resolution(), enforcement: e}
-	if e.problem != nil {
-		st.assumed = st.Tier != nil
-		st.problem = fmt.Sprintf("%v. Showing the cached result from %s ago.", e.problem, health.Ago(floorMillis64(shown.age)))
-	}
+	st := standing{Resolution: of.resolution(), enforcement: e, problem: cachedProblem(e)}
+	st.assumed = e.problem != nil && st.Tier != nil
 	return st, nil
 }
 
-var errMemberLeft = errors.New("the cached key that was used to find this organization no longer belongs to it")
+// listedOrganizationStanding is standingOf for an organization that is active in the policy. The
+// application can still suspend it, or give it a quota.
+func (s *service) listedOrganizationStanding(ctx context.Context, n *names, of *subject, o *policy.Organization) standing {
+	st := standing{Resolution: policy.Resolution{Tier: o.Tier, Status: o.Status}}
+	e := s.enforcementOf(ctx, n, *of)
+	shown := e.shown()
+	if shown == nil {
+		return st
+	}
+	of.lookedUp, of.cached = true, shown
+	st.Status, st.enforcement, st.problem = o.Status.Within(shown.Organization.Status), e, cachedProblem(e)
+	if tier := shown.Organization.Tier; tier != nil {
+		st.Tier = o.Tier.WithQuota(tier.Quota())
+	}
+	return st
+}
+
+// cachedProblem says why a cached answer is shown, or returns "" if the application has responded.
+func cachedProblem(e *enforcement) string {
+	if e.problem == nil {
+		return ""
+	}
+	return fmt.Sprintf("%v. Showing the cached result from %s ago.", e.problem, health.Ago(floorMillis64(e.shown().age)))
+}
+
+// listsKeysOf reports whether the policy lists a key of the organization with this ID.
+func (n *names) listsKeysOf(organization string) bool {
+	if _, listed := n.policy.Organization(organization); !listed {
+		return false
+	}
+	for hash := range n.policy.AllKeys() {
+		if o := n.policy.Listed(hash).Organization; o != nil && o.Name == organization {
+			return true
+		}
+	}
+	return false
+}
+
+var (
+	errMemberLeft = errors.New("the cached key that was used to find this organization no longer belongs to it")
+	errNoMember   = errors.New("only keys can be looked up, and no node has cached a key of this organization")
+)
 
 // askAbout returns the application's current answer about a key, or about one key of an organization.
 func (s *service) askAbout(ctx context.Context, of *subject) (*cachedAnswer, error) {
@@ -171,7 +211,7 @@ func (s *service) askAbout(ctx context.Context, of *subject) (*cachedAnswer, err
 	case of.cached != nil:
 		hash = of.cached.hash
 	case of.organization != "":
-		return nil, errors.New("only keys can be looked up, and no node has cached a key of this organization")
+		return nil, errNoMember
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeoutFor(ctx))
 	defer cancel()
@@ -189,13 +229,16 @@ func (s *service) askAbout(ctx context.Context, of *subject) (*cachedAnswer, err
 
 // guessStanding returns the standing of a subject about which there is no answer at all, for the reason why.
 func (n *names) guessStanding(req keyRequest, last lastUse, why error) (st standing, err error) {
-	source := "No node has a cached result."
+	source := " No node has a cached result."
+	if errors.Is(why, errNoMember) {
+		source = ""
+	}
 	if tier := req.GetTier(); tier != "" && tier != policy.OrganizationTier {
 		st.Tier, err = n.policy.OfCall(tier)
 		source += " The tier shown is the one that you specified."
 	} else if st.Tier = last().Tier; st.Tier != nil {
 		source += " " + fromLastUse
 	}
-	st.assumed, st.noStatus, st.problem = st.Tier != nil, true, why.Error()+". "+source
+	st.assumed, st.noStatus, st.problem = st.Tier != nil, true, why.Error()+"."+source
 	return st, err
 }

@@ -58,7 +58,7 @@ func (s *service) inspectMeters(ctx context.Context, meters []string, key limite
 		}
 		m := &adminv1.Meter{Name: name, Reserved: st.State.Reserved}
 		if of.Tier != nil {
-			if m.Windows, m.HistoryTruncated, err = s.meterWindows(ctx, of, st); err != nil {
+			if m.Windows, m.HistoryTruncated, err = s.fullWindows(ctx, of, st); err != nil {
 				return err
 			}
 			resp.Exactness = max(resp.GetExactness(), adminv1.Exactness(st.Exactness))
@@ -70,10 +70,10 @@ func (s *service) inspectMeters(ctx context.Context, meters []string, key limite
 	return nil
 }
 
-// meterWindows returns the windows of a meter, and whether they may count too little. of has the meter's key and tier, which must
+// fullWindows returns the windows of a key or a meter, and whether they may count too little. of has its key and tier, which must
 // not be nil, and st is what Inspect returned for it. If the history in st is cut short, as a day of tokens often is, it asks the
 // holder for the sums, which blocks; truncated is true only if that fails.
-func (s *service) meterWindows(ctx context.Context, of limiter.KeyCheck, st peer.KeyStatus) (windows []*adminv1.Window, truncated bool, err error) {
+func (s *service) fullWindows(ctx context.Context, of limiter.KeyCheck, st peer.KeyStatus) (windows []*adminv1.Window, truncated bool, err error) {
 	if truncated = len(st.State.History) >= limiter.MaxInspected; truncated {
 		for _, w := range s.cluster.Peek(ctx, []limiter.KeyCheck{of}, timeoutFor(ctx))[0] {
 			windows = append(windows, windowProto(w))

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/overten/sluice/limiter/policy"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
@@ -33,6 +34,8 @@ func (s *service) inspectText(ctx context.Context, req *adminv1.InspectRequest) 
 	switch {
 	case errors.Is(err, errIsName), errors.Is(err, errIsCachedName):
 		return s.Inspect(ctx, &adminv1.InspectRequest{Name: req.GetKey(), Tier: req.GetTier()})
+	case errors.Is(err, errIsOrganization):
+		return s.Inspect(ctx, &adminv1.InspectRequest{Key: req.GetKey(), Tier: policy.OrganizationTier, OrganizationTier: req.GetTier()})
 	case errors.Is(err, errIsHash):
 		return s.Inspect(ctx, &adminv1.InspectRequest{Hash: req.GetKey(), Tier: req.GetTier()})
 	}

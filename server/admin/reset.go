@@ -22,7 +22,7 @@ func (s *service) Reset(ctx context.Context, req *adminv1.ResetRequest) (*adminv
 	if err != nil {
 		return nil, err
 	}
-	of, err := s.subjectOf(ctx, names, whose)
+	of, err := s.findSubject(ctx, names, whose)
 	if err != nil {
 		return nil, err
 	}
@@ -30,19 +30,21 @@ func (s *service) Reset(ctx context.Context, req *adminv1.ResetRequest) (*adminv
 	if standing.OrganizationOnly {
 		return nil, errSharedUsage(whose, standing.Organization)
 	}
-	counts := []string{req.GetOnly().GetMeter()}
-	if req.GetOnly() == nil {
-		tier, _ := names.policy.OfCall(req.GetTier()) // a wrong one changes nothing
-		if tier == nil && of.cached != nil {          // the application's limits may have meters of their own
-			tier = of.resolution().Tier
-		}
-		counts = append([]string{contract.Requests}, names.meterNames(tier, s.lastUseOf(ctx, names, of.key.ID))...)
+	if of.uncounted != nil {
+		return nil, of.uncounted
 	}
+	counts := s.countsToReset(ctx, names, of, req)
 	forgotten, err := s.resetCounts(ctx, of.key, counts)
 	if err != nil {
 		return nil, s.clusterError(err)
 	}
-	found := len(forgotten) > 0
+	var unverified []string
+	if key, ok := names.unverifiedKeyOf(of, whose); ok {
+		if unverified, err = s.resetCounts(ctx, key, counts); err != nil {
+			return nil, s.clusterError(err)
+		}
+	}
+	found := len(forgotten)+len(unverified) > 0
 	if !found {
 		if err := s.mistaken(ctx, names, of, whose); err != nil {
 			return nil, err
@@ -51,15 +53,38 @@ func (s *service) Reset(ctx context.Context, req *adminv1.ResetRequest) (*adminv
 			return nil, rpcerror.Unavailable("the key has no usage of its own, and it is not known whether its requests count for an organization: " + standing.problem)
 		}
 	}
-	attrs := []slog.Attr{slog.String("identity", of.key.ID.String()), slog.Bool("found", found)}
-	if name := cmp.Or(of.name, of.organization); name != "" {
+	resp := &adminv1.ResetResponse{
+		Found: found, Identity: of.key.ID.String(), Name: of.name, Organization: of.organization,
+		Forgotten: forgotten, UnverifiedFound: len(unverified) > 0,
+	}
+	s.logReset(ctx, resp)
+	return resp, nil
+}
+
+// countsToReset returns the names for resetCounts.
+func (s *service) countsToReset(ctx context.Context, n *names, of subject, req *adminv1.ResetRequest) []string {
+	if req.GetOnly() != nil {
+		return []string{req.GetOnly().GetMeter()}
+	}
+	tier, _ := n.policy.OfCall(req.GetTier()) // a wrong one changes nothing
+	if tier == nil && of.cached != nil {      // the application's limits may have meters of their own
+		tier = of.resolution().Tier
+	}
+	return append([]string{contract.Requests}, n.meterNames(tier, s.lastUseOf(ctx, n, of.key.ID))...)
+}
+
+func (s *service) logReset(ctx context.Context, resp *adminv1.ResetResponse) {
+	attrs := []slog.Attr{slog.String("identity", resp.GetIdentity()), slog.Bool("found", resp.GetFound())}
+	if name := cmp.Or(resp.GetName(), resp.GetOrganization()); name != "" {
 		attrs = append(attrs, slog.String("name", name))
 	}
-	if slices.ContainsFunc(forgotten, func(name string) bool { return name != contract.Requests }) {
-		attrs = append(attrs, slog.String("forgotten", strings.Join(forgotten, ",")))
+	if slices.ContainsFunc(resp.GetForgotten(), func(name string) bool { return name != contract.Requests }) {
+		attrs = append(attrs, slog.String("forgotten", strings.Join(resp.GetForgotten(), ",")))
+	}
+	if resp.GetUnverifiedFound() {
+		attrs = append(attrs, slog.Bool("unverified_found", true))
 	}
 	s.log.LogAttrs(ctx, slog.LevelInfo, "an operator reset a key", attrs...)
-	return &adminv1.ResetResponse{Found: found, Identity: of.key.ID.String(), Name: of.name, Organization: of.organization, Forgotten: forgotten}, nil
 }
 
 // resetOf returns the part of req that names the key: req.Only if that is set, else req. The error says that req names a key

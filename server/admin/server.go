@@ -50,6 +50,8 @@ type Config struct {
 	Guard      *secure.Guard           // authenticates clients; nil: all are accepted
 	Lookups    *lookup.Cache           // asks the application; nil: only the nodes' cached answers are known
 	Replicas   bool                    // nodes are replaced under new names, so one that vanished is missed only until another starts
+
+	ReadUsage UsageReader // nil: Inspect shows no usage for a customer whose tier is not known
 }
 
 // A Server serves operators on one port: gRPC, with health and reflection, and HTTP. Its methods are safe for concurrent use.
@@ -72,6 +74,7 @@ func NewServer(c Config) *Server {
 	if s.service.notReady = c.NotReady; c.NotReady == nil {
 		s.service.notReady = func() string { return "" }
 	}
+	s.service.readUsage = c.ReadUsage
 	s.SetPolicy(c.Policy)
 	adminv1.RegisterAdminServiceServer(s.grpc, s.service)
 	if c.Health != nil {
@@ -142,4 +145,5 @@ type service struct {
 	forget     Forgetter     // see Config
 	replicas   bool          // see Config
 	lookups    *lookup.Cache // see Config
+	readUsage  UsageReader   // see Config
 }

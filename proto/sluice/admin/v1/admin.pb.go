@@ -1100,10 +1100,19 @@ type InspectRequest struct {
 	// The name that the policy or the application gives one key or organization. Nodes know a key by
 	// its name once one of them had a call for it since it started.
 	Name string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
-	// The beginning of one key's identity or SHA-256: 8 to 64 hex digits.
-	Hash          string `protobuf:"bytes,4,opt,name=hash,proto3" json:"hash,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// The beginning of one key's identity or SHA-256: 8 to 64 hex digits. A full SHA-256 that no node
+	// knows is looked up in the application.
+	Hash string `protobuf:"bytes,4,opt,name=hash,proto3" json:"hash,omitempty"`
+	// With the tier "@organization": the name of the organization's tier, or its custom limits, in case
+	// neither the policy nor a node's cache knows the organization. Empty: not known.
+	OrganizationTier string `protobuf:"bytes,5,opt,name=organization_tier,json=organizationTier,proto3" json:"organization_tier,omitempty"`
+	// The billing day of such an organization, from 1 to 31. 0: that of its stored month.
+	RenewsOn uint32 `protobuf:"varint,6,opt,name=renews_on,json=renewsOn,proto3" json:"renews_on,omitempty"`
+	// Whether to fill in InspectResponse.recent_denials and use them in the verdict. That reads a list
+	// from every node, so leave it unset when you inspect many keys.
+	WithRecentDenials bool `protobuf:"varint,7,opt,name=with_recent_denials,json=withRecentDenials,proto3" json:"with_recent_denials,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *InspectRequest) Reset() {
@@ -1162,6 +1171,27 @@ func (x *InspectRequest) GetHash() string {
 		return x.Hash
 	}
 	return ""
+}
+
+func (x *InspectRequest) GetOrganizationTier() string {
+	if x != nil {
+		return x.OrganizationTier
+	}
+	return ""
+}
+
+func (x *InspectRequest) GetRenewsOn() uint32 {
+	if x != nil {
+		return x.RenewsOn
+	}
+	return 0
+}
+
+func (x *InspectRequest) GetWithRecentDenials() bool {
+	if x != nil {
+		return x.WithRecentDenials
+	}
+	return false
 }
 
 // InspectResponse is one key explained by the node that decides for it.
@@ -1252,7 +1282,30 @@ type InspectResponse struct {
 	DeniedEverywhere bool `protobuf:"varint,32,opt,name=denied_everywhere,json=deniedEverywhere,proto3" json:"denied_everywhere,omitempty"`
 	// Sentences for people about where the caches differ from the database or from each other, and how
 	// long that can last. Empty: there is nothing to say.
-	LookupNotes   []string `protobuf:"bytes,33,rep,name=lookup_notes,json=lookupNotes,proto3" json:"lookup_notes,omitempty"`
+	LookupNotes []string `protobuf:"bytes,33,rep,name=lookup_notes,json=lookupNotes,proto3" json:"lookup_notes,omitempty"`
+	// Whether a request would pass now, and why not. Absent from nodes of 0.2.0, and in the two nested
+	// responses below.
+	Verdict *Verdict `protobuf:"bytes,34,opt,name=verdict,proto3" json:"verdict,omitempty"`
+	// For a key with limits of its own: the tier, counts and leases of the organization in member_of.
+	// Absent if the organization has no tier, or if its counts can't be read.
+	MemberOfUsage *InspectResponse `protobuf:"bytes,35,opt,name=member_of_usage,json=memberOfUsage,proto3" json:"member_of_usage,omitempty"`
+	// The separate count that key_lookup.on_failure: default_tier keeps while the key is unverified.
+	// Absent if it is empty and not in use, or if it can't be found without the API key.
+	UnverifiedUsage *InspectResponse `protobuf:"bytes,36,opt,name=unverified_usage,json=unverifiedUsage,proto3" json:"unverified_usage,omitempty"`
+	// If no tier is known: the usage of the current day and month, in place of windows. It has each
+	// kind of calendar window that the policy has for requests, and those of meters that have usage.
+	Periods []*PeriodUsage `protobuf:"bytes,37,rep,name=periods,proto3" json:"periods,omitempty"`
+	// The monthly limits that the application's database sets in place of the tier's. The keys are
+	// "requests" and the names of meters. The windows already have these limits.
+	Quota map[string]uint32 `protobuf:"bytes,38,rep,name=quota,proto3" json:"quota,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// Whether the key's own counts can't be found, because it was given by its name or SHA-256 and no
+	// running node has had a request for it. There is no identity, placement, window or lease then.
+	CountsUnknown bool `protobuf:"varint,39,opt,name=counts_unknown,json=countsUnknown,proto3" json:"counts_unknown,omitempty"`
+	// Whether windows has the holder's full counts although history_truncated is set.
+	WindowsComplete bool `protobuf:"varint,40,opt,name=windows_complete,json=windowsComplete,proto3" json:"windows_complete,omitempty"`
+	// The customer's counts that denied requests in the last one to two minutes, the most denials
+	// first: at most 10. Empty unless the request has with_recent_denials.
+	RecentDenials []*RecentDenials `protobuf:"bytes,41,rep,name=recent_denials,json=recentDenials,proto3" json:"recent_denials,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1514,6 +1567,62 @@ func (x *InspectResponse) GetDeniedEverywhere() bool {
 func (x *InspectResponse) GetLookupNotes() []string {
 	if x != nil {
 		return x.LookupNotes
+	}
+	return nil
+}
+
+func (x *InspectResponse) GetVerdict() *Verdict {
+	if x != nil {
+		return x.Verdict
+	}
+	return nil
+}
+
+func (x *InspectResponse) GetMemberOfUsage() *InspectResponse {
+	if x != nil {
+		return x.MemberOfUsage
+	}
+	return nil
+}
+
+func (x *InspectResponse) GetUnverifiedUsage() *InspectResponse {
+	if x != nil {
+		return x.UnverifiedUsage
+	}
+	return nil
+}
+
+func (x *InspectResponse) GetPeriods() []*PeriodUsage {
+	if x != nil {
+		return x.Periods
+	}
+	return nil
+}
+
+func (x *InspectResponse) GetQuota() map[string]uint32 {
+	if x != nil {
+		return x.Quota
+	}
+	return nil
+}
+
+func (x *InspectResponse) GetCountsUnknown() bool {
+	if x != nil {
+		return x.CountsUnknown
+	}
+	return false
+}
+
+func (x *InspectResponse) GetWindowsComplete() bool {
+	if x != nil {
+		return x.WindowsComplete
+	}
+	return false
+}
+
+func (x *InspectResponse) GetRecentDenials() []*RecentDenials {
+	if x != nil {
+		return x.RecentDenials
 	}
 	return nil
 }
@@ -2372,9 +2481,12 @@ type ResetResponse struct {
 	Organization string `protobuf:"bytes,4,opt,name=organization,proto3" json:"organization,omitempty"`
 	// What had anything to forget: "requests" for the tier's windows, and then meters, sorted by
 	// name. Older nodes leave it empty, and reset no meter.
-	Forgotten     []string `protobuf:"bytes,5,rep,name=forgotten,proto3" json:"forgotten,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Forgotten []string `protobuf:"bytes,5,rep,name=forgotten,proto3" json:"forgotten,omitempty"`
+	// Whether there was anything to forget in InspectResponse.unverified_usage, which is reset too if
+	// the request has the API key itself. It counts for found, but not for forgotten.
+	UnverifiedFound bool `protobuf:"varint,6,opt,name=unverified_found,json=unverifiedFound,proto3" json:"unverified_found,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ResetResponse) Reset() {
@@ -2440,6 +2552,13 @@ func (x *ResetResponse) GetForgotten() []string {
 		return x.Forgotten
 	}
 	return nil
+}
+
+func (x *ResetResponse) GetUnverifiedFound() bool {
+	if x != nil {
+		return x.UnverifiedFound
+	}
+	return false
 }
 
 // ListLimitedRequest asks for the keys that are limited most.
@@ -2740,7 +2859,7 @@ var File_sluice_admin_v1_admin_proto protoreflect.FileDescriptor
 
 const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
-	"\x1bsluice/admin/v1/admin.proto\x12\x0fsluice.admin.v1\"\x10\n" +
+	"\x1bsluice/admin/v1/admin.proto\x12\x0fsluice.admin.v1\x1a\x1dsluice/admin/v1/verdict.proto\"\x10\n" +
 	"\x0eMembersRequest\"\xd2\x01\n" +
 	"\x0fMembersResponse\x12\x1f\n" +
 	"\vanswered_by\x18\x01 \x01(\tR\n" +
@@ -2809,12 +2928,15 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\vfingerprint\x18\x04 \x01(\tR\vfingerprint\x12\x1f\n" +
 	"\vfrom_member\x18\x05 \x01(\tR\n" +
 	"fromMember\x12\x18\n" +
-	"\amistake\x18\x06 \x01(\tR\amistake\"^\n" +
+	"\amistake\x18\x06 \x01(\tR\amistake\"\xd8\x01\n" +
 	"\x0eInspectRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\tR\x04tier\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x12\n" +
-	"\x04hash\x18\x04 \x01(\tR\x04hash\"\xf9\t\n" +
+	"\x04hash\x18\x04 \x01(\tR\x04hash\x12+\n" +
+	"\x11organization_tier\x18\x05 \x01(\tR\x10organizationTier\x12\x1b\n" +
+	"\trenews_on\x18\x06 \x01(\rR\brenewsOn\x12.\n" +
+	"\x13with_recent_denials\x18\a \x01(\bR\x11withRecentDenials\"\x92\x0e\n" +
 	"\x0fInspectResponse\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\tR\bidentity\x12\x14\n" +
 	"\x05found\x18\x02 \x01(\bR\x05found\x122\n" +
@@ -2856,7 +2978,19 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\x0eoutdated_nodes\x18\x1e \x03(\tR\routdatedNodes\x12(\n" +
 	"\x10change_within_ms\x18\x1f \x01(\rR\x0echangeWithinMs\x12+\n" +
 	"\x11denied_everywhere\x18  \x01(\bR\x10deniedEverywhere\x12!\n" +
-	"\flookup_notes\x18! \x03(\tR\vlookupNotes\"\x93\x02\n" +
+	"\flookup_notes\x18! \x03(\tR\vlookupNotes\x122\n" +
+	"\averdict\x18\" \x01(\v2\x18.sluice.admin.v1.VerdictR\averdict\x12H\n" +
+	"\x0fmember_of_usage\x18# \x01(\v2 .sluice.admin.v1.InspectResponseR\rmemberOfUsage\x12K\n" +
+	"\x10unverified_usage\x18$ \x01(\v2 .sluice.admin.v1.InspectResponseR\x0funverifiedUsage\x126\n" +
+	"\aperiods\x18% \x03(\v2\x1c.sluice.admin.v1.PeriodUsageR\aperiods\x12A\n" +
+	"\x05quota\x18& \x03(\v2+.sluice.admin.v1.InspectResponse.QuotaEntryR\x05quota\x12%\n" +
+	"\x0ecounts_unknown\x18' \x01(\bR\rcountsUnknown\x12)\n" +
+	"\x10windows_complete\x18( \x01(\bR\x0fwindowsComplete\x12E\n" +
+	"\x0erecent_denials\x18) \x03(\v2\x1e.sluice.admin.v1.RecentDenialsR\rrecentDenials\x1a8\n" +
+	"\n" +
+	"QuotaEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\x93\x02\n" +
 	"\rDatabaseEntry\x122\n" +
 	"\x06status\x18\x01 \x01(\x0e2\x1a.sluice.admin.v1.KeyStatusR\x06status\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\tR\x04tier\x12\x1b\n" +
@@ -2923,13 +3057,14 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\x04tier\x18\x02 \x01(\tR\x04tier\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x12\n" +
 	"\x04hash\x18\x04 \x01(\tR\x04hash\x12\x14\n" +
-	"\x05meter\x18\x05 \x01(\tR\x05meter\"\x97\x01\n" +
+	"\x05meter\x18\x05 \x01(\tR\x05meter\"\xc2\x01\n" +
 	"\rResetResponse\x12\x14\n" +
 	"\x05found\x18\x01 \x01(\bR\x05found\x12\x1a\n" +
 	"\bidentity\x18\x02 \x01(\tR\bidentity\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\"\n" +
 	"\forganization\x18\x04 \x01(\tR\forganization\x12\x1c\n" +
-	"\tforgotten\x18\x05 \x03(\tR\tforgotten\"T\n" +
+	"\tforgotten\x18\x05 \x03(\tR\tforgotten\x12)\n" +
+	"\x10unverified_found\x18\x06 \x01(\bR\x0funverifiedFound\"T\n" +
 	"\x12ListLimitedRequest\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\rR\x05limit\x12(\n" +
 	"\x02by\x18\x02 \x01(\x0e2\x18.sluice.admin.v1.RankingR\x02by\"\xfd\x01\n" +
@@ -3000,7 +3135,7 @@ func file_sluice_admin_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_sluice_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_sluice_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_sluice_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_sluice_admin_v1_admin_proto_goTypes = []any{
 	(NodeState)(0),              // 0: sluice.admin.v1.NodeState
 	(KeyStatus)(0),              // 1: sluice.admin.v1.KeyStatus
@@ -3031,6 +3166,10 @@ var file_sluice_admin_v1_admin_proto_goTypes = []any{
 	(*ListLimitedRequest)(nil),  // 26: sluice.admin.v1.ListLimitedRequest
 	(*ListLimitedResponse)(nil), // 27: sluice.admin.v1.ListLimitedResponse
 	(*LimitedKey)(nil),          // 28: sluice.admin.v1.LimitedKey
+	nil,                         // 29: sluice.admin.v1.InspectResponse.QuotaEntry
+	(*Verdict)(nil),             // 30: sluice.admin.v1.Verdict
+	(*PeriodUsage)(nil),         // 31: sluice.admin.v1.PeriodUsage
+	(*RecentDenials)(nil),       // 32: sluice.admin.v1.RecentDenials
 }
 var file_sluice_admin_v1_admin_proto_depIdxs = []int32{
 	9,  // 0: sluice.admin.v1.MembersResponse.members:type_name -> sluice.admin.v1.Member
@@ -3048,31 +3187,37 @@ var file_sluice_admin_v1_admin_proto_depIdxs = []int32{
 	20, // 12: sluice.admin.v1.InspectResponse.leases:type_name -> sluice.admin.v1.Lease
 	16, // 13: sluice.admin.v1.InspectResponse.meters:type_name -> sluice.admin.v1.Meter
 	15, // 14: sluice.admin.v1.InspectResponse.database:type_name -> sluice.admin.v1.DatabaseEntry
-	1,  // 15: sluice.admin.v1.DatabaseEntry.status:type_name -> sluice.admin.v1.KeyStatus
-	18, // 16: sluice.admin.v1.Meter.windows:type_name -> sluice.admin.v1.Window
-	20, // 17: sluice.admin.v1.ListLeasesResponse.leases:type_name -> sluice.admin.v1.Lease
-	24, // 18: sluice.admin.v1.ResetRequest.only:type_name -> sluice.admin.v1.MeterOfKey
-	3,  // 19: sluice.admin.v1.ListLimitedRequest.by:type_name -> sluice.admin.v1.Ranking
-	28, // 20: sluice.admin.v1.ListLimitedResponse.keys:type_name -> sluice.admin.v1.LimitedKey
-	3,  // 21: sluice.admin.v1.ListLimitedResponse.by:type_name -> sluice.admin.v1.Ranking
-	18, // 22: sluice.admin.v1.LimitedKey.window:type_name -> sluice.admin.v1.Window
-	4,  // 23: sluice.admin.v1.AdminService.Members:input_type -> sluice.admin.v1.MembersRequest
-	7,  // 24: sluice.admin.v1.AdminService.Forget:input_type -> sluice.admin.v1.ForgetRequest
-	13, // 25: sluice.admin.v1.AdminService.Inspect:input_type -> sluice.admin.v1.InspectRequest
-	21, // 26: sluice.admin.v1.AdminService.ListLeases:input_type -> sluice.admin.v1.ListLeasesRequest
-	23, // 27: sluice.admin.v1.AdminService.Reset:input_type -> sluice.admin.v1.ResetRequest
-	26, // 28: sluice.admin.v1.AdminService.ListLimited:input_type -> sluice.admin.v1.ListLimitedRequest
-	5,  // 29: sluice.admin.v1.AdminService.Members:output_type -> sluice.admin.v1.MembersResponse
-	8,  // 30: sluice.admin.v1.AdminService.Forget:output_type -> sluice.admin.v1.ForgetResponse
-	14, // 31: sluice.admin.v1.AdminService.Inspect:output_type -> sluice.admin.v1.InspectResponse
-	22, // 32: sluice.admin.v1.AdminService.ListLeases:output_type -> sluice.admin.v1.ListLeasesResponse
-	25, // 33: sluice.admin.v1.AdminService.Reset:output_type -> sluice.admin.v1.ResetResponse
-	27, // 34: sluice.admin.v1.AdminService.ListLimited:output_type -> sluice.admin.v1.ListLimitedResponse
-	29, // [29:35] is the sub-list for method output_type
-	23, // [23:29] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	30, // 15: sluice.admin.v1.InspectResponse.verdict:type_name -> sluice.admin.v1.Verdict
+	14, // 16: sluice.admin.v1.InspectResponse.member_of_usage:type_name -> sluice.admin.v1.InspectResponse
+	14, // 17: sluice.admin.v1.InspectResponse.unverified_usage:type_name -> sluice.admin.v1.InspectResponse
+	31, // 18: sluice.admin.v1.InspectResponse.periods:type_name -> sluice.admin.v1.PeriodUsage
+	29, // 19: sluice.admin.v1.InspectResponse.quota:type_name -> sluice.admin.v1.InspectResponse.QuotaEntry
+	32, // 20: sluice.admin.v1.InspectResponse.recent_denials:type_name -> sluice.admin.v1.RecentDenials
+	1,  // 21: sluice.admin.v1.DatabaseEntry.status:type_name -> sluice.admin.v1.KeyStatus
+	18, // 22: sluice.admin.v1.Meter.windows:type_name -> sluice.admin.v1.Window
+	20, // 23: sluice.admin.v1.ListLeasesResponse.leases:type_name -> sluice.admin.v1.Lease
+	24, // 24: sluice.admin.v1.ResetRequest.only:type_name -> sluice.admin.v1.MeterOfKey
+	3,  // 25: sluice.admin.v1.ListLimitedRequest.by:type_name -> sluice.admin.v1.Ranking
+	28, // 26: sluice.admin.v1.ListLimitedResponse.keys:type_name -> sluice.admin.v1.LimitedKey
+	3,  // 27: sluice.admin.v1.ListLimitedResponse.by:type_name -> sluice.admin.v1.Ranking
+	18, // 28: sluice.admin.v1.LimitedKey.window:type_name -> sluice.admin.v1.Window
+	4,  // 29: sluice.admin.v1.AdminService.Members:input_type -> sluice.admin.v1.MembersRequest
+	7,  // 30: sluice.admin.v1.AdminService.Forget:input_type -> sluice.admin.v1.ForgetRequest
+	13, // 31: sluice.admin.v1.AdminService.Inspect:input_type -> sluice.admin.v1.InspectRequest
+	21, // 32: sluice.admin.v1.AdminService.ListLeases:input_type -> sluice.admin.v1.ListLeasesRequest
+	23, // 33: sluice.admin.v1.AdminService.Reset:input_type -> sluice.admin.v1.ResetRequest
+	26, // 34: sluice.admin.v1.AdminService.ListLimited:input_type -> sluice.admin.v1.ListLimitedRequest
+	5,  // 35: sluice.admin.v1.AdminService.Members:output_type -> sluice.admin.v1.MembersResponse
+	8,  // 36: sluice.admin.v1.AdminService.Forget:output_type -> sluice.admin.v1.ForgetResponse
+	14, // 37: sluice.admin.v1.AdminService.Inspect:output_type -> sluice.admin.v1.InspectResponse
+	22, // 38: sluice.admin.v1.AdminService.ListLeases:output_type -> sluice.admin.v1.ListLeasesResponse
+	25, // 39: sluice.admin.v1.AdminService.Reset:output_type -> sluice.admin.v1.ResetResponse
+	27, // 40: sluice.admin.v1.AdminService.ListLimited:output_type -> sluice.admin.v1.ListLimitedResponse
+	35, // [35:41] is the sub-list for method output_type
+	29, // [29:35] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_sluice_admin_v1_admin_proto_init() }
@@ -3080,6 +3225,7 @@ func file_sluice_admin_v1_admin_proto_init() {
 	if File_sluice_admin_v1_admin_proto != nil {
 		return
 	}
+	file_sluice_admin_v1_verdict_proto_init()
 	file_sluice_admin_v1_admin_proto_msgTypes[17].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -3087,7 +3233,7 @@ func file_sluice_admin_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_sluice_admin_v1_admin_proto_rawDesc), len(file_sluice_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   25,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
