@@ -59,7 +59,7 @@ func (r *supportRig) send(times int, key, entry string) {
 // says checks that the verdict for req has the outcome and contains all of want.
 func (r *supportRig) says(req *adminv1.InspectRequest, outcome string, want ...string) *adminv1.InspectResponse {
 	r.t.Helper()
-	req.WithRecentDenials = true
+	req.WithRecentDenials, req.AllowUnknownCounts = true, true
 	resp, err := r.admins[1].Inspect(r.t.Context(), req)
 	if err != nil {
 		r.t.Fatalf("%v: %v", req, err)
@@ -147,6 +147,9 @@ func TestQuietCustomerAfterARestart(t *testing.T) {
 		}
 		r.says(hashRequest("sk_shares"), "DENIED", "organization org_17 has used 3")
 		r.says(hashRequest("sk_own"), "DENIED", "organization org_17 has used 3", "own counts can't be found")
+		if resp, err := r.admins[0].Inspect(t.Context(), hashRequest("sk_own")); err == nil {
+			t.Errorf("a command of 0.2.0 would take this for a key without usage: %v", resp)
+		}
 		r.says(hashRequest("sk_nobody"), "DENIED", "(401): your application doesn't know this key")
 
 		for req, want := range map[*adminv1.ResetRequest]string{

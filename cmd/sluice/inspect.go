@@ -131,7 +131,7 @@ func (f *inspectFlags) read(cmd *cobra.Command) (*adminv1.InspectRequest, error)
 		}
 		req.RenewsOn = uint32(day)
 	}
-	req.WithRecentDenials = true
+	req.WithRecentDenials, req.AllowUnknownCounts = true, true
 	return req, nil
 }
 

@@ -26,13 +26,14 @@ func (s *service) Inspect(ctx context.Context, req *adminv1.InspectRequest) (*ad
 	if err != nil {
 		return nil, err
 	}
-	last := s.lastUseOf(ctx, names, of.key.ID)
+	last, uncounted := s.lastUseOf(ctx, names, of.key.ID), of.uncounted // standingOf may replace of
 	resolved, err := s.standingOf(ctx, names, &of, req, last)
 	if err != nil {
 		return nil, cmp.Or(s.mistaken(ctx, names, of, req), resolveError(err))
 	}
-	if of.uncounted != nil && !of.lookedUp && resolved.Organization == nil && resolved.Status == policy.Active {
-		return nil, of.uncounted // there is nothing to show but the policy's entry
+	onlyListed := !of.lookedUp && resolved.Organization == nil && resolved.Status == policy.Active // so there is nothing to show
+	if uncounted != nil && !resolved.OrganizationOnly && (onlyListed || !req.GetAllowUnknownCounts()) {
+		return nil, uncounted
 	}
 	in := &inspection{service: s, names: names, req: req, subject: of, standing: resolved, last: last, supplied: supplied}
 	if err := in.read(ctx); err != nil {

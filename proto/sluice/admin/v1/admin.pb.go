@@ -1111,8 +1111,11 @@ type InspectRequest struct {
 	// Whether to fill in InspectResponse.recent_denials and use them in the verdict. That reads a list
 	// from every node, so leave it unset when you inspect many keys.
 	WithRecentDenials bool `protobuf:"varint,7,opt,name=with_recent_denials,json=withRecentDenials,proto3" json:"with_recent_denials,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// Whether to respond with InspectResponse.counts_unknown, instead of an error, if a key's own
+	// counts can't be found but its status or its organization's usage can.
+	AllowUnknownCounts bool `protobuf:"varint,8,opt,name=allow_unknown_counts,json=allowUnknownCounts,proto3" json:"allow_unknown_counts,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *InspectRequest) Reset() {
@@ -1190,6 +1193,13 @@ func (x *InspectRequest) GetRenewsOn() uint32 {
 func (x *InspectRequest) GetWithRecentDenials() bool {
 	if x != nil {
 		return x.WithRecentDenials
+	}
+	return false
+}
+
+func (x *InspectRequest) GetAllowUnknownCounts() bool {
+	if x != nil {
+		return x.AllowUnknownCounts
 	}
 	return false
 }
@@ -2928,7 +2938,7 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\vfingerprint\x18\x04 \x01(\tR\vfingerprint\x12\x1f\n" +
 	"\vfrom_member\x18\x05 \x01(\tR\n" +
 	"fromMember\x12\x18\n" +
-	"\amistake\x18\x06 \x01(\tR\amistake\"\xd8\x01\n" +
+	"\amistake\x18\x06 \x01(\tR\amistake\"\x8a\x02\n" +
 	"\x0eInspectRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\tR\x04tier\x12\x12\n" +
@@ -2936,7 +2946,8 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\x04hash\x18\x04 \x01(\tR\x04hash\x12+\n" +
 	"\x11organization_tier\x18\x05 \x01(\tR\x10organizationTier\x12\x1b\n" +
 	"\trenews_on\x18\x06 \x01(\rR\brenewsOn\x12.\n" +
-	"\x13with_recent_denials\x18\a \x01(\bR\x11withRecentDenials\"\x92\x0e\n" +
+	"\x13with_recent_denials\x18\a \x01(\bR\x11withRecentDenials\x120\n" +
+	"\x14allow_unknown_counts\x18\b \x01(\bR\x12allowUnknownCounts\"\x92\x0e\n" +
 	"\x0fInspectResponse\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\tR\bidentity\x12\x14\n" +
 	"\x05found\x18\x02 \x01(\bR\x05found\x122\n" +
