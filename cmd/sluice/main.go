@@ -115,7 +115,7 @@ turns that port off. An empty list of allowed names, such as SLUICE_GRPC_ALLOW, 
 			return completeFlags(cmd.Flags())
 		},
 	}
-	root.AddCommand(newServe(), newGateway(), newDemo(), newCheck(), newAcquire(), newRelease(), newStatus(), newForget(), newTop(), newInspect(), newLeases(), newReset(), newPolicy(), newReload(), newVersion())
+	root.AddCommand(newServe(), newGateway(), newDemo(), newCheck(), newAcquire(), newRelease(), newStatus(), newForget(), newTop(), newInspect(), newLeases(), newReset(), newUsage(), newPolicy(), newReload(), newVersion())
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.InitDefaultHelpCmd()
 	if help, _, err := root.Find([]string{"help"}); err == nil {

@@ -49,6 +49,7 @@ type Config struct {
 	Forget     Forgetter               // required
 	Guard      *secure.Guard           // authenticates clients; nil: all are accepted
 	Lookups    *lookup.Cache           // asks the application; nil: only the nodes' cached answers are known
+	Usage      UsageSetter             // nil: there is no UsageAdminService
 	Replicas   bool                    // nodes are replaced under new names, so one that vanished is missed only until another starts
 
 	ReadUsage UsageReader // nil: Inspect shows no usage for a customer whose tier is not known
@@ -77,6 +78,9 @@ func NewServer(c Config) *Server {
 	s.service.readUsage = c.ReadUsage
 	s.SetPolicy(c.Policy)
 	adminv1.RegisterAdminServiceServer(s.grpc, s.service)
+	if c.Usage != nil {
+		adminv1.RegisterUsageAdminServiceServer(s.grpc, &usageService{admin: s.service, counts: c.Usage})
+	}
 	if c.Health != nil {
 		healthgrpc.RegisterHealthServer(s.grpc, c.Health)
 	}

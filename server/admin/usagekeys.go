@@ -1,0 +1,214 @@
+package admin
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"sync"
+
+	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/internal/rpcerror"
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/policy"
+	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
+	"github.com/overten/sluice/server/lookup"
+)
+
+// This file finds the keys of a SetUsage call and their tiers. Unlike subjectOf, it calls the
+// application and the other nodes once for the whole batch wherever it can.
+
+// smallestLookup is the number of keys below which a failed lookup isn't repeated with fewer.
+const smallestLookup = 10
+
+// identify sets item.of, and the tier of a listed key. A looked-up key that is given by its SHA-256
+// gets its identity later, from findIdentities.
+func (b *usageBatch) identify(ctx context.Context, item *usageItem) (err error) {
+	n := b.names
+	switch hash, isWhole := wholeHash(item.GetHash()); {
+	case item.GetOrganization() != "":
+		item.of = subject{key: n.hasher.Organization(item.GetOrganization()), organization: item.GetOrganization()}
+	case item.GetKey() != "":
+		r, _ := n.policy.Resolve(item.GetKey(), "") // an error is about the tier of a key that isn't listed
+		item.of = subject{sha256: r.SHA256, name: n.policy.KeyName(r.SHA256), lookedUp: r.LookUp}
+		item.of.key, err = b.admin.keyOf(item.GetKey(), "")
+	case isWhole && n.policy.Listed(hash).Known:
+		item.of, err = b.listedKey(ctx, hash)
+	case isWhole && n.looksUp():
+		item.of = subject{sha256: hash, lookedUp: true}
+	default:
+		item.of, err = b.admin.subjectOf(ctx, n, item)
+	}
+	if listed := n.policy.Listed(item.of.sha256); err == nil && listed.Known {
+		return item.useKeyPlan(listed, adminv1.TierSource_TIER_SOURCE_POLICY)
+	}
+	return err
+}
+
+func wholeHash(text string) (hash lookup.Hash, ok bool) {
+	digits, ok := hashPrefix(text)
+	if !ok || len(digits) != hex.EncodedLen(len(hash)) {
+		return hash, false
+	}
+	_, err := hex.Decode(hash[:], []byte(digits))
+	return hash, err == nil
+}
+
+// listedKey is byHash for a key that the policy lists, without a search of the policy and the caches.
+func (b *usageBatch) listedKey(ctx context.Context, hash lookup.Hash) (subject, error) {
+	of := b.names.of(limiter.Key{}, hash)
+	if b.names.hasCounts(of) {
+		return of, nil
+	}
+	found, unanswered := b.admin.find(ctx, b.names, peer.Query{Prefix: of.digits()})
+	for _, known := range found {
+		return known, nil
+	}
+	return of, errNoIdentity(unanswered)
+}
+
+// errNoIdentity returns the error for a key of which only the SHA-256 is known.
+func errNoIdentity(unanswered []string) error {
+	if len(unanswered) > 0 {
+		return rpcerror.Unavailable("a node that may know the key is not responding: try again in a few seconds" + silent(unanswered))
+	}
+	return field("hash").Invalid("the key exists, but its counts can't be found by its hash. " + cachedSince +
+		". Use the API key itself, or try again after the key's next request")
+}
+
+func (item *usageItem) useKeyPlan(r policy.Resolution, source adminv1.TierSource) error {
+	switch {
+	case r.OrganizationOnly:
+		return item.subjectField().Invalid("this key has no limits of its own, and its requests count for its organization. " +
+			"To set the usage of all the organization's keys, use --organization " + shellWord(r.Organization.Name))
+	case r.Tier == nil:
+		return item.useGivenPlan("the key is " + r.Status.String() + " and has no tier")
+	}
+	item.tier, item.source = r.Tier, source
+	return nil
+}
+
+// planLookedUpKeys asks the application about the keys. If a request fails, it goes on with smaller
+// ones, because a firewall or a database may limit their size.
+func (b *usageBatch) planLookedUpKeys(ctx context.Context, items []*usageItem) {
+	step, cancel := stepContext(ctx)
+	defer cancel()
+	for rest, size := items, lookup.MaxBatch; len(rest) > 0; {
+		size = min(size, len(rest))
+		switch err := b.lookUp(step, rest[:size]); {
+		case err == nil:
+			rest = rest[size:]
+		case size > smallestLookup && step.Err() == nil:
+			size = max(size/2, smallestLookup)
+		default:
+			for _, item := range rest {
+				item.err = rpcerror.Unavailable("the key's plan is not known, because its lookup failed: " + err.Error())
+			}
+			rest = nil
+		}
+	}
+	b.findIdentities(ctx, b.valid(func(item *usageItem) bool { return item.of.key == limiter.Key{} }))
+}
+
+// lookUp sends one request to the application. Unless that fails, each item gets a tier or an error.
+func (b *usageBatch) lookUp(ctx context.Context, items []*usageItem) error {
+	if b.admin.lookups == nil {
+		return errors.New("this node can't call your application")
+	}
+	reports, err := b.admin.lookups.Ask(ctx, hashesOf(items)...)
+	if err != nil {
+		return err
+	}
+	for i, item := range items {
+		switch r := reports[i]; {
+		case r.Invalid != nil:
+			item.err = item.subjectField().Invalid("your application's entry for this key is invalid: " + r.Invalid.Error())
+		case r.Status == policy.Unknown:
+			item.err = item.subjectField().Invalid("your application has no such key. " + otherSubjects)
+		default:
+			item.of.name, item.of.cached = r.Name, &cachedAnswer{Answer: r.Answer}
+			item.err = item.useKeyPlan(item.of.resolution(), adminv1.TierSource_TIER_SOURCE_LOOKUP)
+		}
+	}
+	return nil
+}
+
+const otherSubjects = "Check that you gave an API key as the key, a key's SHA-256 as the hash, and an organization's ID as the organization"
+
+func hashesOf(items []*usageItem) []lookup.Hash {
+	hashes := make([]lookup.Hash, len(items))
+	for i, item := range items {
+		hashes[i] = item.of.sha256
+	}
+	return hashes
+}
+
+// findIdentities asks all nodes for the identities of looked-up keys.
+func (b *usageBatch) findIdentities(ctx context.Context, items []*usageItem) {
+	if len(items) == 0 {
+		return
+	}
+	byNode, unanswered := b.admin.findByNode(ctx, peer.Query{Hashes: hashesOf(items)})
+	keys := make(map[lookup.Hash]limiter.Key)
+	for _, found := range byNode {
+		for _, k := range found {
+			if k.Key != (limiter.Key{}) {
+				keys[k.SHA256] = k.Key
+			}
+		}
+	}
+	for _, item := range items {
+		if item.of.key = keys[item.of.sha256]; item.of.key == (limiter.Key{}) {
+			item.err = errNoIdentity(unanswered)
+		}
+	}
+}
+
+// planOtherKeys handles the keys that are neither listed nor looked up. Each of their requests names
+// its own tier.
+func (b *usageBatch) planOtherKeys(ctx context.Context) {
+	b.rejectMistakenKeys(ctx, b.valid(func(item *usageItem) bool { return item.tier == nil && item.GetKey() != "" }))
+	recent := sync.OnceValue(func() map[limiter.Identity]peer.LimitedKey { return b.admin.recent(ctx, "") })
+	oneByOne(ctx, b.valid(func(item *usageItem) bool { return item.tier == nil }), func(ctx context.Context, item *usageItem) error {
+		last := sync.OnceValue(func() (r policy.Resolution) {
+			if _, ok := recent()[item.of.key.ID]; ok {
+				r = b.admin.lastUseOf(ctx, b.names, item.of.key.ID)()
+			}
+			return r
+		})
+		return b.planOtherKey(ctx, item, last)
+	})
+}
+
+func (b *usageBatch) planOtherKey(ctx context.Context, item *usageItem, last lastUse) error {
+	n, source := b.names, adminv1.TierSource_TIER_SOURCE_LATEST_USE
+	r, assumed, err := n.resolve(item.of, item, last)
+	mayBeCustomer := item.GetKey() == "" && (n.policy.Keys() > 0 || n.looksUp())
+	switch {
+	case err != nil:
+		return resolveError(err)
+	case r.Known: // KEY/SCOPE, where the policy lists KEY
+		return item.useKeyPlan(r, adminv1.TierSource_TIER_SOURCE_POLICY)
+	case mayBeCustomer && (r.Tier == nil || item.givenTier != nil):
+		return item.useGivenPlan("no node knows which key has this identity")
+	case item.GetKey() != "" && r.Tier == nil:
+		return field("key").Invalid("the policy has require_known_keys, and doesn't list this key. " + otherSubjects)
+	case r.Tier == nil:
+		return resolveError(policy.ErrNoTier)
+	case item.givenTier != nil:
+		source = adminv1.TierSource_TIER_SOURCE_REQUEST
+	case assumed:
+		source = adminv1.TierSource_TIER_SOURCE_ASSUMED
+	}
+	if assumed && len(n.policy.Tiers()) > 1 {
+		stored, err := b.admin.cluster.Inspect(ctx, item.of.key, r.Tier)
+		if err != nil {
+			return b.admin.clusterError(err)
+		}
+		r.Tier = n.tierKeeping(stored, r.Tier)
+	}
+	if item.GetRenewsOn() != 0 && !r.LookUp {
+		r.Tier = r.Tier.RenewingOn(int(item.GetRenewsOn()))
+	}
+	item.tier, item.source = r.Tier, source
+	return nil
+}
