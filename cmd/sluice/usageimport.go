@@ -46,7 +46,7 @@ func (f *usageSetFlags) setFromFile(cmd *cobra.Command, client usageClient, defa
 	if name == "-" {
 		name = "standard input"
 	}
-	file, err := readUsageFile(cmd.InOrStdin(), f.file, defaults)
+	file, err := readUsageFile(cmd.Context(), cmd.InOrStdin(), f.file, defaults)
 	imp := &usageImport{client: client, file: file, stderr: cmd.ErrOrStderr()}
 	if err == nil {
 		if len(file.Ignored) > 0 {
@@ -70,18 +70,29 @@ func (f *usageSetFlags) setFromFile(cmd *cobra.Command, client usageClient, defa
 	return errors.Join(err, f.printImport(cmd.OutOrStdout(), imp, err == nil))
 }
 
-func readUsageFile(stdin io.Reader, path string, defaults usagecsv.Defaults) (*usagecsv.File, error) {
+var errInterrupted = errors.New("interrupted")
+
+func readUsageFile(ctx context.Context, stdin io.Reader, path string, defaults usagecsv.Defaults) (*usagecsv.File, error) {
 	var data []byte
-	var err error
-	if path == "-" {
-		data, err = io.ReadAll(io.LimitReader(stdin, usagecsv.MaxSize+1))
-	} else {
-		data, err = textfile.Read(path, usagecsv.MaxSize)
+	read := make(chan error, 1)
+	go func() { // a read from a terminal or a pipe doesn't end on Ctrl-C
+		var err error
+		if path == "-" {
+			data, err = io.ReadAll(io.LimitReader(stdin, usagecsv.MaxSize+1))
+		} else {
+			data, err = textfile.Read(path, usagecsv.MaxSize)
+		}
+		read <- err
+	}()
+	select {
+	case <-ctx.Done():
+		return nil, errInterrupted
+	case err := <-read:
+		if err != nil {
+			return nil, fmt.Errorf("--file: %w", err)
+		}
 	}
-	switch {
-	case err != nil:
-		return nil, fmt.Errorf("--file: %w", err)
-	case len(data) > usagecsv.MaxSize:
+	if len(data) > usagecsv.MaxSize {
 		return nil, fmt.Errorf("--file: standard input has more than %d MiB: split it into several files", usagecsv.MaxSize>>20)
 	}
 	file, err := usagecsv.Parse(data, defaults)
@@ -155,7 +166,7 @@ func (imp *usageImport) sendUntilDone(ctx context.Context, rows []int, validateO
 		case err == nil:
 			return nil
 		case ctx.Err() != nil:
-			return errors.New("interrupted")
+			return errInterrupted
 		case mayPass && len(rest) < len(rows):
 			rows, giveUp = rest, time.Now().Add(importPatience)
 			continue

@@ -35,6 +35,7 @@ type usageItem struct {
 	meter     string        // or contract.Requests
 	givenTier *limiter.Tier // nil: the request names none
 	of        subject
+	mayBeKey  bool          // the ID of an unknown organization may be an API key in the wrong place
 	tier      *limiter.Tier // with the billing day
 	source    adminv1.TierSource
 	per       time.Duration
@@ -136,9 +137,9 @@ func (item *usageItem) subjectField() rpcerror.Field {
 	return field("organization")
 }
 
-// shownOrganization returns the organization's ID, unless nobody knows it and it may be an API key.
+// shownOrganization returns the organization's ID, unless that may be an API key.
 func (item *usageItem) shownOrganization() string {
-	if item.source == adminv1.TierSource_TIER_SOURCE_REQUEST && policy.HasKey(item.of.organization, func(string) bool { return true }) {
+	if item.mayBeKey {
 		return ""
 	}
 	return item.of.organization
@@ -164,6 +165,7 @@ func (b *usageBatch) planOrganizations(ctx context.Context, items []*usageItem) 
 		case !answers[i].Answered && policy.HasKey(ids[i], b.isKey):
 			item.err = field("organization").Invalid("looks like an API key, not like an organization's ID. For a key, use --key or the column key")
 		default:
+			item.mayBeKey = !b.hasKeyPrefixes() && policy.HasKey(ids[i], func(string) bool { return true })
 			item.err = item.useGivenPlan("neither the policy nor a node's lookup cache has this organization's plan")
 		}
 	}
@@ -189,7 +191,12 @@ func (b *usageBatch) isKey(text string) bool {
 	if !r.LookUp {
 		return r.Known
 	}
-	return len(b.names.policy.KeyLookup().Prefixes) > 0 || b.admin.lookups != nil && b.admin.lookups.Peek(r.SHA256).Answered
+	return b.hasKeyPrefixes() || b.admin.lookups != nil && b.admin.lookups.Peek(r.SHA256).Answered
+}
+
+// hasKeyPrefixes reports whether the policy says how the customers' keys begin.
+func (b *usageBatch) hasKeyPrefixes() bool {
+	return b.names.looksUp() && len(b.names.policy.KeyLookup().Prefixes) > 0
 }
 
 // useGivenPlan takes the plan from the request, for a subject that may have any billing day. why says
@@ -234,6 +241,8 @@ func (item *usageItem) errNoWindow() error {
 		blamed, fix = field("tier"), "That tier is only assumed, because the policy doesn't list the key: name the key's tier"
 	case item.meter != contract.Requests:
 		blamed = field("meter")
+	case item.source == adminv1.TierSource_TIER_SOURCE_REQUEST && i < 0:
+		blamed = field("tier")
 	case i >= 0:
 		blamed, fix = field("meter"), "Name a meter that has one, such as "+item.tier.Meters()[i].MeterName()
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
+	"slices"
 	"sync"
 
 	"github.com/overten/sluice/cluster/peer"
@@ -200,15 +201,29 @@ func (b *usageBatch) planOtherKey(ctx context.Context, item *usageItem, last las
 		source = adminv1.TierSource_TIER_SOURCE_ASSUMED
 	}
 	if assumed && len(n.policy.Tiers()) > 1 {
-		stored, err := b.admin.cluster.Inspect(ctx, item.of.key, r.Tier)
-		if err != nil {
-			return b.admin.clusterError(err)
+		if r.Tier, err = b.assumeTier(ctx, item, r.Tier); err != nil {
+			return err
 		}
-		r.Tier = n.tierKeeping(stored, r.Tier)
 	}
 	if item.GetRenewsOn() != 0 && !r.LookUp {
 		r.Tier = r.Tier.RenewingOn(int(item.GetRenewsOn()))
 	}
 	item.tier, item.source = r.Tier, source
 	return nil
+}
+
+// assumeTier returns the tier that Inspect would assume, unless the choice of the tier decides between
+// the month and the day.
+func (b *usageBatch) assumeTier(ctx context.Context, item *usageItem, defaultTier *limiter.Tier) (*limiter.Tier, error) {
+	tiers := b.names.policy.Tiers()
+	monthly := func(t *limiter.Tier) bool { return t.HasWindow(item.meter, limiter.CalendarMonth) }
+	onlyDaily := func(t *limiter.Tier) bool { return t.HasWindow(item.meter, limiter.CalendarDay) && !monthly(t) }
+	if item.per == 0 && slices.ContainsFunc(tiers, monthly) && slices.ContainsFunc(tiers, onlyDaily) {
+		return nil, field("tier").Invalid("is required, because the key is neither listed nor looked up, and some tiers have a monthly quota and others a daily one")
+	}
+	stored, err := b.admin.cluster.Inspect(ctx, item.of.key, defaultTier)
+	if err != nil {
+		return nil, b.admin.clusterError(err)
+	}
+	return b.names.tierKeeping(stored, defaultTier), nil
 }
