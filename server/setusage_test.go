@@ -56,6 +56,15 @@ key_lookup: {url: "` + r.app.Serve(t, listen(t)) + `", ttl: 1h` + prefixes + `}
 	return r
 }
 
+func (r *setUsageRig) check(key, tier string) *sluicev1.Decision {
+	r.t.Helper()
+	resp, err := r.nodes.by["a"].rpc.Check(r.t.Context(), &sluicev1.CheckRequest{Key: key, Tier: tier})
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	return resp.GetDecision()
+}
+
 // set returns the result for each count, in short.
 func (r *setUsageRig) set(validateOnly bool, counts ...*usageCount) (results []string) {
 	r.t.Helper()
@@ -92,7 +101,7 @@ func TestSetUsageOfOrganizations(t *testing.T) {
 		r.expectSet(&usageCount{Name: "Acme", Calendar: "calendar_day"}, 5, "[org_17] requests calendar_day 1>5 until 01-02")
 		r.expectSet(&usageCount{Organization: "org_17", Meter: "tokens"}, 7, "tokens calendar_month 0>7")
 		r.expectSet(&usageCount{Organization: "org_17"}, 2000, "requests calendar_month 42>2000")
-		if d := r.nodes.by["c"].check(t, "sk_acme"); d.GetAllowed() {
+		if d := r.check("sk_acme", ""); d.GetAllowed() {
 			t.Errorf("allowed above the quota: %v", d)
 		}
 		r.expectSet(&usageCount{Organization: "listed", RenewsOn: 2}, 1, "until 01-09 pro TIER_SOURCE_POLICY")
@@ -130,15 +139,13 @@ func TestSetUsageOfKeys(t *testing.T) {
 
 		r.expectSet(&usageCount{Key: "sk_own"}, 9, "0>9 until 01-03 pro TIER_SOURCE_POLICY")
 		r.expectSet(&usageCount{Hash: policy.HashKey("sk_own")}, 9, "/hash: the key exists, but")
-		r.nodes.by["a"].check(t, "sk_own")
+		r.check("sk_own", "")
 		r.expectSet(&usageCount{Hash: policy.HashKey("sk_own")}, 5, "10>5")
 		r.expectSet(&usageCount{Name: "Own"}, 4, "5>4")
 
 		r.expectSet(&usageCount{Key: "10.0.0.1"}, 9, "/tier: is required")
 		r.expectSet(&usageCount{Key: "10.0.0.1", Tier: "pro"}, 9, "0>9 until 02-01 pro TIER_SOURCE_REQUEST")
-		if _, err := r.nodes.by["a"].rpc.Check(t.Context(), &sluicev1.CheckRequest{Key: "10.0.0.2", Tier: "daily"}); err != nil {
-			t.Fatal(err)
-		}
+		r.check("10.0.0.2", "daily")
 		time.Sleep(time.Second)
 		r.expectSet(&usageCount{Key: "10.0.0.2"}, 9, "calendar_day 1>9 until 01-02 daily TIER_SOURCE_LATEST_USE")
 

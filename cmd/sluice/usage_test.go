@@ -76,8 +76,9 @@ organizations: {acme: {tier: pro, name: Acme, renews_on: 17}}`))
 		if err = errors.Join(err, secretErr); err != nil {
 			t.Fatal(err)
 		}
+		hasher := limiter.NewHasher(secrets, 1021)
 		server := admin.NewServer(admin.Config{
-			Cluster: new(operated), Usage: s, Hasher: limiter.NewHasher(secrets, 1021), Policy: p, Log: slog.New(slog.DiscardHandler),
+			Cluster: &operated{wanted: hasher.Key(operatedKey)}, Usage: s, Hasher: hasher, Policy: p, Log: slog.New(slog.DiscardHandler),
 		})
 		lis := listenOn(t, s.network)
 		s.addr = lis.Addr().String()
