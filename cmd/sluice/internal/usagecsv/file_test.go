@@ -134,6 +134,7 @@ func TestProblems(t *testing.T) {
 		"organization,key,used\na,b,5\n":            "only one of",
 		head + "1.23457E+17,5\n":                    "line 2, column 1 (organization): is in scientific notation",
 		head + "123456789012345000,5\n":             "rounded",
+		head + "mu\u0308ller,5\n":                   "NFC",
 		head + "17.0,5\n":                           "formatted as a number",
 		head + "#N/A,5\n":                           "error message",
 		head + "m\ufffdller,5\n":                    "unreadable character",

@@ -8,6 +8,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"golang.org/x/text/unicode/norm"
+
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/server/lookup"
 )
@@ -50,6 +52,8 @@ func checkSubject(row *Row, usual string) (column string, err error) {
 		return column, errors.New("is a spreadsheet's error message: fix the formula")
 	case strings.ContainsFunc(id, func(r rune) bool { return unicode.IsControl(r) || r == utf8.RuneError }):
 		return column, errors.New("contains a line break or an unreadable character: export the data again as CSV in UTF-8")
+	case !norm.NFC.IsNormalString(id):
+		return column, errors.New("has an accent that is stored as a separate character, so it may not match the ID: convert the file to Unicode NFC")
 	case column == Organization && formattedID.MatchString(id):
 		return column, errors.New("is formatted as a number, so it doesn't match the ID: " + exportAsText)
 	case column == Organization && len(id) > lookup.MaxOrganizationID:
