@@ -72,7 +72,7 @@ func isSampled(traceparent string) bool {
 // context, except [Client.Ready] and [Client.Shutdown], which have times of their own. Most calls also return when the
 // context ends; [Lease.Release], [Lease.Detach] and [Client.ReleaseAll] do not. WithCallTimeout is for callers that
 // would rather wait than continue without a decision, such as a caller that starts a job of hours. If timeout is not
-// positive, WithCallTimeout returns ctx.
+// positive, WithCallTimeout returns ctx. For [Client.Usage] it replaces [DefaultUsageTimeout].
 func WithCallTimeout(ctx context.Context, timeout time.Duration) context.Context {
 	if timeout <= 0 {
 		return ctx

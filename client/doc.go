@@ -55,6 +55,11 @@
 // A tier may also limit how many requests of a key are worked on at the same time. Such a request is a run, and holds
 // one of the key's slots. [Client.Run] calls a function while it has a slot. [Client.Start] returns a [Lease] of the
 // slot, which you must release when the run ends.
+//
+// # Usage
+//
+// [Client.Usage] reads how much of their limits organizations have used, for a dashboard or a quota warning. It has a
+// timeout of its own, and never fails open.
 package client
 
 // To read the code, begin with call.go. A call of any method (check.go, batch.go, checkall.go, acquisition.go, renewal.go,
@@ -73,3 +78,5 @@ package client
 //	                         has learned of, and shutdown.go all that are left
 //	an outage                outage.go has the fail policy and the log; badrequest.go, lastingdenials.go, deniedkeys.go
 //	                         and allowance.go say what must not pass by it
+//
+// Usage (usage.go) is the exception: it has a simpler loop in usagereader.go, so that it can't affect checks.

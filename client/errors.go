@@ -256,9 +256,12 @@ func (e *Error) closed() *Error {
 
 // moveCheck puts pointer in place of /checks/N, by which a node names the check with index N of
 // those that were sent. It leaves an error that is about no check unchanged.
-func (e *Error) moveCheck(pointer string) {
+func (e *Error) moveCheck(pointer string) { e.moveItem("checks", pointer) }
+
+// moveItem is moveCheck for the items of any list.
+func (e *Error) moveItem(list, pointer string) {
 	for _, text := range []*string{&e.Field, &e.Message} {
-		if rest, ok := strings.CutPrefix(*text, "/checks/"); ok {
+		if rest, ok := strings.CutPrefix(*text, "/"+list+"/"); ok {
 			*text = pointer + strings.TrimLeft(rest, "0123456789")
 		}
 	}

@@ -32,6 +32,9 @@
 // @organization, or names it in its Organization field. As on a node, denials say whether the key or its organization
 // is the cause, and one lease ID can stand for the leases of both (client.AcquireRequest.PairLease).
 //
+// client.Client.Usage reports the limits of Limit and LimitMeter, and the units counted since, as monthly windows that renew on
+// the 1st. To test a warning at 80 %, call Limit("org_17", 1000) and make a check for org_17 that costs 800.
+//
 // A denial lasts, with the same RetryAfter, until the test ends it, however slowly the test runs. To test code that
 // waits and tries again, use a bubble of testing/synctest: call New in it, and Allow by time.AfterFunc.
 package clienttest

@@ -31,6 +31,9 @@ tiers:
   pro:        {windows: [{limit: 60}], concurrent: 10}
   enterprise: {windows: [{limit: 600}], concurrent: 50}
   metered:    {windows: [{limit: 10}], concurrent: 2, meters: {tokens: [{limit: 1000}], search: [{limit: 2}]}}
+  monthly:    {windows: [{limit: 1000, per: calendar_month}], concurrent: 2, meters: {tokens: [{limit: 9000, per: calendar_month}]}}
+organizations:
+  org_17: {tier: monthly, renews_on: 17}
 call_limits: {}
 default_tier: free
 keys:

@@ -52,6 +52,8 @@ type Limiter struct {
 	// Return, if set, gives units back that Decide or Grant has counted for a key. If more were used than counted, units
 	// is negative. It must not call methods of the Limiter, which is locked meanwhile.
 	Return func(key string, units int64)
+	// Report, if set, returns the usage of an organization. Otherwise Usage is UNIMPLEMENTED, as on nodes of 0.2.0.
+	Report func(*sluicev1.Organization) *sluicev1.UsageResult
 	// Turns, if set, limits by its capacity how many messages of streams are decided at a time. With a capacity of 1 they
 	// are decided in the order of their arrival, and their checks don't interleave.
 	Turns chan struct{}
@@ -81,7 +83,7 @@ type Hook func(ctx context.Context, req proto.Message) error
 
 // A Call is a call that has arrived.
 type Call struct {
-	Method    string // Check, CheckAll, CheckBatch, Acquire, AcquireAll, Renew or Release
+	Method    string // Check, CheckAll, CheckBatch, Acquire, AcquireAll, Renew, Release or Usage
 	Stream    bool   // it is a Check that came by CheckStream
 	Sequence  uint64 // of the stream's message
 	Node      int    // index in Cluster.Nodes of the node to which it came

@@ -44,6 +44,7 @@ func newNode(f *Limiter, index int, opts ...grpc.ServerOption) *Node {
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: time.Second, PermitWithoutStream: true}),
 	}, opts...)...)
 	sluicev1.RegisterRateLimiterServiceServer(n.server, &service{f, n})
+	sluicev1.RegisterUsageServiceServer(n.server, &usageService{limiter: f})
 	return n
 }
 
