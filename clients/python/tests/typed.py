@@ -26,6 +26,11 @@ def in_threads() -> float | None:
     return decision.retry_after
 
 
+async def used_this_month(limiter: Sluice, rows: list[dict[str, str | int | None]]) -> list[int]:
+    results = await limiter.usage(rows) + await limiter.usage(["org_17", 18])
+    return [month.used for result in results if result.usage and (month := result.usage.month("tokens"))]
+
+
 asyncio.run(ask(FakeSluice(limit=10)))
 limiter.require("await is missing")  # type: ignore[unused-coroutine]
 limiter.check(17)  # type: ignore[arg-type, unused-coroutine]

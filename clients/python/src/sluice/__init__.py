@@ -9,6 +9,8 @@ from .decision import Decision, Key, Meter, Window
 from .errors import AlreadyRunning, LimitReached, Overloaded, SluiceError, Undecided
 from .fake import FakeSluice, FakeSyncSluice
 from .held import Lease, SyncLease
+from .organization import Organization
+from .organization_usage import OrganizationUsage, UsageResult, WindowUsage
 from .usage import Usage, reserve_usage
 from .wsgi import SluiceWSGI
 
@@ -22,6 +24,8 @@ __all__ = [
     "Lease",
     "LimitReached",
     "Meter",
+    "Organization",
+    "OrganizationUsage",
     "Overloaded",
     "Refusal",
     "Sluice",
@@ -33,7 +37,9 @@ __all__ = [
     "Undecided",
     "Usage",
     "UsageMiddleware",
+    "UsageResult",
     "Window",
+    "WindowUsage",
     "bearer",
     "refusal",
     "reserve_usage",

@@ -176,7 +176,7 @@ class Call:
                 if not self._waiting:
                     self._end(error)
                 return
-            self.lost = self.lost or isinstance(error, Undecided) and not _never_sent(error)
+            self.lost = self.lost or isinstance(error, Undecided) and not never_sent(error)
             if isinstance(error, Undecided) and code is grpc.StatusCode.DEADLINE_EXCEEDED and not from_node:
                 if node.answered_at < begun and self._nodes.decided_at > begun + _MAX_SILENCE:
                     self._nodes.note_miss(node)  # others were heard, however busy this process is
@@ -229,6 +229,6 @@ class Call:
         return undecided(text, "DEADLINE_EXCEEDED")
 
 
-def _never_sent(error: SluiceError) -> bool:
+def never_sent(error: SluiceError) -> bool:
     """Reports whether grpc had no connection for the request."""
     return error.status == "UNAVAILABLE" and ("failed to connect" in str(error) or "connections to all" in str(error))

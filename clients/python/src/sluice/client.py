@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import time
-from collections.abc import AsyncIterator, Callable, Iterator
+from collections.abc import AsyncIterator, Callable, Iterable, Iterator
 from concurrent.futures import Future
-from contextlib import AbstractAsyncContextManager, AbstractContextManager, asynccontextmanager, contextmanager
+from contextlib import AbstractAsyncContextManager, AbstractContextManager, asynccontextmanager, closing, contextmanager
 from typing import Any, Literal
 
 from .background import wait_for
@@ -18,6 +18,9 @@ from .errors import KeyBusy, LimitReached, Overloaded, Undecided
 from .held import Lease, SyncLease
 from .jobs import Acquisition, Check, LimiterJob, Run
 from .leases import Slot
+from .organization import Organization
+from .organization_usage import UsageResult
+from .usage_reader import USAGE_TIMEOUT, UsageReader
 from .v1 import rate_limiter_pb2 as pb
 
 MAX_TIMEOUT = 10
@@ -178,6 +181,24 @@ class Sluice(_Client):
         finally:
             await wait_for(lease._release())
 
+    async def usage(
+        self, organizations: Iterable[Organization], *, timeout: float = USAGE_TIMEOUT, request_id: str = ""
+    ) -> list[UsageResult]:
+        """Reads how much of their limits organizations have used. It needs no API key, and counts nothing.
+
+        Each organization is an ID, or the dict that your lookup endpoint returns for it. The list may have any length,
+        and the results are in the same order. An organization that is invalid, or whose usage can't be read, fails
+        alone: its result has an `error`.
+
+        One request is sent for each 1,000 organizations, and has `timeout` seconds to find a node that serves it. If
+        none does, this raises SluiceError, even with fail="open". Such failures have no effect on checks.
+        """
+        reader = UsageReader(self._engines, organizations, timeout, request_id)
+        with closing(reader.steps()) as steps:
+            for step in steps:
+                await wait_for(step)
+        return reader.results
+
     async def close(self) -> None:
         """Frees all slots and ends the connections. The end of the process does it too."""
         if (engine := self._engines.take()) is not None:
@@ -296,6 +317,16 @@ class SyncSluice(_Client):
             yield lease
         finally:
             lease._release().result()
+
+    def usage(
+        self, organizations: Iterable[Organization], *, timeout: float = USAGE_TIMEOUT, request_id: str = ""
+    ) -> list[UsageResult]:
+        """Reads how much of their limits organizations have used: see Sluice.usage."""
+        reader = UsageReader(self._engines, organizations, timeout, request_id)
+        with closing(reader.steps()) as steps:
+            for step in steps:
+                step.result()
+        return reader.results
 
     def close(self) -> None:
         """Frees all slots and ends the connections. The end of the process does it too."""

@@ -132,13 +132,13 @@ def read_decision(message: pb.Decision) -> Decision:
         reset=_seconds(message.reset_after_ms, reset_at, now),
         retry_after=_retry_after(message, reset_at, now),
         reason=_reason(message.reason),
-        exactness=_exactness(message.exactness),
+        exactness=exactness_name(message.exactness),
         windows=tuple(_read_window(window, now) for window in message.windows),
         meters={name: _read_meter(message.meters[name], now) for name in sorted(message.meters)},
         denied_by=message.denied_by,
         reset_at=reset_at,
         subject=_subject(message.subject),
-        denied_calendar=_calendar(message.denied_calendar),
+        denied_calendar=calendar_name(message.denied_calendar),
         full_retry_after=message.full_retry_after_ms / 1000 or None,
     )
 
@@ -166,7 +166,7 @@ def _read_window(message: pb.WindowState, now: float) -> Window:
         used=message.used,
         remaining=message.remaining,
         reset=_seconds(message.reset_after_ms, ends_at, now),
-        calendar=_calendar(message.calendar),
+        calendar=calendar_name(message.calendar),
         ends_at=ends_at,
         retry_after=_retry_after(message, ends_at, now),
     )
@@ -196,7 +196,7 @@ def read_grant(message: pb.AcquireResponse) -> Decision:
         allowed=message.granted,
         retry_after=_longest_of(wait, [decision]),
         reason=_reason(message.reason),
-        exactness=_exactness(message.exactness),
+        exactness=exactness_name(message.exactness),
         subject=_subject(message.subject) or decision.subject,
     )
 
@@ -231,11 +231,11 @@ def _subject(number: int) -> str:
     return known.get(number, f"subject_{number}")
 
 
-def _calendar(number: int) -> str:
+def calendar_name(number: int) -> str:
     known: dict[int, str] = {0: "", pb.CALENDAR_DAY: "calendar_day", pb.CALENDAR_MONTH: "calendar_month"}
     return known.get(number, f"calendar_{number}")
 
 
-def _exactness(number: int) -> str:
+def exactness_name(number: int) -> str:
     known = {pb.EXACTNESS_EXACT: "exact", pb.EXACTNESS_RECOVERING: "recovering", pb.EXACTNESS_DEGRADED: "degraded"}
     return known.get(number, "undecided")  # type: ignore[call-overload, no-any-return]

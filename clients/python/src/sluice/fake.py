@@ -6,6 +6,7 @@ import itertools
 import threading
 from collections import Counter, defaultdict
 from collections.abc import Callable, Mapping
+from datetime import datetime, timedelta, timezone
 from typing import Any, Literal
 
 import grpc
@@ -14,6 +15,7 @@ from .client import Sluice, SyncSluice
 from .credentials import Credentials
 from .engine import Engines
 from .v1 import rate_limiter_pb2 as pb
+from .v1 import usage_pb2
 
 _TARGET = "127.0.0.1:0"  # nothing connects to it
 _TIMEOUT = 5.0  # tests may be slow, and nothing here is
@@ -126,6 +128,41 @@ class _Limiter(Credentials):
             self.metered[name][run.key] += units - run.meters.get(name, 0)
         return pb.ReleaseResponse(released=True, settled=request.HasField("cost"), meters_settled=bool(request.meters))
 
+    def _usage(self, request: usage_pb2.UsageRequest) -> usage_pb2.UsageResponse:
+        results = [usage_pb2.UsageResult(id=item.id, usage=self._report(item)) for item in request.organizations]
+        return usage_pb2.UsageResponse(results=results)
+
+    def _report(self, organization: usage_pb2.Organization) -> usage_pb2.OrganizationUsage:
+        key, tier = organization.id, organization.tier or organization.limits
+        meters = {
+            name: usage_pb2.MeterUsage(windows=[_month(self.metered[name][key], self._meters.get(name))])
+            for name in {*self._meters, *self.metered}
+        }
+        return usage_pb2.OrganizationUsage(
+            tier=tier,
+            source=usage_pb2.PLAN_SOURCE_REQUEST if tier else usage_pb2.PLAN_SOURCE_UNSPECIFIED,
+            renews_on=1,
+            status=organization.status or "active",
+            name=organization.name,
+            windows=[_month(self.used[key], self._limit)],
+            meters=meters,
+            runs_in_use=sum(run.key == key and not run.without_slot for run in self._leases.values()),
+            exactness=pb.EXACTNESS_EXACT,
+        )
+
+
+def _month(used: int, limit: int | None) -> usage_pb2.WindowUsage:
+    """Returns a monthly window that renews on the 1st."""
+    first = datetime.now(timezone.utc).replace(day=1, hour=0, minute=0, second=0, microsecond=0)
+    return usage_pb2.WindowUsage(
+        calendar=pb.CALENDAR_MONTH,
+        per_ms=31 * 86_400_000,
+        limit=limit,
+        used=used,
+        remaining=None if limit is None else max(0, limit - used),
+        reset_unix=int((first + timedelta(days=31)).replace(day=1).timestamp()),
+    )
+
 
 class _Method:
     def __init__(self, limiter: _Limiter, answer: Callable[[Any], Any]) -> None:
@@ -200,6 +237,8 @@ class FakeSluice(_Fake, Sluice):
     """A Sluice without nodes. Each key has `limit` units, which do not come back. None: all that it asks for.
 
     `meters` has the units of each key in the same way, by meter. Other meters are counted, and not limited.
+
+    `usage` reports the limits and counts of the key that equals an organization's ID, as monthly windows.
     """
 
     def __init__(

@@ -14,6 +14,7 @@ from .background import Background
 from .credentials import Credentials
 from .deadline import DelayMonitor
 from .v1 import rate_limiter_pb2 as pb
+from .v1 import usage_pb2
 
 # A node that was silent so often in a row is asked by probes alone until it answers one.
 _MAX_MISSES = 3
@@ -51,7 +52,9 @@ _ANSWERS: dict[str, Any] = {
     "AcquireAll": pb.AcquireAllResponse,
     "Renew": pb.RenewResponse,
     "Release": pb.ReleaseResponse,
+    "Usage": usage_pb2.UsageResponse,
 }
+_SERVICES = {"Usage": "UsageService"}  # the other methods are in RateLimiterService
 
 
 class Node:
@@ -69,7 +72,7 @@ class Node:
         self.channel: Any = credentials.channel(self.address, _OPTIONS)
         self._methods: dict[str, Any] = {
             name: self.channel.unary_unary(
-                f"/sluice.v1.RateLimiterService/{name}",
+                f"/sluice.v1.{_SERVICES.get(name, 'RateLimiterService')}/{name}",
                 request_serializer=lambda message: message.SerializeToString(),
                 response_deserializer=answer.FromString,
             )
@@ -104,12 +107,16 @@ class Nodes:
 
     def pick(self, excluded: Container[Node]) -> Node | None:
         """Returns the next node in turn, if possible one that answers. None: all are excluded."""
-        if self.credentials.refresh():
-            self._connect_again()
+        self.refresh_credentials()
         turn = next(self._turns)
         ordered = [self.all[(turn + i) % len(self.all)] for i in range(len(self.all))]
         candidates = [node for node in ordered if node not in excluded]
         return next((node for node in candidates if not node.avoided), candidates[0] if candidates else None)
+
+    def refresh_credentials(self) -> None:
+        """Picks up a replaced token or certificate."""
+        if self.credentials.refresh():
+            self._connect_again()
 
     def note_miss(self, node: Node) -> None:
         """Counts a call that the node did not answer."""
