@@ -132,7 +132,7 @@ function windowsOf(windows: message.WindowState[] = []): Window[] {
 }
 
 /** Returns the kind of a calendar window, and '' for a sliding one. */
-function calendarOf(value: string | number = 0): string {
+export function calendarOf(value: string | number = 0): string {
   const kind = nameOf(value, 'CALENDAR_').replace('calendar_', '')
   return kind && `calendar_${kind}`
 }
@@ -144,7 +144,7 @@ function meterOf(state: Partial<message.MeterState>): Meter {
 }
 
 /** Returns the name of an enum's value in lower case, and '' for the value 0. */
-function nameOf(value: string | number, prefix: string): string {
+export function nameOf(value: string | number, prefix: string): string {
   const name = typeof value === 'number' ? (value === 0 ? 'UNSPECIFIED' : `${prefix}${value}`) : value.replace(prefix, '')
   return name === 'UNSPECIFIED' ? '' : name.toLowerCase()
 }

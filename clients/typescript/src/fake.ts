@@ -1,4 +1,4 @@
-import type { AcquireRequest, AcquireResponse, Decision, Meters, MeterState, ReleaseRequest } from './messages.js'
+import type { AcquireRequest, AcquireResponse, Decision, Meters, MeterState, Organization, OrganizationUsage, ReleaseRequest, WindowUsage } from './messages.js'
 import { checkMeters, identityOf, type SluiceOptions } from './options.js'
 import type { Call, Calls, Result } from './protocol.js'
 import { Sluice } from './sluice.js'
@@ -9,6 +9,8 @@ const waitMs = 60_000
 /**
  * A limiter inside of your tests, which needs no server. Each key has `limit` units and as many runs at a time. They never come
  * back, but a slot does when its run ends. `meters` has the units of each meter: others are not limited.
+ *
+ * `usage` reports the limits and counts of the key that equals an organization's ID, as monthly windows.
  */
 export class FakeSluice extends Sluice {
   /** As in an outage: nobody decides, and the option `fail` counts. */
@@ -48,6 +50,8 @@ export class FakeSluice extends Sluice {
         if (granted && !results.some(r => r.joined)) call.runs.forEach((r, i) => this.#hold(r, results[i]!))
         return { answer: { granted, results } }
       }
+      case 'usage':
+        return { answer: { items: call.organizations.map(organization => ({ usage: this.#report(organization) })) } }
       case 'release':
       case 'giveUp': {
         const { leaseId } = call.release
@@ -57,6 +61,25 @@ export class FakeSluice extends Sluice {
       }
     }
     return { answer: {} }
+  }
+
+  #report({ id, tier, limits, status, name }: Organization): OrganizationUsage {
+    const counted = [...this.#used.keys()].map(entry => entry.slice(0, entry.indexOf(' ')))
+    const meters = [...new Set([...this.#limits.keys(), ...counted])].filter(meter => meter !== 'requests')
+    const windowsOf = (meter: string) => [monthOf(this.#used.get(`${meter} ${id}`) ?? 0, this.#limits.get(meter))]
+    return {
+      tier: tier || limits,
+      source: tier || limits ? 'REQUEST' : 0,
+      renewsOn: 1,
+      status: status || 'active',
+      name,
+      windows: windowsOf('requests'),
+      meters: Object.fromEntries(meters.map(meter => [meter, { windows: windowsOf(meter) }])),
+      runsInUse: [...this.#leases.values()].filter(run => run.key === id && !run.withoutSlot).length,
+      runsLimit: this.#limit,
+      exactness: 'EXACT',
+      shadow: false,
+    }
   }
 
   #decide(key: string, cost: number, named: Meters = {}): Decision {
@@ -127,6 +150,13 @@ export class FakeSluice extends Sluice {
     this.#leases.set(result.leaseId, run)
     this.#take(run.key, run.requestCost!, run.meters, result.decision!)
   }
+}
+
+/** Returns a monthly window that renews on the 1st. */
+function monthOf(used: number, limit: number | undefined): WindowUsage {
+  const now = new Date()
+  const resetUnix = Date.UTC(now.getUTCFullYear(), now.getUTCMonth() + 1) / 1000
+  return { calendar: 'MONTH', perMs: 31 * 86_400_000, limit, used, remaining: limit && Math.max(0, limit - used), resetUnix }
 }
 
 /** Returns the units of a meter that a run has reserved. */

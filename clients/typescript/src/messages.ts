@@ -1,4 +1,4 @@
-// The messages of proto/sluice/v1/rate_limiter.proto that this client sends and reads, as proto-loader has them.
+// The messages of proto/sluice/v1/rate_limiter.proto and usage.proto that this client sends and reads, as proto-loader has them.
 
 /** Units of meters by their names, as `{ tokens: 2000 }`. */
 export type Meters = Readonly<Record<string, number>>
@@ -128,7 +128,48 @@ export interface ReleaseResponse {
   metersSettled: boolean
 }
 
-/** The calls of the service: what is sent, and what comes back. */
+export interface Organization {
+  id: string
+  tier: string
+  limits: string
+  renewsOn: number
+  quota: Record<string, number>
+  status: string
+  name: string
+}
+
+export interface WindowUsage {
+  /** As CALENDAR_MONTH. */
+  calendar: string | number
+  perMs: number
+  limit?: number
+  used: number
+  remaining?: number
+  resetUnix?: string | number
+}
+
+export interface OrganizationUsage {
+  tier: string
+  /** As PLAN_SOURCE_POLICY. */
+  source: string | number
+  renewsOn: number
+  status: string
+  name: string
+  windows: WindowUsage[]
+  meters: Record<string, { windows: WindowUsage[] }>
+  runsInUse: number
+  runsLimit?: number
+  /** As EXACTNESS_EXACT. */
+  exactness: string | number
+  shadow: boolean
+}
+
+export interface UsageResult {
+  usage?: OrganizationUsage | null
+  error?: Status | null
+}
+
+/** The calls of the services: what is sent, and what comes back. */
 export interface Methods {
   Check: [CheckRequest, { decision?: Decision | null }]
   CheckAll: [{ checks: CheckRequest[] }, CheckAllResponse]
@@ -137,4 +178,5 @@ export interface Methods {
   AcquireAll: [{ runs: AcquireRequest[] }, AcquireAllResponse]
   Renew: [{ leases: LeaseRenewal[] }, RenewResponse]
   Release: [ReleaseRequest, ReleaseResponse]
+  Usage: [{ organizations: Organization[] }, { results: UsageResult[] }]
 }

@@ -15,6 +15,8 @@ export function afterReading(): Promise<void> {
 
 /** All nodes that the target names. */
 export class Nodes {
+  /** Resolves when each name of the target has been looked up once. */
+  readonly firstLookUp: Promise<unknown>
   private all: Node[] = []
   private next = Math.floor(Math.random() * 1000)
   private waiting = new Set<() => void>()
@@ -26,7 +28,7 @@ export class Nodes {
     private readonly target: string[],
     private readonly credentials: Credentials,
   ) {
-    for (const name of target) void this.lookUp(name)
+    this.firstLookUp = Promise.all(target.map(name => this.lookUp(name)))
     this.timer = setInterval(() => this.lookForMissing(), lookUpEveryMs)
     credentials.onChange(() => this.all.forEach(n => n.reconnect()))
   }
@@ -96,8 +98,21 @@ export class Nodes {
     return avoided
   }
 
+  /**
+   * Returns all nodes, the most promising first, and equal ones in random order. Unlike {@link pick} it changes nothing.
+   *
+   * @param prefer the address of the node that comes first among equals
+   */
+  ranked(prefer?: string): Node[] {
+    if (this.isClosed) return []
+    const rankOf = (node: Node) => (!node.isConnected ? 4 : node.isAvoided ? 2 : 0) + (node.address === prefer ? 0 : 1) + Math.random()
+    const ranks = this.all.map(node => ({ node, rank: rankOf(node) }))
+    return ranks.sort((a, b) => a.rank - b.rank).map(({ node }) => node)
+  }
+
   /** Returns why a node is not connected, to be put behind another message. Empty: nobody knows yet. */
   async whyNotConnected(): Promise<string> {
+    if (this.isClosed) return ': the client is closed'
     const node = this.all.find(n => !n.isConnected)
     if (!node) return this.all.length === 0 ? ': DNS has no address for it' : ''
     let why = ''

@@ -75,11 +75,11 @@ export interface RunOptions extends Omit<CheckOptions, 'explain'>, AttachOptions
   taskId?: string
 }
 
-function wrong(field: string, problem: string): SluiceError {
+export function wrong(field: string, problem: string): SluiceError {
   return new SluiceError({ grpc: 'INVALID_ARGUMENT', info: 'VALIDATION_ERROR', message: `${field}: ${problem}` })
 }
 
-function checkText(field: string, text: unknown, min: number, max: number): string {
+export function checkText(field: string, text: unknown, min: number, max: number): string {
   if (typeof text !== 'string') throw wrong(field, `is ${text === null ? 'null' : typeof text}, must be a string`)
   const bytes = Buffer.byteLength(text)
   if (bytes < min) throw wrong(field, 'is empty')
@@ -93,7 +93,7 @@ function checkTier(field: string, tier: string): string {
   return checkText(field, tier, 0, /^=.*=/.test(tier) ? 256 : 64)
 }
 
-function checkNumber(field: string, n: unknown, min: number, max: number): number {
+export function checkNumber(field: string, n: unknown, min: number, max: number): number {
   const given = typeof n === 'number' ? String(n) : `of type ${typeof n}`
   if (!Number.isInteger(n) || (n as number) < min || (n as number) > max) throw wrong(field, `is ${given}, must be a whole number from ${min} to ${max}`)
   return n as number

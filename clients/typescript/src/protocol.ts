@@ -1,5 +1,5 @@
 // What the application's thread and the client's own thread send each other.
-import type { AcquireAllResponse, AcquireRequest, CheckAllResponse, CheckRequest, Decision, ReleaseRequest } from './messages.js'
+import type { AcquireAllResponse, AcquireRequest, CheckAllResponse, CheckRequest, Decision, Organization, OrganizationUsage, ReleaseRequest } from './messages.js'
 import type { Failure } from './errors.js'
 
 /** The calls that the client's thread takes, each with its arguments and its answer. */
@@ -16,12 +16,17 @@ export interface Calls {
   giveUp: { release: ReleaseRequest; identity?: string; keep: boolean; timeoutMs: number; answer: object }
   /** Releases a lease that was left to expire. */
   release: { release: ReleaseRequest; identity: string; timeoutMs: number; answer: object }
+  /** Reads up to 1,000 organizations. `prefer` is the `address` of the previous answer, so a silent node delays only one request. */
+  usage: { organizations: Organization[]; prefer?: string; requestId: string; timeoutMs: number; answer: { items: UsageItem[]; address?: string } }
   /**
    * Releases all leases. `exit` is for a caller whose event loop has ended: after `waitMs` at most, `result` gets the number of
    * leases that stay unsettled.
    */
   close: { exit?: { waitMs: number; result: SharedArrayBuffer }; answer: object }
 }
+
+/** The usage of one organization, or why it is missing. */
+export type UsageItem = { usage: OrganizationUsage; failure?: undefined } | { usage?: undefined; failure: Failure }
 
 export type Call = { [K in keyof Calls]: { call: K } & Omit<Calls[K], 'answer'> }[keyof Calls]
 

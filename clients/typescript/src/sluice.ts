@@ -20,9 +20,12 @@ import {
   type RunOptions,
   type SluiceOptions,
 } from './options.js'
+import type { Organization } from './organization.js'
+import type { UsageResult } from './organizationusage.js'
 import { Outage } from './outage.js'
 import type { Ask } from './protocol.js'
 import { Thread } from './thread.js'
+import { readUsage, type ReadUsageOptions } from './usagelist.js'
 
 /** Work that holds a slot. The signal is aborted when the slot is lost: the work must then stop by itself. */
 export type Work<T> = (signal: AbortSignal, lease: Lease) => T | Promise<T>
@@ -140,6 +143,20 @@ export class Sluice {
   /** Takes a slot that you release by yourself. {@link run} does both, and throws the same errors. */
   acquire(key: string, options: RunOptions = {}): Promise<Lease> {
     return this.take(key, options, false)
+  }
+
+  /**
+   * Reads how much of their limits organizations have used. It needs no API key, and counts nothing.
+   *
+   * Each organization is an ID, or the object that your lookup endpoint returns for it. The list may have any length, and the
+   * results are in the same order. An organization that is invalid, or whose usage can't be read, fails alone: its result has
+   * an `error`.
+   *
+   * One request is sent for each 1,000 organizations. If no node serves one of them, this throws a {@link SluiceError}, even
+   * with `fail: 'open'`. The client's `timeoutMs` doesn't apply, and failures have no effect on checks.
+   */
+  usage(organizations: readonly (Organization | Organization['id'])[], options: ReadUsageOptions = {}): Promise<UsageResult[]> {
+    return readUsage(this.ask, organizations, options)
   }
 
   /**

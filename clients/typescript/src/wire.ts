@@ -7,8 +7,8 @@ import { withHint } from './hints.js'
 import type { Decision, Meters, Methods, Status } from './messages.js'
 
 const format = { longs: String, enums: String, defaults: true, arrays: true }
-const protos = loadSync('sluice/v1/rate_limiter.proto', { ...format, includeDirs: [join(__dirname, '..', 'proto')] })
-const service = protos['sluice.v1.RateLimiterService'] as ServiceDefinition
+const protos = loadSync(['sluice/v1/rate_limiter.proto', 'sluice/v1/usage.proto'], { ...format, includeDirs: [join(__dirname, '..', 'proto')] })
+const methods = { ...(protos['sluice.v1.RateLimiterService'] as ServiceDefinition), ...(protos['sluice.v1.UsageService'] as ServiceDefinition) }
 const statusType = protos['google.rpc.Status'] as MessageTypeDefinition<object, Status>
 const errorInfoFields = { reason: { type: 'string', id: 1 }, domain: { type: 'string', id: 2 }, metadata: { keyType: 'string', type: 'string', id: 3 } }
 const errorInfo = fromJSON({ nested: { ErrorInfo: { fields: errorInfoFields } } }, format)['ErrorInfo'] as MessageTypeDefinition<object, ErrorInfo>
@@ -21,7 +21,7 @@ interface ErrorInfo {
 
 /** Returns how a call is sent: its path, and the functions between messages and bytes. */
 export function methodOf(name: keyof Methods): MethodDefinition<object, object> {
-  return service[name]!
+  return methods[name]!
 }
 
 /** Returns the failure that a node, or grpc itself, has reported for a call. */

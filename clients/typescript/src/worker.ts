@@ -13,6 +13,7 @@ import { Nodes } from './nodes.js'
 import type { TLSFiles } from './options.js'
 import type { Call, Calls, FromThread, Result, ToThread } from './protocol.js'
 import { KeyQueues } from './queues.js'
+import { requestUsage } from './usagereader.js'
 
 export interface WorkerData {
   target: string[]
@@ -59,6 +60,8 @@ async function handle(c: Call, number: number): Promise<Result<keyof Calls>> {
       return decider.recallCheck(c.check)
     case 'ready': // its timeout is the caller's own deadline, so it is not extended
       return decider.resultOf(await call(nodes, 'CheckBatch', { checks: [] }, { deadline: new Deadline(lag, c.timeoutMs, c.timeoutMs) }))
+    case 'usage':
+      return requestUsage(nodes, c)
     case 'attach': {
       const failure = await leases.attach(c.leaseId, c.ttlMs)
       return failure ? { failure } : done

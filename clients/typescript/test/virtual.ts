@@ -20,7 +20,7 @@ export function make<T>(module: string, name: string, ...parts: unknown[]): T {
 }
 
 /** Replaces performance.now and setTimeout until the test ends. */
-class Clock {
+export class Clock {
   now = 0
   private readonly timers = new Set<{ at: number; callback: () => void }>()
 
