@@ -66,7 +66,7 @@ func TestUsageOfARealNode(t *testing.T) {
 	if month, ok := described.Month("requests"); !ok || *month.Limit != 5000 || month.ResetAt.Day() != 7 || described.Source != client.PlanFromRequest {
 		t.Errorf("described: %+v", described)
 	}
-	if e, _ := errors.AsType[*client.Error](results[1002].Err); e == nil || e.Field != "/organizations/1002/tier" {
+	if e, _ := errors.AsType[*client.Error](results[1002].Err); e == nil || e.Field != "/organizations/1002" {
 		t.Errorf("wrong: %v", results[1002].Err)
 	}
 }

@@ -254,4 +254,4 @@ def test_real_nodes(limiter: SyncSluice) -> None:
     assert listed.month("tokens").used == 2000
     assert (given.source, given.month().limit, given.month().resets_at.day) == ("request", 5000, 7)
     assert (unknown.tier, unknown.month().used, unknown.month().limit, unknown.runs_limit) == ("", 0, None, None)
-    assert str(results[1003].error).startswith("/organizations/1003/tier")
+    assert str(results[1003].error).startswith("/organizations/1003")

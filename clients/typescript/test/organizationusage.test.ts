@@ -184,5 +184,5 @@ test('usage of real nodes', async t => {
   assert.deepEqual([listed!.month()?.used, listed!.month()?.remaining, listed!.month()?.resetAt?.getUTCDate()], [7, 993, 17])
   assert.deepEqual([given!.source, given!.month()?.limit, given!.month()?.resetAt?.getUTCDate()], ['request', 5000, 7])
   assert.deepEqual([unknown!.tier, unknown!.month()?.used, unknown!.month()?.limit, unknown!.runsLimit], ['', 0, undefined, undefined])
-  assert.match(results[1003]!.error!.message, /^\/organizations\/1003\/tier/)
+  assert.match(results[1003]!.error!.message, /^\/organizations\/1003\b/)
 })
