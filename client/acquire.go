@@ -43,6 +43,8 @@ type AcquireRequest struct {
 	WithoutSlot bool
 	// Organization as in CheckRequest. RunID stays unique within Key.
 	Organization string `json:",omitzero"`
+	// Quota as in CheckRequest.
+	Quota string `json:",omitzero"`
 	// PairLease is for an organization's request in AcquireAll, after the first. It makes the Lease of the
 	// first request stand for both leases, so that its ID, Share and Detach pass the whole run on to a worker.
 	// Both are then settled with the same numbers, and the organization's Grant has no Lease. It has no
@@ -92,7 +94,7 @@ func (r *AcquireRequest) validate() *Error {
 	return cmp.Or(
 		checkText("/key", r.Key, maxText), checkText("/run_id", r.RunID, maxText), checkText("/task_id", r.TaskID, maxText),
 		checkTier(r.Tier, r.Limits), r.Meters.validate(), checkTTL(cmp.Or(r.TTL, DefaultTTL)),
-		checkText("/organization", r.Organization, maxOrganization),
+		checkText("/organization", r.Organization, maxOrganization), checkText("/quota", r.Quota, maxQuota),
 	)
 }
 
@@ -105,6 +107,7 @@ func (r *AcquireRequest) proto() *sluicev1.AcquireRequest {
 	return &sluicev1.AcquireRequest{
 		Key: r.Key, Tier: tierText(r.Tier, r.Limits), RunId: runID, TaskId: r.TaskID, TtlMs: uint32(cmp.Or(r.TTL, DefaultTTL).Milliseconds()),
 		RequestCost: copyOf(r.RequestCost), Meters: r.Meters.proto(), WithoutSlot: r.WithoutSlot, Organization: r.Organization,
+		Quota: quotaProto(r.Quota),
 	}
 }
 

@@ -32,6 +32,9 @@ type CheckRequest struct {
 	// saves a hop. It also shares remembered denials and the [Allowance] among the organization's keys, so
 	// the ID must be right. The nodes still determine the key's organization themselves.
 	Organization string `json:",omitzero"`
+	// Quota is only for sluice gateway, and nodes ignore it from other callers. It has the monthly limits that
+	// the gateway's key lookup has returned, as in "requests=150000,tokens=9000000".
+	Quota string `json:",omitzero"`
 }
 
 // Cost returns a pointer to n units, for fields where nil has a meaning of its own.
@@ -44,6 +47,9 @@ func (r *CheckRequest) validate() *Error {
 		return e
 	}
 	if e := checkText("/organization", r.Organization, maxOrganization); e != nil {
+		return e
+	}
+	if e := checkText("/quota", r.Quota, maxQuota); e != nil {
 		return e
 	}
 	if e := checkTier(r.Tier, r.Limits); e != nil || r.Meters.isNone() {
@@ -60,6 +66,7 @@ func (r *CheckRequest) tier() string { return tierText(r.Tier, r.Limits) }
 func (r *CheckRequest) proto() *sluicev1.CheckRequest {
 	return &sluicev1.CheckRequest{
 		Key: r.Key, Tier: r.tier(), Cost: copyOf(r.Cost), Meters: r.Meters.proto(), Explain: r.Explain, Organization: r.Organization,
+		Quota: quotaProto(r.Quota),
 	}
 }
 

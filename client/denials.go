@@ -97,14 +97,14 @@ type deniedAnswer struct {
 
 // A subject is what requests of a key must have in common to get the same denial.
 type subject struct {
-	tier       string
-	meters     Meters
-	onlyMeters bool   // the tier's windows are left out
-	group      uint64 // stands for all requests of a group, in place of the other fields; 0 for a single check
+	tier, quota string
+	meters      Meters
+	onlyMeters  bool   // the tier's windows are left out
+	group       uint64 // stands for all requests of a group, in place of the other fields; 0 for a single check
 }
 
 func subjectOf(r *CheckRequest) subject {
-	return subject{tier: r.tier(), meters: r.Meters, onlyMeters: r.leavesWindowsOut()}
+	return subject{tier: r.tier(), quota: r.Quota, meters: r.Meters, onlyMeters: r.leavesWindowsOut()}
 }
 
 func newDenials() *denials { return &denials{seed: maphash.MakeSeed(), born: time.Now()} }
@@ -331,7 +331,7 @@ func (d *denials) remember(r *CheckRequest, out *Decision, asked time.Time) {
 		return
 	}
 	about := subjectOf(r)
-	about.tier = strings.Clone(about.tier)
+	about.tier, about.quota = strings.Clone(about.tier), strings.Clone(about.quota)
 	e := newDenial(d.hash(r.counted()), about, *out, asked, time.Now())
 	e.decision.age(0) // the caller keeps out
 	d.storeUnlessChanged(e, asked)

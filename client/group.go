@@ -127,7 +127,7 @@ func grantOf(d Decision) Grant {
 }
 
 // groupSubject returns what calls must have in common to get the same denial: their keys, tiers,
-// costs and the names of their meters. The meters' units are left out, because they differ for each
+// quotas, costs and the names of their meters. The meters' units are left out, because they differ for each
 // request to a model, and don't matter while a request window is empty.
 func (d *denials) groupSubject(g *group) subject {
 	var h maphash.Hash
@@ -144,6 +144,7 @@ func (d *denials) groupSubject(g *group) subject {
 		binary.BigEndian.PutUint64(numbers[5:], d.hash(r.counted()))
 		_, _ = h.Write(numbers[:])
 		write(r.tier())
+		write(r.Quota)
 		for name := range r.Meters.All() {
 			write(name)
 		}

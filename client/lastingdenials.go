@@ -14,13 +14,14 @@ import (
 // over. It stands in for a missing decision, so that an outage doesn't free a key that is known to
 // be over its limit. It is never used instead of calling a node.
 //
-// It covers every request of the same tier that needs at least as many units of that limit,
-// whatever else the request needs. Other requests can only make the wait longer. It is dropped when
+// It covers every request of the same tier and quota that needs at least as many units of that
+// limit, whatever else the request needs. Other requests can only make the wait longer. It is dropped when
 // this client learns that there is room again, as after a reset or a settlement.
 type lastingDenial struct {
 	deniedAnswer
 	key   uint64 // its hash
 	tier  string
+	quota string
 	meter string // empty for the tier's request windows
 	units uint32
 	known time.Time // when the decision arrived
@@ -57,7 +58,11 @@ func (r *CheckRequest) leavesWindowsOut() bool {
 
 // covers reports whether e denies r, a request of e's key.
 func (e *lastingDenial) covers(r *CheckRequest) bool {
-	return e.tier == r.tier() && r.unitsNeeded(e.meter) >= e.units
+	return e.hasLimitsOf(r) && r.unitsNeeded(e.meter) >= e.units
+}
+
+func (e *lastingDenial) hasLimitsOf(r *CheckRequest) bool {
+	return e.tier == r.tier() && e.quota == r.Quota
 }
 
 func (e *lastingDenial) denies(r *CheckRequest, now time.Time) bool {
@@ -70,7 +75,7 @@ func (e *lastingDenial) isRefutedBy(r *CheckRequest, d *Decision) bool {
 	if e.meter != "" {
 		left = d.Meters[e.meter].Remaining
 	}
-	return d.Allowed && e.covers(r) || left >= e.units && e.tier == r.tier()
+	return d.Allowed && e.covers(r) || left >= e.units && e.hasLimitsOf(r)
 }
 
 // replaces reports whether e is a newer version of old. A denial of a larger cost doesn't replace
@@ -193,7 +198,7 @@ func (d *Decision) denialFor(s shortage) Decision {
 
 // noteLastUnit stores a dormant denial, unless a real one has overtaken the response.
 func (d *denials) noteLastUnit(r *CheckRequest, out *Decision) {
-	one := CheckRequest{Key: r.Key, Tier: r.Tier, Limits: r.Limits, Organization: r.Organization}
+	one := CheckRequest{Key: r.Key, Tier: r.Tier, Limits: r.Limits, Organization: r.Organization, Quota: r.Quota}
 	if _, denied := d.findLasting(&one, time.Now()); !denied {
 		e := d.newLasting(&one, "", out.denialFor(shortage{wait: out.Reset, renewal: out.ResetAt}))
 		e.dormant = true
@@ -244,7 +249,8 @@ func (d *denials) newLasting(r *CheckRequest, meter string, denial Decision) *la
 	now := time.Now()
 	return &lastingDenial{
 		deniedAnswer: deniedAnswer{denial, now.Add(denial.RetryAfter)},
-		key:          d.hash(r.counted()), tier: strings.Clone(r.tier()), meter: meter, units: r.unitsNeeded(meter), known: now,
+		key:          d.hash(r.counted()), tier: strings.Clone(r.tier()), quota: strings.Clone(r.Quota),
+		meter: meter, units: r.unitsNeeded(meter), known: now,
 	}
 }
 

@@ -83,7 +83,7 @@ func (c *Client) releaseRun(ctx context.Context, l *runLock) bool {
 		s.cost = Cost(0)
 	}
 	again := &sluicev1.AcquireRequest{
-		Key: run.GetKey(), Tier: run.GetTier(), Organization: run.GetOrganization(),
+		Key: run.GetKey(), Tier: run.GetTier(), Organization: run.GetOrganization(), Quota: run.GetQuota(),
 		RunId: run.GetRunId(), TaskId: run.GetTaskId(), Attempt: run.GetAttempt(),
 		WithoutSlot: run.GetWithoutSlot(), TtlMs: uint32(minTTL.Milliseconds()), // in case the lost call took no slot
 	}

@@ -77,10 +77,13 @@ func (r *streamCheck) size() (n int) {
 	if r.Organization != "" {
 		n += 1 + protowire.SizeBytes(len(r.Organization))
 	}
+	for name, limit := range quotaLimits(r.Quota) {
+		n += 1 + protowire.SizeBytes(meterSize(name, limit))
+	}
 	return n
 }
 
-// meterSize returns the number of bytes of an entry in the map meters.
+// meterSize returns the number of bytes of an entry in the map meters or quota.
 func meterSize(name string, units uint32) int {
 	return 1 + protowire.SizeBytes(len(name)) + 1 + protowire.SizeVarint(uint64(units))
 }
@@ -104,14 +107,22 @@ func (r *streamCheck) append(b []byte) []byte {
 		b = protowire.AppendString(append(b, 5<<3|byte(protowire.BytesType)), r.requestID)
 	}
 	for name, units := range r.Meters.All() {
-		b = protowire.AppendVarint(append(b, 6<<3|byte(protowire.BytesType)), uint64(meterSize(name, units)))
-		b = protowire.AppendString(append(b, 1<<3|byte(protowire.BytesType)), name)
-		b = protowire.AppendVarint(append(b, 2<<3), uint64(units))
+		b = appendMapEntry(b, 6, name, units)
 	}
 	if r.Organization != "" {
 		b = protowire.AppendString(append(b, 7<<3|byte(protowire.BytesType)), r.Organization)
 	}
+	for name, limit := range quotaLimits(r.Quota) {
+		b = appendMapEntry(b, 8, name, limit)
+	}
 	return b
+}
+
+// appendMapEntry appends an entry of a map<string, uint32> whose field number is 15 at most.
+func appendMapEntry(b []byte, field byte, name string, value uint32) []byte {
+	b = protowire.AppendVarint(append(b, field<<3|byte(protowire.BytesType)), uint64(meterSize(name, value)))
+	b = protowire.AppendString(append(b, 1<<3|byte(protowire.BytesType)), name)
+	return protowire.AppendVarint(append(b, 2<<3), uint64(value))
 }
 
 // appendUint appends a number field to b and returns the result. field is the field's number, 15 at most. As protobuf

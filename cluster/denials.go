@@ -40,6 +40,7 @@ type denial struct {
 	meters  limiter.Meters
 	cost    uint32
 	tier    string
+	quota   limiter.Quota
 	came    limiter.Instant // when the answer came: its waits count from then
 	until   limiter.Instant // it is repeated before this
 }
@@ -56,7 +57,7 @@ func isRepeatable(c *peer.Call) bool {
 
 // isOf reports whether the denial is that of a call like c, which is repeatable.
 func (d *denial) isOf(c *peer.Call) bool {
-	return d.tier == c.Tier && (len(c.Meters) == 0 || d.cost == c.Cost) &&
+	return d.tier == c.Tier && d.quota == c.TierQuota() && (len(c.Meters) == 0 || d.cost == c.Cost) &&
 		slices.EqualFunc(d.meters, c.Meters, func(a, b limiter.Meter) bool { return a.Name == b.Name && a.Cost == b.Cost })
 }
 
@@ -83,7 +84,7 @@ func (d *denials) note(c *peer.Call, a *peer.Answer, asked, came limiter.Instant
 		if s.denied == nil || len(s.denied) >= maxKeysOfShard {
 			s.denied = make(map[limiter.Key]denial)
 		}
-		s.denied[c.Key] = denial{of, a.Windows, slices.Clone(a.Meters), c.Cost, c.Tier, came, asked.Add(min(of.RetryAfter, maxRepeatedFor))}
+		s.denied[c.Key] = denial{of, a.Windows, slices.Clone(a.Meters), c.Cost, c.Tier, c.TierQuota(), came, asked.Add(min(of.RetryAfter, maxRepeatedFor))}
 	}
 }
 

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"iter"
+	"strings"
 	"time"
 
 	"github.com/overten/sluice/cluster/ownership"
@@ -53,7 +54,23 @@ func (n *Node) tier(c *peer.Call) *limiter.Tier {
 	if c.Of != nil {
 		return c.Of
 	}
-	return n.rules.Load().Tier(c.Tier)
+	return n.rules.Load().tierWithQuota(c.Tier, c.Quota)
+}
+
+// tierWithQuota returns the tier or meter with this Ref under a customer's quota, or nil if there is none.
+func (r *Rules) tierWithQuota(ref string, quota limiter.Quota) *limiter.Tier {
+	if quota == (limiter.Quota{}) {
+		return r.Tier(ref)
+	}
+	ref, meter, isMeter := strings.Cut(ref, "#")
+	tier := r.Tier(ref)
+	if tier == nil {
+		return nil
+	}
+	if tier = tier.WithQuota(quota); isMeter {
+		return tier.Meter(meter)
+	}
+	return tier
 }
 
 // EnvoyRulesOfOthers asks one member after the other for the rules that it has by xDS for a node id, each for up to wait. It

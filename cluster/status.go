@@ -24,7 +24,7 @@ func (n *Node) Status() peer.NodeStatus {
 		Uptime: time.Since(n.started), Policy: n.rules.Load().Policy, Keys: n.table.Keys(), Former: former,
 		PlainPeers: n.transport.PlainPeers(), PolicyAge: n.rules.Load().policyAge(),
 		LookupsFailing:  n.LookupsFailing != nil && n.LookupsFailing(),
-		CalendarWindows: n.rules.Load().CalendarWindows, Wall: n.Wall(),
+		CalendarWindows: n.rules.Load().CalendarWindows, Wall: n.Wall(), AppliesQuotas: true,
 	}
 	if n.XDS != nil {
 		s.XDS = n.XDS()

@@ -97,17 +97,10 @@ func (t *Tier) WithQuota(q Quota) *Tier {
 	if q == t.quota || t.renewals == nil {
 		return t
 	}
-	plain := t.quotas.plain
 	if q == (Quota{}) {
-		return plain.RenewingOn(int(t.renewsOn))
+		return t.quotas.plain.RenewingOn(int(t.renewsOn))
 	}
-	slot := plain.quotas.slot(q)
-	variant := slot.Load()
-	if variant == nil || variant.quota != q {
-		variant = plain.newWithQuota(q)
-		slot.Store(variant)
-	}
-	return variant.RenewingOn(int(t.renewsOn))
+	return t.quotas.variant(q).RenewingOn(int(t.renewsOn))
 }
 
 // newWithQuota returns a new tier like t, which NewTier has made, with the limits of q.
@@ -138,23 +131,45 @@ func withMonthlyLimit(windows []Window, limit uint32) []Window {
 	return windows
 }
 
-// quotaVariants caches the variants of one tier for the quotas that were used recently. Two quotas
-// may share a slot, which only costs the time to build a tier again.
+// quotaVariants caches the variants of one tier for the quotas that were used recently. A variant is in
+// one of quotaWays slots, so that two quotas with the same hash don't keep evicting each other.
 type quotaVariants struct {
-	plain *Tier                      // without a quota, renewing on the 1st
-	slots atomic.Pointer[quotaSlots] // nil until a quota is used
+	plain     *Tier                      // without a quota, renewing on the 1st
+	slots     atomic.Pointer[quotaSlots] // nil until a quota is used
+	evictions atomic.Uint32              // chooses the slot for the next one
 }
 
-type quotaSlots [4093]atomic.Pointer[Tier]
+const (
+	quotaSets = 2039 // a prime, which mixes the hash
+	quotaWays = 8
+)
 
-func (v *quotaVariants) slot(q Quota) *atomic.Pointer[Tier] {
+type quotaSlots [quotaSets][quotaWays]atomic.Pointer[Tier]
+
+// variant returns the plain tier with the limits of q.
+func (v *quotaVariants) variant(q Quota) *Tier {
 	if v.slots.Load() == nil {
 		v.slots.CompareAndSwap(nil, new(quotaSlots))
 	}
+	set := &v.slots.Load()[q.set()]
+	for i := range set {
+		if set[i].Load() == nil {
+			set[i].CompareAndSwap(nil, v.plain.newWithQuota(q))
+		}
+		if t := set[i].Load(); t.quota == q {
+			return t
+		}
+	}
+	t := v.plain.newWithQuota(q)
+	set[v.evictions.Add(1)%quotaWays].Store(t)
+	return t
+}
+
+// set returns the index of q's set in quotaSlots.
+func (q Quota) set() uint32 {
 	var hash uint32
 	for _, c := range []byte(q.text) {
-		hash = hash*31 + uint32(c)
+		hash = (hash ^ uint32(c)) * 16777619
 	}
-	slots := v.slots.Load()
-	return &slots[hash%uint32(len(slots))]
+	return hash % quotaSets
 }

@@ -57,6 +57,7 @@ const (
 	PartitionsWaiting   // their holder has no permit
 	NoReplica           // a crash would lose counts
 	CountsUnsent        // a former holder has not handed over its counts
+	QuotasIgnored       // a member runs a release that ignores the quotas of key lookups
 
 	Unknown // a code of a later release
 )
@@ -110,6 +111,7 @@ var codes = [...]string{
 	PartitionsWaiting:   "partitions_waiting",
 	NoReplica:           "no_replica",
 	CountsUnsent:        "counts_unsent",
+	QuotasIgnored:       "quotas_ignored",
 	Unknown:             "unknown",
 }
 

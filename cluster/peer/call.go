@@ -29,6 +29,8 @@ type Call struct {
 
 	// Of is the tier as this node's policy has it; nil: whoever decides looks it up by its name. It is not sent.
 	Of *limiter.Tier
+	// Quota is what another node has sent next to Tier. A caller that sets Of needn't set it: see TierQuota.
+	Quota limiter.Quota
 
 	Cost    uint32 // in units. Check; Acquire and Release: if HasCost
 	HasCost bool   // Acquire: the windows of the tier count too, even if Cost is 0. Release: Cost is what the run has really cost
@@ -74,6 +76,15 @@ type Call struct {
 	// ReturnTime estimates how long the answer to a forwarded call will be delayed on its way to the
 	// client. The Transport sets it for the Handler. It is not sent.
 	ReturnTime time.Duration
+}
+
+// TierQuota returns the quota that goes with c.Tier. The one that another node has sent comes first,
+// because this node's tier may lack its windows, and the holder's may have them.
+func (c *Call) TierQuota() limiter.Quota {
+	if c.Of == nil || c.Quota != (limiter.Quota{}) {
+		return c.Quota
+	}
+	return c.Of.Quota()
 }
 
 // A Trace names the span of a trace that a call belongs to, as in W3C's traceparent: 16 bytes for the trace's

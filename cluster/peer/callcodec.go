@@ -32,7 +32,7 @@ func appendCall(b []byte, id uint64, c *Call, remaining time.Duration) []byte {
 	m := peerv1.Call{
 		Id: id, Kind: peerv1.Kind(c.Kind), Partition: uint32(key.Partition), Tier: c.Tier, Explain: c.Explain,
 		Hops: uint32(min(max(c.Hops, 0), math.MaxUint8)), RemainingUs: uint64(max(remaining.Microseconds(), 1)),
-		ExpectsReport: c.ExpectsReport, ClaimsReport: c.ClaimsReport,
+		ExpectsReport: c.ExpectsReport, ClaimsReport: c.ClaimsReport, Quota: c.TierQuota().String(),
 	}
 	m.IdentityHi, m.IdentityLo = key.ID.Words()
 	if c.HasCost || c.Kind == Check {
@@ -56,7 +56,8 @@ func appendCall(b []byte, id uint64, c *Call, remaining time.Duration) []byte {
 
 // maxCallSize returns an upper bound of the encoded size of c, in bytes.
 func maxCallSize(c *Call) int {
-	return 184 + len(c.Tier) + len(c.RunID) + len(c.TaskID) + len(c.RequestID) + len(c.Meters)*(16+contract.MaxMeterName)
+	return 188 + len(c.Tier) + len(c.TierQuota().String()) + len(c.RunID) + len(c.TaskID) + len(c.RequestID) +
+		len(c.Meters)*(16+contract.MaxMeterName)
 }
 
 // maxForwardMessage is how many bytes of calls or answers a node reads in one message. Nodes send about half as many at most.
@@ -147,6 +148,9 @@ func (c *receivedCall) set(m *peerv1.Call, likelyTier string) error {
 	c.RunID, c.TaskID, c.RequestID = strings.Clone(m.RunId), strings.Clone(m.TaskId), strings.Clone(m.RequestId)
 	c.TTL, c.Pending, c.Group, c.Peek = time.Duration(m.TtlNs), m.Pending, m.Group, m.Peek
 	c.Last, c.AnyTier = m.Last, m.AnyTier
+	if m.Quota != "" {
+		c.Quota = quotaOf(strings.Clone(m.Quota))
+	}
 	key := limiter.Key{Partition: limiter.PartitionID(m.Partition), ID: limiter.IdentityOf(m.IdentityHi, m.IdentityLo)}
 	if run := limiter.RunHashOf(m.RunHi, m.RunLo); c.Kind == Renew || c.Kind == Release {
 		c.Ref = limiter.LeaseRef{Key: key, Tier: m.LeaseTier, Run: run, Nonce: m.Nonce, NoSlot: m.NoSlot}
@@ -163,4 +167,10 @@ func (c *receivedCall) set(m *peerv1.Call, likelyTier string) error {
 		c.Meters = append(c.Meters, limiter.Meter{Name: strings.Clone(meter.Name), Cost: min(limiter.Cost(meter.Cost), limiter.MaxCost)})
 	}
 	return nil
+}
+
+// quotaOf returns the quota that another node has sent, or none if this release can't read it.
+func quotaOf(text string) limiter.Quota {
+	quota, _ := limiter.ParseQuota(text)
+	return quota
 }

@@ -48,7 +48,10 @@ type CachedAnswer struct {
 }
 
 // An Account is a key or an organization as the application describes it. Tier is a tier's Ref.
-type Account struct{ Name, Tier, Status string }
+type Account struct {
+	Name, Tier, Status string
+	Quota              limiter.Quota
+}
 
 // Find asks the node of that name for the keys that match q. It blocks until the answer has come or ctx ends. A key may be in the
 // result twice. name may be this node's. It fails at once without a connection to that node.
@@ -154,10 +157,12 @@ func cachedAnswerOf(m *peerv1.CachedAnswer) *CachedAnswer {
 }
 
 func accountToProto(a Account) *peerv1.Account {
-	return &peerv1.Account{Name: a.Name, Tier: a.Tier, Status: a.Status}
+	return &peerv1.Account{Name: a.Name, Tier: a.Tier, Status: a.Status, Quota: a.Quota.String()}
 }
 
-func accountOf(m *peerv1.Account) Account { return Account{m.GetName(), m.GetTier(), m.GetStatus()} }
+func accountOf(m *peerv1.Account) Account {
+	return Account{m.GetName(), m.GetTier(), m.GetStatus(), quotaOf(m.GetQuota())}
+}
 
 // hashToProto returns the bytes of hash, and none if it is zero.
 func hashToProto(hash [sha256.Size]byte) []byte {

@@ -54,7 +54,7 @@ func PendingCall(c *Call) *Call {
 		return &pending
 	}
 	return &Call{
-		Kind: Acquire, Key: c.Key, Tier: c.Tier, Of: c.Of, Cost: c.Cost, HasCost: true, Meters: c.Meters,
+		Kind: Acquire, Key: c.Key, Tier: c.Tier, Of: c.Of, Quota: c.Quota, Cost: c.Cost, HasCost: true, Meters: c.Meters,
 		Explain: c.Explain, Peek: c.Peek, ExpectsReport: c.ExpectsReport, Trace: c.Trace,
 		Run: randomRun(), Nonce: rand.Uint64(), TTL: limiter.MinTTL, NoSlot: true, Pending: true,
 	}

@@ -70,6 +70,7 @@ func (t *Transport) Status(ctx context.Context, name string) (NodeStatus, error)
 		Uncopied: int(m.GetUncopied()), Unsent: int(m.GetUnsent()), CopyLag: clampDuration(m.GetCopyLagNs()),
 		Problems: m.GetProblems(), PlainPeers: m.GetPlainPeers(), PolicyAge: clampDuration(m.GetPolicyAgeNs()), Notes: m.GetNotes(),
 		LookupsFailing: m.GetLookupsFailing(),
+		AppliesQuotas:  m.GetAppliesQuotas(),
 		XDS:            xdsStatusOf(m.GetXds()),
 
 		CalendarWindows: m.GetCalendarWindows(), RejectsCalendars: m.GetRejectsCalendars(),
@@ -95,6 +96,7 @@ func (s *service) Status(context.Context, *peerv1.StatusRequest) (*peerv1.Status
 		Uncopied: uint32(n.Uncopied), Unsent: uint32(n.Unsent), CopyLagNs: nonNegativeNanos(n.CopyLag),
 		Problems: n.Problems, PlainPeers: n.PlainPeers, PolicyAgeNs: nonNegativeNanos(n.PolicyAge), Notes: n.Notes,
 		LookupsFailing: n.LookupsFailing,
+		AppliesQuotas:  n.AppliesQuotas,
 		Xds:            n.XDS.toProto(),
 
 		CalendarWindows: n.CalendarWindows, RejectsCalendars: n.RejectsCalendars,
@@ -306,7 +308,7 @@ func (t *Transport) Limited(ctx context.Context, name string, by Measure, maxKey
 	for _, k := range m.GetKeys() {
 		key := LimitedKey{
 			ID: limiter.IdentityOf(k.GetIdentityHi(), k.GetIdentityLo()), Tier: k.GetTier(),
-			Partition: limiter.PartitionID(min(k.GetPartition(), math.MaxUint16)), TierRef: k.GetTierRef(),
+			Partition: limiter.PartitionID(min(k.GetPartition(), math.MaxUint16)), TierRef: k.GetTierRef(), Quota: quotaOf(k.GetQuota()),
 			Count: k.GetDenials(), Missing: k.GetMissing(), Since: clampDuration(k.GetSinceNs()), Last: clampDuration(k.GetLastNs()),
 		}
 		copy(key.SHA256[:], k.GetSha256())
@@ -329,6 +331,7 @@ func (s *service) Limited(_ context.Context, req *peerv1.LimitedRequest) (*peerv
 		m.Keys = append(m.Keys, &peerv1.LimitedKey{
 			IdentityHi: hi, IdentityLo: lo, Tier: k.Tier, Denials: k.Count, Missing: k.Missing, SinceNs: nonNegativeNanos(k.Since),
 			Sha256: hashToProto(k.SHA256), Partition: uint32(k.Partition), TierRef: k.TierRef, LastNs: nonNegativeNanos(k.Last),
+			Quota: k.Quota.String(),
 		})
 	}
 	return m, nil

@@ -39,6 +39,7 @@ type NodeStatus struct {
 	// ProblemDetails and NoteDetails are Problems and Notes with their codes. They are nil for a node of 0.2.0.
 	ProblemDetails, NoteDetails []diagnosis.Message
 
+	AppliesQuotas  bool       // false for a node of 0.2.0
 	LookupsFailing bool       // its last request for key_lookup failed
 	XDS            *XDSStatus // nil: it gets no rules by xDS
 
@@ -122,6 +123,7 @@ type LimitedKey struct {
 	SHA256    [sha256.Size]byte // by which the policy lists the key; zero: it does not
 	Tier      string            // for people
 	TierRef   string            // see limiter.Tier.Ref
+	Quota     limiter.Quota     // goes with TierRef
 	Count     uint64
 	Missing   uint64
 	Since     time.Duration // since the first that was counted after a whole minute of the clock without any

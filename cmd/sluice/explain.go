@@ -82,6 +82,9 @@ type databaseJSON struct {
 	MemberOfTier     string `json:"member_of_tier,omitempty"`
 	MemberOfRenewsOn uint32 `json:"member_of_renews_on,omitempty"`
 	OrganizationOnly bool   `json:"organization_only,omitempty"`
+
+	Quota         map[string]uint32 `json:"quota,omitempty"`
+	MemberOfQuota map[string]uint32 `json:"member_of_quota,omitempty"`
 }
 
 func databaseOf(d *adminv1.DatabaseEntry) *databaseJSON {
@@ -91,6 +94,7 @@ func databaseOf(d *adminv1.DatabaseEntry) *databaseJSON {
 	return &databaseJSON{
 		Status: enumName(d.GetStatus(), "KEY_STATUS_"), Tier: d.GetTier(), RenewsOn: d.GetRenewsOn(), OrganizationOnly: d.GetOrganizationOnly(),
 		MemberOf: d.GetMemberOf(), MemberOfTier: d.GetMemberOfTier(), MemberOfRenewsOn: d.GetMemberOfRenewsOn(),
+		Quota: d.GetQuota(), MemberOfQuota: d.GetMemberOfQuota(),
 	}
 }
 

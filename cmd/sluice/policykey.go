@@ -1,10 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,6 +36,10 @@ type policyKeyJSON struct {
 
 	RenewsOn             uint32 `json:"renews_on,omitempty"` // 0: it has no calendar_month window
 	OrganizationRenewsOn uint32 `json:"organization_renews_on,omitempty"`
+
+	// The monthly limits that the application has set. Tier and OrganizationTier already have them.
+	Quota             map[string]uint32 `json:"quota,omitempty"`
+	OrganizationQuota map[string]uint32 `json:"organization_quota,omitempty"`
 }
 
 // A checkedKey is what the policy or the application says of a key.
@@ -88,11 +95,13 @@ func policyKeyToJSON(r checkedKey) *policyKeyJSON {
 	out.OrganizationOnly = r.OrganizationOnly
 	if r.Tier != nil {
 		out.Tier, out.RenewsOn = new(tierToJSON(r.Tier)), health.RenewalDay(r.Tier)
+		out.Quota = maps.Collect(r.Tier.Quota().All())
 	}
 	if o := r.Organization; o != nil {
 		out.Organization, out.OrganizationName, out.OrganizationStatus = o.Name, o.DisplayName, o.Status.String()
 		if o.Tier != nil {
 			out.OrganizationTier, out.OrganizationRenewsOn = new(tierToJSON(o.Tier)), health.RenewalDay(o.Tier)
+			out.OrganizationQuota = maps.Collect(o.Tier.Quota().All())
 		}
 	}
 	return out
@@ -114,12 +123,14 @@ func printPolicyKey(w io.Writer, r checkedKey) {
 		fmt.Fprintf(w, "limits  %s; %d runs\n", windowsText(r.Tier), r.Tier.Concurrent())
 		printMeters(w, r.Tier)
 		printRenewal(w, r.Tier)
+		printQuota(w, r.Tier)
 	}
 	if o := r.Organization; o != nil && o.Tier != nil {
 		fmt.Fprintf(w, "shared  %s; %d runs, for all keys of the organization %s\n", windowsText(o.Tier), o.Tier.Concurrent(),
 			o.Name+textUnless(o.DisplayName == "", " ("+o.DisplayName+")"))
 		printMeters(w, o.Tier)
 		printRenewal(w, o.Tier)
+		printQuota(w, o.Tier)
 	}
 	r.lookup.print(w)
 }
@@ -171,6 +182,16 @@ func printMeters(w io.Writer, t *limiter.Tier) {
 func printRenewal(w io.Writer, t *limiter.Tier) {
 	if day := health.RenewalDay(t); day > 0 {
 		fmt.Fprintf(w, "        renews on %s\n", renewalText(day))
+	}
+}
+
+// printQuota says which of the tier's monthly limits the application has replaced.
+func printQuota(w io.Writer, t *limiter.Tier) {
+	plain := t.WithQuota(limiter.Quota{})
+	for name, limit := range t.Quota().All() {
+		windows := cmp.Or(plain.Meter(name), plain).Windows()
+		i := slices.IndexFunc(windows, func(w limiter.Window) bool { return w.Per == limiter.CalendarMonth })
+		fmt.Fprintf(w, "quota   %d %s a month, from the application, instead of the tier's %d\n", limit, name, windows[i].Limit)
 	}
 }
 

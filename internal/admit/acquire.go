@@ -96,7 +96,7 @@ func acquireAll(ctx context.Context, l Limiter, req *Request, checks []client.Ch
 	runs := make([]client.AcquireRequest, len(checks))
 	for i, c := range checks {
 		runs[i] = client.AcquireRequest{
-			Key: c.Key, Tier: c.Tier, Limits: c.Limits, Organization: c.Organization, RunID: id, NoJoin: true, TTL: req.TTL,
+			Key: c.Key, Tier: c.Tier, Limits: c.Limits, Organization: c.Organization, Quota: c.Quota, RunID: id, NoJoin: true, TTL: req.TTL,
 			RequestCost: c.Cost, Meters: c.Meters, WithoutSlot: !req.Run,
 			// A worker's settlement counts for both leases of a pair, so both must have the same units.
 			PairLease: i > 0 && req.Also[i-1].Cost == nil && req.hasRequestMeters(i),

@@ -35,6 +35,7 @@ type Request struct {
 	Key, Tier string
 	// Organization is set if the key has only the limits of this organization, as in client.CheckRequest.
 	Organization string
+	Quota        string // as in client.CheckRequest
 
 	Cost   uint32
 	Meters client.Meters
@@ -85,7 +86,7 @@ func hasEnded(ctx context.Context) bool {
 // own returns what the request takes from its own key, without Tokens.
 func (r *Request) own() client.CheckRequest {
 	return client.CheckRequest{
-		Key: r.Key, Tier: r.Tier, Organization: r.Organization, Cost: client.Cost(min(r.Cost, MaxCost)), Meters: r.Meters,
+		Key: r.Key, Tier: r.Tier, Organization: r.Organization, Quota: r.Quota, Cost: client.Cost(min(r.Cost, MaxCost)), Meters: r.Meters,
 	}
 }
 

@@ -3,6 +3,7 @@ package policy
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/overten/sluice/limiter"
 )
@@ -45,4 +46,20 @@ func QuotaField(name string) string {
 		return "quota." + name
 	}
 	return "quota.(hidden)"
+}
+
+// ByRefWithQuota is [Policy.ByRef] for the Ref of a tier and the quota that another node has sent with
+// it. It returns nil if there is no such tier, and ignores the limits for which the tier has no window.
+func (p *Policy) ByRefWithQuota(ref string, q limiter.Quota) *limiter.Tier {
+	t, ok := p.ByRef(ref)
+	if !ok {
+		return nil
+	}
+	return t.WithQuota(q)
+}
+
+// QuotasPossible reports whether a key lookup can return a valid quota, because the policy has a
+// key_lookup and a tier with a calendar_month window.
+func (p *Policy) QuotasPossible() bool {
+	return p.keyLookup != nil && slices.ContainsFunc(p.tiers, (*limiter.Tier).HasMonthlyWindows)
 }

@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -23,13 +24,14 @@ type plan struct {
 type planTier struct {
 	name     string
 	renewsOn uint32
+	quota    limiter.Quota
 }
 
 func planTierOf(tier *limiter.Tier) planTier {
 	if tier == nil {
 		return planTier{}
 	}
-	return planTier{tier.Name(), health.RenewalDay(tier)}
+	return planTier{tier.Name(), health.RenewalDay(tier), tier.Quota()}
 }
 
 func (e *enforcement) planOf(c *cachedAnswer) plan {
@@ -47,6 +49,9 @@ func (t planTier) String() string {
 	text := "tier " + cmp.Or(t.name, "not in the policy")
 	if t.renewsOn > 0 {
 		text += fmt.Sprintf(", renews on day %d", t.renewsOn)
+	}
+	if t.quota != (limiter.Quota{}) {
+		text += ", quota " + t.quota.String()
 	}
 	return text
 }
@@ -69,6 +74,7 @@ func (p plan) proto() *adminv1.DatabaseEntry {
 	return &adminv1.DatabaseEntry{
 		Status: keyStatus(p.status), Tier: p.own.name, RenewsOn: p.own.renewsOn, OrganizationOnly: p.organizationOnly,
 		MemberOf: p.organization, MemberOfTier: p.shared.name, MemberOfRenewsOn: p.shared.renewsOn,
+		Quota: maps.Collect(p.own.quota.All()), MemberOfQuota: maps.Collect(p.shared.quota.All()),
 	}
 }
 

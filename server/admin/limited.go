@@ -134,8 +134,7 @@ func compareShares(a, b *limiter.WindowState) int {
 
 // tierOf returns the tier of k, or nil if the policy has lost it since the key's last request.
 func (n *names) tierOf(k peer.LimitedKey) *limiter.Tier {
-	tier, _ := n.policy.ByRef(k.TierRef)
-	return cmp.Or(n.policy.Listed(k.SHA256).Tier, tier)
+	return cmp.Or(n.policy.Listed(k.SHA256).Tier, n.policy.ByRefWithQuota(k.TierRef, k.Quota))
 }
 
 // sumCounts sums the counts of each key over all nodes, and returns the keys with the largest first. A node that does not list
@@ -161,6 +160,7 @@ func sumCounts(answers map[string]peer.LimitedKeys) []ranked {
 			}
 			if known && before.Last < k.Last {
 				k.Tier, k.TierRef, k.SHA256, k.Last = before.Tier, before.TierRef, cmp.Or(before.SHA256, k.SHA256), before.Last
+				k.Quota = before.Quota
 			}
 			k.SHA256 = cmp.Or(k.SHA256, before.SHA256) // a call that names only an organization has no hash to find its name by
 			k.Count, k.Since = k.Count+before.Count, max(k.Since, before.Since)

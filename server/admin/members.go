@@ -43,7 +43,7 @@ func (s *service) Members(ctx context.Context, _ *adminv1.MembersRequest) (*admi
 	for _, m := range members {
 		resp.Members = append(resp.Members, m.toProto())
 	}
-	resp.Former = formerMembers(members)
+	resp.Former, resp.QuotasPossible = formerMembers(members), s.names.Load().policy.QuotasPossible()
 	if s.replicas {
 		resp.Former = withoutReplaced(resp.Former, members)
 	}
@@ -147,7 +147,7 @@ func (m *member) toProto() *adminv1.Member {
 		Owned: clampUint32(m.Owned), Held: clampUint32(m.Held), Waiting: clampUint32(m.Waiting),
 		Copies: clampUint32(m.Copies), Uncopied: clampUint32(m.Uncopied), Unsent: clampUint32(m.Unsent), CopyLagMs: ceilMillis(m.CopyLag),
 		Problems: m.Problems, PlainPeers: m.PlainPeers, PolicyAgeMs: ceilMillis64(m.PolicyAge), Notes: m.Notes,
-		LookupsFailing: m.LookupsFailing, CalendarWindows: m.CalendarWindows, RejectsCalendars: m.RejectsCalendars,
+		LookupsFailing: m.LookupsFailing, CalendarWindows: m.CalendarWindows, RejectsCalendars: m.RejectsCalendars, AppliesQuotas: m.AppliesQuotas,
 		ProblemDetails: messagesToProto(m.ProblemDetails), NoteDetails: messagesToProto(m.NoteDetails),
 	}
 	if offset := m.ClockOffset; offset != nil {

@@ -30,7 +30,7 @@ func (s *service) lastUseOf(ctx context.Context, n *names, id limiter.Identity) 
 		if listed := n.policy.Listed(k.SHA256); listed.Known { // also for KEY/SCOPE, if the policy lists KEY
 			return listed
 		}
-		if tier, ok := n.policy.ByRef(k.TierRef); ok {
+		if tier := n.policy.ByRefWithQuota(k.TierRef, k.Quota); tier != nil {
 			return policy.Resolution{Tier: tier, Status: policy.Active, SHA256: k.SHA256, LookUp: n.looksUp() && k.SHA256 != lookup.Hash{}}
 		}
 		return policy.Resolution{}

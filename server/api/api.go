@@ -20,7 +20,7 @@ import (
 func CheckItem(req *sluicev1.CheckRequest) decide.Item {
 	return decide.Item{
 		Key: req.GetKey(), Tier: req.GetTier(), Cost: req.GetCost(), HasCost: req != nil && req.Cost != nil, Explain: req.GetExplain(),
-		RequestID: req.GetRequestId(), Meters: Meters(req.GetMeters()), Organization: req.GetOrganization(),
+		RequestID: req.GetRequestId(), Meters: Meters(req.GetMeters()), Organization: req.GetOrganization(), Quota: req.GetQuota(),
 	}
 }
 
@@ -122,8 +122,8 @@ func CheckAll(c *decide.Call, req *sluicev1.CheckAllRequest) (*sluicev1.CheckAll
 func RunItem(req *sluicev1.AcquireRequest) decide.Item {
 	return decide.Item{
 		Key: req.GetKey(), Tier: req.GetTier(), Cost: req.GetRequestCost(), HasCost: req != nil && req.RequestCost != nil, Meters: Meters(req.GetMeters()),
-		Organization: req.GetOrganization(),
-		Run:          &decide.Run{ID: req.GetRunId(), TaskID: req.GetTaskId(), TTL: duration(req.GetTtlMs()), Attempt: req.GetAttempt(), WithoutSlot: req.GetWithoutSlot()},
+		Organization: req.GetOrganization(), Quota: req.GetQuota(),
+		Run: &decide.Run{ID: req.GetRunId(), TaskID: req.GetTaskId(), TTL: duration(req.GetTtlMs()), Attempt: req.GetAttempt(), WithoutSlot: req.GetWithoutSlot()},
 	}
 }
 

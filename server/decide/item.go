@@ -21,11 +21,14 @@ type Item struct {
 	// Organization is the ID of the key's organization if the key has no limits of its own. It counts
 	// only if the caller has looked up the key itself, and Tier is then the organization's.
 	Organization string
-	RequestID    string // for the log, of an item in a batch that has an id of its own
-	Cost         uint32
-	HasCost      bool // without a cost a check takes 1 unit, and a run none
-	Explain      bool // Result.Windows is wanted; not for a run
-	Period       bool // Result.Per is wanted; not for a run
+	// Quota has monthly limits that replace those of Tier. It too counts only if the caller has looked up
+	// the key itself. A port may leave out all beyond MaxQuotaLimits but one.
+	Quota     map[string]uint32
+	RequestID string // for the log, of an item in a batch that has an id of its own
+	Cost      uint32
+	HasCost   bool // without a cost a check takes 1 unit, and a run none
+	Explain   bool // Result.Windows is wanted; not for a run
+	Period    bool // Result.Per is wanted; not for a run
 	// ExpectsReport says that the real cost of a check may be reported later: see [Service.ClaimReports].
 	ExpectsReport bool
 	// MayBeReport says that the cost may be that of a request that has already run. An overloaded node

@@ -94,7 +94,7 @@ func (c *Call) noteGatewayKey(it *resolved, item *Item) {
 	}
 	c.service.Lookups.Note(c.rules.policy, item.Key, it.listed, func(cached lookup.Answer) bool {
 		return cached.Status == policy.Active && cached.Tier.Ref() == it.tier.Ref() && cached.Tier.RenewsOn() == it.tier.RenewsOn() &&
-			(item.Organization == "" || item.Organization == cached.Organization.Name)
+			isSameQuota(cached.Tier.Quota(), item.Quota) && (item.Organization == "" || item.Organization == cached.Organization.Name)
 	})
 }
 

@@ -71,6 +71,7 @@ func (c *Call) recordLimited(it *resolved, r *Result, why limiter.Reason) {
 func (c *Call) addTo(s *topkeys.Sketch, it *resolved, meter string, n uint32) {
 	if it.refused == limiter.ReasonNone {
 		name := topkeys.Name{ID: it.key.ID, Partition: it.key.Partition, SHA256: it.hashOfCount(), TierRef: cmp.Or(it.tier.Meter(meter), it.tier).Ref()}
+		name.Quota = it.tier.Quota()
 		s.Add(&name, policy.TierLabel(it.tier.Name()), n, c.wall)
 	}
 }

@@ -70,6 +70,9 @@ func (c *Call) resolve(it *resolved, item *Item, place int, organization *policy
 	} else {
 		err = c.resolveKey(it, item, organization)
 	}
+	if err == nil && item.Quota != nil {
+		err = c.useGatewayQuota(it, item)
+	}
 	if err != nil {
 		return err
 	}
@@ -90,6 +93,7 @@ func (c *Call) resolveKey(it *resolved, item *Item, organization *policy.Organiz
 	if item.namesOrganization() {
 		it.tier, it.refused, it.ownTier = of.Tier, refusalOf(of.Status), true
 		c.countAs(it, item.Key)
+		c.useCachedQuota(it, item)
 		return nil
 	}
 	it.key, it.listed, it.ownTier = c.service.Hasher.Key(item.countedKey()), of.SHA256, of.Known || of.LookUp

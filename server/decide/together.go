@@ -70,6 +70,9 @@ func (c *Call) resolveTogether(all []resolved, items []Item) error {
 		return err
 	}
 	for i := range all {
+		if all[i].listedOrganization && items[i].namesOrganization() {
+			c.useQuotaOfMember(&all[i], items[i].Key, all, organizations[:])
+		}
 		if c.rejoinFallbackLease(&all[i]); all[i].skipsOrganization {
 			key := c.service.Hasher.Organization(organizations[i].Name)
 			all[i].skipsOrganization = !slices.ContainsFunc(all, func(it resolved) bool { return it.key == key })

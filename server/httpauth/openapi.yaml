@@ -217,6 +217,7 @@ components:
         request_id: {type: string, description: "An ID that identifies this check in the node's log. The field is used only for checks in a batch."}
         meters: {type: object, maxProperties: 8, additionalProperties: {type: integer, minimum: 0, maximum: 1000000000}, description: "How many units the request uses of each meter, by meter name. The cost and the meters are counted only if all of them are within their limits."}
         organization: {type: string, maxLength: 200, description: "Used only by sluice gateway, over gRPC. Nodes find a key's organization themselves."}
+        quota: {type: object, additionalProperties: {type: integer, minimum: 1, maximum: 1000000000}, description: "Used only by sluice gateway, over gRPC. Nodes get a customer's quota from the key lookup."}
     CheckBatchRequest:
       type: object
       additionalProperties: false
@@ -244,6 +245,7 @@ components:
         without_slot: {type: boolean, description: "Set to true to reserve units without counting against the concurrency limit. The call must then name meters or have a request_cost of at least 1."}
         meters: {type: object, maxProperties: 8, additionalProperties: {type: integer, minimum: 0, maximum: 1000000000}, description: "How many units to reserve on each meter, by meter name."}
         organization: {type: string, maxLength: 200, description: "Used only by sluice gateway, over gRPC. Nodes find a key's organization themselves."}
+        quota: {type: object, additionalProperties: {type: integer, minimum: 1, maximum: 1000000000}, description: "Used only by sluice gateway, over gRPC. Nodes get a customer's quota from the key lookup."}
     AcquireAllRequest:
       type: object
       additionalProperties: false

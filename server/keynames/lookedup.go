@@ -86,11 +86,12 @@ func (s *search) visit(k *lookup.KnownKey) {
 const maxVersions = 8
 
 // withVersion adds what k says about its organization to versions, which has the newest answer for each
-// status and tier. Keys are refreshed one by one, so after a change a node enforces several versions.
+// status, tier and quota. Keys are refreshed one by one, so after a change a node enforces several versions.
 func withVersion(versions []peer.FoundKey, organization limiter.Key, k *lookup.KnownKey) []peer.FoundKey {
 	said := account("", k.Organization.Tier, k.Organization.Status)
 	i := slices.IndexFunc(versions, func(v peer.FoundKey) bool {
-		return v.Answer.Organization.Status == said.Status && (v.Answer.Organization.Tier == said.Tier || len(versions) >= maxVersions)
+		o := &v.Answer.Organization
+		return o.Status == said.Status && (o.Tier == said.Tier && o.Quota == said.Quota || len(versions) >= maxVersions)
 	})
 	if i < 0 {
 		return append(versions, foundKey(organization, k))
@@ -120,7 +121,7 @@ func foundKey(key limiter.Key, k *lookup.KnownKey) peer.FoundKey {
 func account(name string, tier *limiter.Tier, status policy.Status) peer.Account {
 	a := peer.Account{Name: name, Status: status.String()}
 	if tier != nil {
-		a.Tier = tier.Ref()
+		a.Tier, a.Quota = tier.Ref(), tier.Quota()
 	}
 	return a
 }
@@ -128,10 +129,10 @@ func account(name string, tier *limiter.Tier, status policy.Status) peer.Account
 // AnswerOf returns what an answer from another node's cache means under p. A tier that p lacks is nil.
 func AnswerOf(p *policy.Policy, cached *peer.CachedAnswer) lookup.Answer {
 	a := lookup.Answer{Answered: true, Name: cached.Key.Name, Status: statusOf(cached.Key.Status), OrganizationOnly: cached.OrganizationOnly}
-	a.Tier, _ = p.ByRef(cached.Key.Tier)
+	a.Tier = p.ByRefWithQuota(cached.Key.Tier, cached.Key.Quota)
 	if o := cached.Organization; cached.OrganizationID != "" {
 		a.Organization = policy.Organization{Name: cached.OrganizationID, DisplayName: o.Name, Status: statusOf(o.Status)}
-		a.Organization.Tier, _ = p.ByRef(o.Tier)
+		a.Organization.Tier = p.ByRefWithQuota(o.Tier, o.Quota)
 	}
 	return a
 }

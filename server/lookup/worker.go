@@ -23,6 +23,8 @@ type worker struct {
 	wantRecheck atomic.Bool          // see sweep.recheck
 	lateSince   atomic.Int64         // the instant from which the next refresh counts as late
 
+	listed sync.Map // by ID, a *listedOrganization for each of the policy's organizations that a call has named
+
 	waiters    atomic.Int32  // calls in Wait
 	searches   atomic.Int32  // that are running
 	wantCopies chan *search  // see copyMembers

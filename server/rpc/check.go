@@ -109,7 +109,7 @@ func parseCheck(c *decide.Item, b []byte, room *limiter.Meters) bool {
 		}
 		f, n := consumeField(b)
 		if n < 0 || !f.text(1, &c.Key) || !f.text(2, &c.Tier) || !f.text(5, &c.RequestID) || !f.text(7, &c.Organization) ||
-			f.is(6, protowire.BytesType) && !parseMeter(c, f.bytes, room) {
+			f.is(6, protowire.BytesType) && !parseMeter(c, f.bytes, room) || f.is(8, protowire.BytesType) && !parseQuotaLimit(c, f.bytes) {
 			return false
 		}
 		if f.is(3, protowire.VarintType) {
@@ -159,6 +159,28 @@ func parseMeter(c *decide.Item, b []byte, room *limiter.Meters) bool {
 		c.Meters = (*room)[len(*room)-len(c.Meters)-1:]
 		m := &c.Meters[len(c.Meters)-1]
 		m.Name, m.Cost = name, limiter.Cost(cost)
+	}
+	return true
+}
+
+// parseQuotaLimit parses b, the body of one entry of the map quota, and adds it to c.Quota. It returns
+// false if b is no such entry. The name shares the memory of b.
+func parseQuotaLimit(c *decide.Item, b []byte) bool {
+	var name string
+	var limit uint32
+	for len(b) > 0 {
+		f, n := consumeField(b)
+		if n < 0 || !f.text(1, &name) {
+			return false
+		}
+		f.uint32(2, &limit)
+		b = b[n:]
+	}
+	if c.Quota == nil {
+		c.Quota = make(map[string]uint32)
+	}
+	if len(c.Quota) <= decide.MaxQuotaLimits {
+		c.Quota[name] = limit
 	}
 	return true
 }

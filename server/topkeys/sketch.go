@@ -51,6 +51,7 @@ type Name struct {
 	Partition limiter.PartitionID
 	SHA256    [sha256.Size]byte // hash under which the policy lists the key; zero: the policy does not list it
 	TierRef   string            // of the tier that counted last, or of its meter that denied: see limiter.Tier.Ref
+	Quota     limiter.Quota     // of that tier
 }
 
 // A Picker chooses which events of one call to record. The zero Picker is ready. It is for one goroutine.

@@ -307,7 +307,12 @@ type CheckRequest struct {
 	// The ID of the key's organization, if the key has no limits of its own: up to 200 bytes.
 	// Nodes read it only from a gateway that has resolved the key itself, and tier is then the
 	// organization's. For all other callers they find the organization themselves.
-	Organization  string `protobuf:"bytes,7,opt,name=organization,proto3" json:"organization,omitempty"`
+	Organization string `protobuf:"bytes,7,opt,name=organization,proto3" json:"organization,omitempty"`
+	// Monthly limits that replace those of the tier, by "requests" or a meter's name: up to 65, each
+	// 1 to 1,000,000,000. Nodes read it only from a gateway that has resolved the key itself, and
+	// ignore a limit for which the tier has no calendar_month window. Nodes of 0.2.0 ignore it.
+	// Empty: the tier's limits apply.
+	Quota         map[string]uint32 `protobuf:"bytes,8,rep,name=quota,proto3" json:"quota,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -389,6 +394,13 @@ func (x *CheckRequest) GetOrganization() string {
 		return x.Organization
 	}
 	return ""
+}
+
+func (x *CheckRequest) GetQuota() map[string]uint32 {
+	if x != nil {
+		return x.Quota
+	}
+	return nil
 }
 
 // CheckResponse is the answer to a CheckRequest.
@@ -1225,7 +1237,9 @@ type AcquireRequest struct {
 	// settles each by itself.
 	Meters map[string]uint32 `protobuf:"bytes,9,rep,name=meters,proto3" json:"meters,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// The ID of the key's organization, as in CheckRequest.
-	Organization  string `protobuf:"bytes,10,opt,name=organization,proto3" json:"organization,omitempty"`
+	Organization string `protobuf:"bytes,10,opt,name=organization,proto3" json:"organization,omitempty"`
+	// Monthly limits that replace those of the tier, as in CheckRequest.
+	Quota         map[string]uint32 `protobuf:"bytes,11,rep,name=quota,proto3" json:"quota,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1328,6 +1342,13 @@ func (x *AcquireRequest) GetOrganization() string {
 		return x.Organization
 	}
 	return ""
+}
+
+func (x *AcquireRequest) GetQuota() map[string]uint32 {
+	if x != nil {
+		return x.Quota
+	}
+	return nil
 }
 
 // AcquireResponse is the answer to an AcquireRequest.
@@ -2102,7 +2123,7 @@ var File_sluice_v1_rate_limiter_proto protoreflect.FileDescriptor
 
 const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\n" +
-	"\x1csluice/v1/rate_limiter.proto\x12\tsluice.v1\x1a\x17google/rpc/status.proto\"\xab\x02\n" +
+	"\x1csluice/v1/rate_limiter.proto\x12\tsluice.v1\x1a\x17google/rpc/status.proto\"\x9f\x03\n" +
 	"\fCheckRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\tR\x04tier\x12\x17\n" +
@@ -2111,8 +2132,13 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x05 \x01(\tR\trequestId\x12;\n" +
 	"\x06meters\x18\x06 \x03(\v2#.sluice.v1.CheckRequest.MetersEntryR\x06meters\x12\"\n" +
-	"\forganization\x18\a \x01(\tR\forganization\x1a9\n" +
+	"\forganization\x18\a \x01(\tR\forganization\x128\n" +
+	"\x05quota\x18\b \x03(\v2\".sluice.v1.CheckRequest.QuotaEntryR\x05quota\x1a9\n" +
 	"\vMetersEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a8\n" +
+	"\n" +
+	"QuotaEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01B\a\n" +
 	"\x05_cost\"@\n" +
@@ -2186,7 +2212,7 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\x10skip_lookup_wait\x18\x04 \x01(\bR\x0eskipLookupWait\"c\n" +
 	"\x13CheckStreamResponse\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x120\n" +
-	"\aresults\x18\x02 \x03(\v2\x16.sluice.v1.CheckResultR\aresults\"\x91\x03\n" +
+	"\aresults\x18\x02 \x03(\v2\x16.sluice.v1.CheckResultR\aresults\"\x87\x04\n" +
 	"\x0eAcquireRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\tR\x04tier\x12\x15\n" +
@@ -2198,8 +2224,13 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\fwithout_slot\x18\b \x01(\bR\vwithoutSlot\x12=\n" +
 	"\x06meters\x18\t \x03(\v2%.sluice.v1.AcquireRequest.MetersEntryR\x06meters\x12\"\n" +
 	"\forganization\x18\n" +
-	" \x01(\tR\forganization\x1a9\n" +
+	" \x01(\tR\forganization\x12:\n" +
+	"\x05quota\x18\v \x03(\v2$.sluice.v1.AcquireRequest.QuotaEntryR\x05quota\x1a9\n" +
 	"\vMetersEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a8\n" +
+	"\n" +
+	"QuotaEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01B\x0f\n" +
 	"\r_request_cost\"\xe5\x03\n" +
@@ -2305,7 +2336,7 @@ func file_sluice_v1_rate_limiter_proto_rawDescGZIP() []byte {
 }
 
 var file_sluice_v1_rate_limiter_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_sluice_v1_rate_limiter_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_sluice_v1_rate_limiter_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_sluice_v1_rate_limiter_proto_goTypes = []any{
 	(Subject)(0),                // 0: sluice.v1.Subject
 	(Calendar)(0),               // 1: sluice.v1.Calendar
@@ -2334,64 +2365,68 @@ var file_sluice_v1_rate_limiter_proto_goTypes = []any{
 	(*AcquireAllRequest)(nil),   // 24: sluice.v1.AcquireAllRequest
 	(*AcquireAllResponse)(nil),  // 25: sluice.v1.AcquireAllResponse
 	nil,                         // 26: sluice.v1.CheckRequest.MetersEntry
-	nil,                         // 27: sluice.v1.Decision.MetersEntry
-	nil,                         // 28: sluice.v1.AcquireRequest.MetersEntry
-	nil,                         // 29: sluice.v1.ReleaseRequest.MetersEntry
-	(*status.Status)(nil),       // 30: google.rpc.Status
+	nil,                         // 27: sluice.v1.CheckRequest.QuotaEntry
+	nil,                         // 28: sluice.v1.Decision.MetersEntry
+	nil,                         // 29: sluice.v1.AcquireRequest.MetersEntry
+	nil,                         // 30: sluice.v1.AcquireRequest.QuotaEntry
+	nil,                         // 31: sluice.v1.ReleaseRequest.MetersEntry
+	(*status.Status)(nil),       // 32: google.rpc.Status
 }
 var file_sluice_v1_rate_limiter_proto_depIdxs = []int32{
 	26, // 0: sluice.v1.CheckRequest.meters:type_name -> sluice.v1.CheckRequest.MetersEntry
-	6,  // 1: sluice.v1.CheckResponse.decision:type_name -> sluice.v1.Decision
-	2,  // 2: sluice.v1.Decision.reason:type_name -> sluice.v1.Reason
-	3,  // 3: sluice.v1.Decision.exactness:type_name -> sluice.v1.Exactness
-	8,  // 4: sluice.v1.Decision.windows:type_name -> sluice.v1.WindowState
-	27, // 5: sluice.v1.Decision.meters:type_name -> sluice.v1.Decision.MetersEntry
-	0,  // 6: sluice.v1.Decision.subject:type_name -> sluice.v1.Subject
-	1,  // 7: sluice.v1.Decision.denied_calendar:type_name -> sluice.v1.Calendar
-	2,  // 8: sluice.v1.MeterState.reason:type_name -> sluice.v1.Reason
-	8,  // 9: sluice.v1.MeterState.windows:type_name -> sluice.v1.WindowState
-	1,  // 10: sluice.v1.WindowState.calendar:type_name -> sluice.v1.Calendar
-	4,  // 11: sluice.v1.CheckBatchRequest.checks:type_name -> sluice.v1.CheckRequest
-	11, // 12: sluice.v1.CheckBatchResponse.results:type_name -> sluice.v1.CheckResult
-	6,  // 13: sluice.v1.CheckResult.decision:type_name -> sluice.v1.Decision
-	30, // 14: sluice.v1.CheckResult.error:type_name -> google.rpc.Status
-	4,  // 15: sluice.v1.CheckStreamRequest.checks:type_name -> sluice.v1.CheckRequest
-	11, // 16: sluice.v1.CheckStreamResponse.results:type_name -> sluice.v1.CheckResult
-	28, // 17: sluice.v1.AcquireRequest.meters:type_name -> sluice.v1.AcquireRequest.MetersEntry
-	2,  // 18: sluice.v1.AcquireResponse.reason:type_name -> sluice.v1.Reason
-	3,  // 19: sluice.v1.AcquireResponse.exactness:type_name -> sluice.v1.Exactness
-	6,  // 20: sluice.v1.AcquireResponse.decision:type_name -> sluice.v1.Decision
-	0,  // 21: sluice.v1.AcquireResponse.subject:type_name -> sluice.v1.Subject
-	17, // 22: sluice.v1.RenewRequest.leases:type_name -> sluice.v1.LeaseRenewal
-	19, // 23: sluice.v1.RenewResponse.results:type_name -> sluice.v1.LeaseRenewalResult
-	30, // 24: sluice.v1.LeaseRenewalResult.error:type_name -> google.rpc.Status
-	29, // 25: sluice.v1.ReleaseRequest.meters:type_name -> sluice.v1.ReleaseRequest.MetersEntry
-	4,  // 26: sluice.v1.CheckAllRequest.checks:type_name -> sluice.v1.CheckRequest
-	6,  // 27: sluice.v1.CheckAllResponse.decisions:type_name -> sluice.v1.Decision
-	14, // 28: sluice.v1.AcquireAllRequest.runs:type_name -> sluice.v1.AcquireRequest
-	15, // 29: sluice.v1.AcquireAllResponse.results:type_name -> sluice.v1.AcquireResponse
-	7,  // 30: sluice.v1.Decision.MetersEntry.value:type_name -> sluice.v1.MeterState
-	4,  // 31: sluice.v1.RateLimiterService.Check:input_type -> sluice.v1.CheckRequest
-	9,  // 32: sluice.v1.RateLimiterService.CheckBatch:input_type -> sluice.v1.CheckBatchRequest
-	12, // 33: sluice.v1.RateLimiterService.CheckStream:input_type -> sluice.v1.CheckStreamRequest
-	14, // 34: sluice.v1.RateLimiterService.Acquire:input_type -> sluice.v1.AcquireRequest
-	16, // 35: sluice.v1.RateLimiterService.Renew:input_type -> sluice.v1.RenewRequest
-	20, // 36: sluice.v1.RateLimiterService.Release:input_type -> sluice.v1.ReleaseRequest
-	22, // 37: sluice.v1.RateLimiterService.CheckAll:input_type -> sluice.v1.CheckAllRequest
-	24, // 38: sluice.v1.RateLimiterService.AcquireAll:input_type -> sluice.v1.AcquireAllRequest
-	5,  // 39: sluice.v1.RateLimiterService.Check:output_type -> sluice.v1.CheckResponse
-	10, // 40: sluice.v1.RateLimiterService.CheckBatch:output_type -> sluice.v1.CheckBatchResponse
-	13, // 41: sluice.v1.RateLimiterService.CheckStream:output_type -> sluice.v1.CheckStreamResponse
-	15, // 42: sluice.v1.RateLimiterService.Acquire:output_type -> sluice.v1.AcquireResponse
-	18, // 43: sluice.v1.RateLimiterService.Renew:output_type -> sluice.v1.RenewResponse
-	21, // 44: sluice.v1.RateLimiterService.Release:output_type -> sluice.v1.ReleaseResponse
-	23, // 45: sluice.v1.RateLimiterService.CheckAll:output_type -> sluice.v1.CheckAllResponse
-	25, // 46: sluice.v1.RateLimiterService.AcquireAll:output_type -> sluice.v1.AcquireAllResponse
-	39, // [39:47] is the sub-list for method output_type
-	31, // [31:39] is the sub-list for method input_type
-	31, // [31:31] is the sub-list for extension type_name
-	31, // [31:31] is the sub-list for extension extendee
-	0,  // [0:31] is the sub-list for field type_name
+	27, // 1: sluice.v1.CheckRequest.quota:type_name -> sluice.v1.CheckRequest.QuotaEntry
+	6,  // 2: sluice.v1.CheckResponse.decision:type_name -> sluice.v1.Decision
+	2,  // 3: sluice.v1.Decision.reason:type_name -> sluice.v1.Reason
+	3,  // 4: sluice.v1.Decision.exactness:type_name -> sluice.v1.Exactness
+	8,  // 5: sluice.v1.Decision.windows:type_name -> sluice.v1.WindowState
+	28, // 6: sluice.v1.Decision.meters:type_name -> sluice.v1.Decision.MetersEntry
+	0,  // 7: sluice.v1.Decision.subject:type_name -> sluice.v1.Subject
+	1,  // 8: sluice.v1.Decision.denied_calendar:type_name -> sluice.v1.Calendar
+	2,  // 9: sluice.v1.MeterState.reason:type_name -> sluice.v1.Reason
+	8,  // 10: sluice.v1.MeterState.windows:type_name -> sluice.v1.WindowState
+	1,  // 11: sluice.v1.WindowState.calendar:type_name -> sluice.v1.Calendar
+	4,  // 12: sluice.v1.CheckBatchRequest.checks:type_name -> sluice.v1.CheckRequest
+	11, // 13: sluice.v1.CheckBatchResponse.results:type_name -> sluice.v1.CheckResult
+	6,  // 14: sluice.v1.CheckResult.decision:type_name -> sluice.v1.Decision
+	32, // 15: sluice.v1.CheckResult.error:type_name -> google.rpc.Status
+	4,  // 16: sluice.v1.CheckStreamRequest.checks:type_name -> sluice.v1.CheckRequest
+	11, // 17: sluice.v1.CheckStreamResponse.results:type_name -> sluice.v1.CheckResult
+	29, // 18: sluice.v1.AcquireRequest.meters:type_name -> sluice.v1.AcquireRequest.MetersEntry
+	30, // 19: sluice.v1.AcquireRequest.quota:type_name -> sluice.v1.AcquireRequest.QuotaEntry
+	2,  // 20: sluice.v1.AcquireResponse.reason:type_name -> sluice.v1.Reason
+	3,  // 21: sluice.v1.AcquireResponse.exactness:type_name -> sluice.v1.Exactness
+	6,  // 22: sluice.v1.AcquireResponse.decision:type_name -> sluice.v1.Decision
+	0,  // 23: sluice.v1.AcquireResponse.subject:type_name -> sluice.v1.Subject
+	17, // 24: sluice.v1.RenewRequest.leases:type_name -> sluice.v1.LeaseRenewal
+	19, // 25: sluice.v1.RenewResponse.results:type_name -> sluice.v1.LeaseRenewalResult
+	32, // 26: sluice.v1.LeaseRenewalResult.error:type_name -> google.rpc.Status
+	31, // 27: sluice.v1.ReleaseRequest.meters:type_name -> sluice.v1.ReleaseRequest.MetersEntry
+	4,  // 28: sluice.v1.CheckAllRequest.checks:type_name -> sluice.v1.CheckRequest
+	6,  // 29: sluice.v1.CheckAllResponse.decisions:type_name -> sluice.v1.Decision
+	14, // 30: sluice.v1.AcquireAllRequest.runs:type_name -> sluice.v1.AcquireRequest
+	15, // 31: sluice.v1.AcquireAllResponse.results:type_name -> sluice.v1.AcquireResponse
+	7,  // 32: sluice.v1.Decision.MetersEntry.value:type_name -> sluice.v1.MeterState
+	4,  // 33: sluice.v1.RateLimiterService.Check:input_type -> sluice.v1.CheckRequest
+	9,  // 34: sluice.v1.RateLimiterService.CheckBatch:input_type -> sluice.v1.CheckBatchRequest
+	12, // 35: sluice.v1.RateLimiterService.CheckStream:input_type -> sluice.v1.CheckStreamRequest
+	14, // 36: sluice.v1.RateLimiterService.Acquire:input_type -> sluice.v1.AcquireRequest
+	16, // 37: sluice.v1.RateLimiterService.Renew:input_type -> sluice.v1.RenewRequest
+	20, // 38: sluice.v1.RateLimiterService.Release:input_type -> sluice.v1.ReleaseRequest
+	22, // 39: sluice.v1.RateLimiterService.CheckAll:input_type -> sluice.v1.CheckAllRequest
+	24, // 40: sluice.v1.RateLimiterService.AcquireAll:input_type -> sluice.v1.AcquireAllRequest
+	5,  // 41: sluice.v1.RateLimiterService.Check:output_type -> sluice.v1.CheckResponse
+	10, // 42: sluice.v1.RateLimiterService.CheckBatch:output_type -> sluice.v1.CheckBatchResponse
+	13, // 43: sluice.v1.RateLimiterService.CheckStream:output_type -> sluice.v1.CheckStreamResponse
+	15, // 44: sluice.v1.RateLimiterService.Acquire:output_type -> sluice.v1.AcquireResponse
+	18, // 45: sluice.v1.RateLimiterService.Renew:output_type -> sluice.v1.RenewResponse
+	21, // 46: sluice.v1.RateLimiterService.Release:output_type -> sluice.v1.ReleaseResponse
+	23, // 47: sluice.v1.RateLimiterService.CheckAll:output_type -> sluice.v1.CheckAllResponse
+	25, // 48: sluice.v1.RateLimiterService.AcquireAll:output_type -> sluice.v1.AcquireAllResponse
+	41, // [41:49] is the sub-list for method output_type
+	33, // [33:41] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_sluice_v1_rate_limiter_proto_init() }
@@ -2422,7 +2457,7 @@ func file_sluice_v1_rate_limiter_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_sluice_v1_rate_limiter_proto_rawDesc), len(file_sluice_v1_rate_limiter_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   26,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -3,6 +3,7 @@ package health
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/overten/sluice/cluster/diagnosis"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
@@ -56,6 +57,22 @@ func lookupFindings(answered []*adminv1.Member) (all findings) {
 		}
 	}
 	return all
+}
+
+// quotaNotes names the members that ignore quotas, if the policy allows any. It is not a problem,
+// because a rolling upgrade waits for a healthy status after each node.
+func quotaNotes(resp *adminv1.MembersResponse, answered []*adminv1.Member) (notes messages) {
+	var names []string
+	for _, m := range answered {
+		if !m.GetAppliesQuotas() {
+			names = append(names, m.GetName())
+		}
+	}
+	if resp.GetQuotasPossible() && names != nil {
+		notes.add(diagnosis.QuotasIgnored, "the quota field of key lookups is ignored by %s (release 0.2.0), so customers may get their tier's monthly limits instead. "+
+			"Upgrade all nodes and every sluice gateway before your application returns a quota", strings.Join(names, ", "))
+	}
+	return notes
 }
 
 // gatewayFinding names the gateway if there is only one and its name fits. Otherwise it counts them.

@@ -37,6 +37,19 @@ type sharedLimit struct {
 	tier       *limiter.Tier
 }
 
+// check returns the organization's part of a request, without a cost.
+func (s *sharedLimit) check() client.CheckRequest {
+	return client.CheckRequest{Key: s.key, Tier: s.named, Quota: quotaOf(s.tier)}
+}
+
+// quotaOf returns the quota to send to the limiter with the name of tier, which may be nil.
+func quotaOf(tier *limiter.Tier) string {
+	if tier == nil {
+		return ""
+	}
+	return tier.Quota().String()
+}
+
 // tiers returns the tiers that limit c: its own, and then that of c.shared.
 func (c caller) tiers() []*limiter.Tier {
 	return slices.DeleteFunc([]*limiter.Tier{c.tier, c.shared.tier}, func(t *limiter.Tier) bool { return t == nil })
@@ -69,7 +82,7 @@ func (c *caller) countedOrganization() string {
 
 // peek returns a check of the caller's key that takes nothing.
 func (c *caller) peek() client.CheckRequest {
-	return client.CheckRequest{Key: c.countedKey(), Tier: c.named, Organization: c.countedOrganization(), Cost: client.Cost(0)}
+	return client.CheckRequest{Key: c.countedKey(), Tier: c.named, Organization: c.countedOrganization(), Quota: quotaOf(c.tier), Cost: client.Cost(0)}
 }
 
 // suspension returns the error for a suspended caller.

@@ -48,9 +48,9 @@ func (x *exchange) key() string {
 // limiterRequest returns what the request takes from its limits. One that is rejected anyway takes
 // one unit and no slot.
 func (x *exchange) limiterRequest() admit.Request {
-	req := admit.Request{Key: x.key(), Tier: x.caller.named, Organization: x.caller.countedOrganization(), Cost: 1}
+	req := admit.Request{Key: x.key(), Tier: x.caller.named, Organization: x.caller.countedOrganization(), Quota: quotaOf(x.caller.tier), Cost: 1}
 	if s := &x.caller.shared; s.tier != nil {
-		req.Also = []client.CheckRequest{{Key: s.key, Tier: s.named}}
+		req.Also = []client.CheckRequest{s.check()}
 	}
 	if x.static != nil || x.preflight || x.unlimited() {
 		return req
@@ -210,12 +210,11 @@ func (x *exchange) comparePolicies(d client.Decision, now time.Time) {
 	if t == nil || x.caller.shared.tier != nil || !d.Decided() || d.Limit == 0 || now.Before(rules.settled) {
 		return
 	}
-	for _, w := range t.Windows() {
-		if w.Limit == d.Limit || d.Exactness == client.Degraded && (w.Limit+1)/2 == d.Limit {
-			return
-		}
+	if hasLimitOf(t, &d) || !g.warnedPolicy.Due(now, time.Minute) {
+		return
 	}
-	if !g.warnedPolicy.Due(now, time.Minute) {
+	if hasLimitOf(t.WithQuota(limiter.Quota{}), &d) {
+		g.log.Warn("a node ignored a customer's quota, as release 0.2.0 does: upgrade all nodes", "tier", t.Name(), "decided_limit", d.Limit, "request_id", x.id)
 		return
 	}
 	time.AfterFunc(policyGrace, func() {
@@ -224,4 +223,14 @@ func (x *exchange) comparePolicies(d client.Decision, now time.Time) {
 				"tier", t.Name(), "limit", t.Limit(), "decided_limit", d.Limit, "request_id", x.id)
 		}
 	})
+}
+
+// hasLimitOf reports whether one of the tier's windows has the limit by which d was decided.
+func hasLimitOf(tier *limiter.Tier, d *client.Decision) bool {
+	for _, w := range tier.Windows() {
+		if w.Limit == d.Limit || d.Exactness == client.Degraded && (w.Limit+1)/2 == d.Limit {
+			return true
+		}
+	}
+	return false
 }

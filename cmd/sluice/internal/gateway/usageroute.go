@@ -180,7 +180,9 @@ func (x *exchange) peek(first int) (client.AllDecision, error) {
 	c, ctx := &x.caller, x.request.Context()
 	own := explain(c.peek(), c.tier)
 	if s := &c.shared; s.tier != nil { // nodes of 0.2.0 know a looked-up organization only in a call with one of its keys
-		return x.gateway.limiter.CheckAll(ctx, own, explain(client.CheckRequest{Key: s.key, Tier: s.named, Cost: client.Cost(0)}, s.tier))
+		shared := s.check()
+		shared.Cost = client.Cost(0)
+		return x.gateway.limiter.CheckAll(ctx, own, explain(shared, s.tier))
 	}
 	d, err := x.gateway.limiter.Check(ctx, own)
 	return client.AllDecision{Each: []client.Decision{d}}, err

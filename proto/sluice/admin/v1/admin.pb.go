@@ -305,9 +305,12 @@ type MembersResponse struct {
 	// The members in the order of their names. At least one.
 	Members []*Member `protobuf:"bytes,4,rep,name=members,proto3" json:"members,omitempty"`
 	// Nodes that were members lately and are none any more, in the order of their names.
-	Former        []*FormerMember `protobuf:"bytes,5,rep,name=former,proto3" json:"former,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Former []*FormerMember `protobuf:"bytes,5,rep,name=former,proto3" json:"former,omitempty"`
+	// Whether key lookups can return quotas, because the answering node's policy has key_lookup and a
+	// calendar_month window. Nodes of 0.2.0 don't set it.
+	QuotasPossible bool `protobuf:"varint,6,opt,name=quotas_possible,json=quotasPossible,proto3" json:"quotas_possible,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *MembersResponse) Reset() {
@@ -373,6 +376,13 @@ func (x *MembersResponse) GetFormer() []*FormerMember {
 		return x.Former
 	}
 	return nil
+}
+
+func (x *MembersResponse) GetQuotasPossible() bool {
+	if x != nil {
+		return x.QuotasPossible
+	}
+	return false
 }
 
 // FormerMember is a node that was a member of the cluster.
@@ -622,7 +632,9 @@ type Member struct {
 	// The entries of problems, each with its code. Nodes of 0.2.0 neither set it nor pass it on.
 	ProblemDetails []*StatusMessage `protobuf:"bytes,30,rep,name=problem_details,json=problemDetails,proto3" json:"problem_details,omitempty"`
 	// The same for notes.
-	NoteDetails   []*StatusMessage `protobuf:"bytes,31,rep,name=note_details,json=noteDetails,proto3" json:"note_details,omitempty"`
+	NoteDetails []*StatusMessage `protobuf:"bytes,31,rep,name=note_details,json=noteDetails,proto3" json:"note_details,omitempty"`
+	// Whether it applies the quotas of key lookups. Nodes of 0.2.0 don't, and don't pass the field on.
+	AppliesQuotas bool `protobuf:"varint,32,opt,name=applies_quotas,json=appliesQuotas,proto3" json:"applies_quotas,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -872,6 +884,13 @@ func (x *Member) GetNoteDetails() []*StatusMessage {
 		return x.NoteDetails
 	}
 	return nil
+}
+
+func (x *Member) GetAppliesQuotas() bool {
+	if x != nil {
+		return x.AppliesQuotas
+	}
+	return false
 }
 
 // StatusMessage is a problem or a note with its code.
@@ -1654,8 +1673,12 @@ type DatabaseEntry struct {
 	MemberOfRenewsOn uint32 `protobuf:"varint,6,opt,name=member_of_renews_on,json=memberOfRenewsOn,proto3" json:"member_of_renews_on,omitempty"`
 	// Whether the key has no limits of its own.
 	OrganizationOnly bool `protobuf:"varint,7,opt,name=organization_only,json=organizationOnly,proto3" json:"organization_only,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The monthly limits that replace those of tier, by "requests" or a meter's name. Empty: none.
+	Quota map[string]uint32 `protobuf:"bytes,8,rep,name=quota,proto3" json:"quota,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// The same for member_of_tier.
+	MemberOfQuota map[string]uint32 `protobuf:"bytes,9,rep,name=member_of_quota,json=memberOfQuota,proto3" json:"member_of_quota,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DatabaseEntry) Reset() {
@@ -1735,6 +1758,20 @@ func (x *DatabaseEntry) GetOrganizationOnly() bool {
 		return x.OrganizationOnly
 	}
 	return false
+}
+
+func (x *DatabaseEntry) GetQuota() map[string]uint32 {
+	if x != nil {
+		return x.Quota
+	}
+	return nil
+}
+
+func (x *DatabaseEntry) GetMemberOfQuota() map[string]uint32 {
+	if x != nil {
+		return x.MemberOfQuota
+	}
+	return nil
 }
 
 // Meter is one meter of a key.
@@ -2870,7 +2907,7 @@ var File_sluice_admin_v1_admin_proto protoreflect.FileDescriptor
 const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"\x1bsluice/admin/v1/admin.proto\x12\x0fsluice.admin.v1\x1a\x1dsluice/admin/v1/verdict.proto\"\x10\n" +
-	"\x0eMembersRequest\"\xd2\x01\n" +
+	"\x0eMembersRequest\"\xfb\x01\n" +
 	"\x0fMembersResponse\x12\x1f\n" +
 	"\vanswered_by\x18\x01 \x01(\tR\n" +
 	"answeredBy\x12\x1e\n" +
@@ -2879,7 +2916,8 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"partitions\x12\x14\n" +
 	"\x05agree\x18\x03 \x01(\bR\x05agree\x121\n" +
 	"\amembers\x18\x04 \x03(\v2\x17.sluice.admin.v1.MemberR\amembers\x125\n" +
-	"\x06former\x18\x05 \x03(\v2\x1d.sluice.admin.v1.FormerMemberR\x06former\"r\n" +
+	"\x06former\x18\x05 \x03(\v2\x1d.sluice.admin.v1.FormerMemberR\x06former\x12'\n" +
+	"\x0fquotas_possible\x18\x06 \x01(\bR\x0equotasPossible\"r\n" +
 	"\fFormerMember\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12!\n" +
 	"\fgrpc_address\x18\x02 \x01(\tR\vgrpcAddress\x12\x17\n" +
@@ -2889,7 +2927,7 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\">\n" +
 	"\x0eForgetResponse\x12\x14\n" +
 	"\x05found\x18\x01 \x01(\bR\x05found\x12\x16\n" +
-	"\x06failed\x18\x02 \x03(\tR\x06failed\"\xa5\b\n" +
+	"\x06failed\x18\x02 \x03(\tR\x06failed\"\xcc\b\n" +
 	"\x06Member\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x120\n" +
@@ -2923,7 +2961,8 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\x11rejects_calendars\x18\x1c \x01(\bR\x10rejectsCalendars\x12?\n" +
 	"\fclock_offset\x18\x1d \x01(\v2\x1c.sluice.admin.v1.ClockOffsetR\vclockOffset\x12G\n" +
 	"\x0fproblem_details\x18\x1e \x03(\v2\x1e.sluice.admin.v1.StatusMessageR\x0eproblemDetails\x12A\n" +
-	"\fnote_details\x18\x1f \x03(\v2\x1e.sluice.admin.v1.StatusMessageR\vnoteDetails\"Q\n" +
+	"\fnote_details\x18\x1f \x03(\v2\x1e.sluice.admin.v1.StatusMessageR\vnoteDetails\x12%\n" +
+	"\x0eapplies_quotas\x18  \x01(\bR\rappliesQuotas\"Q\n" +
 	"\rStatusMessage\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x18\n" +
@@ -3001,7 +3040,7 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"QuotaEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\x93\x02\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xab\x04\n" +
 	"\rDatabaseEntry\x122\n" +
 	"\x06status\x18\x01 \x01(\x0e2\x1a.sluice.admin.v1.KeyStatusR\x06status\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\tR\x04tier\x12\x1b\n" +
@@ -3009,7 +3048,16 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\tmember_of\x18\x04 \x01(\tR\bmemberOf\x12$\n" +
 	"\x0emember_of_tier\x18\x05 \x01(\tR\fmemberOfTier\x12-\n" +
 	"\x13member_of_renews_on\x18\x06 \x01(\rR\x10memberOfRenewsOn\x12+\n" +
-	"\x11organization_only\x18\a \x01(\bR\x10organizationOnly\"\x97\x01\n" +
+	"\x11organization_only\x18\a \x01(\bR\x10organizationOnly\x12?\n" +
+	"\x05quota\x18\b \x03(\v2).sluice.admin.v1.DatabaseEntry.QuotaEntryR\x05quota\x12Y\n" +
+	"\x0fmember_of_quota\x18\t \x03(\v21.sluice.admin.v1.DatabaseEntry.MemberOfQuotaEntryR\rmemberOfQuota\x1a8\n" +
+	"\n" +
+	"QuotaEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a@\n" +
+	"\x12MemberOfQuotaEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\x97\x01\n" +
 	"\x05Meter\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
 	"\awindows\x18\x02 \x03(\v2\x17.sluice.admin.v1.WindowR\awindows\x12\x1a\n" +
@@ -3146,7 +3194,7 @@ func file_sluice_admin_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_sluice_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_sluice_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_sluice_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_sluice_admin_v1_admin_proto_goTypes = []any{
 	(NodeState)(0),              // 0: sluice.admin.v1.NodeState
 	(KeyStatus)(0),              // 1: sluice.admin.v1.KeyStatus
@@ -3178,9 +3226,11 @@ var file_sluice_admin_v1_admin_proto_goTypes = []any{
 	(*ListLimitedResponse)(nil), // 27: sluice.admin.v1.ListLimitedResponse
 	(*LimitedKey)(nil),          // 28: sluice.admin.v1.LimitedKey
 	nil,                         // 29: sluice.admin.v1.InspectResponse.QuotaEntry
-	(*Verdict)(nil),             // 30: sluice.admin.v1.Verdict
-	(*PeriodUsage)(nil),         // 31: sluice.admin.v1.PeriodUsage
-	(*RecentDenials)(nil),       // 32: sluice.admin.v1.RecentDenials
+	nil,                         // 30: sluice.admin.v1.DatabaseEntry.QuotaEntry
+	nil,                         // 31: sluice.admin.v1.DatabaseEntry.MemberOfQuotaEntry
+	(*Verdict)(nil),             // 32: sluice.admin.v1.Verdict
+	(*PeriodUsage)(nil),         // 33: sluice.admin.v1.PeriodUsage
+	(*RecentDenials)(nil),       // 34: sluice.admin.v1.RecentDenials
 }
 var file_sluice_admin_v1_admin_proto_depIdxs = []int32{
 	9,  // 0: sluice.admin.v1.MembersResponse.members:type_name -> sluice.admin.v1.Member
@@ -3198,37 +3248,39 @@ var file_sluice_admin_v1_admin_proto_depIdxs = []int32{
 	20, // 12: sluice.admin.v1.InspectResponse.leases:type_name -> sluice.admin.v1.Lease
 	16, // 13: sluice.admin.v1.InspectResponse.meters:type_name -> sluice.admin.v1.Meter
 	15, // 14: sluice.admin.v1.InspectResponse.database:type_name -> sluice.admin.v1.DatabaseEntry
-	30, // 15: sluice.admin.v1.InspectResponse.verdict:type_name -> sluice.admin.v1.Verdict
+	32, // 15: sluice.admin.v1.InspectResponse.verdict:type_name -> sluice.admin.v1.Verdict
 	14, // 16: sluice.admin.v1.InspectResponse.member_of_usage:type_name -> sluice.admin.v1.InspectResponse
 	14, // 17: sluice.admin.v1.InspectResponse.unverified_usage:type_name -> sluice.admin.v1.InspectResponse
-	31, // 18: sluice.admin.v1.InspectResponse.periods:type_name -> sluice.admin.v1.PeriodUsage
+	33, // 18: sluice.admin.v1.InspectResponse.periods:type_name -> sluice.admin.v1.PeriodUsage
 	29, // 19: sluice.admin.v1.InspectResponse.quota:type_name -> sluice.admin.v1.InspectResponse.QuotaEntry
-	32, // 20: sluice.admin.v1.InspectResponse.recent_denials:type_name -> sluice.admin.v1.RecentDenials
+	34, // 20: sluice.admin.v1.InspectResponse.recent_denials:type_name -> sluice.admin.v1.RecentDenials
 	1,  // 21: sluice.admin.v1.DatabaseEntry.status:type_name -> sluice.admin.v1.KeyStatus
-	18, // 22: sluice.admin.v1.Meter.windows:type_name -> sluice.admin.v1.Window
-	20, // 23: sluice.admin.v1.ListLeasesResponse.leases:type_name -> sluice.admin.v1.Lease
-	24, // 24: sluice.admin.v1.ResetRequest.only:type_name -> sluice.admin.v1.MeterOfKey
-	3,  // 25: sluice.admin.v1.ListLimitedRequest.by:type_name -> sluice.admin.v1.Ranking
-	28, // 26: sluice.admin.v1.ListLimitedResponse.keys:type_name -> sluice.admin.v1.LimitedKey
-	3,  // 27: sluice.admin.v1.ListLimitedResponse.by:type_name -> sluice.admin.v1.Ranking
-	18, // 28: sluice.admin.v1.LimitedKey.window:type_name -> sluice.admin.v1.Window
-	4,  // 29: sluice.admin.v1.AdminService.Members:input_type -> sluice.admin.v1.MembersRequest
-	7,  // 30: sluice.admin.v1.AdminService.Forget:input_type -> sluice.admin.v1.ForgetRequest
-	13, // 31: sluice.admin.v1.AdminService.Inspect:input_type -> sluice.admin.v1.InspectRequest
-	21, // 32: sluice.admin.v1.AdminService.ListLeases:input_type -> sluice.admin.v1.ListLeasesRequest
-	23, // 33: sluice.admin.v1.AdminService.Reset:input_type -> sluice.admin.v1.ResetRequest
-	26, // 34: sluice.admin.v1.AdminService.ListLimited:input_type -> sluice.admin.v1.ListLimitedRequest
-	5,  // 35: sluice.admin.v1.AdminService.Members:output_type -> sluice.admin.v1.MembersResponse
-	8,  // 36: sluice.admin.v1.AdminService.Forget:output_type -> sluice.admin.v1.ForgetResponse
-	14, // 37: sluice.admin.v1.AdminService.Inspect:output_type -> sluice.admin.v1.InspectResponse
-	22, // 38: sluice.admin.v1.AdminService.ListLeases:output_type -> sluice.admin.v1.ListLeasesResponse
-	25, // 39: sluice.admin.v1.AdminService.Reset:output_type -> sluice.admin.v1.ResetResponse
-	27, // 40: sluice.admin.v1.AdminService.ListLimited:output_type -> sluice.admin.v1.ListLimitedResponse
-	35, // [35:41] is the sub-list for method output_type
-	29, // [29:35] is the sub-list for method input_type
-	29, // [29:29] is the sub-list for extension type_name
-	29, // [29:29] is the sub-list for extension extendee
-	0,  // [0:29] is the sub-list for field type_name
+	30, // 22: sluice.admin.v1.DatabaseEntry.quota:type_name -> sluice.admin.v1.DatabaseEntry.QuotaEntry
+	31, // 23: sluice.admin.v1.DatabaseEntry.member_of_quota:type_name -> sluice.admin.v1.DatabaseEntry.MemberOfQuotaEntry
+	18, // 24: sluice.admin.v1.Meter.windows:type_name -> sluice.admin.v1.Window
+	20, // 25: sluice.admin.v1.ListLeasesResponse.leases:type_name -> sluice.admin.v1.Lease
+	24, // 26: sluice.admin.v1.ResetRequest.only:type_name -> sluice.admin.v1.MeterOfKey
+	3,  // 27: sluice.admin.v1.ListLimitedRequest.by:type_name -> sluice.admin.v1.Ranking
+	28, // 28: sluice.admin.v1.ListLimitedResponse.keys:type_name -> sluice.admin.v1.LimitedKey
+	3,  // 29: sluice.admin.v1.ListLimitedResponse.by:type_name -> sluice.admin.v1.Ranking
+	18, // 30: sluice.admin.v1.LimitedKey.window:type_name -> sluice.admin.v1.Window
+	4,  // 31: sluice.admin.v1.AdminService.Members:input_type -> sluice.admin.v1.MembersRequest
+	7,  // 32: sluice.admin.v1.AdminService.Forget:input_type -> sluice.admin.v1.ForgetRequest
+	13, // 33: sluice.admin.v1.AdminService.Inspect:input_type -> sluice.admin.v1.InspectRequest
+	21, // 34: sluice.admin.v1.AdminService.ListLeases:input_type -> sluice.admin.v1.ListLeasesRequest
+	23, // 35: sluice.admin.v1.AdminService.Reset:input_type -> sluice.admin.v1.ResetRequest
+	26, // 36: sluice.admin.v1.AdminService.ListLimited:input_type -> sluice.admin.v1.ListLimitedRequest
+	5,  // 37: sluice.admin.v1.AdminService.Members:output_type -> sluice.admin.v1.MembersResponse
+	8,  // 38: sluice.admin.v1.AdminService.Forget:output_type -> sluice.admin.v1.ForgetResponse
+	14, // 39: sluice.admin.v1.AdminService.Inspect:output_type -> sluice.admin.v1.InspectResponse
+	22, // 40: sluice.admin.v1.AdminService.ListLeases:output_type -> sluice.admin.v1.ListLeasesResponse
+	25, // 41: sluice.admin.v1.AdminService.Reset:output_type -> sluice.admin.v1.ResetResponse
+	27, // 42: sluice.admin.v1.AdminService.ListLimited:output_type -> sluice.admin.v1.ListLimitedResponse
+	37, // [37:43] is the sub-list for method output_type
+	31, // [31:37] is the sub-list for method input_type
+	31, // [31:31] is the sub-list for extension type_name
+	31, // [31:31] is the sub-list for extension extendee
+	0,  // [0:31] is the sub-list for field type_name
 }
 
 func init() { file_sluice_admin_v1_admin_proto_init() }
@@ -3244,7 +3296,7 @@ func file_sluice_admin_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_sluice_admin_v1_admin_proto_rawDesc), len(file_sluice_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   26,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -2803,7 +2803,10 @@ type Call struct {
 	Last bool `protobuf:"varint,27,opt,name=last,proto3" json:"last,omitempty"`
 	// Only of an Acquire: whether the run may join a lease that has another tier, because the policy
 	// or the application chose the tier, and not the caller.
-	AnyTier       bool `protobuf:"varint,28,opt,name=any_tier,json=anyTier,proto3" json:"any_tier,omitempty"`
+	AnyTier bool `protobuf:"varint,28,opt,name=any_tier,json=anyTier,proto3" json:"any_tier,omitempty"`
+	// Of a Check or an Acquire: monthly limits that replace those of the tier, sorted by name, as in
+	// "requests=150000,tokens=9000000". Empty: none. Nodes of 0.2.0 ignore it.
+	Quota         string `protobuf:"bytes,29,opt,name=quota,proto3" json:"quota,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3032,6 +3035,13 @@ func (x *Call) GetAnyTier() bool {
 		return x.AnyTier
 	}
 	return false
+}
+
+func (x *Call) GetQuota() string {
+	if x != nil {
+		return x.Quota
+	}
+	return ""
 }
 
 // Meter is a meter that a call names.
@@ -3820,7 +3830,9 @@ type StatusResponse struct {
 	// The entries of problems, each with its code. Nodes of 0.2.0 don't set it.
 	ProblemDetails []*StatusMessage `protobuf:"bytes,30,rep,name=problem_details,json=problemDetails,proto3" json:"problem_details,omitempty"`
 	// The same for notes.
-	NoteDetails   []*StatusMessage `protobuf:"bytes,31,rep,name=note_details,json=noteDetails,proto3" json:"note_details,omitempty"`
+	NoteDetails []*StatusMessage `protobuf:"bytes,31,rep,name=note_details,json=noteDetails,proto3" json:"note_details,omitempty"`
+	// Whether it applies the quotas of key lookups. Nodes of 0.2.0 don't.
+	AppliesQuotas bool `protobuf:"varint,32,opt,name=applies_quotas,json=appliesQuotas,proto3" json:"applies_quotas,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4070,6 +4082,13 @@ func (x *StatusResponse) GetNoteDetails() []*StatusMessage {
 		return x.NoteDetails
 	}
 	return nil
+}
+
+func (x *StatusResponse) GetAppliesQuotas() bool {
+	if x != nil {
+		return x.AppliesQuotas
+	}
+	return false
 }
 
 // StatusMessage is a problem or a note with its code.
@@ -5458,7 +5477,9 @@ type Account struct {
 	// The name of its tier, or its limits. May be empty unless it is active.
 	Tier string `protobuf:"bytes,2,opt,name=tier,proto3" json:"tier,omitempty"`
 	// "active", "suspended" or "revoked".
-	Status        string `protobuf:"bytes,3,opt,name=status,proto3" json:"status,omitempty"`
+	Status string `protobuf:"bytes,3,opt,name=status,proto3" json:"status,omitempty"`
+	// Its quota, as in Call. Empty: none, or the node runs 0.2.0.
+	Quota         string `protobuf:"bytes,4,opt,name=quota,proto3" json:"quota,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5510,6 +5531,13 @@ func (x *Account) GetTier() string {
 func (x *Account) GetStatus() string {
 	if x != nil {
 		return x.Status
+	}
+	return ""
+}
+
+func (x *Account) GetQuota() string {
+	if x != nil {
+		return x.Quota
 	}
 	return ""
 }
@@ -5673,7 +5701,9 @@ type LimitedKey struct {
 	// Its tier as calls between nodes name it.
 	TierRef string `protobuf:"bytes,9,opt,name=tier_ref,json=tierRef,proto3" json:"tier_ref,omitempty"`
 	// How long ago its latest event was recorded, in nanoseconds. At least 1.
-	LastNs        uint64 `protobuf:"varint,10,opt,name=last_ns,json=lastNs,proto3" json:"last_ns,omitempty"`
+	LastNs uint64 `protobuf:"varint,10,opt,name=last_ns,json=lastNs,proto3" json:"last_ns,omitempty"`
+	// The quota that went with tier_ref, as in Call. Empty: none.
+	Quota         string `protobuf:"bytes,11,opt,name=quota,proto3" json:"quota,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5776,6 +5806,13 @@ func (x *LimitedKey) GetLastNs() uint64 {
 		return x.LastNs
 	}
 	return 0
+}
+
+func (x *LimitedKey) GetQuota() string {
+	if x != nil {
+		return x.Quota
+	}
+	return ""
 }
 
 var File_sluice_peer_v1_peer_proto protoreflect.FileDescriptor
@@ -5980,7 +6017,7 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x06run_hi\x18\x02 \x01(\x06R\x05runHi\x12\x15\n" +
 	"\x06run_lo\x18\x03 \x01(\x06R\x05runLo\x12\x17\n" +
 	"\ano_slot\x18\x04 \x01(\bR\x06noSlot\x12\x16\n" +
-	"\x06meters\x18\x05 \x03(\tR\x06meters\"\x8d\x06\n" +
+	"\x06meters\x18\x05 \x03(\tR\x06meters\"\xa3\x06\n" +
 	"\x04Call\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12(\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x14.sluice.peer.v1.KindR\x04kind\x12\x1c\n" +
@@ -6014,7 +6051,8 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x0eexpects_report\x18\x19 \x01(\bR\rexpectsReport\x12#\n" +
 	"\rclaims_report\x18\x1a \x01(\bR\fclaimsReport\x12\x12\n" +
 	"\x04last\x18\x1b \x01(\bR\x04last\x12\x19\n" +
-	"\bany_tier\x18\x1c \x01(\bR\aanyTierB\a\n" +
+	"\bany_tier\x18\x1c \x01(\bR\aanyTier\x12\x14\n" +
+	"\x05quota\x18\x1d \x01(\tR\x05quotaB\a\n" +
 	"\x05_cost\"/\n" +
 	"\x05Meter\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
@@ -6075,7 +6113,7 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\rexpires_in_ns\x18\a \x01(\x04R\vexpiresInNs\x12\x1e\n" +
 	"\vfrees_in_ns\x18\b \x01(\x04R\tfreesInNs\x124\n" +
 	"\bdecision\x18\t \x01(\v2\x18.sluice.peer.v1.DecisionR\bdecision\"\x0f\n" +
-	"\rStatusRequest\"\xd4\a\n" +
+	"\rStatusRequest\"\xfb\a\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04boot\x18\x02 \x01(\x06R\x04boot\x12\x18\n" +
@@ -6110,7 +6148,8 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\fwall_unix_ms\x18\x1d \x01(\x03R\n" +
 	"wallUnixMs\x12F\n" +
 	"\x0fproblem_details\x18\x1e \x03(\v2\x1d.sluice.peer.v1.StatusMessageR\x0eproblemDetails\x12@\n" +
-	"\fnote_details\x18\x1f \x03(\v2\x1d.sluice.peer.v1.StatusMessageR\vnoteDetails\"Q\n" +
+	"\fnote_details\x18\x1f \x03(\v2\x1d.sluice.peer.v1.StatusMessageR\vnoteDetails\x12%\n" +
+	"\x0eapplies_quotas\x18  \x01(\bR\rappliesQuotas\"Q\n" +
 	"\rStatusMessage\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x18\n" +
@@ -6212,11 +6251,12 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x0forganization_id\x18\x02 \x01(\tR\x0eorganizationId\x12;\n" +
 	"\forganization\x18\x03 \x01(\v2\x17.sluice.peer.v1.AccountR\forganization\x12\x15\n" +
 	"\x06age_ns\x18\x04 \x01(\x04R\x05ageNs\x12+\n" +
-	"\x11organization_only\x18\x05 \x01(\bR\x10organizationOnly\"I\n" +
+	"\x11organization_only\x18\x05 \x01(\bR\x10organizationOnly\"_\n" +
 	"\aAccount\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\tR\x04tier\x12\x16\n" +
-	"\x06status\x18\x03 \x01(\tR\x06status\"@\n" +
+	"\x06status\x18\x03 \x01(\tR\x06status\x12\x14\n" +
+	"\x05quota\x18\x04 \x01(\tR\x05quota\"@\n" +
 	"\x0eLimitedRequest\x12\x12\n" +
 	"\x04most\x18\x01 \x01(\rR\x04most\x12\x1a\n" +
 	"\brequests\x18\x02 \x01(\bR\brequests\"\xa8\x01\n" +
@@ -6225,7 +6265,7 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\aover_ns\x18\x02 \x01(\x04R\x06overNs\x12\x16\n" +
 	"\x06unseen\x18\x03 \x01(\x04R\x06unseen\x12\x1a\n" +
 	"\brequests\x18\x04 \x01(\bR\brequests\x12\x18\n" +
-	"\asampled\x18\x05 \x01(\bR\asampled\"\x9b\x02\n" +
+	"\asampled\x18\x05 \x01(\bR\asampled\"\xb1\x02\n" +
 	"\n" +
 	"LimitedKey\x12\x1f\n" +
 	"\videntity_hi\x18\x01 \x01(\x06R\n" +
@@ -6240,7 +6280,8 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\tpartition\x18\b \x01(\rR\tpartition\x12\x19\n" +
 	"\btier_ref\x18\t \x01(\tR\atierRef\x12\x17\n" +
 	"\alast_ns\x18\n" +
-	" \x01(\x04R\x06lastNs*\\\n" +
+	" \x01(\x04R\x06lastNs\x12\x14\n" +
+	"\x05quota\x18\v \x01(\tR\x05quota*\\\n" +
 	"\aPurpose\x12\x17\n" +
 	"\x13PURPOSE_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fPURPOSE_PROMOTE\x10\x01\x12\x10\n" +

@@ -58,8 +58,15 @@ EXACTNESS_RECOVERING: Exactness
 EXACTNESS_DEGRADED: Exactness
 
 class CheckRequest(_message.Message):
-    __slots__ = ("key", "tier", "cost", "explain", "request_id", "meters", "organization")
+    __slots__ = ("key", "tier", "cost", "explain", "request_id", "meters", "organization", "quota")
     class MetersEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: int
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[int] = ...) -> None: ...
+    class QuotaEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
         VALUE_FIELD_NUMBER: _ClassVar[int]
@@ -73,6 +80,7 @@ class CheckRequest(_message.Message):
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     METERS_FIELD_NUMBER: _ClassVar[int]
     ORGANIZATION_FIELD_NUMBER: _ClassVar[int]
+    QUOTA_FIELD_NUMBER: _ClassVar[int]
     key: str
     tier: str
     cost: int
@@ -80,7 +88,8 @@ class CheckRequest(_message.Message):
     request_id: str
     meters: _containers.ScalarMap[str, int]
     organization: str
-    def __init__(self, key: _Optional[str] = ..., tier: _Optional[str] = ..., cost: _Optional[int] = ..., explain: bool = ..., request_id: _Optional[str] = ..., meters: _Optional[_Mapping[str, int]] = ..., organization: _Optional[str] = ...) -> None: ...
+    quota: _containers.ScalarMap[str, int]
+    def __init__(self, key: _Optional[str] = ..., tier: _Optional[str] = ..., cost: _Optional[int] = ..., explain: bool = ..., request_id: _Optional[str] = ..., meters: _Optional[_Mapping[str, int]] = ..., organization: _Optional[str] = ..., quota: _Optional[_Mapping[str, int]] = ...) -> None: ...
 
 class CheckResponse(_message.Message):
     __slots__ = ("decision",)
@@ -216,8 +225,15 @@ class CheckStreamResponse(_message.Message):
     def __init__(self, sequence: _Optional[int] = ..., results: _Optional[_Iterable[_Union[CheckResult, _Mapping]]] = ...) -> None: ...
 
 class AcquireRequest(_message.Message):
-    __slots__ = ("key", "tier", "run_id", "task_id", "ttl_ms", "request_cost", "attempt", "without_slot", "meters", "organization")
+    __slots__ = ("key", "tier", "run_id", "task_id", "ttl_ms", "request_cost", "attempt", "without_slot", "meters", "organization", "quota")
     class MetersEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: int
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[int] = ...) -> None: ...
+    class QuotaEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
         VALUE_FIELD_NUMBER: _ClassVar[int]
@@ -234,6 +250,7 @@ class AcquireRequest(_message.Message):
     WITHOUT_SLOT_FIELD_NUMBER: _ClassVar[int]
     METERS_FIELD_NUMBER: _ClassVar[int]
     ORGANIZATION_FIELD_NUMBER: _ClassVar[int]
+    QUOTA_FIELD_NUMBER: _ClassVar[int]
     key: str
     tier: str
     run_id: str
@@ -244,7 +261,8 @@ class AcquireRequest(_message.Message):
     without_slot: bool
     meters: _containers.ScalarMap[str, int]
     organization: str
-    def __init__(self, key: _Optional[str] = ..., tier: _Optional[str] = ..., run_id: _Optional[str] = ..., task_id: _Optional[str] = ..., ttl_ms: _Optional[int] = ..., request_cost: _Optional[int] = ..., attempt: _Optional[int] = ..., without_slot: bool = ..., meters: _Optional[_Mapping[str, int]] = ..., organization: _Optional[str] = ...) -> None: ...
+    quota: _containers.ScalarMap[str, int]
+    def __init__(self, key: _Optional[str] = ..., tier: _Optional[str] = ..., run_id: _Optional[str] = ..., task_id: _Optional[str] = ..., ttl_ms: _Optional[int] = ..., request_cost: _Optional[int] = ..., attempt: _Optional[int] = ..., without_slot: bool = ..., meters: _Optional[_Mapping[str, int]] = ..., organization: _Optional[str] = ..., quota: _Optional[_Mapping[str, int]] = ...) -> None: ...
 
 class AcquireResponse(_message.Message):
     __slots__ = ("granted", "lease_id", "expires_in_ms", "in_use", "limit", "retry_after_ms", "reason", "exactness", "decision", "joined", "subject", "paired_lease_id")
