@@ -8,15 +8,15 @@ from contextlib import closing
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
-LOOKUP = """
-SELECT json_group_object(k.sha256, json_object(
+LOOKUP = """SELECT json_group_object(k.sha256, json_object(
   'tier', k.tier, 'name', k.name, 'status', k.status, 'renews_on', strftime('%d', k.created_at),
   'organization', json_object('id', o.id, 'tier', o.tier, 'name', o.name, 'status', o.status,
-    'renews_on', strftime('%d', o.created_at))))
+    'renews_on', strftime('%d', o.created_at), 'quota', json((SELECT quota FROM current_quotas WHERE id = o.id)))))
 FROM api_keys k LEFT JOIN organizations o ON o.id = k.organization_id
 WHERE k.sha256 IN (SELECT value FROM json_each(?))
   AND (k.organization_id IS NULL OR o.id IS NOT NULL)  -- a deleted organization's keys count as deleted
 """
+NO_QUOTAS = "ATTACH ':memory:' AS spare; CREATE TABLE spare.current_quotas (id, quota)"  # used if the schema has none
 CHANGES = "SELECT id || ':' || tag, sha256 FROM key_changes "
 database, token_file, port = sys.argv[1:]
 
@@ -44,7 +44,7 @@ class Handler(BaseHTTPRequestHandler):
 
     def handle(self) -> None:  # a connection for each request would be slower, and would briefly lock out writers
         with closing(sqlite3.connect(database)) as self.db:
-            self.db.execute("PRAGMA mmap_size = 2000000000")
+            self.db.executescript("PRAGMA mmap_size = 2000000000;" + NO_QUOTAS)
             super().handle()
 
     def do_POST(self) -> None:

@@ -25,6 +25,8 @@ type example interface {
 	poll(since string) (status int, body string)
 	// keyLookup returns the fields of a policy's key_lookup with which Sluice reaches the example.
 	keyLookup() string
+	// quotaTable returns the table or view that has the organizations' quotas.
+	quotaTable() string
 }
 
 func testExample(t *testing.T, start func(*testing.T) example) {
@@ -35,6 +37,7 @@ func testExample(t *testing.T, start func(*testing.T) example) {
 		"pruning":            testPruning,
 		"foreign cursors":    testForeignCursors,
 		"cache":              testCache,
+		"quotas":             testQuotas,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, start) })
 	}
@@ -42,7 +45,10 @@ func testExample(t *testing.T, start func(*testing.T) example) {
 
 type entry struct {
 	Tier, Name, Status string
-	Organization       struct{ ID, Tier, Name, Status string }
+	Organization       struct {
+		ID, Tier, Name, Status string
+		Quota                  map[string]int
+	}
 }
 
 type page struct {
@@ -239,7 +245,7 @@ func testForeignCursors(t *testing.T, start func(*testing.T) example) {
 // The ttl is a day, so only the feed can bring the changes.
 func testCache(t *testing.T, start func(*testing.T) example) {
 	app := start(t)
-	p, err := policy.Parse([]byte("tiers: {free: {windows: [{limit: 1}]}, pro: {windows: [{limit: 2}]}}\n" +
+	p, err := policy.Parse([]byte("tiers: {free: {windows: [{limit: 1}]}, pro: {windows: [{limit: 2, per: calendar_month}]}}\n" +
 		"key_lookup: {ttl: 1d, " + app.keyLookup() + "}"))
 	if err != nil {
 		t.Fatal(err)
@@ -254,19 +260,21 @@ func testCache(t *testing.T, start func(*testing.T) example) {
 	t.Cleanup(cache.Close)
 	cache.SetPolicy(p)
 	for _, step := range []struct {
-		sql, tier string
-		status    policy.Status
+		sql, tier, quota string
+		status           policy.Status
 	}{
-		{"INSERT INTO api_keys (sha256, organization_id) VALUES ('" + policy.HashKey(key) + "', 'acme')", "free", policy.Active},
-		{upgradeAcme, "pro", policy.Active},
-		{"UPDATE organizations SET status = 'suspended'", "", policy.Suspended},
-		{"UPDATE organizations SET status = 'active'; DELETE FROM key_changes", "pro", policy.Active},
-		{"DELETE FROM organizations", "", policy.Unknown},
+		{"INSERT INTO api_keys (sha256, organization_id) VALUES ('" + policy.HashKey(key) + "', 'acme')", "free", "", policy.Active},
+		{upgradeAcme, "pro", "", policy.Active},
+		{setQuota(app, `quota = '{"requests": 7}'`), "pro", "requests=7", policy.Active},
+		{setQuota(app, "quota = NULL"), "pro", "", policy.Active},
+		{"UPDATE organizations SET status = 'suspended'", "", "", policy.Suspended},
+		{"UPDATE organizations SET status = 'active'; DELETE FROM key_changes", "pro", "", policy.Active},
+		{"DELETE FROM organizations", "", "", policy.Unknown},
 	} {
 		app.exec(step.sql)
 		testwait.Until(t, step.sql, func() bool {
 			a, _ := cache.Get(p, key, resolved.SHA256)
-			return a.Answered && a.Status == step.status && (step.tier == "" || a.Tier.Name() == step.tier)
+			return a.Answered && a.Status == step.status && (step.tier == "" || a.Tier.Name() == step.tier && a.Tier.Quota().String() == step.quota)
 		})
 	}
 }

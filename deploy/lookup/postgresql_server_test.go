@@ -210,6 +210,8 @@ func (s *session) poll(since string) (int, string) {
 	return splitRow(s.query(prepared(read(s.t, "postgresql/changes.sql"), since)))
 }
 
+func (*session) quotaTable() string { return "organizations" }
+
 // keyLookup starts the smallest application that the two queries need.
 func (s *session) keyLookup() string {
 	lookupQuery, changesQuery := read(s.t, "postgresql/lookup.sql"), read(s.t, "postgresql/changes.sql")

@@ -35,6 +35,15 @@ func TestPostgreSQL(t *testing.T) {
 		})
 	}
 	t.Run("random transactions", func(t *testing.T) { testRandomTransactions(t, c) })
+	t.Run("upgrade", func(t *testing.T) { testUpgrade(t, c.create(t, firstTables(schema)), schema) })
+	t.Run("invalid quotas", func(t *testing.T) {
+		db := c.create(t, schema+addOrganizations)
+		for _, assignment := range invalidQuotas {
+			if _, err := c.connect(t, db.database).try(setQuota(db, assignment)); err == nil {
+				t.Errorf("%s is accepted", assignment)
+			}
+		}
+	})
 	t.Run("index use", func(t *testing.T) { testIndexUse(t, c.create(t, schema)) })
 }
 
@@ -146,9 +155,12 @@ func testDumpFromAnotherServer(t *testing.T, db *session) {
 }
 
 func testSchemaRunsAgain(t *testing.T, db *session) {
-	feed := newReader(t, db)
+	const count = "SELECT count(*) FROM pg_constraint"
+	feed, constraints := newReader(t, db), db.query(count)
 	db.exec(read(t, postgreSQLSchema) + deleteKey(1))
-	feed.expect("1 deleted")
+	if feed.expect("1 deleted"); db.query(count) != constraints {
+		t.Error("constraints were added again")
+	}
 }
 
 // After a restore, new transactions get IDs that an old cursor has already passed.

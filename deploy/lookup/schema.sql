@@ -1,4 +1,4 @@
--- Running this file again is safe, and adds the feed of changes to a database that has only the first two tables.
+-- Running this file again is safe, and upgrades a database that an earlier version of it has made.
 CREATE TABLE IF NOT EXISTS organizations (
   id         TEXT PRIMARY KEY,
   name       TEXT,
@@ -16,6 +16,33 @@ CREATE TABLE IF NOT EXISTS api_keys (
   CHECK (tier IS NOT NULL OR organization_id IS NOT NULL)
 ) WITHOUT ROWID;
 PRAGMA journal_mode = WAL;  -- lets lookups and writes run without blocking each other
+
+-- Monthly limits that replace the tier's, such as '{"requests": 150000, "tokens": 9000000}'. The limits in
+-- temporary_quota win over those in quota, until temporary_quota_ends_at (in UTC). They have their own table
+-- because SQLite has no ADD COLUMN IF NOT EXISTS. Change them with UPDATE on the view organization_quotas.
+CREATE TABLE IF NOT EXISTS quotas (
+  organization_id         TEXT PRIMARY KEY,
+  quota                   TEXT CHECK (json_type(quota) = 'object'),
+  temporary_quota         TEXT CHECK (json_type(temporary_quota) = 'object'),
+  temporary_quota_ends_at TEXT,
+  CONSTRAINT temporary_quota_needs_an_end CHECK (temporary_quota IS NULL OR datetime(temporary_quota_ends_at) IS NOT NULL)
+) WITHOUT ROWID;
+CREATE VIEW IF NOT EXISTS organization_quotas AS
+SELECT id, q.quota, q.temporary_quota, q.temporary_quota_ends_at FROM organizations LEFT JOIN quotas q ON q.organization_id = id;
+CREATE TRIGGER IF NOT EXISTS set_quota INSTEAD OF UPDATE ON organization_quotas BEGIN
+  REPLACE INTO quotas VALUES (old.id, new.quota, new.temporary_quota, datetime(new.temporary_quota_ends_at));
+END;
+CREATE TRIGGER IF NOT EXISTS move_quota AFTER UPDATE OF id ON organizations BEGIN
+  UPDATE quotas SET organization_id = new.id WHERE organization_id = old.id;
+END;
+CREATE TRIGGER IF NOT EXISTS delete_quota AFTER DELETE ON organizations BEGIN
+  DELETE FROM quotas WHERE organization_id = old.id;
+END;
+-- What Sluice is told.
+CREATE VIEW IF NOT EXISTS current_quotas AS
+SELECT organization_id AS id, json_patch(coalesce(quota, '{}'),
+  coalesce(CASE WHEN datetime(temporary_quota_ends_at) > datetime('now') THEN temporary_quota END, '{}')) AS quota
+FROM quotas;
 
 -- The rest is for the feed of changes. SQLite has one writer at a time, so ids are in commit order.
 -- Delete old changes from time to time:
@@ -54,5 +81,14 @@ CREATE TRIGGER IF NOT EXISTS organization_updated AFTER UPDATE ON organizations 
 END;
 CREATE TRIGGER IF NOT EXISTS organization_deleted AFTER DELETE ON organizations BEGIN
   INSERT INTO key_changes (sha256) SELECT sha256 FROM api_keys WHERE organization_id = old.id;
+END;
+CREATE TRIGGER IF NOT EXISTS quota_inserted AFTER INSERT ON quotas BEGIN
+  INSERT INTO key_changes (sha256) SELECT sha256 FROM api_keys WHERE organization_id = new.organization_id;
+END;
+CREATE TRIGGER IF NOT EXISTS quota_updated AFTER UPDATE ON quotas BEGIN
+  INSERT INTO key_changes (sha256) SELECT sha256 FROM api_keys WHERE organization_id IN (old.organization_id, new.organization_id);
+END;
+CREATE TRIGGER IF NOT EXISTS quota_deleted AFTER DELETE ON quotas BEGIN
+  INSERT INTO key_changes (sha256) SELECT sha256 FROM api_keys WHERE organization_id = old.organization_id;
 END;
 COMMIT;

@@ -56,12 +56,19 @@ func startSQLite(t *testing.T, schema string) *sqliteApp {
 
 func (a *sqliteApp) exec(sql string) {
 	a.t.Helper()
+	if err := a.try(sql); err != nil {
+		a.t.Fatal(err)
+	}
+}
+
+func (a *sqliteApp) try(sql string) error {
 	const program = "import sqlite3, sys; db = sqlite3.connect(sys.argv[1]); db.executescript(sys.stdin.read()); db.close()"
 	cmd := exec.CommandContext(a.t.Context(), "python3", "-c", program, a.database)
 	cmd.Stdin = strings.NewReader(sql)
 	if out, err := cmd.CombinedOutput(); err != nil {
-		a.t.Fatalf("%.200s: %v: %s", sql, err, out)
+		return fmt.Errorf("%.200s: %w: %s", sql, err, out)
 	}
+	return nil
 }
 
 func (a *sqliteApp) post(path, bearer string, request map[string]any) (int, string) {
@@ -91,6 +98,8 @@ func (a *sqliteApp) keyLookup() string {
 	return fmt.Sprintf("url: '%s/sluice/keys', changes_url: '%[1]s/sluice/changes?v=1', token_file: %q", a.url, a.tokenFile)
 }
 
+func (*sqliteApp) quotaTable() string { return "organization_quotas" }
+
 func TestSQLite(t *testing.T) {
 	testExample(t, func(t *testing.T) example { return startSQLite(t, read(t, "schema.sql")) })
 }
@@ -113,6 +122,24 @@ func TestSQLiteFeedCanBeAddedLater(t *testing.T) {
 	feed := newReader(t, app)
 	app.exec(schema + upgradeAcme)
 	feed.expect("1 active acme/pro")
+}
+
+// The server keeps running, and keeps its connection, while the schema is upgraded.
+func TestSQLiteUpgrade(t *testing.T) {
+	schema := read(t, "schema.sql")
+	app := startSQLite(t, firstTables(schema)+addOrganizations+";"+addKeys("acme", 1, 1))
+	expectQuota(t, app, "map[]")
+	app.exec("DELETE FROM api_keys; DELETE FROM organizations")
+	testUpgrade(t, app, schema)
+}
+
+func TestSQLiteRejectsInvalidQuotas(t *testing.T) {
+	app := startSQLite(t, read(t, "schema.sql")+addOrganizations)
+	for _, assignment := range invalidQuotas {
+		if app.try(setQuota(app, assignment)) == nil {
+			t.Errorf("%s is accepted", assignment)
+		}
+	}
 }
 
 func TestSQLiteCursorExpiresAfterARestore(t *testing.T) {

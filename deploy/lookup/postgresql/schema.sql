@@ -1,5 +1,5 @@
 -- Customers and a feed of their changes, for lookup.sql and changes.sql. Needs PostgreSQL 14 or later.
--- Running this file again is safe, and adds the feed to a database that has only the first two tables.
+-- Running this file again is safe, and upgrades a database that an earlier version of it has made.
 --
 -- Roles that change keys or organizations need INSERT on key_changes. Delete old changes from time to time:
 --   DELETE FROM key_changes WHERE changed_at < now() - interval '1 day';
@@ -22,6 +22,14 @@ CREATE TABLE IF NOT EXISTS api_keys (
   CHECK (tier IS NOT NULL OR organization_id IS NOT NULL)
 );
 
+-- Monthly limits that replace the tier's, such as '{"requests": 150000, "tokens": 9000000}'. The limits
+-- in temporary_quota win over those in quota, until temporary_quota_ends_at.
+ALTER TABLE organizations
+  ADD COLUMN IF NOT EXISTS quota jsonb CHECK (jsonb_typeof(quota) = 'object'),
+  ADD COLUMN IF NOT EXISTS temporary_quota jsonb CHECK (jsonb_typeof(temporary_quota) = 'object'),
+  ADD COLUMN IF NOT EXISTS temporary_quota_ends_at timestamptz
+    CONSTRAINT temporary_quota_needs_an_end CHECK (temporary_quota IS NULL OR temporary_quota_ends_at IS NOT NULL);
+
 -- What Sluice is told about each key, both in lookups and in the feed.
 CREATE OR REPLACE VIEW key_entries AS
 SELECT k.sha256, json_strip_nulls(json_build_object(
@@ -29,7 +37,9 @@ SELECT k.sha256, json_strip_nulls(json_build_object(
   'renews_on', to_char(k.created_at AT TIME ZONE 'UTC', 'DD'),
   'organization', CASE WHEN o.id IS NOT NULL THEN json_build_object(
     'id', o.id, 'tier', o.tier, 'name', o.name, 'status', o.status,
-    'renews_on', to_char(o.created_at AT TIME ZONE 'UTC', 'DD')) END)) AS entry
+    'renews_on', to_char(o.created_at AT TIME ZONE 'UTC', 'DD'),
+    'quota', nullif(coalesce(o.quota, '{}')
+      || coalesce(CASE WHEN o.temporary_quota_ends_at > now() THEN o.temporary_quota END, '{}'), '{}')) END)) AS entry
 FROM api_keys k LEFT JOIN organizations o ON o.id = k.organization_id
 WHERE k.organization_id IS NULL OR o.id IS NOT NULL;  -- a deleted organization's keys count as deleted
 
