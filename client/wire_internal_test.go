@@ -23,6 +23,7 @@ func TestStreamRequestIsProtobuf(t *testing.T) {
 		want := &sluicev1.CheckStreamRequest{Sequence: m.sequence, TimeoutMs: m.timeoutMs, SkipLookupWait: true}
 		for range rapid.IntRange(0, 50).Draw(t, "checks") {
 			r := CheckRequest{Key: rapid.String().Draw(t, "key"), Tier: rapid.String().Draw(t, "tier"), Explain: rapid.Bool().Draw(t, "explain")}
+			r.Quota = rapid.SampledFrom([]string{"", "requests=1", "requests=150000,tokens=1000000000"}).Draw(t, "quota")
 			if rapid.Bool().Draw(t, "costed") {
 				r.Cost = Cost(rapid.Uint32().Draw(t, "cost"))
 			}

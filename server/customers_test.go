@@ -51,10 +51,15 @@ type customers struct {
 
 // newCustomers starts nodes. fields go into the policy's key_lookup, and more into the policy.
 func newCustomers(t *testing.T, size int, fields, more string) *customers {
+	return newCustomersWith(t, size, fields, customerTiers+more)
+}
+
+// newCustomersWith takes the whole policy except for its key_lookup.
+func newCustomersWith(t *testing.T, size int, fields, file string) *customers {
 	c := &customers{nodes: newNodes(t)}
 	c.app.SetLatency(100 * time.Millisecond)
 	url := c.app.Serve(t, listen(t))
-	p := parsed(t, customerTiers+more+"\nkey_lookup: {url: '"+url+"', prefixes: [sk_], ttl: 2s, "+fields+"}")
+	p := parsed(t, file+"\nkey_lookup: {url: '"+url+"', prefixes: [sk_], ttl: 2s, "+fields+"}")
 	tokens := filepath.Join(t.TempDir(), "tokens")
 	write(t, tokens, trustedToken)
 	c.config = func(config *server.Config) {

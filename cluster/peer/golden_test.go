@@ -138,7 +138,7 @@ type lookingUp struct{ Handler }
 func (lookingUp) Status() NodeStatus { return NodeStatus{Name: "n1", LookupsFailing: true} }
 
 func (lookingUp) Find(q Query) []FoundKey {
-	answer := &CachedAnswer{Account{"CI", "=60/1m", "active"}, "org_17", Account{"Acme", "company", "suspended"}, time.Second, false}
+	answer := &CachedAnswer{Account{"CI", "=60/1m", "active", limiter.Quota{}}, "org_17", Account{"Acme", "company", "suspended", limiter.Quota{}}, time.Second, false}
 	return []FoundKey{{Key: q.Name, SHA256: q.Hashes[0], Answer: answer}}
 }
 
@@ -232,6 +232,21 @@ func (timed) Limited(Measure, int) LimitedKeys {
 	return LimitedKeys{Keys: []LimitedKey{{ID: goldenKey.ID, TierRef: "free", Count: 16, Last: time.Second}}}
 }
 
+// negotiated is a node that knows a customer with a quota.
+type negotiated struct{ Handler }
+
+func goldenQuota() limiter.Quota { return quotaOf("requests=150000,tokens=9") }
+
+func (negotiated) Status() NodeStatus { return NodeStatus{Name: "n1", AppliesQuotas: true} }
+
+func (negotiated) Find(Query) []FoundKey {
+	return []FoundKey{{Key: goldenKey, Answer: &CachedAnswer{Key: Account{Tier: "pro", Status: "active", Quota: goldenQuota()}}}}
+}
+
+func (negotiated) Limited(Measure, int) LimitedKeys {
+	return LimitedKeys{Keys: []LimitedKey{{ID: goldenKey.ID, TierRef: "pro", Quota: goldenQuota()}}}
+}
+
 // operatorMessages returns the requests of operators and the answers to them, by the names of their files.
 func operatorMessages(t *testing.T) map[string]proto.Message {
 	t.Helper()
@@ -285,6 +300,16 @@ func operatorMessages(t *testing.T) map[string]proto.Message {
 	s = &service{transport: &Transport{Config: Config{Handler: timed{}}}}
 	counted, err = s.Limited(ctx, requests)
 	answer("requests_timed", counted, err)
+	s = &service{transport: &Transport{Config: Config{Handler: negotiated{}}}}
+	counted, err = s.Limited(ctx, requests)
+	answer("requests_quota", counted, err)
+	found, err = s.Find(ctx, find)
+	answer("find_quota", found, err)
+	status, err = s.Status(ctx, new(peerv1.StatusRequest))
+	answer("status_quotas", status, err)
+	forwarded := new(peerv1.ForwardRequest)
+	err = proto.Unmarshal(appendCall(nil, 1, &Call{Kind: Check, Key: goldenKey, Tier: "pro", Quota: goldenQuota()}, time.Second), forwarded)
+	answer("request_quota", forwarded, err)
 	s = &service{transport: &Transport{Config: Config{Handler: troubled{}}}}
 	status, err = s.Status(ctx, new(peerv1.StatusRequest))
 	answer("status_troubled", status, err)

@@ -154,3 +154,20 @@ func TestADenialNamesTheOrganizationAsItsCause(t *testing.T) {
 		t.Error(out.String())
 	}
 }
+
+func TestPolicyCheckShowsTheQuota(t *testing.T) {
+	app, text := lookupPolicy(t)
+	text = strings.Replace(text, "tiers: {", "tiers: {month: {windows: [{limit: 100, per: calendar_month}], meters: {tokens: [{limit: 7, per: calendar_month}]}}, ", 1)
+	app.Set("sk_a", `{"tier": "month", "quota": {"tokens": 9}, "organization": {"id": "o", "tier": "month", "quota": {"requests": 150}}}`)
+	_, out, stderr := checkText(t, text, "--key", "sk_a")
+	for _, want := range []string{"quota   9 tokens a month, from the application, instead of the tier's 7\nshared  150 ", "quota   150 requests a month"} {
+		if !strings.Contains(out, want) {
+			t.Errorf("%s%s\nwant %s", stderr, out, want)
+		}
+	}
+	_, encoded, _ := checkText(t, text, "--key", "sk_a", "-o", "json")
+	var got policyJSON
+	if err := json.Unmarshal([]byte(encoded), &got); err != nil || got.Key.Quota["tokens"] != 9 || got.Key.OrganizationQuota["requests"] != 150 {
+		t.Errorf("%v: %s", err, encoded)
+	}
+}

@@ -123,3 +123,15 @@ func TestARefusedPolicyDoesNotSpread(t *testing.T) {
 		t.Errorf("%q, want %q", r.Problems, want)
 	}
 }
+
+func TestMembersThatIgnoreQuotasAreNoted(t *testing.T) {
+	resp := &adminv1.MembersResponse{Partitions: 7, Agree: true, Members: []*adminv1.Member{member("a", 3), member("b", 2), member("c", 2)}}
+	resp.Members[1].AppliesQuotas = true
+	if r := Of(resp, 0); len(r.Notes) > 0 {
+		t.Errorf("with a policy that allows no quotas: %q", r.Notes)
+	}
+	resp.QuotasPossible = true
+	if r := Of(resp, 0); !r.Healthy() || len(r.Notes) != 1 || r.NoteDetails[0].Code != "quotas_ignored" || !strings.Contains(r.Notes[0], "by a, c (") {
+		t.Errorf("problems %q, notes %q", r.Problems, r.NoteDetails)
+	}
+}
