@@ -109,7 +109,12 @@ func TestVerdictOfAListedOrganization(t *testing.T) {
 		r := newSupportRig(t)
 		defer r.nodes.stopAll()
 		r.says(organizationRequest("listed"), "ALLOWED")
-		r.send(3, "sk_one", `{"organization": {"id": "listed"}}`)
+		r.send(4, "sk_one", `{"organization": {"id": "listed", "quota": {"requests": 4}}}`)
+		for _, req := range []*adminv1.InspectRequest{organizationRequest("listed"), hashRequest("sk_one")} {
+			if quota := r.says(req, "DENIED", "monthly quota of 4 requests, which your database sets").GetQuota(); quota["requests"] != 4 {
+				t.Errorf("the quota is %v", quota)
+			}
+		}
 		r.says(hashRequest("listed_key"), "PARTLY_DENIED", "count_organizations", "own counts can't be found")
 
 		r.restart()
