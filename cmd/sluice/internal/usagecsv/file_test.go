@@ -118,7 +118,7 @@ func TestProblems(t *testing.T) {
 		"PK\x03\x04\x14\x00":                        ".xlsx",
 		"\xff\xfe\x00\x00o\x00\x00\x00":             "not text",
 		"a,5\n" + head + "b,6\n":                    "must begin with a header",
-		" organization | used\n":                    "use --csv",
+		"organization | used\n":                     "use --csv",
 		"organization,count\na,5\n":                 "line 1: the header has no column used",
 		"id,used\na,5\n":                            "line 1: the header has no column organization",
 		"organisation,used\na,5\n":                  "line 1, column 1 (organisation): looks like a misspelling of organization",
