@@ -237,6 +237,11 @@ bench-gateways: install-gateways ## Measure Sluice's overhead in each of six gat
 bench-lookup: install-gateways
 	cd bench && $(GO) run ./cmd/gateways lookup $(ARGS)
 
+# Import and read the usage of 100,000 organizations while the nodes serve checks, in about 4 minutes.
+.PHONY: bench-usage
+bench-usage:
+	cd bench && $(GO) run ./cmd/gateways usage $(ARGS)
+
 # Chromium shows the page of a node; tmux, for the pictures, what a command writes to a terminal.
 CHROMIUM = command -v chromium >/dev/null && command -v tmux >/dev/null || $(call install,chromium tmux fonts-dejavu-core)
 # Open the page of a node in Chromium, which it installs.

@@ -18,6 +18,7 @@ import (
 // lookupCommand measures key lookups through gateways that run side by side.
 type lookupCommand struct {
 	options
+	scoreboard
 	parts              program.Selection
 	rate               int // of known customers, for each gateway
 	active             int // keys of known customers, from the start of the database
@@ -31,7 +32,6 @@ type lookupCommand struct {
 	spared   int              // the same for spareKey
 	idle     map[string]usage // with -feed: of each process, before its cache was filled
 	warmed   time.Time        // when the nodes last got all active keys
-	missed   int              // targets
 }
 
 // An entrance is a gateway, or the HTTP port of a node.
@@ -180,24 +180,8 @@ func (c *lookupCommand) runParts(ctx context.Context) error {
 			return fmt.Errorf("%s: %w", part.name, err)
 		}
 	}
-	if c.missed > 0 {
-		return fmt.Errorf("%d targets were missed", c.missed)
-	}
-	return nil
+	return c.misses()
 }
-
-// judge prints a figure that has a target.
-func (c *lookupCommand) judge(met bool, format string, args ...any) {
-	status := "ok"
-	if !met {
-		status = "MISS"
-		c.missed++
-	}
-	fmt.Printf("  %-5s %s\n", status, fmt.Sprintf(format, args...))
-}
-
-// note prints a figure that has no target.
-func note(format string, args ...any) { fmt.Printf("        "+format+"\n", args...) }
 
 func loadAverage() string {
 	text, _ := os.ReadFile("/proc/loadavg") // it is only for the reader

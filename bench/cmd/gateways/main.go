@@ -5,6 +5,7 @@
 //	go run ./cmd/gateways flood -clients DIR     # whether a busy customer gets past its limit
 //	go run ./cmd/gateways lookup                 # whether keys from a database keep their targets
 //	go run ./cmd/gateways lookup -feed           # the same with a feed of changes and a million keys
+//	go run ./cmd/gateways usage                  # how long importing and reading usage takes
 //
 // It runs itself again in a network namespace, so it needs Linux, the program ip, and user
 // namespaces or root. It exits with 1 if a flood broke a limit, a target was missed or something
@@ -32,7 +33,7 @@ import (
 // The work folder and the original arguments follow. Without them it only sets up the network.
 const isolatedCommand = "isolated"
 
-// A command is speed, flood or lookup, with its flags.
+// A command is speed, flood, lookup or usage, with its flags.
 type command interface {
 	// parse reads the flags. root is the checkout, and dir a folder for builds and logs.
 	parse(args []string, root, dir string) error
@@ -72,9 +73,9 @@ func binaries(dir string) string { return filepath.Join(dir, "bin") }
 func logs(dir string) string     { return filepath.Join(dir, "logs") }
 
 func newCommand(ctx context.Context, args []string, dir string) (command, error) {
-	commands := map[string]command{"speed": new(speedCommand), "flood": new(floodCommand), "lookup": new(lookupCommand)}
+	commands := map[string]command{"speed": new(speedCommand), "flood": new(floodCommand), "lookup": new(lookupCommand), "usage": new(usageCommand)}
 	if len(args) == 0 || commands[args[0]] == nil {
-		return nil, errors.New("begin with speed, flood or lookup; -h after that lists the flags")
+		return nil, errors.New("begin with speed, flood, lookup or usage; -h after that lists the flags")
 	}
 	root, err := program.Tree(ctx)
 	if err != nil {
