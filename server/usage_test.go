@@ -206,8 +206,12 @@ func TestReadingUsageRefreshesAnIdlePlanOnce(t *testing.T) {
 	inUsageRig(t, func(t *testing.T, r *usageRig) {
 		r.startRun("sk_a", `{"id": "org", "tier": "pro"}`)
 		time.Sleep(12 * usageTTL)
-		r.app.Set("sk_a", `{"organization": {"id": "org", "tier": "pro", "quota": {"requests": 150}}}`)
 		asked := r.app.Asked("sk_a")
+		r.expect(`{"id": "org", "tier": "pro"}`, "org: pro@1 lookup active; 1/10→Jan1T01 1/100→Feb1T00; tokens 40/900→Feb1T00; runs 1/2")
+		if more := r.app.Asked("sk_a") - asked; more != 0 {
+			t.Errorf("the caller had the cached plan, and there were %d lookups", more)
+		}
+		r.app.Set("sk_a", `{"organization": {"id": "org", "tier": "pro", "quota": {"requests": 150}}}`)
 		const want = "org: pro@1 lookup active; 1/10→Jan1T01 1/150→Feb1T00; tokens 40/900→Feb1T00; runs 1/2"
 		r.expect(`{"id": "org", "tier": "free"}`, want)
 		time.Sleep(3 * usageTTL)

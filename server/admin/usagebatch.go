@@ -155,7 +155,10 @@ func (b *usageBatch) planOrganizations(ctx context.Context, items []*usageItem) 
 			unlisted, ids = append(unlisted, item), append(ids, item.of.organization)
 		}
 	}
-	answers, incomplete := b.cachedOrganizations(ctx, ids)
+	answers, incomplete := b.cachedOrganizations(ctx, ids, func(i int, cached *policy.Organization) bool {
+		given := unlisted[i].givenTier
+		return given != nil && cached.Tier != nil && given.RenewingOn(int(unlisted[i].GetRenewsOn())).Ref() == cached.Tier.Ref()
+	})
 	for i, item := range unlisted {
 		switch o := answers[i].Organization; {
 		case o.Tier != nil:
@@ -172,13 +175,13 @@ func (b *usageBatch) planOrganizations(ctx context.Context, items []*usageItem) 
 }
 
 // cachedOrganizations is Cache.Organizations with a gRPC error.
-func (b *usageBatch) cachedOrganizations(ctx context.Context, ids []string) ([]lookup.Answer, error) {
+func (b *usageBatch) cachedOrganizations(ctx context.Context, ids []string, agrees func(int, *policy.Organization) bool) ([]lookup.Answer, error) {
 	if b.admin.lookups == nil || len(ids) == 0 {
 		return make([]lookup.Answer, len(ids)), nil
 	}
 	ctx, cancel := stepContext(ctx)
 	defer cancel()
-	answers, err := b.admin.lookups.Organizations(ctx, b.names.policy, ids)
+	answers, err := b.admin.lookups.Organizations(ctx, b.names.policy, ids, agrees)
 	if err != nil {
 		return answers, rpcerror.Unavailable(err.Error() + ": try again in a few seconds")
 	}

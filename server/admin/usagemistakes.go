@@ -43,7 +43,7 @@ func (b *usageBatch) organizationsAsKeys(ctx context.Context, items []*usageItem
 	for i, item := range items {
 		ids[i] = item.GetKey()
 	}
-	cached, incomplete := b.cachedOrganizations(ctx, ids)
+	cached, incomplete := b.cachedOrganizations(ctx, ids, func(int, *policy.Organization) bool { return true })
 	counted := b.haveCounts(ctx, items, func(item *usageItem) limiter.Key { return b.names.hasher.Organization(item.GetKey()) })
 	mistakes := make([]error, len(items))
 	for i, id := range ids {

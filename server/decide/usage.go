@@ -123,7 +123,9 @@ func (c *Call) preferKnownPlans(ctx context.Context, entries []lookup.Organizati
 		}
 	}
 	// If another node's cache can't be read, the result's Source tells the caller whose plan was used.
-	answers, _ := c.service.Lookups.Organizations(ctx, c.rules.policy, ids)
+	answers, _ := c.service.Lookups.Organizations(ctx, c.rules.policy, ids, func(j int, cached *policy.Organization) bool {
+		return results[places[j]].describes(cached)
+	})
 	for j, i := range places {
 		u := &results[i]
 		switch listed, isListed := c.rules.policy.Organization(u.ID); {
@@ -148,6 +150,12 @@ func (c *Call) listedPlan(listed *policy.Organization, described *lookup.Organiz
 		o.Tier, err = policy.ApplyQuota(o.Tier, described.Quota)
 	}
 	return o, err
+}
+
+// describes reports whether the caller has sent the plan and the status of o.
+func (u *OrganizationUsage) describes(o *policy.Organization) bool {
+	return u.Source == sluicev1.PlanSource_PLAN_SOURCE_REQUEST && u.Status == o.Status &&
+		o.Tier != nil && u.Tier.Ref() == o.Tier.Ref() && u.Tier.Quota() == o.Tier.Quota()
 }
 
 func (u *OrganizationUsage) usePlan(o *policy.Organization, source sluicev1.PlanSource) {

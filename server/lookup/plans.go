@@ -25,10 +25,12 @@ var errIncomplete = errors.New("a node that may have the organization in its loo
 // order of ids. Each Answer is like that of GetOrganization, but is zero if no cache knows the
 // organization. For one that p lists, it has the policy's tier with the application's quota and status.
 //
-// Outdated answers are looked up again, in one batch. If the application doesn't respond in time, they
-// are used as they are. The error says that another cache hasn't responded. The answers are still valid
-// then, but an organization without one may be cached there.
-func (c *Cache) Organizations(ctx context.Context, p *policy.Policy, ids []string) ([]Answer, error) {
+// Outdated answers are looked up again, in one batch, unless agrees says that the caller has the same plan
+// for ids[i]. If the application doesn't respond in time, they are used as they are.
+//
+// The error says that another cache hasn't responded. The answers are still valid then, but an
+// organization without one may be cached there.
+func (c *Cache) Organizations(ctx context.Context, p *policy.Policy, ids []string, agrees func(i int, cached *policy.Organization) bool) ([]Answer, error) {
 	answers, w := make([]Answer, len(ids)), c.worker.Load()
 	if w == nil || p.KeyLookup() == nil {
 		return answers, nil
@@ -45,7 +47,13 @@ func (c *Cache) Organizations(ctx context.Context, p *policy.Policy, ids []strin
 			err = errIncomplete
 		}
 	}
-	w.refreshOrganizations(ctx, p, hashes)
+	var doubted []Hash
+	for i := range hashes {
+		if last := w.peekOrganization(p, &hashes[i]).last; !last.Answered || !agrees(i, &last.Organization) {
+			doubted = append(doubted, hashes[i])
+		}
+	}
+	w.refreshOrganizations(ctx, p, doubted)
 	for i := range hashes {
 		answers[i] = w.peekOrganization(p, &hashes[i]).last
 	}
