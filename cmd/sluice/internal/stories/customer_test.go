@@ -41,6 +41,9 @@ func (w *world) sources(s shape, plan *limiter.Tier) []source {
 	if w.story.fallback != "" {
 		all = []source{lookedUp}
 	}
+	if w.story.needsDatabase {
+		all = slices.DeleteFunc(all, func(s source) bool { return s == listed })
+	}
 	if s != alone {
 		all = append(all, listedOrganization)
 	}
@@ -78,6 +81,7 @@ type account struct {
 	keySuspended          bool   // only the first key
 	keyDeleted            bool   // only the first key
 	organizationSuspended bool
+	quota                 map[string]int // next to the plan, in the application's database
 }
 
 type whichKey int
@@ -220,12 +224,14 @@ func (c *customer) entry(key string, p *policy.Policy) string {
 		return all
 	}
 	entry := fields(c.ownTier(), c.keyStatus(key))
-	if c.shape != alone {
+	if c.shape == alone {
+		entry["quota"] = c.quota
+	} else {
 		organization := fields(c.plan, statusName(c.organizationSuspended))
 		if c.source == listedOrganization {
 			organization = fields("tight", "active") // the policy overrides both
 		}
-		organization["id"], entry["organization"] = c.organization, organization
+		organization["id"], organization["quota"], entry["organization"] = c.organization, c.quota, organization
 	}
 	text, _ := json.Marshal(entry)
 	return string(text)

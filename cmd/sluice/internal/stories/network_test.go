@@ -60,8 +60,10 @@ func (w *world) serve(h http.Handler) string {
 
 func (w *world) dialOption() grpc.DialOption { return grpc.WithContextDialer(w.network.Network.Dial) }
 
-func (w *world) dialGRPC(node *server.Node) *grpc.ClientConn {
-	conn, err := grpc.NewClient("passthrough:///"+node.Addr(), w.dialOption(), grpc.WithTransportCredentials(insecure.NewCredentials()))
+func (w *world) dialGRPC(node *server.Node) *grpc.ClientConn { return w.dial(node.Addr()) }
+
+func (w *world) dial(address string) *grpc.ClientConn {
+	conn, err := grpc.NewClient("passthrough:///"+address, w.dialOption(), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	w.must(err)
 	w.t.Cleanup(func() { _ = conn.Close() })
 	return conn

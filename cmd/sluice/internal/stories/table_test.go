@@ -46,8 +46,9 @@ type story struct {
 	needs    feature // of the way in; see gaps
 	steps    []step
 
-	needsFeed    bool // it runs only with the feed of changes
-	beforeSignUp bool // at first the application has none of the customer's keys
+	needsDatabase bool // it can't happen to keys that the policy lists
+	needsFeed     bool // it runs only with the feed of changes
+	beforeSignUp  bool // at first the application has none of the customer's keys
 }
 
 const tiers = `
@@ -292,6 +293,71 @@ var stories = []story{
 		wait(151 * time.Second),
 		send{kind: completion, want: passes{limit: 4, left: 3, reset: nextMonthEnd, tokensLeft: 900}},
 		counts{plan: used{requests: 1, tokens: 42}, key: used{requests: 3, tokens: 1042}},
+	}},
+
+	{name: "watch the dashboard", plan: "monthly", shapes: []shape{member, organizationOnly}, needs: leases, steps: []step{
+		send{kind: job, run: "a", want: passes{limit: 4, left: 3, reset: monthEnd, tokensLeft: 900}},
+		send{by: sibling, want: passes{limit: 4, left: 2, reset: monthEnd}},
+		wait(time.Second), // nodes look up a gateway's keys in the background
+		dashboard{used: used{requests: 2, tokens: 100, slots: 1}, limits: used{requests: 4, tokens: 1000, slots: 2}, reset: monthEnd},
+		finish{run: "a", cost: 1, tokens: 30},
+		dashboard{used: used{requests: 2, tokens: 30}, limits: used{requests: 4, tokens: 1000, slots: 2}, reset: monthEnd},
+		counts{plan: used{requests: 2, tokens: 30}, key: used{requests: 1, tokens: 30}},
+		wait(151 * time.Second),
+		dashboard{limits: used{requests: 4, tokens: 1000, slots: 2}, reset: nextMonthEnd},
+	}},
+	{name: "move in mid-month", plan: "monthly", steps: []step{
+		setUsage{requests: 2, tokens: 950},
+		setUsage{requests: 2, tokens: 950},
+		counts{plan: used{requests: 2, tokens: 950}},
+		send{want: passes{limit: 4, left: 1, reset: monthEnd}},
+		send{by: sibling, want: passes{limit: 4, left: 0, reset: monthEnd}},
+		send{want: denied{by: thePlan, why: requestQuota, limit: 4, reset: monthEnd, retryAfter: 151, noRetry: true}},
+		setUsage{requests: 1},
+		wait(time.Second), // other nodes and the gateway repeat a denial for so long
+		send{want: passes{limit: 4, left: 2, reset: monthEnd}},
+		counts{plan: used{requests: 2}, key: used{requests: 2}},
+		wait(150 * time.Second),
+		send{want: passes{limit: 4, left: 3, reset: nextMonthEnd}},
+	}},
+	{name: "have a count corrected during jobs", plan: "monthly", needs: leases, steps: []step{
+		send{kind: job, run: "less", want: passes{limit: 4, left: 3, reset: monthEnd, tokensLeft: 900}},
+		send{kind: job, run: "more", want: passes{limit: 4, left: 2, reset: monthEnd, tokensLeft: 800}},
+		setUsage{requests: 1, tokens: 500},
+		counts{plan: used{requests: 1, tokens: 500, slots: 2}, key: used{requests: 2, tokens: 200, slots: 2}},
+		finish{run: "less", cost: 0, tokens: 10},
+		finish{run: "more", cost: 2, tokens: 130},
+		counts{plan: used{requests: 2, tokens: 530}, key: used{requests: 2, tokens: 140}},
+	}},
+	{name: "lose a node right after an import", plan: "monthly", minNodes: 3, steps: []step{
+		setUsage{requests: 3, tokens: 950},
+		loseNode{},
+		wait(10 * time.Second),
+		send{want: passes{limit: 4, left: 0, reset: monthEnd}},
+		counts{plan: used{requests: 4, tokens: 950}, key: used{requests: 1}},
+	}},
+	{name: "get extra requests", plan: "monthly", needsDatabase: true, steps: []step{
+		setUsage{requests: 3},
+		send{want: passes{limit: 4, left: 0, reset: monthEnd}},
+		send{want: denied{by: thePlan, why: requestQuota, limit: 4, reset: monthEnd, retryAfter: 151, noRetry: true}},
+		change(func(a *account) { a.quota = map[string]int{"requests": 6} }),
+		send{want: passes{limit: 6, left: 1, reset: monthEnd}},
+		send{by: sibling, want: passes{limit: 6, left: 0, reset: monthEnd}},
+		send{want: denied{by: thePlan, why: requestQuota, limit: 6, reset: monthEnd, retryAfter: 148, noRetry: true}},
+		dashboard{used: used{requests: 6}, limits: used{requests: 6, tokens: 1000, slots: 2}, reset: monthEnd},
+		change(func(a *account) { a.quota = nil }),
+		send{want: denied{by: thePlan, why: requestQuota, limit: 4, reset: monthEnd, retryAfter: 145, noRetry: true}},
+		counts{plan: used{requests: 6}, key: used{requests: 2}},
+	}},
+	{name: "get extra tokens during a job", plan: "monthly", needsDatabase: true, needs: leases, steps: []step{
+		setUsage{tokens: 900},
+		send{kind: job, run: "a", want: passes{limit: 4, left: 3, reset: monthEnd}},
+		change(func(a *account) { a.quota = map[string]int{meter: 5000} }),
+		send{kind: completion, by: sibling, want: passes{limit: 4, left: 2, reset: monthEnd, tokensLeft: 3900}},
+		renew{run: "a"},
+		finish{run: "a", cost: 1, tokens: 2000},
+		dashboard{used: used{requests: 2, tokens: 2942}, limits: used{requests: 4, tokens: 5000, slots: 2}, reset: monthEnd},
+		counts{plan: used{requests: 2, tokens: 2942}, key: used{requests: 1, tokens: 2000}},
 	}},
 
 	{name: "use up the default tier in an outage", plan: "pro", fallback: "monthly", shapes: []shape{alone, organizationOnly}, steps: []step{

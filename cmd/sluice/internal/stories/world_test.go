@@ -193,7 +193,7 @@ func (w *world) startCluster(size int) {
 	var seeds []string
 	for i := range size {
 		node, err := server.Start(server.Config{
-			GRPC: anyPort, HTTP: anyPort, HTTPTokenFile: w.write("tokens", token), EnvoyAuthz: true, EnvoyRateLimit: true,
+			GRPC: anyPort, HTTP: anyPort, Admin: anyPort, HTTPTokenFile: w.write("tokens", token), EnvoyAuthz: true, EnvoyRateLimit: true,
 			Policy: w.policy, Secret: []byte(secret), MaxKeys: 10_000, Log: w.logger(),
 			Cluster: &cluster.Config{Name: nodeName(i), Peer: anyPort, Gossip: anyPort, Join: seeds, Network: &w.network},
 		})
