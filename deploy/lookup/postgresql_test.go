@@ -3,6 +3,7 @@
 package lookup_test
 
 import (
+	"encoding/json"
 	"flag"
 	"fmt"
 	"strconv"
@@ -27,6 +28,7 @@ func TestPostgreSQL(t *testing.T) {
 		"truncate":                          testTruncate,
 		"dump from another server":          testDumpFromAnotherServer,
 		"schema runs again":                 testSchemaRunsAgain,
+		"batches for /v1/usage":             testUsageBatches,
 	} {
 		t.Run(name, func(t *testing.T) {
 			db := c.create(t, schema)
@@ -45,6 +47,26 @@ func TestPostgreSQL(t *testing.T) {
 		}
 	})
 	t.Run("index use", func(t *testing.T) { testIndexUse(t, c.create(t, schema)) })
+}
+
+// The support guide has a query that returns one request for /v1/usage on each line.
+func testUsageBatches(t *testing.T, db *session) {
+	db.exec("INSERT INTO organizations (id, name, tier) SELECT n, E'two\\nlines', 'pro' FROM generate_series(1, 2500) AS n")
+	_, query, _ := strings.Cut(read(t, "../../docs/support.md"), `psql -At -c "`)
+	query, _, _ = strings.Cut(query, `"`)
+	seen := map[string]bool{}
+	for line := range strings.Lines(db.query(query)) {
+		var request struct{ Organizations []struct{ ID, Tier string } }
+		if err := json.Unmarshal([]byte(line), &request); err != nil || len(request.Organizations) > 1000 {
+			t.Fatalf("a line has %d organizations: %v", len(request.Organizations), err)
+		}
+		for _, o := range request.Organizations {
+			seen[o.ID] = true
+		}
+	}
+	if want := db.query("SELECT count(*) FROM organizations"); strconv.Itoa(len(seen)) != want {
+		t.Errorf("the requests have %d of %s organizations", len(seen), want)
+	}
 }
 
 // Neither a slow writer nor an unrelated transaction delays the others.

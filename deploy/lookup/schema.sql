@@ -1,3 +1,4 @@
+-- Customers and a feed of their changes, for SQLite and app.py. For PostgreSQL, use postgresql/schema.sql.
 -- Running this file again is safe, and upgrades a database that an earlier version of it has made.
 CREATE TABLE IF NOT EXISTS organizations (
   id         TEXT PRIMARY KEY,

@@ -30,17 +30,21 @@ ALTER TABLE organizations
   ADD COLUMN IF NOT EXISTS temporary_quota_ends_at timestamptz
     CONSTRAINT temporary_quota_needs_an_end CHECK (temporary_quota IS NULL OR temporary_quota_ends_at IS NOT NULL);
 
+-- What Sluice is told about each organization, both with its keys and in calls to /v1/usage.
+CREATE OR REPLACE VIEW organization_entries AS
+SELECT id, json_strip_nulls(json_build_object(
+  'id', id, 'tier', tier, 'name', name, 'status', status,
+  'renews_on', to_char(created_at AT TIME ZONE 'UTC', 'DD'),
+  'quota', nullif(coalesce(quota, '{}') || coalesce(CASE WHEN temporary_quota_ends_at > now() THEN temporary_quota END, '{}'), '{}'))) AS entry
+FROM organizations;
+
 -- What Sluice is told about each key, both in lookups and in the feed.
 CREATE OR REPLACE VIEW key_entries AS
 SELECT k.sha256, json_strip_nulls(json_build_object(
   'tier', k.tier, 'name', k.name, 'status', k.status,
   'renews_on', to_char(k.created_at AT TIME ZONE 'UTC', 'DD'),
-  'organization', CASE WHEN o.id IS NOT NULL THEN json_build_object(
-    'id', o.id, 'tier', o.tier, 'name', o.name, 'status', o.status,
-    'renews_on', to_char(o.created_at AT TIME ZONE 'UTC', 'DD'),
-    'quota', nullif(coalesce(o.quota, '{}')
-      || coalesce(CASE WHEN o.temporary_quota_ends_at > now() THEN o.temporary_quota END, '{}'), '{}')) END)) AS entry
-FROM api_keys k LEFT JOIN organizations o ON o.id = k.organization_id
+  'organization', o.entry)) AS entry
+FROM api_keys k LEFT JOIN organization_entries o ON o.id = k.organization_id
 WHERE k.organization_id IS NULL OR o.id IS NOT NULL;  -- a deleted organization's keys count as deleted
 
 -- The rest is for the feed of changes.
