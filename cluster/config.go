@@ -49,12 +49,13 @@ type Config struct {
 	// MaxLeaseMemory limits the bytes that leases and finished runs take. 0: no limit.
 	MaxLeaseMemory int64
 
-	Log      *slog.Logger                       // nil: slog.Default()
-	Problems func() []string                    // returns what is wrong with this node, for operators, a sentence each; nil: nothing
-	Notes    func() []string                    // returns what operators should know about it though it may be meant; nil: nothing
-	Limited  func(most int) peer.LimitedKeys    // returns the keys that this node denied most, at most most; nil: not known
-	Requests func(most int) peer.LimitedKeys    // the same for all requests
-	Find     func(q peer.Query) []peer.FoundKey // returns the keys that match q, of those whose SHA-256 this node knows; nil: none
+	Log       *slog.Logger                       // nil: slog.Default()
+	Problems  func() []string                    // returns what is wrong with this node, for operators, a sentence each; nil: nothing
+	Notes     func() []string                    // returns what operators should know about it though it may be meant; nil: nothing
+	Limited   func(most int) peer.LimitedKeys    // returns the keys that this node denied most, at most most; nil: not known
+	Requests  func(most int) peer.LimitedKeys    // the same for all requests
+	WouldDeny func(most int) peer.LimitedKeys    // the same for the would-be denials of shadow tiers
+	Find      func(q peer.Query) []peer.FoundKey // returns the keys that match q, of those whose SHA-256 this node knows; nil: none
 
 	// Diagnose returns problems and notes with their codes, in addition to those of Problems and Notes. nil: there are none.
 	Diagnose func() (problems, notes []diagnosis.Message)

@@ -38,12 +38,15 @@ func (n *Node) Limited(ctx context.Context, by peer.Measure, most int) (answers 
 	return askMembers(n, func(name string) (peer.LimitedKeys, error) { return n.transport.Limited(ctx, name, by, most) })
 }
 
-// Limited returns up to most keys for which this node counted the most requests, if by is peer.Requests, or else the most
-// denials. The result is empty if Config has no function for that measure.
+// Limited returns up to most keys of which this node counted most by this measure.
+// The result is empty if Config has no function for that measure.
 func (h *handler) Limited(by peer.Measure, most int) peer.LimitedKeys {
 	top := h.Config.Limited
-	if by == peer.Requests {
+	switch by {
+	case peer.Requests:
 		top = h.Requests
+	case peer.WouldDeny:
+		top = h.WouldDeny
 	}
 	if top == nil {
 		return peer.LimitedKeys{}

@@ -24,7 +24,7 @@ func (t *pendingTry) undo(i int) {
 	if !c.NoSlot {
 		g.InUse--
 	}
-	if g.Reason != limiter.ReasonNone { // a shadow tier counts no units beyond its limits
+	if t.isUncounted(i) {
 		return
 	}
 	uncount(&g.Decision, a.Windows, c.Cost, c.Of)
@@ -68,8 +68,9 @@ func (t *pendingTry) overruledByRoom() (calls []int) {
 		}
 		first++
 	}
-	for i := first; i < len(t.answers); i++ {
-		if t.foundNoRoom(i) {
+	for i, c := range t.calls {
+		needsNoRoom := t.wouldDeny && c.Kind == peer.Check && c.Of.Shadow()
+		if (i >= first || needsNoRoom) && t.foundNoRoom(i) {
 			calls = append(calls, i)
 		}
 	}

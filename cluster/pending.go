@@ -26,6 +26,8 @@ type pendingTry struct {
 	answers []peer.Answer
 	outcome togetherOutcome
 	until   limiter.Instant // the deadline of what was asked
+
+	wouldDeny bool // a shadow tier would have denied one of the calls: see shadow.go
 }
 
 // A togetherOutcome says what became of all calls of a pendingTry.
@@ -52,6 +54,9 @@ func (n *Node) begin(ctx context.Context, calls []*peer.Call) *pendingTry {
 		apart := func(j int) bool { return !n.haveOneHolder(calls[j], calls[stage[0]]) }
 		t.ask(ctx, stage, i == len(stages)-1 && !slices.ContainsFunc(stage, apart))
 	}
+	if t.wouldDeny && t.isKept() {
+		t.uncountShadows(ctx)
+	}
 	return t
 }
 
@@ -63,11 +68,15 @@ func (t *pendingTry) ask(ctx context.Context, stage []int, last bool) {
 	for j, i := range stage {
 		c := peer.PendingCall(t.calls[i])
 		c.Deadline, c.Group, c.Last, c.Peek = t.until, group, last, c.Peek || peek
+		if t.wouldDeny && c.Of.Shadow() {
+			askUncounted(c)
+		}
 		asked[j], t.asked[i] = c, c
 	}
 	for j, a := range t.node.askOnce(ctx, asked) {
 		i := stage[j]
 		t.answers[i] = a
+		t.wouldDeny = t.wouldDeny || wouldDeny(&a.Grant)
 		outcome := t.outcomeOf(i)
 		if t.outcome = max(t.outcome, outcome); outcome == denied && !isProvisional(a) {
 			t.node.lastDenied.note(asked[j].Key, t.node.Clock())
@@ -131,10 +140,15 @@ func (n *Node) keep(l limiter.KeptLease) {
 // more. It does not block, and ignores failures; the result is closed when the holders have answered, or after maxReturn. Call it
 // before finish, which clears the grants of checks.
 func (t *pendingTry) giveBack() (returned <-chan struct{}) {
+	return t.cancel(func(i int) bool { return t.hasTaken(i) || t.answers[i].Unknown })
+}
+
+// cancel is giveBack for the calls whose indexes are selected.
+func (t *pendingTry) cancel(selected func(i int) bool) (returned <-chan struct{}) {
 	var calls []*peer.Call
 	until := t.node.Clock().Add(maxReturn)
 	for i, c := range t.asked {
-		if t.hasTaken(i) || t.answers[i].Unknown {
+		if selected(i) {
 			cancel := peer.CancelCall(c)
 			cancel.Deadline = until
 			calls = append(calls, cancel)

@@ -42,10 +42,15 @@ func (t *Table) AcquireAll(all []Acquisition, now Instant) (grants []KeyGrant, g
 // be there twice. If one is denied, has an error or is a Peek, granted is false and nothing is taken.
 func (t *Table) acquireAllLocked(runs []acquiredKey, now Instant) (granted bool) {
 	granted = true
+	wouldDeny := false
 	for i := range runs {
 		r := &runs[i]
 		r.decide(t, now)
 		granted = granted && (r.free || r.answer.Granted) && !r.Peek
+		wouldDeny = wouldDeny || r.answer.Reason != ReasonNone
+	}
+	for i := 0; granted && wouldDeny && i < len(runs); i++ {
+		runs[i].Uncounted = true
 	}
 	granted = granted && t.makeRoom(runs)
 	for i := range runs {
@@ -82,8 +87,8 @@ func (r *acquiredKey) decide(t *Table, now Instant) {
 	r.answer.Grant, r.free, r.answer.Err = r.partition.decideLocked(&r.Acquisition, &r.ev, r.mayRetake)
 }
 
-// takesUnits reports whether the costs are counted if the lease is granted: of a shadow tier not if a limit is against it.
-func (r *acquiredKey) takesUnits() bool { return r.free && r.answer.Reason == ReasonNone }
+// takesUnits reports whether the costs are counted if the lease is granted: of a shadow tier not if a limit is against the call.
+func (r *acquiredKey) takesUnits() bool { return r.free && r.counts(r.answer.Reason) }
 
 // makeRoom makes the records that are missing to grant the leases. If the table has no room for one, or for the lease, makeRoom denies that
 // acquisition, removes the records that it has made, and returns false. Call it after decide has allowed all runs, with the
@@ -116,12 +121,14 @@ func (t *Table) makeRoom(runs []acquiredKey) bool {
 // returns false if the table has no room for one: the caller then removes those already made, with removeNew and removeNewMeters.
 // Call it after decide has set r.free, with the partition locked. Pointers to records are void afterwards.
 func (r *acquiredKey) insertAll(t *Table, kept []Identity) bool {
+	// Uncounted makes no difference, so that a full table decides alike wherever the other keys are held.
+	fits := r.answer.Reason == ReasonNone
 	for i := range r.meters {
-		if m := &r.meters[i]; r.takesUnits() && m.Cost > 0 && !m.insertWithPeriods(t, kept) {
+		if m := &r.meters[i]; fits && m.Cost > 0 && !m.insertWithPeriods(t, kept) {
 			return false
 		}
 	}
-	if r.takesUnits() && r.Cost != nil && *r.Cost > 0 {
+	if fits && r.Cost != nil && *r.Cost > 0 {
 		return r.insertWithPeriods(t, kept)
 	}
 	return r.insert(t, kept)

@@ -59,6 +59,11 @@ func (m *leaseModel) acquire(key int, a *Acquisition, now Instant) (g Grant, aga
 			again = l
 		}
 	}
+	for _, l := range live {
+		if l.uncounted && !l.ref.NoSlot && a.Tier.Shadow() {
+			slots--
+		}
+	}
 	if again == nil && !a.NoSlot && slots >= g.Limit {
 		g.Reason = ReasonConcurrencyLimited
 	}
@@ -85,10 +90,11 @@ func (m *leaseModel) acquire(key int, a *Acquisition, now Instant) (g Grant, aga
 func (m *leaseModel) acquireAll(keys []int, all []Acquisition, now Instant) (grants []KeyGrant, granted bool) {
 	grants, granted = make([]KeyGrant, len(all)), true
 	again := make([]*oracleLease, len(all))
-	records := m.records(now)
+	records, wouldDeny := m.records(now), false
 	for i := range all {
 		grants[i].Grant, again[i], grants[i].Err = m.acquire(keys[i], &all[i], now)
 		granted = granted && grants[i].Granted && !all[i].Peek
+		wouldDeny = wouldDeny || grants[i].Reason != ReasonNone
 	}
 	for i := range all {
 		a := &all[i]
@@ -108,7 +114,7 @@ func (m *leaseModel) acquireAll(keys []int, all []Acquisition, now Instant) (gra
 		}
 		if granted && again[i] == nil && !a.takesNothing() {
 			l := &oracleLease{ref: LeaseRef{Key: a.Key, Run: a.Run, Nonce: a.Nonce, NoSlot: a.NoSlot}, tier: a.Tier.Name(), acquired: now, expiry: now.Add(a.TTL)}
-			if a.Cost != nil && *a.Cost > 0 && g.Reason == ReasonNone {
+			if l.uncounted = wouldDeny && a.Tier.Shadow(); a.Cost != nil && *a.Cost > 0 && !l.uncounted {
 				l.units, l.quantum, l.kept = int(*a.Cost), quantumOf(a.Tier), o.retention
 				returnable := l.units
 				live, _ := m.live(keys[i], now)

@@ -29,8 +29,12 @@ type Lease struct {
 
 	// read says that the lease came with a whole state, and was not renewed since: see Scope.OnlyNew.
 	// It is set right after the lease is stored, and storing a copy clears it.
-	read    bool
-	details *leaseDetails // nil for most leases
+	read bool
+	// uncounted says that a shadow tier would have denied the run. wouldDeny is why, unless the tier was
+	// another key's. Neither is stored or copied: see shadow.go.
+	uncounted bool
+	wouldDeny Reason
+	details   *leaseDetails // nil for most leases
 }
 
 // Taken says what a run took of its tier's windows when it was acquired, so that Table.Settle can correct that.
@@ -60,6 +64,7 @@ func (l *Lease) isOfMeter() bool { return l.NoSlot && l.Tier == "" }
 // listed returns the lease as operators see it.
 func (l Lease) listed() Lease {
 	l.Tier, l.read, l.details = l.tierName(), false, nil
+	l.uncounted, l.wouldDeny = false, ReasonNone
 	return l
 }
 

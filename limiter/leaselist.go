@@ -8,11 +8,12 @@ import (
 // leases are the leases of one key that either all have a slot, or all have none. A run has at most
 // one. Some may have expired. The methods that only read accept a nil receiver, which has no leases.
 type leases struct {
-	byExpiry expiryList
-	byRun    map[RunHash]*lease // the same leases; nil while there are few
-	peak     int32              // the most entries that byRun has had, as a map never shrinks
-	byAge    *unitTree          // the sum of Lease.meterUnits, by the time of the acquisition
-	units    uint64             // the sum of Lease.returnable
+	byExpiry  expiryList
+	byRun     map[RunHash]*lease // the same leases; nil while there are few
+	peak      int32              // the most entries that byRun has had, as a map never shrinks
+	uncounted int32              // how many have Lease.uncounted
+	byAge     *unitTree          // the sum of Lease.meterUnits, by the time of the acquisition
+	units     uint64             // the sum of Lease.returnable
 }
 
 // fewLeases is how many leases are searched without a map, which would take more memory than they do.
@@ -89,6 +90,9 @@ func (s *leases) add(granted Lease) *lease {
 	l := newLease(granted)
 	s.byAge = s.byAge.add(granted.Acquired, int64(granted.meterUnits()))
 	s.units += uint64(granted.returnable())
+	if granted.uncounted {
+		s.uncounted++
+	}
 	s.byExpiry.add(l, granted.Expiry)
 	switch {
 	case s.byRun != nil:
@@ -107,6 +111,9 @@ func (s *leases) add(granted Lease) *lease {
 func (s *leases) remove(l *lease) {
 	s.byAge = s.byAge.add(l.granted.Acquired, -int64(l.granted.meterUnits()))
 	s.units -= uint64(l.granted.returnable())
+	if l.granted.uncounted {
+		s.uncounted--
+	}
 	s.byExpiry.remove(l)
 	if delete(s.byRun, l.granted.Run); s.len() <= fewLeases/2 {
 		s.byRun, s.peak = nil, 0
@@ -114,7 +121,7 @@ func (s *leases) remove(l *lease) {
 }
 
 // replaceGranted replaces l, which must be here, by a lease of the same run, perhaps with other names, and returns that. The
-// expiry stays, whatever granted.Expiry says, and Acquired and Taken must be the same. l is not here afterwards. The caller records the change
+// expiry stays, whatever granted.Expiry says, and Acquired, Taken and uncounted must be the same. l is not here afterwards. The caller records the change
 // for the copies.
 func (s *leases) replaceGranted(l *lease, granted Lease) *lease {
 	next := newLease(granted)

@@ -212,6 +212,7 @@ func TestTheRetryOfAGivenBackRun(t *testing.T) {
 		r.must(err)
 		r.table.CheckMeters(KeyCheck{Key: meteredKey, Tier: r.tier}, tokens(5), r.now)
 		r.acquire(tokens(limit))
+		r.editLease(func(l *Lease) { l.uncounted = false }) // as after a handoff
 		return r
 	}
 	t.Run("counts its meters", func(t *testing.T) {

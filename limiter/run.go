@@ -43,6 +43,9 @@ type Acquisition struct {
 	// AnyTier lets the run join a lease of another tier. Set it if the caller didn't choose the tier,
 	// so that a change of plan doesn't make its retries fail.
 	AnyTier bool
+	// Uncounted says that the shadow tier of another key would have denied the call. If Tier is a shadow
+	// too, the run is decided and granted as usual, but counts nothing.
+	Uncounted bool
 	// Meters are reserved in the same step, and get their answers; nil: there are none. With meters there is a lease and a Decision whatever
 	// Cost is, and a Cost of nil is the same as 0.
 	Meters *Meters
@@ -78,7 +81,7 @@ type Grant struct {
 
 // Acquire takes a slot for a run and, if a.Cost is not nil, units of the tier's windows: both or neither. If the run is denied,
 // Granted is false and Reason says why; this is no error. Acquire locks the key's partition. With a shadow tier a run is granted
-// although a limit is against it, but then it takes only the slot. Acquire itself passes the Decision of a granted run to Shade.
+// although a limit is against it, but then it counts nothing: see shadow.go. Acquire itself passes the Decision of a granted run to Shade.
 //
 // A run that has a live lease gets the same lease again and takes nothing more. The lease does not live longer then,
 // whatever a.TTL is. SameAttempt tells, from a.Nonce and Grant.Nonce, whether that was a retry.
@@ -159,13 +162,14 @@ func (t *Table) grant(p *partition, a *Acquisition, ev *evaluation, meters []met
 	if g.Exactness = ev.exactness; a.Cost != nil { // which insertKey may have changed
 		g.Decision.Exactness = ev.exactness
 	}
+	counts := a.counts(g.Reason)
 	l := Lease{
 		Run: a.run(), RunID: a.RunID, TaskID: a.TaskID, Tier: a.Tier.leaseTier(),
-		RequestID: a.RequestID, details: ev.leaseDetails(meters, g.Reason == ReasonNone),
+		RequestID: a.RequestID, details: ev.leaseDetails(meters, counts), uncounted: !counts, wouldDeny: g.Reason,
 		Nonce: p.epoch.stamp(a.Nonce), Acquired: ev.now, Expiry: ev.now.Add(a.TTL), NoSlot: a.NoSlot, Pending: a.Pending,
 	}
 	units := Cost(0)
-	if a.Cost != nil && g.Reason == ReasonNone {
+	if a.Cost != nil && counts {
 		units = *a.Cost
 	}
 	set := p.sets.getOrCreate(ev.h.record)
@@ -197,7 +201,7 @@ func (a *Acquisition) findRoom(set *leaseSet, now Instant, g *Grant) (held uint3
 			held = set.reservations.countLive(now)
 		}
 	}
-	if held < limit {
+	if held < limit || a.Tier.Shadow() && !a.NoSlot && held-set.uncountedSlots(now) < limit {
 		return held
 	}
 	g.Reason = ReasonConcurrencyLimited
@@ -223,6 +227,9 @@ func (a *Acquisition) again(ev *evaluation, held Lease, g *Grant) error {
 		return ErrConflict
 	}
 	g.Granted, g.Nonce, g.ExpiresIn = true, held.Nonce, held.Expiry.Sub(ev.now)
+	if a.Tier.Shadow() && SameAttempt(held.Nonce, a.Nonce) { // the caller may have lost the first answer
+		g.Reason = held.wouldDeny
+	}
 	g.Decision = ev.decideAcquisition(a.Cost, false)
 	if a.Cost != nil {
 		g.Decision.Allowed, g.Decision.Reason, g.Decision.RetryAfter = true, ReasonNone, 0

@@ -40,6 +40,8 @@ func (t *Table) Settle(ref LeaseRef, cost *Cost, now Instant) (released, settled
 // what it took: cost for the tier's windows, and the Cost of each meter in used, whether it was
 // reserved or not. If cost is nil, or used lacks a meter, what was taken stays counted.
 //
+// Nothing is counted for a run that a shadow tier would have denied, and settled is true all the same.
+//
 // released is false if the lease had already ended or is unknown. settled says that cost and all of
 // used count, by this call or by an earlier release; see Settle. A meter that the acquisition named
 // is settled whatever the policy says now. A meter fails to settle if
@@ -73,10 +75,14 @@ func (t *Table) SettleMeters(ref LeaseRef, cost *Cost, used Meters, now Instant)
 	case cost == nil && len(used) > 0: // so that the tombstone tells a repeated release that they count
 		cost = new(Cost(ended.Taken.Units))
 	}
+	counted := used
+	if ended.uncounted && cost != nil {
+		cost, counted = new(Cost), used.withoutCosts()
+	}
 	if more := p.settle(ref.Key.ID, ended, cost, now); more > 0 {
 		t.settleInPeriods(p, ref.Key.ID, &ended, t.tierOf(&ended), more, now)
 	}
-	outcome := t.settleMeters(p, ref.Key, &ended, used, now)
+	outcome := t.settleMeters(p, ref.Key, &ended, counted, now)
 	if cost == nil {
 		return true, false, nil
 	}

@@ -17,8 +17,9 @@ type oracleLease struct {
 	kept     time.Duration // for how long the history was kept at the acquisition
 	reset    bool          // its units were forgotten
 
-	tier     string // of leases of several keys, as the next
-	released bool
+	tier      string // of leases of several keys, as the next two
+	released  bool
+	uncounted bool
 }
 
 // mayReturn reports whether the history still has the units of the lease.

@@ -1,5 +1,13 @@
 package limiter
 
+// A shadow tier must count what it would count if it were enforced. Otherwise one request over the
+// limit would make later ones look as if they were over it too. So if a shadow tier would have denied
+// a call, no shadow tier in that call counts anything of it. Enforced tiers do, as the request is served.
+//
+// Such a run still gets a lease, so that it is renewed, joined and released like any other. The lease
+// is marked as uncounted: it fills none of the shadow tier's slots, and its settlement is ignored.
+// The mark is only in the holder's memory. If the partition moves, the run counts from then on.
+
 // Shadow reports whether the tier only observes. Its limits are decided and counted as usual, but Shade turns
 // each denial into an approval.
 func (t *Tier) Shadow() bool { return t.spec.Shadow }
@@ -31,4 +39,35 @@ func (t *Tier) Shade(d *Decision) (denied Reason) {
 // the number of these.
 func (t *Tier) grantsDespite(r Reason, inUse uint32) bool {
 	return r == ReasonNone || t.spec.Shadow && inUse < MaxConcurrent
+}
+
+// counts reports whether a granted run takes its units and its slot. wouldDeny is the Reason of its Grant.
+func (a *Acquisition) counts(wouldDeny Reason) bool {
+	return wouldDeny == ReasonNone && !(a.Uncounted && a.Tier.Shadow())
+}
+
+// uncountedSlots returns how many of the leases in inUse are uncounted. s may be nil.
+func (s *leaseSet) uncountedSlots(now Instant) uint32 {
+	if s == nil || s.live == nil || s.live.uncounted == 0 {
+		return 0
+	}
+	n := s.live.uncounted
+	for l := range s.live.liveAt(beforeAll) {
+		if s.live.expiry(l) > now {
+			break
+		}
+		if l.granted.uncounted { // expired, but not yet forgotten
+			n--
+		}
+	}
+	return uint32(n)
+}
+
+// withoutCosts returns new meters with the same names, and costs of 0.
+func (ms Meters) withoutCosts() Meters {
+	free := make(Meters, len(ms))
+	for i := range ms {
+		free[i].Name = ms[i].Name
+	}
+	return free
 }

@@ -88,3 +88,59 @@ func TestAShadowGrantsRunsBeyondItsLimit(t *testing.T) {
 		t.Errorf("a run when the tier is no shadow any more: %+v", g)
 	}
 }
+
+// Runs start, end and settle their real cost at random. A shadow tier must mark exactly those that the
+// enforced tier denies, although the marked runs go on.
+func TestAShadowMarksTheRunsThatItsTwinDenies(t *testing.T) {
+	type side struct {
+		table *limiter.Table
+		tier  *limiter.Tier
+		held  map[uint64]limiter.LeaseRef
+	}
+	var sides [2]side
+	for i := range sides {
+		tier, err := limiter.NewTier(limiter.TierSpec{
+			Name: "t", Windows: []limiter.Window{{Limit: 40, Per: time.Minute}}, Concurrent: 3, Shadow: i == 1,
+			Meters: []limiter.MeterSpec{{Name: "tokens", Windows: []limiter.Window{{Limit: 400, Per: time.Minute}}}},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		table, err := limiter.NewTable(limiter.Config{Partitions: 1, MaxKeys: 10, LargestLimit: 400})
+		if err != nil {
+			t.Fatal(err)
+		}
+		sides[i] = side{table, tier, map[uint64]limiter.LeaseRef{}}
+	}
+	r, now, reasons := rand.New(rand.NewPCG(1, 2)), limiter.Instant(time.Hour), map[limiter.Reason]int{}
+	for run := uint64(10); run < 3000; run++ {
+		now = now.Add(time.Duration(r.IntN(1500)) * time.Millisecond)
+		cost, tokens, ending := limiter.Cost(r.IntN(3)), limiter.Cost(r.IntN(30)), run-r.Uint64N(6)
+		var got [2]limiter.Reason
+		for i, s := range sides {
+			a := limiter.Acquisition{
+				Tier: s.tier, Run: limiter.RunHashOf(1, run), TTL: 8 * time.Second, Nonce: run << 40, Cost: new(limiter.Cost(1)),
+				Meters: &limiter.Meters{{Name: "tokens", Cost: 10}},
+			}
+			g, err := s.table.Acquire(&a, now)
+			if got[i] = g.Reason; g.Granted {
+				s.held[run] = limiter.LeaseRef{Run: a.Run, Nonce: g.Nonce}
+			}
+			if retry, _ := s.table.Acquire(&a, now); err != nil || retry.Reason != g.Reason {
+				t.Fatalf("run %d: %v, %v, and for its retry %v", run, g.Reason, err, retry.Reason)
+			}
+			if ref, ok := s.held[ending]; ok {
+				released, settled, err := s.table.SettleMeters(ref, &cost, limiter.Meters{{Name: "tokens", Cost: tokens}}, now)
+				if released && !settled || err != nil {
+					t.Fatalf("run %d was not settled: %v", ending, err)
+				}
+			}
+		}
+		if reasons[got[0]]++; got[0] != got[1] {
+			t.Fatalf("run %d: enforced %v, shadow %v", run, got[0], got[1])
+		}
+	}
+	if min(reasons[limiter.ReasonNone], reasons[limiter.ReasonRateLimited], reasons[limiter.ReasonConcurrencyLimited]) < 50 {
+		t.Errorf("the test compares little: %v", reasons)
+	}
+}

@@ -25,8 +25,8 @@ type KeyDecision struct {
 
 // CheckAll decides requests for several keys together: all of them are counted, or none if a key denies its request. No key may
 // be there twice. The decisions are in the order of the checks, and all have the earliest Permit. allowed says whether the call
-// passes. If it does not, a key's decision may still be Allowed, although nothing was counted. Never counted are a Peek, and a
-// key of a shadow tier that is over its limit. CheckAll locks the partitions of all keys.
+// passes. If it does not, a key's decision may still be Allowed, although nothing was counted. Never counted are a Peek, and
+// the keys of shadow tiers if one of them is over its limit. CheckAll locks the partitions of all keys.
 //
 // With a shadow tier a key denies nothing here, but its Decision still says what the limits do: the caller passes it to
 // Shade. A key for which the table has no room is treated as Config.WhenFull says. A key that was displaced to make room
@@ -82,13 +82,14 @@ func (t *Table) CheckMeters(check KeyCheck, meters Meters, now Instant) (d KeyDe
 }
 
 // checkAllLocked decides the checks together, and counts them if allowed is true: no key denies, or only one of a shadow tier,
-// which is then not counted. Of each key the caller sets only KeyCheck, and named to its meters or nil, and no key may be there
+// and then no shadow tier counts. Of each key the caller sets only KeyCheck, and named to its meters or nil, and no key may be there
 // twice. Each result is in the key's answer field, where the caller sets the Permit. It makes missing records itself. The
 // partitions must be locked, and mayDecide must be true of each.
 func (t *Table) checkAllLocked(keys []checkedKey, now Instant) (allowed bool) {
 	var room [2]meterTally
 	meters := room[:0] // of all keys
 	allowed = true
+	allFit := true
 	for i := range keys {
 		k := &keys[i]
 		k.firstMeter = len(meters)
@@ -98,7 +99,12 @@ func (t *Table) checkAllLocked(keys []checkedKey, now Instant) (allowed bool) {
 		k.ev.unasked = k.Cost == 0 && len(k.named) > 0
 		k.ev.measure()
 		k.ev.decide(k.Cost, &k.answer.Decision)
-		allowed = allowed && (k.allows() || k.Tier.Shadow())
+		if !k.allows() {
+			allowed, allFit = allowed && k.Tier.Shadow(), false
+		}
+	}
+	for i := 0; allowed && !allFit && i < len(keys); i++ {
+		keys[i].Peek = keys[i].Peek || keys[i].Tier.Shadow()
 	}
 	allowed = allowed && t.insertAll(keys, meters)
 	for i := range keys {

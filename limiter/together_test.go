@@ -2,6 +2,7 @@ package limiter
 
 import (
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -50,9 +51,10 @@ func (m *togetherModel) checkAll(steps []step, now Instant) (decisions []Decisio
 		decisions[i] = m.keys[s.key].decide(s.tier, s.cost, now)
 		allowed = allowed && (decisions[i].Allowed || s.tier.Shadow())
 	}
+	wouldDeny := slices.ContainsFunc(decisions, func(d Decision) bool { return !d.Allowed })
 	full := make([]bool, len(steps))
 	for i, s := range steps {
-		if !allowed || s.cost == 0 || !decisions[i].Allowed || m.keys[s.key].counts(now) {
+		if !allowed || wouldDeny && s.tier.Shadow() || s.cost == 0 || !decisions[i].Allowed || m.keys[s.key].counts(now) {
 			continue
 		}
 		if known++; known <= m.maxKeys {
@@ -65,7 +67,7 @@ func (m *togetherModel) checkAll(steps []step, now Instant) (decisions []Decisio
 	}
 	for i, s := range steps {
 		d := &decisions[i]
-		if allowed && d.Allowed && s.cost > 0 && !full[i] {
+		if allowed && d.Allowed && s.cost > 0 && !full[i] && !(wouldDeny && s.tier.Shadow()) {
 			m.keys[s.key].admit(s.tier, s.cost, now)
 		}
 		m.keys[s.key].report(s.tier, now, d)

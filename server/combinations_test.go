@@ -103,6 +103,7 @@ type heldLease struct {
 	id, counted string
 	units       uint32
 	slot        bool
+	uncounted   bool
 }
 
 func pick[T any](r *rand.Rand, of ...T) T { return of[r.IntN(len(of))] }
@@ -235,6 +236,7 @@ func (c *combinations) check() {
 // checkAll asks for several keys, of which all are counted or none.
 func (c *combinations) checkAll() {
 	all, passes := c.someRequests(), true
+	wouldDeny := slices.ContainsFunc(all, func(r keyRequest) bool { return !c.fits(r) })
 	want, checks := make([]answer, len(all)), make([]*sluicev1.CheckRequest, len(all))
 	for i, r := range all {
 		want[i] = c.decide(r)
@@ -243,7 +245,7 @@ func (c *combinations) checkAll() {
 		checks[i] = r.message()
 	}
 	for i, r := range all {
-		if passes {
+		if passes && !(wouldDeny && c.termsOf(r).shadow) {
 			c.take(r)
 		} else if c.fits(r) && want[i].status == 200 { // the answer says what is left, as nothing was taken
 			want[i].limit, want[i].remaining = c.termsOf(r).left(c.used[counted(r)])
@@ -262,7 +264,7 @@ func (c *combinations) checkAll() {
 
 // acquire asks for runs and reservations of several keys: all are granted, or none.
 func (c *combinations) acquire() {
-	all, granted := c.someRequests(), true
+	all, granted, wouldDeny := c.someRequests(), true, false
 	want, runs := make([]int, len(all)), make([]*sluicev1.AcquireRequest, len(all))
 	for i, r := range all {
 		runs[i] = &sluicev1.AcquireRequest{Key: r.key + c.round, Tier: r.tier, RunId: fmt.Sprint("run-", len(c.steps)), TtlMs: 600_000}
@@ -271,6 +273,7 @@ func (c *combinations) acquire() {
 		}
 		want[i] = c.decideRun(r, runs[i])
 		granted = granted && want[i] == 200
+		wouldDeny = wouldDeny || !c.hasSlot(r, runs[i]) || runs[i].RequestCost != nil && !c.fits(r)
 	}
 	a, err := c.acquireAll(runs, c.random.IntN(2) == 0)
 	if err != nil {
@@ -283,7 +286,7 @@ func (c *combinations) acquire() {
 			c.t.Errorf("granted: %t, and one result is %v", granted, result)
 		}
 		if granted {
-			c.hold(all[i], runs[i], result.GetLeaseId())
+			c.hold(all[i], runs[i], result.GetLeaseId(), !(wouldDeny && c.termsOf(all[i]).shadow))
 		}
 	}
 	c.compare(fmt.Sprintf("AcquireAll of %v", runs), fmt.Sprint(granted, want), fmt.Sprint(a.GetGranted(), got))
@@ -291,7 +294,13 @@ func (c *combinations) acquire() {
 
 // hasSlot reports whether a run may start, as far as the number of runs goes.
 func (c *combinations) hasSlot(r keyRequest, run *sluicev1.AcquireRequest) bool {
-	return run.WithoutSlot || c.runs[counted(r)] < c.termsOf(r).runs
+	runs := c.runs[counted(r)]
+	for _, l := range c.leases {
+		if l.counted == counted(r) && l.slot && l.uncounted && c.termsOf(r).shadow {
+			runs--
+		}
+	}
+	return run.WithoutSlot || runs < c.termsOf(r).runs
 }
 
 // decideRun returns the status for a run or reservation, and counts nothing.
@@ -312,10 +321,10 @@ func (c *combinations) decideRun(r keyRequest, run *sluicev1.AcquireRequest) (st
 	return 200
 }
 
-// hold counts a run or reservation that was granted. It has no units if only a shadow tier granted it.
-func (c *combinations) hold(r keyRequest, run *sluicev1.AcquireRequest, id string) {
-	l := heldLease{id: id, counted: counted(r), slot: !run.WithoutSlot}
-	if run.RequestCost != nil && c.fits(r) && c.hasSlot(r, run) {
+// hold notes a run or reservation that was granted. counts is false in a shadow tier if one would have denied the call.
+func (c *combinations) hold(r keyRequest, run *sluicev1.AcquireRequest, id string, counts bool) {
+	l := heldLease{id: id, counted: counted(r), slot: !run.WithoutSlot, uncounted: !counts}
+	if run.RequestCost != nil && counts {
 		l.units = r.cost
 		c.take(r)
 	}
@@ -339,7 +348,9 @@ func (c *combinations) release() {
 	r := &sluicev1.ReleaseRequest{LeaseId: l.id}
 	if c.random.IntN(3) > 0 {
 		r.Cost = proto.Uint32(pick[uint32](c.random, 0, 1, 2, 5))
-		c.used[l.counted] += *r.Cost - l.units
+		if !l.uncounted {
+			c.used[l.counted] += *r.Cost - l.units
+		}
 	}
 	a, err := c.rpc.Release(c.t.Context(), r)
 	if err != nil {

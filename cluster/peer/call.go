@@ -57,12 +57,13 @@ type Call struct {
 	RequestID string
 	Nonce     uint64
 	// TTL is how long the lease lives without a renewal: Acquire, Renew. For OpRefund it is how far back units are given back.
-	TTL     time.Duration
-	NoSlot  bool   // Acquire: it is a reservation, see limiter.Acquisition. Renew and Release have it in Ref
-	Pending bool   // Acquire: see limiter.Acquisition
-	Last    bool   // Acquire: see limiter.Acquisition
-	AnyTier bool   // Acquire: see limiter.Acquisition
-	Group   uint64 // Acquire: a node decides calls of one number together as far as it can; 0: the call is alone
+	TTL       time.Duration
+	NoSlot    bool   // Acquire: it is a reservation, see limiter.Acquisition. Renew and Release have it in Ref
+	Pending   bool   // Acquire: see limiter.Acquisition
+	Last      bool   // Acquire: see limiter.Acquisition
+	AnyTier   bool   // Acquire: see limiter.Acquisition
+	Uncounted bool   // Acquire: see limiter.Acquisition
+	Group     uint64 // Acquire: a node decides calls of one number together as far as it can; 0: the call is alone
 
 	Ref limiter.LeaseRef // Renew, Release
 

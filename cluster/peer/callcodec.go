@@ -49,6 +49,7 @@ func appendCall(b []byte, id uint64, c *Call, remaining time.Duration) []byte {
 		m.Nonce, m.RunId, m.TaskId, m.RequestId = nonce, c.RunID, c.TaskID, c.RequestID
 		m.TtlNs, m.LeaseTier, m.NoSlot = nonNegativeNanos(c.TTL), c.Ref.Tier, c.NoSlot || c.Ref.NoSlot
 		m.Pending, m.Group, m.Peek, m.Last, m.AnyTier = c.Pending, c.Group, c.Peek, c.Last, c.AnyTier
+		m.Uncounted = c.Uncounted
 	}
 	request := peerv1.ForwardRequest{Calls: []*peerv1.Call{&m}}
 	return appendMessage(b, request.SizeVT(), request.MarshalToSizedBufferVT)
@@ -147,7 +148,7 @@ func (c *receivedCall) set(m *peerv1.Call, likelyTier string) error {
 	c.ExpectsReport, c.ClaimsReport = m.ExpectsReport, m.ClaimsReport
 	c.RunID, c.TaskID, c.RequestID = strings.Clone(m.RunId), strings.Clone(m.TaskId), strings.Clone(m.RequestId)
 	c.TTL, c.Pending, c.Group, c.Peek = time.Duration(m.TtlNs), m.Pending, m.Group, m.Peek
-	c.Last, c.AnyTier = m.Last, m.AnyTier
+	c.Last, c.AnyTier, c.Uncounted = m.Last, m.AnyTier, m.Uncounted
 	if m.Quota != "" {
 		c.Quota = quotaOf(strings.Clone(m.Quota))
 	}

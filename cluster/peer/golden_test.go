@@ -310,6 +310,13 @@ func operatorMessages(t *testing.T) map[string]proto.Message {
 	forwarded := new(peerv1.ForwardRequest)
 	err = proto.Unmarshal(appendCall(nil, 1, &Call{Kind: Check, Key: goldenKey, Tier: "pro", Quota: goldenQuota()}, time.Second), forwarded)
 	answer("request_quota", forwarded, err)
+	forwarded = new(peerv1.ForwardRequest)
+	err = proto.Unmarshal(appendCall(nil, 1, &Call{Kind: Acquire, Key: goldenKey, Tier: "trial", RunID: "r", Uncounted: true}, time.Second), forwarded)
+	answer("request_uncounted", forwarded, err)
+	wouldDeny := &peerv1.LimitedRequest{Most: 7, WouldDeny: true}
+	all["would_deny_request"] = wouldDeny
+	counted, err = s.Limited(ctx, wouldDeny)
+	answer("would_deny_response", counted, err)
 	s = &service{transport: &Transport{Config: Config{Handler: troubled{}}}}
 	status, err = s.Status(ctx, new(peerv1.StatusRequest))
 	answer("status_troubled", status, err)

@@ -289,6 +289,9 @@ func (s *service) Reset(ctx context.Context, req *peerv1.ResetRequest) (*peerv1.
 	return &peerv1.ResetResponse{Found: found}, nil
 }
 
+// ErrNoWouldDeny is the error of [Transport.Limited] for a node that doesn't know the measure WouldDeny.
+var ErrNoWouldDeny = errors.New("it runs 0.2.0, which doesn't count them: upgrade the node")
+
 // Limited asks the node of that name for up to maxKeys keys: those of which it has counted most lately. maxKeys must not be
 // negative. Limited blocks until the answer has come or ctx ends. name may be this node's. It returns an error if there is no
 // connection to the node.
@@ -300,9 +303,13 @@ func (t *Transport) Limited(ctx context.Context, name string, by Measure, maxKey
 	case c == nil:
 		return t.Handler.Limited(by, maxKeys), nil
 	}
-	m, err := c.Limited(ctx, &peerv1.LimitedRequest{Most: uint32(maxKeys), Requests: by == Requests}, grpc.MaxCallRecvMsgSize(maxOperatorReply))
-	if err != nil {
+	req := &peerv1.LimitedRequest{Most: uint32(maxKeys), Requests: by == Requests, WouldDeny: by == WouldDeny}
+	m, err := c.Limited(ctx, req, grpc.MaxCallRecvMsgSize(maxOperatorReply))
+	switch {
+	case err != nil:
 		return LimitedKeys{}, errorFromStatus(name, err)
+	case by == WouldDeny && !m.GetWouldDeny(): // the node has listed its real denials
+		return LimitedKeys{}, ErrNoWouldDeny
 	}
 	all := LimitedKeys{Over: clampDuration(m.GetOverNs()), Unseen: m.GetUnseen(), Sampled: m.GetSampled()}
 	for _, k := range m.GetKeys() {
@@ -321,11 +328,15 @@ func (t *Transport) Limited(ctx context.Context, name string, by Measure, maxKey
 // through Transport.Limited.
 func (s *service) Limited(_ context.Context, req *peerv1.LimitedRequest) (*peerv1.LimitedResponse, error) {
 	by := Denials
-	if req.GetRequests() {
+	switch {
+	case req.GetRequests():
 		by = Requests
+	case req.GetWouldDeny():
+		by = WouldDeny
 	}
 	all := s.transport.Handler.Limited(by, int(min(req.GetMost(), math.MaxInt32)))
 	m := &peerv1.LimitedResponse{OverNs: nonNegativeNanos(all.Over), Unseen: all.Unseen, Requests: req.GetRequests(), Sampled: all.Sampled}
+	m.WouldDeny = by == WouldDeny
 	for _, k := range all.Keys {
 		hi, lo := k.ID.Words()
 		m.Keys = append(m.Keys, &peerv1.LimitedKey{

@@ -104,8 +104,9 @@ type Measure uint8
 
 // The measures.
 const (
-	Denials  Measure = iota // because of the key's limits
-	Requests                // allowed or denied
+	Denials   Measure = iota // because of the key's limits
+	Requests                 // allowed or denied
+	WouldDeny                // requests that only a shadow tier let pass
 )
 
 // LimitedKeys are the keys of which one node has counted most lately, by one Measure.

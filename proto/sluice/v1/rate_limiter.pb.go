@@ -497,8 +497,15 @@ type Decision struct {
 	// If the request must wait for the end of a calendar window's period: the kind of that
 	// window, which may be a meter's. Otherwise, and from nodes of 0.2.0, CALENDAR_UNSPECIFIED.
 	DeniedCalendar Calendar `protobuf:"varint,15,opt,name=denied_calendar,json=deniedCalendar,proto3,enum=sluice.v1.Calendar" json:"denied_calendar,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Present if the request passes only because the key's tier is a dry run (shadow: true).
+	// Absent if another key of the call really denies it, if the check only reads usage (cost 0
+	// with explain), and from nodes of 0.2.0.
+	WouldDeny *WouldDeny `protobuf:"bytes,16,opt,name=would_deny,json=wouldDeny,proto3,oneof" json:"would_deny,omitempty"`
+	// True if the key's tier is a dry run. Such a tier counts nothing of a call in which any
+	// decision has would_deny. Otherwise absent, and always from nodes of 0.2.0.
+	Shadow        *bool `protobuf:"varint,17,opt,name=shadow,proto3,oneof" json:"shadow,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Decision) Reset() {
@@ -636,6 +643,85 @@ func (x *Decision) GetDeniedCalendar() Calendar {
 	return Calendar_CALENDAR_UNSPECIFIED
 }
 
+func (x *Decision) GetWouldDeny() *WouldDeny {
+	if x != nil {
+		return x.WouldDeny
+	}
+	return nil
+}
+
+func (x *Decision) GetShadow() bool {
+	if x != nil && x.Shadow != nil {
+		return *x.Shadow
+	}
+	return false
+}
+
+// WouldDeny describes the denial that a request would have got if its shadow tier were enforced.
+type WouldDeny struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Why it would have been denied. Never REASON_UNSPECIFIED.
+	Reason Reason `protobuf:"varint,1,opt,name=reason,proto3,enum=sluice.v1.Reason" json:"reason,omitempty"`
+	// Whose limit it was. Never SUBJECT_UNSPECIFIED.
+	Subject Subject `protobuf:"varint,2,opt,name=subject,proto3,enum=sluice.v1.Subject" json:"subject,omitempty"`
+	// The meters that would have denied the request, by name, as an enforced tier reports them.
+	// Empty if only the tier's windows or slots would have.
+	Meters        map[string]*MeterState `protobuf:"bytes,3,rep,name=meters,proto3" json:"meters,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WouldDeny) Reset() {
+	*x = WouldDeny{}
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WouldDeny) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WouldDeny) ProtoMessage() {}
+
+func (x *WouldDeny) ProtoReflect() protoreflect.Message {
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WouldDeny.ProtoReflect.Descriptor instead.
+func (*WouldDeny) Descriptor() ([]byte, []int) {
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *WouldDeny) GetReason() Reason {
+	if x != nil {
+		return x.Reason
+	}
+	return Reason_REASON_UNSPECIFIED
+}
+
+func (x *WouldDeny) GetSubject() Subject {
+	if x != nil {
+		return x.Subject
+	}
+	return Subject_SUBJECT_UNSPECIFIED
+}
+
+func (x *WouldDeny) GetMeters() map[string]*MeterState {
+	if x != nil {
+		return x.Meters
+	}
+	return nil
+}
+
 // MeterState is one meter of a key, after a request that named it.
 type MeterState struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -668,7 +754,7 @@ type MeterState struct {
 
 func (x *MeterState) Reset() {
 	*x = MeterState{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[3]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -680,7 +766,7 @@ func (x *MeterState) String() string {
 func (*MeterState) ProtoMessage() {}
 
 func (x *MeterState) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[3]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -693,7 +779,7 @@ func (x *MeterState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MeterState.ProtoReflect.Descriptor instead.
 func (*MeterState) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{3}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *MeterState) GetLimit() uint32 {
@@ -800,7 +886,7 @@ type WindowState struct {
 
 func (x *WindowState) Reset() {
 	*x = WindowState{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[4]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -812,7 +898,7 @@ func (x *WindowState) String() string {
 func (*WindowState) ProtoMessage() {}
 
 func (x *WindowState) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[4]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -825,7 +911,7 @@ func (x *WindowState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WindowState.ProtoReflect.Descriptor instead.
 func (*WindowState) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{4}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *WindowState) GetLimit() uint32 {
@@ -902,7 +988,7 @@ type CheckBatchRequest struct {
 
 func (x *CheckBatchRequest) Reset() {
 	*x = CheckBatchRequest{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[5]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -914,7 +1000,7 @@ func (x *CheckBatchRequest) String() string {
 func (*CheckBatchRequest) ProtoMessage() {}
 
 func (x *CheckBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[5]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -927,7 +1013,7 @@ func (x *CheckBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckBatchRequest.ProtoReflect.Descriptor instead.
 func (*CheckBatchRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{5}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *CheckBatchRequest) GetChecks() []*CheckRequest {
@@ -948,7 +1034,7 @@ type CheckBatchResponse struct {
 
 func (x *CheckBatchResponse) Reset() {
 	*x = CheckBatchResponse{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[6]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -960,7 +1046,7 @@ func (x *CheckBatchResponse) String() string {
 func (*CheckBatchResponse) ProtoMessage() {}
 
 func (x *CheckBatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[6]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -973,7 +1059,7 @@ func (x *CheckBatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckBatchResponse.ProtoReflect.Descriptor instead.
 func (*CheckBatchResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{6}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *CheckBatchResponse) GetResults() []*CheckResult {
@@ -999,7 +1085,7 @@ type CheckResult struct {
 
 func (x *CheckResult) Reset() {
 	*x = CheckResult{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[7]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1011,7 +1097,7 @@ func (x *CheckResult) String() string {
 func (*CheckResult) ProtoMessage() {}
 
 func (x *CheckResult) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[7]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1024,7 +1110,7 @@ func (x *CheckResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckResult.ProtoReflect.Descriptor instead.
 func (*CheckResult) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{7}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CheckResult) GetResult() isCheckResult_Result {
@@ -1094,7 +1180,7 @@ type CheckStreamRequest struct {
 
 func (x *CheckStreamRequest) Reset() {
 	*x = CheckStreamRequest{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[8]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1106,7 +1192,7 @@ func (x *CheckStreamRequest) String() string {
 func (*CheckStreamRequest) ProtoMessage() {}
 
 func (x *CheckStreamRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[8]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1119,7 +1205,7 @@ func (x *CheckStreamRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStreamRequest.ProtoReflect.Descriptor instead.
 func (*CheckStreamRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{8}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *CheckStreamRequest) GetSequence() uint64 {
@@ -1163,7 +1249,7 @@ type CheckStreamResponse struct {
 
 func (x *CheckStreamResponse) Reset() {
 	*x = CheckStreamResponse{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[9]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1175,7 +1261,7 @@ func (x *CheckStreamResponse) String() string {
 func (*CheckStreamResponse) ProtoMessage() {}
 
 func (x *CheckStreamResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[9]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1188,7 +1274,7 @@ func (x *CheckStreamResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStreamResponse.ProtoReflect.Descriptor instead.
 func (*CheckStreamResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{9}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CheckStreamResponse) GetSequence() uint64 {
@@ -1246,7 +1332,7 @@ type AcquireRequest struct {
 
 func (x *AcquireRequest) Reset() {
 	*x = AcquireRequest{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[10]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1258,7 +1344,7 @@ func (x *AcquireRequest) String() string {
 func (*AcquireRequest) ProtoMessage() {}
 
 func (x *AcquireRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[10]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1271,7 +1357,7 @@ func (x *AcquireRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireRequest.ProtoReflect.Descriptor instead.
 func (*AcquireRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{10}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *AcquireRequest) GetKey() string {
@@ -1385,13 +1471,16 @@ type AcquireResponse struct {
 	// both this lease and that of the first run. Give it to a worker that finishes the run. Empty
 	// if the two differ in run_id, request_cost or without_slot, and from nodes of 0.2.0.
 	PairedLeaseId string `protobuf:"bytes,12,opt,name=paired_lease_id,json=pairedLeaseId,proto3" json:"paired_lease_id,omitempty"`
+	// Present if the run is granted only because the key's tier is a dry run, as in Decision.
+	// The tier then counts neither the run's slot nor its cost, even after Release.
+	WouldDeny     *WouldDeny `protobuf:"bytes,13,opt,name=would_deny,json=wouldDeny,proto3,oneof" json:"would_deny,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AcquireResponse) Reset() {
 	*x = AcquireResponse{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[11]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1403,7 +1492,7 @@ func (x *AcquireResponse) String() string {
 func (*AcquireResponse) ProtoMessage() {}
 
 func (x *AcquireResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[11]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1416,7 +1505,7 @@ func (x *AcquireResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireResponse.ProtoReflect.Descriptor instead.
 func (*AcquireResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{11}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *AcquireResponse) GetGranted() bool {
@@ -1503,6 +1592,13 @@ func (x *AcquireResponse) GetPairedLeaseId() string {
 	return ""
 }
 
+func (x *AcquireResponse) GetWouldDeny() *WouldDeny {
+	if x != nil {
+		return x.WouldDeny
+	}
+	return nil
+}
+
 // RenewRequest extends leases.
 type RenewRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1514,7 +1610,7 @@ type RenewRequest struct {
 
 func (x *RenewRequest) Reset() {
 	*x = RenewRequest{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[12]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1526,7 +1622,7 @@ func (x *RenewRequest) String() string {
 func (*RenewRequest) ProtoMessage() {}
 
 func (x *RenewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[12]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1539,7 +1635,7 @@ func (x *RenewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRequest.ProtoReflect.Descriptor instead.
 func (*RenewRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{12}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RenewRequest) GetLeases() []*LeaseRenewal {
@@ -1568,7 +1664,7 @@ type LeaseRenewal struct {
 
 func (x *LeaseRenewal) Reset() {
 	*x = LeaseRenewal{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[13]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1580,7 +1676,7 @@ func (x *LeaseRenewal) String() string {
 func (*LeaseRenewal) ProtoMessage() {}
 
 func (x *LeaseRenewal) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[13]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1593,7 +1689,7 @@ func (x *LeaseRenewal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseRenewal.ProtoReflect.Descriptor instead.
 func (*LeaseRenewal) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{13}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *LeaseRenewal) GetLeaseId() string {
@@ -1628,7 +1724,7 @@ type RenewResponse struct {
 
 func (x *RenewResponse) Reset() {
 	*x = RenewResponse{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[14]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1640,7 +1736,7 @@ func (x *RenewResponse) String() string {
 func (*RenewResponse) ProtoMessage() {}
 
 func (x *RenewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[14]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1653,7 +1749,7 @@ func (x *RenewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewResponse.ProtoReflect.Descriptor instead.
 func (*RenewResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{14}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RenewResponse) GetResults() []*LeaseRenewalResult {
@@ -1679,7 +1775,7 @@ type LeaseRenewalResult struct {
 
 func (x *LeaseRenewalResult) Reset() {
 	*x = LeaseRenewalResult{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[15]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1691,7 +1787,7 @@ func (x *LeaseRenewalResult) String() string {
 func (*LeaseRenewalResult) ProtoMessage() {}
 
 func (x *LeaseRenewalResult) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[15]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1704,7 +1800,7 @@ func (x *LeaseRenewalResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseRenewalResult.ProtoReflect.Descriptor instead.
 func (*LeaseRenewalResult) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{15}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *LeaseRenewalResult) GetResult() isLeaseRenewalResult_Result {
@@ -1770,7 +1866,7 @@ type ReleaseRequest struct {
 
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[16]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1782,7 +1878,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[16]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1795,7 +1891,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{16}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReleaseRequest) GetLeaseId() string {
@@ -1835,7 +1931,7 @@ type ReleaseResponse struct {
 
 func (x *ReleaseResponse) Reset() {
 	*x = ReleaseResponse{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[17]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1847,7 +1943,7 @@ func (x *ReleaseResponse) String() string {
 func (*ReleaseResponse) ProtoMessage() {}
 
 func (x *ReleaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[17]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1860,7 +1956,7 @@ func (x *ReleaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{17}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ReleaseResponse) GetReleased() bool {
@@ -1899,7 +1995,7 @@ type CheckAllRequest struct {
 
 func (x *CheckAllRequest) Reset() {
 	*x = CheckAllRequest{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[18]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1911,7 +2007,7 @@ func (x *CheckAllRequest) String() string {
 func (*CheckAllRequest) ProtoMessage() {}
 
 func (x *CheckAllRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[18]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1924,7 +2020,7 @@ func (x *CheckAllRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckAllRequest.ProtoReflect.Descriptor instead.
 func (*CheckAllRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{18}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CheckAllRequest) GetChecks() []*CheckRequest {
@@ -1952,7 +2048,7 @@ type CheckAllResponse struct {
 
 func (x *CheckAllResponse) Reset() {
 	*x = CheckAllResponse{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[19]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1964,7 +2060,7 @@ func (x *CheckAllResponse) String() string {
 func (*CheckAllResponse) ProtoMessage() {}
 
 func (x *CheckAllResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[19]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1977,7 +2073,7 @@ func (x *CheckAllResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckAllResponse.ProtoReflect.Descriptor instead.
 func (*CheckAllResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{19}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *CheckAllResponse) GetAllowed() bool {
@@ -2017,7 +2113,7 @@ type AcquireAllRequest struct {
 
 func (x *AcquireAllRequest) Reset() {
 	*x = AcquireAllRequest{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[20]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2029,7 +2125,7 @@ func (x *AcquireAllRequest) String() string {
 func (*AcquireAllRequest) ProtoMessage() {}
 
 func (x *AcquireAllRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[20]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2042,7 +2138,7 @@ func (x *AcquireAllRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireAllRequest.ProtoReflect.Descriptor instead.
 func (*AcquireAllRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{20}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *AcquireAllRequest) GetRuns() []*AcquireRequest {
@@ -2070,7 +2166,7 @@ type AcquireAllResponse struct {
 
 func (x *AcquireAllResponse) Reset() {
 	*x = AcquireAllResponse{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[21]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2082,7 +2178,7 @@ func (x *AcquireAllResponse) String() string {
 func (*AcquireAllResponse) ProtoMessage() {}
 
 func (x *AcquireAllResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[21]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2095,7 +2191,7 @@ func (x *AcquireAllResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireAllResponse.ProtoReflect.Descriptor instead.
 func (*AcquireAllResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{21}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *AcquireAllResponse) GetGranted() bool {
@@ -2143,7 +2239,7 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01B\a\n" +
 	"\x05_cost\"@\n" +
 	"\rCheckResponse\x12/\n" +
-	"\bdecision\x18\x01 \x01(\v2\x13.sluice.v1.DecisionR\bdecision\"\xf3\x05\n" +
+	"\bdecision\x18\x01 \x01(\v2\x13.sluice.v1.DecisionR\bdecision\"\xe4\x06\n" +
 	"\bDecision\x12\x18\n" +
 	"\aallowed\x18\x01 \x01(\bR\aallowed\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x1c\n" +
@@ -2161,12 +2257,24 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\x0ecalendar_reset\x18\f \x01(\bR\rcalendarReset\x12,\n" +
 	"\asubject\x18\r \x01(\x0e2\x12.sluice.v1.SubjectR\asubject\x122\n" +
 	"\x13full_retry_after_ms\x18\x0e \x01(\rH\x01R\x10fullRetryAfterMs\x88\x01\x01\x12<\n" +
-	"\x0fdenied_calendar\x18\x0f \x01(\x0e2\x13.sluice.v1.CalendarR\x0edeniedCalendar\x1aP\n" +
+	"\x0fdenied_calendar\x18\x0f \x01(\x0e2\x13.sluice.v1.CalendarR\x0edeniedCalendar\x128\n" +
+	"\n" +
+	"would_deny\x18\x10 \x01(\v2\x14.sluice.v1.WouldDenyH\x02R\twouldDeny\x88\x01\x01\x12\x1b\n" +
+	"\x06shadow\x18\x11 \x01(\bH\x03R\x06shadow\x88\x01\x01\x1aP\n" +
 	"\vMetersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12+\n" +
 	"\x05value\x18\x02 \x01(\v2\x15.sluice.v1.MeterStateR\x05value:\x028\x01B\x11\n" +
 	"\x0f_retry_after_msB\x16\n" +
-	"\x14_full_retry_after_ms\"\xaf\x03\n" +
+	"\x14_full_retry_after_msB\r\n" +
+	"\v_would_denyB\t\n" +
+	"\a_shadow\"\xf0\x01\n" +
+	"\tWouldDeny\x12)\n" +
+	"\x06reason\x18\x01 \x01(\x0e2\x11.sluice.v1.ReasonR\x06reason\x12,\n" +
+	"\asubject\x18\x02 \x01(\x0e2\x12.sluice.v1.SubjectR\asubject\x128\n" +
+	"\x06meters\x18\x03 \x03(\v2 .sluice.v1.WouldDeny.MetersEntryR\x06meters\x1aP\n" +
+	"\vMetersEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12+\n" +
+	"\x05value\x18\x02 \x01(\v2\x15.sluice.v1.MeterStateR\x05value:\x028\x01\"\xaf\x03\n" +
 	"\n" +
 	"MeterState\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\rR\x05limit\x12\x1c\n" +
@@ -2233,7 +2341,7 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"QuotaEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01B\x0f\n" +
-	"\r_request_cost\"\xe5\x03\n" +
+	"\r_request_cost\"\xae\x04\n" +
 	"\x0fAcquireResponse\x12\x18\n" +
 	"\agranted\x18\x01 \x01(\bR\agranted\x12\x19\n" +
 	"\blease_id\x18\x02 \x01(\tR\aleaseId\x12\"\n" +
@@ -2247,9 +2355,12 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\x06joined\x18\n" +
 	" \x01(\bR\x06joined\x12,\n" +
 	"\asubject\x18\v \x01(\x0e2\x12.sluice.v1.SubjectR\asubject\x12&\n" +
-	"\x0fpaired_lease_id\x18\f \x01(\tR\rpairedLeaseIdB\x11\n" +
+	"\x0fpaired_lease_id\x18\f \x01(\tR\rpairedLeaseId\x128\n" +
+	"\n" +
+	"would_deny\x18\r \x01(\v2\x14.sluice.v1.WouldDenyH\x02R\twouldDeny\x88\x01\x01B\x11\n" +
 	"\x0f_retry_after_msB\v\n" +
-	"\t_decision\"?\n" +
+	"\t_decisionB\r\n" +
+	"\v_would_deny\"?\n" +
 	"\fRenewRequest\x12/\n" +
 	"\x06leases\x18\x01 \x03(\v2\x17.sluice.v1.LeaseRenewalR\x06leases\"X\n" +
 	"\fLeaseRenewal\x12\x19\n" +
@@ -2336,7 +2447,7 @@ func file_sluice_v1_rate_limiter_proto_rawDescGZIP() []byte {
 }
 
 var file_sluice_v1_rate_limiter_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_sluice_v1_rate_limiter_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_sluice_v1_rate_limiter_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_sluice_v1_rate_limiter_proto_goTypes = []any{
 	(Subject)(0),                // 0: sluice.v1.Subject
 	(Calendar)(0),               // 1: sluice.v1.Calendar
@@ -2345,88 +2456,96 @@ var file_sluice_v1_rate_limiter_proto_goTypes = []any{
 	(*CheckRequest)(nil),        // 4: sluice.v1.CheckRequest
 	(*CheckResponse)(nil),       // 5: sluice.v1.CheckResponse
 	(*Decision)(nil),            // 6: sluice.v1.Decision
-	(*MeterState)(nil),          // 7: sluice.v1.MeterState
-	(*WindowState)(nil),         // 8: sluice.v1.WindowState
-	(*CheckBatchRequest)(nil),   // 9: sluice.v1.CheckBatchRequest
-	(*CheckBatchResponse)(nil),  // 10: sluice.v1.CheckBatchResponse
-	(*CheckResult)(nil),         // 11: sluice.v1.CheckResult
-	(*CheckStreamRequest)(nil),  // 12: sluice.v1.CheckStreamRequest
-	(*CheckStreamResponse)(nil), // 13: sluice.v1.CheckStreamResponse
-	(*AcquireRequest)(nil),      // 14: sluice.v1.AcquireRequest
-	(*AcquireResponse)(nil),     // 15: sluice.v1.AcquireResponse
-	(*RenewRequest)(nil),        // 16: sluice.v1.RenewRequest
-	(*LeaseRenewal)(nil),        // 17: sluice.v1.LeaseRenewal
-	(*RenewResponse)(nil),       // 18: sluice.v1.RenewResponse
-	(*LeaseRenewalResult)(nil),  // 19: sluice.v1.LeaseRenewalResult
-	(*ReleaseRequest)(nil),      // 20: sluice.v1.ReleaseRequest
-	(*ReleaseResponse)(nil),     // 21: sluice.v1.ReleaseResponse
-	(*CheckAllRequest)(nil),     // 22: sluice.v1.CheckAllRequest
-	(*CheckAllResponse)(nil),    // 23: sluice.v1.CheckAllResponse
-	(*AcquireAllRequest)(nil),   // 24: sluice.v1.AcquireAllRequest
-	(*AcquireAllResponse)(nil),  // 25: sluice.v1.AcquireAllResponse
-	nil,                         // 26: sluice.v1.CheckRequest.MetersEntry
-	nil,                         // 27: sluice.v1.CheckRequest.QuotaEntry
-	nil,                         // 28: sluice.v1.Decision.MetersEntry
-	nil,                         // 29: sluice.v1.AcquireRequest.MetersEntry
-	nil,                         // 30: sluice.v1.AcquireRequest.QuotaEntry
-	nil,                         // 31: sluice.v1.ReleaseRequest.MetersEntry
-	(*status.Status)(nil),       // 32: google.rpc.Status
+	(*WouldDeny)(nil),           // 7: sluice.v1.WouldDeny
+	(*MeterState)(nil),          // 8: sluice.v1.MeterState
+	(*WindowState)(nil),         // 9: sluice.v1.WindowState
+	(*CheckBatchRequest)(nil),   // 10: sluice.v1.CheckBatchRequest
+	(*CheckBatchResponse)(nil),  // 11: sluice.v1.CheckBatchResponse
+	(*CheckResult)(nil),         // 12: sluice.v1.CheckResult
+	(*CheckStreamRequest)(nil),  // 13: sluice.v1.CheckStreamRequest
+	(*CheckStreamResponse)(nil), // 14: sluice.v1.CheckStreamResponse
+	(*AcquireRequest)(nil),      // 15: sluice.v1.AcquireRequest
+	(*AcquireResponse)(nil),     // 16: sluice.v1.AcquireResponse
+	(*RenewRequest)(nil),        // 17: sluice.v1.RenewRequest
+	(*LeaseRenewal)(nil),        // 18: sluice.v1.LeaseRenewal
+	(*RenewResponse)(nil),       // 19: sluice.v1.RenewResponse
+	(*LeaseRenewalResult)(nil),  // 20: sluice.v1.LeaseRenewalResult
+	(*ReleaseRequest)(nil),      // 21: sluice.v1.ReleaseRequest
+	(*ReleaseResponse)(nil),     // 22: sluice.v1.ReleaseResponse
+	(*CheckAllRequest)(nil),     // 23: sluice.v1.CheckAllRequest
+	(*CheckAllResponse)(nil),    // 24: sluice.v1.CheckAllResponse
+	(*AcquireAllRequest)(nil),   // 25: sluice.v1.AcquireAllRequest
+	(*AcquireAllResponse)(nil),  // 26: sluice.v1.AcquireAllResponse
+	nil,                         // 27: sluice.v1.CheckRequest.MetersEntry
+	nil,                         // 28: sluice.v1.CheckRequest.QuotaEntry
+	nil,                         // 29: sluice.v1.Decision.MetersEntry
+	nil,                         // 30: sluice.v1.WouldDeny.MetersEntry
+	nil,                         // 31: sluice.v1.AcquireRequest.MetersEntry
+	nil,                         // 32: sluice.v1.AcquireRequest.QuotaEntry
+	nil,                         // 33: sluice.v1.ReleaseRequest.MetersEntry
+	(*status.Status)(nil),       // 34: google.rpc.Status
 }
 var file_sluice_v1_rate_limiter_proto_depIdxs = []int32{
-	26, // 0: sluice.v1.CheckRequest.meters:type_name -> sluice.v1.CheckRequest.MetersEntry
-	27, // 1: sluice.v1.CheckRequest.quota:type_name -> sluice.v1.CheckRequest.QuotaEntry
+	27, // 0: sluice.v1.CheckRequest.meters:type_name -> sluice.v1.CheckRequest.MetersEntry
+	28, // 1: sluice.v1.CheckRequest.quota:type_name -> sluice.v1.CheckRequest.QuotaEntry
 	6,  // 2: sluice.v1.CheckResponse.decision:type_name -> sluice.v1.Decision
 	2,  // 3: sluice.v1.Decision.reason:type_name -> sluice.v1.Reason
 	3,  // 4: sluice.v1.Decision.exactness:type_name -> sluice.v1.Exactness
-	8,  // 5: sluice.v1.Decision.windows:type_name -> sluice.v1.WindowState
-	28, // 6: sluice.v1.Decision.meters:type_name -> sluice.v1.Decision.MetersEntry
+	9,  // 5: sluice.v1.Decision.windows:type_name -> sluice.v1.WindowState
+	29, // 6: sluice.v1.Decision.meters:type_name -> sluice.v1.Decision.MetersEntry
 	0,  // 7: sluice.v1.Decision.subject:type_name -> sluice.v1.Subject
 	1,  // 8: sluice.v1.Decision.denied_calendar:type_name -> sluice.v1.Calendar
-	2,  // 9: sluice.v1.MeterState.reason:type_name -> sluice.v1.Reason
-	8,  // 10: sluice.v1.MeterState.windows:type_name -> sluice.v1.WindowState
-	1,  // 11: sluice.v1.WindowState.calendar:type_name -> sluice.v1.Calendar
-	4,  // 12: sluice.v1.CheckBatchRequest.checks:type_name -> sluice.v1.CheckRequest
-	11, // 13: sluice.v1.CheckBatchResponse.results:type_name -> sluice.v1.CheckResult
-	6,  // 14: sluice.v1.CheckResult.decision:type_name -> sluice.v1.Decision
-	32, // 15: sluice.v1.CheckResult.error:type_name -> google.rpc.Status
-	4,  // 16: sluice.v1.CheckStreamRequest.checks:type_name -> sluice.v1.CheckRequest
-	11, // 17: sluice.v1.CheckStreamResponse.results:type_name -> sluice.v1.CheckResult
-	29, // 18: sluice.v1.AcquireRequest.meters:type_name -> sluice.v1.AcquireRequest.MetersEntry
-	30, // 19: sluice.v1.AcquireRequest.quota:type_name -> sluice.v1.AcquireRequest.QuotaEntry
-	2,  // 20: sluice.v1.AcquireResponse.reason:type_name -> sluice.v1.Reason
-	3,  // 21: sluice.v1.AcquireResponse.exactness:type_name -> sluice.v1.Exactness
-	6,  // 22: sluice.v1.AcquireResponse.decision:type_name -> sluice.v1.Decision
-	0,  // 23: sluice.v1.AcquireResponse.subject:type_name -> sluice.v1.Subject
-	17, // 24: sluice.v1.RenewRequest.leases:type_name -> sluice.v1.LeaseRenewal
-	19, // 25: sluice.v1.RenewResponse.results:type_name -> sluice.v1.LeaseRenewalResult
-	32, // 26: sluice.v1.LeaseRenewalResult.error:type_name -> google.rpc.Status
-	31, // 27: sluice.v1.ReleaseRequest.meters:type_name -> sluice.v1.ReleaseRequest.MetersEntry
-	4,  // 28: sluice.v1.CheckAllRequest.checks:type_name -> sluice.v1.CheckRequest
-	6,  // 29: sluice.v1.CheckAllResponse.decisions:type_name -> sluice.v1.Decision
-	14, // 30: sluice.v1.AcquireAllRequest.runs:type_name -> sluice.v1.AcquireRequest
-	15, // 31: sluice.v1.AcquireAllResponse.results:type_name -> sluice.v1.AcquireResponse
-	7,  // 32: sluice.v1.Decision.MetersEntry.value:type_name -> sluice.v1.MeterState
-	4,  // 33: sluice.v1.RateLimiterService.Check:input_type -> sluice.v1.CheckRequest
-	9,  // 34: sluice.v1.RateLimiterService.CheckBatch:input_type -> sluice.v1.CheckBatchRequest
-	12, // 35: sluice.v1.RateLimiterService.CheckStream:input_type -> sluice.v1.CheckStreamRequest
-	14, // 36: sluice.v1.RateLimiterService.Acquire:input_type -> sluice.v1.AcquireRequest
-	16, // 37: sluice.v1.RateLimiterService.Renew:input_type -> sluice.v1.RenewRequest
-	20, // 38: sluice.v1.RateLimiterService.Release:input_type -> sluice.v1.ReleaseRequest
-	22, // 39: sluice.v1.RateLimiterService.CheckAll:input_type -> sluice.v1.CheckAllRequest
-	24, // 40: sluice.v1.RateLimiterService.AcquireAll:input_type -> sluice.v1.AcquireAllRequest
-	5,  // 41: sluice.v1.RateLimiterService.Check:output_type -> sluice.v1.CheckResponse
-	10, // 42: sluice.v1.RateLimiterService.CheckBatch:output_type -> sluice.v1.CheckBatchResponse
-	13, // 43: sluice.v1.RateLimiterService.CheckStream:output_type -> sluice.v1.CheckStreamResponse
-	15, // 44: sluice.v1.RateLimiterService.Acquire:output_type -> sluice.v1.AcquireResponse
-	18, // 45: sluice.v1.RateLimiterService.Renew:output_type -> sluice.v1.RenewResponse
-	21, // 46: sluice.v1.RateLimiterService.Release:output_type -> sluice.v1.ReleaseResponse
-	23, // 47: sluice.v1.RateLimiterService.CheckAll:output_type -> sluice.v1.CheckAllResponse
-	25, // 48: sluice.v1.RateLimiterService.AcquireAll:output_type -> sluice.v1.AcquireAllResponse
-	41, // [41:49] is the sub-list for method output_type
-	33, // [33:41] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	7,  // 9: sluice.v1.Decision.would_deny:type_name -> sluice.v1.WouldDeny
+	2,  // 10: sluice.v1.WouldDeny.reason:type_name -> sluice.v1.Reason
+	0,  // 11: sluice.v1.WouldDeny.subject:type_name -> sluice.v1.Subject
+	30, // 12: sluice.v1.WouldDeny.meters:type_name -> sluice.v1.WouldDeny.MetersEntry
+	2,  // 13: sluice.v1.MeterState.reason:type_name -> sluice.v1.Reason
+	9,  // 14: sluice.v1.MeterState.windows:type_name -> sluice.v1.WindowState
+	1,  // 15: sluice.v1.WindowState.calendar:type_name -> sluice.v1.Calendar
+	4,  // 16: sluice.v1.CheckBatchRequest.checks:type_name -> sluice.v1.CheckRequest
+	12, // 17: sluice.v1.CheckBatchResponse.results:type_name -> sluice.v1.CheckResult
+	6,  // 18: sluice.v1.CheckResult.decision:type_name -> sluice.v1.Decision
+	34, // 19: sluice.v1.CheckResult.error:type_name -> google.rpc.Status
+	4,  // 20: sluice.v1.CheckStreamRequest.checks:type_name -> sluice.v1.CheckRequest
+	12, // 21: sluice.v1.CheckStreamResponse.results:type_name -> sluice.v1.CheckResult
+	31, // 22: sluice.v1.AcquireRequest.meters:type_name -> sluice.v1.AcquireRequest.MetersEntry
+	32, // 23: sluice.v1.AcquireRequest.quota:type_name -> sluice.v1.AcquireRequest.QuotaEntry
+	2,  // 24: sluice.v1.AcquireResponse.reason:type_name -> sluice.v1.Reason
+	3,  // 25: sluice.v1.AcquireResponse.exactness:type_name -> sluice.v1.Exactness
+	6,  // 26: sluice.v1.AcquireResponse.decision:type_name -> sluice.v1.Decision
+	0,  // 27: sluice.v1.AcquireResponse.subject:type_name -> sluice.v1.Subject
+	7,  // 28: sluice.v1.AcquireResponse.would_deny:type_name -> sluice.v1.WouldDeny
+	18, // 29: sluice.v1.RenewRequest.leases:type_name -> sluice.v1.LeaseRenewal
+	20, // 30: sluice.v1.RenewResponse.results:type_name -> sluice.v1.LeaseRenewalResult
+	34, // 31: sluice.v1.LeaseRenewalResult.error:type_name -> google.rpc.Status
+	33, // 32: sluice.v1.ReleaseRequest.meters:type_name -> sluice.v1.ReleaseRequest.MetersEntry
+	4,  // 33: sluice.v1.CheckAllRequest.checks:type_name -> sluice.v1.CheckRequest
+	6,  // 34: sluice.v1.CheckAllResponse.decisions:type_name -> sluice.v1.Decision
+	15, // 35: sluice.v1.AcquireAllRequest.runs:type_name -> sluice.v1.AcquireRequest
+	16, // 36: sluice.v1.AcquireAllResponse.results:type_name -> sluice.v1.AcquireResponse
+	8,  // 37: sluice.v1.Decision.MetersEntry.value:type_name -> sluice.v1.MeterState
+	8,  // 38: sluice.v1.WouldDeny.MetersEntry.value:type_name -> sluice.v1.MeterState
+	4,  // 39: sluice.v1.RateLimiterService.Check:input_type -> sluice.v1.CheckRequest
+	10, // 40: sluice.v1.RateLimiterService.CheckBatch:input_type -> sluice.v1.CheckBatchRequest
+	13, // 41: sluice.v1.RateLimiterService.CheckStream:input_type -> sluice.v1.CheckStreamRequest
+	15, // 42: sluice.v1.RateLimiterService.Acquire:input_type -> sluice.v1.AcquireRequest
+	17, // 43: sluice.v1.RateLimiterService.Renew:input_type -> sluice.v1.RenewRequest
+	21, // 44: sluice.v1.RateLimiterService.Release:input_type -> sluice.v1.ReleaseRequest
+	23, // 45: sluice.v1.RateLimiterService.CheckAll:input_type -> sluice.v1.CheckAllRequest
+	25, // 46: sluice.v1.RateLimiterService.AcquireAll:input_type -> sluice.v1.AcquireAllRequest
+	5,  // 47: sluice.v1.RateLimiterService.Check:output_type -> sluice.v1.CheckResponse
+	11, // 48: sluice.v1.RateLimiterService.CheckBatch:output_type -> sluice.v1.CheckBatchResponse
+	14, // 49: sluice.v1.RateLimiterService.CheckStream:output_type -> sluice.v1.CheckStreamResponse
+	16, // 50: sluice.v1.RateLimiterService.Acquire:output_type -> sluice.v1.AcquireResponse
+	19, // 51: sluice.v1.RateLimiterService.Renew:output_type -> sluice.v1.RenewResponse
+	22, // 52: sluice.v1.RateLimiterService.Release:output_type -> sluice.v1.ReleaseResponse
+	24, // 53: sluice.v1.RateLimiterService.CheckAll:output_type -> sluice.v1.CheckAllResponse
+	26, // 54: sluice.v1.RateLimiterService.AcquireAll:output_type -> sluice.v1.AcquireAllResponse
+	47, // [47:55] is the sub-list for method output_type
+	39, // [39:47] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_sluice_v1_rate_limiter_proto_init() }
@@ -2436,28 +2555,28 @@ func file_sluice_v1_rate_limiter_proto_init() {
 	}
 	file_sluice_v1_rate_limiter_proto_msgTypes[0].OneofWrappers = []any{}
 	file_sluice_v1_rate_limiter_proto_msgTypes[2].OneofWrappers = []any{}
-	file_sluice_v1_rate_limiter_proto_msgTypes[3].OneofWrappers = []any{}
 	file_sluice_v1_rate_limiter_proto_msgTypes[4].OneofWrappers = []any{}
-	file_sluice_v1_rate_limiter_proto_msgTypes[7].OneofWrappers = []any{
+	file_sluice_v1_rate_limiter_proto_msgTypes[5].OneofWrappers = []any{}
+	file_sluice_v1_rate_limiter_proto_msgTypes[8].OneofWrappers = []any{
 		(*CheckResult_Decision)(nil),
 		(*CheckResult_Error)(nil),
 	}
-	file_sluice_v1_rate_limiter_proto_msgTypes[10].OneofWrappers = []any{}
 	file_sluice_v1_rate_limiter_proto_msgTypes[11].OneofWrappers = []any{}
-	file_sluice_v1_rate_limiter_proto_msgTypes[15].OneofWrappers = []any{
+	file_sluice_v1_rate_limiter_proto_msgTypes[12].OneofWrappers = []any{}
+	file_sluice_v1_rate_limiter_proto_msgTypes[16].OneofWrappers = []any{
 		(*LeaseRenewalResult_ExpiresInMs)(nil),
 		(*LeaseRenewalResult_Error)(nil),
 	}
-	file_sluice_v1_rate_limiter_proto_msgTypes[16].OneofWrappers = []any{}
-	file_sluice_v1_rate_limiter_proto_msgTypes[19].OneofWrappers = []any{}
-	file_sluice_v1_rate_limiter_proto_msgTypes[21].OneofWrappers = []any{}
+	file_sluice_v1_rate_limiter_proto_msgTypes[17].OneofWrappers = []any{}
+	file_sluice_v1_rate_limiter_proto_msgTypes[20].OneofWrappers = []any{}
+	file_sluice_v1_rate_limiter_proto_msgTypes[22].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_sluice_v1_rate_limiter_proto_rawDesc), len(file_sluice_v1_rate_limiter_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   28,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

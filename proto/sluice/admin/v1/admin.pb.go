@@ -2680,7 +2680,9 @@ type ListLimitedResponse struct {
 	// With RANKING_USED: how many keys were compared.
 	Compared uint32 `protobuf:"varint,6,opt,name=compared,proto3" json:"compared,omitempty"`
 	// With RANKING_USED: how many more could not be, as no node answered for them.
-	Undecided     uint32 `protobuf:"varint,7,opt,name=undecided,proto3" json:"undecided,omitempty"`
+	Undecided uint32 `protobuf:"varint,7,opt,name=undecided,proto3" json:"undecided,omitempty"`
+	// With RANKING_UNSPECIFIED: the keys that dry runs would have denied. Absent from nodes of 0.2.0.
+	WouldDeny     *WouldDenyList `protobuf:"bytes,8,opt,name=would_deny,json=wouldDeny,proto3" json:"would_deny,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2764,6 +2766,79 @@ func (x *ListLimitedResponse) GetUndecided() uint32 {
 	return 0
 }
 
+func (x *ListLimitedResponse) GetWouldDeny() *WouldDenyList {
+	if x != nil {
+		return x.WouldDeny
+	}
+	return nil
+}
+
+// WouldDenyList lists the keys that shadow tiers would have denied most, over the same time as
+// the real denials. Its counts are never sampled.
+type WouldDenyList struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The keys, the one with the most would-be denials first, up to the request's limit.
+	Keys []*LimitedKey `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
+	// How many more keys had would-be denials.
+	MoreKeys uint32 `protobuf:"varint,2,opt,name=more_keys,json=moreKeys,proto3" json:"more_keys,omitempty"`
+	// Nodes whose would-be denials are missing although they have reported their real denials, each
+	// with the reason.
+	Unanswered    []string `protobuf:"bytes,3,rep,name=unanswered,proto3" json:"unanswered,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WouldDenyList) Reset() {
+	*x = WouldDenyList{}
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WouldDenyList) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WouldDenyList) ProtoMessage() {}
+
+func (x *WouldDenyList) ProtoReflect() protoreflect.Message {
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WouldDenyList.ProtoReflect.Descriptor instead.
+func (*WouldDenyList) Descriptor() ([]byte, []int) {
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *WouldDenyList) GetKeys() []*LimitedKey {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+func (x *WouldDenyList) GetMoreKeys() uint32 {
+	if x != nil {
+		return x.MoreKeys
+	}
+	return 0
+}
+
+func (x *WouldDenyList) GetUnanswered() []string {
+	if x != nil {
+		return x.Unanswered
+	}
+	return nil
+}
+
 // LimitedKey is a key that was denied because of its limits, or that had requests.
 type LimitedKey struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2790,14 +2865,17 @@ type LimitedKey struct {
 	Window *Window `protobuf:"bytes,10,opt,name=window,proto3" json:"window,omitempty"`
 	// The meter that window is of, or that denied the key last on the node with most of its
 	// denials. Empty: none.
-	Meter         string `protobuf:"bytes,11,opt,name=meter,proto3" json:"meter,omitempty"`
+	Meter string `protobuf:"bytes,11,opt,name=meter,proto3" json:"meter,omitempty"`
+	// In a WouldDenyList: how often it would have been denied, at least. denials is 0 then, and the
+	// other fields describe would-be denials.
+	WouldDeny     uint64 `protobuf:"varint,12,opt,name=would_deny,json=wouldDeny,proto3" json:"would_deny,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LimitedKey) Reset() {
 	*x = LimitedKey{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[24]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2809,7 +2887,7 @@ func (x *LimitedKey) String() string {
 func (*LimitedKey) ProtoMessage() {}
 
 func (x *LimitedKey) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[24]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2822,7 +2900,7 @@ func (x *LimitedKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedKey.ProtoReflect.Descriptor instead.
 func (*LimitedKey) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{24}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *LimitedKey) GetIdentity() string {
@@ -2900,6 +2978,13 @@ func (x *LimitedKey) GetMeter() string {
 		return x.Meter
 	}
 	return ""
+}
+
+func (x *LimitedKey) GetWouldDeny() uint64 {
+	if x != nil {
+		return x.WouldDeny
+	}
+	return 0
 }
 
 var File_sluice_admin_v1_admin_proto protoreflect.FileDescriptor
@@ -3126,7 +3211,7 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\x10unverified_found\x18\x06 \x01(\bR\x0funverifiedFound\"T\n" +
 	"\x12ListLimitedRequest\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\rR\x05limit\x12(\n" +
-	"\x02by\x18\x02 \x01(\x0e2\x18.sluice.admin.v1.RankingR\x02by\"\xfd\x01\n" +
+	"\x02by\x18\x02 \x01(\x0e2\x18.sluice.admin.v1.RankingR\x02by\"\xbc\x02\n" +
 	"\x13ListLimitedResponse\x12/\n" +
 	"\x04keys\x18\x01 \x03(\v2\x1b.sluice.admin.v1.LimitedKeyR\x04keys\x12\x17\n" +
 	"\aover_ms\x18\x02 \x01(\rR\x06overMs\x12\x1e\n" +
@@ -3136,7 +3221,15 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\x02by\x18\x04 \x01(\x0e2\x18.sluice.admin.v1.RankingR\x02by\x12\x18\n" +
 	"\asampled\x18\x05 \x01(\bR\asampled\x12\x1a\n" +
 	"\bcompared\x18\x06 \x01(\rR\bcompared\x12\x1c\n" +
-	"\tundecided\x18\a \x01(\rR\tundecided\"\xbe\x02\n" +
+	"\tundecided\x18\a \x01(\rR\tundecided\x12=\n" +
+	"\n" +
+	"would_deny\x18\b \x01(\v2\x1e.sluice.admin.v1.WouldDenyListR\twouldDeny\"}\n" +
+	"\rWouldDenyList\x12/\n" +
+	"\x04keys\x18\x01 \x03(\v2\x1b.sluice.admin.v1.LimitedKeyR\x04keys\x12\x1b\n" +
+	"\tmore_keys\x18\x02 \x01(\rR\bmoreKeys\x12\x1e\n" +
+	"\n" +
+	"unanswered\x18\x03 \x03(\tR\n" +
+	"unanswered\"\xdd\x02\n" +
 	"\n" +
 	"LimitedKey\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\tR\bidentity\x12\x12\n" +
@@ -3150,7 +3243,9 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\brequests\x18\t \x01(\x04R\brequests\x12/\n" +
 	"\x06window\x18\n" +
 	" \x01(\v2\x17.sluice.admin.v1.WindowR\x06window\x12\x14\n" +
-	"\x05meter\x18\v \x01(\tR\x05meter*\x89\x01\n" +
+	"\x05meter\x18\v \x01(\tR\x05meter\x12\x1d\n" +
+	"\n" +
+	"would_deny\x18\f \x01(\x04R\twouldDeny*\x89\x01\n" +
 	"\tNodeState\x12\x1a\n" +
 	"\x16NODE_STATE_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12NODE_STATE_JOINING\x10\x01\x12\x16\n" +
@@ -3194,7 +3289,7 @@ func file_sluice_admin_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_sluice_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_sluice_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_sluice_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
 var file_sluice_admin_v1_admin_proto_goTypes = []any{
 	(NodeState)(0),              // 0: sluice.admin.v1.NodeState
 	(KeyStatus)(0),              // 1: sluice.admin.v1.KeyStatus
@@ -3224,13 +3319,14 @@ var file_sluice_admin_v1_admin_proto_goTypes = []any{
 	(*ResetResponse)(nil),       // 25: sluice.admin.v1.ResetResponse
 	(*ListLimitedRequest)(nil),  // 26: sluice.admin.v1.ListLimitedRequest
 	(*ListLimitedResponse)(nil), // 27: sluice.admin.v1.ListLimitedResponse
-	(*LimitedKey)(nil),          // 28: sluice.admin.v1.LimitedKey
-	nil,                         // 29: sluice.admin.v1.InspectResponse.QuotaEntry
-	nil,                         // 30: sluice.admin.v1.DatabaseEntry.QuotaEntry
-	nil,                         // 31: sluice.admin.v1.DatabaseEntry.MemberOfQuotaEntry
-	(*Verdict)(nil),             // 32: sluice.admin.v1.Verdict
-	(*PeriodUsage)(nil),         // 33: sluice.admin.v1.PeriodUsage
-	(*RecentDenials)(nil),       // 34: sluice.admin.v1.RecentDenials
+	(*WouldDenyList)(nil),       // 28: sluice.admin.v1.WouldDenyList
+	(*LimitedKey)(nil),          // 29: sluice.admin.v1.LimitedKey
+	nil,                         // 30: sluice.admin.v1.InspectResponse.QuotaEntry
+	nil,                         // 31: sluice.admin.v1.DatabaseEntry.QuotaEntry
+	nil,                         // 32: sluice.admin.v1.DatabaseEntry.MemberOfQuotaEntry
+	(*Verdict)(nil),             // 33: sluice.admin.v1.Verdict
+	(*PeriodUsage)(nil),         // 34: sluice.admin.v1.PeriodUsage
+	(*RecentDenials)(nil),       // 35: sluice.admin.v1.RecentDenials
 }
 var file_sluice_admin_v1_admin_proto_depIdxs = []int32{
 	9,  // 0: sluice.admin.v1.MembersResponse.members:type_name -> sluice.admin.v1.Member
@@ -3248,39 +3344,41 @@ var file_sluice_admin_v1_admin_proto_depIdxs = []int32{
 	20, // 12: sluice.admin.v1.InspectResponse.leases:type_name -> sluice.admin.v1.Lease
 	16, // 13: sluice.admin.v1.InspectResponse.meters:type_name -> sluice.admin.v1.Meter
 	15, // 14: sluice.admin.v1.InspectResponse.database:type_name -> sluice.admin.v1.DatabaseEntry
-	32, // 15: sluice.admin.v1.InspectResponse.verdict:type_name -> sluice.admin.v1.Verdict
+	33, // 15: sluice.admin.v1.InspectResponse.verdict:type_name -> sluice.admin.v1.Verdict
 	14, // 16: sluice.admin.v1.InspectResponse.member_of_usage:type_name -> sluice.admin.v1.InspectResponse
 	14, // 17: sluice.admin.v1.InspectResponse.unverified_usage:type_name -> sluice.admin.v1.InspectResponse
-	33, // 18: sluice.admin.v1.InspectResponse.periods:type_name -> sluice.admin.v1.PeriodUsage
-	29, // 19: sluice.admin.v1.InspectResponse.quota:type_name -> sluice.admin.v1.InspectResponse.QuotaEntry
-	34, // 20: sluice.admin.v1.InspectResponse.recent_denials:type_name -> sluice.admin.v1.RecentDenials
+	34, // 18: sluice.admin.v1.InspectResponse.periods:type_name -> sluice.admin.v1.PeriodUsage
+	30, // 19: sluice.admin.v1.InspectResponse.quota:type_name -> sluice.admin.v1.InspectResponse.QuotaEntry
+	35, // 20: sluice.admin.v1.InspectResponse.recent_denials:type_name -> sluice.admin.v1.RecentDenials
 	1,  // 21: sluice.admin.v1.DatabaseEntry.status:type_name -> sluice.admin.v1.KeyStatus
-	30, // 22: sluice.admin.v1.DatabaseEntry.quota:type_name -> sluice.admin.v1.DatabaseEntry.QuotaEntry
-	31, // 23: sluice.admin.v1.DatabaseEntry.member_of_quota:type_name -> sluice.admin.v1.DatabaseEntry.MemberOfQuotaEntry
+	31, // 22: sluice.admin.v1.DatabaseEntry.quota:type_name -> sluice.admin.v1.DatabaseEntry.QuotaEntry
+	32, // 23: sluice.admin.v1.DatabaseEntry.member_of_quota:type_name -> sluice.admin.v1.DatabaseEntry.MemberOfQuotaEntry
 	18, // 24: sluice.admin.v1.Meter.windows:type_name -> sluice.admin.v1.Window
 	20, // 25: sluice.admin.v1.ListLeasesResponse.leases:type_name -> sluice.admin.v1.Lease
 	24, // 26: sluice.admin.v1.ResetRequest.only:type_name -> sluice.admin.v1.MeterOfKey
 	3,  // 27: sluice.admin.v1.ListLimitedRequest.by:type_name -> sluice.admin.v1.Ranking
-	28, // 28: sluice.admin.v1.ListLimitedResponse.keys:type_name -> sluice.admin.v1.LimitedKey
+	29, // 28: sluice.admin.v1.ListLimitedResponse.keys:type_name -> sluice.admin.v1.LimitedKey
 	3,  // 29: sluice.admin.v1.ListLimitedResponse.by:type_name -> sluice.admin.v1.Ranking
-	18, // 30: sluice.admin.v1.LimitedKey.window:type_name -> sluice.admin.v1.Window
-	4,  // 31: sluice.admin.v1.AdminService.Members:input_type -> sluice.admin.v1.MembersRequest
-	7,  // 32: sluice.admin.v1.AdminService.Forget:input_type -> sluice.admin.v1.ForgetRequest
-	13, // 33: sluice.admin.v1.AdminService.Inspect:input_type -> sluice.admin.v1.InspectRequest
-	21, // 34: sluice.admin.v1.AdminService.ListLeases:input_type -> sluice.admin.v1.ListLeasesRequest
-	23, // 35: sluice.admin.v1.AdminService.Reset:input_type -> sluice.admin.v1.ResetRequest
-	26, // 36: sluice.admin.v1.AdminService.ListLimited:input_type -> sluice.admin.v1.ListLimitedRequest
-	5,  // 37: sluice.admin.v1.AdminService.Members:output_type -> sluice.admin.v1.MembersResponse
-	8,  // 38: sluice.admin.v1.AdminService.Forget:output_type -> sluice.admin.v1.ForgetResponse
-	14, // 39: sluice.admin.v1.AdminService.Inspect:output_type -> sluice.admin.v1.InspectResponse
-	22, // 40: sluice.admin.v1.AdminService.ListLeases:output_type -> sluice.admin.v1.ListLeasesResponse
-	25, // 41: sluice.admin.v1.AdminService.Reset:output_type -> sluice.admin.v1.ResetResponse
-	27, // 42: sluice.admin.v1.AdminService.ListLimited:output_type -> sluice.admin.v1.ListLimitedResponse
-	37, // [37:43] is the sub-list for method output_type
-	31, // [31:37] is the sub-list for method input_type
-	31, // [31:31] is the sub-list for extension type_name
-	31, // [31:31] is the sub-list for extension extendee
-	0,  // [0:31] is the sub-list for field type_name
+	28, // 30: sluice.admin.v1.ListLimitedResponse.would_deny:type_name -> sluice.admin.v1.WouldDenyList
+	29, // 31: sluice.admin.v1.WouldDenyList.keys:type_name -> sluice.admin.v1.LimitedKey
+	18, // 32: sluice.admin.v1.LimitedKey.window:type_name -> sluice.admin.v1.Window
+	4,  // 33: sluice.admin.v1.AdminService.Members:input_type -> sluice.admin.v1.MembersRequest
+	7,  // 34: sluice.admin.v1.AdminService.Forget:input_type -> sluice.admin.v1.ForgetRequest
+	13, // 35: sluice.admin.v1.AdminService.Inspect:input_type -> sluice.admin.v1.InspectRequest
+	21, // 36: sluice.admin.v1.AdminService.ListLeases:input_type -> sluice.admin.v1.ListLeasesRequest
+	23, // 37: sluice.admin.v1.AdminService.Reset:input_type -> sluice.admin.v1.ResetRequest
+	26, // 38: sluice.admin.v1.AdminService.ListLimited:input_type -> sluice.admin.v1.ListLimitedRequest
+	5,  // 39: sluice.admin.v1.AdminService.Members:output_type -> sluice.admin.v1.MembersResponse
+	8,  // 40: sluice.admin.v1.AdminService.Forget:output_type -> sluice.admin.v1.ForgetResponse
+	14, // 41: sluice.admin.v1.AdminService.Inspect:output_type -> sluice.admin.v1.InspectResponse
+	22, // 42: sluice.admin.v1.AdminService.ListLeases:output_type -> sluice.admin.v1.ListLeasesResponse
+	25, // 43: sluice.admin.v1.AdminService.Reset:output_type -> sluice.admin.v1.ResetResponse
+	27, // 44: sluice.admin.v1.AdminService.ListLimited:output_type -> sluice.admin.v1.ListLimitedResponse
+	39, // [39:45] is the sub-list for method output_type
+	33, // [33:39] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_sluice_admin_v1_admin_proto_init() }
@@ -3296,7 +3394,7 @@ func file_sluice_admin_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_sluice_admin_v1_admin_proto_rawDesc), len(file_sluice_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   28,
+			NumMessages:   29,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -971,12 +971,13 @@ func (x *RawHeader) GetRawValue() []byte {
 
 // envoy.service.auth.v3.CheckResponse. It has either denied_response or ok_response.
 type CheckResponse struct {
-	state          protoimpl.MessageState `protogen:"open.v1"`
-	Status         *Status                `protobuf:"bytes,1,opt,name=status,proto3" json:"status,omitempty"`
-	DeniedResponse *DeniedResponse        `protobuf:"bytes,2,opt,name=denied_response,json=deniedResponse,proto3" json:"denied_response,omitempty"`
-	OkResponse     *OkResponse            `protobuf:"bytes,3,opt,name=ok_response,json=okResponse,proto3" json:"ok_response,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Status          *Status                `protobuf:"bytes,1,opt,name=status,proto3" json:"status,omitempty"`
+	DeniedResponse  *DeniedResponse        `protobuf:"bytes,2,opt,name=denied_response,json=deniedResponse,proto3" json:"denied_response,omitempty"`
+	OkResponse      *OkResponse            `protobuf:"bytes,3,opt,name=ok_response,json=okResponse,proto3" json:"ok_response,omitempty"`
+	DynamicMetadata *structpb.Struct       `protobuf:"bytes,4,opt,name=dynamic_metadata,json=dynamicMetadata,proto3" json:"dynamic_metadata,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *CheckResponse) Reset() {
@@ -1026,6 +1027,13 @@ func (x *CheckResponse) GetDeniedResponse() *DeniedResponse {
 func (x *CheckResponse) GetOkResponse() *OkResponse {
 	if x != nil {
 		return x.OkResponse
+	}
+	return nil
+}
+
+func (x *CheckResponse) GetDynamicMetadata() *structpb.Struct {
+	if x != nil {
+		return x.DynamicMetadata
 	}
 	return nil
 }
@@ -1306,12 +1314,13 @@ const file_sluice_envoy_v1_envoy_proto_rawDesc = "" +
 	"\tRawHeader\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12\x1b\n" +
-	"\traw_value\x18\x03 \x01(\fR\brawValue\"\xc8\x01\n" +
+	"\traw_value\x18\x03 \x01(\fR\brawValue\"\x8c\x02\n" +
 	"\rCheckResponse\x12/\n" +
 	"\x06status\x18\x01 \x01(\v2\x17.sluice.envoy.v1.StatusR\x06status\x12H\n" +
 	"\x0fdenied_response\x18\x02 \x01(\v2\x1f.sluice.envoy.v1.DeniedResponseR\x0edeniedResponse\x12<\n" +
 	"\vok_response\x18\x03 \x01(\v2\x1b.sluice.envoy.v1.OkResponseR\n" +
-	"okResponse\"\x1c\n" +
+	"okResponse\x12B\n" +
+	"\x10dynamic_metadata\x18\x04 \x01(\v2\x17.google.protobuf.StructR\x0fdynamicMetadata\"\x1c\n" +
 	"\x06Status\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\"\x8e\x01\n" +
 	"\x0eDeniedResponse\x12/\n" +
@@ -1406,16 +1415,17 @@ var file_sluice_envoy_v1_envoy_proto_depIdxs = []int32{
 	17, // 21: sluice.envoy.v1.CheckResponse.status:type_name -> sluice.envoy.v1.Status
 	18, // 22: sluice.envoy.v1.CheckResponse.denied_response:type_name -> sluice.envoy.v1.DeniedResponse
 	19, // 23: sluice.envoy.v1.CheckResponse.ok_response:type_name -> sluice.envoy.v1.OkResponse
-	17, // 24: sluice.envoy.v1.DeniedResponse.status:type_name -> sluice.envoy.v1.Status
-	20, // 25: sluice.envoy.v1.DeniedResponse.headers:type_name -> sluice.envoy.v1.HeaderOption
-	20, // 26: sluice.envoy.v1.OkResponse.headers:type_name -> sluice.envoy.v1.HeaderOption
-	20, // 27: sluice.envoy.v1.OkResponse.response_headers_to_add:type_name -> sluice.envoy.v1.HeaderOption
-	9,  // 28: sluice.envoy.v1.HeaderOption.header:type_name -> sluice.envoy.v1.Header
-	29, // [29:29] is the sub-list for method output_type
-	29, // [29:29] is the sub-list for method input_type
-	29, // [29:29] is the sub-list for extension type_name
-	29, // [29:29] is the sub-list for extension extendee
-	0,  // [0:29] is the sub-list for field type_name
+	23, // 24: sluice.envoy.v1.CheckResponse.dynamic_metadata:type_name -> google.protobuf.Struct
+	17, // 25: sluice.envoy.v1.DeniedResponse.status:type_name -> sluice.envoy.v1.Status
+	20, // 26: sluice.envoy.v1.DeniedResponse.headers:type_name -> sluice.envoy.v1.HeaderOption
+	20, // 27: sluice.envoy.v1.OkResponse.headers:type_name -> sluice.envoy.v1.HeaderOption
+	20, // 28: sluice.envoy.v1.OkResponse.response_headers_to_add:type_name -> sluice.envoy.v1.HeaderOption
+	9,  // 29: sluice.envoy.v1.HeaderOption.header:type_name -> sluice.envoy.v1.Header
+	30, // [30:30] is the sub-list for method output_type
+	30, // [30:30] is the sub-list for method input_type
+	30, // [30:30] is the sub-list for extension type_name
+	30, // [30:30] is the sub-list for extension extendee
+	0,  // [0:30] is the sub-list for field type_name
 }
 
 func init() { file_sluice_envoy_v1_envoy_proto_init() }

@@ -839,6 +839,16 @@ func (m *CheckResponse) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.DynamicMetadata != nil {
+		size, err := (*structpb.Struct)(m.DynamicMetadata).MarshalToSizedBufferVT(dAtA[:i])
+		if err != nil {
+			return 0, err
+		}
+		i -= size
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		i--
+		dAtA[i] = 0x22
+	}
 	if m.OkResponse != nil {
 		size, err := m.OkResponse.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
@@ -1443,6 +1453,10 @@ func (m *CheckResponse) SizeVT() (n int) {
 	}
 	if m.OkResponse != nil {
 		l = m.OkResponse.SizeVT()
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.DynamicMetadata != nil {
+		l = (*structpb.Struct)(m.DynamicMetadata).SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
@@ -3549,6 +3563,42 @@ func (m *CheckResponse) UnmarshalVTUnsafe(dAtA []byte) error {
 				m.OkResponse = &OkResponse{}
 			}
 			if err := m.OkResponse.UnmarshalVTUnsafe(dAtA[iNdEx:postIndex]); err != nil {
+				return err
+			}
+			iNdEx = postIndex
+		case 4:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field DynamicMetadata", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			if m.DynamicMetadata == nil {
+				m.DynamicMetadata = &structpb1.Struct{}
+			}
+			if err := (*structpb.Struct)(m.DynamicMetadata).UnmarshalVTUnsafe(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
 			iNdEx = postIndex

@@ -2806,7 +2806,10 @@ type Call struct {
 	AnyTier bool `protobuf:"varint,28,opt,name=any_tier,json=anyTier,proto3" json:"any_tier,omitempty"`
 	// Of a Check or an Acquire: monthly limits that replace those of the tier, sorted by name, as in
 	// "requests=150000,tokens=9000000". Empty: none. Nodes of 0.2.0 ignore it.
-	Quota         string `protobuf:"bytes,29,opt,name=quota,proto3" json:"quota,omitempty"`
+	Quota string `protobuf:"bytes,29,opt,name=quota,proto3" json:"quota,omitempty"`
+	// Only of an Acquire with a shadow tier: whether the shadow tier of another key would have denied
+	// the call, so that this run counts nothing either. Nodes of 0.2.0 count it.
+	Uncounted     bool `protobuf:"varint,30,opt,name=uncounted,proto3" json:"uncounted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3042,6 +3045,13 @@ func (x *Call) GetQuota() string {
 		return x.Quota
 	}
 	return ""
+}
+
+func (x *Call) GetUncounted() bool {
+	if x != nil {
+		return x.Uncounted
+	}
+	return false
 }
 
 // Meter is a meter that a call names.
@@ -5548,7 +5558,9 @@ type LimitedRequest struct {
 	// How many at most.
 	Most uint32 `protobuf:"varint,1,opt,name=most,proto3" json:"most,omitempty"`
 	// Whether to count all requests in place of denials.
-	Requests      bool `protobuf:"varint,2,opt,name=requests,proto3" json:"requests,omitempty"`
+	Requests bool `protobuf:"varint,2,opt,name=requests,proto3" json:"requests,omitempty"`
+	// Whether to count the would-be denials of shadow tiers in place of denials.
+	WouldDeny     bool `protobuf:"varint,3,opt,name=would_deny,json=wouldDeny,proto3" json:"would_deny,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5597,6 +5609,13 @@ func (x *LimitedRequest) GetRequests() bool {
 	return false
 }
 
+func (x *LimitedRequest) GetWouldDeny() bool {
+	if x != nil {
+		return x.WouldDeny
+	}
+	return false
+}
+
 // LimitedResponse lists the keys that a node denied most.
 type LimitedResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -5609,7 +5628,9 @@ type LimitedResponse struct {
 	// Whether all that is said of denials is of all requests.
 	Requests bool `protobuf:"varint,4,opt,name=requests,proto3" json:"requests,omitempty"`
 	// Whether the counts are estimates from a sample.
-	Sampled       bool `protobuf:"varint,5,opt,name=sampled,proto3" json:"sampled,omitempty"`
+	Sampled bool `protobuf:"varint,5,opt,name=sampled,proto3" json:"sampled,omitempty"`
+	// Whether all that is said of denials is of would-be denials. Nodes of 0.2.0 never set it.
+	WouldDeny     bool `protobuf:"varint,6,opt,name=would_deny,json=wouldDeny,proto3" json:"would_deny,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5675,6 +5696,13 @@ func (x *LimitedResponse) GetRequests() bool {
 func (x *LimitedResponse) GetSampled() bool {
 	if x != nil {
 		return x.Sampled
+	}
+	return false
+}
+
+func (x *LimitedResponse) GetWouldDeny() bool {
+	if x != nil {
+		return x.WouldDeny
 	}
 	return false
 }
@@ -6017,7 +6045,7 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x06run_hi\x18\x02 \x01(\x06R\x05runHi\x12\x15\n" +
 	"\x06run_lo\x18\x03 \x01(\x06R\x05runLo\x12\x17\n" +
 	"\ano_slot\x18\x04 \x01(\bR\x06noSlot\x12\x16\n" +
-	"\x06meters\x18\x05 \x03(\tR\x06meters\"\xa3\x06\n" +
+	"\x06meters\x18\x05 \x03(\tR\x06meters\"\xc1\x06\n" +
 	"\x04Call\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12(\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x14.sluice.peer.v1.KindR\x04kind\x12\x1c\n" +
@@ -6052,7 +6080,8 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\rclaims_report\x18\x1a \x01(\bR\fclaimsReport\x12\x12\n" +
 	"\x04last\x18\x1b \x01(\bR\x04last\x12\x19\n" +
 	"\bany_tier\x18\x1c \x01(\bR\aanyTier\x12\x14\n" +
-	"\x05quota\x18\x1d \x01(\tR\x05quotaB\a\n" +
+	"\x05quota\x18\x1d \x01(\tR\x05quota\x12\x1c\n" +
+	"\tuncounted\x18\x1e \x01(\bR\tuncountedB\a\n" +
 	"\x05_cost\"/\n" +
 	"\x05Meter\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
@@ -6256,16 +6285,20 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\tR\x04tier\x12\x16\n" +
 	"\x06status\x18\x03 \x01(\tR\x06status\x12\x14\n" +
-	"\x05quota\x18\x04 \x01(\tR\x05quota\"@\n" +
+	"\x05quota\x18\x04 \x01(\tR\x05quota\"_\n" +
 	"\x0eLimitedRequest\x12\x12\n" +
 	"\x04most\x18\x01 \x01(\rR\x04most\x12\x1a\n" +
-	"\brequests\x18\x02 \x01(\bR\brequests\"\xa8\x01\n" +
+	"\brequests\x18\x02 \x01(\bR\brequests\x12\x1d\n" +
+	"\n" +
+	"would_deny\x18\x03 \x01(\bR\twouldDeny\"\xc7\x01\n" +
 	"\x0fLimitedResponse\x12.\n" +
 	"\x04keys\x18\x01 \x03(\v2\x1a.sluice.peer.v1.LimitedKeyR\x04keys\x12\x17\n" +
 	"\aover_ns\x18\x02 \x01(\x04R\x06overNs\x12\x16\n" +
 	"\x06unseen\x18\x03 \x01(\x04R\x06unseen\x12\x1a\n" +
 	"\brequests\x18\x04 \x01(\bR\brequests\x12\x18\n" +
-	"\asampled\x18\x05 \x01(\bR\asampled\"\xb1\x02\n" +
+	"\asampled\x18\x05 \x01(\bR\asampled\x12\x1d\n" +
+	"\n" +
+	"would_deny\x18\x06 \x01(\bR\twouldDeny\"\xb1\x02\n" +
 	"\n" +
 	"LimitedKey\x12\x1f\n" +
 	"\videntity_hi\x18\x01 \x01(\x06R\n" +

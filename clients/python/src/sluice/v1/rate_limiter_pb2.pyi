@@ -98,7 +98,7 @@ class CheckResponse(_message.Message):
     def __init__(self, decision: _Optional[_Union[Decision, _Mapping]] = ...) -> None: ...
 
 class Decision(_message.Message):
-    __slots__ = ("allowed", "limit", "remaining", "reset_unix", "reset_after_ms", "retry_after_ms", "reason", "exactness", "windows", "meters", "denied_by", "calendar_reset", "subject", "full_retry_after_ms", "denied_calendar")
+    __slots__ = ("allowed", "limit", "remaining", "reset_unix", "reset_after_ms", "retry_after_ms", "reason", "exactness", "windows", "meters", "denied_by", "calendar_reset", "subject", "full_retry_after_ms", "denied_calendar", "would_deny", "shadow")
     class MetersEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -121,6 +121,8 @@ class Decision(_message.Message):
     SUBJECT_FIELD_NUMBER: _ClassVar[int]
     FULL_RETRY_AFTER_MS_FIELD_NUMBER: _ClassVar[int]
     DENIED_CALENDAR_FIELD_NUMBER: _ClassVar[int]
+    WOULD_DENY_FIELD_NUMBER: _ClassVar[int]
+    SHADOW_FIELD_NUMBER: _ClassVar[int]
     allowed: bool
     limit: int
     remaining: int
@@ -136,7 +138,26 @@ class Decision(_message.Message):
     subject: Subject
     full_retry_after_ms: int
     denied_calendar: Calendar
-    def __init__(self, allowed: bool = ..., limit: _Optional[int] = ..., remaining: _Optional[int] = ..., reset_unix: _Optional[int] = ..., reset_after_ms: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., reason: _Optional[_Union[Reason, str]] = ..., exactness: _Optional[_Union[Exactness, str]] = ..., windows: _Optional[_Iterable[_Union[WindowState, _Mapping]]] = ..., meters: _Optional[_Mapping[str, MeterState]] = ..., denied_by: _Optional[str] = ..., calendar_reset: bool = ..., subject: _Optional[_Union[Subject, str]] = ..., full_retry_after_ms: _Optional[int] = ..., denied_calendar: _Optional[_Union[Calendar, str]] = ...) -> None: ...
+    would_deny: WouldDeny
+    shadow: bool
+    def __init__(self, allowed: bool = ..., limit: _Optional[int] = ..., remaining: _Optional[int] = ..., reset_unix: _Optional[int] = ..., reset_after_ms: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., reason: _Optional[_Union[Reason, str]] = ..., exactness: _Optional[_Union[Exactness, str]] = ..., windows: _Optional[_Iterable[_Union[WindowState, _Mapping]]] = ..., meters: _Optional[_Mapping[str, MeterState]] = ..., denied_by: _Optional[str] = ..., calendar_reset: bool = ..., subject: _Optional[_Union[Subject, str]] = ..., full_retry_after_ms: _Optional[int] = ..., denied_calendar: _Optional[_Union[Calendar, str]] = ..., would_deny: _Optional[_Union[WouldDeny, _Mapping]] = ..., shadow: bool = ...) -> None: ...
+
+class WouldDeny(_message.Message):
+    __slots__ = ("reason", "subject", "meters")
+    class MetersEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: MeterState
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[_Union[MeterState, _Mapping]] = ...) -> None: ...
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    SUBJECT_FIELD_NUMBER: _ClassVar[int]
+    METERS_FIELD_NUMBER: _ClassVar[int]
+    reason: Reason
+    subject: Subject
+    meters: _containers.MessageMap[str, MeterState]
+    def __init__(self, reason: _Optional[_Union[Reason, str]] = ..., subject: _Optional[_Union[Subject, str]] = ..., meters: _Optional[_Mapping[str, MeterState]] = ...) -> None: ...
 
 class MeterState(_message.Message):
     __slots__ = ("limit", "remaining", "reset_unix", "reset_after_ms", "retry_after_ms", "reason", "reserved", "windows", "calendar_reset", "full_retry_after_ms")
@@ -265,7 +286,7 @@ class AcquireRequest(_message.Message):
     def __init__(self, key: _Optional[str] = ..., tier: _Optional[str] = ..., run_id: _Optional[str] = ..., task_id: _Optional[str] = ..., ttl_ms: _Optional[int] = ..., request_cost: _Optional[int] = ..., attempt: _Optional[int] = ..., without_slot: bool = ..., meters: _Optional[_Mapping[str, int]] = ..., organization: _Optional[str] = ..., quota: _Optional[_Mapping[str, int]] = ...) -> None: ...
 
 class AcquireResponse(_message.Message):
-    __slots__ = ("granted", "lease_id", "expires_in_ms", "in_use", "limit", "retry_after_ms", "reason", "exactness", "decision", "joined", "subject", "paired_lease_id")
+    __slots__ = ("granted", "lease_id", "expires_in_ms", "in_use", "limit", "retry_after_ms", "reason", "exactness", "decision", "joined", "subject", "paired_lease_id", "would_deny")
     GRANTED_FIELD_NUMBER: _ClassVar[int]
     LEASE_ID_FIELD_NUMBER: _ClassVar[int]
     EXPIRES_IN_MS_FIELD_NUMBER: _ClassVar[int]
@@ -278,6 +299,7 @@ class AcquireResponse(_message.Message):
     JOINED_FIELD_NUMBER: _ClassVar[int]
     SUBJECT_FIELD_NUMBER: _ClassVar[int]
     PAIRED_LEASE_ID_FIELD_NUMBER: _ClassVar[int]
+    WOULD_DENY_FIELD_NUMBER: _ClassVar[int]
     granted: bool
     lease_id: str
     expires_in_ms: int
@@ -290,7 +312,8 @@ class AcquireResponse(_message.Message):
     joined: bool
     subject: Subject
     paired_lease_id: str
-    def __init__(self, granted: bool = ..., lease_id: _Optional[str] = ..., expires_in_ms: _Optional[int] = ..., in_use: _Optional[int] = ..., limit: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., reason: _Optional[_Union[Reason, str]] = ..., exactness: _Optional[_Union[Exactness, str]] = ..., decision: _Optional[_Union[Decision, _Mapping]] = ..., joined: bool = ..., subject: _Optional[_Union[Subject, str]] = ..., paired_lease_id: _Optional[str] = ...) -> None: ...
+    would_deny: WouldDeny
+    def __init__(self, granted: bool = ..., lease_id: _Optional[str] = ..., expires_in_ms: _Optional[int] = ..., in_use: _Optional[int] = ..., limit: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., reason: _Optional[_Union[Reason, str]] = ..., exactness: _Optional[_Union[Exactness, str]] = ..., decision: _Optional[_Union[Decision, _Mapping]] = ..., joined: bool = ..., subject: _Optional[_Union[Subject, str]] = ..., paired_lease_id: _Optional[str] = ..., would_deny: _Optional[_Union[WouldDeny, _Mapping]] = ...) -> None: ...
 
 class RenewRequest(_message.Message):
     __slots__ = ("leases",)
