@@ -81,6 +81,8 @@ type Grant struct {
 	// for this Lease and that of the first request, for a worker that finishes the run. It is empty if
 	// the two requests differ in RunID, RequestCost or WithoutSlot, and from nodes of 0.2.0.
 	PairedLeaseID string `json:"-"`
+	// WouldDeny is set if the run is granted only because its tier is a dry run. Nodes of 0.2.0 never set it.
+	WouldDeny *WouldDeny `json:",omitzero"`
 }
 
 // Decided reports whether the limiter decided this. If not, Granted is what the fail policy says.

@@ -26,13 +26,17 @@ type AllGrant struct {
 func (g AllGrant) Decided() bool { return slices.ContainsFunc(g.Each, Grant.Decided) }
 
 // Tightest returns the Grant that the client of an API should see: of the key that refuses for longest, or if all was
-// granted of the one that has the fewest units left. Each meter of its Decision is the tightest among all keys. Without any
-// Grant, as after an error, it returns the zero Grant.
+// granted of the one that has the fewest units left. Each meter of its Decision is the tightest among all keys. WouldDeny is
+// that of the first key that has one. Without any Grant, as after an error, it returns the zero Grant.
 func (g AllGrant) Tightest() Grant {
 	tightest := tightestOf(g.Each)
-	tightest.Decision.Meters = nil
+	tightest.Decision.Meters, tightest.WouldDeny = nil, nil
 	for i := range g.Each {
+		tightest.WouldDeny = cmp.Or(tightest.WouldDeny, g.Each[i].WouldDeny)
 		tightest.Decision.Meters = addTighter(tightest.Decision.Meters, g.Each[i].Decision.Meters)
+	}
+	if tightest.Decision.Decided() {
+		tightest.Decision.WouldDeny = tightest.WouldDeny
 	}
 	return tightest
 }

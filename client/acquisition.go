@@ -276,6 +276,7 @@ func readGrant(res *sluicev1.AcquireResponse) Grant {
 
 		Subject:       Subject(res.GetSubject()),
 		PairedLeaseID: res.GetPairedLeaseId(),
+		WouldDeny:     readWouldDeny(res.GetWouldDeny()),
 	}
 	if g.RetryAfter == longestWait {
 		g.RetryAfter = max(g.RetryAfter, g.Decision.RetryAfter)

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -27,11 +28,13 @@ func (d AllDecision) Decided() bool { return slices.ContainsFunc(d.Each, Decisio
 // Tightest returns the decision that the client of an API should see, as in the headers of a response. If the requests
 // were denied, that is the one of the key that refuses for longest. Otherwise it is the one of the key that has the
 // fewest units left, and of several such keys the one that takes longest to have more. Each of its Meters is chosen in the
-// same way, by itself, among all keys. Without any decision, as after an error, it returns the zero Decision.
+// same way, by itself, among all keys. WouldDeny is that of the first key that has one. Without any decision,
+// as after an error, it returns the zero Decision.
 func (d AllDecision) Tightest() Decision {
 	tightest := tightestOf(d.Each)
-	tightest.Meters = nil
+	tightest.Meters, tightest.WouldDeny = nil, nil
 	for i := range d.Each {
+		tightest.WouldDeny = cmp.Or(tightest.WouldDeny, d.Each[i].WouldDeny)
 		tightest.Meters = addTighter(tightest.Meters, d.Each[i].Meters)
 	}
 	return tightest

@@ -34,6 +34,9 @@ type Decision struct {
 	Cached bool
 	// Subject says whether the key or its organization is the cause of a denial.
 	Subject Subject `json:",omitzero"`
+	// Shadow says that the key's tier is a dry run. Such a tier counts nothing of a call in which any key has a
+	// WouldDeny. It is always false from nodes of 0.2.0.
+	Shadow bool `json:",omitzero"`
 	// DeniedCalendar is CalendarDay or CalendarMonth if the request must wait until such a quota renews,
 	// at ResetAt. Otherwise, and from nodes of 0.2.0, it is Sliding.
 	DeniedCalendar Calendar `json:",omitzero"`
@@ -52,6 +55,8 @@ type Decision struct {
 	// to the present time plus Reset, which is late by the time that the response took. If Reason is RateLimited, it is
 	// when the allowance renews that has denied the request.
 	ResetAt time.Time `json:",omitzero"`
+	// WouldDeny is set if the request is allowed only because its tier is a dry run. Nodes of 0.2.0 never set it.
+	WouldDeny *WouldDeny `json:",omitzero"`
 }
 
 // Decided reports whether the limiter decided this. If not, Allowed is what the fail policy says, and all else is zero.
@@ -148,6 +153,8 @@ func decisionFields(d *sluicev1.Decision) Decision {
 		Subject:        Subject(d.GetSubject()),
 		DeniedCalendar: Calendar(d.GetDeniedCalendar()),
 		FullRetryAfter: millis(d.GetFullRetryAfterMs()),
+		WouldDeny:      readWouldDeny(d.GetWouldDeny()),
+		Shadow:         d.GetShadow(),
 	}
 }
 

@@ -249,6 +249,8 @@ func (d *Decision) parse(b []byte) bool {
 			d.FullRetryAfter = millis(v)
 		case 15:
 			d.DeniedCalendar = Calendar(int32(v))
+		case 17:
+			d.Shadow = f.varint != 0
 		}
 	}
 	d.ResetAt = boundary(isCalendar, resetUnix)
@@ -256,7 +258,7 @@ func (d *Decision) parse(b []byte) bool {
 }
 
 // parseDetail reads b, the content of the Decision's field with this number, into d: it adds a window or a meter, or sets
-// DeniedBy. It returns false if b is malformed: d is then of no use. It ignores other numbers, and returns true. It keeps
+// DeniedBy or WouldDeny. It returns false if b is malformed: d is then of no use. It ignores other numbers, and returns true. It keeps
 // nothing of b.
 func (d *Decision) parseDetail(number protowire.Number, b []byte) bool {
 	switch number {
@@ -267,6 +269,11 @@ func (d *Decision) parseDetail(number protowire.Number, b []byte) bool {
 	case 11:
 		d.DeniedBy = string(b)
 		return utf8.Valid(b)
+	case 16:
+		w := new(sluicev1.WouldDeny)
+		err := proto.Unmarshal(b, w)
+		d.WouldDeny = readWouldDeny(w)
+		return err == nil
 	}
 	return true
 }

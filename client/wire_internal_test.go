@@ -72,7 +72,11 @@ func FuzzStreamResponse(f *testing.F) {
 		f.Fatal(err)
 	}
 	retry := uint32(300)
+	dryRun := &sluicev1.Decision{Allowed: true, Shadow: new(true), WouldDeny: &sluicev1.WouldDeny{
+		Reason: sluicev1.Reason_REASON_RATE_LIMITED, Subject: sluicev1.Subject_SUBJECT_KEY, Meters: map[string]*sluicev1.MeterState{"tokens": {Limit: 9}},
+	}}
 	for _, m := range []*sluicev1.CheckStreamResponse{
+		{Results: []*sluicev1.CheckResult{{Result: &sluicev1.CheckResult_Decision{Decision: dryRun}}}},
 		{},
 		{Sequence: 1 << 60, Results: []*sluicev1.CheckResult{
 			{Result: &sluicev1.CheckResult_Decision{Decision: &sluicev1.Decision{

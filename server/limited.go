@@ -22,6 +22,9 @@ func (n *Node) lookupsFailing() bool {
 // limited returns the keys that this node denied most often, at most limit of them.
 func (n *Node) limited(limit int) peer.LimitedKeys { return n.top(n.topKeys, limit) }
 
+// wouldBeLimited returns the keys that shadow tiers would have denied most often, at most limit of them.
+func (n *Node) wouldBeLimited(limit int) peer.LimitedKeys { return n.top(n.wouldDeny, limit) }
+
 // busiest returns the keys for which this node had the most requests, at most limit of them.
 func (n *Node) busiest(limit int) peer.LimitedKeys { return n.top(n.requests, limit) }
 

@@ -113,14 +113,15 @@ type Node struct {
 	workers sync.WaitGroup     // the background goroutines
 	failed  chan error         // see Failed
 
-	metrics  *metrics.Metrics
-	topKeys  *topkeys.Sketch // of denials
-	requests *topkeys.Sketch
-	overload overloadWatch
-	gateways gatewayReports
-	seen     keynames.Seen
-	reloader *reload.Reloader // owns the policy and the rules for Envoy; see currentPolicy
-	xds      *xdsRules        // nil: the node gets no rules by xDS
+	metrics   *metrics.Metrics
+	topKeys   *topkeys.Sketch // of denials
+	requests  *topkeys.Sketch
+	wouldDeny *topkeys.Sketch
+	overload  overloadWatch
+	gateways  gatewayReports
+	seen      keynames.Seen
+	reloader  *reload.Reloader // owns the policy and the rules for Envoy; see currentPolicy
+	xds       *xdsRules        // nil: the node gets no rules by xDS
 
 	unjoined bool // it is probably one of several replicas, and joins no other
 }
@@ -138,6 +139,7 @@ func Start(c Config) (_ *Node, err error) {
 	n.gateways.clock = c.Clock
 	n.initReplica(&c)
 	n.topKeys, n.requests = topkeys.New(n.wallTime()), topkeys.NewSparse(n.wallTime())
+	n.wouldDeny = topkeys.NewExact(n.wallTime())
 	if err := n.initPolicy(&c); err != nil {
 		return nil, err
 	}
@@ -271,6 +273,7 @@ func (n *Node) join(c *Config, secrets limiter.Secrets) (err error) {
 		}
 		return append(n.problems(), n.gateways.problems()...), n.notes()
 	}
+	of.WouldDeny = n.wouldBeLimited
 	of.Limited, of.Requests, of.Find = n.limited, n.busiest, n.finder(limiter.NewHasher(secrets, c.partitions))
 	of.LookupsFailing = n.lookupsFailing
 	if n.xds != nil {
@@ -296,7 +299,7 @@ func (n *Node) serve(c *Config, secrets limiter.Secrets) {
 	hasher := limiter.NewHasher(secrets, c.partitions)
 	of := decide.Config{
 		Table: n.table, Hasher: hasher, Sealer: limiter.NewSealer(secrets, c.partitions), Policy: c.Policy, Clock: n.clock, Log: c.Log,
-		Metrics: n.metrics, TopKeys: n.topKeys, Requests: n.requests, Seen: &n.seen, WhyUndecided: n.whyUndecided, Lookups: n.lookups,
+		Metrics: n.metrics, TopKeys: n.topKeys, Requests: n.requests, WouldDeny: n.wouldDeny, Seen: &n.seen, WhyUndecided: n.whyUndecided, Lookups: n.lookups,
 		Admission: c.admission,
 	}
 	port := rpc.Config{Guard: n.guards.grpc, NotReady: n.notReady}

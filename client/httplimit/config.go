@@ -27,6 +27,11 @@ type Config struct {
 	// used; if it writes nothing at all, or is nil, the body is the contract's.
 	Refuse func(w http.ResponseWriter, r *http.Request, e contract.Error)
 
+	// WouldDeny is called before the handler for each request that passes only because its tier is a dry run
+	// (shadow: true in the policy). Use it to log who would have been denied. The response doesn't show it. Nodes of
+	// 0.2.0 report no such requests. nil: nothing is called.
+	WouldDeny func(r *http.Request, denial client.WouldDeny)
+
 	// Run reports whether a request is a run, which holds one of its key's slots while it is served. nil: none is.
 	Run func(*http.Request) bool
 

@@ -115,6 +115,9 @@ func (m *middleware) admit(w *reply.Writer, r *http.Request, next http.Handler, 
 	}
 	verdict, ticket := admit.Admit(r.Context(), m.limiter, req.Request)
 	m.setHeaders(w, &req, &verdict)
+	if verdict.WouldDeny != nil && m.WouldDeny != nil {
+		next = m.reporting(verdict.WouldDeny, next)
+	}
 	switch e, wait, refused := verdict.Refusal(); {
 	case refused:
 		if e.Code == contract.InternalError && verdict.Err != nil {
@@ -126,6 +129,15 @@ func (m *middleware) admit(w *reply.Writer, r *http.Request, next http.Handler, 
 	default:
 		next.ServeHTTP(w.ForHandler(), r)
 	}
+}
+
+// reporting returns a handler that calls Config.WouldDeny and then next. As part of the handler, a
+// panic in that function can't keep the request's leases from being released.
+func (m *middleware) reporting(denial *client.WouldDeny, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		m.WouldDeny(r, *denial)
+		next.ServeHTTP(w, r)
+	})
 }
 
 func (m *middleware) setHeaders(w *reply.Writer, req *request, verdict *admit.Verdict) {

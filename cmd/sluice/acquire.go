@@ -257,12 +257,14 @@ type grantJSON struct {
 	Subject      string        `json:"subject,omitempty"` // as in decisionJSON
 	Exactness    string        `json:"exactness"`
 	Decision     *decisionJSON `json:"decision,omitempty"`
+	dryRunJSON
 }
 
 // grantOf returns g as -o json prints it. It has a Decision only if the limiter decided about units.
 func grantOf(g client.Grant) grantJSON {
 	out := grantJSON{
 		Granted: g.Granted, LeaseID: g.Lease.ID(), InUse: g.InUse, Limit: g.Limit, RetryAfterMS: g.RetryAfter.Milliseconds(), Exactness: g.Exactness.String(),
+		dryRunJSON: dryRunOf(g.WouldDeny),
 	}
 	if !g.Granted {
 		out.Reason, out.Subject = g.Reason.String(), subjectName(g.Subject)

@@ -125,6 +125,7 @@ type decisionJSON struct {
 	Subject  string               `json:"subject,omitempty"` // "key" or "organization"
 
 	CalendarReset bool `json:"calendar_reset,omitempty"`
+	dryRunJSON
 }
 
 // windowJSON is one window of a decisionJSON.
@@ -147,6 +148,7 @@ func toJSON(d client.Decision, now time.Time) decisionJSON {
 		ResetUnix:    now.Add(d.Reset + time.Second - 1).Unix(),
 		ResetAfterMS: d.Reset.Milliseconds(), RetryAfterMS: d.RetryAfter.Milliseconds(),
 		Exactness: d.Exactness.String(), Windows: windowsToJSON(d.Windows), Meters: metersToJSON(d), DeniedBy: d.DeniedBy,
+		dryRunJSON: dryRunOf(d.WouldDeny),
 	}
 	if !d.ResetAt.IsZero() {
 		out.ResetUnix, out.CalendarReset = d.ResetAt.Unix(), true
@@ -174,7 +176,7 @@ func windowsToJSON(windows []client.WindowState) (out []windowJSON) {
 
 // printDecision writes d to w as text. now is the time of the decision. explain is --explain.
 func printDecision(w io.Writer, d client.Decision, explain bool, now time.Time) {
-	fmt.Fprintln(w, verdict(d.Allowed, d.Reason)+deniedBy(d)+causeText(d.Subject))
+	fmt.Fprintln(w, verdict(d.Allowed, d.Reason)+deniedBy(d)+causeText(d.Subject)+dryRunText(d.WouldDeny))
 	if d.Reason == client.LookupPending {
 		printLookupPending(w, d.RetryAfter)
 		return

@@ -63,7 +63,7 @@ func explainRequest(requests []client.CheckRequest, err error) error {
 
 // printAll writes d, the answer to the requests, to w as text. d.Each must be in the order of requests.
 func printAll(w io.Writer, requests []client.CheckRequest, d client.AllDecision, explain bool, now time.Time) {
-	fmt.Fprintln(w, verdict(d.Allowed, d.Tightest().Reason)+deniedBy(d.Tightest()))
+	fmt.Fprintln(w, verdict(d.Allowed, d.Tightest().Reason)+deniedBy(d.Tightest())+dryRunText(d.Tightest().WouldDeny))
 	if d.Tightest().Reason == client.LookupPending {
 		printLookupPending(w, d.Tightest().RetryAfter)
 		return

@@ -42,19 +42,21 @@ func golden(t *testing.T, name, got string) {
 
 // operated is a mock of a cluster, with answers that the test sets.
 type operated struct {
-	members []member
-	onAsked func(times int64) // if set, called when members are asked for
-	asked   atomic.Int64
-	key     peer.KeyStatus
-	leases  []peer.LeaseStatus
-	limited map[string]peer.LimitedKeys
-	silent  map[string]error // of Limited
-	found   bool
-	forget  admin.Forgetter
-	resets  atomic.Int64
-	policy  string // "": operatedPolicy
-	hasher  limiter.Hasher
-	wanted  limiter.Key // the only key that it answers for
+	members     []member
+	onAsked     func(times int64) // if set, called when members are asked for
+	asked       atomic.Int64
+	key         peer.KeyStatus
+	leases      []peer.LeaseStatus
+	limited     map[string]peer.LimitedKeys
+	wouldDeny   map[string]peer.LimitedKeys
+	noWouldDeny map[string]error
+	silent      map[string]error // of Limited
+	found       bool
+	forget      admin.Forgetter
+	resets      atomic.Int64
+	policy      string // "": operatedPolicy
+	hasher      limiter.Hasher
+	wanted      limiter.Key // the only key that it answers for
 }
 
 // member is what Members tells of one.
@@ -95,7 +97,10 @@ func (o *operated) Peek(_ context.Context, checks []limiter.KeyCheck, _ time.Dur
 	return make([][]limiter.WindowState, len(checks))
 }
 
-func (o *operated) Limited(context.Context, peer.Measure, int) (map[string]peer.LimitedKeys, map[string]error) {
+func (o *operated) Limited(_ context.Context, by peer.Measure, _ int) (map[string]peer.LimitedKeys, map[string]error) {
+	if by == peer.WouldDeny {
+		return o.wouldDeny, o.noWouldDeny
+	}
 	return o.limited, o.silent
 }
 

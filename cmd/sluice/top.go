@@ -19,10 +19,11 @@ type limitedJSON struct {
 	By         string           `json:"by"`
 	Keys       []limitedKeyJSON `json:"keys"`
 	OverMS     uint32           `json:"over_ms"`
-	Unanswered []string         `json:"unanswered"`          // nodes whose counts are missing, each with the reason
-	Sampled    bool             `json:"sampled"`             // counts are estimates
-	Compared   uint32           `json:"compared,omitempty"`  // by used: so many keys
-	Undecided  uint32           `json:"undecided,omitempty"` // by used: for so many more no node answered
+	Unanswered []string         `json:"unanswered"`           // nodes whose counts are missing, each with the reason
+	Sampled    bool             `json:"sampled"`              // counts are estimates
+	Compared   uint32           `json:"compared,omitempty"`   // by used: so many keys
+	Undecided  uint32           `json:"undecided,omitempty"`  // by used: for so many more no node answered
+	WouldDeny  *wouldDenyJSON   `json:"would_deny,omitempty"` // by denials; nil from a node of 0.2.0
 }
 
 // limitedKeyJSON is a key with its denials or its requests. The true number is up to Missing higher.
@@ -30,13 +31,14 @@ type limitedKeyJSON struct {
 	Identity string `json:"identity"`
 	SHA256   string `json:"sha256,omitempty"` // by which the key is listed or looked up; "": it is neither
 	ownerJSON
-	Tier     string     `json:"tier"`
-	Denials  *uint64    `json:"denials,omitempty"`  // nil: requests were counted
-	Requests uint64     `json:"requests,omitempty"` // 0: denials were counted
-	Missing  uint64     `json:"missing"`
-	Since    time.Time  `json:"since"`
-	Window   *usageJSON `json:"window,omitempty"` // by used: the fullest
-	Meter    string     `json:"meter,omitempty"`  // that Window is of, or that denied the key last
+	Tier      string     `json:"tier"`
+	Denials   *uint64    `json:"denials,omitempty"`    // nil: requests were counted
+	Requests  uint64     `json:"requests,omitempty"`   // 0: denials were counted
+	WouldDeny uint64     `json:"would_deny,omitempty"` // only in a wouldDenyJSON
+	Missing   uint64     `json:"missing"`
+	Since     time.Time  `json:"since"`
+	Window    *usageJSON `json:"window,omitempty"` // by used: the fullest
+	Meter     string     `json:"meter,omitempty"`  // that Window is of, or that denied the key last
 }
 
 // newTop returns the command `sluice top`.
@@ -55,6 +57,7 @@ with --by:
 
   denials   Keys with the most rate limit denials. "limited since" starts over after a full clock
             minute without a denial. If a meter caused the last denial, its name follows the count.
+            A second list has the keys that a dry run (shadow: true) would have denied.
   requests  Keys with the most requests, allowed or denied.
   used      Keys that have used the largest share of a limit, including the limits of meters. The
             usage is exact. Only the 4,096 busiest keys of that period are compared.
@@ -62,7 +65,8 @@ with --by:
 If a key has no limits of its own, its requests are listed under its organization.
 
 Above 2,000 denials or 250 requests per second, a node counts only a sample, and top reports that.
-With more than 4,096 active keys, top shows counts as ranges.
+Would-be denials are never sampled. With more than 4,096 active keys, top shows counts as
+ranges.
 
 Top doesn't count checks with cost 0, or requests from keys that the policy rejects. It also doesn't
 count denials that a Go client served from its own cache.
@@ -116,10 +120,7 @@ func limitedOf(resp *adminv1.ListLimitedResponse, by string, now time.Time) limi
 		Sampled: resp.GetSampled(), Compared: resp.GetCompared(), Undecided: resp.GetUndecided(),
 	}
 	for _, k := range resp.GetKeys() {
-		key := limitedKeyJSON{
-			Identity: k.GetIdentity(), SHA256: k.GetSha256(), ownerJSON: ownerOf(k), Tier: k.GetTier(), Requests: k.GetRequests(),
-			Meter: k.GetMeter(), Missing: k.GetMissing(), Since: now.Add(-millis(k.GetSinceMs())).Truncate(time.Second),
-		}
+		key := limitedKeyOf(k, now)
 		if by == "denials" {
 			key.Denials = new(k.GetDenials())
 		}
@@ -128,7 +129,16 @@ func limitedOf(resp *adminv1.ListLimitedResponse, by string, now time.Time) limi
 		}
 		out.Keys = append(out.Keys, key)
 	}
+	out.WouldDeny = wouldDenyOf(resp.GetWouldDeny(), now)
 	return out
+}
+
+// limitedKeyOf returns k without its real denials and its window.
+func limitedKeyOf(k *adminv1.LimitedKey, now time.Time) limitedKeyJSON {
+	return limitedKeyJSON{
+		Identity: k.GetIdentity(), SHA256: k.GetSha256(), ownerJSON: ownerOf(k), Tier: k.GetTier(), Requests: k.GetRequests(),
+		WouldDeny: k.GetWouldDeny(), Meter: k.GetMeter(), Missing: k.GetMissing(), Since: now.Add(-millis(k.GetSinceMs())).Truncate(time.Second),
+	}
 }
 
 // printTop writes top to w as text. now is the current time, for how long ago a key was first limited.
@@ -153,12 +163,20 @@ func printTop(w io.Writer, top limitedJSON, now time.Time) {
 	over := limiter.FormatPeriod(millis(top.OverMS).Truncate(time.Second))
 	if len(top.Keys) == 0 {
 		fmt.Fprintf(w, "%s in the last %s\n", none, over)
-		return
+	} else {
+		fmt.Fprintf(w, "%s in the last %s:\n\n", title, over)
+		printKeys(w, top.Keys, columns, now)
 	}
-	fmt.Fprintf(w, "%s in the last %s:\n\n", title, over)
+	if top.By == "denials" {
+		printWouldDeny(w, top.WouldDeny, over, now)
+	}
+}
+
+// printKeys writes keys as a table. columns are the headings of their figures.
+func printKeys(w io.Writer, keys []limitedKeyJSON, columns []string, now time.Time) {
 	rows := [][]string{append([]string{"identity", "sha256", "tier"}, columns...)}
 	var owners []ownerJSON
-	for _, k := range top.Keys {
+	for _, k := range keys {
 		rows = append(rows, slices.Concat([]string{k.Identity, dash(shortHash(k.SHA256)), k.Tier}, k.figures(now)))
 		owners = append(owners, k.ownerJSON)
 	}
@@ -170,7 +188,7 @@ func printTop(w io.Writer, top limitedJSON, now time.Time) {
 }
 
 // figures returns the cells of k's row that follow its tier: what is used and of which window, if k has a Window; else the
-// denials and since when, if it has Denials; else one cell with its requests. now is the current time.
+// denials and since when, if it has real or would-be ones; else one cell with its requests. now is the current time.
 func (k *limitedKeyJSON) figures(now time.Time) []string {
 	count := func(n uint64) string {
 		return fmt.Sprint(n) + textUnless(k.Missing == 0, fmt.Sprintf(" to %d", n+k.Missing))
@@ -180,9 +198,13 @@ func (k *limitedKeyJSON) figures(now time.Time) []string {
 		return []string{
 			fmt.Sprintf("%d (%d %%)", w.Used, 100*w.Used/uint64(max(1, w.window().Limit))), meterWindowText(k.Meter, w.window()),
 		}
-	case k.Denials != nil:
+	case k.Denials != nil || k.WouldDeny > 0:
+		denials := k.WouldDeny
+		if k.Denials != nil {
+			denials = *k.Denials
+		}
 		ago := health.Ago(uint64(max(0, now.Sub(k.Since)) / time.Millisecond))
-		return []string{count(*k.Denials) + textUnless(k.Meter == "", " ("+k.Meter+")"), fmt.Sprintf("%s (%s)", k.Since.Format(time.TimeOnly), ago)}
+		return []string{count(denials) + textUnless(k.Meter == "", " ("+k.Meter+")"), fmt.Sprintf("%s (%s)", k.Since.Format(time.TimeOnly), ago)}
 	}
 	return []string{count(k.Requests)}
 }

@@ -61,6 +61,9 @@ func acquire(ctx context.Context, l Limiter, req Request) (Verdict, *Ticket) {
 		if waitsForRenewal(amounts, all) {
 			break // another call would get the same wait, and count as a second denial
 		}
+		if all.Granted && deniesToo(amounts, all) {
+			break // a shadow tier would deny the next call too, and count the request twice
+		}
 		if all.Granted && giveBack(ctx, all.Each, checks) != nil {
 			id, returning = runID(ctx, "", req.Key), true // the client keeps trying, and until then the run goes on
 		}
@@ -75,7 +78,7 @@ func acquire(ctx context.Context, l Limiter, req Request) (Verdict, *Ticket) {
 	g := all.Tightest()
 	v := Verdict{
 		Allowed: all.Granted, Decided: all.Decided(), Reason: g.Reason, Subject: g.Subject, RetryAfter: all.RetryAfter,
-		Decision: g.Decision, Err: err, checks: checks, tokens: req.reservations(),
+		Decision: g.Decision, WouldDeny: g.WouldDeny, Err: err, checks: checks, tokens: req.reservations(),
 	}
 	if err != nil {
 		return v, nil
@@ -143,10 +146,16 @@ func (r *Request) withTokens(amounts []ask) []client.CheckRequest {
 	return checks
 }
 
-// stateIn returns what the decision all says about the meter, or the zero value.
+// stateIn returns what the decision all says about the meter, or the zero value. For a shadow tier
+// that is what it would say if it were enforced, so that a dry run makes the same reservations.
 func (a ask) stateIn(all client.AllGrant) client.MeterState {
 	if a.key >= len(all.Each) {
 		return client.MeterState{}
+	}
+	if w := all.Each[a.key].WouldDeny; w != nil {
+		if state, ok := w.Meters[a.tokens.Meter]; ok {
+			return state
+		}
 	}
 	return all.Each[a.key].Decision.Meters[a.tokens.Meter]
 }

@@ -123,6 +123,6 @@ func check(ctx context.Context, l Limiter, req *Request) Verdict {
 	d := all.Tightest()
 	return Verdict{
 		Allowed: all.Allowed, Decided: all.Decided(), Reason: d.Reason, Subject: d.Subject, RetryAfter: all.RetryAfter,
-		Decision: d, Err: err, checks: checks, each: all.Each,
+		Decision: d, WouldDeny: d.WouldDeny, Err: err, checks: checks, each: all.Each,
 	}
 }

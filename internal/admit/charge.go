@@ -3,6 +3,7 @@ package admit
 import (
 	"errors"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/overten/sluice/client"
@@ -13,9 +14,11 @@ import (
 type Charge struct {
 	// Units has contract.Requests, and each meter of the request that the key's tier limits.
 	Units map[string]uint32
-	// Shadowed reports that the key has reached a limit of a shadow tier. The nodes allow such a
-	// request, but don't count it if it was over the limit.
-	Shadowed bool
+	// Doubtful reports that the key has reached a limit of a shadow tier on a node of 0.2.0. Such a
+	// node doesn't say whether the request was over the limit, and so wasn't counted.
+	Doubtful bool
+
+	uncounted bool // the key has a shadow tier, and the request would have been denied
 }
 
 // Charges returns what a request was charged when Admit returned v and t: for its own key, and then
@@ -33,10 +36,16 @@ func (v *Verdict) Charges(t *Ticket) (all []Charge) {
 	}
 	for i, d := range each {
 		cost := *checks[i].Cost
-		c := Charge{Units: map[string]uint32{contract.Requests: cost}, Shadowed: cost > 0 && shadowed(d.Remaining, d.Reset)}
+		c := Charge{Units: map[string]uint32{contract.Requests: cost}, uncounted: d.Shadow && v.WouldDeny != nil}
+		atLimit := cost > 0 && shadowed(d.Remaining, d.Reset)
 		for name, units := range checks[i].Meters.All() {
 			if state := d.Meters[name]; state.Limit > 0 {
-				c.Units[name], c.Shadowed = units, c.Shadowed || shadowed(state.Remaining, state.Reset)
+				c.Units[name], atLimit = units, atLimit || shadowed(state.Remaining, state.Reset)
+			}
+		}
+		if c.Doubtful = atLimit && !d.Shadow; c.uncounted {
+			for name := range c.Units {
+				c.Units[name] = 0
 			}
 		}
 		all = append(all, c)
@@ -63,6 +72,9 @@ func (v *Verdict) decisions() ([]client.CheckRequest, []client.Decision) {
 // the likely outcome: the reservation if the nodes have rejected the settlement, and the settled
 // units if the client is still trying.
 func (t *Ticket) Amend(charges []Charge, status int, err error) (confirmed bool) {
+	if !slices.ContainsFunc(charges, func(c Charge) bool { return !c.uncounted }) {
+		return true // the nodes ignore the settlement
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.cost == nil && len(t.used) == 0 { // after a 202, a worker may settle the reservation
@@ -72,6 +84,9 @@ func (t *Ticket) Amend(charges []Charge, status int, err error) (confirmed bool)
 		return false
 	}
 	for i, c := range charges {
+		if c.uncounted {
+			continue
+		}
 		if t.cost != nil && (i == 0 || t.also[i-1].Cost == nil) {
 			c.Units[contract.Requests] = *t.cost
 		}

@@ -17,8 +17,9 @@ type Verdict struct {
 	Reason     client.Reason
 	Subject    client.Subject // whose limit or status is the Reason
 	RetryAfter time.Duration
-	Decision   client.Decision // the tightest numbers of all keys; zero if there are none
-	Err        error           // of the call; the request is not allowed then
+	Decision   client.Decision   // the tightest numbers of all keys; zero if there are none
+	WouldDeny  *client.WouldDeny // nil unless the request passes only because of a shadow tier
+	Err        error             // of the call; the request is not allowed then
 
 	// What was asked of each key, and after a denial the decision about each. Both are nil for a
 	// single key without a lease, which has cost and meters instead.
@@ -33,7 +34,7 @@ type Verdict struct {
 func Local(req *Request, d client.Decision) Verdict {
 	return Verdict{
 		Allowed: d.Allowed, Decided: d.Decided(), Reason: d.Reason, Subject: d.Subject, RetryAfter: d.RetryAfter, Decision: d,
-		cost: req.Cost, meters: req.Meters, tokens: req.reservations(),
+		WouldDeny: d.WouldDeny, cost: req.Cost, meters: req.Meters, tokens: req.reservations(),
 	}
 }
 

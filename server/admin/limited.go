@@ -3,9 +3,11 @@ package admin
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
@@ -48,7 +50,15 @@ func (s *service) ListLimited(ctx context.Context, req *adminv1.ListLimitedReque
 	}
 	gatherCtx, cancel := context.WithTimeout(ctx, timeoutFor(ctx))
 	defer cancel()
+	var wouldDeny gathered
+	var both sync.WaitGroup
+	if by == peer.Denials {
+		both.Go(func() {
+			wouldDeny.answers, wouldDeny.errs = s.cluster.Limited(gatherCtx, peer.WouldDeny, limitedOfNode)
+		})
+	}
 	answers, errs := s.cluster.Limited(gatherCtx, by, limitedOfNode)
+	both.Wait()
 	resp := &adminv1.ListLimitedResponse{By: req.GetBy(), Unanswered: reasons(errs)}
 	for _, of := range answers {
 		resp.OverMs, resp.Sampled = max(resp.OverMs, floorMillis(of.Over)), resp.Sampled || of.Sampled
@@ -60,7 +70,37 @@ func (s *service) ListLimited(ctx context.Context, req *adminv1.ListLimitedReque
 	if err := ctx.Err(); err != nil {
 		return nil, s.clusterError(err)
 	}
-	all = all[:min(cmp.Or(n, defaultLimited), len(all))]
+	n = cmp.Or(n, defaultLimited)
+	resp.Keys = s.limitedKeys(ctx, names, all[:min(n, len(all))], by)
+	if by == peer.Denials {
+		resp.WouldDeny = s.wouldDenyList(ctx, names, wouldDeny, errs, n)
+	}
+	return resp, nil
+}
+
+// gathered is what the nodes have counted by one measure, and the errors of the others, by their names.
+type gathered struct {
+	answers map[string]peer.LimitedKeys
+	errs    map[string]error
+}
+
+// wouldDenyList returns the n keys with the most would-be denials. reported has the nodes that the
+// response already names as missing.
+func (s *service) wouldDenyList(ctx context.Context, names *names, from gathered, reported map[string]error, n int) *adminv1.WouldDenyList {
+	isDryRun := slices.ContainsFunc(names.policy.Tiers(), (*limiter.Tier).Shadow)
+	missing := maps.Clone(from.errs)
+	maps.DeleteFunc(missing, func(node string, err error) bool {
+		return reported[node] != nil || !isDryRun && errors.Is(err, peer.ErrNoWouldDeny)
+	})
+	all := sumCounts(from.answers)
+	n = min(n, len(all))
+	return &adminv1.WouldDenyList{
+		Keys: s.limitedKeys(ctx, names, all[:n], peer.WouldDeny), MoreKeys: uint32(len(all) - n), Unanswered: reasons(missing),
+	}
+}
+
+// limitedKeys returns keys that were counted by this measure as messages, with their names.
+func (s *service) limitedKeys(ctx context.Context, names *names, all []ranked, by peer.Measure) (keys []*adminv1.LimitedKey) {
 	cached := s.cachedKeys(ctx, names, all)
 	for _, k := range all {
 		of := names.ofRanked(k.LimitedKey, cached)
@@ -69,17 +109,22 @@ func (s *service) ListLimited(ctx context.Context, req *adminv1.ListLimitedReque
 		}
 		key := &adminv1.LimitedKey{
 			Identity: k.ID.String(), Sha256: of.digits(), Name: of.name, Organization: of.organization,
-			Tier: k.Tier, Denials: k.Count, Missing: k.Missing, SinceMs: floorMillis64(k.Since), Meter: k.meter,
+			Tier: k.Tier, Missing: k.Missing, SinceMs: floorMillis64(k.Since), Meter: k.meter,
 		}
-		if by == peer.Requests {
-			key.Denials, key.Requests = 0, k.Count
+		switch by {
+		case peer.Denials:
+			key.Denials = k.Count
+		case peer.Requests:
+			key.Requests = k.Count
+		case peer.WouldDeny:
+			key.WouldDeny = k.Count
 		}
 		if w := k.fullest; w != nil {
 			key.Window = windowProto(*w)
 		}
-		resp.Keys = append(resp.Keys, key)
+		keys = append(keys, key)
 	}
-	return resp, nil
+	return keys
 }
 
 // rankByUse asks the holders of keys how much each has used. It returns those that have used anything, the one with the largest

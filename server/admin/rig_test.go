@@ -100,6 +100,9 @@ func (f *fakeCluster) Peek(_ context.Context, checks []limiter.KeyCheck, _ time.
 }
 
 func (f *fakeCluster) Limited(_ context.Context, by peer.Measure, _ int) (map[string]peer.LimitedKeys, map[string]error) {
+	if by == peer.WouldDeny {
+		return nil, f.silent
+	}
 	if by == peer.Requests && f.requests != nil {
 		return f.requests, f.silent
 	}

@@ -93,6 +93,12 @@ func (w Headers) ForClient(to []Header, r *decide.Result) (_ []Header, denial co
 	return to, denial
 }
 
+// WouldDeny describes a would-be denial for a proxy's access log, without spaces or quotes:
+// rate_limited;subject=key;identity=2be1cf1bc10dd57ab060036955bad8dc.
+func WouldDeny(w *decide.WouldDeny) string {
+	return w.Reason.String() + ";subject=" + w.SubjectName() + ";identity=" + w.Identity().String()
+}
+
 // appendNumbers appends X-RateLimit-Limit, -Remaining and -Reset, in this order. resetUnix is in Unix seconds.
 func appendNumbers(to []Header, limit, remaining uint32, resetUnix int64) []Header {
 	var room [40]byte // for all three, as one text takes one allocation

@@ -32,6 +32,10 @@ func Decision(r *decide.Result) *sluicev1.Decision {
 		RetryAfterMs: wait(r.RetryAfter), Reason: sluicev1.Reason(r.Reason), Exactness: sluicev1.Exactness(r.Exactness),
 		Windows: windows(r.Windows), DeniedBy: r.DeniedBy(), CalendarReset: r.ResetDate != 0,
 		Subject: sluicev1.Subject(r.Subject), FullRetryAfterMs: wait(r.FullRetryAfter), DeniedCalendar: r.DeniedCalendar,
+		WouldDeny: WouldDeny(r),
+	}
+	if r.Shadow {
+		d.Shadow = new(true)
 	}
 	if len(r.Meters) > 0 {
 		d.Meters = make(map[string]*sluicev1.MeterState, len(r.Meters))
@@ -40,6 +44,22 @@ func Decision(r *decide.Result) *sluicev1.Decision {
 		d.Meters[r.Meters[i].Name] = meterState(r, &r.Meters[i])
 	}
 	return d
+}
+
+// WouldDeny returns r.WouldDeny as a new message, or nil if r has none.
+func WouldDeny(r *decide.Result) *sluicev1.WouldDeny {
+	w := r.WouldDeny
+	if w == nil {
+		return nil
+	}
+	m := &sluicev1.WouldDeny{Reason: sluicev1.Reason(w.Reason), Subject: sluicev1.Subject(w.Subject)}
+	if len(w.Meters) > 0 {
+		m.Meters = make(map[string]*sluicev1.MeterState, len(w.Meters))
+	}
+	for i := range w.Meters {
+		m.Meters[w.Meters[i].Name] = meterState(r, &w.Meters[i])
+	}
+	return m
 }
 
 // meterState returns m, one of the meters of r, as a message. That is empty, not nil, if m has no limit.
@@ -134,7 +154,7 @@ func Grant(req *sluicev1.AcquireRequest, r *decide.Result) *sluicev1.AcquireResp
 	resp := &sluicev1.AcquireResponse{
 		Granted: l.Granted, InUse: l.InUse, Limit: l.Limit, Reason: sluicev1.Reason(l.Reason), Exactness: sluicev1.Exactness(l.Exactness),
 		LeaseId: l.ID, ExpiresInMs: millis(l.ExpiresIn), Joined: l.Joined, RetryAfterMs: wait(l.RetryAfter),
-		Subject: sluicev1.Subject(r.Subject), PairedLeaseId: l.PairedID,
+		Subject: sluicev1.Subject(r.Subject), PairedLeaseId: l.PairedID, WouldDeny: WouldDeny(r),
 	}
 	if req.RequestCost != nil || len(r.Meters) > 0 {
 		resp.Decision = Decision(r)

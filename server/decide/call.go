@@ -34,6 +34,8 @@ type Call struct {
 	wall     time.Time       // the same by the wall clock
 	deadline limiter.Instant // 0 until it is needed
 	followUp bool            // see followup.go
+	// ofOneRequest says that the items are decided one by one, but any of them denies the request.
+	ofOneRequest bool
 
 	request  *admission.Request // nil: the call needs no admission
 	rejected bool

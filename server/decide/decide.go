@@ -243,8 +243,10 @@ func (c *Call) record(it *resolved, item *Item, r *Result, by decidedBy) {
 	if it.expectsReport && r.Allowed && !by.overruled {
 		c.service.Table.Reports().Expect(it.key, c.now)
 	}
-	if why := it.liftShadow(r); why != limiter.ReasonNone && (it.lease == nil || !by.overruled) {
-		c.recordShadow(it, why)
+	if it.refused == limiter.ReasonNone && it.tier.Shadow() {
+		c.liftShadow(it, r, by.overruled)
+	} else if r.Lease != nil && r.Lease.Granted {
+		r.Lease.Reason = limiter.ReasonNone // the holder's policy may have the tier as a shadow already
 	}
 	if it.inFallback {
 		c.finishFallback(it, r)

@@ -76,10 +76,12 @@ type Result struct {
 	Meters           limiter.Meters        // those of the item, sorted by name
 	DecidedAt        int64                 // in Unix nanoseconds
 	Lease            *Lease                // nil for a check
+	WouldDeny        *WouldDeny            // nil unless the request passes only because the item's tier is a shadow
 	Err              error
 
 	DeniedCalendar sluicev1.Calendar // the kind of calendar window whose period must end before the request passes
 	Subject        contract.Subject  // whose limit or status denied the request
+	Shadow         bool              // the item's tier is a shadow
 
 	partition limiter.PartitionID // of the key, if the decision was made without asking the cluster
 }

@@ -139,12 +139,12 @@ func (c *Call) spread(mergers []merger, results []Result) {
 func (c *Call) EachOfRequest(items []Item, results []Result) error {
 	key, organization, ok := c.findKeyAndOrganization(items)
 	if !ok {
-		return c.Each(items, results)
+		return c.eachOfOneRequest(items, results)
 	}
 	rest := slices.Clone(items)
 	rest[key].Cost = max(items[key].Cost, items[organization].Cost)
 	rest[organization].Cost = 0 // keeps the places of the others
-	if err := c.Each(rest, results); err != nil {
+	if err := c.eachOfOneRequest(rest, results); err != nil {
 		return err
 	}
 	results[organization] = results[key]

@@ -1,6 +1,7 @@
 package decide
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"slices"
 
@@ -17,10 +18,10 @@ import (
 //
 // If a listed key has limits of its own, its organization counts only if the policy says so.
 func (c *Call) WithOrganization(item Item) (Result, error) {
+	c.lookups.forProxy = true
 	if p := c.rules.policy; p.KeyLookup() == nil && p.Organizations() == 0 {
 		return c.One(item)
 	}
-	c.lookups.forProxy = true
 	items := []Item{item}
 	if err := c.admit(items); err != nil {
 		return Result{}, err
@@ -63,6 +64,7 @@ func (c *Call) decideWithOrganization(item Item) (Result, error) {
 	}
 	c.pairLeases(both[:], results[:])
 	r := strictest(&results[0], &results[1])
+	r.WouldDeny = cmp.Or(results[0].WouldDeny, results[1].WouldDeny)
 	if l := results[0].Lease; l != nil && l.ID != "" {
 		r.Lease, l.ID = l, results[1].Lease.PairedID
 	}

@@ -23,7 +23,6 @@ import (
 // The shortest times between two log lines of a kind.
 const (
 	denialEvery      = time.Second // for each tier and reason
-	shadowEvery      = time.Second
 	refusalEvery     = 10 * time.Second
 	unknownTierEvery = time.Minute // for each name
 	maxUnknownTiers  = 64          // names remembered; those beyond are logged without their name
@@ -128,44 +127,6 @@ func (c *Call) nameOf(it *resolved) slog.Attr {
 		return slog.String("name", name)
 	}
 	return slog.Attr{}
-}
-
-// isShadowedCheck reports whether the item is a check that passes whatever its windows say. A shadow tier allows no key that the policy refuses.
-func (it *resolved) isShadowedCheck() bool {
-	return it.lease == nil && it.refused == limiter.ReasonNone && it.tier.Shadow()
-}
-
-// liftShadow changes r, if a shadow tier would have denied it, into an allowance, and returns the reason of that denial. For all
-// other results it returns ReasonNone. Call it once for a result without an error. The caller counts and logs that denial by
-// recordShadow.
-func (it *resolved) liftShadow(r *Result) (why limiter.Reason) {
-	for i := range r.Meters {
-		if it.refused == limiter.ReasonNone && (it.lease == nil || r.Lease.Granted) {
-			it.tier.Shade(&r.Meters[i].Decision)
-		}
-	}
-	switch {
-	case it.isShadowedCheck():
-		return it.tier.Shade(&r.Decision)
-	case r.Lease != nil && r.Lease.Granted:
-		why, r.Lease.Reason = r.Lease.Reason, limiter.ReasonNone
-	}
-	return why
-}
-
-// recordShadow counts that a shadow tier would have denied an item, and logs that at most once in shadowEvery. why is the result
-// of liftShadow, and must not be ReasonNone. The item's result is not changed.
-func (c *Call) recordShadow(it *resolved, why limiter.Reason) {
-	kind, call := metrics.ShadowedCheck, "check"
-	if it.lease != nil {
-		kind, call = metrics.ShadowedAcquisition, "acquire"
-	}
-	c.countersOf(it.tier).counts.Shadowed(c.stripe, kind, why).Add(1)
-	if events := c.service.shadowLines.Count(c.wall, shadowEvery); events > 0 {
-		c.service.Log.LogAttrs(c.ctx, slog.LevelInfo, "a shadow tier would have denied a request", slog.String("call", call),
-			slog.String("tier", it.tier.Name()), slog.String("reason", sluicev1.Reason(why).String()),
-			slog.String("identity", it.key.ID.String()), c.nameOf(it), slog.Int64("more", events-1))
-	}
 }
 
 // recordUnknownTier counts and logs an item that fails as the policy lacks the tier name, or refuses such limits, or as the item

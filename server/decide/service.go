@@ -49,12 +49,13 @@ type Config struct {
 	Clock  func() (now limiter.Instant, wall time.Time) // now is monotonic and for decisions, wall is for what people read
 	Log    *slog.Logger
 
-	Metrics  *metrics.Metrics // gets the counts; nil: nobody reads them
-	TopKeys  *topkeys.Sketch  // finds the keys that are denied most; nil: nobody reads them
-	Requests *topkeys.Sketch  // finds the keys with the most requests; nil: nobody reads them
-	Seen     *keynames.Seen   // notes the listed keys that had calls; nil: nobody reads them
-	Tracer   Tracer           // makes spans of calls that their callers trace; nil: nothing is traced
-	Cluster  Cluster          // decides all calls; nil: this node does, as Table is its own
+	Metrics   *metrics.Metrics // gets the counts; nil: nobody reads them
+	TopKeys   *topkeys.Sketch  // finds the keys that are denied most; nil: nobody reads them
+	Requests  *topkeys.Sketch  // finds the keys with the most requests; nil: nobody reads them
+	WouldDeny *topkeys.Sketch  // finds the keys that shadow tiers would deny most; nil: nobody reads them
+	Seen      *keynames.Seen   // notes the listed keys that had calls; nil: nobody reads them
+	Tracer    Tracer           // makes spans of calls that their callers trace; nil: nothing is traced
+	Cluster   Cluster          // decides all calls; nil: this node does, as Table is its own
 	// Lookups knows the keys of the policy's key_lookup. The Service sets its policy, and the caller closes it. nil: the
 	// Service makes one, which the caller must close if a policy has had a key_lookup.
 	Lookups *lookup.Cache
@@ -104,6 +105,7 @@ func New(c Config) *Service {
 	_, wall := c.Clock()
 	c.Metrics, c.Seen = cmp.Or(c.Metrics, metrics.New()), cmp.Or(c.Seen, new(keynames.Seen))
 	c.TopKeys, c.Requests = cmp.Or(c.TopKeys, topkeys.New(wall)), cmp.Or(c.Requests, topkeys.NewSparse(wall))
+	c.WouldDeny = cmp.Or(c.WouldDeny, topkeys.NewExact(wall))
 	if c.Admission == nil {
 		c.Admission = admission.New(admission.NewPoller())
 	}

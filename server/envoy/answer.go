@@ -32,14 +32,21 @@ func (a *keyAnswer) build(c *Config, results []*decide.Result) *envoyv1.RateLimi
 	*resp = envoyv1.RateLimitResponse{OverallCode: envoyv1.Code_CODE_OK, Statuses: resize(resp.GetStatuses(), len(results))}
 	a.statuses = resize(a.statuses, len(results))
 	var strictest *decide.Result
+	var wouldDeny *decide.WouldDeny
 	for i, r := range results {
 		resp.Statuses[i] = a.statuses[i].set(r)
 		if r != nil && (strictest == nil || r.IsStricterThan(strictest)) {
 			strictest = r
 		}
+		if r != nil && wouldDeny == nil {
+			wouldDeny = r.WouldDeny
+		}
 	}
 	if strictest == nil {
 		return resp
+	}
+	if strictest.Allowed {
+		resp.DynamicMetadata = wouldDenyMetadata(wouldDeny)
 	}
 	shown := withLongestWait(*strictest, results)
 	var denial contract.Error

@@ -90,8 +90,9 @@ func (s *authz) check(ctx context.Context, req *envoyv1.Attributes) (*envoyv1.Ch
 		toAPI = append(toAPI, requestID)
 	}
 	return &envoyv1.CheckResponse{
-		Status:     &envoyv1.Status{Code: int32(codes.OK)},
-		OkResponse: &envoyv1.OkResponse{Headers: headerOptions(toAPI), ResponseHeadersToAdd: headerOptions(toClient)},
+		Status:          &envoyv1.Status{Code: int32(codes.OK)},
+		OkResponse:      &envoyv1.OkResponse{Headers: headerOptions(toAPI), ResponseHeadersToAdd: headerOptions(toClient)},
+		DynamicMetadata: wouldDenyMetadata(r.WouldDeny),
 	}, nil
 }
 

@@ -43,11 +43,11 @@ func (s *rateLimit) settleKeyReports(ctx context.Context, items []decide.Item, r
 }
 
 // mayHaveLeftUnits reports whether a check may have been rejected although its key has units left.
-// A shadow tier hides that: it allows the check, and shows neither remaining units nor a reset. So does
-// the denial of an unverified key that has the default tier.
+// A shadow tier's would-be denial hides the remaining units, and so does the denial of an unverified
+// key that has the default tier.
 func mayHaveLeftUnits(r *decide.Result) bool {
 	if r.Allowed {
-		return r.Remaining == 0 && r.Reset == 0
+		return r.Shadow && r.Remaining == 0
 	}
 	return r.Remaining > 0 || r.Reason == limiter.ReasonLookupPending
 }

@@ -4,7 +4,18 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	envoyv1 "github.com/overten/sluice/proto/sluice/envoy/v1"
+	"github.com/overten/sluice/server/answer"
+	"github.com/overten/sluice/server/decide"
 )
+
+// wouldDenyMetadata returns the dynamic metadata for a would-be denial, or nil if w is nil. Envoy can
+// log metadata, and unlike a header no client can see or forge it.
+func wouldDenyMetadata(w *decide.WouldDeny) *structpb.Struct {
+	if w == nil {
+		return nil
+	}
+	return &structpb.Struct{Fields: map[string]*structpb.Value{"would_deny": structpb.NewStringValue(answer.WouldDeny(w))}}
+}
 
 // dynamicMetadata returns what Envoy shows to its other filters: the metadata of the rules that let the request pass, and the
 // request. It returns nil if none of these rules has metadata. all are the decided rulings of req.

@@ -33,6 +33,10 @@ const (
 // overload. The request was not counted.
 const OverloadedHeader = "X-Sluice-Overloaded"
 
+// WouldDenyHeader is in a 200 response if the request passes only because of a shadow tier. It is for
+// the proxy's access log, and not for its client. See [answer.WouldDeny] for the value.
+const WouldDenyHeader = "X-Sluice-Would-Deny"
+
 // defaultTTL is how long a lease lives if the query has no ttl.
 const defaultTTL = 30 * time.Second
 
@@ -98,6 +102,9 @@ func (s *Server) auth(w http.ResponseWriter, r *http.Request) {
 	}
 	if result.Lease != nil {
 		w.Header().Set(LeaseHeader, result.Lease.ID)
+	}
+	if result.WouldDeny != nil {
+		w.Header().Set(WouldDenyHeader, answer.WouldDeny(result.WouldDeny))
 	}
 	w.WriteHeader(http.StatusOK)
 }

@@ -39,6 +39,7 @@ paths:
             X-RateLimit-Remaining: {$ref: "#/components/headers/Remaining"}
             X-RateLimit-Reset: {$ref: "#/components/headers/Reset"}
             X-RateLimit-Lease: {schema: {type: string}, description: "The ID of the run's lease. The header is sent only with lease=1."}
+            X-Sluice-Would-Deny: {schema: {type: string, example: "rate_limited;subject=key;identity=2be1cf1bc10dd57ab060036955bad8dc"}, description: "Sent only if the request passes because its tier is a dry run. The value has the reason, whose limit it was, and the identity of that key or organization. Log the header, but don't send it to your client."}
         "400": {$ref: "#/components/responses/Error"}
         "401": {$ref: "#/components/responses/Unauthorized"}
         "403": {$ref: "#/components/responses/Error"}
@@ -312,6 +313,16 @@ components:
         subject: {$ref: "#/components/schemas/Subject"}
         full_retry_after_ms: {type: integer, description: "Present if retry_after_ms is provisional, because the units in the way belong to a request that another node may still deny. The value is the wait if those units stay counted."}
         denied_calendar: {$ref: "#/components/schemas/Calendar", description: "The kind of quota, daily or monthly, that must renew before the request can pass."}
+        would_deny: {$ref: "#/components/schemas/WouldDeny", description: "Present if the request passes only because the key's tier is a dry run."}
+        shadow: {type: boolean, description: "Present and true if the key's tier is a dry run. Such a tier counts nothing of a call in which any decision has would_deny."}
+    WouldDeny:
+      description: "The denial that a request would have got if its shadow tier were enforced."
+      type: object
+      required: [reason, subject, meters]
+      properties:
+        reason: {$ref: "#/components/schemas/Reason"}
+        subject: {$ref: "#/components/schemas/Subject"}
+        meters: {type: object, additionalProperties: {$ref: "#/components/schemas/MeterState"}, description: "The meters that would have denied the request, as an enforced tier reports them."}
     MeterState:
       type: object
       required: [limit, remaining, reset_unix, reset_after_ms, reason, reserved, windows, calendar_reset]
@@ -355,6 +366,7 @@ components:
         joined: {type: boolean, description: "True if another call had already started a run with this run_id. In that case, this call used no additional slot or units."}
         subject: {$ref: "#/components/schemas/Subject"}
         paired_lease_id: {type: string, description: "Set only in an organization's result of /v1/acquire/all. This one ID stands for both the organization's lease and the first run's lease. Give it to the worker that finishes the run."}
+        would_deny: {$ref: "#/components/schemas/WouldDeny", description: "Present if the run is granted only because the key's tier is a dry run."}
     AcquireAllResponse:
       type: object
       required: [granted, results]

@@ -48,6 +48,9 @@ func fill(v reflect.Value, next *int64) {
 		v.SetUint(uint64(*next))
 	case v.Kind() == reflect.Bool:
 		v.SetBool(true)
+	case v.Kind() == reflect.Pointer:
+		v.Set(reflect.New(v.Type().Elem()))
+		fill(v.Elem(), next)
 	case v.Kind() == reflect.Slice:
 		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
 		fill(v.Index(0), next)
@@ -65,7 +68,7 @@ func TestEveryFieldOfADecisionIsEncoded(t *testing.T) {
 	var r decide.Result
 	fill(reflect.ValueOf(&r).Elem(), new(int64))
 	m := &r.Meters[0]
-	r.Windows[0].Per = limiter.CalendarMonth
+	r.Windows[0].Per, r.WouldDeny.Meters[0].Name = limiter.CalendarMonth, "search"
 	m.Name, m.Allowed, m.Reason, m.RetryAfter, r.Allowed = "tokens", false, r.Reason, r.RetryAfter, false
 	if got := new(sluicev1.Decision); proto.Unmarshal(appendDecision(nil, &r), got) != nil || !proto.Equal(got, api.Decision(&r)) || got.GetDeniedBy() != "tokens" {
 		t.Fatalf("a denial by hand is %v, want %v", got, api.Decision(&r))
@@ -75,7 +78,7 @@ func TestEveryFieldOfADecisionIsEncoded(t *testing.T) {
 	if err := proto.Unmarshal(appendDecision(nil, &r), got); err != nil || !proto.Equal(got, want) {
 		t.Fatalf("by hand it is %v, %v, want %v", got, err, want)
 	}
-	for _, m := range []proto.Message{want, want.GetWindows()[0], want.GetMeters()["tokens"]} {
+	for _, m := range []proto.Message{want, want.GetWindows()[0], want.GetMeters()["tokens"], want.GetWouldDeny()} {
 		fields := m.ProtoReflect().Descriptor().Fields()
 		for i := range fields.Len() {
 			if !m.ProtoReflect().Has(fields.Get(i)) {

@@ -215,18 +215,36 @@ func appendDecision(b []byte, r *decide.Result) []byte {
 	b = appendUint32(b, 13, uint32(r.Subject))
 	b = appendUint32(b, 14, inMillis(r.FullRetryAfter))
 	b = appendUint32(b, 15, uint32(r.DeniedCalendar))
+	if r.Shadow {
+		b = appendShadow(b, r)
+	}
 	if len(r.Meters) == 0 {
 		return b
 	}
-	for i := range r.Meters {
-		m := &r.Meters[i]
-		var entry, state int
-		b, entry = beginMessage(b, 10)
-		b, state = beginMessage(append(append(b, keyTag, byte(len(m.Name))), m.Name...), 2)
-		b = endMessage(endMessage(appendMeter(b, r, m), state), entry)
-	}
+	b = appendMeters(b, 10, r, r.Meters)
 	if by := r.DeniedBy(); by != "" {
 		b = protowire.AppendString(protowire.AppendTag(b, 11, protowire.BytesType), by)
+	}
+	return b
+}
+
+// appendShadow appends the fields of a Decision that only shadow tiers have. Their tags take two bytes.
+func appendShadow(b []byte, r *decide.Result) []byte {
+	if w := r.WouldDeny; w != nil {
+		fields := appendUint32(appendUint32(make([]byte, 0, 64), 1, uint32(w.Reason)), 2, uint32(w.Subject))
+		b = protowire.AppendBytes(protowire.AppendTag(b, 16, protowire.BytesType), appendMeters(fields, 3, r, w.Meters))
+	}
+	return append(protowire.AppendTag(b, 17, protowire.VarintType), 1)
+}
+
+// appendMeters appends meters of r as the map of MeterStates with this field number.
+func appendMeters(b []byte, number protowire.Number, r *decide.Result, meters limiter.Meters) []byte {
+	for i := range meters {
+		m := &meters[i]
+		var entry, state int
+		b, entry = beginMessage(b, number)
+		b, state = beginMessage(append(append(b, keyTag, byte(len(m.Name))), m.Name...), 2)
+		b = endMessage(endMessage(appendMeter(b, r, m), state), entry)
 	}
 	return b
 }

@@ -1,5 +1,5 @@
-// Package topkeys finds the keys with the most events, in bounded memory. A node has one Sketch for denials, and one for all
-// requests.
+// Package topkeys finds the keys with the most events, in bounded memory. A node has one Sketch for denials, one for all
+// requests, and an exact one, which never samples, for the would-be denials of shadow tiers.
 //
 // A [Sketch] counts events by key with the Space-Saving algorithm: it has a fixed number of counters, and a key
 // without a counter takes over the smallest one. The Sketch covers the current minute of the clock and the one before.

@@ -23,7 +23,7 @@ const (
 //
 // To count an event, ask a [Picker] whether to record it, and call [Sketch.Add] if so.
 type Sketch struct {
-	period time.Duration // in which about maxRecorded events are recorded
+	period time.Duration // in which about maxRecorded events are recorded; 0: all are
 	stride atomic.Uint32 // on average one of stride events is recorded; a power of two, 1 to maxStride
 
 	mu                sync.Mutex // guards the fields below
@@ -37,6 +37,9 @@ func New(now time.Time) *Sketch { return newSketch(now, time.Second) }
 
 // NewSparse returns an empty Sketch for all requests. It records an eighth as many, as allowed checks pay for that.
 func NewSparse(now time.Time) *Sketch { return newSketch(now, 8*time.Second) }
+
+// NewExact returns an empty Sketch that never samples. Call Add for every event, without a Picker.
+func NewExact(now time.Time) *Sketch { return newSketch(now, 0) }
 
 func newSketch(now time.Time, period time.Duration) *Sketch {
 	s := &Sketch{period: period, current: newWindow(), previous: newWindow(), recordedSince: now}
@@ -139,6 +142,9 @@ func (s *Sketch) Tick(now time.Time) {
 // adaptLocked adjusts the stride, so that about maxRecorded events are recorded per period. It computes the stride anew each
 // period. If more are recorded within one, it doubles the stride at once. at is the wall clock. The caller holds s.mu.
 func (s *Sketch) adaptLocked(at time.Time) {
+	if s.period == 0 {
+		return
+	}
 	stride := s.stride.Load()
 	s.current.sampled = s.current.sampled || stride > 1
 	switch d := at.Sub(s.recordedSince); {

@@ -49,6 +49,15 @@ export interface Meter {
   windows: Window[]
 }
 
+/** The denial that a request would have got if its tier were enforced. Log it, but don't show it to your client. */
+export interface WouldDeny {
+  reason: Reason
+  /** Whose limit it was. */
+  subject: 'key' | 'organization' | (string & {})
+  /** The meters that would have denied it, as an enforced tier reports them. */
+  meters: Record<string, Meter>
+}
+
 /** Says whether a request may pass, and how much its key has left. */
 export class Decision {
   /** Whether the request may pass. If so it was counted. */
@@ -87,6 +96,8 @@ export class Decision {
    * This is the wait if they stay counted.
    */
   declare readonly fullRetryAfterMs?: number
+  /** Present if the request is allowed only because a tier is a dry run (`shadow: true`). Absent from nodes of 0.2.0. */
+  declare readonly wouldDeny?: WouldDeny
 
   readonly #each: Decision[]
 
@@ -103,12 +114,13 @@ export class Decision {
     if (d.retryAfterMs) this.retryAfterMs = d.retryAfterMs
     this.reason = nameOf(d.reason ?? 0, 'REASON_')
     this.windows = windowsOf(d.windows)
-    this.meters = Object.fromEntries(Object.entries(d.meters ?? {}).map(([name, m]) => [name, meterOf(m)]))
+    this.meters = metersOf(d.meters)
     this.deniedBy = d.deniedBy ?? ''
     this.subject = nameOf(d.subject ?? 0, 'SUBJECT_')
     const deniedCalendar = calendarOf(d.deniedCalendar)
     if (deniedCalendar) this.deniedCalendar = deniedCalendar
     if (d.fullRetryAfterMs) this.fullRetryAfterMs = d.fullRetryAfterMs
+    if (d.wouldDeny) this.wouldDeny = wouldDenyOf(d.wouldDeny)
     this.#each = each
   }
 
@@ -137,6 +149,14 @@ export function calendarOf(value: string | number = 0): string {
   return kind && `calendar_${kind}`
 }
 
+function wouldDenyOf({ reason, subject, meters }: message.WouldDeny): WouldDeny {
+  return { reason: nameOf(reason, 'REASON_'), subject: nameOf(subject, 'SUBJECT_'), meters: metersOf(meters) }
+}
+
+function metersOf(states: Record<string, message.MeterState> = {}): Record<string, Meter> {
+  return Object.fromEntries(Object.entries(states).map(([name, m]) => [name, meterOf(m)]))
+}
+
 function meterOf(state: Partial<message.MeterState>): Meter {
   const { limit = 0, remaining = 0, resetAfterMs = 0, retryAfterMs, fullRetryAfterMs, reason = 0, reserved = 0, windows } = state
   const wait = { ...(retryAfterMs && { retryAfterMs }), ...(fullRetryAfterMs && { fullRetryAfterMs }), ...(state.calendarReset && { resetAt: resetAtOf(state) }) }
@@ -153,7 +173,7 @@ export function nameOf(value: string | number, prefix: string): string {
 export function decisionOfRun(r: message.AcquireResponse): Partial<message.Decision> {
   const { retryAfterMs: _, ...windows } = r.decision ?? {}
   const subject = nameOf(r.subject ?? 0, 'SUBJECT_') ? r.subject : r.decision?.subject
-  return { ...windows, allowed: r.granted, reason: r.reason, subject, exactness: r.exactness, retryAfterMs: r.retryAfterMs }
+  return { ...windows, allowed: r.granted, reason: r.reason, subject, exactness: r.exactness, retryAfterMs: r.retryAfterMs, wouldDeny: r.wouldDeny }
 }
 
 /** Returns the one of several decisions that the client of an API should see. Each meter is chosen by itself, among all keys. */
@@ -161,7 +181,8 @@ export function tightest(received: Partial<message.Decision>[]): Decision {
   const all = received.map(withFullWaits)
   if (all.length === 1) return new Decision(all[0]!)
   const chosen = all.reduce((a, b) => (isTighter(b, a) ? b : a))
-  return new Decision({ ...chosen, meters: tightestMeters(all) }, all.map(d => new Decision(d)))
+  const wouldDeny = all.find(d => d.wouldDeny)?.wouldDeny
+  return new Decision({ ...chosen, meters: tightestMeters(all), wouldDeny }, all.map(d => new Decision(d)))
 }
 
 /** What decisions and meters are compared by. */

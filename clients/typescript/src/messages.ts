@@ -58,6 +58,13 @@ export interface Decision {
   fullRetryAfterMs?: number
   /** As CALENDAR_MONTH. */
   deniedCalendar?: string | number
+  wouldDeny?: WouldDeny | null
+}
+
+export interface WouldDeny {
+  reason: string | number
+  subject: string | number
+  meters?: Record<string, MeterState>
 }
 
 export interface AcquireRequest {
@@ -85,6 +92,7 @@ export interface AcquireResponse {
   joined: boolean
   subject?: string | number
   pairedLeaseId?: string
+  wouldDeny?: WouldDeny | null
 }
 
 /** A google.rpc.Status. */

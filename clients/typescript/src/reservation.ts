@@ -74,15 +74,18 @@ export async function reserve(limiter: Sluice, options: ReserveOptions, need: Ne
   let exhausted: Decision | undefined
   for (let attempt = 1; ; attempt++) {
     const { lease, decision } = await take(limiter, options, amounts, exhausted)
-    const states = decision.each.map(each => stateOf(each, meter))
+    // A dry run makes the reservations that an enforced tier would get.
+    const states = decision.each.map(each => stateOf(each.wouldDeny, meter) ?? stateOf(each, meter))
     const next = amounts.map((amount, i) => amount && refit(need, amount, states[i])) as Amounts
-    const isFinal = attempt === maxAttempts || decision === exhausted || next.every((amount, i) => amount === amounts[i])
+    const tooLittle = states.some((state, i) => state?.reason && state.remaining < (next[i] ?? 0))
+    // If a dry run would deny the next call too, that call would only count the request twice.
+    const isFinal = attempt === maxAttempts || decision === exhausted || (lease && tooLittle) || next.every((amount, i) => amount === amounts[i])
     if (isFinal && !lease) throw new LimitReached(explain(decision, meter, need, amounts))
     if (isFinal && lease && !options.signal?.aborted) return { lease, amount: amounts[0] }
     await lease?.giveBack()
     options.signal?.throwIfAborted()
     amounts = next
-    exhausted = !lease && states.some((state, i) => state?.reason && state.remaining < (next[i] ?? 0)) ? decision : undefined
+    exhausted = tooLittle ? decision : undefined
   }
 }
 
@@ -109,8 +112,8 @@ async function take(limiter: Sluice, options: ReserveOptions, amounts: Amounts, 
   }
 }
 
-function stateOf(decision: Decision, meter: string): Meter | undefined {
-  return Object.hasOwn(decision.meters, meter) ? decision.meters[meter] : undefined
+function stateOf(decision: Pick<Decision, 'meters'> | undefined, meter: string): Meter | undefined {
+  return decision && Object.hasOwn(decision.meters, meter) ? decision.meters[meter] : undefined
 }
 
 /** Adds to a denial what the limiter can't know: the size of the prompt, and that a shorter wait will do. */

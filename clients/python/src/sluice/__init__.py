@@ -5,7 +5,7 @@ from .asgi_usage import UsageMiddleware
 from .client import Sluice, SyncSluice
 from .contract import Refusal, bearer, refusal
 from .credentials import TLS
-from .decision import Decision, Key, Meter, Window
+from .decision import Decision, Key, Meter, Window, WouldDeny
 from .errors import AlreadyRunning, LimitReached, Overloaded, SluiceError, Undecided
 from .fake import FakeSluice, FakeSyncSluice
 from .held import Lease, SyncLease
@@ -40,6 +40,7 @@ __all__ = [
     "UsageResult",
     "Window",
     "WindowUsage",
+    "WouldDeny",
     "bearer",
     "refusal",
     "reserve_usage",

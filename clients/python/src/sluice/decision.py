@@ -11,6 +11,7 @@ from .errors import SluiceError, undecided
 from .outcome import Decision as Decision
 from .outcome import Meter as Meter
 from .outcome import Window as Window
+from .outcome import WouldDeny as WouldDeny
 from .v1 import rate_limiter_pb2 as pb
 
 MAX_COST = 1_000_000_000
@@ -140,7 +141,16 @@ def read_decision(message: pb.Decision) -> Decision:
         subject=_subject(message.subject),
         denied_calendar=calendar_name(message.denied_calendar),
         full_retry_after=message.full_retry_after_ms / 1000 or None,
+        would_deny=_read_would_deny(message),
     )
+
+
+def _read_would_deny(message: pb.Decision | pb.AcquireResponse) -> WouldDeny | None:
+    if not message.HasField("would_deny"):
+        return None
+    denial, now = message.would_deny, time.time()
+    meters = {name: _read_meter(denial.meters[name], now) for name in sorted(denial.meters)}
+    return WouldDeny(_reason(denial.reason), _subject(denial.subject), meters)
 
 
 def _read_meter(message: pb.MeterState, now: float) -> Meter:
@@ -198,6 +208,7 @@ def read_grant(message: pb.AcquireResponse) -> Decision:
         reason=_reason(message.reason),
         exactness=exactness_name(message.exactness),
         subject=_subject(message.subject) or decision.subject,
+        would_deny=_read_would_deny(message),
     )
 
 
@@ -207,8 +218,14 @@ def together(each: Sequence[Decision], allowed: bool, retry_after: float | None)
         name: max((d.meters[name] for d in each if name in d.meters), key=lambda m: (m.limit > 0, _tightness(m)))
         for name in sorted({name for d in each for name in d.meters})
     }
-    retry_after = _longest_of(retry_after, each)
-    return replace(max(each, key=_tightness), allowed=allowed, retry_after=retry_after, each=tuple(each), meters=meters)
+    return replace(
+        max(each, key=_tightness),
+        allowed=allowed,
+        retry_after=_longest_of(retry_after, each),
+        each=tuple(each),
+        meters=meters,
+        would_deny=next((d.would_deny for d in each if d.would_deny), None),
+    )
 
 
 def _tightness(state: Decision | Meter) -> tuple[bool, float, float]:

@@ -48,6 +48,18 @@ class Meter:
 
 
 @dataclass(frozen=True)
+class WouldDeny:
+    """The denial that a request would have got if its tier were enforced. Log it, but don't show it to your client."""
+
+    #: Why it would have been denied, such as rate_limited.
+    reason: str
+    #: Whose limit it was: "key" or "organization".
+    subject: str
+    #: The meters that would have denied it, as an enforced tier reports them.
+    meters: Mapping[str, Meter] = field(default_factory=dict, hash=False)
+
+
+@dataclass(frozen=True)
 class Decision:
     """Whether a request may pass, and how much its key has left.
 
@@ -87,6 +99,8 @@ class Decision:
     #: Set if `retry_after` is provisional, because the units in the way belong to a call that another node may still
     #: deny. This is the wait if they stay counted.
     full_retry_after: float | None = None
+    #: Set if the request is allowed only because a tier is a dry run (shadow: true). Nodes of 0.2.0 never set it.
+    would_deny: WouldDeny | None = None
 
     def __bool__(self) -> bool:
         return self.allowed

@@ -49,13 +49,15 @@ class Reservation:
         while True:
             decision, asks = await self._ask(exhausted), asks + 1
             each = decision.each or (decision,) * len(self._keys)
-            states = {i: each[i].meters.get(self._meter, Meter()) for i in self.amounts}
+            states = {i: _enforced_state(each[i], self._meter) for i in self.amounts}
             fitted = {i: _refit(need, asked, states[i]) for i, asked in self.amounts.items()}
-            if fitted == self.amounts or asks == _MAX_ASKS:
+            too_little = any(s.reason and s.remaining < fitted[i] for i, s in states.items())
+            # If a dry run would deny the next call too, that call would only count the request twice.
+            if fitted == self.amounts or asks == _MAX_ASKS or (decision.allowed and too_little):
                 break
             await self._give_back()
             self.amounts = fitted
-            exhausted = decision if any(s.reason and s.remaining < fitted[i] for i, s in states.items()) else None
+            exhausted = decision if too_little else None
         if decision.allowed:
             return decision
         limit = min(filter(None, map(_smallest_limit, states.values())), default=0)
@@ -153,6 +155,12 @@ class Reservation:
             return decision
         longest = max(wait_of(key, own) for key, own in zip(self._keys, decision.each or (decision,)))
         return replace(decision, retry_after=min(decision.retry_after, longest or decision.retry_after))
+
+
+def _enforced_state(decision: Decision, meter: str) -> Meter:
+    """Returns a meter's state as an enforced tier reports it, so that a dry run makes the same reservations."""
+    denying = decision.would_deny.meters if decision.would_deny else {}
+    return denying.get(meter) or decision.meters.get(meter, Meter())
 
 
 def _smallest_limit(state: Meter) -> int:

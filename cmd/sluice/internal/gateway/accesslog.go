@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/accesslog"
 	"github.com/overten/sluice/internal/admit"
 	"github.com/overten/sluice/internal/modelapi"
@@ -58,6 +59,9 @@ type accessEntry struct {
 	Aborted      bool          `json:"aborted,omitempty"`
 	DurationMS   float64       `json:"duration_ms"`
 
+	WouldDeny        string `json:"would_deny,omitempty"`
+	WouldDenySubject string `json:"would_deny_subject,omitempty"`
+
 	Model          string          `json:"model,omitempty"`
 	Tokens         *modelapi.Usage `json:"tokens,omitempty"`
 	WeightedTokens *uint32         `json:"weighted_tokens,omitempty"`
@@ -74,6 +78,7 @@ type receipt struct {
 	admitted    time.Time
 	charges     []admit.Charge // of the key, and then of its organization; nil: nothing was counted
 	unconfirmed bool           // the nodes may count something else
+	wouldDeny   *client.WouldDeny
 }
 
 // noteCharges must be called with the result of admit.Admit, after x.ticket is set.
@@ -84,7 +89,7 @@ func (x *exchange) noteCharges(v *admit.Verdict) {
 	r := &x.receipt
 	r.admitted, r.charges = time.Now(), v.Charges(x.ticket)
 	for _, c := range r.charges {
-		r.unconfirmed = r.unconfirmed || c.Shadowed
+		r.unconfirmed = r.unconfirmed || c.Doubtful
 	}
 }
 
@@ -107,6 +112,7 @@ func (x *exchange) writeAccessLog(aborted bool) {
 	x.describeCaller(&e)
 	x.describeModel(&e)
 	x.describeCharge(&e)
+	x.describeWouldDeny(&e)
 	line, _ := json.Marshal(&e) // can't fail: strings and finite numbers
 	x.gateway.accessLog.Add(append(line, '\n'))
 }
@@ -170,6 +176,17 @@ func (x *exchange) describeCharge(e *accessEntry) {
 		e.Charge = "unconfirmed"
 	default:
 		e.Charge = "confirmed"
+	}
+}
+
+func (x *exchange) describeWouldDeny(e *accessEntry) {
+	w := x.receipt.wouldDeny
+	if w == nil {
+		return
+	}
+	e.WouldDeny, e.WouldDenySubject = w.Reason.String(), "key"
+	if w.Subject == client.OrganizationSubject {
+		e.WouldDenySubject = "organization"
 	}
 }
 

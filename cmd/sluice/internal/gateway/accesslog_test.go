@@ -276,7 +276,7 @@ func TestChargesOfAShadowTier(t *testing.T) {
 	const (
 		shadow    = "tiers: {anonymous: {windows: [{limit: 2}], concurrent: 5, shadow: true}}"
 		enforced  = "tiers: {anonymous: {windows: [{limit: 2}], concurrent: 5}}"
-		uncounted = "confirmed 1 0, unconfirmed 1 0, unconfirmed 1 0"
+		uncounted = "confirmed 1 0, confirmed 1 0, confirmed 0 0"
 	)
 	for _, test := range []struct{ name, node, gateway, want string }{
 		{"in both policies", shadow, shadow, uncounted},
@@ -292,7 +292,14 @@ func TestChargesOfAShadowTier(t *testing.T) {
 				for range 3 {
 					r.post(t, path, unlisted, "")
 				}
-				wantCharges(t, lines(), test.want)
+				all := lines()
+				wantCharges(t, all, test.want)
+				for i, line := range all {
+					marked := strings.Contains(line.text, `"would_deny":"rate_limited","would_deny_subject":"key"`)
+					if marked != (i == 2 && test.node == shadow) {
+						t.Errorf("line %d is %s", i, line.text)
+					}
+				}
 			})
 		}
 	}

@@ -64,11 +64,14 @@ func (c *addressCounter) check(key string, now time.Time) client.Decision {
 	}
 	c.table.Sweep(at, sweptPerCheck)
 	d := c.table.Check(c.hasher.Key(key), c.tier, 1, at)
-	c.tier.Shade(&d)
+	why := c.tier.Shade(&d)
 	out := client.Decision{
 		Allowed: d.Allowed, Limit: d.Limit, Remaining: d.Remaining,
 		Reset: d.Reset, RetryAfter: d.RetryAfter,
 		Reason: client.Reason(d.Reason), Exactness: client.Exactness(d.Exactness),
+	}
+	if why != limiter.ReasonNone {
+		out.WouldDeny = &client.WouldDeny{Reason: client.Reason(why), Subject: client.KeySubject}
 	}
 	if d.ResetDate != 0 {
 		out.ResetAt = d.ResetDate.Time()

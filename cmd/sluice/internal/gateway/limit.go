@@ -112,6 +112,7 @@ func (x *exchange) admit() admit.Verdict {
 	if x.caller.lookedUp && verdict.Reason == client.KeyUnknown {
 		x.gateway.warn("the nodes rejected a key that this gateway looked up successfully: give the nodes a policy with the same key_lookup settings", "request_id", x.id)
 	}
+	x.receipt.wouldDeny = verdict.WouldDeny
 	return verdict
 }
 

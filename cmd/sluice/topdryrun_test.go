@@ -1,0 +1,59 @@
+package main
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/limiter"
+	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
+)
+
+func TestTopListsWouldBeDenialsApart(t *testing.T) {
+	o := three()
+	o.policy = "tiers: {trial: {windows: [{limit: 10}], shadow: true}}"
+	o.limited = map[string]peer.LimitedKeys{"node-a": {Over: time.Minute}}
+	o.wouldDeny = map[string]peer.LimitedKeys{"node-a": {Keys: []peer.LimitedKey{
+		{ID: limiter.IdentityOf(1, 2), Tier: "trial", Count: 7}, {ID: limiter.IdentityOf(1, 3), Tier: "trial", Count: 2},
+	}}}
+	o.noWouldDeny = map[string]error{"node-c": peer.ErrNoWouldDeny}
+	addr := o.serve(t)
+	_, out, _ := command(t, "", "top", "--admin", addr, "--limit", "1")
+	fits(t, out)
+	for _, text := range []string{
+		"no key was limited in the last 1m ", "would-be denials are missing from node-c: it runs 0.2.0", "would have been denied in the last 1m:",
+		"00000000000000010000000000000002 - trial 7 ", "more keys that would have been denied: 1",
+	} {
+		if !strings.Contains(strings.Join(strings.Fields(out), " "), text) {
+			t.Errorf("%q is missing from\n%s", text, out)
+		}
+	}
+	_, out, _ = command(t, "", "top", "--admin", addr, "-o", "json")
+	var top limitedJSON
+	if err := json.Unmarshal([]byte(out), &top); err != nil || len(top.Keys) != 0 || len(top.Unanswered) != 0 ||
+		top.WouldDeny.Keys[0].WouldDeny != 7 || top.WouldDeny.Keys[0].Denials != nil {
+		t.Errorf("%v: %s", err, out)
+	}
+}
+
+func TestTopSaysThatAnOlderNodeKnowsNoDryRuns(t *testing.T) {
+	var out strings.Builder
+	printTop(&out, limitedOf(new(adminv1.ListLimitedResponse), "denials", time.Now()), time.Now())
+	if !strings.Contains(out.String(), "this node runs 0.2.0") {
+		t.Error(out.String())
+	}
+}
+
+func TestCheckShowsAWouldBeDenial(t *testing.T) {
+	d := client.Decision{Allowed: true, WouldDeny: &client.WouldDeny{Reason: client.RateLimited, Subject: client.OrganizationSubject}}
+	var out strings.Builder
+	printDecision(&out, d, false, time.Now())
+	if err := json.NewEncoder(&out).Encode(toJSON(d, time.Now())); err != nil ||
+		!strings.HasPrefix(out.String(), "allowed in a dry run, but would have been denied: ") ||
+		!strings.Contains(out.String(), `"would_deny":"rate_limited","would_deny_subject":"organization"`) {
+		t.Error(err, out.String())
+	}
+}

@@ -1,0 +1,116 @@
+package decide
+
+import (
+	"cmp"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/contract"
+	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
+	"github.com/overten/sluice/server/metrics"
+)
+
+// shadowEvery is the shortest time between two log lines about would-be denials.
+const shadowEvery = time.Second
+
+// A WouldDeny describes the denial that a request would have got if its shadow tier were enforced.
+type WouldDeny struct {
+	Reason  limiter.Reason
+	Subject contract.Subject // never NoSubject
+	Meters  limiter.Meters   // those that would have denied it, as an enforced tier reports them
+
+	item resolved
+}
+
+// SubjectName returns "key" or "organization".
+func (w *WouldDeny) SubjectName() string {
+	if w.Subject == contract.OrganizationSubject {
+		return "organization"
+	}
+	return "key"
+}
+
+// Identity returns that of the key or organization whose limit it was, as sluice top shows it.
+func (w *WouldDeny) Identity() limiter.Identity { return w.item.key.ID }
+
+// isShadowedCheck reports whether the item is a check that passes whatever its windows say. A shadow
+// tier allows no key that the policy refuses.
+func (it *resolved) isShadowedCheck() bool {
+	return it.lease == nil && it.refused == limiter.ReasonNone && it.tier.Shadow()
+}
+
+// liftShadow completes the result of an item with a shadow tier: a denial becomes an allowance with a
+// WouldDeny. overruled says that another key really denies the request, which is then not marked.
+func (c *Call) liftShadow(it *resolved, r *Result, overruled bool) {
+	r.Shadow = true
+	var why limiter.Reason
+	switch {
+	case it.lease == nil:
+		why = it.tier.Shade(&r.Decision)
+	case r.Lease.Granted:
+		why, r.Lease.Reason = r.Lease.Reason, limiter.ReasonNone
+	default:
+		return // there is no room for the lease
+	}
+	if why != limiter.ReasonNone && !overruled && !(it.explain && c.isPeek(it)) {
+		r.WouldDeny = &WouldDeny{Reason: why, Subject: cmp.Or(it.subject, contract.KeySubject), Meters: denyingMeters(r.Meters), item: *it}
+		if !c.ofOneRequest {
+			c.recordWouldDeny(r.WouldDeny)
+		}
+	}
+	for i := range r.Meters {
+		it.tier.Shade(&r.Meters[i].Decision)
+	}
+}
+
+func denyingMeters(all limiter.Meters) (denying limiter.Meters) {
+	for i := range all {
+		if all[i].Reason != limiter.ReasonNone {
+			denying = append(denying, all[i])
+		}
+	}
+	return denying
+}
+
+// eachOfOneRequest is Each, but marks and counts no would-be denial unless all items pass.
+func (c *Call) eachOfOneRequest(items []Item, results []Result) error {
+	c.ofOneRequest = true
+	if err := c.Each(items, results); err != nil {
+		return err
+	}
+	for i := range results {
+		switch r := &results[i]; {
+		case r.WouldDeny == nil:
+		case slices.ContainsFunc(results, func(other Result) bool { return !other.Allowed }):
+			r.WouldDeny = nil
+		default:
+			c.recordWouldDeny(r.WouldDeny)
+		}
+	}
+	return nil
+}
+
+// recordWouldDeny counts a would-be denial for metrics and sluice top, and logs a sample. A peek is
+// no request, and is left out.
+func (c *Call) recordWouldDeny(w *WouldDeny) {
+	it := &w.item
+	if c.followUp || c.isPeek(it) {
+		return
+	}
+	kind, call, meter := metrics.ShadowedCheck, "check", ""
+	if it.lease != nil {
+		kind, call = metrics.ShadowedAcquisition, "acquire"
+	}
+	c.countersOf(it.tier).counts.Shadowed(c.stripe, kind, w.Reason).Add(1)
+	if len(w.Meters) > 0 {
+		meter = w.Meters[0].Name
+	}
+	c.addTo(c.service.WouldDeny, it, meter, 1)
+	if events := c.service.shadowLines.Count(c.wall, shadowEvery); events > 0 {
+		c.service.Log.LogAttrs(c.ctx, slog.LevelInfo, "a shadow tier would have denied a request", slog.String("call", call),
+			slog.String("tier", it.tier.Name()), slog.String("reason", sluicev1.Reason(w.Reason).String()),
+			slog.String("identity", it.key.ID.String()), c.nameOf(it), slog.Int64("more", events-1))
+	}
+}
