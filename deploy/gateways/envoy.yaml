@@ -37,6 +37,15 @@ static_resources:
                 merge_slashes: true
                 upgrade_configs: [{upgrade_type: websocket}]
                 preserve_external_request_id: true
+                # To log who a dry run (shadow: true) would have denied, uncomment this block:
+                # access_log:
+                #   - name: envoy.access_loggers.stdout
+                #     typed_config:
+                #       "@type": type.googleapis.com/envoy.extensions.access_loggers.stream.v3.StdoutAccessLog
+                #       log_format:
+                #         text_format_source: # with the rate limit filter, use envoy.filters.http.ratelimit:would_deny
+                #           inline_string: "%START_TIME% %REQ(x-request-id)% %RESPONSE_CODE% %DYNAMIC_METADATA(envoy.filters.http.ext_authz:would_deny)%\n"
+
                 # Formats Envoy's own errors on limited paths as JSON, as described in docs/contract.md.
                 local_reply_config:
                   mappers:

@@ -25,6 +25,12 @@ entryPoints:
     forwardedHeaders: {trustedIPs: [127.0.0.1]} # keeps X-Forwarded-Method, to recognize CORS preflights
 providers:
   file: {filename: traefik.yaml}
+# To log who a dry run (shadow: true) would have denied, uncomment these lines:
+# accessLog:
+#   format: json
+#   fields: {headers: {names: {X-Sluice-Would-Deny: keep}}}
+#   # Ignore lines without a RouterName, because they have the headers that the client sent.
+
 experimental:
   localPlugins:
     ratelimitanswers: {moduleName: ratelimitanswers}

@@ -37,10 +37,10 @@ http:
       observability: {accessLogs: false}
   middlewares:
     # Removes the X-Sluice-* headers that a client sends, so that clients can't choose their own
-    # tier or cost.
+    # tier or cost, or forge an entry in the access log.
     strip:
       headers:
-        customRequestHeaders: {X-Sluice-Tier: "", X-Sluice-Cost: "", X-Sluice-Token: ""}
+        customRequestHeaders: {X-Sluice-Tier: "", X-Sluice-Cost: "", X-Sluice-Token: "", X-Sluice-Would-Deny: ""}
     costs5: {headers: {customRequestHeaders: {X-Sluice-Cost: "5"}}}
     enterprise: {headers: {customRequestHeaders: {X-Sluice-Tier: enterprise}}}
     limit: {chain: {middlewares: [limit-repeat, limit-ask]}}
@@ -57,7 +57,7 @@ http:
         # To send clients the header of a meter (an extra counter), such as
         # X-RateLimit-Remaining-Search, add the header here. Also add it in lowercase to the "names"
         # list in plugins-local/src/ratelimitheaders/headers.go.
-        authResponseHeaders: &take [X-RateLimit-Limit, X-RateLimit-Remaining, X-RateLimit-Reset, RateLimit-Policy, RateLimit, X-RateLimit-Lease, X-Request-Id, X-Sluice-Tier, X-Sluice-Cost]
+        authResponseHeaders: &take [X-RateLimit-Limit, X-RateLimit-Remaining, X-RateLimit-Reset, RateLimit-Policy, RateLimit, X-RateLimit-Lease, X-Request-Id, X-Sluice-Tier, X-Sluice-Cost, X-Sluice-Would-Deny]
     run-ask:
       forwardAuth:
         address: &run http://127.0.0.1:7077/v1/auth?deny_status=403&wait=200ms&lease=1&ttl=60s
