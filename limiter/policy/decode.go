@@ -65,6 +65,7 @@ func (b *builder) integer(f field, lo, hi int64) int64 {
 		return 0
 	}
 	digits, negative := strings.CutPrefix(v.Value, "-")
+	digits, ambiguous := yamlfile.Unpadded(digits)
 	n, ok := parseDigits(digits)
 	if negative {
 		n = -n
@@ -72,6 +73,8 @@ func (b *builder) integer(f field, lo, hi int64) int64 {
 	switch {
 	case len(digits) > maxDigits && strings.Trim(digits, "0123456789") == "":
 		b.Report(f, "is out of range: must be from %d to %d", lo, hi)
+	case ambiguous && !negative:
+		b.Report(f, "%s", yamlfile.LeadingZero(digits))
 	case !ok:
 		b.Report(f, "must be a whole number in decimal digits")
 	case n < lo || n > hi:

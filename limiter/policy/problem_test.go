@@ -90,7 +90,7 @@ func TestProblems(t *testing.T) {
 		{"limit of 64 bits and more", tierWith("{windows: [{limit: 99999999999999999999}]}"), "line 2: tiers.free.windows[0].limit: is out of range: must be from 1 to 1000000000"},
 		{"limit in quotes", tierWith("{windows: [{limit: '5'}]}"), "line 2: tiers.free.windows[0].limit: must be a whole number, is text: remove the quotes"},
 		{"limit a fraction", tierWith("{windows: [{limit: 1.5}]}"), "line 2: tiers.free.windows[0].limit: must be a whole number in decimal digits"},
-		{"limit octal", tierWith("{windows: [{limit: 010}]}"), "line 2: tiers.free.windows[0].limit: must be a whole number in decimal digits"},
+		{"limit octal", tierWith("{windows: [{limit: 010}]}"), "line 2: tiers.free.windows[0].limit: has a leading zero, which some YAML tools read as an octal number: write 10"},
 		{"limit hexadecimal", tierWith("{windows: [{limit: 0x10}]}"), "line 2: tiers.free.windows[0].limit: must be a whole number in decimal digits"},
 		{"limit in thousands", tierWith("{windows: [{limit: 10k}]}"), "line 2: tiers.free.windows[0].limit: must be a whole number in decimal digits: write 10000"},
 		{"limit in groups of digits", tierWith("{windows: [{limit: 1_000_000}]}"), "line 2: tiers.free.windows[0].limit: must be a whole number in decimal digits: write 1000000"},

@@ -294,6 +294,10 @@ func (b *builder) size(f field) int64 {
 			return n
 		}
 	}
+	if digits, ambiguous := yamlfile.Unpadded(f.Value.Value); ambiguous {
+		b.Report(f, "%s", yamlfile.LeadingZero(digits))
+		return 0
+	}
 	b.Report(f, "must be a size of at least one byte, such as 10MiB, 500kB or 1048576")
 	return 0
 }

@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/overten/sluice/internal/yamlfile"
 )
 
 // defaultPer is the period of a window that gives none.
@@ -16,6 +18,7 @@ const day = 24 * time.Hour
 // for anything else, and accepts periods that no window may have.
 func ParsePeriod(s string) (time.Duration, bool) {
 	if digits, ok := strings.CutSuffix(s, "d"); ok {
+		digits, _ = yamlfile.Unpadded(digits) // with a unit it is text to YAML, and never octal
 		n, ok := parseDigits(digits)
 		if !ok || n > int64(math.MaxInt64/day) {
 			return 0, false
@@ -44,8 +47,9 @@ func ParseSize(s string) (int64, bool) {
 		if !ok {
 			continue
 		}
+		digits, ambiguous := yamlfile.Unpadded(digits)
 		n, ok := parseDigits(digits)
-		if !ok || n < 1 || n > math.MaxInt64/u.bytes {
+		if !ok || ambiguous && u.suffix == "" || n < 1 || n > math.MaxInt64/u.bytes {
 			return 0, false
 		}
 		return n * u.bytes, true

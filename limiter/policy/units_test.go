@@ -18,7 +18,7 @@ func TestParsePer(t *testing.T) {
 			t.Errorf("ParsePeriod(%q) = %v, %v; want %v", s, got, ok, want)
 		}
 	}
-	for _, s := range []string{"", "d", "60", "1 m", "m", "1M", "-1d", "+1d", "1.5d", "01d", "1d12h", "106752d", "99999999999999999999d", "1e3s", "9999999999h"} {
+	for _, s := range []string{"", "d", "60", "1 m", "m", "1M", "-1d", "+1d", "1.5d", "1d12h", "106752d", "99999999999999999999d", "1e3s", "9999999999h"} {
 		if got, ok := ParsePeriod(s); ok {
 			t.Errorf("ParsePeriod(%q) = %v, want none", s, got)
 		}

@@ -120,9 +120,21 @@ func (r *reader) boolean(f field, v *yaml.Node) bool {
 // number returns v, the resolved value of f, as a whole number from minValue to math.MaxUint32. For anything else it reports a
 // mistake and returns 0.
 func (r *reader) number(f field, v *yaml.Node, minValue int64) uint32 {
-	if v.Kind == yaml.ScalarNode && kindOf(v) == integer {
-		if n, err := parseInteger(v.Value); err == nil && n >= minValue && n <= math.MaxUint32 {
+	if v.Kind == yaml.ScalarNode && (kindOf(v) == integer || kindOf(v) == float) { // 08 is a float
+		number := v.Value
+		digits, ambiguous := yamlfile.Unpadded(number)
+		if !ambiguous {
+			number = digits
+		}
+		switch n, err := parseInteger(number); {
+		case err == nil && n >= minValue && n <= math.MaxUint32:
+			if ambiguous { // it stays octal, as in envoyproxy/ratelimit
+				r.warn(f.line, fmt.Sprintf("%s: has a leading zero, so it is read as octal and means %d: write %[2]d or %s", f.name, n, digits))
+			}
 			return uint32(n)
+		case ambiguous:
+			r.report(f.line, f.name+": "+yamlfile.LeadingZero(digits))
+			return 0
 		}
 	}
 	if digits := yamlfile.PlainNumber(v.Value); digits != "" {

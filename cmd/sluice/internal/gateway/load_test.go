@@ -170,6 +170,7 @@ func TestLoadConfigRefuses(t *testing.T) {
 		{"fail", "fail: shut", `line 1: fail: must be open or closed, is "shut"`},
 		{"fail as YAML's no", "fail: false", "line 1: fail: must be text, is true or false"},
 		{"timeout without a unit", "timeout: 50", "line 1: timeout: must be a duration with a unit"},
+		{"a number in quotes", "allowance: {total: '08'}", "line 1: allowance.total: must be a whole number from 1 to 1000000, without quotes"},
 		{"an allowance of nothing", "allowance: {total: 0}", "line 1: allowance.total: must be a whole number from 1 to 1000000"},
 		{"an allowance without fields", "allowance: 10", "line 1: allowance: must be"},
 		{"timeout a list", "timeout: [50ms]", "line 1: timeout: must be a duration"},
@@ -298,5 +299,15 @@ func TestUpstreamsOfNoUse(t *testing.T) {
 		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%s: %v, want %q", upstream, err, want)
 		}
+	}
+}
+
+func TestNumbersWithLeadingZeros(t *testing.T) {
+	c, err := load(write(t, "allowance: {per_key: 08, total: 0100}"))
+	if err != nil || c.Allowance.PerKey != 8 || c.Allowance.Total != 100 {
+		t.Errorf("got %+v, %v", c.Allowance, err)
+	}
+	if _, err := load(write(t, "memory: {connections: 0100000000}")); err == nil || !strings.Contains(err.Error(), "leading zero") {
+		t.Errorf("got %v", err)
 	}
 }

@@ -3,6 +3,7 @@ package gateway
 import (
 	"cmp"
 
+	"github.com/overten/sluice/internal/yamlfile"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/metrics"
 )
@@ -42,6 +43,10 @@ func (d *decoder) memory(f field, m *Memory) {
 
 func (d *decoder) size(f field, to *int64) {
 	if !f.Given() {
+		return
+	}
+	if digits, ambiguous := yamlfile.Unpadded(f.Value.Value); ambiguous {
+		d.Report(f, "%s", yamlfile.LeadingZero(digits))
 		return
 	}
 	bytes, ok := policy.ParseSize(f.Value.Value)
