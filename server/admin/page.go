@@ -30,14 +30,18 @@ func (g guarded) Inspect(ctx context.Context, req *adminv1.InspectRequest) (*adm
 // inspectText is Inspect for the form, whose one field takes a key, a name or a hash. It takes req.Key as an API key first, and
 // as a name or a hash only if nothing is known of such a key.
 func (s *service) inspectText(ctx context.Context, req *adminv1.InspectRequest) (*adminv1.InspectResponse, error) {
-	resp, err := s.Inspect(ctx, req)
+	inspect := func(req *adminv1.InspectRequest) (*adminv1.InspectResponse, error) {
+		req.WithRecentDenials, req.AllowUnknownCounts = true, true
+		return s.Inspect(ctx, req)
+	}
+	resp, err := inspect(req)
 	switch {
 	case errors.Is(err, errIsName), errors.Is(err, errIsCachedName):
-		return s.Inspect(ctx, &adminv1.InspectRequest{Name: req.GetKey(), Tier: req.GetTier()})
+		return inspect(&adminv1.InspectRequest{Name: req.GetKey(), Tier: req.GetTier()})
 	case errors.Is(err, errIsOrganization):
-		return s.Inspect(ctx, &adminv1.InspectRequest{Key: req.GetKey(), Tier: policy.OrganizationTier, OrganizationTier: req.GetTier()})
+		return inspect(&adminv1.InspectRequest{Key: req.GetKey(), Tier: policy.OrganizationTier, OrganizationTier: req.GetTier()})
 	case errors.Is(err, errIsHash):
-		return s.Inspect(ctx, &adminv1.InspectRequest{Hash: req.GetKey(), Tier: req.GetTier()})
+		return inspect(&adminv1.InspectRequest{Hash: req.GetKey(), Tier: req.GetTier()})
 	}
 	return resp, err
 }

@@ -96,6 +96,9 @@ func NewServer(c Config) *Server {
 	s.http.Protocols.SetUnencryptedHTTP2(true)
 	securehttp.Protect(s.http, c.Guard, nil, probes.Live, probes.Ready, probes.Healthcheck,
 		healthgrpc.Health_Check_FullMethodName, healthgrpc.Health_List_FullMethodName, healthgrpc.Health_Watch_FullMethodName)
+	if c.Page != nil {
+		securehttp.AllowLogin(s.http, c.Guard, statusz.Path, "/")
+	}
 	s.http.Handler = httpbody.Handler(limitBodyTime(s.http.Handler))
 	return s
 }

@@ -29,6 +29,9 @@ type keyAnswer struct {
 	Exact   accuracy
 	Windows []window
 
+	Verdict *verdict     // nil: there is none
+	Others  []otherCount // further counts that the key's requests must fit
+
 	Runs     []run  // and reservations
 	Slots    int    // that runs hold
 	Reserved uint64 // units of reservations
@@ -38,11 +41,25 @@ type keyAnswer struct {
 	Over    string // time that the bars cover
 }
 
+// A verdict says whether a request would pass now, and why not.
+type verdict struct {
+	Allowed bool
+	Main    string
+	More    []string
+}
+
+// An otherCount is the usage of the key's organization, or of the key while it is unverified.
+type otherCount struct {
+	Title string
+	*keyAnswer
+}
+
 // A window is the usage of one window of the key's tier.
 type window struct {
 	*adminv1.Window
 	Meter      string  // "": it is one of the tier's own
 	Truncated  bool    // more may be used
+	NoLimit    bool    // the tier isn't known, so neither are Limit and Remaining
 	Per, Grows string  // the window's length, and when more units become free
 	Much, Full float64 // used units from which the meter turns yellow, and red
 }
@@ -106,7 +123,7 @@ func newKeyAnswer(resp *adminv1.InspectResponse) *keyAnswer {
 		span = 0
 	}
 	for _, of := range resp.GetWindows() {
-		a.Windows = append(a.Windows, newWindow(of, "", resp.GetHistoryTruncated()))
+		a.Windows = append(a.Windows, newWindow(of, "", resp.GetHistoryTruncated() && !resp.GetWindowsComplete()))
 		if of.GetCalendar() == "" {
 			span = max(span, of.GetPerMs())
 		}
@@ -116,6 +133,10 @@ func newKeyAnswer(resp *adminv1.InspectResponse) *keyAnswer {
 			a.Windows = append(a.Windows, newWindow(of, m.GetName(), m.GetHistoryTruncated()))
 		}
 	}
+	for _, p := range resp.GetPeriods() {
+		a.Windows = append(a.Windows, windowWithoutLimit(p))
+	}
+	a.Verdict, a.Others = verdictOf(resp.GetVerdict()), otherCounts(resp)
 	for _, l := range resp.GetLeases() {
 		a.Runs = append(a.Runs, run{l, brief(millis(l.GetAgeMs())), health.Wait(millis(l.GetExpiresInMs()))})
 		if l.GetWithoutSlot() {
@@ -127,6 +148,30 @@ func newKeyAnswer(resp *adminv1.InspectResponse) *keyAnswer {
 	a.Over = limiter.FormatPeriod(millis(span))
 	a.Bars, a.Counted = bars(resp.GetHistory(), span)
 	return a
+}
+
+func verdictOf(v *adminv1.Verdict) *verdict {
+	sentences := v.GetSentences()
+	if len(sentences) == 0 {
+		return nil
+	}
+	return &verdict{v.GetOutcome() == adminv1.Outcome_OUTCOME_ALLOWED, sentences[0], sentences[1:]}
+}
+
+func otherCounts(resp *adminv1.InspectResponse) (all []otherCount) {
+	if usage := resp.GetMemberOfUsage(); usage != nil {
+		all = append(all, otherCount{"Organization " + resp.GetMemberOf(), newKeyAnswer(usage)})
+	}
+	if usage := resp.GetUnverifiedUsage(); usage != nil {
+		all = append(all, otherCount{"Separate count while the key is unverified", newKeyAnswer(usage)})
+	}
+	return all
+}
+
+func windowWithoutLimit(p *adminv1.PeriodUsage) window {
+	w := newWindow(&adminv1.Window{Used: p.GetUsed(), Calendar: p.GetCalendar(), EndsUnix: p.GetEndsUnix()}, p.GetMeter(), false)
+	w.NoLimit = true
+	return w
 }
 
 // statusText returns the status of a key for people, or "" if it is not known.
@@ -164,7 +209,7 @@ func newWindow(of *adminv1.Window, meter string, truncated bool) window {
 		grows = "renews " + health.Date(of.GetEndsUnix())
 	}
 	per := limiter.FormatPeriod(health.Period(of.GetPerMs(), of.GetCalendar()))
-	return window{of, meter, truncated, per, grows, 0.8 * float64(of.GetLimit()), float64(of.GetLimit()) - 0.5}
+	return window{of, meter, truncated, false, per, grows, 0.8 * float64(of.GetLimit()), float64(of.GetLimit()) - 0.5}
 }
 
 // bars returns a bar chart of the units admitted in the last span milliseconds, the oldest first, and their sum. If

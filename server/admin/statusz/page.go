@@ -15,6 +15,7 @@ import (
 
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
+	limits "github.com/overten/sluice/limiter/policy"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
@@ -62,7 +63,9 @@ var (
 	//go:embed page.css
 	style string
 
-	parsed = template.Must(template.New("page").Funcs(template.FuncMap{"grouped": grouped, "brief": brief, "size": size}).Parse(layout))
+	parsed = template.Must(template.New("page").Funcs(template.FuncMap{
+		"grouped": grouped, "brief": brief, "size": size, "callLimits": func() string { return limits.CallLimitsLabel },
+	}).Parse(layout))
 
 	// The browser may load and run nothing. It accepts the style of the page by its hash.
 	policy = "default-src 'none'; style-src 'sha256-" + fingerprint(style) + "'; form-action 'self'; frame-ancestors 'none'; base-uri 'none'"
