@@ -13,7 +13,8 @@ import (
 type files struct {
 	*limiter.Table
 	*journal.Journal
-	found []*limiter.Decoded // by partition: what an earlier process has left, until it is used or void
+	found  []*limiter.Decoded // by partition: what an earlier process has left, until it is used or void
+	damage string             // the journal's Status.Damage, which never changes
 }
 
 var (

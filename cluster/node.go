@@ -75,6 +75,8 @@ type Node struct {
 	incidents *diagnosis.Log
 	absences  absences
 
+	restoreFailure atomic.Pointer[restoreFailure] // see startup.go
+
 	stop    context.CancelFunc
 	workers sync.WaitGroup
 	closing sync.Once

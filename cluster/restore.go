@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,7 +48,7 @@ func (n *Node) restore(patience time.Duration) (*files, error) {
 				return nil, fmt.Errorf("data dir: %w", r.err)
 			}
 			r.journal.Start()
-			return &files{Table: n.table, Journal: r.journal, found: l.found}, nil
+			return &files{Table: n.table, Journal: r.journal, found: l.found, damage: r.journal.Status().Damage}, nil
 		case <-time.After(patience):
 			if now := l.steps.Load(); now > steps {
 				steps = now
@@ -131,7 +132,7 @@ func (f *files) finish(ctx context.Context, clean bool) error {
 	return f.Finish(ctx, clean)
 }
 
-// damageShown is for how long after the start operators see what could not be read.
+// damageShown is for how long after the start operators see damage that has cost nothing.
 const damageShown = time.Hour
 
 // Disk returns how the files of the node are; the zero Status without Config.DataDir.
@@ -147,5 +148,6 @@ func (n *Node) Disk() journal.Status {
 	if time.Since(n.started) > damageShown {
 		s.Damage = ""
 	}
+	s.Damage = cmp.Or(n.failedRestore(), s.Damage)
 	return s
 }

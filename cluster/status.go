@@ -29,9 +29,9 @@ func (n *Node) Status() peer.NodeStatus {
 	if n.XDS != nil {
 		s.XDS = n.XDS()
 	}
-	s.ProblemDetails, s.NoteDetails = n.diagnose(former)
-	s.Problems, s.Notes = diagnosis.Texts(s.ProblemDetails), diagnosis.Texts(s.NoteDetails)
-	n.do(func(m *ownership.Machine, _ limiter.Instant) {
+	n.do(func(m *ownership.Machine, now limiter.Instant) {
+		n.reviewRestoreLocked(m, now) // so that no status shows the partitions as held before it shows the problem
+		s.Stored = n.storedCountsLocked(m)
 		of := m.Status()
 		s.View, s.Members, s.Owned, s.Held, s.Waiting = of.View, of.Members, of.Owned, of.Held, of.Waiting
 		s.Copies, s.Uncopied, s.Unsent, s.CopyLag = of.Copies, of.Uncopied, of.Unmerged, of.CopyLag
@@ -45,6 +45,8 @@ func (n *Node) Status() peer.NodeStatus {
 			s.State = peer.Serving
 		}
 	})
+	s.ProblemDetails, s.NoteDetails = n.diagnose(former)
+	s.Problems, s.Notes = diagnosis.Texts(s.ProblemDetails), diagnosis.Texts(s.NoteDetails)
 	return s
 }
 
@@ -55,7 +57,7 @@ func (n *Node) diagnose(former []peer.Former) (problems, notes []diagnosis.Messa
 		problems, notes = n.Diagnose()
 	}
 	lost := diagnosis.GossipLostNode.Messages(diagnosis.LostByGossip.Status(n.absences.lostByGossip(former, time.Now())))
-	return slices.Concat(n.problems(), problems, uncoded(n.Problems), lost), slices.Concat(notes, uncoded(n.Notes), n.notes(former))
+	return slices.Concat(n.problems(), n.restoreProblems(), problems, uncoded(n.Problems), lost), slices.Concat(notes, uncoded(n.Notes), n.notes(former))
 }
 
 func uncoded(callback func() []string) []diagnosis.Message {
@@ -68,7 +70,7 @@ func uncoded(callback func() []string) []diagnosis.Message {
 // notes returns what operators should know about this node though it may be meant, or is over. former are the former members.
 // The caller must not hold n.mu.
 func (n *Node) notes(former []peer.Former) (all []diagnosis.Message) {
-	if damage := n.Disk().Damage; damage != "" { // no problem: nothing more is lost by it, and whoever upgrades nodes need not wait
+	if damage := n.Disk().Damage; damage != "" && n.failedRestore() == "" { // nothing is lost, so an upgrade need not wait
 		all = append(all, diagnosis.DiskDamaged.Message("the node could not read all stored counts at startup: "+damage))
 	}
 	if n.DataDir == "" && n.rules.Load().CalendarWindows {
@@ -294,7 +296,12 @@ func (n *Node) Members(ctx context.Context) iter.Seq2[peer.NodeStatus, error] {
 			})
 		}
 		all.Wait()
+		statuses := make([]*peer.NodeStatus, len(answers))
+		for i := range answers {
+			statuses[i] = &answers[i].status
+		}
 		for _, a := range answers {
+			reportOutdatedFiles(&a.status, statuses, n.rules.Load().Horizon)
 			if !yield(a.status, a.err) {
 				return
 			}

@@ -98,8 +98,8 @@ func TestANodeSaysWhatIsWrongWithItsDisk(t *testing.T) {
 			t.Fatal(err)
 		}
 		a = c.start("a", keepIn(dir), withAdmin)
-		if s := a.Cluster().Status(); said("counts")() || !strings.Contains(strings.Join(s.Notes, "; "), last+" is unreadable from byte") {
-			t.Errorf("with a damaged file, which is no problem any more: problems %q, notes %q", s.Problems, s.Notes)
+		if s := a.Cluster().Status(); !said(last + " is unreadable from byte")() {
+			t.Errorf("with a damaged file and no other node: problems %q, notes %q", s.Problems, s.Notes)
 		}
 		if d := a.check(t, key(1)); d.Remaining != 8 || d.Exactness != sluicev1.Exactness_EXACTNESS_DEGRADED {
 			t.Errorf("with a damaged file: %v", d)

@@ -21,6 +21,7 @@ const (
 	LeaseMemoryFull              // new runs are denied
 	LostKeysClosed               // counts were lost, and --when-lost gives those keys no decisions
 	DiskDamaged                  // some stored counts could not be read at startup
+	RestoreFailed                // the cluster needed stored counts that are damaged, or a backup had no effect
 	NoDataDir                    // the policy has calendar windows, but the node has no --data-dir
 	GossipUnreadable             // the node can't read the gossip of the running nodes
 	GossipLostNode               // gossip has lost a node that still sends heartbeats
@@ -79,6 +80,7 @@ var codes = [...]string{
 	LeaseMemoryFull:     "lease_memory_full",
 	LostKeysClosed:      "lost_keys_closed",
 	DiskDamaged:         "disk_damaged",
+	RestoreFailed:       "restore_failed",
 	NoDataDir:           "no_data_dir",
 	GossipUnreadable:    "gossip_unreadable",
 	GossipLostNode:      "gossip_lost_node",

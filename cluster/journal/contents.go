@@ -17,6 +17,8 @@ type contents struct {
 	members  []string         // that it saw last
 	clean    bool             // it ended as it should, and wrote everything
 	records  int              // how many were read
+	// active has, for each node, the time of its last change as a holder. Chains point into it.
+	active map[string]*time.Time
 
 	gaps    []gap
 	open    *gap // where the log ends so far, if something is missing there
@@ -26,6 +28,7 @@ type contents struct {
 // A gap is a place in the log where something is missing.
 type gap struct {
 	segment uint64
+	after   uint64 // the segment before the gap, if it is not what the next one continues; otherwise 0
 	offset  int64
 	cause   error
 	since   time.Time // what happened after that is missing; zero: everything
@@ -43,6 +46,7 @@ type chain struct {
 	segment     uint64 // where it begins
 	size        int64  // of its state
 
+	active   *time.Time         // the holder's entry in contents.active
 	life     uint64             // that wrote the last state or change
 	position ownership.Position // how fresh the state is; known once it was loaded
 	written  int64              // when the state last changed, in minutes since 1970
@@ -79,6 +83,9 @@ func (c *contents) addSegment(number uint64, h *header, at clock) {
 			c.open.known = true
 		case c.open == nil || c.open.segment != h.previous:
 			c.interrupt(h.previous, 0, errMissing, false)
+			c.open.after = before.number
+		case errors.Is(c.open.cause, errCut):
+			c.open.after = before.number
 		}
 	}
 	c.close()
@@ -141,6 +148,7 @@ func (c *contents) add(r *record, life uint64, at clock) {
 	case r.kind == recordState:
 		*p = chain{
 			first: c.records, open: true, segment: c.segments[len(c.segments)-1].number, size: int64(len(r.data)), life: life, written: r.written,
+			active: c.activeOf(r.position.Gen.Name),
 		}
 	case !p.open:
 		if p.first == 0 {
@@ -151,9 +159,19 @@ func (c *contents) add(r *record, life uint64, at clock) {
 		p.written = minutes(at.wall)
 		if r.kind == recordChanges {
 			p.life = life
+		} else {
+			p.active = c.activeOf(r.position.Gen.Name)
 		}
+		*p.active = at.wall
 	}
 	p.last = c.records
+}
+
+func (c *contents) activeOf(node string) *time.Time {
+	if c.active[node] == nil {
+		c.active[node] = new(time.Time)
+	}
+	return c.active[node]
 }
 
 // has reports whether r, record number n, belongs to what the log has of a partition.

@@ -30,8 +30,7 @@ func (j *Journal) moveAside(files []useless) {
 				others = append(others, f)
 				continue
 			}
-			name := path(j.Dir, f.segment)
-			err = errors.Join(err, os.Rename(name, filepath.Join(aside, filepath.Base(name))))
+			err = errors.Join(err, os.Rename(path(j.Dir, f.segment), unusedName(path(aside, f.segment))))
 			count++
 		}
 		name, where, result := path(j.Dir, first.segment), "Moved to "+aside, slog.String("moved_to", aside)
@@ -43,6 +42,17 @@ func (j *Journal) moveAside(files []useless) {
 			"files", count, "first", name, "cause", first.cause, result)
 		j.noteDamage(fmt.Sprintf("cannot use %s: %s. %s", andMore(name, count), first.cause, where))
 		files = others
+	}
+}
+
+// unusedName returns name, with a number appended if that file exists. Backups of different nodes
+// have files with the same names, and a second attempt must not overwrite those of the first.
+func unusedName(name string) string {
+	for n, candidate := 2, name; ; n++ {
+		if _, err := os.Lstat(candidate); err != nil {
+			return candidate
+		}
+		candidate = fmt.Sprintf("%s.%d", name, n)
 	}
 }
 

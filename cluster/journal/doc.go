@@ -30,6 +30,7 @@
 //	a file is damaged or missing          of each partition what came before, unless its whole state was written again later
 //	files of another node, key file       nothing: they are moved aside
 //	or newer version
+//	a backup was copied over newer files  the backup, if it has the files that name its newest segment: see mixture.go
 //	the wall clock was set back           hits count for longer; if it was set forward, for less long
 //
 // This package belongs to the implementation and may change without notice.

@@ -45,6 +45,7 @@ type Journal struct {
 	found   []chain         // by partition
 	idle    []time.Duration // the same: see Restored
 	lastRun ownership.LastRun
+	loaded  Loaded
 	damage  string // what could not be read, "" if nothing was lost
 
 	mu       sync.Mutex // guards what follows
@@ -58,6 +59,7 @@ type Journal struct {
 	trouble  error      // that maintain has met, for the writer
 	fault    fault
 	status   Status
+	kept     keptFiles
 
 	writer  writer
 	segment int64                  // the size at which a segment gets no more blocks
@@ -78,6 +80,9 @@ const (
 func Open(c Config) (*Journal, error) {
 	j := &Journal{Config: c, next: 1, segment: segmentBytes, syncDir: syncDir, stop: make(chan struct{})}
 	j.reports = reports{parts: make([]part, c.Partitions), places: make([]place, c.Partitions), pending: newBlock(nil), capturing: -1}
+	if err := checkAccess(c.Dir, os.Open); err != nil {
+		return nil, err
+	}
 	err := makeDir(c.Dir)
 	if err == nil {
 		if err = j.claim(); isDiskError(err) {

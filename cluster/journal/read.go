@@ -34,19 +34,30 @@ func (j *Journal) Read(ctx context.Context, to Loader) error {
 	}
 	outdated, _ := list(filepath.Join(j.Dir, asideDir))
 	j.next = 1 + max(last(numbers), last(outdated))
-	c := &contents{chains: make([]chain, j.Partitions), clocks: make(map[uint64]clock)}
+	j.noteFiles(numbers)
+	numbers = j.setLeftoversAside(numbers)
+	j.kept.segments = numbers
+	c := &contents{chains: make([]chain, j.Partitions), clocks: make(map[uint64]clock), active: make(map[string]*time.Time)}
 	for _, number := range numbers {
 		if j.scan(ctx, number, c); ctx.Err() != nil {
 			return ctx.Err()
 		}
 	}
+	j.noteLoaded(c)
 	j.moveAside(c.useless)
+	if len(numbers) == 0 {
+		j.reportNested()
+	}
 	if cut := c.open; cut != nil && errors.Is(cut.cause, errCut) {
 		j.Log.Warn("a count file is truncated, possibly by a power failure: the last few seconds of counts are missing",
 			"file", path(j.Dir, cut.segment), "offset", cut.offset)
 	}
 	_, err = os.Stat(filepath.Join(j.Dir, behindName))
+	if err == nil {
+		j.kept.segments = nil // the disk may be full
+	}
 	j.broken = c.end(err == nil)
+	j.reportHoles(c)
 	j.reportGaps(c.gaps)
 	now := j.now()
 	j.load(ctx, c, now, to)

@@ -36,7 +36,9 @@ func path(dir string, number uint64) string {
 
 // list returns the numbers of the segments in dir, ascending. Other files are ignored. With an error it returns those found so
 // far.
-func list(dir string) (numbers []uint64, err error) {
+func list(dir string) (numbers []uint64, err error) { return listSuffix(dir, suffix) }
+
+func listSuffix(dir, suffix string) (numbers []uint64, err error) {
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
 		name, ours := strings.CutSuffix(e.Name(), suffix)

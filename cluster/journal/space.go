@@ -30,8 +30,10 @@ func (j *Journal) maintain() {
 		j.mu.Unlock()
 		return
 	}
+	j.linkKept()
 	for _, number := range j.reclaim(time.Now()) {
 		_ = os.Remove(path(j.Dir, number))
+		_ = os.Remove(markPath(j.Dir, number))
 	}
 }
 

@@ -21,6 +21,7 @@ const (
 // A writer has what belongs to the goroutine that writes.
 type writer struct {
 	life    uint64    // the first segment of this process; 0: there is none yet
+	mark    uint64    // the segment that is marked as the newest; 0: none
 	sum     uint32    // of the last block
 	retryAt time.Time // nothing is written before
 
@@ -271,6 +272,7 @@ func (j *Journal) beginSegment() error {
 	}
 	if !failing {
 		_ = os.Remove(filepath.Join(j.Dir, behindName)) // left by the last process: h says the same
+		j.markNewest(number)
 	}
 	j.writer.life, j.writer.sum = h.life, sum
 	j.mu.Lock()

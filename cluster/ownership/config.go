@@ -57,7 +57,8 @@ type Config struct {
 	// while members are missing that the files name.
 	Files          Files
 	BootstrapAfter time.Duration
-	// FilesUnreadable says that this node could not read all of its files, so a start without counts is no first start.
+	// FilesUnreadable says that this node could not read all of its files, so a start without counts is no first start,
+	// and a start from disks is degraded.
 	FilesUnreadable bool
 	// NewFrame and NewReplicationBatch return empty messages to fill. They may return messages that were sent
 	// and Reset. nil allocates each.

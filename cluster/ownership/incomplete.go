@@ -3,6 +3,8 @@ package ownership
 import (
 	"slices"
 	"time"
+
+	"github.com/overten/sluice/limiter"
 )
 
 // This file tells operators which partitions lack counts from before a stop. It changes no decision. The names of the missing nodes
@@ -15,10 +17,23 @@ type LateCounts struct {
 	Missed   uint64 // it held them when it turned out that a missing disk won't come
 	Lost     uint64 // of those, the ones for which that was true of two disks, as many as have a partition, or no disk had it
 	Dropped  uint64 // the holder could not use the state on this node's disk, and may lack its hits
+	Unstored uint64 // it began them empty, although every former member had come back with its files
 }
 
 // LateCounts returns them as of the latest event.
 func (m *Machine) LateCounts() LateCounts { return m.disk.lateCounts }
+
+// LastBeginning returns the latest instant at which a partition began, empty or from a disk. It
+// considers only the holders that this node found after its start, and only if it has Files. It is 0
+// if all partitions have been served without interruption for the longest window. final says that
+// every partition has had a holder, so that last won't change any more.
+func (m *Machine) LastBeginning() (last limiter.Instant, final bool) {
+	last = m.disk.lastBeginning
+	for i := 0; m.disk.awaitsHolders && i < len(m.parts); i++ {
+		last = max(last, m.histories[i].latestBegan)
+	}
+	return last, !m.disk.awaitsHolders
+}
 
 // BypassedPartitions returns how often this node has dropped a state on its disk, because the holder
 // had begun the partition without that state and could not merge it.

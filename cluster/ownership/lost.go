@@ -46,6 +46,9 @@ func (m *Machine) beginEmpty(pt *partition, r *round) {
 	default:
 		if m.beginSection(pt, missing); len(missing) == 0 {
 			m.noteMissed(pt, holderAndCopy)
+			if m.disk.lastRun.Members != nil {
+				m.disk.lateCounts.Unstored++
+			}
 		}
 	}
 	m.doubtBeginning(pt, limiter.Degraded, last > 0)

@@ -35,6 +35,7 @@ type disk struct {
 	stopped         bool            // see Stop
 	restoredCount   uint64          // how often it began with a state from disk, whose counts were not lost
 	lateCounts      LateCounts
+	lastBeginning   limiter.Instant // see LastBeginning
 }
 
 // diskState is the same for one partition.
@@ -128,6 +129,7 @@ func (m *Machine) reviewMembers() {
 	if !m.disk.awaitsHolders || m.view == nil {
 		return
 	}
+	m.disk.lastBeginning, _ = m.LastBeginning()
 	begun := 0
 	for i := range m.parts {
 		if m.parts[i].hasBegun() {
@@ -165,13 +167,13 @@ func (m *Machine) formerMembers(are func(*peer) bool) bool {
 }
 
 // storedExactness returns how exact a partition is that begins with the newest state on disk, as far as this node's files tell.
-// Undecided: it has none. Degraded: a member that they name is not reached, or has no files. Recovering: the last process did not
-// stop cleanly. Otherwise it is Exact.
+// Undecided: it has none. Degraded: a member that they name is not reached or has no files, or this node's are damaged.
+// Recovering: the last process did not stop cleanly. Otherwise it is Exact.
 func (m *Machine) storedExactness() limiter.Exactness {
 	switch {
 	case m.disk.lastRun.Members == nil:
 		return limiter.Undecided
-	case !m.formerMembers(func(p *peer) bool { return p.heartbeat.HasFiles }):
+	case m.FilesUnreadable, !m.formerMembers(func(p *peer) bool { return p.heartbeat.HasFiles }):
 		return limiter.Degraded // what the others decided last may be missing
 	case !m.disk.lastRun.Clean:
 		return limiter.Recovering

@@ -200,6 +200,14 @@ func (monthly) Status() NodeStatus {
 	return NodeStatus{Name: "n1", CalendarWindows: true, RejectsCalendars: true, Wall: time.UnixMilli(1_800_000_000_123)}
 }
 
+// restored is a node that has started from its data directory.
+type restored struct{ Handler }
+
+func (restored) Status() NodeStatus {
+	at := time.UnixMilli(1_800_000_000_123)
+	return NodeStatus{Name: "n1", Stored: &StoredCounts{AsOf: at, Partitions: 340, Active: map[string]time.Time{"n2": at.Add(-time.Second)}}}
+}
+
 // following is a node that gets rules by xDS.
 type following struct{ Handler }
 
@@ -317,6 +325,9 @@ func operatorMessages(t *testing.T) map[string]proto.Message {
 	all["would_deny_request"] = wouldDeny
 	counted, err = s.Limited(ctx, wouldDeny)
 	answer("would_deny_response", counted, err)
+	s = &service{transport: &Transport{Config: Config{Handler: restored{}}}}
+	status, err = s.Status(ctx, new(peerv1.StatusRequest))
+	answer("status_restored", status, err)
 	s = &service{transport: &Transport{Config: Config{Handler: troubled{}}}}
 	status, err = s.Status(ctx, new(peerv1.StatusRequest))
 	answer("status_troubled", status, err)
@@ -417,6 +428,9 @@ func collectNames(m protoreflect.Message, seen map[protoreflect.FullName]bool) {
 	seen[m.Descriptor().FullName()] = true
 	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		seen[f.FullName()] = true
+		if f.IsMap() { // of scalars, which have no names
+			return true
+		}
 		each := []protoreflect.Value{v}
 		if f.IsList() {
 			each = nil

@@ -72,6 +72,7 @@ func (t *Transport) Status(ctx context.Context, name string) (NodeStatus, error)
 		LookupsFailing: m.GetLookupsFailing(),
 		AppliesQuotas:  m.GetAppliesQuotas(),
 		XDS:            xdsStatusOf(m.GetXds()),
+		Stored:         storedCountsOf(m.GetStoredCounts()),
 
 		CalendarWindows: m.GetCalendarWindows(), RejectsCalendars: m.GetRejectsCalendars(),
 		ProblemDetails: messagesOf(m.GetProblemDetails()), NoteDetails: messagesOf(m.GetNoteDetails()),
@@ -98,6 +99,7 @@ func (s *service) Status(context.Context, *peerv1.StatusRequest) (*peerv1.Status
 		LookupsFailing: n.LookupsFailing,
 		AppliesQuotas:  n.AppliesQuotas,
 		Xds:            n.XDS.toProto(),
+		StoredCounts:   n.Stored.toProto(),
 
 		CalendarWindows: n.CalendarWindows, RejectsCalendars: n.RejectsCalendars,
 		ProblemDetails: messagesToProto(n.ProblemDetails), NoteDetails: messagesToProto(n.NoteDetails),

@@ -43,6 +43,8 @@ type NodeStatus struct {
 	LookupsFailing bool       // its last request for key_lookup failed
 	XDS            *XDSStatus // nil: it gets no rules by xDS
 
+	Stored *StoredCounts // nil: it has loaded no counts from a data directory, or runs 0.2.0
+
 	CalendarWindows  bool      // its policy has some
 	RejectsCalendars bool      // it rejects calls for them, because another node doesn't support them; only 0.2.0 sets it
 	Wall             time.Time // its wall clock

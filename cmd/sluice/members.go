@@ -79,7 +79,8 @@ type memberJSON struct {
 	PlainPeers []string `json:"plain_peers,omitempty"` // that dial it in plain text though it has a certificate
 	XDS        *xdsJSON `json:"xds,omitempty"`
 
-	ClockOffset *clockOffsetJSON `json:"clock_offset,omitempty"` // nil: it is not known
+	ClockOffset *clockOffsetJSON  `json:"clock_offset,omitempty"` // nil: it is not known
+	Stored      *storedCountsJSON `json:"stored_counts,omitempty"`
 
 	ProblemDetails []messageJSON `json:"problem_details,omitempty"` // Problems with their codes
 }
@@ -136,6 +137,7 @@ func statusOf(resp *adminv1.MembersResponse, expected int) statusJSON {
 			Owned: m.GetOwned(), Held: m.GetHeld(), Waiting: m.GetWaiting(), Copies: m.GetCopies(), Uncopied: m.GetUncopied(),
 			Unsent: m.GetUnsent(), CopyLagMS: m.GetCopyLagMs(), Problems: diagnosis.Texts(problems), PlainPeers: m.GetPlainPeers(),
 			XDS: xdsOf(m.GetXds()), ClockOffset: clockOffsetOf(m.GetClockOffset()), ProblemDetails: messagesJSON(problems),
+			Stored: storedCountsOf(m.GetStoredCounts()),
 		})
 	}
 	for _, f := range resp.GetFormer() {

@@ -40,6 +40,9 @@ table has these columns:
   lag           how far the replicas of the node's partitions are behind
   keys          how many keys the node has in memory, including replicas
 
+For a day after the cluster has started from its data directories, a second table shows when each
+node's stored counts were written. Use it to check that a backup was restored.
+
 Use -o json for more details about each node, and for a stable code for each problem.
 
 A cluster is healthy when all of these are true:
@@ -47,7 +50,7 @@ A cluster is healthy when all of these are true:
   - The nodes agree on the membership and the policy. A new policy has two minutes to roll out.
   - Every partition is being served. With two or more nodes, every partition also has a replica.
   - No node reports a problem, such as a full key table, a rejected policy file, invalid or
-    outdated xDS rules, a failing disk, or key lookups that fail or run late.
+    outdated xDS rules, a failing disk, a failed restore, or key lookups that fail or run late.
   - No sluice gateway has reported a problem with its key lookups in the last 10 seconds.
   - No node has gone down in the last 24 hours without coming back. If a node is gone for good,
     run sluice forget. For nodes that run as ratelimit, any new node replaces one that is down.
@@ -155,6 +158,7 @@ func (s statusJSON) print(w io.Writer) {
 			gap = ""
 		}
 	}
+	printStoredCounts(w, s.Members)
 }
 
 // unbroken matches what people copy from a problem, or search for.

@@ -211,8 +211,8 @@ groups:
         annotations:
           summary: "Node {{ $labels.instance }} found damaged files in --data-dir when it started"
           description: >-
-            Requests still get decisions. If no other node had the damaged counts, some keys can exceed their
-            limits. Run `sluice status` to see the damage, and check the node's disk.
+            Requests still get decisions. The disk may be failing, or restoring a backup went wrong. Run
+            `sluice status`. If it says "not healthy", some keys' usage may be wrong, and it gives the fix.
       - alert: SluiceForwardsLost
         expr: |
           sum by (job, namespace, service, instance) (rate(sluice_forwards_total{result=~"unknown|failed"}[5m]))

@@ -153,6 +153,9 @@ func (m *member) toProto() *adminv1.Member {
 	if offset := m.ClockOffset; offset != nil {
 		out.ClockOffset = &adminv1.ClockOffset{MinMs: offset.Min.Milliseconds(), MaxMs: offset.Max.Milliseconds()}
 	}
+	if s := m.Stored; s != nil {
+		out.StoredCounts = &adminv1.StoredCounts{AsOfUnixMs: s.AsOf.UnixMilli(), Partitions: clampUint32(s.Partitions)}
+	}
 	if x := m.XDS; x != nil {
 		out.Xds = &adminv1.XdsStatus{
 			Connected: x.Connected, SinceMs: floorMillis64(x.Since), Version: x.Version, Fingerprint: x.Fingerprint, FromMember: x.FromMember, Mistake: x.Mistake,

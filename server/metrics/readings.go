@@ -32,7 +32,7 @@ type Readings struct {
 	DiskSize     int64         // bytes of all files
 	DiskFailures uint64        // writes that failed
 	DiskLag      time.Duration // for how long the oldest change has waited to be written
-	DiskDamaged  bool          // the node started within the last hour, and could not read all that was there
+	DiskDamaged  bool          // see diskDamagedDesc
 
 	Views    uint64   // views that the node has had
 	Rounds   []Rounds // elections that the node started
@@ -114,8 +114,8 @@ var (
 	diskFailuresDesc = desc("sluice_data_dir_failures_total", "Failed writes to --data-dir.")
 	diskLagDesc      = desc("sluice_data_dir_lag_seconds", "Age of the oldest change that is not yet written to --data-dir. "+
 		"If all nodes stopped, this many seconds of counts would be lost.")
-	diskDamagedDesc = desc("sluice_data_dir_damaged", "1 if the node started within the last hour and could not read all counts in --data-dir, "+
-		"otherwise 0.")
+	diskDamagedDesc = desc("sluice_data_dir_damaged", "1 if the node could not load all counts in --data-dir when it started, otherwise 0. "+
+		"It returns to 0 after an hour, unless the status reports a failed restore.")
 
 	viewsDesc  = desc("sluice_view_changes_total", "Cluster membership changes that this node has applied.")
 	roundsDesc = desc("sluice_rounds_total", "Partition elections that this node started, by outcome and purpose: "+

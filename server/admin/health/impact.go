@@ -248,6 +248,7 @@ func nodeFindings(answered []*adminv1.Member) (all findings) {
 	all.about(answered, hasProblem(diagnosis.Overloaded), affected, "%s [is|are] overloaded")
 	all = append(all, lookupFindings(answered)...)
 
+	all.about(answered, hasProblem(diagnosis.RestoreFailed), maybeAffected, "Usage may be wrong: %s failed to restore counts")
 	all.about(answered, hasProblem(diagnosis.TableFull), maybeAffected, "The key table is full on %s")
 	all.about(answered, func(m *adminv1.Member) bool { return m.GetWaiting() > 0 }, maybeAffected, "%s can't make decisions for some keys")
 	if viewsDiffer(answered) {

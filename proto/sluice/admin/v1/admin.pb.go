@@ -635,6 +635,9 @@ type Member struct {
 	NoteDetails []*StatusMessage `protobuf:"bytes,31,rep,name=note_details,json=noteDetails,proto3" json:"note_details,omitempty"`
 	// Whether it applies the quotas of key lookups. Nodes of 0.2.0 don't, and don't pass the field on.
 	AppliesQuotas bool `protobuf:"varint,32,opt,name=applies_quotas,json=appliesQuotas,proto3" json:"applies_quotas,omitempty"`
+	// The counts that it loaded from its data directory when it started. Absent: it has loaded none,
+	// or a node of 0.2.0 is involved.
+	StoredCounts  *StoredCounts `protobuf:"bytes,33,opt,name=stored_counts,json=storedCounts,proto3" json:"stored_counts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -893,6 +896,68 @@ func (x *Member) GetAppliesQuotas() bool {
 	return false
 }
 
+func (x *Member) GetStoredCounts() *StoredCounts {
+	if x != nil {
+		return x.StoredCounts
+	}
+	return nil
+}
+
+// StoredCounts describes the counts that a node loaded from its data directory.
+type StoredCounts struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// When they were last written, in milliseconds since 1970.
+	AsOfUnixMs int64 `protobuf:"varint,1,opt,name=as_of_unix_ms,json=asOfUnixMs,proto3" json:"as_of_unix_ms,omitempty"`
+	// How many partitions have started with these counts. 0: other nodes had the same or newer counts.
+	Partitions    uint32 `protobuf:"varint,2,opt,name=partitions,proto3" json:"partitions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StoredCounts) Reset() {
+	*x = StoredCounts{}
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoredCounts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoredCounts) ProtoMessage() {}
+
+func (x *StoredCounts) ProtoReflect() protoreflect.Message {
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoredCounts.ProtoReflect.Descriptor instead.
+func (*StoredCounts) Descriptor() ([]byte, []int) {
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *StoredCounts) GetAsOfUnixMs() int64 {
+	if x != nil {
+		return x.AsOfUnixMs
+	}
+	return 0
+}
+
+func (x *StoredCounts) GetPartitions() uint32 {
+	if x != nil {
+		return x.Partitions
+	}
+	return 0
+}
+
 // StatusMessage is a problem or a note with its code.
 type StatusMessage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -909,7 +974,7 @@ type StatusMessage struct {
 
 func (x *StatusMessage) Reset() {
 	*x = StatusMessage{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[6]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -921,7 +986,7 @@ func (x *StatusMessage) String() string {
 func (*StatusMessage) ProtoMessage() {}
 
 func (x *StatusMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[6]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -934,7 +999,7 @@ func (x *StatusMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusMessage.ProtoReflect.Descriptor instead.
 func (*StatusMessage) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{6}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *StatusMessage) GetCode() string {
@@ -972,7 +1037,7 @@ type ClockOffset struct {
 
 func (x *ClockOffset) Reset() {
 	*x = ClockOffset{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[7]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -984,7 +1049,7 @@ func (x *ClockOffset) String() string {
 func (*ClockOffset) ProtoMessage() {}
 
 func (x *ClockOffset) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[7]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -997,7 +1062,7 @@ func (x *ClockOffset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClockOffset.ProtoReflect.Descriptor instead.
 func (*ClockOffset) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{7}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ClockOffset) GetMinMs() int64 {
@@ -1036,7 +1101,7 @@ type XdsStatus struct {
 
 func (x *XdsStatus) Reset() {
 	*x = XdsStatus{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[8]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1048,7 +1113,7 @@ func (x *XdsStatus) String() string {
 func (*XdsStatus) ProtoMessage() {}
 
 func (x *XdsStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[8]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1061,7 +1126,7 @@ func (x *XdsStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use XdsStatus.ProtoReflect.Descriptor instead.
 func (*XdsStatus) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{8}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *XdsStatus) GetConnected() bool {
@@ -1139,7 +1204,7 @@ type InspectRequest struct {
 
 func (x *InspectRequest) Reset() {
 	*x = InspectRequest{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[9]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1151,7 +1216,7 @@ func (x *InspectRequest) String() string {
 func (*InspectRequest) ProtoMessage() {}
 
 func (x *InspectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[9]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1164,7 +1229,7 @@ func (x *InspectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectRequest.ProtoReflect.Descriptor instead.
 func (*InspectRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{9}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *InspectRequest) GetKey() string {
@@ -1341,7 +1406,7 @@ type InspectResponse struct {
 
 func (x *InspectResponse) Reset() {
 	*x = InspectResponse{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[10]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1353,7 +1418,7 @@ func (x *InspectResponse) String() string {
 func (*InspectResponse) ProtoMessage() {}
 
 func (x *InspectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[10]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1366,7 +1431,7 @@ func (x *InspectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectResponse.ProtoReflect.Descriptor instead.
 func (*InspectResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{10}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *InspectResponse) GetIdentity() string {
@@ -1683,7 +1748,7 @@ type DatabaseEntry struct {
 
 func (x *DatabaseEntry) Reset() {
 	*x = DatabaseEntry{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[11]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1695,7 +1760,7 @@ func (x *DatabaseEntry) String() string {
 func (*DatabaseEntry) ProtoMessage() {}
 
 func (x *DatabaseEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[11]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1708,7 +1773,7 @@ func (x *DatabaseEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DatabaseEntry.ProtoReflect.Descriptor instead.
 func (*DatabaseEntry) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{11}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *DatabaseEntry) GetStatus() KeyStatus {
@@ -1792,7 +1857,7 @@ type Meter struct {
 
 func (x *Meter) Reset() {
 	*x = Meter{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[12]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1804,7 +1869,7 @@ func (x *Meter) String() string {
 func (*Meter) ProtoMessage() {}
 
 func (x *Meter) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[12]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1817,7 +1882,7 @@ func (x *Meter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Meter.ProtoReflect.Descriptor instead.
 func (*Meter) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{12}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Meter) GetName() string {
@@ -1867,7 +1932,7 @@ type Placement struct {
 
 func (x *Placement) Reset() {
 	*x = Placement{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[13]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1879,7 +1944,7 @@ func (x *Placement) String() string {
 func (*Placement) ProtoMessage() {}
 
 func (x *Placement) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[13]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1892,7 +1957,7 @@ func (x *Placement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Placement.ProtoReflect.Descriptor instead.
 func (*Placement) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{13}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Placement) GetPartition() uint32 {
@@ -1957,7 +2022,7 @@ type Window struct {
 
 func (x *Window) Reset() {
 	*x = Window{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[14]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1969,7 +2034,7 @@ func (x *Window) String() string {
 func (*Window) ProtoMessage() {}
 
 func (x *Window) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[14]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1982,7 +2047,7 @@ func (x *Window) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Window.ProtoReflect.Descriptor instead.
 func (*Window) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{14}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Window) GetLimit() uint32 {
@@ -2047,7 +2112,7 @@ type Admission struct {
 
 func (x *Admission) Reset() {
 	*x = Admission{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[15]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2059,7 +2124,7 @@ func (x *Admission) String() string {
 func (*Admission) ProtoMessage() {}
 
 func (x *Admission) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[15]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2072,7 +2137,7 @@ func (x *Admission) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Admission.ProtoReflect.Descriptor instead.
 func (*Admission) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{15}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Admission) GetAgeMs() uint32 {
@@ -2123,7 +2188,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[16]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2135,7 +2200,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[16]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2148,7 +2213,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{16}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Lease) GetRunId() string {
@@ -2250,7 +2315,7 @@ type ListLeasesRequest struct {
 
 func (x *ListLeasesRequest) Reset() {
 	*x = ListLeasesRequest{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[17]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2262,7 +2327,7 @@ func (x *ListLeasesRequest) String() string {
 func (*ListLeasesRequest) ProtoMessage() {}
 
 func (x *ListLeasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[17]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2275,7 +2340,7 @@ func (x *ListLeasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLeasesRequest.ProtoReflect.Descriptor instead.
 func (*ListLeasesRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{17}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ListLeasesRequest) GetKey() string {
@@ -2305,7 +2370,7 @@ type ListLeasesResponse struct {
 
 func (x *ListLeasesResponse) Reset() {
 	*x = ListLeasesResponse{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[18]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2317,7 +2382,7 @@ func (x *ListLeasesResponse) String() string {
 func (*ListLeasesResponse) ProtoMessage() {}
 
 func (x *ListLeasesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[18]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2330,7 +2395,7 @@ func (x *ListLeasesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLeasesResponse.ProtoReflect.Descriptor instead.
 func (*ListLeasesResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{18}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ListLeasesResponse) GetLeases() []*Lease {
@@ -2370,7 +2435,7 @@ type ResetRequest struct {
 
 func (x *ResetRequest) Reset() {
 	*x = ResetRequest{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[19]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2382,7 +2447,7 @@ func (x *ResetRequest) String() string {
 func (*ResetRequest) ProtoMessage() {}
 
 func (x *ResetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[19]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2395,7 +2460,7 @@ func (x *ResetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRequest.ProtoReflect.Descriptor instead.
 func (*ResetRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{19}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ResetRequest) GetKey() string {
@@ -2452,7 +2517,7 @@ type MeterOfKey struct {
 
 func (x *MeterOfKey) Reset() {
 	*x = MeterOfKey{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[20]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2464,7 +2529,7 @@ func (x *MeterOfKey) String() string {
 func (*MeterOfKey) ProtoMessage() {}
 
 func (x *MeterOfKey) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[20]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2477,7 +2542,7 @@ func (x *MeterOfKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MeterOfKey.ProtoReflect.Descriptor instead.
 func (*MeterOfKey) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{20}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *MeterOfKey) GetKey() string {
@@ -2538,7 +2603,7 @@ type ResetResponse struct {
 
 func (x *ResetResponse) Reset() {
 	*x = ResetResponse{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[21]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2550,7 +2615,7 @@ func (x *ResetResponse) String() string {
 func (*ResetResponse) ProtoMessage() {}
 
 func (x *ResetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[21]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2563,7 +2628,7 @@ func (x *ResetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetResponse.ProtoReflect.Descriptor instead.
 func (*ResetResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{21}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ResetResponse) GetFound() bool {
@@ -2621,7 +2686,7 @@ type ListLimitedRequest struct {
 
 func (x *ListLimitedRequest) Reset() {
 	*x = ListLimitedRequest{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[22]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2633,7 +2698,7 @@ func (x *ListLimitedRequest) String() string {
 func (*ListLimitedRequest) ProtoMessage() {}
 
 func (x *ListLimitedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[22]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2646,7 +2711,7 @@ func (x *ListLimitedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLimitedRequest.ProtoReflect.Descriptor instead.
 func (*ListLimitedRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{22}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListLimitedRequest) GetLimit() uint32 {
@@ -2689,7 +2754,7 @@ type ListLimitedResponse struct {
 
 func (x *ListLimitedResponse) Reset() {
 	*x = ListLimitedResponse{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[23]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2701,7 +2766,7 @@ func (x *ListLimitedResponse) String() string {
 func (*ListLimitedResponse) ProtoMessage() {}
 
 func (x *ListLimitedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[23]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2714,7 +2779,7 @@ func (x *ListLimitedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLimitedResponse.ProtoReflect.Descriptor instead.
 func (*ListLimitedResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{23}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListLimitedResponse) GetKeys() []*LimitedKey {
@@ -2790,7 +2855,7 @@ type WouldDenyList struct {
 
 func (x *WouldDenyList) Reset() {
 	*x = WouldDenyList{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[24]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2802,7 +2867,7 @@ func (x *WouldDenyList) String() string {
 func (*WouldDenyList) ProtoMessage() {}
 
 func (x *WouldDenyList) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[24]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2815,7 +2880,7 @@ func (x *WouldDenyList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WouldDenyList.ProtoReflect.Descriptor instead.
 func (*WouldDenyList) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{24}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *WouldDenyList) GetKeys() []*LimitedKey {
@@ -2875,7 +2940,7 @@ type LimitedKey struct {
 
 func (x *LimitedKey) Reset() {
 	*x = LimitedKey{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[25]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2887,7 +2952,7 @@ func (x *LimitedKey) String() string {
 func (*LimitedKey) ProtoMessage() {}
 
 func (x *LimitedKey) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[25]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2900,7 +2965,7 @@ func (x *LimitedKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedKey.ProtoReflect.Descriptor instead.
 func (*LimitedKey) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{25}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *LimitedKey) GetIdentity() string {
@@ -3012,7 +3077,7 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\">\n" +
 	"\x0eForgetResponse\x12\x14\n" +
 	"\x05found\x18\x01 \x01(\bR\x05found\x12\x16\n" +
-	"\x06failed\x18\x02 \x03(\tR\x06failed\"\xcc\b\n" +
+	"\x06failed\x18\x02 \x03(\tR\x06failed\"\x90\t\n" +
 	"\x06Member\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x120\n" +
@@ -3047,7 +3112,14 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\fclock_offset\x18\x1d \x01(\v2\x1c.sluice.admin.v1.ClockOffsetR\vclockOffset\x12G\n" +
 	"\x0fproblem_details\x18\x1e \x03(\v2\x1e.sluice.admin.v1.StatusMessageR\x0eproblemDetails\x12A\n" +
 	"\fnote_details\x18\x1f \x03(\v2\x1e.sluice.admin.v1.StatusMessageR\vnoteDetails\x12%\n" +
-	"\x0eapplies_quotas\x18  \x01(\bR\rappliesQuotas\"Q\n" +
+	"\x0eapplies_quotas\x18  \x01(\bR\rappliesQuotas\x12B\n" +
+	"\rstored_counts\x18! \x01(\v2\x1d.sluice.admin.v1.StoredCountsR\fstoredCounts\"Q\n" +
+	"\fStoredCounts\x12!\n" +
+	"\ras_of_unix_ms\x18\x01 \x01(\x03R\n" +
+	"asOfUnixMs\x12\x1e\n" +
+	"\n" +
+	"partitions\x18\x02 \x01(\rR\n" +
+	"partitions\"Q\n" +
 	"\rStatusMessage\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x18\n" +
@@ -3289,7 +3361,7 @@ func file_sluice_admin_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_sluice_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_sluice_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
+var file_sluice_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_sluice_admin_v1_admin_proto_goTypes = []any{
 	(NodeState)(0),              // 0: sluice.admin.v1.NodeState
 	(KeyStatus)(0),              // 1: sluice.admin.v1.KeyStatus
@@ -3301,84 +3373,86 @@ var file_sluice_admin_v1_admin_proto_goTypes = []any{
 	(*ForgetRequest)(nil),       // 7: sluice.admin.v1.ForgetRequest
 	(*ForgetResponse)(nil),      // 8: sluice.admin.v1.ForgetResponse
 	(*Member)(nil),              // 9: sluice.admin.v1.Member
-	(*StatusMessage)(nil),       // 10: sluice.admin.v1.StatusMessage
-	(*ClockOffset)(nil),         // 11: sluice.admin.v1.ClockOffset
-	(*XdsStatus)(nil),           // 12: sluice.admin.v1.XdsStatus
-	(*InspectRequest)(nil),      // 13: sluice.admin.v1.InspectRequest
-	(*InspectResponse)(nil),     // 14: sluice.admin.v1.InspectResponse
-	(*DatabaseEntry)(nil),       // 15: sluice.admin.v1.DatabaseEntry
-	(*Meter)(nil),               // 16: sluice.admin.v1.Meter
-	(*Placement)(nil),           // 17: sluice.admin.v1.Placement
-	(*Window)(nil),              // 18: sluice.admin.v1.Window
-	(*Admission)(nil),           // 19: sluice.admin.v1.Admission
-	(*Lease)(nil),               // 20: sluice.admin.v1.Lease
-	(*ListLeasesRequest)(nil),   // 21: sluice.admin.v1.ListLeasesRequest
-	(*ListLeasesResponse)(nil),  // 22: sluice.admin.v1.ListLeasesResponse
-	(*ResetRequest)(nil),        // 23: sluice.admin.v1.ResetRequest
-	(*MeterOfKey)(nil),          // 24: sluice.admin.v1.MeterOfKey
-	(*ResetResponse)(nil),       // 25: sluice.admin.v1.ResetResponse
-	(*ListLimitedRequest)(nil),  // 26: sluice.admin.v1.ListLimitedRequest
-	(*ListLimitedResponse)(nil), // 27: sluice.admin.v1.ListLimitedResponse
-	(*WouldDenyList)(nil),       // 28: sluice.admin.v1.WouldDenyList
-	(*LimitedKey)(nil),          // 29: sluice.admin.v1.LimitedKey
-	nil,                         // 30: sluice.admin.v1.InspectResponse.QuotaEntry
-	nil,                         // 31: sluice.admin.v1.DatabaseEntry.QuotaEntry
-	nil,                         // 32: sluice.admin.v1.DatabaseEntry.MemberOfQuotaEntry
-	(*Verdict)(nil),             // 33: sluice.admin.v1.Verdict
-	(*PeriodUsage)(nil),         // 34: sluice.admin.v1.PeriodUsage
-	(*RecentDenials)(nil),       // 35: sluice.admin.v1.RecentDenials
+	(*StoredCounts)(nil),        // 10: sluice.admin.v1.StoredCounts
+	(*StatusMessage)(nil),       // 11: sluice.admin.v1.StatusMessage
+	(*ClockOffset)(nil),         // 12: sluice.admin.v1.ClockOffset
+	(*XdsStatus)(nil),           // 13: sluice.admin.v1.XdsStatus
+	(*InspectRequest)(nil),      // 14: sluice.admin.v1.InspectRequest
+	(*InspectResponse)(nil),     // 15: sluice.admin.v1.InspectResponse
+	(*DatabaseEntry)(nil),       // 16: sluice.admin.v1.DatabaseEntry
+	(*Meter)(nil),               // 17: sluice.admin.v1.Meter
+	(*Placement)(nil),           // 18: sluice.admin.v1.Placement
+	(*Window)(nil),              // 19: sluice.admin.v1.Window
+	(*Admission)(nil),           // 20: sluice.admin.v1.Admission
+	(*Lease)(nil),               // 21: sluice.admin.v1.Lease
+	(*ListLeasesRequest)(nil),   // 22: sluice.admin.v1.ListLeasesRequest
+	(*ListLeasesResponse)(nil),  // 23: sluice.admin.v1.ListLeasesResponse
+	(*ResetRequest)(nil),        // 24: sluice.admin.v1.ResetRequest
+	(*MeterOfKey)(nil),          // 25: sluice.admin.v1.MeterOfKey
+	(*ResetResponse)(nil),       // 26: sluice.admin.v1.ResetResponse
+	(*ListLimitedRequest)(nil),  // 27: sluice.admin.v1.ListLimitedRequest
+	(*ListLimitedResponse)(nil), // 28: sluice.admin.v1.ListLimitedResponse
+	(*WouldDenyList)(nil),       // 29: sluice.admin.v1.WouldDenyList
+	(*LimitedKey)(nil),          // 30: sluice.admin.v1.LimitedKey
+	nil,                         // 31: sluice.admin.v1.InspectResponse.QuotaEntry
+	nil,                         // 32: sluice.admin.v1.DatabaseEntry.QuotaEntry
+	nil,                         // 33: sluice.admin.v1.DatabaseEntry.MemberOfQuotaEntry
+	(*Verdict)(nil),             // 34: sluice.admin.v1.Verdict
+	(*PeriodUsage)(nil),         // 35: sluice.admin.v1.PeriodUsage
+	(*RecentDenials)(nil),       // 36: sluice.admin.v1.RecentDenials
 }
 var file_sluice_admin_v1_admin_proto_depIdxs = []int32{
 	9,  // 0: sluice.admin.v1.MembersResponse.members:type_name -> sluice.admin.v1.Member
 	6,  // 1: sluice.admin.v1.MembersResponse.former:type_name -> sluice.admin.v1.FormerMember
 	0,  // 2: sluice.admin.v1.Member.state:type_name -> sluice.admin.v1.NodeState
-	12, // 3: sluice.admin.v1.Member.xds:type_name -> sluice.admin.v1.XdsStatus
-	11, // 4: sluice.admin.v1.Member.clock_offset:type_name -> sluice.admin.v1.ClockOffset
-	10, // 5: sluice.admin.v1.Member.problem_details:type_name -> sluice.admin.v1.StatusMessage
-	10, // 6: sluice.admin.v1.Member.note_details:type_name -> sluice.admin.v1.StatusMessage
-	1,  // 7: sluice.admin.v1.InspectResponse.status:type_name -> sluice.admin.v1.KeyStatus
-	17, // 8: sluice.admin.v1.InspectResponse.placement:type_name -> sluice.admin.v1.Placement
-	2,  // 9: sluice.admin.v1.InspectResponse.exactness:type_name -> sluice.admin.v1.Exactness
-	18, // 10: sluice.admin.v1.InspectResponse.windows:type_name -> sluice.admin.v1.Window
-	19, // 11: sluice.admin.v1.InspectResponse.history:type_name -> sluice.admin.v1.Admission
-	20, // 12: sluice.admin.v1.InspectResponse.leases:type_name -> sluice.admin.v1.Lease
-	16, // 13: sluice.admin.v1.InspectResponse.meters:type_name -> sluice.admin.v1.Meter
-	15, // 14: sluice.admin.v1.InspectResponse.database:type_name -> sluice.admin.v1.DatabaseEntry
-	33, // 15: sluice.admin.v1.InspectResponse.verdict:type_name -> sluice.admin.v1.Verdict
-	14, // 16: sluice.admin.v1.InspectResponse.member_of_usage:type_name -> sluice.admin.v1.InspectResponse
-	14, // 17: sluice.admin.v1.InspectResponse.unverified_usage:type_name -> sluice.admin.v1.InspectResponse
-	34, // 18: sluice.admin.v1.InspectResponse.periods:type_name -> sluice.admin.v1.PeriodUsage
-	30, // 19: sluice.admin.v1.InspectResponse.quota:type_name -> sluice.admin.v1.InspectResponse.QuotaEntry
-	35, // 20: sluice.admin.v1.InspectResponse.recent_denials:type_name -> sluice.admin.v1.RecentDenials
-	1,  // 21: sluice.admin.v1.DatabaseEntry.status:type_name -> sluice.admin.v1.KeyStatus
-	31, // 22: sluice.admin.v1.DatabaseEntry.quota:type_name -> sluice.admin.v1.DatabaseEntry.QuotaEntry
-	32, // 23: sluice.admin.v1.DatabaseEntry.member_of_quota:type_name -> sluice.admin.v1.DatabaseEntry.MemberOfQuotaEntry
-	18, // 24: sluice.admin.v1.Meter.windows:type_name -> sluice.admin.v1.Window
-	20, // 25: sluice.admin.v1.ListLeasesResponse.leases:type_name -> sluice.admin.v1.Lease
-	24, // 26: sluice.admin.v1.ResetRequest.only:type_name -> sluice.admin.v1.MeterOfKey
-	3,  // 27: sluice.admin.v1.ListLimitedRequest.by:type_name -> sluice.admin.v1.Ranking
-	29, // 28: sluice.admin.v1.ListLimitedResponse.keys:type_name -> sluice.admin.v1.LimitedKey
-	3,  // 29: sluice.admin.v1.ListLimitedResponse.by:type_name -> sluice.admin.v1.Ranking
-	28, // 30: sluice.admin.v1.ListLimitedResponse.would_deny:type_name -> sluice.admin.v1.WouldDenyList
-	29, // 31: sluice.admin.v1.WouldDenyList.keys:type_name -> sluice.admin.v1.LimitedKey
-	18, // 32: sluice.admin.v1.LimitedKey.window:type_name -> sluice.admin.v1.Window
-	4,  // 33: sluice.admin.v1.AdminService.Members:input_type -> sluice.admin.v1.MembersRequest
-	7,  // 34: sluice.admin.v1.AdminService.Forget:input_type -> sluice.admin.v1.ForgetRequest
-	13, // 35: sluice.admin.v1.AdminService.Inspect:input_type -> sluice.admin.v1.InspectRequest
-	21, // 36: sluice.admin.v1.AdminService.ListLeases:input_type -> sluice.admin.v1.ListLeasesRequest
-	23, // 37: sluice.admin.v1.AdminService.Reset:input_type -> sluice.admin.v1.ResetRequest
-	26, // 38: sluice.admin.v1.AdminService.ListLimited:input_type -> sluice.admin.v1.ListLimitedRequest
-	5,  // 39: sluice.admin.v1.AdminService.Members:output_type -> sluice.admin.v1.MembersResponse
-	8,  // 40: sluice.admin.v1.AdminService.Forget:output_type -> sluice.admin.v1.ForgetResponse
-	14, // 41: sluice.admin.v1.AdminService.Inspect:output_type -> sluice.admin.v1.InspectResponse
-	22, // 42: sluice.admin.v1.AdminService.ListLeases:output_type -> sluice.admin.v1.ListLeasesResponse
-	25, // 43: sluice.admin.v1.AdminService.Reset:output_type -> sluice.admin.v1.ResetResponse
-	27, // 44: sluice.admin.v1.AdminService.ListLimited:output_type -> sluice.admin.v1.ListLimitedResponse
-	39, // [39:45] is the sub-list for method output_type
-	33, // [33:39] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	13, // 3: sluice.admin.v1.Member.xds:type_name -> sluice.admin.v1.XdsStatus
+	12, // 4: sluice.admin.v1.Member.clock_offset:type_name -> sluice.admin.v1.ClockOffset
+	11, // 5: sluice.admin.v1.Member.problem_details:type_name -> sluice.admin.v1.StatusMessage
+	11, // 6: sluice.admin.v1.Member.note_details:type_name -> sluice.admin.v1.StatusMessage
+	10, // 7: sluice.admin.v1.Member.stored_counts:type_name -> sluice.admin.v1.StoredCounts
+	1,  // 8: sluice.admin.v1.InspectResponse.status:type_name -> sluice.admin.v1.KeyStatus
+	18, // 9: sluice.admin.v1.InspectResponse.placement:type_name -> sluice.admin.v1.Placement
+	2,  // 10: sluice.admin.v1.InspectResponse.exactness:type_name -> sluice.admin.v1.Exactness
+	19, // 11: sluice.admin.v1.InspectResponse.windows:type_name -> sluice.admin.v1.Window
+	20, // 12: sluice.admin.v1.InspectResponse.history:type_name -> sluice.admin.v1.Admission
+	21, // 13: sluice.admin.v1.InspectResponse.leases:type_name -> sluice.admin.v1.Lease
+	17, // 14: sluice.admin.v1.InspectResponse.meters:type_name -> sluice.admin.v1.Meter
+	16, // 15: sluice.admin.v1.InspectResponse.database:type_name -> sluice.admin.v1.DatabaseEntry
+	34, // 16: sluice.admin.v1.InspectResponse.verdict:type_name -> sluice.admin.v1.Verdict
+	15, // 17: sluice.admin.v1.InspectResponse.member_of_usage:type_name -> sluice.admin.v1.InspectResponse
+	15, // 18: sluice.admin.v1.InspectResponse.unverified_usage:type_name -> sluice.admin.v1.InspectResponse
+	35, // 19: sluice.admin.v1.InspectResponse.periods:type_name -> sluice.admin.v1.PeriodUsage
+	31, // 20: sluice.admin.v1.InspectResponse.quota:type_name -> sluice.admin.v1.InspectResponse.QuotaEntry
+	36, // 21: sluice.admin.v1.InspectResponse.recent_denials:type_name -> sluice.admin.v1.RecentDenials
+	1,  // 22: sluice.admin.v1.DatabaseEntry.status:type_name -> sluice.admin.v1.KeyStatus
+	32, // 23: sluice.admin.v1.DatabaseEntry.quota:type_name -> sluice.admin.v1.DatabaseEntry.QuotaEntry
+	33, // 24: sluice.admin.v1.DatabaseEntry.member_of_quota:type_name -> sluice.admin.v1.DatabaseEntry.MemberOfQuotaEntry
+	19, // 25: sluice.admin.v1.Meter.windows:type_name -> sluice.admin.v1.Window
+	21, // 26: sluice.admin.v1.ListLeasesResponse.leases:type_name -> sluice.admin.v1.Lease
+	25, // 27: sluice.admin.v1.ResetRequest.only:type_name -> sluice.admin.v1.MeterOfKey
+	3,  // 28: sluice.admin.v1.ListLimitedRequest.by:type_name -> sluice.admin.v1.Ranking
+	30, // 29: sluice.admin.v1.ListLimitedResponse.keys:type_name -> sluice.admin.v1.LimitedKey
+	3,  // 30: sluice.admin.v1.ListLimitedResponse.by:type_name -> sluice.admin.v1.Ranking
+	29, // 31: sluice.admin.v1.ListLimitedResponse.would_deny:type_name -> sluice.admin.v1.WouldDenyList
+	30, // 32: sluice.admin.v1.WouldDenyList.keys:type_name -> sluice.admin.v1.LimitedKey
+	19, // 33: sluice.admin.v1.LimitedKey.window:type_name -> sluice.admin.v1.Window
+	4,  // 34: sluice.admin.v1.AdminService.Members:input_type -> sluice.admin.v1.MembersRequest
+	7,  // 35: sluice.admin.v1.AdminService.Forget:input_type -> sluice.admin.v1.ForgetRequest
+	14, // 36: sluice.admin.v1.AdminService.Inspect:input_type -> sluice.admin.v1.InspectRequest
+	22, // 37: sluice.admin.v1.AdminService.ListLeases:input_type -> sluice.admin.v1.ListLeasesRequest
+	24, // 38: sluice.admin.v1.AdminService.Reset:input_type -> sluice.admin.v1.ResetRequest
+	27, // 39: sluice.admin.v1.AdminService.ListLimited:input_type -> sluice.admin.v1.ListLimitedRequest
+	5,  // 40: sluice.admin.v1.AdminService.Members:output_type -> sluice.admin.v1.MembersResponse
+	8,  // 41: sluice.admin.v1.AdminService.Forget:output_type -> sluice.admin.v1.ForgetResponse
+	15, // 42: sluice.admin.v1.AdminService.Inspect:output_type -> sluice.admin.v1.InspectResponse
+	23, // 43: sluice.admin.v1.AdminService.ListLeases:output_type -> sluice.admin.v1.ListLeasesResponse
+	26, // 44: sluice.admin.v1.AdminService.Reset:output_type -> sluice.admin.v1.ResetResponse
+	28, // 45: sluice.admin.v1.AdminService.ListLimited:output_type -> sluice.admin.v1.ListLimitedResponse
+	40, // [40:46] is the sub-list for method output_type
+	34, // [34:40] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_sluice_admin_v1_admin_proto_init() }
@@ -3387,14 +3461,14 @@ func file_sluice_admin_v1_admin_proto_init() {
 		return
 	}
 	file_sluice_admin_v1_verdict_proto_init()
-	file_sluice_admin_v1_admin_proto_msgTypes[17].OneofWrappers = []any{}
+	file_sluice_admin_v1_admin_proto_msgTypes[18].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_sluice_admin_v1_admin_proto_rawDesc), len(file_sluice_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   29,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

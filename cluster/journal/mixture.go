@@ -1,0 +1,136 @@
+package journal
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// A backup that is copied over a used directory leaves the newer segments in place, whose counts
+// would win. If the node was stopped for the backup, the copy doesn't change a single byte of the log. Two
+// small files therefore name the newest segment, and the copy makes them disagree:
+//
+//	newest               contains the number, and is overwritten by the backup's
+//	000000000007.newest  is empty and has the number in its name, so it survives
+//
+// A directory is complete without them, and 0.2.0 ignores them.
+const (
+	newestName = "newest"
+	markSuffix = ".newest"
+)
+
+func markPath(dir string, number uint64) string {
+	return filepath.Join(dir, fmt.Sprintf("%012d%s", number, markSuffix))
+}
+
+// markNewest records that segment number is the newest. The mark moves last, so that neither a
+// crash nor an error can leave it ahead of the file newestName.
+func (j *Journal) markNewest(number uint64) {
+	f, err := os.OpenFile(filepath.Join(j.Dir, newestName), os.O_WRONLY|os.O_CREATE, 0o600)
+	if err != nil {
+		return
+	}
+	_, err = fmt.Fprintf(f, "%012d\n", number)
+	if errors.Join(err, f.Sync(), f.Close()) != nil {
+		return
+	}
+	if os.Rename(markPath(j.Dir, j.writer.mark), markPath(j.Dir, number)) != nil {
+		j.createMark(number)
+	}
+	j.writer.mark = number
+}
+
+func (j *Journal) createMark(number uint64) { _ = os.WriteFile(markPath(j.Dir, number), nil, 0o600) }
+
+// readMarks returns the numbers of the marked segments in ascending order, and deletes the marks of
+// segments that are gone.
+func (j *Journal) readMarks(segments []segment) (marks []uint64) {
+	all, _ := listSuffix(j.Dir, markSuffix)
+	for _, number := range all {
+		if slices.ContainsFunc(segments, func(s segment) bool { return s.number == number }) {
+			marks = append(marks, number)
+		} else {
+			_ = os.Remove(markPath(j.Dir, number))
+		}
+	}
+	return marks
+}
+
+// readNewest returns the number in the file newestName, or 0.
+func (j *Journal) readNewest() uint64 {
+	text, _ := os.ReadFile(filepath.Join(j.Dir, newestName))
+	newest, _ := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64)
+	return newest
+}
+
+// setLeftoversAside completes a restore into a used directory: it moves the segments that are newer
+// than the backup to j.kept.dir. It returns the segments that remain. The marked segment is among the
+// last to move, so the next process continues if this one is killed.
+func (j *Journal) setLeftoversAside(numbers []uint64) []uint64 {
+	marks, _ := listSuffix(j.Dir, markSuffix)
+	end := slices.Index(numbers, j.readNewest()) + 1
+	leftovers := numbers[end:]
+	if end == 0 || !slices.Contains(leftovers, last(marks)) {
+		return numbers
+	}
+	j.loaded.Overwritten = true
+	err := os.MkdirAll(j.kept.dir, 0o700)
+	for i := 0; err == nil && i < len(leftovers); i++ {
+		err = os.Rename(path(j.Dir, leftovers[i]), unusedName(path(j.kept.dir, leftovers[i])))
+	}
+	if err != nil {
+		j.noteMixture(fmt.Sprintf("a backup was copied into %s without emptying it, and the newer files can't be moved aside: %v", j.Dir, err))
+		numbers, _ = list(j.Dir)
+		return numbers
+	}
+	_ = syncDir(j.Dir) // a disk that fails is reported at the first write
+	j.Log.Warn("a backup was copied over newer count files: loading the backup, and moving the newer files aside",
+		"dir", j.Dir, "files", len(leftovers), "moved_to", j.kept.dir)
+	return numbers[:end]
+}
+
+// reportHoles reports segments that don't continue the one before. That is often the only trace of a
+// backup without marks, as 0.2.0 makes them. A hole after a marked segment was reported before, or
+// comes from backing up into the same directory repeatedly. It runs before reportGaps, because it
+// names the likely cause.
+func (j *Journal) reportHoles(c *contents) {
+	marks, newest := j.readMarks(c.segments), j.readNewest()
+	j.writer.mark = last(marks)
+	for _, g := range c.gaps {
+		if g.after == 0 || slices.Contains(marks, g.after) {
+			continue
+		}
+		if newest == 0 || g.after <= newest { // a later mark would look like a restore
+			j.createMark(g.after)
+		}
+		j.noteMixture(path(j.Dir, g.segment) + " is missing, or is not the file that the later files continue. The likely cause is " +
+			"a backup that is incomplete, or that was copied over newer files")
+	}
+}
+
+func (j *Journal) noteMixture(what string) {
+	j.Log.Error("the count files in --data-dir don't belong together. To restore a backup, stop all nodes, "+
+		"and copy each node's backup into an empty directory", "cause", what)
+	j.noteDamage(what)
+}
+
+// reportNested reports a backup that was copied into a subdirectory, as by "cp -a backup data". Call
+// it if the directory itself has no segments.
+func (j *Journal) reportNested() {
+	entries, _ := os.ReadDir(j.Dir)
+	for _, e := range entries {
+		nested := filepath.Join(j.Dir, e.Name())
+		if !e.IsDir() || e.Name() == asideDir {
+			continue
+		}
+		if numbers, _ := list(nested); len(numbers) > 0 {
+			j.Log.Error("--data-dir has no count files, but a subdirectory does: starting without them", "dir", j.Dir, "subdirectory", nested)
+			j.noteDamage(fmt.Sprintf("the count files are in %s, but must be directly in %s", nested, j.Dir))
+			return
+		}
+	}
+}

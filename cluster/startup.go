@@ -1,0 +1,103 @@
+package cluster
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/overten/sluice/cluster/diagnosis"
+	"github.com/overten/sluice/cluster/ownership"
+	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/limiter"
+)
+
+// This file tells operators whether the cluster got its counts back from the nodes' disks.
+
+// restoreAdvice ends each problem about a failed restore.
+const restoreAdvice = "To restore a backup, stop all nodes, move the contents of each --data-dir away, copy each node's own backup in, " +
+	"and then start the nodes. To keep the current counts instead, restart this node"
+
+// reviewRestoreLocked sets n.restoreFailure once it turns out that the cluster needed counts which
+// this node couldn't load. Damaged files cost nothing if the other nodes have served all partitions
+// since this node stopped.
+func (n *Node) reviewRestoreLocked(m *ownership.Machine, now limiter.Instant) {
+	if n.files == nil || n.restoreFailure.Load() != nil {
+		return
+	}
+	loaded, cause := n.files.Loaded(), n.files.damage
+	began, final := m.LastBeginning()
+	switch interrupted := began > max(loaded.Stopped, 0); {
+	case interrupted && cause != "":
+	case !interrupted && final && loaded.Overwritten:
+		cause = "a backup was copied into " + n.DataDir + " while other nodes kept running, and their newer counts win"
+	case m.LateCounts().Unstored > 0:
+		cause = "no node's --data-dir has the counts of some partitions. The likely cause is a backup that lacks a file"
+	default:
+		return
+	}
+	n.restoreFailure.Store(&restoreFailure{cause: cause, at: now})
+	n.files.KeepFiles()
+}
+
+type restoreFailure struct {
+	cause string
+	at    limiter.Instant
+}
+
+// failedRestore returns why stored counts are missing or wrong. It returns "" if they aren't, and
+// once they would have expired anyway.
+func (n *Node) failedRestore() string {
+	if f := n.restoreFailure.Load(); f != nil && n.Clock().Sub(f.at) < n.rules.Load().Horizon {
+		return f.cause
+	}
+	return ""
+}
+
+func (n *Node) restoreProblems() []diagnosis.Message {
+	cause := n.failedRestore()
+	if cause == "" {
+		return nil
+	}
+	return []diagnosis.Message{diagnosis.RestoreFailed.Message(
+		"the stored counts were not fully restored, so some keys' usage may be wrong: " + cause + ". " + restoreAdvice)}
+}
+
+// storedCountsLocked returns nil if the node has loaded no counts.
+func (n *Node) storedCountsLocked(m *ownership.Machine) *peer.StoredCounts {
+	if n.files == nil || n.files.Loaded().AsOf.IsZero() {
+		return nil
+	}
+	loaded := n.files.Loaded()
+	s := &peer.StoredCounts{AsOf: loaded.AsOf, Partitions: int(m.RestoredPartitions())}
+	if n.files.LastRun().Clean { // backups of running nodes are taken at different times, which is fine
+		s.Active = loaded.Active
+	}
+	return s
+}
+
+// outdatedAfter is how far a node's files may end before its last known activity. It allows for the
+// writes that a power failure loses.
+const outdatedAfter = 3 * time.Second
+
+// reportOutdatedFiles adds a problem to s if the files of another member show that the node was
+// active after its own files end, and before its present process started. That happens if only some
+// nodes were restored.
+func reportOutdatedFiles(s *peer.NodeStatus, members []*peer.NodeStatus, horizon time.Duration) {
+	if s.Stored == nil || s.Uptime >= horizon {
+		return
+	}
+	for _, other := range members {
+		if other.Stored == nil || other.ClockOffset == nil || s.ClockOffset == nil {
+			continue
+		}
+		// Translate the time to the clock of s, and take the earliest that it can be.
+		active := other.Stored.Active[s.Name].Add(s.ClockOffset.Min - other.ClockOffset.Max)
+		if active.Sub(s.Stored.AsOf) <= outdatedAfter || active.After(s.Wall.Add(-s.Uptime-time.Second)) {
+			continue
+		}
+		problem := diagnosis.RestoreFailed.Message(fmt.Sprintf("the node's stored counts are as of %s, but %s has newer ones, which win. "+
+			"The likely cause is that a backup was restored on only some nodes. %s",
+			s.Stored.AsOf.UTC().Format(time.DateTime+" UTC"), other.Name, restoreAdvice))
+		s.Problems, s.ProblemDetails = append(s.Problems, problem.Text), append(s.ProblemDetails, problem)
+		return
+	}
+}
