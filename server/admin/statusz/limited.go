@@ -15,6 +15,9 @@ type limited struct {
 	Over       string   // time that the denials cover
 	Unanswered []string // members whose denials are missing, and why
 	Keys       []limitedKey
+	WouldDeny  []limitedKey // those that dry runs would have denied
+
+	UnansweredDryRun []string // further members that are missing from WouldDeny, and why
 }
 
 // A limitedKey is one key. Since and Ago are the same time: by the clock in UTC, and as an age.
@@ -30,10 +33,20 @@ func (p *page) limited(ctx context.Context, now time.Time) limited {
 	if err != nil {
 		return limited{Error: errorText(err)}
 	}
-	l := limited{Over: limiter.FormatPeriod(millis(resp.GetOverMs()).Truncate(time.Second)), Unanswered: resp.GetUnanswered()}
-	for _, k := range resp.GetKeys() {
-		since := now.Add(-time.Duration(k.GetSinceMs()) * time.Millisecond)
-		l.Keys = append(l.Keys, limitedKey{k, since.UTC().Format(time.TimeOnly), health.Ago(k.GetSinceMs())})
+	l := limited{
+		Over: limiter.FormatPeriod(millis(resp.GetOverMs()).Truncate(time.Second)), Unanswered: resp.GetUnanswered(),
+		Keys: limitedKeys(resp.GetKeys(), now), WouldDeny: limitedKeys(resp.GetWouldDeny().GetKeys(), now),
+	}
+	if len(l.WouldDeny) > 0 {
+		l.UnansweredDryRun = resp.GetWouldDeny().GetUnanswered()
 	}
 	return l
+}
+
+func limitedKeys(keys []*adminv1.LimitedKey, now time.Time) (all []limitedKey) {
+	for _, k := range keys {
+		since := now.Add(-time.Duration(k.GetSinceMs()) * time.Millisecond)
+		all = append(all, limitedKey{k, since.UTC().Format(time.TimeOnly), health.Ago(k.GetSinceMs())})
+	}
+	return all
 }

@@ -132,7 +132,12 @@ func TestPageShowsVanishedMembersAndLimitedKeys(t *testing.T) {
 	shows(t, page, "d went down 5m ago", "went down 5m ago</td>", "left 61s ago</td>", "missing the denials from c: no answer", "in the last 1m34s",
 		"<code>a36fe1e25db5470c81e99929b727c091</code>", "12,345 <small>may be up to 6 higher</small>", "07:56:40 <small>3m ago</small>")
 	r.admin.limited = &adminv1.ListLimitedResponse{OverMs: 60_000}
-	shows(t, r.get(t), "No key was limited in the last 1m.")
+	if page = r.get(t); strings.Contains(page, "Dry run") {
+		t.Error("the page mentions a dry run without any would-be denial")
+	}
+	shows(t, page, "No key was limited in the last 1m.")
+	r.admin.limited.WouldDeny = &adminv1.WouldDenyList{Keys: []*adminv1.LimitedKey{{Name: "Acme", WouldDeny: 7654}}, Unanswered: []string{"c: it runs 0.2.0"}}
+	shows(t, r.get(t), "Dry run: these keys were allowed, but would have been denied.", "Acme", "7,654", "would-be denials from c: it runs 0.2.0")
 }
 
 func TestPageShowsTheCluster(t *testing.T) {
