@@ -161,14 +161,15 @@ func (h *handler) ReadUsage(queries []limiter.UsageQuery) []peer.Result[limiter.
 // SetUsage implements peer.UsageHandler.
 func (h *handler) SetUsage(ctx context.Context, updates []limiter.UsageUpdate) []peer.Result[limiter.UsageChange] {
 	n, results := (*Node)(h), peer.Failed[limiter.UsageChange](len(updates), errNotHeld)
-	var calls []*peer.Call
+	var calls []*peer.Call // one for each count that was set
+	var places []int
 	began := n.Clock()
 	for i, u := range updates {
 		if !n.mayServe(u.Key.Partition) || ctx.Err() != nil {
 			continue
 		}
-		if results[i].Value, results[i].Err = n.table.SetUsage(u, n.Clock()); results[i].Err == nil {
-			calls = append(calls, &peer.Call{Key: u.Key, Deadline: began.Add(holderWait)})
+		if results[i].Value, results[i].Err = n.table.SetUsage(u, n.Clock()); results[i].Err == nil && !u.DryRun {
+			calls, places = append(calls, &peer.Call{Key: u.Key, Deadline: began.Add(holderWait)}), append(places, i)
 		}
 	}
 	if len(calls) == 0 {
@@ -176,14 +177,10 @@ func (h *handler) SetUsage(ctx context.Context, updates []limiter.UsageUpdate) [
 	}
 	answers := make([]peer.Answer, len(calls))
 	n.awaitCopies(ctx, calls, answers, began)
-	for i := range results {
-		if results[i].Err != nil {
-			continue
-		}
-		if answers[0].Unknown {
+	for j, i := range places {
+		if answers[j].Unknown {
 			results[i].Err = peer.ErrUnconfirmed
 		}
-		answers = answers[1:]
 	}
 	return results
 }

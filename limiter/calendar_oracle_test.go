@@ -308,14 +308,22 @@ func (w *calendarWorld) setUsage(meter string, per time.Duration) {
 	for _, u := range c.taken {
 		u.n, u.setIn = 0, c
 	}
+	if update.Realign = w.r.IntN(3) == 0; update.Realign {
+		stored := span
+		span, _, _ = c.current(w.wall(), w.renewsOn)
+		w.note("realigned", stored != span)
+	}
 	c.taken = append(c.taken, &naiveUnits{naiveSpan: span, n: int(update.Used)})
 	_, _, renewal := c.current(w.wall(), w.renewsOn)
-	for range 1 + w.r.IntN(2) { // repeating it changes nothing
+	for i := range 2 + w.r.IntN(2) { // repeating it changes nothing
+		update.DryRun = i == 0
 		got, err := w.holder.SetUsage(update, w.now)
 		if w.must(err); int(got.Before) != before || !got.End.Time().Equal(renewal) {
 			w.t.Errorf("%+v: %d were used until %v, want %d until %v", update, got.Before, got.End.Time(), before, renewal)
 		}
-		before = int(update.Used)
+		if !update.DryRun {
+			before = int(update.Used)
+		}
 	}
 	w.note("set", update.Used > 0)
 	w.note("set to 0", update.Used == 0)

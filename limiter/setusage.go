@@ -31,12 +31,20 @@ type UsageUpdate struct {
 	Per      time.Duration // CalendarDay or CalendarMonth
 	RenewsOn int           // the renewal day, from 1 to MaxRenewalDay; ignored for CalendarDay
 	Used     uint32        // 0 to MaxLimit
+
+	// Realign says that the count is for the period that the date and RenewsOn give, even if the key's
+	// stored month has another renewal day. Otherwise such a month is extended, as it is for a request.
+	Realign bool
+	// DryRun asks only for the result, and changes nothing.
+	DryRun bool
 }
 
 // A UsageChange is the result of a [UsageUpdate].
 type UsageChange struct {
 	Before uint32 // the count that was replaced
 	End    Date   // when the period ends
+	// OldEnd is the end of the stored period, if Realign has replaced it by one with another end. Otherwise it is 0.
+	OldEnd Date
 }
 
 // unit returns the kind of the period, or an error that names the invalid field.
@@ -71,14 +79,13 @@ func (t *Table) SetUsage(u UsageUpdate, now Instant) (UsageChange, error) {
 	if !t.mayDecide(p, now) {
 		return UsageChange{}, ErrUndecided
 	}
-	today := t.wallClock().date(now)
-	before := p.currentPeriod(u.Key.ID, unit, uint8(u.RenewsOn), today, now)
-	target := u.Key.ID.ofPeriod(unit, before.period)
-	if u.Used > 0 && p.find(target) == nil {
-		if !t.hasRoomFor(p, u.Key.ID) {
-			return UsageChange{}, ErrTableFull
-		}
-		t.recordOf(p, target)
+	of, change := p.planUpdate(&u, unit, t.wallClock().date(now), now)
+	target := u.Key.ID.ofPeriod(unit, of)
+	if u.Used > 0 && p.find(target) == nil && !t.hasRoomFor(p, u.Key.ID) {
+		return UsageChange{}, ErrTableFull
+	}
+	if u.DryRun {
+		return change, nil
 	}
 	p.detachLeases(u.Key.ID, unit, now)
 	for _, id := range p.periodRecords(u.Key.ID) {
@@ -87,11 +94,25 @@ func (t *Table) SetUsage(u UsageUpdate, now Instant) (UsageChange, error) {
 		}
 	}
 	if u.Used > 0 {
+		r := t.recordOf(p, target)
 		p.noteRewrite(target, now)
-		p.countMore(p.find(target), u.Used, 1, unit.retention(), now)
+		p.countMore(r, u.Used, 1, unit.retention(), now)
 	}
-	after := p.currentPeriod(u.Key.ID, unit, uint8(u.RenewsOn), today, now)
-	return UsageChange{Before: before.used, End: after.renewal}, nil
+	return change, nil
+}
+
+// planUpdate returns the period that gets the count of u, and the result of the update.
+func (s *state) planUpdate(u *UsageUpdate, unit calendarUnit, today Date, now Instant) (period, UsageChange) {
+	current := s.currentPeriod(u.Key.ID, unit, uint8(u.RenewsOn), today, now)
+	if !u.Realign && u.Used > 0 {
+		return current.period, UsageChange{Before: current.used, End: current.renewal}
+	}
+	byDate := periodAt(today, unit, uint8(u.RenewsOn)) // also after a count of 0, which leaves no period behind
+	change := UsageChange{Before: current.used, End: byDate.end}
+	if u.Realign && current.end != byDate.end {
+		change.OldEnd = current.end
+	}
+	return byDate, change
 }
 
 // hasRoomFor reports whether the family of id may get another record. It follows claimRoom, but

@@ -74,8 +74,12 @@ func (r *setUsageRig) set(validateOnly bool, counts ...*usageCount) (results []s
 	}
 	for _, result := range resp.GetResults() {
 		c := result.GetChange()
+		until := time.Unix(c.GetResetUnix(), 0).UTC().Format("01-02")
+		if old := c.GetOldResetUnix(); old != 0 {
+			until += time.Unix(old, 0).UTC().Format(" (was 01-02)")
+		}
 		text := fmt.Sprintf("[%s] %s %s %d>%d until %s %s %v", c.GetOrganization(), c.GetMeter(), c.GetCalendar(), c.GetUsedBefore(), c.GetUsed(),
-			time.Unix(c.GetResetUnix(), 0).UTC().Format("01-02"), c.GetTier(), c.GetTierSource())
+			until, c.GetTier(), c.GetTierSource())
 		if c == nil {
 			text = status.ErrorProto(result.GetError()).Error()
 		}
@@ -112,8 +116,13 @@ func TestSetUsageOfOrganizations(t *testing.T) {
 		r.expectSet(&usageCount{Organization: "new", Tier: "free"}, 1, "/tier: the tier free has no calendar_month or calendar_day window")
 		r.expectSet(&usageCount{Organization: "new", Tier: "daily", Calendar: "calendar_month"}, 1, "/calendar: the tier daily has no calendar_month")
 		r.expectSet(&usageCount{Organization: "new", Tier: "pro", RenewsOn: 20}, 8, "0>8 until 01-20")
-		r.set(false, &usageCount{Organization: "new", Tier: "pro", RenewsOn: 5, Used: new(uint32(0))}) // the way to correct a billing day
-		r.expectSet(&usageCount{Organization: "new", Tier: "pro", RenewsOn: 5}, 8, "0>8 until 01-05")
+		r.expectSet(&usageCount{Organization: "new", Tier: "pro", RenewsOn: 5}, 8, "8>8 until 01-05 (was 01-20)")
+
+		// The customer's real day turns out to be the 3rd. Only naming that day shortens the month.
+		r.use("sk_new", `{"organization": {"id": "new", "tier": "pro", "renews_on": 3}}`)
+		r.expectSet(&usageCount{Organization: "new"}, 6, "9>6 until 02-03 pro")
+		r.expectSet(&usageCount{Organization: "new", RenewsOn: 4}, 6, "6>6 until 02-03 pro")
+		r.expectSet(&usageCount{Organization: "new", RenewsOn: 3}, 6, "6>6 until 01-03 (was 01-05)")
 
 		if log := r.log.String(); !strings.Contains(log, "organization=org_17 name=Acme meter=requests period=calendar_month until=2000-01-17 before=1 after=42") {
 			t.Error("the log lacks the change")

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"time"
 
 	"google.golang.org/grpc"
@@ -83,11 +82,13 @@ func (t *Transport) SetUsage(ctx context.Context, name string, updates []limiter
 	}
 	req := &peerv1.SetUsageRequest{Updates: make([]*peerv1.UsageUpdate, len(updates))}
 	for i, u := range updates {
-		req.Updates[i] = &peerv1.UsageUpdate{Key: keyToProto(u.Key), PerNs: int64(u.Per), RenewsOn: uint32(u.RenewsOn), Used: u.Used}
+		req.Updates[i] = &peerv1.UsageUpdate{
+			Key: keyToProto(u.Key), PerNs: int64(u.Per), RenewsOn: uint32(u.RenewsOn), Used: u.Used, Realign: u.Realign, DryRun: u.DryRun,
+		}
 	}
 	resp, err := callUsage(t, name, func(c peerv1.PeerUsageServiceClient) (*peerv1.SetUsageResponse, error) { return c.SetUsage(ctx, req) })
 	return resultsOf(len(updates), resp.GetResults(), err, func(_ int, m *peerv1.UsageChange) (limiter.UsageChange, error) {
-		return limiter.UsageChange{Before: m.GetBefore(), End: limiter.Date(min(m.GetEnd(), math.MaxUint16))}, nil
+		return limiter.UsageChange{Before: m.GetBefore(), End: limiter.Date(m.GetEnd()), OldEnd: limiter.Date(m.GetOldEnd())}, nil
 	})
 }
 
@@ -173,11 +174,15 @@ func (s *usageService) SetUsage(ctx context.Context, req *peerv1.SetUsageRequest
 		if err != nil {
 			return nil, err
 		}
-		updates[i] = limiter.UsageUpdate{Key: key, Per: time.Duration(m.GetPerNs()), RenewsOn: int(m.GetRenewsOn()), Used: m.GetUsed()}
+		updates[i] = limiter.UsageUpdate{
+			Key: key, Per: time.Duration(m.GetPerNs()), RenewsOn: int(m.GetRenewsOn()), Used: m.GetUsed(), Realign: m.GetRealign(), DryRun: m.GetDryRun(),
+		}
 	}
 	resp := new(peerv1.SetUsageResponse)
 	for _, r := range s.handler.SetUsage(ctx, updates) {
-		resp.Results = append(resp.Results, &peerv1.UsageChange{Failure: failureOf(r.Err), Before: r.Value.Before, End: uint32(r.Value.End)})
+		resp.Results = append(resp.Results, &peerv1.UsageChange{
+			Failure: failureOf(r.Err), Before: r.Value.Before, End: uint32(r.Value.End), OldEnd: uint32(r.Value.OldEnd),
+		})
 	}
 	return resp, nil
 }

@@ -56,9 +56,9 @@ The tier and billing day come from the policy or from your application's key loo
 knows them, it ignores --tier and --renews-on, and tells you if they differ. For an organization
 that Sluice doesn't know yet, --tier is required, and for a month also --renews-on.
 
-Setting a count doesn't start a new period. If you have set a count with the wrong billing day, set
-it to 0 and then set it again. Like a reset, a count that is set during a network partition may be
-undone when the partition heals, or be added to the other side's count.
+With --renews-on, the count is for the month that ends on that day. To correct a wrong billing day,
+set each of the customer's counts again with the right one. Like a reset, a count that is set during
+a network partition may be undone when the partition heals, or be added to the other side's count.
 
 A file needs a header row with the columns organization (or key, or hash) and used. The columns
 meter, period, tier and renews_on are optional, and other columns are ignored. The flags with these

@@ -28,7 +28,8 @@ type storedCounts struct {
 
 	mu       sync.Mutex
 	used     map[limiter.Key]uint32
-	calls    int                        // of SetUsage
+	calls    int // of SetUsage, without dry runs
+	oldEnd   limiter.Date
 	fail     func(call, item int) error // may be nil
 	rejected error                      // the result of CanSetUsage
 }
@@ -51,14 +52,17 @@ func (s *storedCounts) Usage(_ context.Context, queries []limiter.UsageQuery) []
 func (s *storedCounts) SetUsage(_ context.Context, updates []limiter.UsageUpdate) []peer.Result[limiter.UsageChange] {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.calls++
+	if len(updates) > 0 && !updates[0].DryRun {
+		s.calls++
+	}
 	results := make([]peer.Result[limiter.UsageChange], len(updates))
 	for i, u := range updates {
-		if s.fail != nil {
+		results[i].Value = limiter.UsageChange{Before: s.used[u.Key], End: someDate, OldEnd: s.oldEnd}
+		if s.fail != nil && !u.DryRun {
 			results[i].Err = s.fail(s.calls, i)
 		}
-		if results[i].Err == nil {
-			results[i].Value, s.used[u.Key] = limiter.UsageChange{Before: s.used[u.Key], End: someDate}, u.Used
+		if results[i].Err == nil && !u.DryRun {
+			s.used[u.Key] = u.Used
 		}
 	}
 	return results
@@ -140,6 +144,8 @@ func TestUsageSet(t *testing.T) {
 		} {
 			s.expect(exitFailed, args, want)
 		}
+		s.oldEnd = someDate + 3
+		s.expect(0, "--organization acme --used 1 --renews-on 17", "2027-01-17 00:00 UTC instead of 2027-01-20", "had another billing day")
 		s.fail = func(int, int) error { return peer.ErrUnconfirmed }
 		s.expect(exitFailed, "--organization acme --used 1", "may or may not be set")
 	})

@@ -15,15 +15,16 @@ type usageChangeJSON struct {
 	Line     int    `json:"line,omitempty"` // in the file
 	Identity string `json:"identity"`
 	ownerJSON
-	Meter      string   `json:"meter"`
-	Calendar   string   `json:"calendar"`
-	UsedBefore uint32   `json:"used_before"`
-	Used       uint32   `json:"used"`
-	ResetUnix  int64    `json:"reset_unix"`
-	Tier       string   `json:"tier"`
-	RenewsOn   uint32   `json:"renews_on,omitempty"`
-	TierSource string   `json:"tier_source"`
-	Ignored    []string `json:"ignored,omitempty"` // "tier" and "renews_on", if the given value differs from the known one
+	Meter        string   `json:"meter"`
+	Calendar     string   `json:"calendar"`
+	UsedBefore   uint32   `json:"used_before"`
+	Used         uint32   `json:"used"`
+	ResetUnix    int64    `json:"reset_unix"`
+	OldResetUnix int64    `json:"old_reset_unix,omitempty"` // if the given billing day has moved the month's end
+	Tier         string   `json:"tier"`
+	RenewsOn     uint32   `json:"renews_on,omitempty"`
+	TierSource   string   `json:"tier_source"`
+	Ignored      []string `json:"ignored,omitempty"` // "tier" and "renews_on", if the given value differs from the known one
 
 	isOrganization bool
 	source         adminv1.TierSource
@@ -32,7 +33,7 @@ type usageChangeJSON struct {
 func newUsageChangeJSON(given *adminv1.UsageCount, c *adminv1.UsageChange) usageChangeJSON {
 	out := usageChangeJSON{
 		Identity: c.GetIdentity(), ownerJSON: ownerOf(c), Meter: c.GetMeter(), Calendar: c.GetCalendar(),
-		UsedBefore: c.GetUsedBefore(), Used: c.GetUsed(), ResetUnix: c.GetResetUnix(),
+		UsedBefore: c.GetUsedBefore(), Used: c.GetUsed(), ResetUnix: c.GetResetUnix(), OldResetUnix: c.GetOldResetUnix(),
 		Tier: c.GetTier(), RenewsOn: c.GetRenewsOn(), TierSource: enumName(c.GetTierSource(), "TIER_SOURCE_"),
 		isOrganization: c.GetIsOrganization(), source: c.GetTierSource(),
 	}
@@ -53,7 +54,8 @@ func (c *usageChangeJSON) summary() string {
 	}
 	who := kind + cmp.Or(c.Organization, "with identity "+shortHash(c.Identity)) + textUnless(c.Name == "", " ("+c.Name+")")
 	return fmt.Sprintf("%s from %d to %d for %s, in the %s that ends on %s",
-		c.Meter, c.UsedBefore, c.Used, who, strings.TrimPrefix(c.Calendar, "calendar_"), health.Date(c.ResetUnix))
+		c.Meter, c.UsedBefore, c.Used, who, strings.TrimPrefix(c.Calendar, "calendar_"), health.Date(c.ResetUnix)) +
+		textUnless(c.OldResetUnix == 0, " instead of "+health.Date(c.OldResetUnix))
 }
 
 func (c *usageChangeJSON) plan() string {
@@ -67,6 +69,8 @@ func (c *usageChangeJSON) note() string {
 	switch {
 	case len(c.Ignored) > 0:
 		return "the given tier or billing day differs from the one that Sluice knows, and was ignored"
+	case c.OldResetUnix != 0:
+		return "the stored month had another billing day. If the given one is right, also set the customer's other monthly counts with it"
 	case c.source == adminv1.TierSource_TIER_SOURCE_ASSUMED:
 		return unlisted + "its tier is assumed (to choose another, pass --tier)"
 	case c.source == adminv1.TierSource_TIER_SOURCE_LATEST_USE:

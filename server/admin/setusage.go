@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -52,11 +51,7 @@ func (u *usageService) SetUsage(ctx context.Context, req *adminv1.SetUsageReques
 	}
 	b := newUsageBatch(u, req.GetCounts())
 	b.findPlans(ctx)
-	if req.GetValidateOnly() {
-		b.read(ctx)
-	} else {
-		b.set(ctx)
-	}
+	b.set(ctx, req.GetValidateOnly())
 	resp := &adminv1.SetUsageResponse{Results: make([]*adminv1.SetUsageResult, len(b.items))}
 	for i, item := range b.items {
 		resp.Results[i] = item.result()
@@ -75,38 +70,14 @@ func (u *usageService) usageError(err error) error {
 	return u.admin.clusterError(err)
 }
 
-// read fills in what set would return, without changing anything.
-func (b *usageBatch) read(ctx context.Context) {
-	items := b.valid(nil)
-	queries := make([]limiter.UsageQuery, len(items))
-	for i, item := range items {
-		queries[i] = limiter.UsageQuery{Key: item.of.key, Tier: item.tier}
-	}
-	ctx, cancel := stepContext(ctx)
-	defer cancel()
-	for i, r := range b.counts.Usage(ctx, queries) {
-		item := items[i]
-		if r.Err != nil {
-			item.err = b.usageError(r.Err)
-			continue
-		}
-		windows := r.Value.Windows
-		if m := slices.Index(item.tier.Meters(), item.tier.Meter(item.meter)); m >= 0 {
-			windows = r.Value.Meters[m]
-		}
-		for _, w := range windows {
-			if w.Per == item.per {
-				item.change = limiter.UsageChange{Before: w.Used, End: w.End}
-			}
-		}
-	}
-}
-
-func (b *usageBatch) set(ctx context.Context) {
+// set sets and logs the valid counts. With dryRun it only finds out what that would change.
+func (b *usageBatch) set(ctx context.Context, dryRun bool) {
 	items := b.valid(nil)
 	updates := make([]limiter.UsageUpdate, len(items))
 	for i, item := range items {
-		updates[i] = limiter.UsageUpdate{Key: item.of.key, Per: item.per, RenewsOn: item.tier.RenewsOn(), Used: item.GetUsed()}
+		updates[i] = limiter.UsageUpdate{Key: item.of.key, Per: item.per, RenewsOn: item.tier.RenewsOn(), Used: item.GetUsed(), DryRun: dryRun}
+		// An operator who names the billing day means the month that ends on it. That also corrects an import with a wrong day.
+		updates[i].Realign = item.per == limiter.CalendarMonth && int(item.GetRenewsOn()) == item.tier.RenewsOn()
 		if item.meter != contract.Requests {
 			updates[i].Key = item.of.key.Meter(item.meter)
 		}
@@ -118,8 +89,9 @@ func (b *usageBatch) set(ctx context.Context) {
 			items[i].err = b.usageError(r.Err)
 			continue
 		}
-		items[i].change = r.Value
-		b.admin.log.LogAttrs(ctx, slog.LevelInfo, "an operator set a count", items[i].logAttrs()...)
+		if items[i].change = r.Value; !dryRun {
+			b.admin.log.LogAttrs(ctx, slog.LevelInfo, "an operator set a count", items[i].logAttrs()...)
+		}
 	}
 }
 
@@ -147,6 +119,9 @@ func (item *usageItem) result() *adminv1.SetUsageResult {
 	}
 	if item.per == limiter.CalendarMonth {
 		change.RenewsOn = uint32(item.tier.RenewsOn())
+	}
+	if item.change.OldEnd != 0 {
+		change.OldResetUnix = new(item.change.OldEnd.Time().Unix())
 	}
 	return &adminv1.SetUsageResult{Result: &adminv1.SetUsageResult_Change{Change: change}}
 }

@@ -170,7 +170,8 @@ type UsageCount struct {
 	// tier, and is then required for an organization.
 	Tier string `protobuf:"bytes,8,opt,name=tier,proto3" json:"tier,omitempty"`
 	// The billing day, from 1 to 31. 0: not given. It is used only if neither the policy nor a lookup
-	// gives the tier, and is then required for an organization's month.
+	// gives the tier, and is then required for an organization's month. If it is given and is the day
+	// that applies, the count is for the month that ends on that day, even if the stored month has another.
 	RenewsOn      uint32 `protobuf:"varint,9,opt,name=renews_on,json=renewsOn,proto3" json:"renews_on,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -430,7 +431,10 @@ type UsageChange struct {
 	// The billing day that was used. It may differ from the one in the request. 0 for a day's count.
 	RenewsOn uint32 `protobuf:"varint,11,opt,name=renews_on,json=renewsOn,proto3" json:"renews_on,omitempty"`
 	// Where the tier comes from.
-	TierSource    TierSource `protobuf:"varint,12,opt,name=tier_source,json=tierSource,proto3,enum=sluice.admin.v1.TierSource" json:"tier_source,omitempty"`
+	TierSource TierSource `protobuf:"varint,12,opt,name=tier_source,json=tierSource,proto3,enum=sluice.admin.v1.TierSource" json:"tier_source,omitempty"`
+	// When the stored month would have ended, in Unix seconds. Present if the request's renews_on has
+	// moved that end to reset_unix.
+	OldResetUnix  *int64 `protobuf:"varint,13,opt,name=old_reset_unix,json=oldResetUnix,proto3,oneof" json:"old_reset_unix,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -549,6 +553,13 @@ func (x *UsageChange) GetTierSource() TierSource {
 	return TierSource_TIER_SOURCE_UNSPECIFIED
 }
 
+func (x *UsageChange) GetOldResetUnix() int64 {
+	if x != nil && x.OldResetUnix != nil {
+		return *x.OldResetUnix
+	}
+	return 0
+}
+
 var File_sluice_admin_v1_usage_proto protoreflect.FileDescriptor
 
 const file_sluice_admin_v1_usage_proto_rawDesc = "" +
@@ -574,7 +585,7 @@ const file_sluice_admin_v1_usage_proto_rawDesc = "" +
 	"\x0eSetUsageResult\x126\n" +
 	"\x06change\x18\x01 \x01(\v2\x1c.sluice.admin.v1.UsageChangeH\x00R\x06change\x12*\n" +
 	"\x05error\x18\x02 \x01(\v2\x12.google.rpc.StatusH\x00R\x05errorB\b\n" +
-	"\x06result\"\xff\x02\n" +
+	"\x06result\"\xbd\x03\n" +
 	"\vUsageChange\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\tR\bidentity\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\"\n" +
@@ -591,7 +602,9 @@ const file_sluice_admin_v1_usage_proto_rawDesc = "" +
 	" \x01(\tR\x04tier\x12\x1b\n" +
 	"\trenews_on\x18\v \x01(\rR\brenewsOn\x12<\n" +
 	"\vtier_source\x18\f \x01(\x0e2\x1b.sluice.admin.v1.TierSourceR\n" +
-	"tierSource*\xa7\x01\n" +
+	"tierSource\x12)\n" +
+	"\x0eold_reset_unix\x18\r \x01(\x03H\x00R\foldResetUnix\x88\x01\x01B\x11\n" +
+	"\x0f_old_reset_unix*\xa7\x01\n" +
 	"\n" +
 	"TierSource\x12\x1b\n" +
 	"\x17TIER_SOURCE_UNSPECIFIED\x10\x00\x12\x16\n" +
@@ -651,6 +664,7 @@ func file_sluice_admin_v1_usage_proto_init() {
 		(*SetUsageResult_Change)(nil),
 		(*SetUsageResult_Error)(nil),
 	}
+	file_sluice_admin_v1_usage_proto_msgTypes[4].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -442,7 +442,11 @@ type UsageUpdate struct {
 	// The renewal day of a month, 1 to 31.
 	RenewsOn uint32 `protobuf:"varint,3,opt,name=renews_on,json=renewsOn,proto3" json:"renews_on,omitempty"`
 	// The new count, 0 to 1,000,000,000.
-	Used          uint32 `protobuf:"varint,4,opt,name=used,proto3" json:"used,omitempty"`
+	Used uint32 `protobuf:"varint,4,opt,name=used,proto3" json:"used,omitempty"`
+	// Whether the count is for the month that ends on renews_on, even if the stored month has another day.
+	Realign bool `protobuf:"varint,5,opt,name=realign,proto3" json:"realign,omitempty"`
+	// Whether nothing is to be changed.
+	DryRun        bool `protobuf:"varint,6,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -505,6 +509,20 @@ func (x *UsageUpdate) GetUsed() uint32 {
 	return 0
 }
 
+func (x *UsageUpdate) GetRealign() bool {
+	if x != nil {
+		return x.Realign
+	}
+	return false
+}
+
+func (x *UsageUpdate) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
 // SetUsageResponse has a result for each update, in the same order.
 type SetUsageResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -559,7 +577,9 @@ type UsageChange struct {
 	// The count that was replaced.
 	Before uint32 `protobuf:"varint,2,opt,name=before,proto3" json:"before,omitempty"`
 	// The day at whose start the period ends, counted from 1 January 1970.
-	End           uint32 `protobuf:"varint,3,opt,name=end,proto3" json:"end,omitempty"`
+	End uint32 `protobuf:"varint,3,opt,name=end,proto3" json:"end,omitempty"`
+	// The same for the stored period, if realign has replaced it by one with another end. Otherwise 0.
+	OldEnd        uint32 `protobuf:"varint,4,opt,name=old_end,json=oldEnd,proto3" json:"old_end,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -611,6 +631,13 @@ func (x *UsageChange) GetBefore() uint32 {
 func (x *UsageChange) GetEnd() uint32 {
 	if x != nil {
 		return x.End
+	}
+	return 0
+}
+
+func (x *UsageChange) GetOldEnd() uint32 {
+	if x != nil {
+		return x.OldEnd
 	}
 	return 0
 }
@@ -732,18 +759,21 @@ const file_sluice_peer_v1_usage_proto_rawDesc = "" +
 	"\texactness\x18\x04 \x01(\rR\texactness\x12\x1b\n" +
 	"\trenews_on\x18\x05 \x01(\rR\brenewsOn\"H\n" +
 	"\x0fSetUsageRequest\x125\n" +
-	"\aupdates\x18\x01 \x03(\v2\x1b.sluice.peer.v1.UsageUpdateR\aupdates\"|\n" +
+	"\aupdates\x18\x01 \x03(\v2\x1b.sluice.peer.v1.UsageUpdateR\aupdates\"\xaf\x01\n" +
 	"\vUsageUpdate\x12%\n" +
 	"\x03key\x18\x01 \x01(\v2\x13.sluice.peer.v1.KeyR\x03key\x12\x15\n" +
 	"\x06per_ns\x18\x02 \x01(\x03R\x05perNs\x12\x1b\n" +
 	"\trenews_on\x18\x03 \x01(\rR\brenewsOn\x12\x12\n" +
-	"\x04used\x18\x04 \x01(\rR\x04used\"I\n" +
+	"\x04used\x18\x04 \x01(\rR\x04used\x12\x18\n" +
+	"\arealign\x18\x05 \x01(\bR\arealign\x12\x17\n" +
+	"\adry_run\x18\x06 \x01(\bR\x06dryRun\"I\n" +
 	"\x10SetUsageResponse\x125\n" +
-	"\aresults\x18\x01 \x03(\v2\x1b.sluice.peer.v1.UsageChangeR\aresults\"o\n" +
+	"\aresults\x18\x01 \x03(\v2\x1b.sluice.peer.v1.UsageChangeR\aresults\"\x88\x01\n" +
 	"\vUsageChange\x126\n" +
 	"\afailure\x18\x01 \x01(\x0e2\x1c.sluice.peer.v1.UsageFailureR\afailure\x12\x16\n" +
 	"\x06before\x18\x02 \x01(\rR\x06before\x12\x10\n" +
-	"\x03end\x18\x03 \x01(\rR\x03end\"\x12\n" +
+	"\x03end\x18\x03 \x01(\rR\x03end\x12\x17\n" +
+	"\aold_end\x18\x04 \x01(\rR\x06oldEnd\"\x12\n" +
 	"\x10LateDisksRequest\"I\n" +
 	"\x11LateDisksResponse\x12\x18\n" +
 	"\amissing\x18\x01 \x03(\tR\amissing\x12\x1a\n" +
