@@ -3,7 +3,6 @@ package admin
 import (
 	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"github.com/overten/sluice/limiter"
@@ -142,7 +141,6 @@ func (in *inspection) facts(now time.Time) *verdict.Facts {
 		Unverified:              resolved.unverified,
 		HasFallback:             in.names.hasFallback(),
 		ProxiesSkipOrganization: o != nil && resolved.Known && !resolved.OrganizationOnly && !p.CountsOrganizations(),
-		UsesRuns:                slices.ContainsFunc(p.Tiers(), func(t *limiter.Tier) bool { return t.Concurrent() > 0 }),
 	}
 }
 

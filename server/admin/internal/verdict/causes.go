@@ -95,7 +95,7 @@ func (f *Facts) limitsInTheWay(c count) (causes []*adminv1.Cause) {
 	switch slots := c.GetConcurrent(); {
 	case slots > 0 && runs >= uint64(slots):
 		causes = append(causes, &adminv1.Cause{Kind: adminv1.CauseKind_CAUSE_KIND_SLOTS_FULL, HttpStatus: http.StatusTooManyRequests, Limit: slots, Used: runs})
-	case slots == 0 && (f.UsesRuns || len(causes) == 0 && f.deniedRecently(c.owner)):
+	case slots == 0 && len(causes) == 0 && f.deniedRecently(c.owner): // without a denial, the customer may never start runs
 		causes = append(causes, &adminv1.Cause{Kind: adminv1.CauseKind_CAUSE_KIND_NO_SLOTS, HttpStatus: http.StatusForbidden})
 	}
 	return causes

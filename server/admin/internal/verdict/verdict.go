@@ -23,8 +23,6 @@ type Facts struct {
 	HasFallback bool
 	// ProxiesSkipOrganization says that proxies don't count this key's requests for its organization.
 	ProxiesSkipOrganization bool
-	// UsesRuns says that some tier in the policy has concurrency slots.
-	UsesRuns bool
 	// Notes are further sentences, which come last.
 	Notes []string
 }
