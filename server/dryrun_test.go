@@ -18,6 +18,7 @@ import (
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
 	"github.com/overten/sluice/server/httpauth"
+	"github.com/overten/sluice/server/lookup/lookuptest"
 )
 
 // Each tier has an enforced twin.
@@ -225,6 +226,29 @@ func TestADryRunMarksWhatEnforcementDenies(t *testing.T) {
 		}
 		if len(seen) < 8 {
 			t.Errorf("the test compares little: %v", seen)
+		}
+	})
+}
+
+func TestTheMarkOfADryRunNamesTheCustomer(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		app := new(lookuptest.App)
+		app.Set("sk_member", `{"organization": {"id": "a b;\"ü", "tier": "trial"}}`)
+		app.Set("sk_alone", `{"tier": "trial"}`)
+		p := parsed(t, fmt.Sprintf(`
+tiers: {trial: {windows: [{limit: 1, per: 1h}], shadow: true}}
+organizations: {acme: {tier: trial, name: Acme}}
+keys: [{sha256: '%s', organization: acme, tier: "@organization"}]
+key_lookup: {url: %q, prefixes: [sk_]}`, policy.HashKey("listed"), app.Serve(t, listen(t))))
+		ways := waysOf(t, newNodes(t).start("a", withProbes, func(c *server.Config) { c.Policy = p }))
+		for key, want := range map[string]string{
+			"sk_member": "organization=a+b%3B%22%C3%BC", "listed": "organization=acme", "sk_alone": "sha256=" + policy.HashKey("sk_alone"), "other": "",
+		} {
+			ways.send(http.MethodGet, "/v1/auth", http.Header{"X-Api-Key": {key}})
+			_, h := ways.send(http.MethodGet, "/v1/auth", http.Header{"X-Api-Key": {key}})
+			if parts := append(strings.Split(h.Get(httpauth.WouldDenyHeader), ";"), ""); len(parts) < 4 || parts[3] != want {
+				t.Errorf("%s has the mark %q, want %q after the identity", key, parts, want)
+			}
 		}
 	})
 }

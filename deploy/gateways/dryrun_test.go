@@ -30,7 +30,7 @@ func TestDryRun(t *testing.T) {
 		*program
 		edits []edit
 	}{
-		"nginx":   {nginx, []edit{{"# access_log dry-run.log", "access_log " + nginxLog}}},
+		"nginx":   {nginx, []edit{{"# access_log /var/log/nginx/dry-run.log", "access_log " + nginxLog}}},
 		"caddy":   {caddy, []edit{{"# log\n\t# log_append", "log\n\tlog_append"}}},
 		"haproxy": {haproxy, []edit{uncommented("haproxy.cfg", dryRunHeading+"these lines:")}},
 		"traefik": {traefik, []edit{uncommented("traefik-static.yaml", dryRunHeading+"these lines:")}},

@@ -5,8 +5,10 @@
 package answer
 
 import (
+	"encoding/hex"
 	"math/rand/v2"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"time"
@@ -94,9 +96,17 @@ func (w Headers) ForClient(to []Header, r *decide.Result) (_ []Header, denial co
 }
 
 // WouldDeny describes a would-be denial for a proxy's access log, without spaces or quotes:
-// rate_limited;subject=key;identity=2be1cf1bc10dd57ab060036955bad8dc.
+// rate_limited;subject=key;identity=2be1cf1bc10dd57ab060036955bad8dc. The organization's ID or the
+// key's SHA-256 follows if it is known, because nodes can't turn an identity into either after a restart.
 func WouldDeny(w *decide.WouldDeny) string {
-	return w.Reason.String() + ";subject=" + w.SubjectName() + ";identity=" + w.Identity().String()
+	mark := w.Reason.String() + ";subject=" + w.SubjectName() + ";identity=" + w.Identity().String()
+	if hash, ok := w.SHA256(); ok {
+		return mark + ";sha256=" + hex.EncodeToString(hash[:])
+	}
+	if w.Organization != "" {
+		return mark + ";organization=" + url.QueryEscape(w.Organization)
+	}
+	return mark
 }
 
 // appendNumbers appends X-RateLimit-Limit, -Remaining and -Reset, in this order. resetUnix is in Unix seconds.

@@ -2,6 +2,7 @@ package decide
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"log/slog"
 	"slices"
 	"time"
@@ -20,6 +21,9 @@ type WouldDeny struct {
 	Reason  limiter.Reason
 	Subject contract.Subject // never NoSubject
 	Meters  limiter.Meters   // those that would have denied it, as an enforced tier reports them
+	// Organization is the ID of the organization whose limit it was. It is empty for a key's limit, and may be
+	// empty if the call names the organization without one of its keys.
+	Organization string
 
 	item resolved
 }
@@ -34,6 +38,25 @@ func (w *WouldDeny) SubjectName() string {
 
 // Identity returns that of the key or organization whose limit it was, as sluice top shows it.
 func (w *WouldDeny) Identity() limiter.Identity { return w.item.key.ID }
+
+// SHA256 returns the hash of the listed or looked-up key whose limit it was, and false if there is none.
+func (w *WouldDeny) SHA256() (hash [sha256.Size]byte, ok bool) {
+	return w.item.listed, w.Subject == contract.KeySubject && w.item.listed != hash
+}
+
+// organizationID returns the ID of the organization that an item counts for, or "" if that is not known.
+func (c *Call) organizationID(it *resolved) string {
+	switch {
+	case !it.countsForOrganization():
+		return ""
+	case it.listedOrganization:
+		return c.rules.names.Organization(it.key.ID)
+	}
+	if id := c.service.Lookups.Peek(it.listed).Organization.Name; c.service.Hasher.Organization(id) == it.key { // the key may have moved
+		return id
+	}
+	return ""
+}
 
 // isShadowedCheck reports whether the item is a check that passes whatever its windows say. A shadow
 // tier allows no key that the policy refuses.
@@ -56,6 +79,7 @@ func (c *Call) liftShadow(it *resolved, r *Result, overruled bool) {
 	}
 	if why != limiter.ReasonNone && !overruled && !(it.explain && c.isPeek(it)) {
 		r.WouldDeny = &WouldDeny{Reason: why, Subject: cmp.Or(it.subject, contract.KeySubject), Meters: denyingMeters(r.Meters), item: *it}
+		r.WouldDeny.Organization = c.organizationID(it)
 		if !c.ofOneRequest {
 			c.recordWouldDeny(r.WouldDeny)
 		}

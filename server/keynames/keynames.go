@@ -123,6 +123,14 @@ func (n *Names) Name(id limiter.Identity) string {
 	return n.policy.KeyName(n.seen.keys[id].sha256)
 }
 
+// Organization returns the name under which the policy lists the organization with this identity, or "".
+func (n *Names) Organization(id limiter.Identity) string {
+	if o := n.organizations[id]; o != nil {
+		return o.Name
+	}
+	return ""
+}
+
 // Organizations returns the organizations of p by their identity.
 func Organizations(p *policy.Policy, hasher limiter.Hasher) map[limiter.Identity]*policy.Organization {
 	all := make(map[limiter.Identity]*policy.Organization, p.Organizations())
