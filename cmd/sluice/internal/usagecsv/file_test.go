@@ -172,12 +172,12 @@ func TestIDsThatOnlyResembleDamagedOnes(t *testing.T) {
 
 func TestDefaultsFillEmptyCells(t *testing.T) {
 	defaults := usagecsv.Defaults{Used: new(uint32(9)), Meter: "tokens", Calendar: "calendar_day", Tier: "pro", RenewsOn: 3}
-	f, err := usagecsv.Parse([]byte("key,used,meter,period,tier,renews_on,Note\na\nb,0,requests,Month,free,4\n"), defaults)
+	f, err := usagecsv.Parse([]byte("key,used,meter,period,tier,renews_on,Zähler\na\nb,0,requests,Month,free,4\n"), defaults)
 	want := []usagecsv.Row{
 		{Line: 2, Key: "a", Used: 9, Meter: "tokens", Calendar: "calendar_day", Tier: "pro", RenewsOn: 3},
 		{Line: 3, Key: "b", Meter: "requests", Calendar: "calendar_month", Tier: "free", RenewsOn: 4},
 	}
-	if err != nil || !slices.Equal(f.Rows, want) || !slices.Equal(f.Ignored, []string{"note"}) {
+	if err != nil || !slices.Equal(f.Rows, want) || !slices.Equal(f.Ignored, []string{"zähler"}) {
 		t.Errorf("%+v, %v", f, err)
 	}
 	if _, err := usagecsv.Parse([]byte("key,used\na,5\n"), defaults); !errors.Is(err, usagecsv.ErrUsedIgnored) {

@@ -102,7 +102,7 @@ func (p *parser) checkHeader() {
 			p.problems.Add(Problem{h.line, i + 1, name, fmt.Sprintf("column %d has the same name: remove one of the two", first)})
 		case meant != "":
 			p.problems.Add(Problem{h.line, i + 1, name, "looks like a misspelling of " + meant + ": correct the name, or remove the column"})
-		case policy.Showable(name):
+		case policy.Showable(strings.Map(withoutAccent, name)):
 			p.Ignored = append(p.Ignored, name)
 		default:
 			p.Ignored = append(p.Ignored, fmt.Sprint("column ", i+1))
@@ -117,6 +117,14 @@ func (p *parser) checkHeader() {
 	if h.numbers[Used] == 0 && p.defaults.Used == nil {
 		p.fail(h.line, "", "the header has no column used: give that name to the column with the counts")
 	}
+}
+
+// withoutAccent replaces a letter that no API key has, so that a name such as zähler counts as a word.
+func withoutAccent(r rune) rune {
+	if r > unicode.MaxASCII && unicode.IsLetter(r) {
+		return 'x'
+	}
+	return r
 }
 
 // subjectColumn returns a column that says whose count a row is, or "" if there is none.
