@@ -1,6 +1,7 @@
 package check_test
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,14 +20,14 @@ const recorder = `#!/bin/sh
 printf '%s\037' "$(basename "$0")" "$@" >> "$CALLS"
 printf '\036' >> "$CALLS"
 case "$*" in
-*"apply -f -"* | tee*) cat > /dev/null ;;
+*"apply -f -"* | *--stdin* | tee*) cat > /dev/null ;;
 *jsonpath=*spec.replicas*) echo 5 ;;
 *rev-parse*) echo 0123456789ab ;;
 esac
 `
 
 // calls runs the commands of a page in one shell, one after the other, and returns the calls that they make. The shell runs in a
-// folder like the repository's root, which also has the certificates that a reader has.
+// folder like the repository's root, which also has the certificates and backups that a reader has.
 func calls(t *testing.T, page string) (commands [][]string) {
 	t.Helper()
 	dir, root := t.TempDir(), t.TempDir()
@@ -37,8 +38,9 @@ func calls(t *testing.T, page string) (commands [][]string) {
 	if err := os.Symlink(deploy, filepath.Join(root, "deploy")); err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range []string{"old.pem", "new.pem"} {
-		if err := os.WriteFile(filepath.Join(root, name), []byte("a certificate\n"), 0o600); err != nil {
+	for _, name := range []string{"old.pem", "new.pem", "backup/sluice-0/newest", "backup/sluice-1/newest", "backup/sluice-2/newest"} {
+		file := filepath.Join(root, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, []byte("a file of the reader\n"), 0o600)); err != nil {
 			t.Fatal(err)
 		}
 	}
