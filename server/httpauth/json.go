@@ -110,13 +110,22 @@ func (s *Server) serveCall(w http.ResponseWriter, r *http.Request, kind metrics.
 		contract.WriteError(w, e)
 		return
 	}
-	body, err := protojson.MarshalOptions{UseProtoNames: true, EmitUnpopulated: true}.Marshal(resp)
+	body, err := encodeJSON(resp)
 	if err != nil {
 		contract.WriteError(w, s.contractError(w, err))
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
 	_, _ = w.Write(append(body, '\n'))
+}
+
+var jsonOptions = protojson.MarshalOptions{UseProtoNames: true, EmitUnpopulated: true}
+
+func encodeJSON(resp proto.Message) ([]byte, error) {
+	if usage, ok := resp.(*sluicev1.UsageResponse); ok {
+		return appendUsageResponse(nil, usage)
+	}
+	return jsonOptions.Marshal(resp)
 }
 
 // keysOf returns the API keys in a request. They are not validated, and may be empty. It returns nil for requests without keys,
