@@ -60,7 +60,8 @@ func (r *request) tryInTurn(pending []int, now limiter.Instant) (waiting []int) 
 }
 
 // arrivedTooLate reports whether a forwarded call was delayed so long that its answer would probably
-// miss the deadline. Renewals and releases are useful even then.
+// miss the deadline. Renewals and releases are useful even then. Just after a pause, the delays
+// come from the backlog that the node has already read, and don't mean that it is overloaded.
 func (n *Node) arrivedTooLate(c *peer.Call, now limiter.Instant) bool {
 	if c.Kind != peer.Check && c.Kind != peer.Acquire || c.ReturnTime == 0 {
 		return false
@@ -69,7 +70,7 @@ func (n *Node) arrivedTooLate(c *peer.Call, now limiter.Instant) bool {
 	if n.waitsForCopies() || c.Operation() == peer.OpAcquire {
 		needed *= 2 // the answer first waits for a round trip to the copy
 	}
-	return c.Deadline.Sub(now) < needed
+	return c.Deadline.Sub(now) < needed && !n.pauses.justResumed(now)
 }
 
 // refuseChecks answers the checks among pending with ErrOverloaded, and returns the other calls, unanswered. Both are indexes in

@@ -190,6 +190,24 @@ func TestAHolderRejectsCallsWhoseAnswersWouldBeLate(t *testing.T) {
 	}
 }
 
+// Gateways don't retry a rejection for overload, so a node that was only paused must not send one.
+func TestAPauseIsNotTakenForOverload(t *testing.T) {
+	tier, err := limiter.NewTier(limiter.TierSpec{Name: "t", Windows: []limiter.Window{{Limit: 10, Per: time.Minute}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for since, wantRejected := range map[time.Duration]bool{refuseAfter: false, refuseAfter + settleAfter - 1: false, refuseAfter + settleAfter: true} {
+		n := holderOf(t, tier)
+		n.pauses.refuse(n.Clock().Add(-since))
+		call := &peer.Call{Kind: peer.Check, Of: tier, Cost: 1, HasCost: true, Hops: 1, Deadline: n.Clock().Add(20 * time.Millisecond), ReturnTime: time.Second}
+		var got peer.Answer
+		(*handler)(n).Decide(t.Context(), []*peer.Call{call}, func(_ int, a peer.Answer) { got = a })
+		if errors.Is(got.Err, ErrOverloaded) != wantRejected || got.Decision.Allowed == wantRejected {
+			t.Errorf("%v after a pause: got %+v, want rejected to be %v", since, got, wantRejected)
+		}
+	}
+}
+
 func count(is bool) int {
 	if is {
 		return 1

@@ -11,6 +11,7 @@ import (
 const (
 	maxTickGap  = ownership.FailoverTimeout / 2 // a longer time between two ticks means that the process was paused
 	refuseAfter = 100 * time.Millisecond        // a pause
+	settleAfter = 400 * time.Millisecond        // the refusal: until then, the measured delays of forwarded calls include the pause
 )
 
 // pauses notices that the process was paused. It then has calls refused for refuseAfter: those that the node reads first are
@@ -33,6 +34,12 @@ func (s *pauses) tick(now limiter.Instant) time.Duration {
 
 // refuse has calls refused from now on, for refuseAfter.
 func (s *pauses) refuse(now limiter.Instant) { s.until.Store(int64(now.Add(refuseAfter))) }
+
+// justResumed reports whether the last pause still shows in the measured delays of forwarded calls.
+func (s *pauses) justResumed(now limiter.Instant) bool {
+	until := limiter.Instant(s.until.Load())
+	return until != 0 && now < until.Add(settleAfter)
+}
 
 // refusing reports whether calls are refused, also if the process has just woken and no tick has noticed it yet.
 func (s *pauses) refusing(now limiter.Instant) bool {
