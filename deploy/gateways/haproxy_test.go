@@ -127,11 +127,12 @@ func TestHAProxyReloadAppliesChangedSettings(t *testing.T) {
 			if err := os.WriteFile(file, []byte(strings.NewReplacer(append(marker, tt.change...)...).Replace(string(text))), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			var conn net.Conn // SIGUSR2 would be simpler, but the master ignores it until it has started
-			testwait.Until(t, "the master takes commands", func() bool {
-				conn, err = net.Dial("tcp", control)
-				return err == nil
-			})
+			// SIGUSR2 would be simpler, but the master ignores it until it has started.
+			testwait.Until(t, "the master takes commands", func() bool { return masterResponds(control) })
+			conn, err := net.Dial("tcp", control)
+			if err != nil {
+				t.Fatal(err)
+			}
 			defer conn.Close()
 			fmt.Fprintln(conn, "reload")
 			key, reloaded, passed := newKey(), 0, 0
@@ -149,6 +150,19 @@ func TestHAProxyReloadAppliesChangedSettings(t *testing.T) {
 			}
 		})
 	}
+}
+
+// masterResponds reports whether HAProxy's master answers a command. An open port is not enough: the
+// master executes itself again during startup, which resets the connections made before.
+func masterResponds(control string) bool {
+	conn, err := net.Dial("tcp", control)
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+	fmt.Fprintln(conn, "show version")
+	_, err = bufio.NewReader(conn).ReadString('\n')
+	return err == nil
 }
 
 // HAProxy calls the nodes through a listener of its own, which stops accepting at the global maxconn.
