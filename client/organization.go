@@ -34,7 +34,7 @@ type Organization struct {
 
 const (
 	maxRenewalDay  = 31
-	maxQuotaLimits = 9   // requests and eight meters
+	maxQuotaLimits = 65  // requests, and the most meters that a tier can have
 	maxNameRunes   = 200 // nodes keep no more of a name
 )
 

@@ -22,6 +22,7 @@ import (
 	"github.com/overten/sluice/client/internal/fakelimiter"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/rpcerror"
+	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -120,6 +121,19 @@ func TestUsageConvertsEveryField(t *testing.T) {
 		}}}
 		if got := cluster.Calls("Usage")[0].Request; !proto.Equal(got, sent) {
 			t.Errorf("sent %v", got)
+		}
+	})
+}
+
+func TestUsageAcceptsAQuotaForEveryMeterOfATier(t *testing.T) {
+	usageBubble(t, func(t *testing.T, _ *fakelimiter.Cluster, c *client.Client) {
+		quota := map[string]int64{"requests": 1}
+		for i := range limiter.MaxTierMeters + 1 {
+			quota["m"+strconv.Itoa(i)] = 1
+			results, err := c.Usage(t.Context(), client.Organization{ID: "17", Quota: quota})
+			if err != nil || (results[0].Err == nil) != (i < limiter.MaxTierMeters) {
+				t.Fatalf("with %d meters: %+v, %v", i+1, results, err)
+			}
 		}
 	})
 }

@@ -102,6 +102,12 @@ def test_takes_what_a_lookup_endpoint_returns(stub: Scripted) -> None:
     assert [result.id for result in results] == ["17", "0", str(UUID(int=1)), "org_17"]
 
 
+def test_a_quota_can_cover_every_meter_of_a_tier(stub: Scripted) -> None:
+    quota = {"requests": 1} | {f"m{i}": 1 for i in range(64)}
+    stub.limiter.usage([{"id": "org_17", "quota": quota}])
+    assert list(stub.tries[0].request.organizations) == [pb.Organization(id="org_17", quota=quota)]
+
+
 def test_converts_every_field(stub: Scripted) -> None:
     end = datetime(2027, 1, 17, tzinfo=timezone.utc)
     month = rate_limiter_pb2.CALENDAR_MONTH
@@ -129,7 +135,7 @@ def test_converts_every_field(stub: Scripted) -> None:
         *(("id", value) for value in (None, True, 1.5, "a" * 201, "\ud800", b"a")),
         *(("renews_on", value) for value in (-1, 300, 7.5, "seventh", True, float("nan"), 10**400, Decimal("sNaN"))),
         *(("quota", {"requests": value}) for value in (2**40, -1, "many")),
-        *(("quota", value) for value in (5, {7: 1}, {"\ud800": 1}, {f"m{i}": 1 for i in range(10)})),
+        *(("quota", value) for value in (5, {7: 1}, {"\ud800": 1}, {f"m{i}": 1 for i in range(66)})),
         ("tier", ["pro"]),
         ("limits", "=" * 257),
         ("status", False),

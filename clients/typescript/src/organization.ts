@@ -29,7 +29,7 @@ export interface Organization {
 
 const maxIdBytes = 200
 const maxNameLength = 200
-const maxQuotaLimits = 9 // requests and eight meters
+const maxQuotaLimits = 65 // requests, and the most meters that a tier can have
 
 /** Returns the ID of an organization as text, or '' if it has no valid one. */
 export function idOf(organization: unknown): string {

@@ -60,6 +60,14 @@ test('usage takes what a lookup endpoint returns', async t => {
   await assert.rejects(limiter.usage('org_17' as never), { grpc: 'INVALID_ARGUMENT' })
 })
 
+test('a quota can cover every meter of a tier', async t => {
+  const { limiter, requests } = await scripted(t)
+  const quota = { requests: 1, ...Object.fromEntries(ids(64).map(i => [`m${i}`, 1])) }
+  const [, tooMany] = await limiter.usage([{ id: 'a', quota }, { id: 'b', quota: { ...quota, more: 1 } }])
+  assert.deepEqual(requests[0]!.organizations.map(organization => organization.quota), [quota])
+  assert.match(tooMany!.error!.message, /has 66 limits, may have 65/)
+})
+
 test('usage converts every field, and tells 0 from absent', async t => {
   const end = new Date('2027-01-17T00:00:00Z')
   const plain = { tier: 'pro', renewsOn: 17, status: 'active', name: 'Acme', runsInUse: 1, runsLimit: 0, shadow: true }

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from decimal import Decimal
 from uuid import UUID
 
-from .decision import MAX_COST, MAX_METERS, check_text
+from .decision import MAX_COST, check_text
 from .errors import SluiceError
 from .v1 import usage_pb2 as pb
 
@@ -19,6 +19,7 @@ _MAX_NAME = 200  # characters; nodes keep no more
 _MAX_TIER = 64
 _MAX_LIMITS = 256
 _MAX_DAY = 31
+_MAX_QUOTA_LIMITS = 65  # requests, and the most meters that a tier can have
 
 
 def id_of(organization: Organization) -> str:
@@ -104,8 +105,8 @@ def _quota(pointer: str, value: object) -> dict[str, int]:
         if limit is None:
             raise SluiceError(f"{pointer}/{name}: must be a whole number from 1 to {MAX_COST:,}", "validation_error")
         quota[name] = limit
-    if len(quota) > MAX_METERS + 1:
-        raise SluiceError(f"{pointer}: has {len(quota)} limits, may have {MAX_METERS + 1}", "validation_error")
+    if len(quota) > _MAX_QUOTA_LIMITS:
+        raise SluiceError(f"{pointer}: has {len(quota)} limits, may have {_MAX_QUOTA_LIMITS}", "validation_error")
     return quota
 
 
