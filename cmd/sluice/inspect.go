@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strconv"
 	"strings"
 	"time"
 
@@ -101,13 +100,13 @@ func newInspect() *cobra.Command {
 type inspectFlags struct {
 	subject  keyFlags
 	tier     tierFlags
-	renewsOn string // not a number flag, which would read 08 as octal
+	renewsOn uint32
 }
 
 func (f *inspectFlags) add(cmd *cobra.Command) {
 	f.tier.add(cmd)
 	f.subject.add(cmd)
-	cmd.Flags().StringVar(&f.renewsOn, "renews-on", "", "billing `day` (1 to 31) of an organization whose plan no node knows; the default is that of its stored month")
+	cmd.Flags().Uint32Var(&f.renewsOn, "renews-on", 0, "billing `day` (1 to 31) of an organization whose plan no node knows; the default is that of its stored month")
 }
 
 func (f *inspectFlags) read(cmd *cobra.Command) (*adminv1.InspectRequest, error) {
@@ -124,15 +123,8 @@ func (f *inspectFlags) read(cmd *cobra.Command) (*adminv1.InspectRequest, error)
 	} else {
 		req.Tier = tier
 	}
-	if f.renewsOn != "" {
-		day, err := strconv.ParseUint(f.renewsOn, 10, 8)
-		if err != nil || day < 1 || day > 31 {
-			return nil, errors.New("--renews-on: must be a day of the month, from 1 to 31")
-		}
-		req.RenewsOn = uint32(day)
-	}
-	req.WithRecentDenials, req.AllowUnknownCounts = true, true
-	return req, nil
+	req.RenewsOn, req.WithRecentDenials, req.AllowUnknownCounts = f.renewsOn, true, true
+	return req, checkRenewsOn(cmd, f.renewsOn)
 }
 
 // explain makes the node's error name the flag that caused it.

@@ -133,10 +133,15 @@ func (f *usageSetFlags) values(cmd *cobra.Command) (usagecsv.Defaults, error) {
 		return v, fmt.Errorf("--period: %w", err)
 	case f.used > limiter.MaxLimit:
 		return v, fmt.Errorf("--used: must be from 0 to %d", limiter.MaxLimit)
-	case cmd.Flags().Changed("renews-on") && (f.renewsOn < 1 || f.renewsOn > limiter.MaxRenewalDay):
-		return v, fmt.Errorf("--renews-on: must be a day of the month, from 1 to %d", limiter.MaxRenewalDay)
 	}
-	return v, nil
+	return v, checkRenewsOn(cmd, f.renewsOn)
+}
+
+func checkRenewsOn(cmd *cobra.Command, day uint32) error {
+	if cmd.Flags().Changed("renews-on") && (day < 1 || day > limiter.MaxRenewalDay) {
+		return fmt.Errorf("--renews-on: must be a day of the month, from 1 to %d", limiter.MaxRenewalDay)
+	}
+	return nil
 }
 
 // readsUsageFile reports whether the counts come from --file. A typed flag wins over a variable.
