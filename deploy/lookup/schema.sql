@@ -1,5 +1,5 @@
 -- Customers and a feed of their changes, for SQLite and app.py. For PostgreSQL, use postgresql/schema.sql.
--- Running this file again is safe, and upgrades a database that an earlier version of it has made.
+-- Running this file again is safe, and upgrades a database that was created with an earlier version.
 CREATE TABLE IF NOT EXISTS organizations (
   id         TEXT PRIMARY KEY,
   name       TEXT,

@@ -1,5 +1,5 @@
 -- Customers and a feed of their changes, for lookup.sql and changes.sql. Needs PostgreSQL 14 or later.
--- Running this file again is safe, and upgrades a database that an earlier version of it has made.
+-- Running this file again is safe, and upgrades a database that was created with an earlier version.
 --
 -- Roles that change keys or organizations need INSERT on key_changes. Delete old changes from time to time:
 --   DELETE FROM key_changes WHERE changed_at < now() - interval '1 day';
