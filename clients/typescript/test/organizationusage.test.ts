@@ -9,7 +9,7 @@ import { FakeSluice, Sluice, Undecided, type Organization } from '@overten/sluic
 import { Cluster, connect, freePort } from './nodes.js'
 import { Clock, load } from './virtual.js'
 
-type Sent = { id: string; tier: string }[]
+type Sent = { id: string; tier: string; quota: Record<string, number> }[]
 type Reaction = (organizations: Sent) => { results: object[] } | Partial<StatusObject>
 
 /** Reports each organization's ID as its name, and rejects the tier gold. */
