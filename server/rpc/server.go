@@ -162,8 +162,11 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	}()
 	select {
 	case <-done:
-		return nil
 	case <-ctx.Done():
+	}
+	// Both can have happened. Releases that came in on another port may then still be running.
+	if ctx.Err() == nil {
+		return nil
 	}
 	s.service.cutOff()
 	s.service.decider.CutOff()

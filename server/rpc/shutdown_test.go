@@ -285,3 +285,36 @@ func TestShutdownKeepsToItsContext(t *testing.T) {
 		})
 	}
 }
+
+// If the HTTP port has used up the node's time for shutting down, the context has ended, and an idle
+// gRPC server stops at once. Whichever Shutdown notices first, it must end that port's releases.
+func TestShutdownCutsOffReleasesOfOtherPorts(t *testing.T) {
+	c, r := newConfig(t, small, limiter.Config{MaxKeys: 1000})
+	forwarded := make(chan context.Context, 1)
+	c.Cluster = others(func(ctx context.Context, _ []*peer.Call) { // other nodes don't respond
+		forwarded <- ctx
+		select {
+		case <-ctx.Done():
+		case <-t.Context().Done():
+		}
+	})
+	r.serve(t, c)
+	go func() {
+		call := r.server.service.decider.Begin(t.Context(), metrics.Release, "")
+		_, err := call.Release(c.Sealer.Seal(limiter.LeaseRef{Key: c.Hasher.Key("k")}), nil, nil)
+		call.End(&err)
+	}()
+	release := <-forwarded
+
+	if err := r.server.Shutdown(endedUnnoticed{context.Background()}); !errors.Is(err, context.Canceled) {
+		t.Errorf("Shutdown: %v, want the context's error", err)
+	}
+	if release.Err() == nil {
+		t.Error("the release is still waiting for other nodes")
+	}
+}
+
+// endedUnnoticed is a context that has ended, but that no select statement ever chooses.
+type endedUnnoticed struct{ context.Context }
+
+func (endedUnnoticed) Err() error { return context.Canceled }
