@@ -21,7 +21,7 @@ import (
 type speedCommand struct {
 	options
 	before, beforeBinary string
-	turns                int
+	turns, latencyRate   int
 	period, warmUp       time.Duration
 
 	stack   *stack.Stack // nil: none runs
@@ -33,6 +33,7 @@ func (c *speedCommand) parse(args []string, root, dir string) error {
 	flags.Func("before", "also measure the binary and the gateway files of this `checkout`", setPath(&c.before))
 	flags.Func("before-binary", "the `file` of sluice for -before; default: built from that checkout", setPath(&c.beforeBinary))
 	flags.IntVar(&c.turns, "pairs", 6, "turns of each gateway")
+	flags.IntVar(&c.latencyRate, "latency", 0, "also measure the latency, at this `rate` of requests a second")
 	flags.DurationVar(&c.period, "for", 2*time.Second, "length of each measurement")
 	flags.DurationVar(&c.warmUp, "warmup", 500*time.Millisecond, "length of the load before each measurement")
 	switch err := c.parseFlags(flags, args); {
@@ -40,6 +41,8 @@ func (c *speedCommand) parse(args []string, root, dir string) error {
 		return err
 	case c.turns < 1 || c.period <= 0 || c.warmUp <= 0:
 		return errors.New("-pairs, -for and -warmup must be positive")
+	case c.latencyRate < 0:
+		return errors.New("-latency must not be negative")
 	case c.beforeBinary != "" && c.before == "":
 		return errors.New("-before-binary needs -before, for the gateway files")
 	case len(c.targets()) == 0:
@@ -91,6 +94,9 @@ func (c *speedCommand) run(ctx context.Context) (err error) {
 	}
 	markdown.Heading(ctx, os.Stdout, "gateways "+strings.Join(os.Args[3:], " "))
 	writeSpeed(os.Stdout, results, c.before != "")
+	if c.latencyRate > 0 {
+		writeLatency(os.Stdout, results)
+	}
 	return nil
 }
 
@@ -134,9 +140,13 @@ func (c *speedCommand) measurePlain(ctx context.Context, target stack.Target, re
 	if err := g.Await(ctx, stack.Served); err != nil {
 		return err
 	}
-	if *result, err = c.measure(ctx, allowedTraffic, stack.Served); err == nil && result.checks > 0 {
+	if *result, err = c.measure(ctx, allowedTraffic, stack.Served); err != nil {
+		return err
+	}
+	if result.checks > 0 {
 		return errors.New("nodes got calls while the gateway ran without the limiter")
 	}
+	result.latency, err = c.measureLatency(ctx, stack.Served)
 	return err
 }
 
@@ -156,6 +166,9 @@ func (c *speedCommand) measureLimited(ctx context.Context, launch launcher, targ
 		return err
 	}
 	if result.allowed, err = c.measure(ctx, allowedTraffic, stack.Decided); err != nil {
+		return err
+	}
+	if result.allowed.latency, err = c.measureLatency(ctx, stack.Decided); err != nil {
 		return err
 	}
 	result.denied, err = c.measure(ctx, deniedTraffic, denied)
@@ -185,11 +198,7 @@ func denied(r traffic.Response) bool { return r.Status == http.StatusTooManyRequ
 
 // measure warms up the gateway that runs, and measures how fast it gives the expected response.
 func (c *speedCommand) measure(ctx context.Context, source func(connection int) traffic.Source, expected func(traffic.Response) bool) (sample, error) {
-	sources := make([]traffic.Source, c.connections)
-	for i := range sources {
-		sources[i] = source(i)
-	}
-	pool, err := traffic.Connect(stack.Address, sources)
+	pool, err := connect(c.connections, source)
 	if err != nil {
 		return sample{}, err
 	}

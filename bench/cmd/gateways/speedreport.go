@@ -15,21 +15,30 @@ type sample struct {
 	rate       float64 // expected responses a second
 	checks     float64 // that reached nodes, for each 100 requests
 	unexpected int     // other responses, and requests without one
+	latency    latency // zero without -latency
 }
 
-// newSample returns an error if more than 1 in 100 responses were not as expected: then something
-// else was measured, such as how fast the gateway fails open.
 func newSample(tally traffic.Tally, expected func(traffic.Response) bool, took time.Duration, checks uint64) (sample, error) {
-	total, good := tally.Total(), 0
+	good, err := countExpected(tally, expected)
+	if err != nil {
+		return sample{}, err
+	}
+	total := tally.Total()
+	return sample{rate: float64(good) / took.Seconds(), checks: 100 * float64(checks) / float64(total), unexpected: total - good}, nil
+}
+
+// countExpected returns an error if more than 1 in 100 responses were not as expected: then something
+// else was measured, such as how fast the gateway fails open.
+func countExpected(tally traffic.Tally, expected func(traffic.Response) bool) (good int, err error) {
 	for response, n := range tally {
 		if expected(response) {
 			good += n
 		}
 	}
-	if good == 0 || 100*(total-good) > total {
-		return sample{}, fmt.Errorf("only %d of %d responses {%v} had the expected status and rate limit headers", good, total, tally)
+	if total := tally.Total(); good == 0 || 100*(total-good) > total {
+		return 0, fmt.Errorf("only %d of %d responses {%v} had the expected status and rate limit headers", good, total, tally)
 	}
-	return sample{rate: float64(good) / took.Seconds(), checks: 100 * float64(checks) / float64(total), unexpected: total - good}, nil
+	return good, nil
 }
 
 // limited has the samples of a gateway with the limiter.
