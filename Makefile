@@ -127,7 +127,7 @@ compare-ratelimit:
 	cd bench/peers/ratelimit && $(GO) build -o ../../bin/ratelimit-client github.com/envoyproxy/ratelimit/src/client_cmd
 	cd bench && $(GO) test -count 1 -tags ratelimit ./ratelimit $(ARGS)
 
-# Measure all that docs/performance.md tells of anew, into bin/bench (20 minutes; after make bench-peers).
+# Measure the figures of docs/performance.md again, into bin/bench (20 minutes; after make bench-peers).
 .PHONY: bench-report
 bench-report:
 	mkdir -p bin/bench
@@ -260,7 +260,7 @@ captures:
 # Run the Python of the docs and tests (needs python3).
 .PHONY: test-python
 test-python:
-	$(GO) test -pgo=off -tags python -run Python ./docs ./limiter/contract ./client/httplimit ./cmd/sluice/internal/gateway
+	$(GO) test -pgo=off -tags python -run Python ./internal/manual ./limiter/contract ./client/httplimit ./cmd/sluice/internal/gateway
 
 # Test the examples of deploy/lookup with SQLite and with a PostgreSQL server, which it installs.
 .PHONY: install-postgresql test-databases
@@ -281,7 +281,7 @@ test-clients: test-client-python test-client-typescript test-client-java ## Lint
 .PHONY: test-client-java
 test-client-java:
 	command -v java >/dev/null || $(call install,default-jdk-headless)
-	$(GO) test -pgo=off -count 1 -tags java -run Java ./docs
+	$(GO) test -pgo=off -count 1 -tags java -run Java ./internal/manual
 
 .PHONY: test-client-python
 test-client-python: bin/clients/sluice

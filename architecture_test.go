@@ -165,7 +165,7 @@ func TestContributingNamesFilesThatExist(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, lives, _ := strings.Cut(string(text), "\n## Code tour: from request to decision\n")
+	_, lives, _ := strings.Cut(string(text), "\n## Code tour: the window, the lease and the ring\n")
 	lives, _, _ = strings.Cut(lives, "\n## Coding rules\n")
 	names := filesOfRow.FindAllStringSubmatch(lives, -1)
 	if len(names) < 20 {

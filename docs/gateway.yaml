@@ -26,7 +26,7 @@ timeout: 50ms
 
 # How long a request waits for your application to look up a new key. After this
 # time, the request gets 503, even with `fail: open`. This setting applies only if
-# the policy has a key_lookup. See "Key lookups" in sluice-gateway.md.
+# the policy has a key_lookup. See "Lookup timeouts" in customers.md.
 lookup_timeout: 1s
 
 # To switch off all rate limits in an emergency, add this line:

@@ -8,7 +8,7 @@
 # 3. Start the node with `sluice serve --policy FILE`.
 #
 # A node doesn't start if its policy has an unknown field, a duplicate field or an out-of-range
-# value. The error message includes the line number. docs/limits.md explains all fields.
+# value. The error message includes the line number. docs/policy.md explains all fields.
 
 tiers:
   # Each tier has a name and these fields:

@@ -2,7 +2,7 @@
 # out-of-range values, using values.schema.json.
 
 # The number of Sluice nodes (pods), from 1 to 50. Three is right for most clusters. See
-# docs/operations.md for sizing.
+# docs/sizing.md for sizing.
 replicas: 3
 
 image:

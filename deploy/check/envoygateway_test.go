@@ -207,7 +207,7 @@ func TestEnvoyGatewayVariablesAreFlags(t *testing.T) {
 	if links := d.Spec.Template.Spec.EnableServiceLinks; links == nil || *links {
 		t.Error("Services set variables that the binary takes for flags")
 	}
-	// The formula of docs/operations.md, without the hits.
+	// The formula of docs/sizing.md, without the hits.
 	if need := 100<<20 + 150*must(strconv.ParseInt(variable(c, "SLUICE_MAX_KEYS"), 10, 64))(t); need > c.Resources.Requests.Memory().Value() {
 		t.Errorf("the keys need %d bytes, and the pod requests %v", need, c.Resources.Requests.Memory())
 	}

@@ -1,4 +1,4 @@
-# Each API key may send 5 requests in any 60-second period. docs/limits.md explains all policy
+# Each API key may send 5 requests in any 60-second period. docs/policy.md explains all policy
 # settings.
 tiers:
   free:

@@ -44,7 +44,7 @@ config:
               - name: sluice-key
                 secret: {secretName: sluice-key}
           container:
-            # See docs/operations.md for sizing. Don't set a CPU limit. The proxies wait only 20 ms
+            # See docs/sizing.md for the figures. Don't set a CPU limit. The proxies wait only 20 ms
             # for a response, which a throttled pod would miss.
             resources:
               requests: {cpu: 500m, memory: 1Gi}

@@ -34,10 +34,10 @@ var nginx = &program{
 	},
 }
 
-// nginxExample returns the first lines for nginx below a heading of docs/gateway.md.
+// nginxExample returns the first lines for nginx below a heading of docs/gateways/nginx.md.
 func nginxExample(t *testing.T, heading string) string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/gateway.md")
+	page, err := os.ReadFile("../../docs/gateways/nginx.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,18 +45,18 @@ func nginxExample(t *testing.T, heading string) string {
 	_, block, _ := strings.Cut(section, "```nginx\n")
 	lines, _, found := strings.Cut(block, "```")
 	if !found {
-		t.Fatalf("gateway.md has no lines to copy below %q", heading)
+		t.Fatalf("nginx.md has no lines to copy below %q", heading)
 	}
 	return lines
 }
 
-// The lines of docs/gateway.md have one route count addresses, and leave all others as they are. $sluice_scope counts each key by itself.
+// The lines of docs/gateways/nginx.md have one route count addresses, and leave all others as they are. $sluice_scope counts each key by itself.
 func TestNginxCountsAddressesAndEndpoints(t *testing.T) {
 	t.Parallel()
 	node := startNode(t)
 	s := before(node.Addr(), node.HTTPAddr(), startAPI(t).at)
 	const scoped = "location /api/search { set $sluice_scope search; auth_request /_limit; proxy_pass http://app; }\n"
-	s.edits = []edit{{"    location /api/ {\n", nginxExample(t, "Rate limit by IP address") + scoped + "    location /api/ {\n", "snippets/", ""}}
+	s.edits = []edit{{"    location /api/ {\n", nginxExample(t, "Count by IP address or customer ID") + scoped + "    location /api/ {\n", "snippets/", ""}}
 	g := nginx.start(t, s)
 	key := newKey()
 	for _, c := range []struct {
@@ -105,7 +105,7 @@ http {
   include sites-enabled/*;
 }`
 
-// The example of docs/gateway.md works in Debian's folders, beside a second server with other settings.
+// The example of docs/gateways/nginx.md works in Debian's folders, beside a second server with other settings.
 func TestNginxInDebiansLayout(t *testing.T) {
 	t.Parallel()
 	shipped := nginx.read(t)

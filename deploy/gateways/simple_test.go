@@ -104,8 +104,9 @@ func passesClientAddress(t *testing.T, g *gateway) {
 // The manual's snippets for the simple setup are parts of the files that the tests run.
 func TestManualShowsTheSimpleFiles(t *testing.T) {
 	for proxy, file := range map[string]string{"Caddy": "Caddyfile", "HAProxy": "haproxy.cfg", "Traefik": "traefik.yaml"} {
-		texts := (&program{files: []string{"../../docs/gateway.md", "simple/" + file}}).read(t)
-		snippet := regexp.MustCompile(`(?s)\*\*` + proxy + "\\.\\*\\*.*?```\\w*\n(.+?)```").FindStringSubmatch(texts["../../docs/gateway.md"])
+		page := "../../docs/gateways/" + strings.ToLower(proxy) + ".md"
+		texts := (&program{files: []string{page, "simple/" + file}}).read(t)
+		snippet := regexp.MustCompile("(?s)```\\w*\n(.+?)```").FindStringSubmatch(texts[page])
 		words := func(text string) string { return strings.Join(strings.Fields(text), " ") }
 		if snippet == nil || !strings.Contains(words(texts["simple/"+file]), words(snippet[1])) {
 			t.Errorf("simple/%s lacks the manual's snippet %q", file, snippet)

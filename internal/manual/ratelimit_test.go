@@ -1,4 +1,4 @@
-package docs_test
+package manual_test
 
 import (
 	"path"
@@ -10,11 +10,11 @@ import (
 
 // The table of environment variables in envoy-gateway.md has the variables that the program reads by the name ratelimit, and no others. … stands for any text.
 func TestVariablesOfRatelimitAreThoseOfTheProgram(t *testing.T) {
-	_, section, _ := strings.Cut(read(t, "envoy-gateway.md"), "\n### Environment variables\n")
+	_, section, _ := strings.Cut(read(t, "docs/envoy-gateway.md"), "\n### Environment variables\n")
 	_, list, _ := strings.Cut(section, "\n| ")
 	list, _, _ = strings.Cut(list, "\n\n")
 	listed := submatches("`([A-Z][A-Z_…]+)`", list)
-	known := submatches(`"([A-Z]+_[A-Z_]*[A-Z]|HOST|PORT)"`, read(t, "../cmd/sluice/ratelimitenv.go"))
+	known := submatches(`"([A-Z]+_[A-Z_]*[A-Z]|HOST|PORT)"`, read(t, "cmd/sluice/ratelimitenv.go"))
 	known = slices.DeleteFunc(known, func(name string) bool { return name == "GRPC_XDS_SOTW" }) // a value
 	if len(known) < 20 {
 		t.Fatalf("the program reads only %v", known)
@@ -37,12 +37,12 @@ func TestVariablesOfRatelimitAreThoseOfTheProgram(t *testing.T) {
 
 // The queries for Envoy Gateway's dashboard name metrics that nodes have.
 func TestQueriesForEnvoyGatewayHaveMetrics(t *testing.T) {
-	names := submatches(`\((sluice_\w+)`, read(t, "envoy-gateway.md"))
+	names := submatches(`\((sluice_\w+)`, read(t, "docs/envoy-gateway.md"))
 	if len(names) < 3 {
 		t.Fatalf("found only %v", names)
 	}
 	for _, name := range names {
-		if !regexp.MustCompile("`"+name+`\{domain,(\w+,)*rule\}`).MatchString(read(t, "metrics.md")) || !strings.HasSuffix(name, "_total") {
+		if !regexp.MustCompile("`"+name+`\{domain,(\w+,)*rule\}`).MatchString(read(t, "docs/metrics.md")) || !strings.HasSuffix(name, "_total") {
 			t.Errorf("metrics.md has no counter %s by domain and rule", name)
 		}
 	}

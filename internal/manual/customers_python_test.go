@@ -1,8 +1,9 @@
 //go:build python
 
-package docs_test
+package manual_test
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"net"
 	"net/http"
@@ -17,15 +18,14 @@ import (
 	"github.com/overten/sluice/server"
 )
 
-// TestPythonServesTheLookup follows customers.md with its own policy and SQL statements.
+// TestPythonServesTheLookup runs the SQLite example with the policy of customers.md, and changes a customer.
 func TestPythonServesTheLookup(t *testing.T) {
-	page, dir := read(t, "customers.md"), t.TempDir()
-	lines := strings.Count(read(t, "../deploy/lookup/app.py"), "\n")
-	if lines >= 70 || !strings.Contains(page, fmt.Sprintf("a server of %d lines", lines)) {
+	page, dir := read(t, "docs/customers.md"), t.TempDir()
+	if lines := strings.Count(read(t, "deploy/lookup/app.py"), "\n"); lines >= 70 {
 		t.Errorf("the example has %d lines", lines)
 	}
 	database, token, policyFile := filepath.Join(dir, "customers.db"), filepath.Join(dir, "lookup.token"), filepath.Join(dir, "policy.yaml")
-	runSQL(t, database, read(t, "../deploy/lookup/schema.sql"))
+	runSQL(t, database, read(t, "deploy/lookup/schema.sql"))
 	port := freePort(t)
 	policy := regexp.MustCompile("(?s)```yaml\n(.*?) *```").FindStringSubmatch(page)[1]
 	policy = strings.NewReplacer(":8000", ":"+port, "ttl: 5s", "ttl: 1s").Replace(policy)
@@ -34,17 +34,23 @@ func TestPythonServesTheLookup(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	app := exec.CommandContext(t.Context(), "python3", "../deploy/lookup/app.py", database, token, port)
+	app := exec.CommandContext(t.Context(), "python3", root+"deploy/lookup/app.py", database, token, port)
 	if err := app.Start(); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = app.Wait() })
 	node := startNode(t, func(c *server.Config) { c.PolicyFile = policyFile })
 
-	statements := regexp.MustCompile("(?s)```sql\n(.*?)```").FindAllStringSubmatch(page, -1)
+	statements := []string{
+		fmt.Sprintf(`INSERT INTO organizations (id, name, tier) VALUES ('org_17', 'Acme', 'free');
+			INSERT INTO api_keys (sha256, organization_id) VALUES ('%x', 'org_17')`, sha256.Sum256([]byte("sk_live_first"))),
+		"UPDATE organizations SET tier = 'pro'",
+		"UPDATE organizations SET status = 'suspended'",
+		"UPDATE api_keys SET status = 'revoked'",
+	}
 	for i, want := range []string{"401", "200 10", "200 60", "403", "401"} {
 		if i > 0 {
-			runSQL(t, database, statements[i-1][1])
+			runSQL(t, database, statements[i-1])
 		}
 		testwait.NoError(t, "the statement takes effect", func() error {
 			status, limit := call(t, http.MethodGet, "http://"+node+"/v1/auth", "sk_live_first")

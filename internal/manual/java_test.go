@@ -1,6 +1,6 @@
 //go:build java
 
-package docs_test
+package manual_test
 
 import (
 	"os"
@@ -23,7 +23,7 @@ const untilDenied = `
 
 // TestJavaOfThePage runs the Java of code.md against a node, until its key has used up the units of a minute.
 func TestJavaOfThePage(t *testing.T) {
-	program := regexp.MustCompile("(?s)```java\n(.*?)}\n```").FindStringSubmatch(read(t, "code.md"))[1]
+	program := regexp.MustCompile("(?s)```java\n(.*?)}\n```").FindStringSubmatch(read(t, "docs/code.md"))[1]
 	if lines := strings.Count(program, "\n") + 1; lines > 30 {
 		t.Errorf("the program has %d lines", lines)
 	}

@@ -1,4 +1,4 @@
-package docs_test
+package manual_test
 
 import (
 	"io/fs"
@@ -19,7 +19,7 @@ var (
 func TestMessagesAreThoseOfTheProgram(t *testing.T) {
 	code := sources(t)
 	messages := 0
-	for line := range strings.Lines(read(t, "troubleshooting.md")) {
+	for line := range strings.Lines(read(t, "docs/troubleshooting.md")) {
 		for _, m := range quoted.FindAllStringSubmatch(itemHead.FindString(line), -1) {
 			if !strings.Contains(m[1], " ") || strings.HasPrefix(m[1], "kubectl ") {
 				continue // a state, an alert, or a command
@@ -42,7 +42,7 @@ func sources(t *testing.T) string {
 	t.Helper()
 	var all strings.Builder
 	for _, dir := range []string{"client", "cluster", "cmd", "internal", "limiter", "server"} {
-		err := filepath.WalkDir(filepath.Join("..", dir), func(path string, _ fs.DirEntry, err error) error {
+		err := filepath.WalkDir(root+dir, func(path string, _ fs.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 				return err
 			}

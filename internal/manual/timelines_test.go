@@ -1,12 +1,8 @@
-// Package docs_test holds the documentation to the code: the worked timelines are
-// replayed through the engine, and links lead somewhere.
-package docs_test
+package manual_test
 
 import (
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -30,10 +26,11 @@ type timeline struct {
 	rows   [][]string
 }
 
-// allTimelines returns the timelines of counting.md. It reads limits.md too, so that the policies on that page must be valid.
+// allTimelines returns the timelines of counting.md. It reads other pages too, so that their policies must be valid.
 func allTimelines(t *testing.T) []timeline {
 	t.Helper()
-	return slices.Concat(timelines(t, "limits.md"), timelines(t, "counting.md"))
+	return slices.Concat(timelines(t, "README.md"), timelines(t, "docs/limits.md"), timelines(t, "docs/quotas.md"),
+		timelines(t, "docs/dry-run.md"), timelines(t, "docs/counting.md"))
 }
 
 // timelines returns the timelines of a page.
@@ -284,170 +281,3 @@ func number(t *testing.T, s string) uint32 {
 	}
 	return uint32(n)
 }
-
-// pages are all that is written for people.
-func pages(t *testing.T) []string {
-	t.Helper()
-	root, err1 := filepath.Glob("../*.md")
-	here, err2 := filepath.Glob("*.md")
-	deploy, err3 := filepath.Glob("../deploy/*/*.md")
-	clients, err4 := filepath.Glob("../clients/*/*.md")
-	if err := errors.Join(err1, err2, err3, err4); err != nil || len(root) < 3 || len(here) < 5 || len(deploy) < 1 || len(clients) < 1 {
-		t.Fatalf("found %v, %v, %v, %v: %v", root, here, deploy, clients, err)
-	}
-	return slices.Concat(root, here, deploy, clients)
-}
-
-var (
-	link    = regexp.MustCompile(`\]\(([^)\s]+)\)`)
-	heading = regexp.MustCompile(`(?m)^#+ (.+)$`)
-	noSlug  = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
-)
-
-// TestLinksLeadSomewhere follows the links between pages and to files, headings included.
-func TestLinksLeadSomewhere(t *testing.T) {
-	for _, page := range pages(t) {
-		for _, m := range link.FindAllStringSubmatch(read(t, page), -1) {
-			if strings.Contains(m[1], "://") {
-				continue
-			}
-			name, anchor, _ := strings.Cut(m[1], "#")
-			target := page
-			if name != "" {
-				target = filepath.Join(filepath.Dir(page), name)
-			}
-			if _, err := os.Stat(target); err != nil {
-				t.Errorf("%s: the link %s leads nowhere", page, m[1])
-				continue
-			}
-			if anchor != "" && !hasHeading(read(t, target), anchor) {
-				t.Errorf("%s: %s has no heading for %s", page, target, anchor)
-			}
-		}
-	}
-}
-
-// hasHeading reports whether a heading of the page has the anchor.
-func hasHeading(page, anchor string) bool {
-	for _, m := range heading.FindAllStringSubmatch(page, -1) {
-		slug := noSlug.ReplaceAllString(strings.ToLower(m[1]), "")
-		if strings.ReplaceAll(slug, " ", "-") == anchor {
-			return true
-		}
-	}
-	return false
-}
-
-// TestReadmeSaysHowToTest looks for the test command where machines look for it.
-func TestReadmeSaysHowToTest(t *testing.T) {
-	_, section, _ := strings.Cut(read(t, "../README.md"), "\n## Test\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	if !strings.Contains(section, "```sh\nmake test\n```") {
-		t.Errorf("the section Test of README.md has no block with make test:\n%s", section)
-	}
-}
-
-func read(t *testing.T, file string) string {
-	t.Helper()
-	b, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(b)
-}
-
-// The table of gateway.md names what users change in each gateway's files.
-func TestGatewayPageNamesWhatTheFilesHave(t *testing.T) {
-	page := read(t, "gateway.md")
-	for file, settings := range map[string][]string{
-		"nginx.conf":          {"$sluice_fail", "$sluice_origins", "sluice-tls.conf", "/api/runs/"},
-		"Caddyfile":           {"import rate_limit", "import only_in_outage", "handle_errors", "tls_", "/api/runs/"},
-		"haproxy.cfg":         {"SLUICE_FAIL_CLOSED", "default-server ssl"},
-		"traefik.yaml":        {"failOpen", "serversTransports", "/api/runs/"},
-		"envoy.yaml":          {"failure_mode_allow", "transport_socket", "/api/runs/", "1.36"},
-		"traefik-static.yaml": {"3.7"},
-	} {
-		text := read(t, filepath.Join("..", "deploy", "gateways", file))
-		for _, setting := range append(settings, "127.0.0.1:") {
-			if !strings.Contains(page, setting) || !strings.Contains(strings.ReplaceAll(text, "address: 127.0.0.1, port_value: ", "127.0.0.1:"), setting) {
-				t.Errorf("%q is not both in gateway.md and in %s", setting, file)
-			}
-		}
-	}
-}
-
-func TestGatewayPageListsTheTestedVersions(t *testing.T) {
-	page := read(t, "gateway.md")
-	pins := regexp.MustCompile(`([a-z]+)[a-z-]*==([\d.]+)`).FindAllStringSubmatch(
-		read(t, "../deploy/gateways/install")+read(t, "../deploy/gateways/requirements.txt"), -1)
-	if len(pins) == 0 {
-		t.Fatal("deploy/gateways pins no versions")
-	}
-	for _, pin := range pins {
-		if !regexp.MustCompile(`(?im)^\| ` + pin[1] + `.* ` + regexp.QuoteMeta(pin[2]) + ` \|`).MatchString(page) {
-			t.Errorf("gateway.md doesn't list %s", pin[0])
-		}
-	}
-}
-
-// Two gateways may run on one machine while users move from one to the other. HAProxy and Caddy can listen on the same port without
-// an error. HAProxy's requests for a decision then often reach Caddy, and its clients pass uncounted.
-func TestGatewaysShareNoPortOfTheirOwn(t *testing.T) {
-	address := regexp.MustCompile(`127\.0\.0\.1:(\d{4,5})\b`)
-	owner := map[string]string{}
-	for _, gateway := range []struct {
-		name  string
-		files []string
-	}{
-		{"nginx", []string{"nginx.conf", "sluice-allowance.conf"}},
-		{"Caddy", []string{"Caddyfile"}},
-		{"HAProxy", []string{"haproxy.cfg", "haproxy.lua"}},
-		{"Traefik", []string{"traefik.yaml", "traefik-static.yaml"}},
-		{"Envoy", []string{"envoy.yaml"}},
-	} {
-		for _, file := range gateway.files {
-			for _, m := range address.FindAllStringSubmatch(read(t, filepath.Join("..", "deploy", "gateways", file)), -1) {
-				switch port := m[1]; port {
-				case "7070", "7080", "8080", "9000": // nodes, clients and the API
-				default:
-					if other := owner[port]; other != "" && other != gateway.name {
-						t.Errorf("%s and %s both use port %s", other, gateway.name, port)
-					}
-					owner[port] = gateway.name
-				}
-			}
-		}
-	}
-	if len(owner) == 0 {
-		t.Error("no gateway has a port of its own")
-	}
-}
-
-var testName = regexp.MustCompile("`(Test\\w+)`")
-
-// Every test that design.md lists for a failure exists.
-func TestBoundsAreHeldByTests(t *testing.T) {
-	named := map[string]bool{}
-	for _, m := range testName.FindAllStringSubmatch(read(t, "design.md"), -1) {
-		named[m[1]] = true
-	}
-	if len(named) < 5 {
-		t.Fatalf("only %d tests are named", len(named))
-	}
-	for _, pattern := range []string{"../limiter/*_test.go", "../server/*_test.go", "../server/*/*_test.go", "../server/internal/*/*_test.go", "../cluster/*_test.go", "../cluster/*/*_test.go"} {
-		files, err := filepath.Glob(pattern)
-		if err != nil || len(files) == 0 {
-			t.Fatalf("%s: %d files, %v", pattern, len(files), err)
-		}
-		for _, file := range files {
-			for _, m := range testFunc.FindAllStringSubmatch(read(t, file), -1) {
-				delete(named, m[1])
-			}
-		}
-	}
-	for name := range named {
-		t.Errorf("design.md names %s, which no package has: if it was renamed, write its new name there", name)
-	}
-}
-
-var testFunc = regexp.MustCompile(`(?m)^func (Test\w+)\(`)

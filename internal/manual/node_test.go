@@ -1,6 +1,6 @@
 //go:build java || python
 
-package docs_test
+package manual_test
 
 import (
 	"context"

@@ -1,0 +1,97 @@
+// Package manual_test checks the manual against the code: it replays the examples, compares lists
+// of fields and messages with the program, and follows every link.
+package manual_test
+
+import (
+	"io/fs"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+const root = "../../"
+
+// read returns a file's text. The path starts at the root of the repository.
+func read(t *testing.T, file string) string {
+	t.Helper()
+	text, err := os.ReadFile(root + file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+// glob returns the files that match the patterns. Each pattern must match something.
+func glob(t *testing.T, patterns ...string) (files []string) {
+	t.Helper()
+	for _, pattern := range patterns {
+		matches, err := fs.Glob(os.DirFS(root), pattern)
+		if err != nil || len(matches) == 0 {
+			t.Fatalf("%s matches no file: %v", pattern, err)
+		}
+		files = append(files, matches...)
+	}
+	return files
+}
+
+var (
+	codeBlock = regexp.MustCompile("(?ms)^ *```.*?^ *```")
+	notInSlug = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
+)
+
+// links returns the targets of a page's relative links, as paths from the root with their anchors.
+func links(t *testing.T, page string) (targets []string) {
+	t.Helper()
+	for _, target := range submatches(`\]\(([^)\s]+)\)`, read(t, page)) {
+		switch {
+		case strings.HasPrefix(target, "#"):
+			targets = append(targets, page+target)
+		case !strings.Contains(target, "://"):
+			targets = append(targets, path.Join(path.Dir(page), target))
+		}
+	}
+	return targets
+}
+
+// hasAnchor reports whether the text has a heading or an HTML anchor with that name.
+func hasAnchor(text, anchor string) bool {
+	headings := submatches(`(?m)^#+ (.+)$`, codeBlock.ReplaceAllString(text, ""))
+	return strings.Contains(text, `<a name="`+anchor+`">`) || slices.ContainsFunc(headings, func(heading string) bool {
+		return strings.ReplaceAll(notInSlug.ReplaceAllString(strings.ToLower(heading), ""), " ", "-") == anchor
+	})
+}
+
+func TestLinksLeadSomewhere(t *testing.T) {
+	for _, page := range glob(t, "*.md", "docs/*.md", "docs/*/*.md", "bench/*.md", "deploy/*/*.md", "clients/*/*.md") {
+		for _, target := range links(t, page) {
+			file, anchor, _ := strings.Cut(target, "#")
+			if _, err := os.Stat(root + file); err != nil {
+				t.Errorf("%s links to %s, which doesn't exist", page, file)
+			} else if anchor != "" && !hasAnchor(read(t, file), anchor) {
+				t.Errorf("%s links to %s, which has no such heading", page, target)
+			}
+		}
+	}
+}
+
+func TestReadmeLinksToEveryPage(t *testing.T) {
+	linked := links(t, "README.md")
+	for _, page := range glob(t, "docs/*.md", "docs/*/*.md") {
+		if !slices.Contains(linked, page) {
+			t.Errorf("add %s to the index in README.md", page)
+		}
+	}
+}
+
+// Alerts, error messages and sample files of released versions send their readers to these pages.
+func TestPagesThatReleasesNameStillExist(t *testing.T) {
+	for _, name := range strings.Fields(`ai cluster contract customers envoy-gateway gateway install limits operations
+		persistence security sluice-gateway troubleshooting`) {
+		if _, err := os.Stat(root + "docs/" + name + ".md"); err != nil {
+			t.Errorf("keep docs/%s.md, at least with a link to its new place: %v", name, err)
+		}
+	}
+}
