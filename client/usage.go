@@ -29,9 +29,10 @@ type UsageResult struct {
 // same order, one for each organization. An organization that is invalid, or whose usage can't be
 // read, fails alone: check the Err of each result.
 //
-// Usage sends one request for each 1,000 organizations. If a node is unavailable, overloaded, silent
-// or too old, it tries the next one. Each request has [DefaultUsageTimeout] for all its tries. Use
-// [WithCallTimeout] to change that, and a deadline on ctx to limit the whole call.
+// Usage sends one request for each 1,000 organizations. It tries the next node if one is unavailable,
+// overloaded or too old, or hasn't responded in half of the remaining time. It tries each node once.
+// Each request has [DefaultUsageTimeout] for all its tries. Use [WithCallTimeout] to change that, and
+// a deadline on ctx to limit the whole call.
 //
 // If no node serves one of the requests, Usage returns an *[Error] and no results. It never fails
 // open. The client's timeout and [Policy] don't apply, and failures of Usage have no effect on checks.

@@ -154,6 +154,16 @@ func (p *partition) replaceStaleTombstone(meter Key, l *Lease, settled bool, now
 // settleMeter counts m, which is one of used, and reports whether its Cost now counts in place of
 // what was reserved. tier is the result of tierOf. A meter that the lease's tier doesn't limit has
 // nothing to count, and is reported as counted.
+//
+// The result is false, and nothing is counted for the meter, in these cases:
+//   - The key hasn't used the meter before, and the table has no room to add it.
+//   - The lease didn't reserve the meter, and its tier has since been renamed or removed.
+//   - The lease was lost in a crash and then restored, and its tier doesn't have the meter.
+//
+// The result is also false, and the reserved units stay counted, in these cases:
+//   - An earlier release ended the reservation without settling the meter.
+//   - The cost is lower than the reservation, but the difference can't be refunded. This can happen
+//     after a network partition.
 func (t *Table) settleMeter(p *partition, k Key, l *Lease, tier *Tier, m *Meter, used Meters, now Instant) bool {
 	meter := meterKey(k, tier, m.Name)
 	var limits *Tier

@@ -4,6 +4,9 @@ package limiter
 // in that its units can be given back if another node denies the call. For that, each record that
 // counts units gets a pending reservation for MinTTL. Records that count nothing get none, so a
 // pending check needs no more room in the table than a plain one.
+//
+// A call that another node denies can still leave new records here. They last for MinTTL after a check,
+// or for the requested TTL after an acquisition, and Displace can't evict them in that time.
 
 // A PendingCheck names the reservations of a check, by which its units can be given back within
 // MinTTL: with [Table.CancelMeters] and, if that returns false, with [Table.SettleMeters] and costs

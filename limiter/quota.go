@@ -133,6 +133,8 @@ func withMonthlyLimit(windows []Window, limit uint32) []Window {
 
 // quotaVariants caches the variants of one tier for the quotas that were used recently. A variant is in
 // one of quotaWays slots, so that two quotas with the same hash don't keep evicting each other.
+//
+// The cache holds about 16,000 variants. Each takes about 4 KB, however many customers have its quota.
 type quotaVariants struct {
 	plain     *Tier                      // without a quota, renewing on the 1st
 	slots     atomic.Pointer[quotaSlots] // nil until a quota is used

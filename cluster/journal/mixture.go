@@ -18,6 +18,10 @@ import (
 //	000000000007.newest  is empty and has the number in its name, so it survives
 //
 // A directory is complete without them, and 0.2.0 ignores them.
+//
+// A node can't detect every bad restore. If the copy skips existing files, as cp -u does, or the backup
+// lacks these two files, the newer counts win. If the end of the backup's newest segment is missing, the
+// counts are older than the backup. The only sign is the time of the stored counts in sluice status.
 const (
 	newestName = "newest"
 	markSuffix = ".newest"

@@ -16,6 +16,11 @@ const (
 // the other clock to make it one of ours. It is the lowest difference between a message's arrival and its
 // sending in the last 2 to 4 s, so it is too high by the time that the quickest message took. The zero
 // ClockOffset has seen no message.
+//
+// Each node records request times on its own monotonic clock, so a node that receives counts must
+// convert their times. An estimate that is 1 ms too high makes every converted request stay in its
+// window 1 ms longer, which never allows extra requests. A request can leave its window early only if
+// the clocks drift apart by more than offsetMargin in two windows. That is 25 ppm, or about 2 s a day.
 type ClockOffset struct {
 	known             bool
 	current, previous time.Duration // the lowest difference of the present window, and of the one before
@@ -43,6 +48,9 @@ func (o *ClockOffset) Observe(sent, received limiter.Instant) {
 // the instant sent of the other one. The caller must have passed the reply to Observe first. The true difference is
 // at least asked - sent, so a lower estimate is raised. It is too low when the other clock stood still, as in a
 // virtual machine that was moved.
+//
+// Until such a reply arrives, which takes about 0.1 s, the other node's new requests look too old. After
+// a pause of 10 s, they leave their windows 10 s early.
 func (o *ClockOffset) observeReply(asked, sent limiter.Instant) {
 	lowest := asked.Sub(sent)
 	o.current, o.previous = max(o.current, lowest), max(o.previous, lowest)

@@ -1,5 +1,6 @@
 -- Customers and a feed of their changes, for SQLite and app.py. For PostgreSQL, use postgresql/schema.sql.
 -- Running this file again is safe, and upgrades a database that was created with an earlier version.
+-- To restore a backup of the database, use sqlite3's .restore command, or stop app.py first.
 CREATE TABLE IF NOT EXISTS organizations (
   id         TEXT PRIMARY KEY,
   name       TEXT,
@@ -21,6 +22,11 @@ PRAGMA journal_mode = WAL;  -- lets lookups and writes run without blocking each
 -- Monthly limits that replace the tier's, such as '{"requests": 150000, "tokens": 9000000}'. The limits in
 -- temporary_quota win over those in quota, until temporary_quota_ends_at (in UTC). They have their own table
 -- because SQLite has no ADD COLUMN IF NOT EXISTS. Change them with UPDATE on the view organization_quotas.
+--
+-- Reaching the end time changes no row, so the feed doesn't report it, and Sluice notices it up to ttl
+-- later. To end quotas sooner with a long ttl, run this statement regularly:
+--   UPDATE organization_quotas SET temporary_quota = NULL
+--   WHERE temporary_quota IS NOT NULL AND datetime(temporary_quota_ends_at) <= CURRENT_TIMESTAMP;
 CREATE TABLE IF NOT EXISTS quotas (
   organization_id         TEXT PRIMARY KEY,
   quota                   TEXT CHECK (json_type(quota) = 'object'),

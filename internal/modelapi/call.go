@@ -5,7 +5,8 @@ import "cmp"
 // A call collects the events of one model call, and knows how many tokens it has used.
 //
 // A server reports usage in one of three ways: once for the whole call, as running totals on many
-// events, or (llama.cpp) once for each choice as it finishes. Only the last kind is added up.
+// events, or (llama.cpp) once for each choice as it finishes. Only the last kind is added up. A usage
+// that has only zeros counts as missing.
 type call struct {
 	id        string
 	idChanges bool // some servers give each chunk a new id
@@ -120,7 +121,8 @@ func (c *call) lacksChoices() bool {
 	return c.choices > 1 && (c.hasTimings && c.perChoice.reports < c.choices || c.running && !c.summarized)
 }
 
-// tokens returns the tokens that the call has used so far, and whether their total is estimated.
+// tokens returns the tokens that the call has used so far, and whether their total is estimated. A call
+// that reports an error before any output has used none, even if the response's status is 200.
 func (c *call) tokens(req Request) (tokens Usage, estimated bool) {
 	if c.failed && !c.hasOutput {
 		return Usage{}, false
@@ -145,7 +147,9 @@ func (c *call) tokens(req Request) (tokens Usage, estimated bool) {
 	return tokens.plus(c.images), tokens.sum() > reported.sum() || !c.hasReport()
 }
 
-// byKind divides the tokens of the message itself into their kinds.
+// byKind divides the tokens of the message itself into their kinds. If the server reports only
+// total_tokens, the prompt's estimate counts as input and the rest as output. For a request without
+// answers, such as one for embeddings, all tokens count as input.
 func (c *call) byKind(req Request, prompt, output int64) Usage {
 	if prompt == 0 { // there is only a total, which outputTokens has taken for output
 		prompt = c.usage.total - min(c.usage.output, c.usage.total)

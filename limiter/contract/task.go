@@ -7,6 +7,13 @@ const TaskFailed = "failed"
 
 // A FailedTask is the answer to GET /tasks/{task_id}, with status 200, for an asynchronous task that has
 // failed for good.
+//
+// Sluice never sends this body. It is for an API that accepts a request with status 202 and does the
+// work later. The API supplies all the values, including credits_used:
+//
+//	{"task_id": "task_7f3a", "status": "failed",
+//	 "error": {"code": "upstream_error", "message": "The renderer did not answer."},
+//	 "credits_used": 0, "duration_ms": 8250}
 type FailedTask struct {
 	TaskID      string `json:"task_id"`
 	Status      string `json:"status"` // always TaskFailed

@@ -21,6 +21,13 @@ import (
 //   - Or the same descriptor was recently allowed with a cost of 1, Envoy Gateway's default. A marker
 //     for each descriptor would double the keys and writes of all ordinary rules, so nodes remember
 //     this in a cache: see limiter.ExpectedReports.
+//
+// A report that isn't recognized counts nothing if it doesn't fit, so the client gets one extra request.
+// That can happen in these cases:
+//
+//   - Requests cost 1, and one node expects the reports of more than 262,144 descriptors.
+//   - The descriptor's partition moves to another node while the response is in flight.
+//   - Requests cost 0, and a failure has erased the marker. New requests restore it within markEvery.
 
 const (
 	budgetPeriod = rules.Day   // a rule is a budget for so long after a look

@@ -13,6 +13,9 @@ import (
 // don't fit. With envoy.api_key_budgets they take what is left, as they do on rules. That needs a
 // setting because it also uses up the key's limit on the other ports. Without it, they count
 // nothing, and the log says so.
+//
+// Only requests that came through Envoy's rate limit service make a key expect a report. A report counts
+// toward the day or month in which it arrives.
 func (s *rateLimit) settleKeyReports(ctx context.Context, items []decide.Item, results []decide.Result) error {
 	var candidates []decide.Item
 	var theirResults []*decide.Result

@@ -10,6 +10,8 @@ import (
 
 // wouldDenyMetadata returns the dynamic metadata for a would-be denial, or nil if w is nil. Envoy can
 // log metadata, and unlike a header no client can see or forge it.
+//
+// Only shadow tiers cause this metadata. Rules with shadow_mode don't.
 func wouldDenyMetadata(w *decide.WouldDeny) *structpb.Struct {
 	if w == nil {
 		return nil

@@ -16,9 +16,9 @@ import (
 
 const (
 	shards         = 64
-	rejectsInShard = 1024
-	evictionSample = 8  // keys among which the one that has been idle longest is evicted
-	roomSample     = 64 // keys among which a key from the feed looks for one that is not in use
+	rejectsInShard = 1024 // 2 MB for all shards, however many unknown keys arrive
+	evictionSample = 8    // keys among which the one that has been idle longest is evicted
+	roomSample     = 64   // keys among which a key from the feed looks for one that is not in use
 
 	// rejectFor is how long an unknown key or an invalid entry is remembered, at most one TTL.
 	rejectFor = 5 * time.Second

@@ -50,6 +50,8 @@ func (c *tappedCall) Value(key any) any {
 
 // tap notes when a call arrived, or rejects it. gRPC calls it from the goroutine that reads the
 // connection, right after the call's headers, so it must not block.
+//
+// A rejection at this point costs about a fifth of the CPU time of a call that a cluster serves.
 func (s *service) tap(ctx context.Context, info *tap.Info) (context.Context, error) {
 	method, ok := admittedAs(info.FullMethodName)
 	conn := connOf(ctx)

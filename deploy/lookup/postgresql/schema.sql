@@ -1,5 +1,6 @@
 -- Customers and a feed of their changes, for lookup.sql and changes.sql. Needs PostgreSQL 14 or later.
--- Running this file again is safe, and upgrades a database that was created with an earlier version.
+-- Run this file with psql -f. Running it again is safe, and upgrades a database that was created with
+-- an earlier version.
 --
 -- Roles that change keys or organizations need INSERT on key_changes. Delete old changes from time to time:
 --   DELETE FROM key_changes WHERE changed_at < now() - interval '1 day';
@@ -24,6 +25,11 @@ CREATE TABLE IF NOT EXISTS api_keys (
 
 -- Monthly limits that replace the tier's, such as '{"requests": 150000, "tokens": 9000000}'. The limits
 -- in temporary_quota win over those in quota, until temporary_quota_ends_at.
+--
+-- Reaching the end time changes no row, so the feed doesn't report it, and Sluice notices it up to ttl
+-- later. To end quotas sooner with a long ttl, run this statement regularly:
+--   UPDATE organizations SET temporary_quota = NULL
+--   WHERE temporary_quota IS NOT NULL AND temporary_quota_ends_at <= CURRENT_TIMESTAMP;
 ALTER TABLE organizations
   ADD COLUMN IF NOT EXISTS quota jsonb CHECK (jsonb_typeof(quota) = 'object'),
   ADD COLUMN IF NOT EXISTS temporary_quota jsonb CHECK (jsonb_typeof(temporary_quota) = 'object'),

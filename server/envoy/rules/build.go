@@ -43,6 +43,9 @@ func newLevel(key, value string) *level {
 // If wrong says that the descriptor has a mistake, the rule of r.old takes the place of rule. leaf says that no descriptors are
 // below it. If parent has a level of that name already, place reports that and uses this level. It returns the level to which the
 // caller adds the descriptors below; nil for a wrong leaf without an old rule, which it leaves out.
+//
+// If two definitions of a descriptor both have a limit, the old Config's rule stays. Without an old
+// rule, the first definition wins.
 func (r *reader) place(c *Config, parent *level, domain string, levels []*level, rule *Rule, wrong, leaf bool) *level {
 	l := levels[len(levels)-1]
 	if wrong {

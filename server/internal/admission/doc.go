@@ -1,5 +1,5 @@
 // Package admission decides when a node starts work on a call, and which calls it rejects.
-// docs/design.md#admission has the design and its reasons.
+// docs/design.md#admission has an overview. Each rule is explained next to its code.
 //
 // A call passes these stages on every port:
 //
