@@ -94,7 +94,7 @@ To keep the key out of the process list, set SLUICE_KEY instead of --key.`,
 	f := cmd.Flags()
 	f.Var(&keys, "key", "API key to count the request against (repeatable)")
 	f.StringVar(&shared, "organization", "", "also count the request against this organization: its `name` in the policy, or its ID in your application")
-	f.Var(&cost, "cost", "cost of the request in units; 0 shows the decision without counting")
+	f.Var(&cost, "cost", "cost of the request in `units`; 0 shows the decision without counting")
 	meters.addFlag(cmd, "units to count on a meter")
 	f.BoolVar(&explain, "explain", false, "show the usage of each window")
 	return cmd

@@ -15,8 +15,9 @@ func newForget() *cobra.Command {
 	var flags nodeFlags
 	cmd := &cobra.Command{
 		Use:   "forget NAME",
-		Short: "Forget a node that is gone for good",
-		Long: `Tell the cluster that a node is gone for good, so that sluice status stops reporting it as down.
+		Short: "Tell the cluster that a node is permanently gone",
+		Long: `Tell the cluster that a node is permanently gone, so that sluice status stops reporting it as down.
+NAME is the node's name in sluice status.
 
 You can't forget a node that is still in the cluster. Forgetting a node changes neither the counts
 nor --min-members. The command is safe to repeat, and a forgotten node can join again later.

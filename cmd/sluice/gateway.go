@@ -69,7 +69,7 @@ connections from your API's clients.`,
 	f.StringVar(&flags.listen, "listen", "127.0.0.1:8080", "listen `address` for your API's clients")
 	f.StringVar(&flags.clientPort.Cert, "listen-tls-cert", "", "PEM `file` with the server certificate, which turns on TLS and HTTP/2 for --listen. The file is reloaded when it changes")
 	f.StringVar(&flags.clientPort.Key, "listen-tls-key", "", "PEM `file` with the private key for --listen-tls-cert")
-	f.StringVar(&flags.upstream, "upstream", "", "`URL` of the API behind the gateway")
+	f.StringVar(&flags.upstream, "upstream", "", "`URL` of the API behind the gateway (required)")
 	f.StringVar(&flags.configFile, "config", "", "configuration `file`")
 	f.StringVar(&flags.admin, "admin", "", "listen `address` of the admin port, which serves /livez, /readyz and /metrics (default none)")
 	f.StringVar(&flags.accessLog, "access-log", "", "`file` for the access log (one JSON line per request), or - for standard output. The file is reopened after log rotation (default none)")

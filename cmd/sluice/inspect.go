@@ -19,8 +19,8 @@ const inspectHelp = `Inspect says whether a request would pass now. If not, it s
 organization denies the request, and until when. It also mentions denials of the last two minutes.
 
 Below that verdict are the usage of each window and meter, the recent requests and the in-flight
-runs. Inspect also shows which node holds the key, and whether the counts are exact. Inspect doesn't
-count as a request. It lists the 50 oldest runs, and -o json lists all runs.
+runs. Inspect also shows the key's leader ("held by"), and whether the counts are exact. Inspect
+doesn't count as a request. It lists the 50 oldest runs, and -o json lists all runs.
 
 If the policy lists the key, inspect shows the tier from the policy. For other keys, it uses --tier
 or --limit. Without these flags, it uses the tier of the key's latest request, which nodes remember
@@ -106,7 +106,7 @@ type inspectFlags struct {
 func (f *inspectFlags) add(cmd *cobra.Command) {
 	f.tier.add(cmd)
 	f.subject.add(cmd)
-	cmd.Flags().Uint32Var(&f.renewsOn, "renews-on", 0, "billing `day` (1 to 31) of an organization whose plan no node knows; the default is that of its stored month")
+	cmd.Flags().Uint32Var(&f.renewsOn, "renews-on", 0, "billing `day` of an organization whose plan no node knows, from 1 to 31 (default the day on which its monthly count ends)")
 }
 
 func (f *inspectFlags) read(cmd *cobra.Command) (*adminv1.InspectRequest, error) {

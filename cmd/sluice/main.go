@@ -95,9 +95,10 @@ func newRoot() *cobra.Command {
 		Long: `Sluice is a distributed rate limiter for APIs. It enforces rate limits, quotas and concurrency
 limits for each API key. Counts are exact, except after certain failures: see docs/cluster.md.
 
-You can set each flag with an environment variable, such as SLUICE_MAX_KEYS for --max-keys.
-Sluice ignores spaces and quotes around a value. Separate the entries of a list with commas or
-line breaks.
+You can set each flag with an environment variable, such as SLUICE_MAX_KEYS for --max-keys. A flag
+on the command line takes precedence. Sluice ignores spaces and quotes around a variable's value.
+Separate the entries of a list with commas or line breaks. A duration needs a unit, as in 500ms, 10s
+or 1h30m. To turn off a flag that is true by default, write it like --envoy-authz=false.
 
 An empty variable counts as not set, with two exceptions. An empty SLUICE_HTTP or SLUICE_ADMIN
 turns that port off. An empty list of allowed names, such as SLUICE_GRPC_ALLOW, is an error.`,

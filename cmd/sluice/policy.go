@@ -140,8 +140,10 @@ func checkPolicy(ctx context.Context, w io.Writer, output outputFlag, path, envo
 // newPolicyHash returns the command `sluice policy hash`.
 func newPolicyHash() *cobra.Command {
 	return &cobra.Command{
-		Use:     "hash",
-		Short:   "Print the SHA-256 of an API key from standard input, to list it in a policy",
+		Use:   "hash",
+		Short: "Print the SHA-256 of an API key from standard input, to list it in a policy",
+		Long: `Hash reads an API key from standard input and prints its SHA-256. Put the result in the sha256 field
+of an entry under keys in the policy.`,
 		Example: `  printf %s "$API_KEY" | sluice policy hash`,
 		Args:    onlyFlags,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -62,7 +62,7 @@ A command that runs under sluice acquire doesn't need --lease-id, because SLUICE
 	}
 	flags.addForGateways(cmd)
 	cmd.Flags().StringVar(&lease, "lease-id", "", "lease ID from sluice acquire")
-	cmd.Flags().Var(&cost, "cost", "real cost of the work in units (default the reserved units)")
+	cmd.Flags().Var(&cost, "cost", "real cost of the work in `units` (default the reserved units)")
 	meters.addFlag(cmd, "real usage of a meter")
 	return cmd
 }

@@ -51,7 +51,7 @@ or as the node's user. It doesn't need the admin port or a token.`,
 			return err
 		},
 	}
-	cmd.Flags().IntVar(&pid, "pid", 0, "process `id` of the node")
+	cmd.Flags().IntVar(&pid, "pid", 0, "process `ID` of the node (required)")
 	return cmd
 }
 

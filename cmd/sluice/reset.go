@@ -33,8 +33,9 @@ func newReset() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "reset",
 		Short: "Reset a key's usage, so that its full limit is available again",
-		Long: `Reset clears the counted requests and meter units of a key or an organization. In-flight runs keep
-their leases. Resetting an organization doesn't reset the usage of its individual keys.
+		Long: `Reset clears the counted requests and meter units of a key or an organization. This includes daily
+and monthly quotas. To change only a quota's count, use sluice usage set. In-flight runs keep their
+leases. Resetting an organization doesn't reset the usage of its individual keys.
 
 A key that has no limits of its own can't be reset, because its usage is shared with the other keys
 of its organization. Use --organization instead.

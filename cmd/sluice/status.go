@@ -27,16 +27,16 @@ A problem can appear for a few seconds while a node joins or leaves. This comman
 lookup problems that sluice gateway reports to the nodes. It can't detect a gateway that is unable
 to reach the nodes.
 
-Sluice divides keys into partitions, and one node makes the decisions for each partition. The
-table has these columns:
+Sluice divides keys into partitions, and each partition has a leader, which is the node that makes
+its decisions. The table has these columns:
 
   state         serving, joining, draining (shutting down), refusing (sees fewer nodes than
                 --min-members), left (shut down cleanly) or down
   uptime        how long the node has been running, or how long ago it left or went down
-  partitions    how many partitions the node holds
-  waiting       partitions that the node holds but can't serve right now, so calls wait
+  partitions    how many partitions the node leads
+  waiting       partitions that the node leads but can't serve right now, so calls wait
   replicas      partitions of other nodes that this node can take over after a crash
-  unreplicated  partitions that the node holds and that have no replica on another node
+  unreplicated  partitions that the node leads and that have no replica on another node
   lag           how far the replicas of the node's partitions are behind
   keys          how many keys the node has in memory, including replicas
 
@@ -52,7 +52,7 @@ A cluster is healthy when all of these are true:
   - No node reports a problem, such as a full key table, a rejected policy file, invalid or
     outdated xDS rules, a failing disk, a failed restore, or key lookups that fail or run late.
   - No sluice gateway has reported a problem with its key lookups in the last 10 seconds.
-  - No node has gone down in the last 24 hours without coming back. If a node is gone for good,
+  - No node has gone down in the last 24 hours without coming back. If a node is permanently gone,
     run sluice forget. For nodes that run as ratelimit, any new node replaces one that is down.
 
 After a restart of all nodes, the cluster doesn't know how many nodes it had. Use --members to say
