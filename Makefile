@@ -148,15 +148,22 @@ proto-client-python:
 	$(PYTHON)
 	clients/python/generate
 
-# Fail if generated code, manifests or module files are not current.
+.PHONY: reference
+reference: ## Generate docs/reference from the protos' comments and the commands' help
+	$(TOOL) buf generate --template buf.gen.reference.yaml
+	$(GO) test -pgo=off -vet=off ./cmd/sluice -run '^TestCommandReference$$' -update-reference
+
+# Fail if generated code, reference pages, manifests or module files are not current.
 .PHONY: stale
-stale: proto proto-clients manifests nginx-conf
+stale: proto proto-clients reference manifests nginx-conf
 	$(GO) mod tidy -diff
 	cd bench && $(GO) mod tidy -diff
 	cd deploy/check && $(GO) mod tidy -diff
 	cd deploy/image && $(GO) mod tidy -diff
 	@git diff --exit-code -- proto internal limiter client clients server && test -z "$$(git ls-files --others --exclude-standard proto internal clients)" || \
 		{ echo 'generated code is stale: run make proto proto-clients and commit'; exit 1; }
+	@git diff --exit-code -- docs/reference && test -z "$$(git ls-files --others --exclude-standard docs/reference)" || \
+		{ echo 'docs/reference is stale: run make reference and commit'; exit 1; }
 	@git diff --exit-code -- deploy/manifests || \
 		{ echo 'the manifests are not what the chart makes: run make manifests and commit'; exit 1; }
 	@git diff --exit-code -- deploy/gateways/sluice-server.conf || \
