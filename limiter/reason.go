@@ -9,15 +9,16 @@ type Reason uint8
 
 // The reasons. Their numbers are those of the API.
 const (
-	// It was allowed.
+	// The request was allowed.
 	ReasonNone Reason = 0
-	// A window of the tier has too little left.
+	// One of the tier's windows doesn't have enough units left.
 	ReasonRateLimited Reason = 1
-	// The key has as many runs as its tier allows.
+	// The key already has as many concurrent runs as its tier allows.
 	ReasonConcurrencyLimited Reason = 2
-	// The cost is above a window's limit: no wait can help.
+	// The cost is higher than a window's limit, so waiting doesn't help.
 	ReasonCostExceedsLimit Reason = 3
-	// The application doesn't know the key, or the policy doesn't list it and rejects unknown keys.
+	// Your application doesn't know the key, or the policy doesn't list the key and rejects unknown
+	// keys.
 	ReasonKeyUnknown Reason = 4
 	// The key is revoked.
 	ReasonKeyRevoked Reason = 5
@@ -25,7 +26,7 @@ const (
 	ReasonKeySuspended Reason = 6
 	// The node has no room for a new key, or no memory for a new lease.
 	ReasonTableFull Reason = 7
-	// The application hasn't said yet whose key this is: its lookup is still running, or has failed.
+	// The lookup of the key in your application is still in progress, or has failed.
 	ReasonLookupPending Reason = 8
 )
 

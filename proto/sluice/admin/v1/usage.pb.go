@@ -24,11 +24,11 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// TierSource says how the tier of a key or an organization was found.
+// Says how the tier of a key or an organization was found.
 type TierSource int32
 
 const (
-	// Never used.
+	// Never used in a response.
 	TierSource_TIER_SOURCE_UNSPECIFIED TierSource = 0
 	// The policy lists the key or organization.
 	TierSource_TIER_SOURCE_POLICY TierSource = 1
@@ -36,9 +36,10 @@ const (
 	TierSource_TIER_SOURCE_LOOKUP TierSource = 2
 	// The request names the tier.
 	TierSource_TIER_SOURCE_REQUEST TierSource = 3
-	// The key's latest request had the tier.
+	// The key's latest request used the tier.
 	TierSource_TIER_SOURCE_LATEST_USE TierSource = 4
-	// Nothing says which tier the key has, so it is the one that Inspect assumes.
+	// The key's tier is not known, so the node assumed one, as described for
+	// `InspectResponse.tier_assumed`.
 	TierSource_TIER_SOURCE_ASSUMED TierSource = 5
 )
 
@@ -89,11 +90,10 @@ func (TierSource) EnumDescriptor() ([]byte, []int) {
 	return file_sluice_admin_v1_usage_proto_rawDescGZIP(), []int{0}
 }
 
-// SetUsageRequest lists the counts to set. Like all requests to the admin port, it may have up to
-// 64 KiB.
+// The request of `SetUsage`. Like all requests to the admin port, it can be up to 64 KiB.
 type SetUsageRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The counts: 1 to 1,000. If the same count is listed twice, either value may win.
+	// From 1 to 1,000 counts to set. If you list the same count twice, either value may win.
 	Counts []*UsageCount `protobuf:"bytes,1,rep,name=counts,proto3" json:"counts,omitempty"`
 	// If true, nothing is changed, and the response says what would happen.
 	ValidateOnly  bool `protobuf:"varint,2,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
@@ -145,33 +145,35 @@ func (x *SetUsageRequest) GetValidateOnly() bool {
 	return false
 }
 
-// UsageCount is the new value of one count. Exactly one of organization, key, name and hash is
-// required.
+// The new value of one count. Set exactly one of `organization`, `key`, `name` and `hash`.
 type UsageCount struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// An organization's name in the policy, or its ID in the application: up to 200 bytes.
+	// An organization's name in the policy, or its ID in your application, up to 200 bytes.
 	Organization string `protobuf:"bytes,1,opt,name=organization,proto3" json:"organization,omitempty"`
-	// An API key, as in InspectRequest. It is neither stored nor logged.
+	// An API key, as in `InspectRequest.key`. It is neither stored nor logged.
 	Key string `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
-	// The name of a key or an organization, as in InspectRequest.
+	// The name of a key or an organization, as in `InspectRequest.name`.
 	Name string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
-	// The beginning of an identity or a key's SHA-256, as in InspectRequest. A whole SHA-256 is the
-	// fastest to find.
+	// The start of an identity or of a key's SHA-256, as in `InspectRequest.hash`. A complete SHA-256
+	// is the fastest to find.
 	Hash string `protobuf:"bytes,4,opt,name=hash,proto3" json:"hash,omitempty"`
-	// The name of a meter. Empty or "requests": the count of requests.
+	// The name of a meter. Leave it empty, or use `requests`, to set the count of requests.
 	Meter string `protobuf:"bytes,5,opt,name=meter,proto3" json:"meter,omitempty"`
-	// "calendar_month" or "calendar_day". Empty: the month if the tier has a monthly window for this
-	// count, and otherwise the day.
+	// `calendar_month` or `calendar_day`. The default is the month if the tier has a monthly window
+	// for this count, and otherwise the day.
 	Calendar string `protobuf:"bytes,6,opt,name=calendar,proto3" json:"calendar,omitempty"`
-	// The new count, from 0 to 1,000,000,000. Required. It may be above the quota, and includes what
-	// runs in progress have reserved.
+	// Required. The new count, from 0 to 1,000,000,000. It can be above the quota. It includes the
+	// units that runs in progress have reserved.
 	Used *uint32 `protobuf:"varint,7,opt,name=used,proto3,oneof" json:"used,omitempty"`
-	// The name of a tier in the policy. It is used only if neither the policy nor a lookup gives the
-	// tier, and is then required for an organization.
+	// The name of a tier in the policy. It is used only if neither the policy nor a key lookup
+	// provides the tier. In that case, it is required for an organization.
 	Tier string `protobuf:"bytes,8,opt,name=tier,proto3" json:"tier,omitempty"`
-	// The billing day, from 1 to 31. 0: not given. It is used only if neither the policy nor a lookup
-	// gives the tier, and is then required for an organization's month. If it is given and is the day
-	// that applies, the count is for the month that ends on that day, even if the stored month has another.
+	// The billing day, from 1 to 31, or 0 to leave it out. It is used only if neither the policy nor
+	// a key lookup provides the tier. In that case, it is required for an organization's monthly
+	// count.
+	//
+	// If you send the billing day that applies to the customer, the count is set for the month that
+	// ends on that day, even if the stored count ends on a different day.
 	RenewsOn      uint32 `protobuf:"varint,9,opt,name=renews_on,json=renewsOn,proto3" json:"renews_on,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -270,10 +272,10 @@ func (x *UsageCount) GetRenewsOn() uint32 {
 	return 0
 }
 
-// SetUsageResponse says what happened to each count.
+// The response of `SetUsage`.
 type SetUsageResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One result for each count, in the same order.
+	// One result for each count, in the order of the request.
 	Results       []*SetUsageResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -316,10 +318,10 @@ func (x *SetUsageResponse) GetResults() []*SetUsageResult {
 	return nil
 }
 
-// SetUsageResult is the change of one count, or an error.
+// The result of setting one count. Exactly one of the fields is set.
 type SetUsageResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Exactly one is present.
+	// Exactly one of these fields is set.
 	//
 	// Types that are valid to be assigned to Result:
 	//
@@ -390,13 +392,19 @@ type isSetUsageResult_Result interface {
 }
 
 type SetUsageResult_Change struct {
-	// The change. Unless the request was validate_only, the replicas have it too.
+	// The change that was made. Unless the request has `validate_only`, the replicas have the
+	// change too.
 	Change *UsageChange `protobuf:"bytes,1,opt,name=change,proto3,oneof"`
 }
 
 type SetUsageResult_Error struct {
-	// With the code UNAVAILABLE, the count may or may not have been set, and a retry may succeed.
-	// With INVALID_ARGUMENT, a google.rpc.BadRequest names the field of UsageCount.
+	// Why the count wasn't set:
+	//
+	//   - `INVALID_ARGUMENT`: The `UsageCount` is invalid. A `google.rpc.BadRequest` names the field.
+	//   - `FAILED_PRECONDITION`: The cluster can't set counts at the moment, as described for
+	//     `SetUsage`.
+	//   - `RESOURCE_EXHAUSTED`: The key table is full. Raise `--max-keys`, or add nodes.
+	//   - `UNAVAILABLE`: The count may or may not have been set. Try again.
 	Error *status.Status `protobuf:"bytes,2,opt,name=error,proto3,oneof"`
 }
 
@@ -404,36 +412,37 @@ func (*SetUsageResult_Change) isSetUsageResult_Result() {}
 
 func (*SetUsageResult_Error) isSetUsageResult_Result() {}
 
-// UsageChange describes a count that was set.
+// A count that was set.
 type UsageChange struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The identity of the key or organization: 32 hex digits.
+	// The identity of the key or organization, as 32 hex digits.
 	Identity string `protobuf:"bytes,1,opt,name=identity,proto3" json:"identity,omitempty"`
-	// The name that the policy or the application gives it. Empty: it has none.
+	// The name that the policy or your application gives the key or organization, if any.
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	// The organization's ID. Empty for a key, and for an unknown organization whose ID is long enough
-	// to be an API key in the wrong field.
+	// The organization's ID. It is empty for a key. It is also empty for an unknown organization
+	// whose ID is so long that it could be an API key in the wrong field.
 	Organization string `protobuf:"bytes,3,opt,name=organization,proto3" json:"organization,omitempty"`
-	// Whether the count belongs to an organization, rather than to a key.
+	// Whether the count belongs to an organization instead of a key.
 	IsOrganization bool `protobuf:"varint,4,opt,name=is_organization,json=isOrganization,proto3" json:"is_organization,omitempty"`
-	// The name of the meter, or "requests".
+	// The name of the meter, or `requests`.
 	Meter string `protobuf:"bytes,5,opt,name=meter,proto3" json:"meter,omitempty"`
-	// "calendar_month" or "calendar_day".
+	// `calendar_month` or `calendar_day`.
 	Calendar string `protobuf:"bytes,6,opt,name=calendar,proto3" json:"calendar,omitempty"`
 	// The count before the call.
 	UsedBefore uint32 `protobuf:"varint,7,opt,name=used_before,json=usedBefore,proto3" json:"used_before,omitempty"`
 	// The new count.
 	Used uint32 `protobuf:"varint,8,opt,name=used,proto3" json:"used,omitempty"`
-	// When the period ends, in Unix seconds.
+	// When the day or month ends, in Unix seconds.
 	ResetUnix int64 `protobuf:"varint,9,opt,name=reset_unix,json=resetUnix,proto3" json:"reset_unix,omitempty"`
-	// The name of the tier that was used. It may differ from the one in the request.
+	// The name of the tier that was used. It can differ from the tier in the request.
 	Tier string `protobuf:"bytes,10,opt,name=tier,proto3" json:"tier,omitempty"`
-	// The billing day that was used. It may differ from the one in the request. 0 for a day's count.
+	// The billing day that was used. It can differ from the day in the request. It is 0 for a daily
+	// count.
 	RenewsOn uint32 `protobuf:"varint,11,opt,name=renews_on,json=renewsOn,proto3" json:"renews_on,omitempty"`
 	// Where the tier comes from.
 	TierSource TierSource `protobuf:"varint,12,opt,name=tier_source,json=tierSource,proto3,enum=sluice.admin.v1.TierSource" json:"tier_source,omitempty"`
-	// When the stored month would have ended, in Unix seconds. Present if the request's renews_on has
-	// moved that end to reset_unix.
+	// When the stored monthly count would have ended, in Unix seconds. It is set if the request's
+	// `renews_on` has moved that end to `reset_unix`.
 	OldResetUnix  *int64 `protobuf:"varint,13,opt,name=old_reset_unix,json=oldResetUnix,proto3,oneof" json:"old_reset_unix,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

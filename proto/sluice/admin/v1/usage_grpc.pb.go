@@ -28,14 +28,21 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// UsageAdminService is served on the admin port, with the same authentication and errors as
-// AdminService. Nodes of 0.2.0 respond with UNIMPLEMENTED.
+// Changes how much of a monthly or daily quota a customer has used. It has the same port,
+// authentication and errors as `AdminService`. Added in 0.3.0.
 type UsageAdminServiceClient interface {
-	// SetUsage sets counts of the current calendar month or day. Sliding windows and leases don't
-	// change. Each count is set atomically and fails alone, and repeating the call is harmless.
+	// Sets customers' counts for the current calendar month or day. Sliding windows and leases don't
+	// change. Each count is set atomically and has its own `SetUsageResult`, so a count that fails
+	// doesn't affect the others. It is safe to repeat the call. See docs/support.md.
 	//
-	// The call fails with FAILED_PRECONDITION while a node of 0.2.0 is a member, or while the cluster
-	// waits for the counts on a late node's disk.
+	// Command: `sluice usage set`
+	//
+	// Errors of the whole call:
+	//
+	//   - `INVALID_ARGUMENT`: The number of counts is not from 1 to 1,000.
+	//   - `FAILED_PRECONDITION`: A member of the cluster is older than 0.3.0, or the cluster is waiting
+	//     for the counts on the disk of a node that hasn't started yet.
+	//   - `UNAVAILABLE`: A node didn't respond. Try again.
 	SetUsage(ctx context.Context, in *SetUsageRequest, opts ...grpc.CallOption) (*SetUsageResponse, error)
 }
 
@@ -61,14 +68,21 @@ func (c *usageAdminServiceClient) SetUsage(ctx context.Context, in *SetUsageRequ
 // All implementations must embed UnimplementedUsageAdminServiceServer
 // for forward compatibility.
 //
-// UsageAdminService is served on the admin port, with the same authentication and errors as
-// AdminService. Nodes of 0.2.0 respond with UNIMPLEMENTED.
+// Changes how much of a monthly or daily quota a customer has used. It has the same port,
+// authentication and errors as `AdminService`. Added in 0.3.0.
 type UsageAdminServiceServer interface {
-	// SetUsage sets counts of the current calendar month or day. Sliding windows and leases don't
-	// change. Each count is set atomically and fails alone, and repeating the call is harmless.
+	// Sets customers' counts for the current calendar month or day. Sliding windows and leases don't
+	// change. Each count is set atomically and has its own `SetUsageResult`, so a count that fails
+	// doesn't affect the others. It is safe to repeat the call. See docs/support.md.
 	//
-	// The call fails with FAILED_PRECONDITION while a node of 0.2.0 is a member, or while the cluster
-	// waits for the counts on a late node's disk.
+	// Command: `sluice usage set`
+	//
+	// Errors of the whole call:
+	//
+	//   - `INVALID_ARGUMENT`: The number of counts is not from 1 to 1,000.
+	//   - `FAILED_PRECONDITION`: A member of the cluster is older than 0.3.0, or the cluster is waiting
+	//     for the counts on the disk of a node that hasn't started yet.
+	//   - `UNAVAILABLE`: A node didn't respond. Try again.
 	SetUsage(context.Context, *SetUsageRequest) (*SetUsageResponse, error)
 	mustEmbedUnimplementedUsageAdminServiceServer()
 }
