@@ -27,7 +27,8 @@ func TestCommandReference(t *testing.T) {
 	}
 	cobra.AddTemplateFuncs(template.FuncMap{
 		"subcommands": subcommands, "flagRows": flagRows, "markdown": helpMarkdown, "unindent": unindent,
-		"anchor": func(cmd *cobra.Command) string { return strings.ReplaceAll(cmd.CommandPath(), " ", "-") },
+		"afterFirstParagraph": func(text string) string { return strings.SplitN(text, "\n\n", 2)[1] },
+		"anchor":              func(cmd *cobra.Command) string { return strings.ReplaceAll(cmd.CommandPath(), " ", "-") },
 	})
 	var page strings.Builder
 	root := newRoot()
@@ -93,9 +94,13 @@ func flagRows(cmd *cobra.Command) (rows []flagRow) {
 	return rows
 }
 
-// helpToken matches what inlineMarkdown changes: a page of the manual, a flag or variable, or a
-// character that has a meaning in Markdown.
-var helpToken = regexp.MustCompile(`docs/[\w/-]+\.md|--[a-z][a-z-]*|\$?\b(SLUICE|OTEL)_\w+|[<*$\\\[` + "`]")
+// helpToken matches what inlineMarkdown changes.
+var helpToken = regexp.MustCompile(strings.Join([]string{
+	`docs/[\w/-]+\.md`,                                                               // becomes a link
+	`sluice\s(usage set|[a-z]+)( --[a-z-]+)?`, `--[a-z][a-z-]*(\*|=\w+)?`, `-o json`, // commands and flags
+	`\$?\b[A-Za-z]+_\w+`, `https://\S*\w`, // variables, settings and URLs
+	"[<*$\\\\[`]", // characters that have a meaning in Markdown
+}, "|"))
 
 func inlineMarkdown(text string) string {
 	return helpToken.ReplaceAllStringFunc(text, func(token string) string {
@@ -131,8 +136,8 @@ func unindent(text string) string {
 }
 
 func TestHelpMarkdown(t *testing.T) {
-	got := helpMarkdown("Send <key> to *.test with --max-keys:\n  a <b>\n    c\nSee docs/start.md or $SLUICE_GRPC:\n  - d\n    e")
-	want := "Send \\<key> to \\*.test with `--max-keys`:\n\n```text\na <b>\n  c\n```\n\nSee [docs/start.md](../start.md) or `$SLUICE_GRPC`:\n\n- d\n  e"
+	got := helpMarkdown("Send <key> to *.test with sluice serve --max-keys:\n  a <b>\n    c\nSee docs/start.md or $SLUICE_GRPC:\n  - d\n    e")
+	want := "Send \\<key> to \\*.test with `sluice serve --max-keys`:\n\n```text\na <b>\n  c\n```\n\nSee [docs/start.md](../start.md) or `$SLUICE_GRPC`:\n\n- d\n  e"
 	if got != want {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
 	}

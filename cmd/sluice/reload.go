@@ -28,8 +28,8 @@ func newReload() *cobra.Command {
 the result. If the node rejects a file, reload prints the reason and exits with 2. The node keeps
 the previous version of the rejected file, and still applies the valid files.
 
-The command systemctl reload sluice runs this command. Reload works only on Linux. Run it as root
-or as the node's user. It doesn't need the admin port or a token.`,
+Under systemd, "systemctl reload sluice" runs this command. Reload works only on Linux. Run it as
+root or as the node's user. It doesn't need the admin port or a token.`,
 		Example: `  sluice reload --pid 4242`,
 		Args:    onlyFlags,
 		RunE: func(cmd *cobra.Command, _ []string) error {

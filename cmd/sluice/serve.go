@@ -67,7 +67,7 @@ Without --join, a node starts alone, and other nodes can join it later. A node w
 nor --key-file generates a random secret. No other node can join such a node, and its lease IDs
 become invalid when it restarts.
 
-Without --policy, the node has three tiers. Keys get the tier free unless a request names another.
+Without --policy, the node has three tiers. Keys get the free tier unless a request names another.
   free         10 requests per minute,  2 concurrent runs
   pro          60 requests per minute, 10 concurrent runs
   enterprise  600 requests per minute, 50 concurrent runs
@@ -76,7 +76,7 @@ The node reloads the policy, Envoy rules, certificates and tokens when their fil
 also reloads the policy and the Envoy rules. A reload keeps all counts. If a file is invalid, the
 node keeps using the previous version. To reload all files and see the result, run sluice reload.
 
-A blocked log output doesn't stall the node. The node buffers 1 MiB of log lines, then drops
+If the log output blocks, the node keeps running. It buffers 1 MiB of log lines, then drops
 further lines and counts them.`,
 		Example: `  sluice serve
   sluice serve --policy policy.yaml --key-file /etc/sluice/key --max-keys 2000000
