@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/budget"
 	"github.com/overten/sluice/server/httpbody"
 	"github.com/overten/sluice/server/secure"
 )
@@ -33,7 +34,7 @@ var longAgo = time.Unix(1, 0)
 // idle, sends headers or a prompt, or is being rejected. If the claim is evicted, it is closed.
 type budgetedConn struct {
 	net.Conn
-	claim    *claim
+	claim    *budget.Claim
 	base     int64        // what it claims with ordinary headers
 	requests atomic.Int32 // in their handlers
 	received atomic.Int64 // bytes read outside of handlers since the last request ended
@@ -45,7 +46,7 @@ type budgetedConn struct {
 // A budgetedListener returns each connection as a *budgetedConn that claims base bytes.
 type budgetedListener struct {
 	net.Listener
-	budget *budget
+	budget *budget.Budget
 	base   int64
 }
 
@@ -55,7 +56,7 @@ func (l budgetedListener) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	peer := addressKey(parseHop(conn.RemoteAddr().String()))
-	c := &budgetedConn{Conn: conn, base: l.base, claim: l.budget.newClaim(peer, func() { _ = conn.Close() })}
+	c := &budgetedConn{Conn: conn, base: l.base, claim: l.budget.NewClaim(peer, func() { _ = conn.Close() })}
 	c.update(0)
 	return c, nil
 }
@@ -66,11 +67,11 @@ func (c *budgetedConn) update(change int) {
 	defer c.mu.Unlock()
 	c.forwarded += change
 	if c.forwarded > 0 {
-		c.claim.resize(0)
+		c.claim.Resize(0)
 		return
 	}
 	extra := max(min(c.received.Load(), maxHeaderBytes)-ordinaryHeader, 0)
-	c.claim.resize(c.base + extra*headerExpansion)
+	c.claim.Resize(c.base + extra*headerExpansion)
 }
 
 func (c *budgetedConn) Read(b []byte) (int, error) {
@@ -82,7 +83,7 @@ func (c *budgetedConn) Read(b []byte) (int, error) {
 }
 
 func (c *budgetedConn) Close() error {
-	c.claim.close()
+	c.claim.Close()
 	return c.Conn.Close()
 }
 
@@ -107,7 +108,7 @@ func budgetedConnOf(r *http.Request) *budgetedConn {
 // doesn't end the other requests on its connection.
 type requestClaim struct {
 	conn      *budgetedConn // nil: nothing is claimed
-	stream    *claim        // nil over HTTP/1, and once the request is forwarded
+	stream    *budget.Claim // nil over HTTP/1, and once the request is forwarded
 	client    *http.ResponseController
 	forwarded bool
 }
@@ -122,8 +123,8 @@ func claimRequest(w http.ResponseWriter, r *http.Request) requestClaim {
 	if r.ProtoMajor == 2 {
 		client := http.NewResponseController(w)
 		c.client = client
-		c.stream = c.conn.claim.budget.newClaim(c.conn.claim.owner, func() { _ = client.SetWriteDeadline(longAgo) })
-		c.stream.resize(int64(streamMemory + 2*headerBytes(r) + fieldMemory*len(r.Header)))
+		c.stream = c.conn.claim.NewSibling(func() { _ = client.SetWriteDeadline(longAgo) })
+		c.stream.Resize(int64(streamMemory + 2*headerBytes(r) + fieldMemory*len(r.Header)))
 	}
 	return c
 }
@@ -136,7 +137,7 @@ func (c *requestClaim) forward() {
 	c.forwarded = true
 	c.conn.update(1)
 	if c.stream != nil {
-		c.stream.close()
+		c.stream.Close()
 		c.stream = nil
 	}
 }
@@ -154,7 +155,7 @@ func (c *requestClaim) end() {
 		return
 	}
 	if c.stream != nil {
-		c.stream.close()
+		c.stream.Close()
 	}
 	c.conn.requests.Add(-1)
 	switch hadLargeHeader := c.conn.received.Swap(0) > ordinaryHeader; {

@@ -43,13 +43,7 @@ func (g *Gateway) AddPending(key string, n int) int { return maxPending - g.pend
 
 // HeldMemory returns the bytes that are claimed for prompts and for connections.
 func (g *Gateway) HeldMemory() (prompts, connections int64) {
-	return g.promptMemory.held(), g.connectionMemory.held()
-}
-
-func (b *budget) held() int64 {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.used
+	return g.promptMemory.Used(), g.connectionMemory.Used()
 }
 
 // CloseLookups ends the lookups of a gateway that isn't served.

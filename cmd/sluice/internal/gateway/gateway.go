@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cmd/sluice/internal/accesslog"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/budget"
 	"github.com/overten/sluice/internal/address"
 	"github.com/overten/sluice/internal/admit"
 	"github.com/overten/sluice/internal/admit/reply"
@@ -56,7 +57,7 @@ type Gateway struct {
 	warnings                    throttle.Set // by message
 	warnedAddress, warnedPolicy throttle.Throttle
 
-	promptMemory, connectionMemory *budget
+	promptMemory, connectionMemory *budget.Budget
 
 	pending   pendingPrompts
 	shutdowns reply.Shutdowns

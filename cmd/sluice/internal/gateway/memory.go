@@ -3,6 +3,7 @@ package gateway
 import (
 	"cmp"
 
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/budget"
 	"github.com/overten/sluice/internal/yamlfile"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/metrics"
@@ -58,14 +59,14 @@ func (d *decoder) size(f field, to *int64) {
 }
 
 // newBudget returns a budget whose evictions are counted, and logged with warning.
-func (g *Gateway) newBudget(use metrics.MemoryUse, warning string) *budget {
-	return newBudget(func() {
+func (g *Gateway) newBudget(use metrics.MemoryUse, warning string) *budget.Budget {
+	return budget.New(func() {
 		g.metrics.Evicted(use)
 		g.warn(warning, "setting", "memory."+string(use))
 	})
 }
 
 func (g *Gateway) setMemory(m Memory) {
-	g.promptMemory.setLimit(cmp.Or(m.Prompts, defaultPromptMemory))
-	g.connectionMemory.setLimit(cmp.Or(m.Connections, defaultConnectionMemory))
+	g.promptMemory.SetLimit(cmp.Or(m.Prompts, defaultPromptMemory))
+	g.connectionMemory.SetLimit(cmp.Or(m.Connections, defaultConnectionMemory))
 }

@@ -90,7 +90,7 @@ func (u *promptUpload) grow(n int) error {
 	if x.gateway.pending.add(x.caller.key, n) > maxPending {
 		return errTooManyPrompts
 	}
-	if !x.prompt.claim.resize(int64(u.bytes)) {
+	if !x.prompt.claim.Resize(int64(u.bytes)) {
 		return errPromptEvicted
 	}
 	return nil
@@ -157,7 +157,7 @@ func (x *exchange) parsePrompt() (c *modelCall, refusal *contract.Error, err err
 		if err := cmp.Or(upload.grow(limit), upload.checkKey()); err != nil {
 			return nil, nil, err
 		}
-		defer x.prompt.claim.resize(int64(c.size))
+		defer x.prompt.claim.Resize(int64(c.size))
 		body, whole = decoded(body, coding, limit)
 	}
 	if c.buffered && whole {

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/budget"
 	"github.com/overten/sluice/internal/modelapi"
 )
 
@@ -23,7 +24,7 @@ var errPromptEvicted = errors.New("the prompt was dropped because the memory for
 //	sent, kept for a second attempt  only that attempt would fail (a spare claim)
 //	sent and answered                nothing: the memory is free already
 type promptBuffer struct {
-	claim *claim
+	claim *budget.Claim
 
 	mu       sync.Mutex               // guards the rest; never held while claim is used
 	client   *http.ResponseController // set during the upload
@@ -35,9 +36,9 @@ type promptBuffer struct {
 }
 
 // newPromptBuffer returns the buffer for an upload from client. The caller must close it.
-func newPromptBuffer(b *budget, owner string, client *http.ResponseController) *promptBuffer {
+func newPromptBuffer(b *budget.Budget, owner string, client *http.ResponseController) *promptBuffer {
 	p := &promptBuffer{client: client}
-	p.claim = b.newClaim(owner, p.drop)
+	p.claim = b.NewClaim(owner, p.drop)
 	return p
 }
 
@@ -52,7 +53,7 @@ func (p *promptBuffer) drop() {
 
 // close frees the memory. It may be called more than once.
 func (p *promptBuffer) close() {
-	p.claim.close()
+	p.claim.Close()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.data, p.dropped = nil, true
@@ -121,7 +122,7 @@ func (p *promptBuffer) noteSent() {
 	if answered {
 		p.close()
 	} else {
-		p.claim.markSpare()
+		p.claim.MarkSpare()
 	}
 }
 

@@ -1,4 +1,4 @@
-package gateway
+package budget
 
 import (
 	"fmt"
@@ -36,15 +36,15 @@ func TestBudgetEvictsInOrder(t *testing.T) {
 		"too large by itself": {append(small("a"), holder{"x", "x", 101, false}), []string{"x"}},
 	} {
 		var evicted []string
-		b := newBudget(func() {})
-		b.setLimit(100)
+		b := New(func() {})
+		b.SetLimit(100)
 		for _, h := range test.holders {
-			c := b.newClaim(h.owner, func() { evicted = append(evicted, h.name) })
-			if kept := c.resize(h.bytes); kept == slices.Contains(evicted, h.name) {
+			c := b.NewClaim(h.owner, func() { evicted = append(evicted, h.name) })
+			if kept := c.Resize(h.bytes); kept == slices.Contains(evicted, h.name) {
 				t.Errorf("%s: resize of %s returned %v", name, h.name, kept)
 			}
 			if h.spare {
-				c.markSpare()
+				c.MarkSpare()
 			}
 		}
 		if !slices.Equal(evicted, test.want) {
@@ -55,24 +55,24 @@ func TestBudgetEvictsInOrder(t *testing.T) {
 
 func TestBudgetUnderConcurrentUse(t *testing.T) {
 	const limit = 100
-	b := newBudget(func() {})
-	b.setLimit(limit)
+	b := New(func() {})
+	b.SetLimit(limit)
 	var holders sync.WaitGroup
 	for i := range 8 {
 		holders.Go(func() {
 			for range 500 {
 				closed := false
-				c := b.newClaim(fmt.Sprint(i%3), func() {
+				c := b.NewClaim(fmt.Sprint(i%3), func() {
 					if closed {
 						t.Error("a closed claim was evicted")
 					}
 				})
-				for bytes := int64(20); bytes <= 80 && c.resize(bytes); bytes += 20 {
-					if held := b.held(); held > limit {
+				for bytes := int64(20); bytes <= 80 && c.Resize(bytes); bytes += 20 {
+					if held := b.Used(); held > limit {
 						t.Errorf("%d bytes are held", held)
 					}
 				}
-				c.close()
+				c.Close()
 				closed = true
 			}
 		})

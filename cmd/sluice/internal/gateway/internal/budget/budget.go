@@ -1,11 +1,6 @@
-package gateway
-
-import (
-	"container/list"
-	"sync"
-)
-
-// A budget limits the memory that clients hold in the whole process. When it is exceeded, it
+// Package budget limits the memory that all clients together can make the gateway hold.
+//
+// Whatever holds memory for a client has a [Claim] on a [Budget]. When the budget is exceeded, it
 // evicts claims instead of rejecting new ones, because otherwise whoever filled it first would lock
 // all others out. It evicts, in this order:
 //
@@ -15,7 +10,24 @@ import (
 //
 // The second rule makes a flood from one owner displace itself. The third covers floods from many
 // owners: to displace a request, they must fill the whole budget while that request is in progress.
-type budget struct {
+//
+// The package only counts bytes. It is up to the holder of an evicted claim to free them.
+//
+// # Invariants
+//
+//   - After a claim has grown, all claims together are within the limit.
+//   - A claim is evicted at most once, and holds nothing afterwards.
+//   - The holder learns of an eviction in the goroutine whose claim grew, without the budget's lock.
+//     It never learns of one after [Claim.Close] has returned.
+package budget
+
+import (
+	"container/list"
+	"sync"
+)
+
+// A Budget is an amount of memory that claims share. It and its claims are safe for concurrent use.
+type Budget struct {
 	evicted func() // called for each eviction, without the lock
 
 	mu     sync.Mutex // guards the rest, and the marked fields of claims
@@ -32,21 +44,29 @@ type owner struct {
 	claims list.List // oldest first
 }
 
-func newBudget(evicted func()) *budget {
-	return &budget{evicted: evicted, owners: map[string]*owner{}, large: map[*owner]struct{}{}}
+// New returns a budget with a limit of 0 bytes. It calls evicted after each eviction.
+func New(evicted func()) *Budget {
+	return &Budget{evicted: evicted, owners: map[string]*owner{}, large: map[*owner]struct{}{}}
 }
 
-// setLimit changes the limit. A lower one takes effect when the next claim grows.
-func (b *budget) setLimit(bytes int64) {
+// SetLimit changes the limit. A lower one takes effect when the next claim grows.
+func (b *Budget) SetLimit(bytes int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.limit = bytes
 }
 
-// A claim is the memory that one prompt, connection or stream holds. Its age counts from when it
+// Used returns the bytes that all claims hold.
+func (b *Budget) Used() int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.used
+}
+
+// A Claim is the memory that one buffer, connection or stream holds. Its age counts from when it
 // last held nothing.
-type claim struct {
-	budget *budget
+type Claim struct {
+	budget *Budget
 	owner  string
 
 	// Guarded by budget.mu.
@@ -59,18 +79,21 @@ type claim struct {
 	evict   func()     // nil once the claim is closed
 }
 
-// newClaim returns an empty claim, which the caller must close. If the claim is evicted, evict is
+// NewClaim returns an empty claim, which the caller must close. If the claim is evicted, evict is
 // called once, from any goroutine. It must make the holder free the memory, and must not use the
 // claim.
-func (b *budget) newClaim(owner string, evict func()) *claim {
-	return &claim{budget: b, owner: owner, evict: evict}
+func (b *Budget) NewClaim(owner string, evict func()) *Claim {
+	return &Claim{budget: b, owner: owner, evict: evict}
 }
 
-// resize makes c hold this many bytes, and evicts claims until the budget is kept. It returns false
+// NewSibling is like NewClaim, with the budget and the owner of c.
+func (c *Claim) NewSibling(evict func()) *Claim { return c.budget.NewClaim(c.owner, evict) }
+
+// Resize makes c hold this many bytes, and evicts claims until the budget is kept. It returns false
 // if c itself is evicted, now or earlier, or closed.
-func (c *claim) resize(bytes int64) bool {
+func (c *Claim) Resize(bytes int64) bool {
 	b := c.budget
-	var victims []*claim
+	var victims []*Claim
 	b.mu.Lock()
 	grows := !c.ended && bytes > c.bytes
 	if !c.ended {
@@ -89,7 +112,7 @@ func (c *claim) resize(bytes int64) bool {
 	return alive
 }
 
-func (c *claim) notify() {
+func (c *Claim) notify() {
 	c.evictMu.Lock()
 	defer c.evictMu.Unlock()
 	if c.evict != nil {
@@ -98,8 +121,8 @@ func (c *claim) notify() {
 	}
 }
 
-// markSpare makes c the first claim to be evicted.
-func (c *claim) markSpare() {
+// MarkSpare makes c the first claim to be evicted.
+func (c *Claim) MarkSpare() {
 	b := c.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -109,8 +132,8 @@ func (c *claim) markSpare() {
 	}
 }
 
-// close gives the memory back. Once it has returned, evict is not running and won't be called.
-func (c *claim) close() {
+// Close gives the memory back. Once it has returned, evict is not running and won't be called.
+func (c *Claim) Close() {
 	c.evictMu.Lock()
 	c.evict = nil
 	c.evictMu.Unlock()
@@ -119,12 +142,12 @@ func (c *claim) close() {
 	c.budget.endLocked(c)
 }
 
-func (b *budget) endLocked(c *claim) {
+func (b *Budget) endLocked(c *Claim) {
 	b.resizeLocked(c, 0)
 	c.ended = true
 }
 
-func (b *budget) resizeLocked(c *claim, bytes int64) {
+func (b *Budget) resizeLocked(c *Claim, bytes int64) {
 	if bytes == c.bytes {
 		return
 	}
@@ -155,7 +178,7 @@ func (b *budget) resizeLocked(c *claim, bytes int64) {
 }
 
 // victimLocked returns the claim to evict next. The budget must not be empty.
-func (b *budget) victimLocked() *claim {
+func (b *Budget) victimLocked() *Claim {
 	var largest *owner
 	for o := range b.large {
 		if largest == nil || o.used > largest.used {
@@ -168,7 +191,7 @@ func (b *budget) victimLocked() *claim {
 	return firstClaim(&largest.claims)
 }
 
-func firstClaim(claims *list.List) *claim {
-	c, _ := claims.Front().Value.(*claim)
+func firstClaim(claims *list.List) *Claim {
+	c, _ := claims.Front().Value.(*Claim)
 	return c
 }
