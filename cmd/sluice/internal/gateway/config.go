@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/upstream"
 	"github.com/overten/sluice/internal/address"
 	"github.com/overten/sluice/internal/lookedup"
 	"github.com/overten/sluice/internal/modelapi"
@@ -167,6 +168,9 @@ func (c *Config) ClientOptions() []client.Option {
 	return options
 }
 
+// ProxyName returns UpstreamProxy without its user and password, or "" if there is none.
+func (c *Config) ProxyName() string { return upstream.ProxyName(c.UpstreamProxy) }
+
 // PassesErrors reports whether the upstream's errors are forwarded in any format on route.
 func (c *Config) PassesErrors(route *Route) bool {
 	return route.PassErrors || c.PassErrors && !route.ReplaceErrors
@@ -228,7 +232,9 @@ func (c *Config) problems() []problem {
 	}
 	found = append(found, c.keyProblems()...)
 	found = append(found, c.keyHeaderProblems()...)
-	found = append(found, c.proxyProblems()...)
+	if err := upstream.CheckProxy(c.UpstreamProxy); err != nil {
+		report("upstream_proxy", "%v", err)
+	}
 	found = append(found, c.Memory.problems()...)
 	found = append(found, c.CORS.problems()...)
 	found = append(found, c.refusalProblems()...)

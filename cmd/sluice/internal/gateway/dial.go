@@ -1,12 +1,15 @@
 package gateway
 
-import "github.com/overten/sluice/server/lookup"
+import (
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/upstream"
+	"github.com/overten/sluice/server/lookup"
+)
 
 // These methods let tests run a gateway on a network in memory.
 
 // DialUpstreamWith makes the gateway connect to its upstream with dial. Call it right after New.
-func (g *Gateway) DialUpstreamWith(dial dialFunc) {
-	g.transport = newTransport(g.upstream.Scheme, g.transport.proxy, dial)
+func (g *Gateway) DialUpstreamWith(dial upstream.DialFunc) {
+	g.transport = g.transport.WithDial(dial)
 }
 
 // DialLookupsWith makes the gateway connect to the application with dial. Call it right after New.

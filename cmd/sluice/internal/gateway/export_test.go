@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"crypto/tls"
 	"crypto/x509"
 
 	"github.com/overten/sluice/internal/admit"
@@ -35,7 +34,7 @@ func (g *Gateway) WaitsForLeases() bool {
 func (g *Gateway) TrustUpstream(c *x509.Certificate) {
 	pool := x509.NewCertPool()
 	pool.AddCert(c)
-	g.transport.direct.TLSClientConfig = &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}
+	g.transport.SetRootCAs(pool)
 }
 
 // AddPending counts n bytes as prompts of key that are being read, and returns how many more it may have.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/overten/sluice/cmd/sluice/internal/accesslog"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/budget"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/upstream"
 	"github.com/overten/sluice/internal/address"
 	"github.com/overten/sluice/internal/admit"
 	"github.com/overten/sluice/internal/admit/reply"
@@ -44,7 +45,7 @@ type Gateway struct {
 	limiter   Limiter
 	lookups   *lookup.Cache
 	log       *slog.Logger
-	transport *upstreamTransport
+	transport *upstream.Transport
 	buffers   bufferPool
 
 	accessLog    *accesslog.Log // nil: there is none
@@ -68,13 +69,14 @@ type Gateway struct {
 	serving sync.RWMutex
 }
 
-// New returns a gateway in front of upstream, an http or https URL. If the URL has a path, it is put in front of the
-// path of each request. The error names the fields that are wrong. A nil logger means slog.Default; the gateway logs
-// no API key. The lists and maps of cfg must not change afterwards.
+// New returns a gateway in front of the upstream at target, an http or https URL. If the URL has
+// a path, it is put in front of the path of each request. The error names the fields that are wrong.
+// A nil logger means slog.Default; the gateway logs no API key. The lists and maps of cfg must not
+// change afterwards.
 //
 // If the policy has a key_lookup, the gateway runs goroutines until Serve returns.
-func New(cfg Config, upstream *url.URL, limiter Limiter, logger *slog.Logger) (*Gateway, error) {
-	if err := CheckUpstream(upstream); err != nil {
+func New(cfg Config, target *url.URL, limiter Limiter, logger *slog.Logger) (*Gateway, error) {
+	if err := CheckUpstream(target); err != nil {
 		return nil, fmt.Errorf("gateway: upstream: %w", err)
 	}
 	if limiter == nil {
@@ -85,7 +87,7 @@ func New(cfg Config, upstream *url.URL, limiter Limiter, logger *slog.Logger) (*
 	}
 	g := &Gateway{
 		DrainTimeout: DefaultDrainTimeout,
-		upstream:     upstream, limiter: limiter, log: logger,
+		upstream:     target, limiter: limiter, log: logger,
 		lookups: lookup.New(lookup.Config{Log: logger, MaxKeys: cfg.MaxCachedKeys}),
 		metrics: metrics.NewGateway(),
 		pending: pendingPrompts{bytes: map[string]int{}},
@@ -100,11 +102,9 @@ func New(cfg Config, upstream *url.URL, limiter Limiter, logger *slog.Logger) (*
 	if err := lookup.CheckFiles(cfg.Policy); err != nil {
 		return nil, fmt.Errorf("gateway: policy: %w", err)
 	}
-	proxy, err := chooseProxy(cfg.UpstreamProxy, upstream, logger)
-	if err != nil {
+	if g.transport, err = upstream.New(target, cfg.UpstreamProxy, logger); err != nil {
 		return nil, fmt.Errorf("gateway: upstream_proxy: %w", err)
 	}
-	g.transport = newTransport(upstream.Scheme, proxy, upstreamDialer.DialContext)
 	g.setRules(rules)
 	g.warnOfMistakes(&rules.Config)
 	g.warnOfDoubledVersion(cfg.Routes)

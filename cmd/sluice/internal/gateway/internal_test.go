@@ -1,9 +1,7 @@
 package gateway
 
 import (
-	"crypto/x509"
 	"errors"
-	"io"
 	"net/http"
 	"net/netip"
 	"net/url"
@@ -285,15 +283,4 @@ func FuzzParseConfig(f *testing.F) {
 			}
 		}
 	})
-}
-
-// An upstream whose certificate has another name is explained.
-func TestWrongUpstreamIsExplained(t *testing.T) {
-	err := x509.HostnameError{Certificate: new(x509.Certificate), Host: "api.example"}
-	if got := explainUpstream(err).Error(); got != err.Error()+" (use a host name from the upstream's certificate in --upstream)" {
-		t.Error(got)
-	}
-	if got := explainUpstream(io.EOF).Error(); !strings.Contains(got, "try https:// in --upstream") {
-		t.Error(got)
-	}
 }

@@ -2,17 +2,15 @@ package gateway
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/http/httputil"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/upstream"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -41,7 +39,7 @@ func (x *exchange) forward() {
 	x.out.ctx, x.out.costHeader, x.out.hideAccount = ctx, x.route.CostHeader, x.hideAccount
 
 	if x.ticket != nil || x.model != nil {
-		ctx = noteConnection(ctx, &x.connected)
+		ctx = upstream.NoteConnection(ctx, &x.connected)
 	}
 	out := x.request.WithContext(ctx)
 	if r := x.request; r.Body != nil && r.Body != http.NoBody {
@@ -152,11 +150,11 @@ func (x *exchange) fail(err error) {
 		x.refuse(*uploadRefusal(errPromptEvicted), 0)
 	case x.uploadBroke.Load():
 		x.refuse(*uploadRefusal(err), 0)
-	case errors.As(err, new(*proxyError)):
+	case errors.As(err, new(*upstream.ProxyError)):
 		x.warn("upstream_proxy failed", err)
 		x.refuse(contract.Error{Code: contract.UpstreamError}, 0)
 	default:
-		x.warn("upstream failed", explainUpstream(err))
+		x.warn("upstream failed", upstream.Explain(err))
 		x.refuse(contract.Error{Code: contract.UpstreamError}, 0)
 	}
 }
@@ -164,25 +162,6 @@ func (x *exchange) fail(err error) {
 // ceilingError says which limit the response exceeded.
 func (x *exchange) ceilingError() error {
 	return fmt.Errorf("the response took longer than sync_ceiling, which is %v", limiter.FormatPeriod(x.rules.SyncCeiling))
-}
-
-// explainUpstream returns err, which is why the upstream gave no response, with the remedy if TLS may be the cause. It returns
-// any other error as it is.
-func explainUpstream(err error) error {
-	var plain tls.RecordHeaderError
-	var untrusted x509.UnknownAuthorityError
-	var named x509.HostnameError
-	switch {
-	case errors.As(err, &plain):
-		return fmt.Errorf("%w (the upstream does not use TLS: use http:// in --upstream)", err)
-	case errors.As(err, &untrusted):
-		return fmt.Errorf("%w (set SSL_CERT_FILE to a PEM file that contains the upstream's CA certificate)", err)
-	case errors.As(err, &named):
-		return fmt.Errorf("%w (use a host name from the upstream's certificate in --upstream)", err)
-	case errors.Is(err, io.EOF):
-		return fmt.Errorf("%w (the upstream closed the connection without responding: if this happens on every request, try https:// in --upstream)", err)
-	}
-	return err
 }
 
 // A bufferPool keeps buffers for copying bodies. It implements httputil.BufferPool.

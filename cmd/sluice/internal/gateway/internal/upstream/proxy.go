@@ -1,4 +1,4 @@
-package gateway
+package upstream
 
 import (
 	"bufio"
@@ -47,23 +47,26 @@ func parseProxy(text string) (*url.URL, error) {
 // proxyName returns the URL of proxy without its user and password.
 func proxyName(proxy *url.URL) string { return proxy.Scheme + "://" + proxy.Host }
 
-// ProxyName returns UpstreamProxy without its user and password, or "" if there is none.
-func (c *Config) ProxyName() string {
-	if c.UpstreamProxy == proxyFromEnvironment {
-		return c.UpstreamProxy
+// ProxyName returns setting, a value of upstream_proxy, without its user and password. It returns ""
+// if the setting is empty or invalid.
+func ProxyName(setting string) string {
+	if setting == proxyFromEnvironment {
+		return setting
 	}
-	if proxy, err := parseProxy(c.UpstreamProxy); err == nil {
+	if proxy, err := parseProxy(setting); err == nil {
 		return proxyName(proxy)
 	}
 	return ""
 }
 
-func (c *Config) proxyProblems() []problem {
-	if c.UpstreamProxy == "" || c.UpstreamProxy == proxyFromEnvironment {
+// CheckProxy returns an error if setting is not a valid value of upstream_proxy. The error quotes
+// nothing of the setting.
+func CheckProxy(setting string) error {
+	if setting == "" || setting == proxyFromEnvironment {
 		return nil
 	}
-	if _, err := parseProxy(c.UpstreamProxy); err != nil {
-		return []problem{{Field: "upstream_proxy", Text: err.Error() + ", or the word environment"}}
+	if _, err := parseProxy(setting); err != nil {
+		return fmt.Errorf("%w, or the word environment", err)
 	}
 	return nil
 }
@@ -117,9 +120,9 @@ func needsTunnel(r *http.Request) bool {
 	return r.Host != "" && r.Host != r.URL.Host || r.Header.Get("Upgrade") != "" || r.Method == http.MethodTrace
 }
 
-// tunnelThrough returns a dialFunc whose connections are CONNECT tunnels through an HTTP proxy.
+// tunnelThrough returns a DialFunc whose connections are CONNECT tunnels through an HTTP proxy.
 // http.Transport has such tunnels only for https upstreams.
-func tunnelThrough(proxy *url.URL, dial dialFunc) dialFunc {
+func tunnelThrough(proxy *url.URL, dial DialFunc) DialFunc {
 	proxyAddress := net.JoinHostPort(proxy.Hostname(), cmp.Or(proxy.Port(), proxyPorts[proxy.Scheme]))
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dial(ctx, network, proxyAddress)
@@ -153,7 +156,7 @@ func openTunnel(conn net.Conn, proxy *url.URL, address string) error {
 	if netErr := net.Error(nil); errors.As(err, &netErr) {
 		return unreachableProxy(proxy, err)
 	} else if err != nil { // it may quote the response, and that may echo the password
-		return &proxyError{proxy, "sent no HTTP response to CONNECT: check the scheme and the port in upstream_proxy"}
+		return &ProxyError{proxy, "sent no HTTP response to CONNECT: check the scheme and the port in upstream_proxy"}
 	}
 	if res.StatusCode/100 != 2 {
 		return refusedByProxy(proxy, "a tunnel (CONNECT) to "+address, res.StatusCode)
@@ -171,16 +174,16 @@ func isProxyRefusal(res *http.Response) bool {
 		(res.Header.Get("X-Squid-Error") != "" || strings.Contains(strings.Join(res.Header["Proxy-Status"], ","), "error="))
 }
 
-// A proxyError says why the proxy did not take a request to the upstream.
-type proxyError struct {
+// A ProxyError says why the proxy did not take a request to the upstream.
+type ProxyError struct {
 	proxy *url.URL
 	cause string // continues a sentence that begins with the proxy
 }
 
-func (e *proxyError) Error() string { return "the proxy " + proxyName(e.proxy) + " " + e.cause }
+func (e *ProxyError) Error() string { return "the proxy " + proxyName(e.proxy) + " " + e.cause }
 
 func unreachableProxy(proxy *url.URL, err error) error {
-	return &proxyError{proxy, fmt.Sprintf("cannot be used: %v (check upstream_proxy)", err)}
+	return &ProxyError{proxy, fmt.Sprintf("cannot be used: %v (check upstream_proxy)", err)}
 }
 
 func refusedByProxy(proxy *url.URL, what string, status int) error {
@@ -188,10 +191,10 @@ func refusedByProxy(proxy *url.URL, what string, status int) error {
 	if status == http.StatusProxyAuthRequired || status == http.StatusUnauthorized {
 		fix = "add a valid user and password to the proxy URL, as in http://USER:PASSWORD@" + proxy.Host
 	}
-	return &proxyError{proxy, fmt.Sprintf("rejected %s with status %d: %s", what, status, fix)}
+	return &ProxyError{proxy, fmt.Sprintf("rejected %s with status %d: %s", what, status, fix)}
 }
 
-// blameProxy returns a *proxyError if err says that http.Transport failed to connect through proxy.
+// blameProxy returns a *ProxyError if err says that http.Transport failed to connect through proxy.
 // Otherwise it returns err, which may be nil.
 func blameProxy(proxy *url.URL, err error) error {
 	if proxy == nil || err == nil {

@@ -1,4 +1,4 @@
-package gateway
+package upstream
 
 import (
 	"context"
@@ -30,14 +30,14 @@ type delivery struct {
 	conn     *upstreamConn // the last one offered; nil for HTTP/2
 	skipped  atomic.Bool   // conn was closed without being used
 
-	connected *atomic.Bool // from noteConnection; may be nil
+	connected *atomic.Bool // from NoteConnection; may be nil
 }
 
 type connectedKey struct{}
 
-// noteConnection returns a context whose requests set connected when they get a connection to the
+// NoteConnection returns a context whose requests set connected when they get a connection to the
 // upstream. Until then the upstream has seen nothing of them.
-func noteConnection(ctx context.Context, connected *atomic.Bool) context.Context {
+func NoteConnection(ctx context.Context, connected *atomic.Bool) context.Context {
 	return context.WithValue(ctx, connectedKey{}, connected)
 }
 
@@ -92,8 +92,8 @@ func (d *delivery) gotConn(info httptrace.GotConnInfo) {
 }
 
 // withoutReplay returns h with its idempotency keys in lower case, where http.Transport does not
-// see them. It would otherwise repeat a buffered prompt that the model may have begun, and model
-// servers ignore these keys. h itself is not changed.
+// see them. It would otherwise repeat a buffered POST that the upstream may have begun to serve,
+// and many servers ignore these keys. h itself is not changed.
 func withoutReplay(h http.Header) http.Header {
 	for _, name := range []string{"Idempotency-Key", "X-Idempotency-Key"} {
 		if values, ok := h[name]; ok {

@@ -1,4 +1,4 @@
-package gateway
+package upstream
 
 import (
 	"context"
@@ -31,7 +31,7 @@ type upstreamConn struct {
 }
 
 // withUpstreamConn wraps each connection that dial opens in an *upstreamConn.
-func withUpstreamConn(dial dialFunc, plain bool) dialFunc {
+func withUpstreamConn(dial DialFunc, plain bool) DialFunc {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dial(ctx, network, address)
 		if err != nil {
