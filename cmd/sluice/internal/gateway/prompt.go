@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/decompress"
 	"github.com/overten/sluice/internal/modelapi"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/server/httpbody"
@@ -158,7 +159,7 @@ func (x *exchange) parsePrompt() (c *modelCall, refusal *contract.Error, err err
 			return nil, nil, err
 		}
 		defer x.prompt.claim.Resize(int64(c.size))
-		body, whole = decoded(body, coding, limit)
+		body, whole = decompress.Body(body, coding, limit)
 	}
 	if c.buffered && whole {
 		c.Request = modelapi.ParseRequest(r.URL.Path, body)

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/decompress"
 	"github.com/overten/sluice/internal/modelapi"
 )
 
@@ -83,7 +84,7 @@ func (x *exchange) noteRejection(use modelUse, named bool) {
 func (x *exchange) namesStreamOptions(res *http.Response) bool {
 	raw, _ := io.ReadAll(io.LimitReader(res.Body, maxErrorBody)) // the next reader gets the same error
 	res.Body = readCloser{io.MultiReader(bytes.NewReader(raw), res.Body), res.Body}
-	text, _ := decoded(raw, res.Header["Content-Encoding"], maxErrorBody)
+	text, _ := decompress.Body(raw, res.Header["Content-Encoding"], maxErrorBody)
 	prompt, _ := x.prompt.bytes()
 	for _, name := range [][]byte{[]byte("stream_options"), []byte("include_usage")} {
 		if bytes.Contains(text, name) && !bytes.Contains(prompt, name) {

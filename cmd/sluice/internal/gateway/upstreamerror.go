@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/decompress"
 	"github.com/overten/sluice/internal/modelapi"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -80,7 +81,8 @@ func (x *exchange) mayPass(res *http.Response) (bool, error) {
 		return false, err
 	}
 	res.Body = readCloser{io.MultiReader(bytes.NewReader(raw), res.Body), res.Body}
-	text, ok := decoded(raw, res.Header["Content-Encoding"], maxErrorBody)
+	// Without decompressing it, the gateway would either lose the API's message or pass on a stack trace.
+	text, ok := decompress.Body(raw, res.Header["Content-Encoding"], maxErrorBody)
 	switch key := x.rules.upstreamSecret(); {
 	case !ok || len(raw) > maxErrorBody:
 		return anyFormat && key == "", nil

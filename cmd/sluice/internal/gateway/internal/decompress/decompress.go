@@ -1,4 +1,7 @@
-package gateway
+// Package decompress undoes the Content-Encoding of a body that is in memory: gzip, deflate, br or
+// zstd. The caller's limit caps both the output and the decoder's window, so a small body can't make
+// the gateway allocate much memory.
+package decompress
 
 import (
 	"bytes"
@@ -20,13 +23,11 @@ const (
 	maxZstdWindow = 8 << 20 // in bytes, as RFC 9659 has it for HTTP
 )
 
-// decoded returns the text of a body with these values of Content-Encoding. It returns false if there are more than maxCodings,
-// if one is unknown, if the body is damaged, or if it has more than limit bytes after any step. With false it returns as much
-// of the text as it has read. Without a coding it returns body itself, however long.
-//
-// The gateway must read a compressed error to judge it: unread it would either lose the API's message, or pass on a
-// stack trace.
-func decoded(body []byte, encoding []string, limit int) ([]byte, bool) {
+// Body returns the text of a body with these values of Content-Encoding. It returns false if there
+// are more than maxCodings, if one is unknown, if the body is damaged, or if it has more than limit
+// bytes after any step. With false it returns as much of the text as it has read. Without a coding it
+// returns body itself, however long.
+func Body(body []byte, encoding []string, limit int) ([]byte, bool) {
 	codings := strings.Fields(strings.ReplaceAll(strings.ToLower(strings.Join(encoding, ",")), ",", " "))
 	if len(codings) > maxCodings {
 		return nil, false
