@@ -7,13 +7,11 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/accesslog"
 	"github.com/overten/sluice/internal/admit"
-	"github.com/overten/sluice/internal/modelapi"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -44,7 +42,7 @@ func (g *Gateway) OpenAccessLog(path string, stdout io.Writer) (closeLog func(),
 }
 
 // An accessEntry is a line of the access log. Of the client's own text it has only the request id
-// and the model, as anything else may contain an API key or a prompt.
+// and what an inspector adds, as anything else may contain an API key or private data.
 type accessEntry struct {
 	Time         string        `json:"time"`
 	RequestID    string        `json:"request_id"`
@@ -62,10 +60,7 @@ type accessEntry struct {
 	WouldDeny        string `json:"would_deny,omitempty"`
 	WouldDenySubject string `json:"would_deny_subject,omitempty"`
 
-	Model          string          `json:"model,omitempty"`
-	Tokens         *modelapi.Usage `json:"tokens,omitempty"`
-	WeightedTokens *uint32         `json:"weighted_tokens,omitempty"`
-	Estimated      bool            `json:"estimated"`
+	inspection
 
 	Admitted          string            `json:"admitted,omitempty"`
 	Units             map[string]uint32 `json:"units"`
@@ -110,7 +105,9 @@ func (x *exchange) writeAccessLog(aborted bool) {
 		Status: x.status, Error: x.refusal, Aborted: aborted, DurationMS: float64(time.Since(x.begun).Microseconds()) / 1000,
 	}
 	x.describeCaller(&e)
-	x.describeModel(&e)
+	if x.inspector != nil {
+		e.inspection = x.inspector.describe()
+	}
 	x.describeCharge(&e)
 	x.describeWouldDeny(&e)
 	line, _ := json.Marshal(&e) // can't fail: strings and finite numbers
@@ -126,33 +123,6 @@ func (x *exchange) describeCaller(e *accessEntry) {
 	hash := sha256.Sum256([]byte(c.key))
 	e.KeySHA256, e.Customer = hex.EncodeToString(hash[:]), cmp.Or(x.lookedUpName, x.rules.Policy.KeyName(hash))
 	e.Organization = c.organization
-}
-
-func (x *exchange) describeModel(e *accessEntry) {
-	if x.modelName != "" {
-		e.Model = x.redact(withoutCutKey(x.modelName, x.caller.key))
-	}
-	c := x.model
-	if c == nil || c.source == "" {
-		return
-	}
-	e.Estimated = c.source != modelapi.Reported
-	if c.source == modelapi.Unknown {
-		return
-	}
-	e.Tokens = &c.used
-	if x.priced() {
-		e.WeightedTokens = new(c.price.Units(c.used))
-	}
-}
-
-// withoutCutKey removes the beginning of key from the end of s. Without a price list only the
-// beginning of a model's name is kept, and redact finds only whole keys or their prefixes.
-func withoutCutKey(s, key string) string {
-	if i := strings.Index(s, key[:min(len(key), longSecret)]); i >= 0 && len(key) > longSecret {
-		return s[:i] + "…"
-	}
-	return s
 }
 
 func (x *exchange) describeCharge(e *accessEntry) {

@@ -5,11 +5,12 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/overten/sluice/internal/modelapi"
+	"github.com/overten/sluice/limiter/contract"
 )
 
 // An upload is the body of a request as the transport reads it, to send it to the upstream. It cancels the call of
@@ -32,8 +33,8 @@ type upload struct {
 // and makes it the body for the upstream.
 func (x *exchange) newUpload(cancel context.CancelCauseFunc) *upload {
 	body := x.request.Body
-	if x.prompt != nil { // it has the beginning of the body
-		body = readCloser{io.MultiReader(x.prompt.open(modelapi.Edit{}), body), body}
+	if x.inspector != nil { // it has read the beginning of the body
+		body = x.inspector.rewind(body)
 	}
 	if most := x.caller.tier.MaxBody(); most > 0 {
 		// MaxBytesReader would change the header of a writer, which belongs to another goroutine.
@@ -95,6 +96,17 @@ func (u *upload) stop(client *http.ResponseController) {
 	u.stopped = true
 }
 
+// uploadRefusal returns the error for a request whose body could not be read because of err.
+func uploadRefusal(err error) *contract.Error {
+	if tooLarge := (*http.MaxBytesError)(nil); errors.As(err, &tooLarge) {
+		return &contract.Error{Code: contract.PayloadTooLarge}
+	}
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return &contract.Error{Code: contract.InvalidRequest, Message: "The body of the request took too long."}
+	}
+	return &contract.Error{Code: contract.InvalidRequest, Message: "The body of the request could not be read."}
+}
+
 // A download is the body of the upstream's response, as it is copied to the client. When it has been read to its end,
 // it settles the run's lease before the last bytes are sent. So a client that starts its next run after the response
 // finds the slot free.
@@ -128,14 +140,16 @@ func (d *download) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// progress must be called whenever more of the upstream's response has come. On a route with API it restarts the ceiling: a
-// model may answer as long as it likes, if it is not silent. Once a model's answer is complete it settles the lease, unless
-// the route has a CostHeader, because clients do not wait for the end of the body. That may wait for the limiter.
+// progress must be called whenever more of the upstream's response has come. On a route with API it
+// restarts the ceiling, so that a response may take any time as long as it isn't silent.
+//
+// It settles the lease as soon as an inspector knows the final usage, because clients may not wait for
+// the end of the body. That may wait for the limiter. With a CostHeader, a trailer may still follow.
 func (x *exchange) progress() {
-	if x.route.API != "" {
+	if x.api != nil {
 		x.ceiling.restart(x.rules.SyncCeiling)
 	}
-	if c := x.model; c != nil && c.answer != nil && x.ticket.Lease() != nil && x.route.CostHeader == "" && c.answer.Complete() {
+	if x.inspector != nil && x.ticket.Lease() != nil && x.route.CostHeader == "" && x.inspector.complete() {
 		x.settle()
 	}
 }

@@ -120,7 +120,7 @@ type Route struct {
 	MetersOnly bool
 	// API is that of a model server, in whose form the route has errors and headers. Empty: the contract's.
 	API modelapi.API
-	// Usage names the meter that counts the tokens of a POST: see modelCall. It needs API.
+	// Usage names the meter that counts the tokens of a POST: see package tokens. It needs API.
 	// With Config.Models, the tokens are weighted by the model's price.
 	Usage string
 	// PlainUsage names a second meter, which counts the same tokens without weights. It needs Usage.

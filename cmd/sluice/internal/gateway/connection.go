@@ -31,7 +31,7 @@ var longAgo = time.Unix(1, 0)
 
 // A budgetedConn is a client's connection, below TLS. Anybody can open one, so it claims memory
 // from the budget for connections while none of its requests is being forwarded: when it is new or
-// idle, sends headers or a prompt, or is being rejected. If the claim is evicted, it is closed.
+// idle, sends headers or a body for an inspector, or is being rejected. If the claim is evicted, it is closed.
 type budgetedConn struct {
 	net.Conn
 	claim    *budget.Claim

@@ -32,12 +32,10 @@ type exchange struct {
 	caller       caller
 	lookedUpName string // the application's name for the key
 	route        *Route
-	preflight    bool             // it counts against the address's limit of preflights
-	static       *contract.Error  // what the request is refused with if its limit allows it; nil: it is forwarded
-	model        *modelCall       // nil: the request has no usage to settle
-	modelName    string           // as the request has it, also if it is rejected; "": unknown
-	prompt       *promptBuffer    // nil: the body is not buffered
-	earlyDenial  *client.Decision // the nodes' denial before the prompt was read; nil: none
+	preflight    bool            // it counts against the address's limit of preflights
+	static       *contract.Error // what the request is refused with if its limit allows it; nil: it is forwarded
+	api          foreignAPI      // nil on a plain route
+	inspector    inspector       // nil on a plain route
 
 	// What admit finds.
 	asked, undecided bool          // the nodes were asked, and did not decide
@@ -53,11 +51,10 @@ type exchange struct {
 	connection     []string    // the header Connection of the upstream's response
 	brokeOff       bool        // the upstream broke off its response
 	uploadBroke    atomic.Bool // shared with the transport: the client's body could not be read
-	connected      atomic.Bool // shared with the transport: the upstream may have seen the request; set only with a ticket or model
+	connected      atomic.Bool // shared with the transport: the upstream may have seen the request; set only with a ticket or inspector
 
-	status     int           // of the response to the client; 0: there is none yet
-	refusal    contract.Code // the error that the gateway answered with; "": none
-	deniedUnit string        // what the limit counts that denied the request, on a route with API
+	status  int           // of the response to the client; 0: there is none yet
+	refusal contract.Code // the error that the gateway answered with; "": none
 }
 
 // newExchange returns the exchange of r, with its caller and its request id. The client's own id is
@@ -83,12 +80,12 @@ func (g *Gateway) newExchange(w http.ResponseWriter, r *http.Request) *exchange 
 // response breaks off. Otherwise the caller must call x.writer.Finish.
 func (x *exchange) serve() {
 	defer x.end() // which settles
-	x.classify()
+	denial := x.classify()
 	if x.route.ShowUsage && x.static == nil && !x.preflight {
 		x.showUsage()
 		return
 	}
-	verdict := x.admit()
+	verdict := x.admit(denial)
 	x.beginResponse(&verdict)
 	if x.request.Context().Err() != nil {
 		x.abort()
@@ -105,28 +102,29 @@ func (x *exchange) serve() {
 }
 
 // classify finds the request's route, and whether it must be rejected whatever is left of its
-// limits. It waits for the lookup of a new key. For a POST on a route with Usage it reads the body,
-// which may take up to the sync ceiling.
-func (x *exchange) classify() {
+// limits. It waits for the lookup of a new key, and for an inspector to read the body. It returns the
+// nodes' denial if the inspector has got one already, and otherwise nil.
+func (x *exchange) classify() (denial *client.Decision) {
 	if x.static != nil { // net/http could not read the request
-		return
+		return nil
 	}
 	if x.preflight = x.caller.address && x.rules.preflight(x.request); x.preflight {
-		x.route, x.static = x.rules.preflightRoute(x.request), x.staticRefusal(&Route{Public: true})
-		return
+		x.setRoute(x.rules.preflightRoute(x.request))
+		x.static = x.staticRefusal(&Route{Public: true})
+		return nil
 	}
-	x.route = x.rules.routes.match(x.request)
+	x.setRoute(x.rules.routes.match(x.request))
 	if x.caller.lookedUp {
 		x.lookUp()
 	}
-	x.static = x.staticRefusal(x.route)
-	switch {
-	case x.static != nil || x.route.Usage == "":
-	case x.request.Method != http.MethodPost:
-		x.static = x.unpricedMethod()
-	case !x.unlimited() || x.priced(): // models are restricted even while limiting is off
-		x.static = x.readPrompt()
+	if x.static = x.staticRefusal(x.route); x.static == nil {
+		x.static, denial = x.inspect()
 	}
+	return denial
+}
+
+func (x *exchange) setRoute(route *Route) {
+	x.route, x.api = route, foreignAPIOf(route, &x.caller, x.rules.Refusals)
 }
 
 // unlimited reports whether the request passes the limiter without a call of a node.
@@ -146,15 +144,15 @@ func (x *exchange) beginResponse(verdict *admit.Verdict) {
 
 // refuse answers with e, and with the header Retry-After if wait is not 0. The response must not have begun. The client gets
 // the answer after end has freed the run's slot, because net/http buffers such a small answer. On a
-// route with API, apiWait may replace wait, also 0. refuse lifts the ceiling, and sets x.status and x.refusal. It returns
+// route with API, x.api may replace wait, also 0. refuse lifts the ceiling, and sets x.status and x.refusal. It returns
 // normally, and the caller must write nothing more.
 func (x *exchange) refuse(e contract.Error, wait time.Duration) {
 	if x.caller.unverified {
 		e, wait = x.fallbackRefusal(e, wait)
 	}
 	x.refusal = e.Code
-	if x.route.API != "" && !x.caller.awaitsLookup() {
-		wait = apiWait(e.Code, wait)
+	if x.api != nil && !x.caller.awaitsLookup() {
+		wait = x.api.retryAfter(e.Code, wait)
 	}
 	if wait > 0 {
 		contract.SetRetryAfter(x.out.Header(), wait)
@@ -193,8 +191,8 @@ func (x *exchange) flushBrokenOff() {
 func (x *exchange) end() {
 	p := recover()
 	x.ceiling.lift()
-	if x.prompt != nil {
-		x.prompt.close()
+	if x.inspector != nil {
+		x.inspector.close()
 	}
 	aborted := p != nil && (p == any(http.ErrAbortHandler) || !x.answerBug(p)) //nolint:errorlint // a panic's value, not a wrapped error
 	x.settle()

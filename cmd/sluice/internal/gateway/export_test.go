@@ -3,6 +3,7 @@ package gateway
 import (
 	"crypto/x509"
 
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/tokens"
 	"github.com/overten/sluice/internal/admit"
 )
 
@@ -11,10 +12,10 @@ const (
 	AnswerPatience      = answerPatience
 	FlushInterval       = flushInterval
 	PolicyGrace         = policyGrace
-	PromptSilence       = promptSilence
+	PromptSilence       = tokens.PromptSilence
 	RefusalTimeout      = refusalTimeout
 	ReadHeaderTimeout   = readHeaderTimeout
-	StreamOptionsMemory = streamOptionsMemory
+	StreamOptionsMemory = tokens.StreamOptionsMemory
 )
 
 // RememberOnly makes the gateway keep the last numbers of so few keys. Call it before the first request.
@@ -38,11 +39,13 @@ func (g *Gateway) TrustUpstream(c *x509.Certificate) {
 }
 
 // AddPending counts n bytes as prompts of key that are being read, and returns how many more it may have.
-func (g *Gateway) AddPending(key string, n int) int { return maxPending - g.pending.add(key, n) }
+func (g *Gateway) AddPending(key string, n int) int {
+	return g.inspectors.accountant.AddPending(key, n)
+}
 
 // HeldMemory returns the bytes that are claimed for prompts and for connections.
 func (g *Gateway) HeldMemory() (prompts, connections int64) {
-	return g.promptMemory.Used(), g.connectionMemory.Used()
+	return g.inspectors.memory.Used(), g.connectionMemory.Used()
 }
 
 // CloseLookups ends the lookups of a gateway that isn't served.

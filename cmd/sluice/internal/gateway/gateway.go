@@ -7,8 +7,6 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
-	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -58,12 +56,9 @@ type Gateway struct {
 	warnings                    throttle.Set // by message
 	warnedAddress, warnedPolicy throttle.Throttle
 
-	promptMemory, connectionMemory *budget.Budget
-
-	pending   pendingPrompts
-	shutdowns reply.Shutdowns
-
-	acceptsOptions, rejectsOptions recentSet // see callModel
+	connectionMemory *budget.Budget
+	inspectors       inspectors
+	shutdowns        reply.Shutdowns
 
 	// Each request read-locks serving until its lease is settled. Serve locks it to wait for all requests.
 	serving sync.RWMutex
@@ -90,9 +85,8 @@ func New(cfg Config, target *url.URL, limiter Limiter, logger *slog.Logger) (*Ga
 		upstream:     target, limiter: limiter, log: logger,
 		lookups: lookup.New(lookup.Config{Log: logger, MaxKeys: cfg.MaxCachedKeys}),
 		metrics: metrics.NewGateway(),
-		pending: pendingPrompts{bytes: map[string]int{}},
 	}
-	g.promptMemory = g.newBudget(metrics.Prompts, "the memory limit for prompts was reached, so the oldest prompts are being dropped")
+	g.inspectors = g.newInspectors()
 	g.connectionMemory = g.newBudget(metrics.Connections, "the memory limit for idle and rejected connections was reached, "+
 		"so the oldest connections are being closed")
 	rules, err := g.newRules(cfg, &rules{})
@@ -109,15 +103,6 @@ func New(cfg Config, target *url.URL, limiter Limiter, logger *slog.Logger) (*Ga
 	g.warnOfMistakes(&rules.Config)
 	g.warnOfDoubledVersion(cfg.Routes)
 	return g, nil
-}
-
-// warnOfDoubledVersion points out an upstream that was written like the base URL of OpenAI's SDKs.
-func (g *Gateway) warnOfDoubledVersion(routes []Route) {
-	hasVersion := func(r Route) bool { return r.API != "" && strings.Contains(" "+r.Pattern, " /v1/") }
-	if strings.HasSuffix(strings.TrimRight(g.upstream.Path, "/"), "/v1") && slices.ContainsFunc(routes, hasVersion) {
-		g.log.Warn("the upstream will get paths that start with /v1/v1, because the path of --upstream is prepended to every request path: " +
-			"remove /v1 from --upstream")
-	}
 }
 
 // setRules makes r the rules for new requests.

@@ -24,21 +24,6 @@ func removeConnectionHeaders(h http.Header, connection []string) {
 	}
 }
 
-// RoundTrip sends r to the upstream, by callModel if the body of a model's request is in memory. It blocks until the response's
-// header has come, and the caller must close the body. It notes the response's header Connection, which the proxy removes before
-// the trailers come.
-func (x *exchange) RoundTrip(r *http.Request) (*http.Response, error) {
-	call := x.gateway.transport.RoundTrip
-	if x.model != nil && x.model.buffered {
-		call = x.callModel
-	}
-	res, err := call(r)
-	if err == nil {
-		x.connection = res.Header["Connection"]
-	}
-	return res, err
-}
-
 // filterTrailer takes the cost out of the upstream's trailer, and removes what is not for the client.
 func (x *exchange) filterTrailer(trailer http.Header) {
 	x.readCost(trailer)

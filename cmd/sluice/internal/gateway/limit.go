@@ -3,6 +3,7 @@ package gateway
 import (
 	"cmp"
 	"errors"
+	"net/http"
 	"time"
 
 	"github.com/overten/sluice/client"
@@ -37,6 +38,22 @@ func (x *exchange) limits(verdict *admit.Verdict, now time.Time) admit.Limits {
 	return known.Limits(x.key(), c.countedOrganization(), limit, verdict, now)
 }
 
+// limitHeaders returns the headers about limits that replace any of the upstream's: those about
+// meters, and on a route with API all limits in that API's format. d is the decision behind limits.
+func (x *exchange) limitHeaders(limits admit.Limits, d client.Decision, now time.Time) http.Header {
+	if x.api == nil && len(limits.Meters) == 0 {
+		return nil
+	}
+	h := http.Header{}
+	for _, m := range limits.Meters {
+		m.SetMeter(h, m.Name, m.Origin(now))
+	}
+	if x.api != nil {
+		x.api.setLimits(h, limits, d.Windows, now)
+	}
+	return h
+}
+
 // key returns the key that the request counts for. Preflights count apart from other requests.
 func (x *exchange) key() string {
 	if x.preflight {
@@ -57,26 +74,19 @@ func (x *exchange) limiterRequest() admit.Request {
 	}
 	r := x.route
 	req.Cost, req.Meters, req.Run, req.Reserve = max(r.Cost, 1), client.MetersOf(r.Meters), r.Run, r.CostHeader != ""
-	if x.model != nil {
-		x.reserveTokens(&req)
-	}
-	if r.MetersOnly && (len(r.Meters) > 0 || req.Tokens != nil) { // a free model counts as a request, or nothing would limit it
+	if r.MetersOnly && len(r.Meters) > 0 {
 		req.Cost = 0
+	}
+	if x.inspector != nil {
+		return x.inspector.reserve(req)
 	}
 	return req
 }
 
-// meterLimit returns the smallest limit that a tier has for a meter, or 0 if it has none.
-func meterLimit(tier *limiter.Tier, meter string) uint32 {
-	if m := tier.Meter(meter); m != nil {
-		return m.Limit()
-	}
-	return 0
-}
-
 // admit decides whether the request's limits allow it. The gateway itself decides about keys
 // that their lookup rejects, unlimited routes, preflights, and addresses that the nodes can't count.
-func (x *exchange) admit() admit.Verdict {
+// earlyDenial is the result of classify. Unless it is nil, the nodes are not called again.
+func (x *exchange) admit(earlyDenial *client.Decision) admit.Verdict {
 	req, asked := x.limiterRequest(), time.Now()
 	var verdict admit.Verdict
 	switch denial := x.caller.lookupDenial(); {
@@ -86,8 +96,8 @@ func (x *exchange) admit() admit.Verdict {
 		return admit.Local(&req, client.Decision{Allowed: true}) // undecided, so the last known numbers are shown
 	case x.preflight:
 		return admit.Local(&req, x.rules.preflights.check(req.Key, asked))
-	case x.earlyDenial != nil:
-		verdict = admit.Local(&req, *x.earlyDenial)
+	case earlyDenial != nil:
+		verdict = admit.Local(&req, *earlyDenial)
 	default:
 		ctx := x.request.Context()
 		if x.static != nil {
@@ -99,8 +109,8 @@ func (x *exchange) admit() admit.Verdict {
 	if x.nodesCannotCount(verdict.Reason, verdict.Err) {
 		verdict = admit.Local(&req, x.rules.addresses.check(req.Key, time.Now()))
 	}
-	if verdict.Allowed && !verdict.Decided && req.Tokens != nil {
-		x.static = cmp.Or(x.promptRefusal(req.Tokens), x.promptRefusal(req.MoreTokens))
+	if verdict.Allowed && !verdict.Decided && x.static == nil && x.inspector != nil {
+		x.static = x.inspector.checkReservation(req)
 	}
 	x.asked, x.undecided = true, !verdict.Decided
 	now := time.Now()
@@ -114,20 +124,6 @@ func (x *exchange) admit() admit.Verdict {
 	}
 	x.receipt.wouldDeny = verdict.WouldDeny
 	return verdict
-}
-
-// promptRefusal returns the error for a prompt above a limit of the gateway's own policy, or nil.
-// Such a prompt must not pass even while the gateway fails open. tokens may be nil.
-func (x *exchange) promptRefusal(tokens *admit.Tokens) *contract.Error {
-	if tokens == nil {
-		return nil
-	}
-	for _, tier := range x.caller.tiers() {
-		if limit := meterLimit(tier, tokens.Meter); limit > 0 && tokens.Need.Prompt > limit && !tier.Shadow() {
-			return new(admit.PromptTooLarge(tokens, limit))
-		}
-	}
-	return nil
 }
 
 // refusalOf returns the error for the client and the time for Retry-After, or nil if the request is
@@ -144,10 +140,8 @@ func (x *exchange) refusalOf(verdict *admit.Verdict) (*contract.Error, time.Dura
 		return x.caller.suspension(), 0
 	case e.Code == contract.InternalError && verdict.Err != nil:
 		x.gateway.warn("the limiter rejected the call with an error", "request_id", x.id, "tier", x.caller.named, "error", x.errorText(verdict.Err))
-	case x.route.API != "" && x.asked && verdict.Reason == client.RateLimited:
-		shortage := verdict.Shortage()
-		e.Message, wait = x.explainLimit(shortage)
-		e.Message += x.weightNote(shortage.Unit)
+	case x.api != nil && x.asked && verdict.Reason == client.RateLimited:
+		e.Message, wait = x.api.explainLimit(verdict.Shortage())
 	case e.Code == contract.RateLimitExceeded && wait <= 0:
 		_, wait = admit.Unavailable()
 	}
@@ -161,8 +155,8 @@ func (x *exchange) settle() {
 		return
 	}
 	x.settled = true
-	if x.model != nil {
-		x.countTokens()
+	if x.inspector != nil {
+		x.inspector.count()
 	}
 	ticket := x.ticket
 	if ticket.Lease() == nil {

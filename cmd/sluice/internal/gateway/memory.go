@@ -67,6 +67,6 @@ func (g *Gateway) newBudget(use metrics.MemoryUse, warning string) *budget.Budge
 }
 
 func (g *Gateway) setMemory(m Memory) {
-	g.promptMemory.SetLimit(cmp.Or(m.Prompts, defaultPromptMemory))
+	g.inspectors.memory.SetLimit(cmp.Or(m.Prompts, defaultPromptMemory))
 	g.connectionMemory.SetLimit(cmp.Or(m.Connections, defaultConnectionMemory))
 }

@@ -58,3 +58,12 @@ func (c *Config) Mistakes() (all []Mistake) {
 	}
 	return slices.Concat(all, c.lookupMistakes(), c.misspelledMeters(), c.usageMistakes(), c.modelMistakes())
 }
+
+// warnOfDoubledVersion points out an upstream that was written like the base URL of OpenAI's SDKs.
+func (g *Gateway) warnOfDoubledVersion(routes []Route) {
+	hasVersion := func(r Route) bool { return r.API != "" && strings.Contains(" "+r.Pattern, " /v1/") }
+	if strings.HasSuffix(strings.TrimRight(g.upstream.Path, "/"), "/v1") && slices.ContainsFunc(routes, hasVersion) {
+		g.log.Warn("the upstream will get paths that start with /v1/v1, because the path of --upstream is prepended to every request path: " +
+			"remove /v1 from --upstream")
+	}
+}

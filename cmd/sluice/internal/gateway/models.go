@@ -1,13 +1,13 @@
 package gateway
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/tokens"
 	"github.com/overten/sluice/internal/modelapi"
 	"github.com/overten/sluice/internal/yamlfile"
 )
@@ -15,82 +15,7 @@ import (
 const maxModels = 1000
 
 // A Model is an entry of the price list.
-type Model struct {
-	// Name is that of a model, or a pattern in which each * stands for any text.
-	Name  string
-	Price modelapi.Price
-	// Tiers that may use the model. Empty: all.
-	Tiers []string
-}
-
-func (m *Model) isPattern() bool { return strings.Contains(m.Name, "*") }
-
-func (m *Model) isFor(tier string) bool { return len(m.Tiers) == 0 || slices.Contains(m.Tiers, tier) }
-
-// A priceList finds the entry for a model. It is empty if the configuration has no models.
-type priceList []pricedModel
-
-type pricedModel struct {
-	*Model
-	parts, lowerParts []string // of the name, between its stars
-}
-
-// newPriceList sorts models by precedence: exact names, then patterns with more characters other
-// than *, and then in the order of the file. The list points into models.
-func newPriceList(models []Model) priceList {
-	var list priceList
-	for i := range models {
-		m := &models[i]
-		list = append(list, pricedModel{m, strings.Split(m.Name, "*"), strings.Split(strings.ToLower(m.Name), "*")})
-	}
-	rank := func(m pricedModel) int {
-		if m.isPattern() {
-			return len(m.Name) - strings.Count(m.Name, "*")
-		}
-		return modelapi.MaxModelName + 1
-	}
-	slices.SortStableFunc(list, func(a, b pricedModel) int { return cmp.Compare(rank(b), rank(a)) })
-	return list
-}
-
-// find returns the entry for a model, or nil. Some servers ignore case, so a name that matches an
-// entry only in another case must not fall through to a pattern with a lower price.
-func (l priceList) find(name string) *Model {
-	lower, plain := strings.ToLower(name), isPlainName(name)
-	for _, m := range l {
-		if (plain || !m.isPattern()) && matchesParts(lower, m.lowerParts) {
-			if matchesParts(name, m.parts) {
-				return m.Model
-			}
-			break
-		}
-	}
-	return nil
-}
-
-// matchesParts reports whether name consists of parts, with any text between them.
-func matchesParts(name string, parts []string) bool {
-	rest, ok := strings.CutPrefix(name, parts[0])
-	if !ok || len(parts) == 1 {
-		return ok && rest == ""
-	}
-	for _, part := range parts[1 : len(parts)-1] {
-		if _, rest, ok = strings.Cut(rest, part); !ok {
-			return false
-		}
-	}
-	return strings.HasSuffix(rest, parts[len(parts)-1])
-}
-
-// namePunctuation may be in a name that a pattern matches. Other characters could add a second
-// model: LiteLLM splits a name at commas, and some proxies put it into a URL.
-const namePunctuation = "-._:/@+"
-
-func isPlainName(name string) bool {
-	return !strings.Contains(name, "..") && !strings.ContainsFunc(name, func(c rune) bool {
-		return c > '~' || !wordByte(byte(c)) && !strings.ContainsRune(namePunctuation, c)
-	})
-}
+type Model = tokens.Model
 
 // models returns the entries of the mapping f in the order of the file, or nil if f is absent.
 func (d *decoder) models(f field) []Model {
@@ -154,12 +79,9 @@ func (c *Config) modelProblems() (found []problem) {
 		report := func(format string, args ...any) {
 			found = append(found, problem{Field: at, Text: fmt.Sprintf(format, args...)})
 		}
-		switch other, twice := byLowerName[lower]; {
-		case !modelapi.IsModelName(m.Name):
-			report("a model name must be 1 to %d bytes of printable text, without leading or trailing spaces", modelapi.MaxModelName)
-		case m.isPattern() && !isPlainName(strings.ReplaceAll(m.Name, "*", "x")):
-			report("a pattern may contain only *, letters, digits and %s, and no two dots in a row: write other model names in full", namePunctuation)
-		case twice:
+		if err := m.CheckName(); err != nil {
+			report("%v", err)
+		} else if other, twice := byLowerName[lower]; twice {
 			report("differs from %q only in case, and some servers ignore case: remove one of the two", other)
 		}
 		byLowerName[lower] = m.Name
@@ -179,7 +101,7 @@ func (c *Config) modelMistakes() (all []Mistake) {
 	}
 	others := c.Models[i]
 	for _, m := range c.Models {
-		restricted := len(m.Tiers) > 0 && (len(others.Tiers) == 0 || slices.ContainsFunc(others.Tiers, func(t string) bool { return !m.isFor(t) }))
+		restricted := len(m.Tiers) > 0 && (len(others.Tiers) == 0 || slices.ContainsFunc(others.Tiers, func(t string) bool { return !m.IsFor(t) }))
 		if restricted || m.Price.Input > others.Price.Input || m.Price.Output > others.Price.Output {
 			return append(all, Mistake{`the entry "*" is cheaper than a listed model or is open to more tiers, ` +
 				"so clients could get that model on those terms under another name that the upstream accepts: " +

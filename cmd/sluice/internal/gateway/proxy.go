@@ -38,7 +38,7 @@ func (x *exchange) forward() {
 	x.ceiling.set(x.rules.SyncCeiling, client, func() { cancel(errCeiling) })
 	x.out.ctx, x.out.costHeader, x.out.hideAccount = ctx, x.route.CostHeader, x.hideAccount
 
-	if x.ticket != nil || x.model != nil {
+	if x.ticket != nil || x.inspector != nil {
 		ctx = upstream.NoteConnection(ctx, &x.connected)
 	}
 	out := x.request.WithContext(ctx)
@@ -90,13 +90,24 @@ func (x *exchange) rewrite(pr *httputil.ProxyRequest) {
 	if x.route.KeepHost {
 		pr.Out.Host = pr.In.Host
 	}
-	if x.model != nil {
-		out.Set("Accept-Encoding", "identity")
-	}
 	if id := x.ticket.Lease().ID(); id != "" {
 		out.Set(LeaseHeader, id)
 	}
 	out.Set(contract.HeaderRequestID, x.id)
+}
+
+// RoundTrip sends r to the upstream, and returns when the response's header has arrived. It notes the
+// response's Connection header, which the proxy removes before the trailers come.
+func (x *exchange) RoundTrip(r *http.Request) (res *http.Response, err error) {
+	if x.inspector != nil {
+		res, err = x.inspector.send(x.gateway.transport, r)
+	} else {
+		res, err = x.gateway.transport.RoundTrip(r)
+	}
+	if err == nil {
+		x.connection = res.Header["Connection"]
+	}
+	return res, err
 }
 
 // receive changes the upstream's response before it is sent to the client: it removes headers that only the gateway may set,
@@ -106,9 +117,6 @@ func (x *exchange) rewrite(pr *httputil.ProxyRequest) {
 func (x *exchange) receive(res *http.Response) error {
 	x.upstreamStatus = res.StatusCode
 	x.gateway.metrics.Answered(time.Since(x.forwarded))
-	if x.prompt != nil {
-		x.prompt.noteAnswer()
-	}
 	removeOwnHeaders(res.Header)
 	x.progress()
 	x.readCost(res.Header)
@@ -125,8 +133,8 @@ func (x *exchange) receive(res *http.Response) error {
 			return err
 		}
 	}
-	if x.model != nil && res.StatusCode < 300 {
-		x.watchAnswer(res)
+	if x.inspector != nil && res.StatusCode < 300 {
+		x.inspector.watch(res)
 	}
 	x.status = res.StatusCode
 	res.Body = &download{ReadCloser: res.Body, exchange: x, response: res}
@@ -146,8 +154,8 @@ func (x *exchange) fail(err error) {
 		x.refuse(contract.Error{Code: contract.PayloadTooLarge}, 0)
 	case cause != nil: // the client has gone, or the gateway is shutting down
 		x.abort()
-	case x.prompt != nil && x.prompt.wasMissed():
-		x.refuse(*uploadRefusal(errPromptEvicted), 0)
+	case x.inspector != nil && x.inspector.evicted():
+		x.refuse(contract.Error{Code: contract.ServiceUnavailable}, 0)
 	case x.uploadBroke.Load():
 		x.refuse(*uploadRefusal(err), 0)
 	case errors.As(err, new(*upstream.ProxyError)):

@@ -21,6 +21,16 @@ type Refusal struct {
 	Type string
 }
 
+// writeError writes e to w, and returns the status that it has written. On a plain route that is the
+// status of e, and status is ignored. The caller sets Retry-After and x.status.
+func (x *exchange) writeError(w http.ResponseWriter, e contract.Error, status int) int {
+	if x.api != nil {
+		return x.api.writeError(w, e, status)
+	}
+	x.rules.writeError(w, e)
+	return e.Status()
+}
+
 // writeError writes the status and the body for e to w, with the message or body of the configuration if there is one for e.Code.
 // The caller sets Retry-After and the rate-limit headers before.
 func (r *rules) writeError(w http.ResponseWriter, e contract.Error) {

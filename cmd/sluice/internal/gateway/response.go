@@ -13,7 +13,7 @@ import (
 	"github.com/overten/sluice/server/secure"
 )
 
-// A response writes to the client. It adds the headers of CORS and of a model's API, and removes
+// A response writes to the client. It adds the headers about CORS and limits, and removes
 // from informational responses what is not for clients.
 type response struct {
 	http.ResponseWriter

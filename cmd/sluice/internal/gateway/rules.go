@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/tokens"
 	"github.com/overten/sluice/internal/admit"
 	"github.com/overten/sluice/limiter"
 )
@@ -15,7 +16,7 @@ type rules struct {
 	Config
 	keys       *keyForm
 	routes     *routeTable
-	prices     priceList
+	prices     *tokens.PriceList // nil: the configuration has no models
 	addresses  *addressCounter   // counts addresses if the node cannot
 	preflights *addressCounter   // counts preflights, of which each request of a page may need one; nil: they are like other requests
 	usageReads *addressCounter   // counts reads of usage by key; nil: no route shows usage
@@ -31,7 +32,7 @@ func (g *Gateway) newRules(cfg Config, old *rules) (*rules, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	r := &rules{Config: cfg, keys: newKeyForm(cfg.KeyPrefixes), prices: newPriceList(cfg.Models)}
+	r := &rules{Config: cfg, keys: newKeyForm(cfg.KeyPrefixes), prices: tokens.NewPriceList(cfg.Models)}
 	r.routes, _ = newRouteTable(cfg.Routes)          // validate found no problems
 	tier, _ := cfg.Policy.OfCall(cfg.Anonymous.Tier) // validate found it
 	var err error

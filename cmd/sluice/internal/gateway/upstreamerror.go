@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/decompress"
-	"github.com/overten/sluice/internal/modelapi"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -37,7 +36,7 @@ func (x *exchange) checkError(res *http.Response) error {
 			"and check that upstream_key_header is the header that the upstream expects", "request_id", x.id)
 	}
 	own, err := x.mayPass(res)
-	if err != nil || own && (x.rules.PassesErrors(x.route) || x.route.API != "") {
+	if err != nil || own && (x.rules.PassesErrors(x.route) || x.api != nil) {
 		return err
 	}
 	if !own {
@@ -60,8 +59,8 @@ func (x *exchange) checkError(res *http.Response) error {
 
 // unavailableWait returns the time for a Retry-After that the upstream has left out.
 func (x *exchange) unavailableWait() time.Duration {
-	if x.route.API != "" {
-		return apiWait(contract.ServiceUnavailable, 0)
+	if x.api != nil {
+		return x.api.retryAfter(contract.ServiceUnavailable, 0)
 	}
 	return contract.UnavailableRetryAfter(rand.Float64())
 }
@@ -90,8 +89,8 @@ func (x *exchange) mayPass(res *http.Response) (bool, error) {
 		return false, nil
 	case anyFormat:
 		return true, nil
-	case x.route.API != "":
-		return modelapi.IsError(text), nil
+	case x.api != nil:
+		return x.api.isError(text), nil
 	}
 	body, ok := contract.ParseBody(text)
 	return ok && fits(body.Error, res.StatusCode), nil
@@ -117,6 +116,12 @@ func (x *exchange) replace(res *http.Response, e contract.Error) {
 	res.Body = io.NopCloser(&w.body)
 	res.ContentLength = int64(w.body.Len())
 	res.Trailer = nil
+}
+
+// A readCloser reads from one source and closes another.
+type readCloser struct {
+	io.Reader
+	io.Closer
 }
 
 // A replacement is an http.ResponseWriter that keeps the response in memory.

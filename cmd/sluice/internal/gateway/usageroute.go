@@ -90,6 +90,18 @@ func windowUsageOf(w client.WindowState, now time.Time) windowUsage {
 	}
 }
 
+// policyPeriod returns the period of w as a limiter.Window has it.
+func policyPeriod(w client.WindowState) time.Duration {
+	switch w.Calendar {
+	case client.CalendarDay:
+		return limiter.CalendarDay
+	case client.CalendarMonth:
+		return limiter.CalendarMonth
+	default:
+		return w.Per
+	}
+}
+
 // showUsage answers with the caller's usage, in place of admit and forward.
 func (x *exchange) showUsage() {
 	report, rejected := x.readUsage()

@@ -1,7 +1,6 @@
-package gateway
+package tokens
 
 import (
-	"errors"
 	"io"
 	"net/http"
 	"sync"
@@ -11,10 +10,8 @@ import (
 	"github.com/overten/sluice/internal/modelapi"
 )
 
-// promptSilence is how long a client may pause while it uploads a prompt.
-const promptSilence = time.Minute
-
-var errPromptEvicted = errors.New("the prompt was dropped because the memory for prompts is full")
+// PromptSilence is how long a client may pause while it uploads a prompt.
+const PromptSilence = time.Minute
 
 // A promptBuffer holds a prompt, and its claim on the budget for prompts:
 //
@@ -47,7 +44,7 @@ func (p *promptBuffer) drop() {
 	defer p.mu.Unlock()
 	p.data, p.dropped = nil, true
 	if p.client != nil {
-		_ = p.client.SetReadDeadline(longAgo)
+		_ = p.client.SetReadDeadline(time.Unix(1, 0)) // in the past, to interrupt the read
 	}
 }
 
@@ -61,7 +58,7 @@ func (p *promptBuffer) close() {
 
 // awaitMore sets the deadline for the next read of the upload. end is that of the whole upload.
 func (p *promptBuffer) awaitMore(end time.Time) {
-	if soon := time.Now().Add(promptSilence); soon.Before(end) {
+	if soon := time.Now().Add(PromptSilence); soon.Before(end) {
 		end = soon
 	}
 	p.mu.Lock()
@@ -78,7 +75,7 @@ func (p *promptBuffer) endUpload(data []byte, err error) error {
 	client := p.client
 	p.client = nil
 	if p.dropped {
-		return errPromptEvicted
+		return ErrEvicted
 	}
 	if err == nil {
 		p.data = data
@@ -153,7 +150,7 @@ func (r *promptReader) Read(b []byte) (int, error) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.missed = true
-		return 0, errPromptEvicted
+		return 0, ErrEvicted
 	}
 	n, err := r.edit.Read(b, data, r.offset)
 	r.offset += n

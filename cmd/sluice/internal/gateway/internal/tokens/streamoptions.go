@@ -1,4 +1,4 @@
-package gateway
+package tokens
 
 import (
 	"bytes"
@@ -24,68 +24,68 @@ import (
 // A customer can provoke errors and choose some of their words. So a rejection is remembered only
 // for the key that saw it, and never changes how others are counted.
 
+// StreamOptionsMemory is how long an Accountant remembers whether a model accepts stream_options.
+const StreamOptionsMemory = 10 * time.Minute
+
 const (
-	streamOptionsMemory = 10 * time.Minute
-	maxRemembered       = 50_000 // some servers accept any name for their model
+	maxRemembered = 50_000   // some servers accept any name for their model
+	maxErrorBody  = 64 << 10 // how many bytes of an error are searched for the field's name
 )
 
-// callModel sends r to the upstream with the buffered prompt as its body, and asks for the usage of
-// a stream that would lack it.
-func (x *exchange) callModel(r *http.Request) (*http.Response, error) {
-	c, g := x.model, x.gateway
-	if !c.LacksUsage {
-		return x.send(r, modelapi.Edit{})
+// sendAskingForUsage sends r with the buffered prompt as its body, and asks for the usage of a stream
+// that would lack it.
+func (c *Call) sendAskingForUsage(transport http.RoundTripper, r *http.Request) (*http.Response, error) {
+	a := c.accountant
+	model := modelUse{path: r.URL.Path, model: c.estimate.Model}
+	own := modelUse{path: r.URL.Path, model: c.estimate.Model, key: c.caller.Key}
+	edit, ok := c.askForUsage()
+	if !ok || a.rejectsOptions.has(own) {
+		return c.sendPrompt(transport, r, modelapi.Edit{})
 	}
-	model := modelUse{path: r.URL.Path, model: c.Model}
-	own := modelUse{path: r.URL.Path, model: c.Model, key: x.caller.key}
-	edit, ok := x.askForUsage()
-	if !ok || g.rejectsOptions.has(own) {
-		return x.send(r, modelapi.Edit{})
-	}
-	res, err := x.send(r, edit)
+	res, err := c.sendPrompt(transport, r, edit)
 	switch {
 	case err != nil:
 		return nil, err
 	case res.StatusCode < 300:
 		c.addedUsage = true
-		g.acceptsOptions.add(model)
+		a.acceptsOptions.add(model)
 		return res, nil
 	case res.StatusCode != http.StatusBadRequest && res.StatusCode != http.StatusUnprocessableEntity:
 		return res, nil
 	}
-	named := x.namesStreamOptions(res)
-	if !named && g.acceptsOptions.has(model) {
+	named := c.namesStreamOptions(res)
+	if !named && a.acceptsOptions.has(model) {
 		return res, nil
 	}
 	_ = res.Body.Close()
-	res, err = x.send(r, modelapi.Edit{})
+	res, err = c.sendPrompt(transport, r, modelapi.Edit{})
 	if err == nil && res.StatusCode < 300 {
-		x.noteRejection(own, named)
+		c.noteRejection(own, named)
 	}
 	return res, err
 }
 
-func (x *exchange) askForUsage() (modelapi.Edit, bool) {
-	body, _ := x.prompt.bytes() // if it was dropped, sending fails
+func (c *Call) askForUsage() (modelapi.Edit, bool) {
+	body, _ := c.prompt.bytes() // if it was dropped, sending fails
 	return modelapi.AskForUsage(body)
 }
 
-func (x *exchange) noteRejection(use modelUse, named bool) {
+func (c *Call) noteRejection(use modelUse, named bool) {
 	message := "the upstream rejected a request with stream_options but accepted it without them, so this stream's tokens are estimated"
 	if named {
 		message = "the upstream rejects stream_options, so tokens are estimated for this model's streams"
-		x.gateway.rejectsOptions.add(use)
+		c.accountant.rejectsOptions.add(use)
 	}
-	x.gateway.warn(message, "request_id", x.id, "model", x.redact(use.model))
+	c.warn(message, "model", c.caller.Redact(use.model))
 }
 
 // namesStreamOptions reports whether the error res names the field, with words that it can't have
 // taken from the client's request. The body of res can still be read afterwards.
-func (x *exchange) namesStreamOptions(res *http.Response) bool {
+func (c *Call) namesStreamOptions(res *http.Response) bool {
 	raw, _ := io.ReadAll(io.LimitReader(res.Body, maxErrorBody)) // the next reader gets the same error
-	res.Body = readCloser{io.MultiReader(bytes.NewReader(raw), res.Body), res.Body}
+	res.Body = prepend(bytes.NewReader(raw), res.Body)
 	text, _ := decompress.Body(raw, res.Header["Content-Encoding"], maxErrorBody)
-	prompt, _ := x.prompt.bytes()
+	prompt, _ := c.prompt.bytes()
 	for _, name := range [][]byte{[]byte("stream_options"), []byte("include_usage")} {
 		if bytes.Contains(text, name) && !bytes.Contains(prompt, name) {
 			return true
@@ -97,7 +97,7 @@ func (x *exchange) namesStreamOptions(res *http.Response) bool {
 // A modelUse is a model at an endpoint, for one API key or for all.
 type modelUse struct{ path, model, key string }
 
-// A recentSet remembers hashes of modelUses for streamOptionsMemory. The zero value is empty.
+// A recentSet remembers hashes of modelUses for StreamOptionsMemory. The zero value is empty.
 type recentSet struct {
 	mu      sync.Mutex
 	expires map[uint64]time.Time
@@ -112,7 +112,7 @@ func (s *recentSet) add(use modelUse) {
 	if s.expires == nil || len(s.expires) >= maxRemembered {
 		s.expires = map[uint64]time.Time{}
 	}
-	s.expires[hash] = time.Now().Add(streamOptionsMemory)
+	s.expires[hash] = time.Now().Add(StreamOptionsMemory)
 }
 
 func (s *recentSet) has(use modelUse) bool {

@@ -1,0 +1,67 @@
+package tokens
+
+import (
+	"github.com/overten/sluice/internal/admit"
+	"github.com/overten/sluice/internal/modelapi"
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/contract"
+)
+
+// A tokenMeter is a meter that counts the tokens of a request at a price.
+type tokenMeter struct {
+	name  string
+	price modelapi.Price
+}
+
+// meters yields the meters that count the call's tokens. A model whose weights are all 0 leaves out
+// the weighted meter, so that it can be used even when nothing is left there.
+func (c *Call) meters(yield func(tokenMeter) bool) {
+	if c.price != (modelapi.Price{}) && !yield(tokenMeter{c.route.Meter, c.price}) {
+		return
+	}
+	if c.route.PlainMeter != "" {
+		yield(tokenMeter{c.route.PlainMeter, modelapi.PlainPrice()})
+	}
+}
+
+// Reserve adds the call's estimate to req. It adds nothing for a free model without a plain meter.
+func (c *Call) Reserve(req *admit.Request) {
+	for m := range c.meters {
+		tokens := &admit.Tokens{Meter: m.name, Need: m.price.Need(c.estimate, c.route.MaxAnswerReservation)}
+		if tokens.Need.Prompt != c.estimate.KnownPrompt {
+			tokens.Unweighted = c.estimate.KnownPrompt
+		}
+		for _, tier := range c.caller.Tiers {
+			tokens.Limits = append(tokens.Limits, meterLimit(tier, m.name))
+		}
+		if req.Tokens == nil {
+			req.Tokens = tokens
+		} else {
+			req.MoreTokens = tokens
+		}
+	}
+}
+
+// CheckReservation returns the error for the client if the prompt that Reserve added to req exceeds a
+// limit of the caller's tiers on its own. Such a prompt must not pass even while the gateway fails open.
+func (c *Call) CheckReservation(req *admit.Request) *contract.Error {
+	for _, tokens := range []*admit.Tokens{req.Tokens, req.MoreTokens} {
+		if tokens == nil {
+			continue
+		}
+		for _, tier := range c.caller.Tiers {
+			if limit := meterLimit(tier, tokens.Meter); limit > 0 && tokens.Need.Prompt > limit && !tier.Shadow() {
+				return new(admit.PromptTooLarge(tokens, limit))
+			}
+		}
+	}
+	return nil
+}
+
+// meterLimit returns the smallest limit that a tier has for a meter, or 0 if it has none.
+func meterLimit(tier *limiter.Tier, meter string) uint32 {
+	if m := tier.Meter(meter); m != nil {
+		return m.Limit()
+	}
+	return 0
+}
