@@ -90,7 +90,7 @@ func (c *caller) suspension() *contract.Error {
 	return new(contract.Explain(contract.Cause{Reason: client.KeySuspended.String(), Subject: c.suspended}))
 }
 
-// tierOwner returns whose tier decides about routes and models, for use in a message.
+// tierOwner returns whose tier decides what the caller may use, for a message.
 func (c *caller) tierOwner() string {
 	if c.organizationOnly {
 		return "this API key's organization"

@@ -1,23 +1,66 @@
-// Package gateway is a reverse proxy that enforces the API contract. It stands between the API's clients and an
-// upstream that checks neither limits nor keys.
+// Package gateway is a reverse proxy that enforces the API contract. It runs in front of an upstream
+// that checks neither limits nor keys. docs/sluice-gateway.md explains it to users.
 //
-// exchange.serve has the steps of a request:
+// # Following a plain request
 //
-//	classify   finds the caller and the route, reads a prompt, and sees whether it must be rejected
-//	admit      asks the nodes through package admit, which package httplimit uses too
-//	forward    calls the upstream with httputil.ReverseProxy: rewrite, receive, fail
-//	settle     reports what the request used, before the client gets the end of the response
+// An exchange handles one request, in the four steps of exchange.serve:
 //
-// A route that shows usage is answered after classify: see usageroute.go. Each request ends with a line
-// in the access log, if there is one.
+//	classify  finds the caller and the route, and whether the request must be rejected anyway
+//	admit     calls the nodes through package admit, which package httplimit uses too
+//	forward   calls the upstream with httputil.ReverseProxy
+//	settle    reports what the request used, before the client gets the end of the response
 //
-// A request that the limiter allows costs one unit, also if the gateway or the upstream then refuses it. Every
-// response has the X-RateLimit headers and X-Request-Id, and every error has the contract's body. The gateway
-// replaces an error of the upstream that has another body.
+// Read these files in order:
 //
-// A run holds a lease while it is served. The upstream gets the lease's id in [LeaseHeader]; clients never see it.
-// If the upstream answers 202 without a cost, the lease stays for the worker that has the id. Otherwise the gateway
-// releases it when the response ends, also if the response breaks off.
+//	gateway.go    New, and ServeHTTP, where a request arrives
+//	exchange.go   the four steps, and how every request ends
+//	caller.go     the caller's key and tier, and the reasons to reject it
+//	limit.go      admit and settle
+//	proxy.go      forward, which rewrites the request and the response
+//	body.go       the request's and the response's body while they are copied
+//	response.go   the headers that the client gets
+//	outcome.go    the result for the metrics
 //
-// [Config] has the settings, [ConfigFile] reads them from a file, and docs/sluice-gateway.md explains them.
+// On a first reading, skip the branches that test x.api or x.inspector. Both are nil on a plain route.
+//
+// # Routes to AI models
+//
+// extension.go declares the two interfaces through which these routes change a request's handling.
+// modelroute.go implements inspector, as an adapter for package tokens. apiform.go implements
+// foreignAPI, with the errors and headers of OpenAI and Anthropic.
+//
+// # Other files
+//
+//	settings         config.go has [Config], and configfile.go and load.go read it from a file.
+//	                 reload.go applies changes, and rules.go has what is computed from it.
+//	connections      serve.go, connection.go, unparsed.go
+//	routes           route.go, cors.go, and usageroute.go for a route that shows usage
+//	key lookups      lookup.go, fallback.go, report.go
+//	upstream's key   upstreamkey.go, account.go
+//	errors           refusal.go, upstreamerror.go, and ceiling.go for the timeout
+//	access log       accesslog.go
+//
+// # Packages
+//
+// The packages in the directory internal never import this one:
+//
+//	upstream     the HTTP transport: connection reuse, retries and upstream_proxy
+//	budget       limits the memory that clients can hold, by evicting its holders
+//	tokens       token accounting: prompts, prices, reservations and usage
+//	decompress   undoes a Content-Encoding within a size limit
+//
+// # Invariants
+//
+// A request that the limiter allows costs one unit, even if the gateway or the upstream then rejects
+// it. Every response has the X-RateLimit headers and X-Request-Id, and every error has the contract's
+// body. The gateway replaces an upstream's error that has another body.
+//
+// A run holds a lease while it is served. The upstream gets the lease's id in [LeaseHeader], and
+// clients never see it. If the upstream responds with 202 and no cost, the lease stays for the worker
+// that has the id. Otherwise the gateway releases it when the response ends or breaks off.
+//
+// A request is settled exactly once, at the first of these events: its inspector knows the final
+// usage, the response's body ends, or exchange.end runs. A timeout, a client that leaves and an
+// eviction from memory only interrupt the request, from another goroutine. The request's own goroutine
+// then settles it.
 package gateway
