@@ -41,6 +41,10 @@ If you don't have the API key, use --name or --hash. The value must match exactl
   - A name from your application, or the start of a SHA-256, is found only after such a request.
   - An identity (the hash that sluice top shows) finds any key that has counted usage.
 
+While a node is unreachable, --name only prints the matching customer and stops, because that node
+might know another customer with the same name. Run the command again with the --hash or
+--organization that it printed.
+
 To keep the key out of the process list, use --key - or set SLUICE_KEY.
 
 The exit code is 0 if the key was shown, whatever the verdict, and 2 on an error. Passing a name,

@@ -63,7 +63,9 @@ a network partition may be undone when the partition heals, or be added to the o
 A file needs a header row with the columns organization (or key, or hash) and used. The columns
 meter, period, tier and renews_on are optional, and other columns are ignored. The flags with these
 names fill in empty cells and missing columns. Cells are separated by commas, semicolons or tabs. A
-file can have up to 1,000,000 rows and 128 MiB. If any row is invalid, nothing is changed.
+file can have up to 1,000,000 rows and 128 MiB. If any row is invalid, nothing is changed. A number
+that may have lost digits, such as 4.2E+04, is invalid. So is a thousands separator that could be a
+decimal point.
 
 The exit code is 0 if every count was set, and otherwise 2.`
 

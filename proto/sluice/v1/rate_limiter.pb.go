@@ -1967,7 +1967,7 @@ type ReleaseResponse struct {
 	Released bool `protobuf:"varint,1,opt,name=released,proto3" json:"released,omitempty"`
 	// Whether the actual `cost` has been counted, by this call or by an earlier release of the lease.
 	// It is false if no cost was sent, if the lease had expired, or if the node couldn't apply the
-	// cost.
+	// cost. It is also false if the earlier release is no longer among the key's last 1,024.
 	Settled bool `protobuf:"varint,2,opt,name=settled,proto3" json:"settled,omitempty"`
 	// The same as `settled`, for the request's `meters`. It is false if any of them couldn't be
 	// settled.

@@ -20,6 +20,9 @@ func (g *Gateway) LookupStatus() *lookup.Status { return g.lookups.Status() }
 
 // lookUp completes x.caller with the application's answer. For a key that isn't cached it blocks
 // for LookupTimeout at most.
+//
+// It also runs on public and unlimited routes, and while limiting is off, so that invalid keys are
+// rejected everywhere.
 func (x *exchange) lookUp() {
 	p := x.rules.Policy
 	answer, pending := x.gateway.lookups.Get(p, x.caller.key, x.caller.hash)

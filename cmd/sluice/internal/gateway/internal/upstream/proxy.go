@@ -166,6 +166,7 @@ func openTunnel(conn net.Conn, proxy *url.URL, address string) error {
 
 // isProxyRefusal reports whether res, the response to a relayed request, is recognizably the
 // proxy's own error. Proxy-Status is defined by RFC 9209.
+// Without a tunnel, the proxy's other errors look like errors of the upstream.
 func isProxyRefusal(res *http.Response) bool {
 	if res.StatusCode == http.StatusUnauthorized && strings.Contains(res.Header.Get("Www-Authenticate"), `realm="Tinyproxy"`) {
 		return true // that is how Tinyproxy rejects a wrong password
