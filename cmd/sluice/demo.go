@@ -30,8 +30,9 @@ type demoPorts struct{ listen, grpc, admin string }
 // newDemo returns the command `sluice demo`.
 func newDemo() *cobra.Command {
 	var (
-		ports demoPorts
-		logs  logFlags
+		ports     demoPorts
+		logs      logFlags
+		clustered bool
 	)
 	cmd := &cobra.Command{
 		Use:   "demo",
@@ -40,14 +41,23 @@ func newDemo() *cobra.Command {
 commands that you can try. While the demo is running, sluice top, status, inspect and check work
 without an address flag.
 
+With --cluster, the demo runs three nodes as separate processes on 127.0.0.1. It shows you how to
+kill a node and see that the counts survive. A node that exits is restarted after 30 seconds.
+--grpc and --admin set the first node's addresses. If you change --grpc, the nodes use free ports
+wherever no flag sets one.
+
 The demo stops on Ctrl-C, on SIGTERM, or when you close its terminal.`,
 		Example: `  sluice demo
-  curl -i -H 'Authorization: Bearer sk_live_demo_free' http://127.0.0.1:8080/verify`,
+  curl -i -H 'Authorization: Bearer sk_live_demo_free' http://127.0.0.1:8080/verify
+  sluice demo --cluster`,
 		Args: onlyFlags,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			defer endOnHangup(cmd)()
 			return runService(cmd, &logs, func(log *slog.Logger, _ <-chan os.Signal) error {
-				if err := ports.complete(cmd.Flags()); err != nil {
+				if clustered {
+					return runClusterDemo(cmd, ports, log)
+				}
+				if err := ports.complete(cmd.Flags(), "sluice demo"); err != nil {
 					return err
 				}
 				return runDemo(cmd.Context(), cmd.OutOrStdout(), ports, log)
@@ -58,19 +68,20 @@ The demo stops on Ctrl-C, on SIGTERM, or when you close its terminal.`,
 	f.StringVar(&ports.listen, "listen", "127.0.0.1:8080", "listen `address` of the gateway")
 	f.StringVar(&ports.grpc, "grpc", usualGRPC, "listen `address` of the node's gRPC port")
 	f.StringVar(&ports.admin, "admin", usualAdmin, "listen `address` of the admin port, or empty to turn it off; a free port is used if the default is taken")
+	f.BoolVar(&clustered, "cluster", false, "run three nodes as separate processes, so that you can kill one and watch the failover")
 	logs.add(cmd)
 	return cmd
 }
 
-// complete returns an error if an address of p is invalid or taken. For those that are taken the error has a command line to type
-// instead. If --admin was not given and its default is taken, it sets p.admin to anyPort. flags must be the parsed flags that are
-// bound to p. To find out whether an address is taken, it opens the port and closes it again.
-func (p *demoPorts) complete(flags *pflag.FlagSet) error {
+// complete returns an error if an address of p is invalid or taken. If one is taken, the error
+// suggests a command line that starts with command. If --admin was not given and its default is
+// taken, complete sets p.admin to anyPort. p must hold the values of flags.
+func (p *demoPorts) complete(flags *pflag.FlagSet, command string) error {
 	if err := errors.Join(checkListen("listen", p.listen, "8080"), checkListen("grpc", p.grpc, "7070"), checkOptional("admin", p.admin, "7090")); err != nil {
 		return err
 	}
 	var taken []error
-	instead := "sluice demo"
+	instead := command
 	for _, name := range []string{"listen", "grpc", "admin"} {
 		value := flags.Lookup(name).Value.String()
 		switch err := errTaken(value); {
@@ -108,8 +119,15 @@ func runDemo(ctx context.Context, out io.Writer, ports demoPorts, log *slog.Logg
 	if err := node.Cluster().AwaitSettled(ctx); err != nil && ctx.Err() == nil {
 		return err
 	}
+	config.Limiter = node.Addr()
+	run := gatewayRun{config: config, log: log, drainTimeout: gateway.DefaultDrainTimeout}
+	return serveSampleAPI(ctx, run, ports.listen, func(addr string) { greet(out, addr, node.Addr(), node.AdminAddr()) })
+}
 
-	worker, err := client.New(node.Addr(), client.WithLogger(log))
+// serveSampleAPI runs the sample API, with the gateway run in front of it, until ctx ends. It calls
+// listening with the gateway's address as soon as that port is open.
+func serveSampleAPI(ctx context.Context, run gatewayRun, listen string, listening func(addr string)) error {
+	worker, err := client.New(run.config.Limiter, client.WithLogger(run.log))
 	if err != nil {
 		return err
 	}
@@ -123,21 +141,18 @@ func runDemo(ctx context.Context, out io.Writer, ports demoPorts, log *slog.Logg
 	}
 	go func() {
 		if err := apiServer.Serve(apiListener); !errors.Is(err, http.ErrServerClosed) {
-			log.Error("the demo's sample API stopped", "error", err)
+			run.log.Error("the demo's sample API stopped", "error", err)
 		}
 	}()
 	defer func() { _ = shutdown(ctx, apiServer.Shutdown) }()
 
-	lis, err := net.Listen("tcp", ports.listen)
+	lis, err := net.Listen("tcp", listen)
 	if err != nil {
 		return forFlag("listen", address.ExplainListen(err))
 	}
-	config.Limiter = node.Addr()
-	greet(out, lis.Addr().String(), node.Addr(), node.AdminAddr())
-	run := gatewayRun{
-		config: config, upstream: &url.URL{Scheme: "http", Host: apiListener.Addr().String()}, log: log,
-		drainTimeout: gateway.DefaultDrainTimeout, clients: secure.Limit(lis, 0, log),
-	}
+	listening(lis.Addr().String())
+	run.upstream = &url.URL{Scheme: "http", Host: apiListener.Addr().String()}
+	run.clients = secure.Limit(lis, 0, run.log)
 	return run.serve(ctx)
 }
 

@@ -3,6 +3,7 @@ package demo
 import (
 	_ "embed" // for the policy
 	"fmt"
+	"os"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
 	"github.com/overten/sluice/limiter/policy"
@@ -13,12 +14,16 @@ const (
 	KeyFree       = "sk_live_demo_free"
 	KeyPro        = "sk_live_demo_pro"
 	KeyEnterprise = "sk_live_demo_enterprise"
+	KeyDaily      = "sk_live_demo_daily"
 	KeySuspended  = "sk_live_demo_suspended"
 	KeyRevoked    = "sk_live_demo_revoked"
 )
 
 //go:embed policy.yaml
 var policyFile []byte
+
+// WritePolicy writes the demo's policy to a file, for nodes that run as separate processes.
+func WritePolicy(path string) error { return os.WriteFile(path, policyFile, 0o600) }
 
 // Policy returns the policy of the demo's node and gateway. It lists the keys of the demo and the addresses of
 // loopback, and any other key is refused.

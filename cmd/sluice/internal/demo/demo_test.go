@@ -29,7 +29,7 @@ func TestPolicy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !p.RequireKnownKeys() || p.Keys() != 7 {
+	if !p.RequireKnownKeys() || p.Keys() != 8 {
 		t.Errorf("known keys required: %v, keys: %d", p.RequireKnownKeys(), p.Keys())
 	}
 	for _, want := range []struct {
@@ -37,6 +37,7 @@ func TestPolicy(t *testing.T) {
 		status    policy.Status
 	}{
 		{demo.KeyFree, "free", policy.Active}, {demo.KeyPro, "pro", policy.Active}, {demo.KeyEnterprise, "enterprise", policy.Active},
+		{demo.KeyDaily, "daily", policy.Active},
 		{demo.KeySuspended, "free", policy.Suspended}, {demo.KeyRevoked, "free", policy.Revoked},
 		{"ip:127.0.0.1", "anonymous", policy.Active}, {"ip:::/64", "anonymous", policy.Active},
 	} {

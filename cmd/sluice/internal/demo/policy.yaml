@@ -1,6 +1,6 @@
-# The policy of `sluice demo`. It has the three default tiers, a tier for clients without an API
-# key, and a list of keys. As in any policy, the keys are listed by their SHA-256 hashes. The five
-# demo keys are public, so a comment above each entry shows the key.
+# The policy of `sluice demo`. It has the three default tiers, a tier with a daily limit, a tier for
+# clients without an API key, and a list of keys. As in any policy, the keys are listed by their
+# SHA-256 hashes. The demo keys are public, so a comment above each entry shows the key.
 
 tiers:
   free:
@@ -15,6 +15,11 @@ tiers:
     windows: [{limit: 600, per: 1m}]
     concurrent: 50
     max_body: 200MiB
+  # For `sluice demo --cluster`. The window is long, so that no count expires during a failover test.
+  daily:
+    windows: [{limit: 1000, per: 1d}]
+    concurrent: 2
+    max_body: 10MiB
   # The limits for clients without an API key. These clients are counted by IP address.
   anonymous:
     windows: [{limit: 60, per: 1m}]
@@ -29,6 +34,8 @@ keys:
   - {sha256: 703d45b54be428da475cd8d91fbb84a96bea003a744f3cac044fb973f09e457f, name: "Pro Example", tier: pro}
   # sk_live_demo_enterprise
   - {sha256: 6050b09f5092c5a5f20b4a5f2d6312b222a709155946a83156b9378d9e3573db, name: "Enterprise Example", tier: enterprise}
+  # sk_live_demo_daily
+  - {sha256: 87f3c7b834914a44892ea5da9e20e79d6d5de053ab6636b6f85746875da14c15, name: "Daily Example", tier: daily}
   # sk_live_demo_suspended
   - {sha256: 87bd4b83e0f1863094891a5baa550c057e7ec9b7f2e7d854d1d23f382092810c, name: "Suspended Example", tier: free, status: suspended}
   # sk_live_demo_revoked
