@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"strings"
+	"syscall"
 
 	"github.com/overten/sluice/internal/address"
 )
@@ -60,7 +61,7 @@ func planDemoNodes(ports demoPorts) (demoNodes, error) {
 		}
 		node.http = picker.pick(preferred(7080+offset), anyPort)
 		node.peer = picker.pick(preferred(7071+offset), anyPort)
-		node.gossip = picker.pick(preferred(7946+offset), anyPort)
+		node.gossip = picker.pickGossip(preferred(7946 + offset))
 		nodes = append(nodes, node)
 	}
 	return nodes, picker.err
@@ -84,6 +85,23 @@ func (p *portPicker) pick(choices ...string) string {
 	}
 	p.err = errors.Join(p.err, address.ExplainListen(err))
 	return ""
+}
+
+// pickGossip returns preferred or another address that is free for both TCP and UDP.
+func (p *portPicker) pickGossip(preferred string) string {
+	for {
+		addr := p.pick(preferred, anyPort) // stays open, so the next round gets another port
+		if addr == "" {
+			return ""
+		}
+		conn, err := net.ListenPacket("udp", addr)
+		if err == nil {
+			p.open = append(p.open, conn)
+		}
+		if !errors.Is(err, syscall.EADDRINUSE) {
+			return addr // the node reports any other error
+		}
+	}
 }
 
 func (p *portPicker) release() {

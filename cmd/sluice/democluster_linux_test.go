@@ -1,0 +1,26 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/overten/sluice/internal/testwait"
+)
+
+func TestClusterDemoLeavesNoOrphansWhenKilled(t *testing.T) {
+	d := startClusterDemo(t)
+	for _, node := range d.nodes {
+		p, _ := os.FindProcess(node.pid)
+		defer p.Kill()
+	}
+	signalTo(t, d.cmd, syscall.SIGKILL)
+	for _, node := range d.nodes {
+		testwait.Until(t, node.name+" exits", func() bool {
+			stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", node.pid))
+			return err != nil || strings.Contains(string(stat), ") Z ") // a container's init may not reap it
+		})
+	}
+}
