@@ -269,11 +269,13 @@ captures:
 test-python:
 	$(GO) test -pgo=off -tags python -run Python ./internal/manual ./limiter/contract ./client/httplimit ./cmd/sluice/internal/gateway
 
-# Test the examples of deploy/lookup with SQLite and with a PostgreSQL server, which it installs.
+# Test the examples of deploy/lookup with SQLite and with a PostgreSQL server, and follow docs/plans.md. Installs what they need.
 .PHONY: install-postgresql test-databases
 install-postgresql:
 	command -v initdb >/dev/null || ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1 || $(call install,postgresql)
-test-databases: install-postgresql
+test-databases: install-postgresql bin/lookup/installed bin/clients/sluice
+	for p in nginx curl jq openssl; do PATH=$$PATH:/usr/sbin command -v $$p; done | wc -l | grep -qx 4 || \
+		$(call install,nginx-light curl jq openssl)
 	$(GO) test -pgo=off -count 1 -tags databases ./deploy/lookup $(ARGS)
 
 # The clients of other languages are tested before nodes of this program.
