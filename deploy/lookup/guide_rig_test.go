@@ -3,8 +3,16 @@
 package lookup_test
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
+	"io"
+	"maps"
 	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -24,7 +32,9 @@ type guide struct {
 	env      []string
 	database *cluster
 
-	lookup, node, api, nginx string // HTTP addresses
+	lookup, api, nginx string // HTTP addresses
+	nodeListener       string // the node's --http
+	node               string // where everything calls the node: see hidePauses
 }
 
 func newGuide(t *testing.T) *guide {
@@ -42,12 +52,17 @@ func newGuide(t *testing.T) *guide {
 	if err := os.Symlink(filepath.Join(root, "bin/lookup"), filepath.Join(g.dir, "venv")); err != nil {
 		t.Fatal(err)
 	}
+	proxy := httptest.NewUnstartedServer(nil) // takes its port first, so that it can't get one of the free ones
+	t.Cleanup(proxy.Close)
 	free := freeAddresses(t, 7)
-	g.lookup, g.node, g.api, g.nginx = free[0], free[1], free[2], free[3]
+	g.lookup, g.nodeListener, g.api, g.nginx = free[0], free[1], free[2], free[3]
+	proxy.Config.Handler = hidePauses(g.nodeListener)
+	proxy.Start()
+	g.node = proxy.Listener.Addr().String()
 	g.env = []string{
 		"SLUICE=" + root, "PGHOST=" + g.database.dir, "PGUSER=postgres", "LC_ALL=C",
 		fmt.Sprintf("PATH=%s/bin/clients:%[1]s/bin/lookup/bin:%s:%s:/usr/sbin", root, g.database.bin, os.Getenv("PATH")),
-		"SLUICE_HTTP=" + g.node, "SLUICE_GRPC=" + free[4], "SLUICE_PEER=" + free[5], "SLUICE_GOSSIP=" + free[6],
+		"SLUICE_HTTP=" + g.nodeListener, "SLUICE_GRPC=" + free[4], "SLUICE_PEER=" + free[5], "SLUICE_GOSSIP=" + free[6],
 		"SLUICE_ADMIN=127.0.0.1:0",
 	}
 	g.page = replace(t, read(t, "../../docs/plans.md"),
@@ -59,6 +74,29 @@ func newGuide(t *testing.T) *guide {
 		"per: 1m", "per: 1h", "seconds=300", "seconds=3600",
 		"set $sluice_fail closed;", "set $sluice_fail closed; set $sluice_ttl "+firstTTL+";")
 	return g
+}
+
+var unavailable = regexp.MustCompile(`"code":\s*14\b`) // the error of one item in a response with status 200
+
+// hidePauses returns a proxy that holds each call until the node decides it. A node that gets no CPU
+// time for 250 ms refuses calls by design, so that callers turn to another node. The guide has only one.
+func hidePauses(node string) http.HandlerFunc {
+	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: node})
+	return func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		var response *httptest.ResponseRecorder
+		_ = testwait.Poll(func() error {
+			response, r.Body = httptest.NewRecorder(), io.NopCloser(bytes.NewReader(body))
+			forward.ServeHTTP(response, r)
+			if response.Code == http.StatusServiceUnavailable || unavailable.Match(response.Body.Bytes()) {
+				return errors.New("the node is unavailable")
+			}
+			return nil
+		})
+		maps.Copy(w.Header(), response.Header())
+		w.WriteHeader(response.Code)
+		_, _ = response.Body.WriteTo(w)
+	}
 }
 
 // freeAddresses returns n different addresses.
