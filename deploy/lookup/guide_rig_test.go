@@ -52,18 +52,15 @@ func newGuide(t *testing.T) *guide {
 	if err := os.Symlink(filepath.Join(root, "bin/lookup"), filepath.Join(g.dir, "venv")); err != nil {
 		t.Fatal(err)
 	}
-	proxy := httptest.NewUnstartedServer(nil) // takes its port first, so that it can't get one of the free ones
+	g.lookup, g.nodeListener, g.api, g.nginx = reserveAddress(t), reserveAddress(t), reserveAddress(t), reserveAddress(t)
+	proxy := httptest.NewServer(hidePauses(g.nodeListener))
 	t.Cleanup(proxy.Close)
-	free := freeAddresses(t, 7)
-	g.lookup, g.nodeListener, g.api, g.nginx = free[0], free[1], free[2], free[3]
-	proxy.Config.Handler = hidePauses(g.nodeListener)
-	proxy.Start()
 	g.node = proxy.Listener.Addr().String()
 	g.env = []string{
 		"SLUICE=" + root, "PGHOST=" + g.database.dir, "PGUSER=postgres", "LC_ALL=C",
 		fmt.Sprintf("PATH=%s/bin/clients:%[1]s/bin/lookup/bin:%s:%s:/usr/sbin", root, g.database.bin, os.Getenv("PATH")),
-		"SLUICE_HTTP=" + g.nodeListener, "SLUICE_GRPC=" + free[4], "SLUICE_PEER=" + free[5], "SLUICE_GOSSIP=" + free[6],
-		"SLUICE_ADMIN=127.0.0.1:0",
+		"SLUICE_HTTP=" + g.nodeListener,
+		"SLUICE_GRPC=127.0.0.1:0", "SLUICE_PEER=127.0.0.1:0", "SLUICE_GOSSIP=127.0.0.1:0", "SLUICE_ADMIN=127.0.0.1:0",
 	}
 	g.page = replace(t, read(t, "../../docs/plans.md"),
 		"127.0.0.1:8001", g.lookup, " 8001\n", " "+port(g.lookup)+"\n",
@@ -99,18 +96,26 @@ func hidePauses(node string) http.HandlerFunc {
 	}
 }
 
-// freeAddresses returns n different addresses.
-func freeAddresses(t *testing.T, n int) (addresses []string) {
+// reserveAddress returns an address for a server that starts later. An open connection keeps the
+// kernel from giving the port to anyone else, while a server with SO_REUSEADDR can still listen on it.
+func reserveAddress(t *testing.T) string {
 	t.Helper()
-	for range n {
-		listener, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer listener.Close()
-		addresses = append(addresses, listener.Addr().String())
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
 	}
-	return addresses
+	defer listener.Close()
+	dialed, err := net.Dial("tcp", listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { dialed.Close() })
+	accepted, err := listener.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { accepted.Close() })
+	return listener.Addr().String()
 }
 
 func port(address string) string { return strings.TrimPrefix(address, "127.0.0.1:") }
