@@ -269,14 +269,19 @@ captures:
 test-python:
 	$(GO) test -pgo=off -tags python -run Python ./internal/manual ./limiter/contract ./client/httplimit ./cmd/sluice/internal/gateway
 
-# Test the examples of deploy/lookup with SQLite and with a PostgreSQL server, and follow docs/plans.md. Installs what they need.
+# Test the examples of deploy/lookup with SQLite and with a PostgreSQL server, which it installs.
 .PHONY: install-postgresql test-databases
 install-postgresql:
 	command -v initdb >/dev/null || ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1 || $(call install,postgresql)
-test-databases: install-postgresql bin/lookup/installed bin/clients/sluice
+test-databases: install-postgresql
+	$(GO) test -pgo=off -count 1 -tags databases ./deploy/lookup -skip TestPaidAPIGuide $(ARGS)
+
+# Follow docs/plans.md with PostgreSQL, nginx and a node. It needs spare CPU time, because a starved node rejects calls.
+.PHONY: test-guide
+test-guide: install-postgresql bin/lookup/installed bin/clients/sluice
 	for p in nginx curl jq openssl; do PATH=$$PATH:/usr/sbin command -v $$p; done | wc -l | grep -qx 4 || \
 		$(call install,nginx-light curl jq openssl)
-	$(GO) test -pgo=off -count 1 -tags databases ./deploy/lookup $(ARGS)
+	$(GO) test -pgo=off -count 1 -tags databases ./deploy/lookup -run TestPaidAPIGuide $(ARGS)
 
 # The clients of other languages are tested before nodes of this program.
 .PHONY: bin/clients/sluice
@@ -372,7 +377,7 @@ manifests: ## Render the Helm chart with its default values to deploy/manifests
 		sed -e '/helm.sh\/chart:/d' -e '/managed-by:/d' -e '/^# Source:/d' sluice.yaml.new; } > sluice.yaml && rm sluice.yaml.new
 
 .PHONY: test-deploy
-test-deploy: test-alerts test-image test-chart test-schemas test-databases ## Test the Helm chart, manifests, image, dashboard, alerts and SQL
+test-deploy: test-alerts test-image test-chart test-schemas test-databases test-guide ## Test the Helm chart, manifests, image, dashboard, alerts and SQL
 	$(CHECK) $(GO) test -vet=off -count 1 ./compatible
 
 # Lint and render the chart with each sample of values, into bin/deploy, and run real nodes as its pods. Test what make dist packs.

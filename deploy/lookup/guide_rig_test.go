@@ -3,16 +3,8 @@
 package lookup_test
 
 import (
-	"bytes"
-	"errors"
 	"fmt"
-	"io"
-	"maps"
 	"net"
-	"net/http"
-	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -32,9 +24,7 @@ type guide struct {
 	env      []string
 	database *cluster
 
-	lookup, api, nginx string // HTTP addresses
-	nodeListener       string // the node's --http
-	node               string // where everything calls the node: see hidePauses
+	lookup, node, api, nginx string // HTTP addresses
 }
 
 func newGuide(t *testing.T) *guide {
@@ -45,21 +35,18 @@ func newGuide(t *testing.T) *guide {
 	}
 	for _, file := range []string{"bin/clients/sluice", "bin/lookup/installed"} {
 		if _, err := os.Stat(filepath.Join(root, file)); err != nil {
-			t.Fatalf("run make test-databases: %v", err)
+			t.Fatalf("run make test-guide: %v", err)
 		}
 	}
 	g := &guide{t: t, dir: t.TempDir(), database: newCluster(t)}
 	if err := os.Symlink(filepath.Join(root, "bin/lookup"), filepath.Join(g.dir, "venv")); err != nil {
 		t.Fatal(err)
 	}
-	g.lookup, g.nodeListener, g.api, g.nginx = reserveAddress(t), reserveAddress(t), reserveAddress(t), reserveAddress(t)
-	proxy := httptest.NewServer(hidePauses(g.nodeListener))
-	t.Cleanup(proxy.Close)
-	g.node = proxy.Listener.Addr().String()
+	g.lookup, g.node, g.api, g.nginx = reserveAddress(t), reserveAddress(t), reserveAddress(t), reserveAddress(t)
 	g.env = []string{
 		"SLUICE=" + root, "PGHOST=" + g.database.dir, "PGUSER=postgres", "LC_ALL=C",
 		fmt.Sprintf("PATH=%s/bin/clients:%[1]s/bin/lookup/bin:%s:%s:/usr/sbin", root, g.database.bin, os.Getenv("PATH")),
-		"SLUICE_HTTP=" + g.nodeListener,
+		"SLUICE_HTTP=" + g.node,
 		"SLUICE_GRPC=127.0.0.1:0", "SLUICE_PEER=127.0.0.1:0", "SLUICE_GOSSIP=127.0.0.1:0", "SLUICE_ADMIN=127.0.0.1:0",
 	}
 	g.page = replace(t, read(t, "../../docs/plans.md"),
@@ -71,29 +58,6 @@ func newGuide(t *testing.T) *guide {
 		"per: 1m", "per: 1h", "seconds=300", "seconds=3600",
 		"set $sluice_fail closed;", "set $sluice_fail closed; set $sluice_ttl "+firstTTL+";")
 	return g
-}
-
-var unavailable = regexp.MustCompile(`"code":\s*14\b`) // the error of one item in a response with status 200
-
-// hidePauses returns a proxy that holds each call until the node decides it. A node that gets no CPU
-// time for 250 ms refuses calls by design, so that callers turn to another node. The guide has only one.
-func hidePauses(node string) http.HandlerFunc {
-	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: node})
-	return func(w http.ResponseWriter, r *http.Request) {
-		body, _ := io.ReadAll(r.Body)
-		var response *httptest.ResponseRecorder
-		_ = testwait.Poll(func() error {
-			response, r.Body = httptest.NewRecorder(), io.NopCloser(bytes.NewReader(body))
-			forward.ServeHTTP(response, r)
-			if response.Code == http.StatusServiceUnavailable || unavailable.Match(response.Body.Bytes()) {
-				return errors.New("the node is unavailable")
-			}
-			return nil
-		})
-		maps.Copy(w.Header(), response.Header())
-		w.WriteHeader(response.Code)
-		_, _ = response.Body.WriteTo(w)
-	}
 }
 
 // reserveAddress returns an address for a server that starts later. An open connection keeps the

@@ -46,7 +46,7 @@ func (g *guide) setUp() {
 	g.start(g.prepare("Start the lookup server"), g.lookup, "lookup.log")
 
 	g.save("policy.yaml", g.block("Define the plans and start a node", "yaml"))
-	g.start(g.prepare("Define the plans and start a node"), g.nodeListener, "node.log")
+	g.start(g.prepare("Define the plans and start a node"), g.node, "node.log")
 	g.start(g.prepare("Start the API"), g.api, "api.log")
 
 	g.save("nginx.conf", g.block("Start nginx", "nginx"))
