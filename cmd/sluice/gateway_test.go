@@ -108,7 +108,11 @@ func TestGatewayPorts(t *testing.T) {
 	if status, body := get(t, client, "http://"+admin+"/healthz", token); status != http.StatusNotFound || !strings.Contains(body, "/readyz") {
 		t.Errorf("another page: %d %q, want one that names those that are there", status, body)
 	}
-	_, metrics := get(t, client, "http://"+admin+"/metrics", token)
+	var metrics string
+	testwait.Until(t, "the gateway has seen the TLS 1.2 client close its connection", func() bool {
+		_, metrics = get(t, client, "http://"+admin+"/metrics", token)
+		return !strings.Contains(metrics, "sluice_gateway_connections 2\n")
+	})
 	for _, want := range []string{
 		`sluice_gateway_requests_total{code="",outcome="passed"} 1`,
 		`sluice_gateway_requests_total{code="service_unavailable",outcome="refused"} 1`,
