@@ -1,13 +1,19 @@
 package httpauth_test
 
 import (
+	"bufio"
 	"fmt"
+	"io"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/overten/sluice/cluster"
+	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server"
+	"github.com/overten/sluice/server/decide"
 )
 
 func startWithMeters(t *testing.T) *rig {
@@ -80,13 +86,26 @@ func TestMetersOfLimitsInTheCallAreRenewed(t *testing.T) {
 	a.wants(t, 200, a.body, "X-RateLimit-Remaining-Images", "90", "X-RateLimit-Remaining-Pages", "5")
 }
 
+// The clock is virtual, because a slow machine can take longer than a call's deadline to parse this body.
 func TestJSONWithTooManyMeters(t *testing.T) {
 	var meters strings.Builder
 	for i := range 50_000 {
 		fmt.Fprintf(&meters, `"m%d":1,`, i)
 	}
-	a, _ := startWithMeters(t).post("/v1/check", `{"key": "a", "meters": {`+meters.String()+`"tokens":1}}`)
-	if a.status != 422 || !strings.Contains(a.body, "/meters: must have at most 8 meters") {
-		t.Errorf("%d %s", a.status, a.body)
-	}
+	body := `{"key": "a", "meters": {` + meters.String() + `"tokens":1}}`
+	racetest.Bubble(t, func(t *testing.T) {
+		s := newServer(t, io.Discard, func(alone cluster.Alone) decide.Cluster { return alone })
+		conn := serveInMemory(t, s)()
+		defer conn.Close()
+		fmt.Fprintf(conn, "POST /v1/check HTTP/1.1\r\nHost: n\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", len(body), body)
+		resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer resp.Body.Close()
+		text, _ := io.ReadAll(resp.Body)
+		if resp.StatusCode != http.StatusUnprocessableEntity || !strings.Contains(string(text), "/meters: must have at most 8 meters") {
+			t.Errorf("%d %s", resp.StatusCode, text)
+		}
+	})
 }
