@@ -53,7 +53,10 @@ class Node:
             return False
 
     def hang(self) -> None:
+        """Freezes the node, and waits for that. Its threads can still serve calls just after the signal is sent."""
         self._signal(signal.SIGSTOP)
+        if self.process is not None and self.process.returncode is None:
+            os.waitid(os.P_PID, self.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
 
     def wake(self) -> None:
         self._signal(signal.SIGCONT)

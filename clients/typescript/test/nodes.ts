@@ -1,7 +1,7 @@
 // Real nodes on loopback, from the binary that SLUICE_BINARY names.
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdtempSync, openSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer, type AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -118,7 +118,8 @@ export class Cluster {
 
   /** Sends a signal. SIGSTOP makes a node hang until SIGCONT. */
   signal(i: number, signal: NodeJS.Signals): void {
-    this.nodes[i]!.kill(signal)
+    const node = this.nodes[i]!
+    if (node.kill(signal) && signal === 'SIGSTOP') waitUntilStopped(node.pid!)
   }
 
   /** Ends a node and waits for it. */
@@ -134,4 +135,12 @@ export class Cluster {
     await Promise.all(this.hosts.map((_, i) => this.stop(i, 'SIGKILL')))
     rmSync(this.folder, { recursive: true })
   }
+}
+
+/** Blocks until all threads of a process have stopped. They can still serve calls just after SIGSTOP is sent. Needs Linux's /proc. */
+function waitUntilStopped(pid: number): void {
+  const threads = `/proc/${pid}/task`
+  const isRunning = (thread: string) => /\) [RSD] /.test(readFileSync(`${threads}/${thread}/stat`, 'utf8'))
+  const pause = new Int32Array(new SharedArrayBuffer(4))
+  while (existsSync(threads) && readdirSync(threads).some(isRunning)) Atomics.wait(pause, 0, 0, 1)
 }
