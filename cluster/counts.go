@@ -102,6 +102,17 @@ func (n *Node) IsCutOff() bool {
 	return len(top.Members) > 1
 }
 
+// AllRecognizeRetries returns false if a member runs 0.3.0, which ignores idempotency keys.
+func (n *Node) AllRecognizeRetries() bool {
+	top, _ := n.Topology()
+	for _, m := range top.Members {
+		if n.transport.RunsPreviousRelease(m.Name) {
+			return false
+		}
+	}
+	return true
+}
+
 // LeasesInUse returns how many leases are live in the partitions that this node holds.
 func (n *Node) LeasesInUse() (leases int) {
 	now := n.Clock()

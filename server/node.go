@@ -305,6 +305,7 @@ func (n *Node) serve(c *Config, secrets limiter.Secrets) {
 	port := rpc.Config{Guard: n.guards.grpc, NotReady: n.notReady}
 	if n.cluster != nil {
 		of.Cluster, of.UsageReader, port.Topology = n.cluster, n.cluster, topology{n.cluster}
+		port.WorthWaiting = n.isWorthWaiting
 	}
 	if n.tracer != nil {
 		of.Tracer = n.tracer

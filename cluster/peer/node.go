@@ -49,6 +49,7 @@ type node struct {
 	openStreams int    // to and from it
 	ended       bool   // the Handler knows that it has ended
 
+	isPrevious bool // that process runs previousRelease
 }
 
 // newNode returns a node without connections. Only findOrAddNodeLocked calls it, and adds the node to t.nodes. Nobody
@@ -208,6 +209,7 @@ func (n *node) addStream(h *peerv1.Hello, addr string) bool {
 	if addr != "" {
 		n.reachedAddr, n.unreachableReason = addr, ""
 	}
+	n.isPrevious = h.GetRelease() == ""
 	n.openStreams++
 	n.streamChanges++
 	n.ended = false

@@ -35,6 +35,18 @@ func (t *Transport) announcement() (release string, abilities []string) {
 	return thisRelease, slices.Clone(requiredAbilities)
 }
 
+// RunsPreviousRelease reports whether the named node is known to run 0.3.0. That is known before any
+// call is forwarded to it.
+func (t *Transport) RunsPreviousRelease(name string) bool {
+	n := t.findNode(name)
+	if n == nil {
+		return false
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.isPrevious
+}
+
 // isTooOld reports whether the sender of a hello is known to run a release older than previousRelease.
 func (t *Transport) isTooOld(h *peerv1.Hello) bool {
 	if h.GetRelease() != "" {

@@ -45,6 +45,8 @@ type Config struct {
 	// NotReady returns why the node is not ready for calls, "" if it is. Health checks follow it. nil: they follow SetServing.
 	NotReady func() string
 	Topology Topology // for clients that ask the deciding node directly; nil: there is no such service
+	// WorthWaiting reports whether the cluster's state lets callers wait for slow calls. nil: it always does.
+	WorthWaiting func() bool
 }
 
 // A Server serves the rate limiter, health and reflection on one port.
@@ -75,6 +77,7 @@ func NewServer(c Config) *Server {
 	s.named, s.notReady = []string{""}, c.NotReady
 	s.RegisterService(describe(), s.service)
 	s.RegisterService(describeUsage(), s.service)
+	sluicev1.RegisterLivenessServiceServer(s, livenessServer{admission: service.admission, worthWaiting: c.WorthWaiting})
 	healthgrpc.RegisterHealthServer(s, s.Health())
 	if c.Topology != nil {
 		sluicev1.RegisterTopologyServiceServer(s, &topologyServer{

@@ -33,6 +33,7 @@ type TopologyNode struct {
 	Name     string
 	Address  string // for gateways, host:port
 	Draining bool
+	SetAside bool // it is much slower than the others, so clients should avoid it
 }
 
 // topologyServer serves sluice.v1.TopologyService.
@@ -135,7 +136,7 @@ func (t *topologyServer) response(s TopologyState) *sluicev1.WatchResponse {
 	}
 	place := make(map[string]uint32, len(s.Nodes)) // the index in Nodes, plus one
 	for i, n := range s.Nodes {
-		resp.Nodes[i] = &sluicev1.Node{Name: n.Name, Address: n.Address, Draining: n.Draining}
+		resp.Nodes[i] = &sluicev1.Node{Name: n.Name, Address: n.Address, Draining: n.Draining, SetAside: n.SetAside}
 		place[n.Name] = uint32(i) + 1
 	}
 	for p, holder := range s.Holders {

@@ -49,7 +49,7 @@ func (h *handTopology) set(s TopologyState) {
 func two(view uint64, holders ...string) TopologyState {
 	return TopologyState{
 		ViewID:  view,
-		Nodes:   []TopologyNode{{Name: "a", Address: "10.0.0.1:7070"}, {Name: "b", Address: "10.0.0.2:7070", Draining: true}},
+		Nodes:   []TopologyNode{{Name: "a", Address: "10.0.0.1:7070", SetAside: true}, {Name: "b", Address: "10.0.0.2:7070", Draining: true}},
 		Holders: holders, AnsweredBy: "b",
 	}
 }
@@ -78,7 +78,7 @@ func TestWatchSendsTheTopology(t *testing.T) {
 		}
 		want := &sluicev1.WatchResponse{
 			ViewId:  7,
-			Nodes:   []*sluicev1.Node{{Name: "a", Address: "10.0.0.1:7070"}, {Name: "b", Address: "10.0.0.2:7070", Draining: true}},
+			Nodes:   []*sluicev1.Node{{Name: "a", Address: "10.0.0.1:7070", SetAside: true}, {Name: "b", Address: "10.0.0.2:7070", Draining: true}},
 			Holders: []uint32{1, 2, 0, 0, 2, 1, 1}, RoutingKey: c.Hasher.RoutingKey(), AnsweredBy: "b",
 		}
 		if !proto.Equal(got, want) {

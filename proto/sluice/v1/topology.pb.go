@@ -157,7 +157,10 @@ type Node struct {
 	Address string `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
 	// Whether the node is shutting down. It still responds, but you should send new calls to other
 	// nodes.
-	Draining      bool `protobuf:"varint,3,opt,name=draining,proto3" json:"draining,omitempty"`
+	Draining bool `protobuf:"varint,3,opt,name=draining,proto3" json:"draining,omitempty"`
+	// Whether the cluster has set the node aside because it is much slower than the others. It still
+	// responds, but you should call it only if you can't reach another node. Added in 0.4.0.
+	SetAside      bool `protobuf:"varint,4,opt,name=set_aside,json=setAside,proto3" json:"set_aside,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -213,6 +216,13 @@ func (x *Node) GetDraining() bool {
 	return false
 }
 
+func (x *Node) GetSetAside() bool {
+	if x != nil {
+		return x.SetAside
+	}
+	return false
+}
+
 var File_sluice_v1_topology_proto protoreflect.FileDescriptor
 
 const file_sluice_v1_topology_proto_rawDesc = "" +
@@ -226,11 +236,12 @@ const file_sluice_v1_topology_proto_rawDesc = "" +
 	"\vrouting_key\x18\x04 \x01(\fR\n" +
 	"routingKey\x12\x1f\n" +
 	"\vanswered_by\x18\x05 \x01(\tR\n" +
-	"answeredBy\"P\n" +
+	"answeredBy\"m\n" +
 	"\x04Node\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x1a\n" +
-	"\bdraining\x18\x03 \x01(\bR\bdraining2O\n" +
+	"\bdraining\x18\x03 \x01(\bR\bdraining\x12\x1b\n" +
+	"\tset_aside\x18\x04 \x01(\bR\bsetAside2O\n" +
 	"\x0fTopologyService\x12<\n" +
 	"\x05Watch\x12\x17.sluice.v1.WatchRequest\x1a\x18.sluice.v1.WatchResponse0\x01B4Z2github.com/overten/sluice/proto/sluice/v1;sluicev1b\x06proto3"
 
