@@ -38,6 +38,7 @@ type Config struct {
 	GossipKeys     [][]byte       // AES keys: the first encrypts, all decrypt; none: gossip is plain
 	GossipKeyMode  gossip.Mode    // for the time in which encryption is turned on or off; "": all is encrypted
 	DataDir        string         // where counts and leases are kept for the time after a stop of all nodes; "": nowhere
+	NeverSetAside  bool           // while any member has this set, slow nodes keep their partitions
 
 	Secrets  uint64                 // fingerprint of the secrets that all members share
 	Rules    Rules                  // until Node.SetRules

@@ -37,9 +37,13 @@ func viewChange(old, view *ring.View) []any {
 			joined = append(joined, m.Name)
 		}
 	}
-	return []any{
+	change := []any{
 		"view", viewID(view.ID()), "members", len(view.Members()), "was", len(before), "joined", joined, "left", left, "partitions_moved", moved,
 	}
+	if aside := asideIn(view); aside != "" {
+		change = append(change, "set_aside", aside)
+	}
+	return change
 }
 
 // losses has how many partitions this node had begun to hold without a handover when it last looked. Node.mu guards it.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/overten/sluice/cluster/diagnosis"
@@ -42,6 +43,7 @@ func (n *Node) followMembers(ctx context.Context) {
 			return
 		case <-n.gossip.Changes():
 		case <-n.ended.changed:
+		case <-n.prober.changed:
 		case <-alone.C:
 			if n.refusedByCluster() {
 				alone.Reset(refusedPoll)
@@ -91,11 +93,12 @@ func (n *Node) updateView() {
 	}
 	members = n.ended.without(members)
 	n.absences.update(members, n.gossip.Former(), n.hears, n.incidents)
-	list := []ring.Member{{Name: n.Name, Boot: n.Boot(), Draining: n.draining.Load()}}
-	for _, m := range members {
-		if m.Name != n.Name {
-			list = append(list, ring.Member{Name: m.Name, Boot: m.Boot, Draining: m.Draining})
-		}
+	isSelf := func(m gossip.Meta) bool { return m.Name == n.Name }
+	members = append(slices.DeleteFunc(slices.Clone(members), isSelf), n.meta()) // gossip may be behind
+	aside := n.prober.setMembers(members)
+	list := make([]ring.Member, len(members))
+	for i, m := range members {
+		list[i] = ring.Member{Name: m.Name, Boot: m.Boot, Draining: m.Draining, Aside: m.Name == aside}
 	}
 	view, err := n.views.Build(list)
 	if err != nil {
@@ -123,7 +126,7 @@ func (n *Node) setView(view *ring.View, members []gossip.Meta) (results []*copyW
 	}
 	began := n.Clock()
 	n.machine.SetView(began, view)
-	n.topology.setView(view, members, n.meta())
+	n.topology.setView(view, members)
 	results = n.flushLocked()
 	n.counts.lockedSince(began, n.Clock())
 	return results

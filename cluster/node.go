@@ -62,6 +62,7 @@ type Node struct {
 	ended      ended
 	announcing chanlock.Mutex // held while gossip gets new metadata, so that the last one is the newest
 	draining   atomic.Bool
+	prober     *prober
 
 	// Other processes with this name: see namesake.go.
 	boot          atomic.Uint64 // changes only before there is a machine
@@ -97,6 +98,7 @@ func Start(c Config) (_ *Node, err error) {
 	}
 	n.rules.Store(&c.Rules)
 	n.topology.init()
+	n.prober = newProber(n)
 	n.announceRoutes()
 	for i := range n.routes {
 		n.routes[i].Store(&route{})
@@ -138,6 +140,7 @@ func Start(c Config) (_ *Node, err error) {
 		Name: c.Name, Listener: lis, Cluster: c.Secrets, Handler: (*handler)(n), Log: c.Log, Clock: c.Clock,
 		ServerOptions: c.PeerServer, DialOptions: c.PeerDial, Dial: c.dialer(),
 		ForgetMember: n.forgetMember, OwnEnvoyRules: c.EnvoyRules, Abilities: c.Abilities, OnKeep: n.keep, Usage: (*handler)(n),
+		Probes: n.prober,
 	})
 	n.mu.Unlock()
 	n.transport.SetBoot(n.Boot())
@@ -158,6 +161,7 @@ func Start(c Config) (_ *Node, err error) {
 	n.workers.Go(func() { n.tick(ctx) })
 	n.workers.Go(func() { n.replicate(ctx) })
 	n.workers.Go(func() { n.merge(ctx) })
+	n.workers.Go(func() { n.prober.run(ctx) })
 	return n, nil
 }
 
@@ -201,6 +205,7 @@ func (n *Node) meta() gossip.Meta {
 	return gossip.Meta{
 		Name: n.Name, Boot: n.Boot(), Draining: n.draining.Load(), Peer: n.Peer, GRPC: n.GRPC, Admin: n.Admin,
 		Protocol: Protocol, Ring: ring.Fingerprint(n.Partitions), Keys: n.Secrets, Policy: fingerprint(n.rules.Load().Policy),
+		AllowsAside: !n.NeverSetAside && n.Abilities == nil, WantsAside: n.Sickness().Aside,
 	}
 }
 

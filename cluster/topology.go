@@ -16,6 +16,7 @@ type Topology struct {
 	View    uint64        // its id; 0: the node has not joined
 	Members []gossip.Meta // by name, this node included
 	Holders []string      // by partition; "" where none is known. nil: the node has not joined
+	Aside   string        // the member that is set aside; "" if there is none
 }
 
 // topology keeps the current Topology for those who watch it. All methods but init may be called from many goroutines.
@@ -39,7 +40,7 @@ func (n *Node) Topology() (*Topology, <-chan struct{}) {
 	if t.current == nil {
 		t.current = &Topology{Members: t.members, Holders: slices.Clone(t.holders)}
 		if t.view != nil {
-			t.current.View = t.view.ID()
+			t.current.View, t.current.Aside = t.view.ID(), asideIn(t.view)
 		}
 	}
 	return t.current, t.changed
@@ -59,20 +60,15 @@ func (t *topology) changedLocked() {
 	t.changed = make(chan struct{})
 }
 
-// setView sets the view and what gossip knows of its members. self replaces what it knows of this node. It wakes the watchers of
-// Topology. The holders stay as they are. It locks t.mu.
-func (t *topology) setView(v *ring.View, members []gossip.Meta, self gossip.Meta) {
+// setView sets the view and what gossip knows of its members. It wakes the watchers of Topology.
+// The holders stay as they are.
+func (t *topology) setView(v *ring.View, members []gossip.Meta) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.view == nil {
 		t.holders = make([]string, v.Partitions())
 	}
-	t.view, t.members = v, []gossip.Meta{self}
-	for _, m := range members {
-		if m.Name != self.Name {
-			t.members = append(t.members, m)
-		}
-	}
+	t.view, t.members = v, slices.Clone(members)
 	slices.SortFunc(t.members, func(a, b gossip.Meta) int { return strings.Compare(a.Name, b.Name) })
 	t.changedLocked()
 }
@@ -87,6 +83,16 @@ func (t *topology) setHolder(p limiter.PartitionID, holder string) {
 	}
 	t.holders[p] = holder
 	t.changedLocked()
+}
+
+// asideIn returns the member that a view has set aside, or "".
+func asideIn(v *ring.View) string {
+	for _, m := range v.Members() {
+		if m.Aside {
+			return m.Name
+		}
+	}
+	return ""
 }
 
 // viewID returns a view's id as logs have it.

@@ -29,13 +29,21 @@ type Meta struct {
 	Keys     uint64 // fingerprint of the identity and routing keys
 
 	Policy uint64 // fingerprint of the policy file; it may differ, and operators see it
+
+	AllowsAside bool // it lets the cluster set a slow node aside; false for 0.3.0
+	WantsAside  bool // it is such a node
 }
 
 // metaFormat is the first byte of encoded metadata. New fields are added at the end, where older nodes ignore them. Any
 // other change needs another byte, and nodes with different bytes cannot form a cluster.
 const metaFormat = 1
 
-const flagDraining = 1
+// The bits of the second byte. Nodes ignore those that they don't know.
+const (
+	flagDraining = 1 << iota
+	flagAllowsAside
+	flagWantsAside
+)
 
 // encode returns the metadata as it is sent, without Gossip. It returns an error that names the field if the name is not valid,
 // or if the result would have more than maxMeta bytes.
@@ -46,6 +54,12 @@ func (m Meta) encode() ([]byte, error) {
 	var flags byte
 	if m.Draining {
 		flags |= flagDraining
+	}
+	if m.AllowsAside {
+		flags |= flagAllowsAside
+	}
+	if m.WantsAside {
+		flags |= flagWantsAside
 	}
 	b := []byte{metaFormat, flags}
 	b = binary.BigEndian.AppendUint16(b, m.Protocol)
@@ -79,6 +93,9 @@ func decodeMeta(b []byte) (Meta, error) {
 		Ring:     binary.BigEndian.Uint64(b[12:]),
 		Keys:     binary.BigEndian.Uint64(b[20:]),
 		Policy:   binary.BigEndian.Uint64(b[28:]),
+
+		AllowsAside: b[1]&flagAllowsAside != 0,
+		WantsAside:  b[1]&flagWantsAside != 0,
 	}
 	b = b[fixed:]
 	for _, s := range []*string{&m.Name, &m.Peer, &m.GRPC, &m.Admin} {

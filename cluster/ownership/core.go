@@ -65,19 +65,28 @@ func (m *core) Tick(now limiter.Instant) {
 }
 
 // SetView replaces the view. For 2 s after a pause of this node the new view only adds members, and a later Tick
-// applies the rest: what gossip knows at that time is old.
+// applies the rest: what gossip knows at that time is old. A view that only sets a node aside
+// applies at once, or a node that pauses often would keep its partitions.
 func (m *core) SetView(now limiter.Instant, v *ring.View) {
 	m.advanceClock(now)
 	if m.pendingView == nil {
 		m.pendingSince = m.now
 	}
 	m.pendingView = v
-	if now >= m.viewsHeldUntil {
+	if now >= m.viewsHeldUntil || differsOnlyInAside(m.view, v) {
 		m.applyView()
 	} else {
 		m.addMembers(v)
 	}
 	m.evaluateQueued()
+}
+
+// differsOnlyInAside reports whether next is last, which may be nil, with another node or none aside.
+func differsOnlyInAside(last, next *ring.View) bool {
+	return last != nil && last.ID() != next.ID() && slices.EqualFunc(last.Members(), next.Members(), func(a, b ring.Member) bool {
+		a.Aside = b.Aside
+		return a == b
+	})
 }
 
 // applyView makes the pending view the view of this node. If it differs from the last one, the silence of holders is counted

@@ -69,7 +69,8 @@ func (m *core) maintainHolding(pt *partition) {
 }
 
 // chooseCopy returns the node that should have the copy of a partition that this node holds. That is the first that it
-// can reach of: the owner, the successor, a node with a copy, any member. It is "" if there is none, or all others drain.
+// can reach of: the owner, the successor, a node with a copy, any member that serves, the member
+// that is set aside. It is "" if there is none, or all others drain.
 func (m *core) chooseCopy(pt *partition) string {
 	for _, name := range [...]string{m.hooks.nextHolder(pt), m.view.Owner(int(pt.id)), m.view.Successor(int(pt.id))} {
 		if name != "" && m.reachable(name) {
@@ -80,17 +81,21 @@ func (m *core) chooseCopy(pt *partition) string {
 		return ""
 	}
 	for _, c := range pt.holding.copies {
-		if m.reachable(c.name) && !m.isDraining(c.name) {
+		if m.reachable(c.name) && !m.sheds(c.name) {
 			return c.name
 		}
 	}
-	members := m.view.Members()
+	members, aside := m.view.Members(), ""
 	for i := range members {
-		if o := members[(i+int(pt.id))%len(members)]; !o.Draining && m.reachable(o.Name) {
+		switch o := members[(i+int(pt.id))%len(members)]; {
+		case o.Draining || !m.reachable(o.Name):
+		case o.Aside:
+			aside = o.Name
+		default:
 			return o.Name
 		}
 	}
-	return ""
+	return aside
 }
 
 // allOthersDraining reports whether this node is the only member that does not drain. Then it needs no copy.

@@ -137,3 +137,12 @@ func (m *core) isDraining(name string) bool {
 	member, ok := m.view.Member(name)
 	return ok && member.Draining
 }
+
+// isAside reports whether the view has set the named node aside, because it is slow.
+func (m *core) isAside(name string) bool {
+	member, ok := m.view.Member(name)
+	return ok && member.Aside
+}
+
+// sheds reports whether the named node should have neither partitions nor copies.
+func (m *core) sheds(name string) bool { return m.isDraining(name) || m.isAside(name) }

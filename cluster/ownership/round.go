@@ -24,13 +24,13 @@ type round struct {
 type RoundCounts [Begin + 1]struct{ Won, Withdrawn uint64 }
 
 // considerPromotion starts a round if the holder has ended, or none was heard of for PledgeDuration. While a holder is heard, it
-// deletes an unused copy, if that is outdated or this node drains. This node must have the role of a copy, and a view.
+// deletes an unused copy, if that is outdated or this node should have none. This node must have the role of a copy, and a view.
 func (m *core) considerPromotion(pt *partition) {
 	h := &pt.holder
 	ended := h.name != "" && !m.sameProcess(h.name, h.gen.Boot)
 	switch {
 	case m.acceptsHolder(pt):
-		if m.isUnused(pt) && (h.gen.After(pt.position.Gen) || h.gen == pt.position.Gen && m.isDraining(m.Name)) {
+		if m.isUnused(pt) && (h.gen.After(pt.position.Gen) || h.gen == pt.position.Gen && m.sheds(m.Name)) {
 			m.becomeNone(pt)
 		}
 	case ended || m.now.Sub(max(h.lastHeard, pt.watchedSince)) > PledgeDuration:

@@ -8,7 +8,7 @@
 // traffic waits for another:
 //
 //	stream        carries                                        from whom to whom
-//	frames        heartbeats, votes, pledges; may be lost        to the node that has dialled
+//	frames        heartbeats, votes, pledges, probes; lossy      to the node that has dialled
 //	replication   states of partitions, changes, their acks      to the node that has dialled
 //	calls         requests of clients for the other node         from the node that has dialled; answers come back
 //

@@ -53,6 +53,8 @@ type Config struct {
 	OnKeep func(limiter.KeptLease)
 	// Usage reads and sets usage. If it is nil, other nodes get UNIMPLEMENTED.
 	Usage UsageHandler
+	// Probes gets probes and echoes. If it is nil, this node ignores them.
+	Probes ProbeHandler
 }
 
 // An Address is where a node listens for other nodes.

@@ -21,7 +21,8 @@
 // room, and GetClosestN of package consistent orders members by other hashes. The successor keeps
 // the partition's copy, so a wrong successor would mean that the next owner has no copy.
 //
-// Draining members are in the view, but are neither owner nor successor of any partition.
+// Members that drain or are set aside are in the view, but are neither owner nor successor of any
+// partition.
 //
 // This package belongs to the implementation and may change without notice.
 package ring

@@ -29,9 +29,12 @@ func viewID(members []Member, t *table) uint64 {
 	for _, m := range members {
 		b = appendName(b, m.Name)
 		b = binary.BigEndian.AppendUint64(b, m.Boot)
-		if m.Draining {
+		switch {
+		case m.Draining:
 			b = append(b, 1)
-		} else {
+		case m.Aside:
+			b = append(b, 2)
+		default:
 			b = append(b, 0)
 		}
 	}

@@ -25,7 +25,7 @@ const none = -1
 
 // A table has the owner and the successor of every partition, as indexes into names or none. It is immutable.
 type table struct {
-	names              []string // ascending, without draining members
+	names              []string // ascending, without members that drain or are aside
 	owners, successors []int32
 	given              bool // set by Of, for simulations, and not computed from names
 }

@@ -15,6 +15,7 @@ type Member struct {
 	Name     string // unique in the cluster, not empty
 	Boot     uint64 // differs after a restart of the node; has no influence on owners
 	Draining bool   // about to leave: neither owner nor successor of any partition
+	Aside    bool   // too slow: neither owner nor successor, but it stays and may serve again
 }
 
 // A View has the members of the cluster and, for every partition, its owner and its successor. It is immutable and
@@ -36,7 +37,7 @@ func Build(members []Member, partitions int) (*View, error) {
 
 // Of returns a view with given owners and successors, for simulations. Both lists have a name for each partition, or
 // "" for none. Of returns an error if the lists differ in length, if a name is not that of a member or the member
-// drains, if a partition has the same owner and successor, and for the members and numbers of partitions that Build
+// drains or is aside, if a partition has the same owner and successor, and for the members and numbers of partitions that Build
 // refuses.
 func Of(members []Member, owners, successors []string) (*View, error) {
 	if len(owners) != len(successors) {
@@ -61,7 +62,7 @@ func newView(sorted []Member, t *table) *View {
 	return &View{id: viewID(sorted, t), members: sorted, table: t}
 }
 
-// ID returns a hash of the members (names, boots, which of them drain) and of the ring's configuration. Views with
+// ID returns a hash of the members (names, boots, which of them drain or are aside) and of the ring's configuration. Views with
 // the same ID are equal. It is never 0.
 func (v *View) ID() uint64 { return v.id }
 
@@ -110,11 +111,11 @@ func sortMembers(members []Member) ([]Member, error) {
 	return sorted, nil
 }
 
-// active returns the names of the members that do not drain, in the order of members.
+// active returns the names of the members that neither drain nor are aside, in the order of members.
 func active(members []Member) []string {
 	names := make([]string, 0, len(members))
 	for _, m := range members {
-		if !m.Draining {
+		if !m.Draining && !m.Aside {
 			names = append(names, m.Name)
 		}
 	}

@@ -45,6 +45,7 @@ type serveFlags struct {
 	whenLost, gossipKeyFile, label       string
 	gossipKeyMode                        gossip.Mode
 	minMembers                           int
+	setAside                             bool
 	bootstrapAfter                       time.Duration
 
 	adjust func(*server.Config) // changes what no flag says; nil: nothing
@@ -175,6 +176,7 @@ func (f *serveFlags) add(to *pflag.FlagSet) {
 	to.StringVar(&f.advertise, "advertise", "", "IP `address` or hostname, without a port, that other nodes use to reach this node (default the host of --gossip, or one of this machine's addresses if that is 0.0.0.0)")
 	to.StringSliceVar(&f.join, "join", nil, "comma-separated gossip `addresses` or DNS names of the cluster's nodes; the list can include this node")
 	to.DurationVar(&f.bootstrapAfter, "bootstrap-after", cluster.DefaultBootstrapAfter, "how long to try the nodes in --join before starting alone")
+	to.BoolVar(&f.setAside, "set-aside", true, "move partitions and traffic away from a node that is much slower than the others. If any node has this off, no node is set aside")
 	to.IntVar(&f.minMembers, "min-members", 1, "minimum number of reachable nodes, including this one, needed to make decisions. Above 1, each allowed request also waits to be replicated")
 	to.StringVar(&f.whenLost, "when-lost", "open", "what a key gets after its leader and its replica both fail: open (full limits), half (half the limits) or closed (checks fail with an error). Applies until the lost counts would have expired")
 	to.StringVar(&f.gossipKeyFile, "gossip-key-file", "", "`file` with gossip encryption keys of 16, 24 or 32 bytes, in base64, one per line. The first key encrypts, and every key can decrypt")
@@ -261,6 +263,7 @@ func (f *serveFlags) cluster() (*cluster.Config, error) {
 	c := &cluster.Config{
 		Name: f.name, Peer: f.peer, Gossip: f.gossip, Advertise: f.advertise, Join: f.join, BootstrapAfter: f.bootstrapAfter,
 		MinMembers: f.minMembers, Label: f.label, Version: programVersion(), DataDir: f.dataDir, GossipKeyMode: f.gossipKeyMode,
+		NeverSetAside: !f.setAside,
 	}
 	if c.Name == "" {
 		host, err := os.Hostname()

@@ -21,3 +21,6 @@ func (g gate) Enter(_ int, deadline limiter.Instant) cluster.Turn {
 
 // IsBusy reports whether calls may have to wait. Only then does the cluster take delays for overload.
 func (g gate) IsBusy() bool { return g.admission.IsBusy() }
+
+// IsOverloaded reports whether the node is rejecting calls, so that it can't take a slow node's work.
+func (g gate) IsOverloaded() bool { return g.admission.IsOverloaded() }

@@ -444,7 +444,11 @@ type FramesResponse struct {
 	// Frames, in the order of sending.
 	Frames []*Frame `protobuf:"bytes,2,rep,name=frames,proto3" json:"frames,omitempty"`
 	// A piece of a frame that is too large for one message.
-	Chunk         *Chunk `protobuf:"bytes,3,opt,name=chunk,proto3" json:"chunk,omitempty"`
+	Chunk *Chunk `protobuf:"bytes,3,opt,name=chunk,proto3" json:"chunk,omitempty"`
+	// A request for an echo.
+	Probe *Probe `protobuf:"bytes,4,opt,name=probe,proto3" json:"probe,omitempty"`
+	// The reply to the receiver's latest probe.
+	Echo          *Echo `protobuf:"bytes,5,opt,name=echo,proto3" json:"echo,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -500,6 +504,212 @@ func (x *FramesResponse) GetChunk() *Chunk {
 	return nil
 }
 
+func (x *FramesResponse) GetProbe() *Probe {
+	if x != nil {
+		return x.Probe
+	}
+	return nil
+}
+
+func (x *FramesResponse) GetEcho() *Echo {
+	if x != nil {
+		return x.Echo
+	}
+	return nil
+}
+
+// Probe measures the round trip to the receiver, and says how the sender is doing. Package
+// cluster/internal/sickness explains the fields.
+type Probe struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// When it was sent.
+	SentAt int64 `protobuf:"varint,1,opt,name=sent_at,json=sentAt,proto3" json:"sent_at,omitempty"`
+	// Whether the sender finds the receiver much slower than the other nodes.
+	Suspect bool `protobuf:"varint,2,opt,name=suspect,proto3" json:"suspect,omitempty"`
+	// If so, the share of its probes that the receiver answered late.
+	Late float64 `protobuf:"fixed64,3,opt,name=late,proto3" json:"late,omitempty"`
+	// The same share for a typical other node.
+	OtherLate float64 `protobuf:"fixed64,4,opt,name=other_late,json=otherLate,proto3" json:"other_late,omitempty"`
+	// The longest round trip to the receiver.
+	Slowest uint64 `protobuf:"varint,5,opt,name=slowest,proto3" json:"slowest,omitempty"`
+	// The CPU cores that the sender uses.
+	Cpu float64 `protobuf:"fixed64,6,opt,name=cpu,proto3" json:"cpu,omitempty"`
+	// The CPU cores that it may use.
+	Capacity float64 `protobuf:"fixed64,7,opt,name=capacity,proto3" json:"capacity,omitempty"`
+	// Whether the sender rejects calls.
+	Overloaded bool `protobuf:"varint,8,opt,name=overloaded,proto3" json:"overloaded,omitempty"`
+	// Whether the sender has yet to receive its partitions.
+	Joining bool `protobuf:"varint,9,opt,name=joining,proto3" json:"joining,omitempty"`
+	// Whether most nodes suspect the sender.
+	Sick bool `protobuf:"varint,10,opt,name=sick,proto3" json:"sick,omitempty"`
+	// Whether load explains the sender's delays.
+	Excused bool `protobuf:"varint,11,opt,name=excused,proto3" json:"excused,omitempty"`
+	// Whether the sender hears no serving member apart from the receiver.
+	Isolated      bool `protobuf:"varint,12,opt,name=isolated,proto3" json:"isolated,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Probe) Reset() {
+	*x = Probe{}
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Probe) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Probe) ProtoMessage() {}
+
+func (x *Probe) ProtoReflect() protoreflect.Message {
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Probe.ProtoReflect.Descriptor instead.
+func (*Probe) Descriptor() ([]byte, []int) {
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Probe) GetSentAt() int64 {
+	if x != nil {
+		return x.SentAt
+	}
+	return 0
+}
+
+func (x *Probe) GetSuspect() bool {
+	if x != nil {
+		return x.Suspect
+	}
+	return false
+}
+
+func (x *Probe) GetLate() float64 {
+	if x != nil {
+		return x.Late
+	}
+	return 0
+}
+
+func (x *Probe) GetOtherLate() float64 {
+	if x != nil {
+		return x.OtherLate
+	}
+	return 0
+}
+
+func (x *Probe) GetSlowest() uint64 {
+	if x != nil {
+		return x.Slowest
+	}
+	return 0
+}
+
+func (x *Probe) GetCpu() float64 {
+	if x != nil {
+		return x.Cpu
+	}
+	return 0
+}
+
+func (x *Probe) GetCapacity() float64 {
+	if x != nil {
+		return x.Capacity
+	}
+	return 0
+}
+
+func (x *Probe) GetOverloaded() bool {
+	if x != nil {
+		return x.Overloaded
+	}
+	return false
+}
+
+func (x *Probe) GetJoining() bool {
+	if x != nil {
+		return x.Joining
+	}
+	return false
+}
+
+func (x *Probe) GetSick() bool {
+	if x != nil {
+		return x.Sick
+	}
+	return false
+}
+
+func (x *Probe) GetExcused() bool {
+	if x != nil {
+		return x.Excused
+	}
+	return false
+}
+
+func (x *Probe) GetIsolated() bool {
+	if x != nil {
+		return x.Isolated
+	}
+	return false
+}
+
+// Echo answers a probe and all earlier ones.
+type Echo struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// That of the probe, by the receiver's clock.
+	SentAt        int64 `protobuf:"varint,1,opt,name=sent_at,json=sentAt,proto3" json:"sent_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Echo) Reset() {
+	*x = Echo{}
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Echo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Echo) ProtoMessage() {}
+
+func (x *Echo) ProtoReflect() protoreflect.Message {
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Echo.ProtoReflect.Descriptor instead.
+func (*Echo) Descriptor() ([]byte, []int) {
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Echo) GetSentAt() int64 {
+	if x != nil {
+		return x.SentAt
+	}
+	return 0
+}
+
 // CopiesRequest opens a stream of copies.
 type CopiesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -511,7 +721,7 @@ type CopiesRequest struct {
 
 func (x *CopiesRequest) Reset() {
 	*x = CopiesRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[4]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -523,7 +733,7 @@ func (x *CopiesRequest) String() string {
 func (*CopiesRequest) ProtoMessage() {}
 
 func (x *CopiesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[4]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -536,7 +746,7 @@ func (x *CopiesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopiesRequest.ProtoReflect.Descriptor instead.
 func (*CopiesRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{4}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *CopiesRequest) GetHello() *Hello {
@@ -561,7 +771,7 @@ type CopiesResponse struct {
 
 func (x *CopiesResponse) Reset() {
 	*x = CopiesResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[5]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -573,7 +783,7 @@ func (x *CopiesResponse) String() string {
 func (*CopiesResponse) ProtoMessage() {}
 
 func (x *CopiesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[5]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -586,7 +796,7 @@ func (x *CopiesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopiesResponse.ProtoReflect.Descriptor instead.
 func (*CopiesResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{5}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *CopiesResponse) GetHello() *Hello {
@@ -616,14 +826,18 @@ type Envelope struct {
 	// Each is a Frame or a ReplicationBatch.
 	Messages [][]byte `protobuf:"bytes,2,rep,name=messages,proto3" json:"messages,omitempty"`
 	// A piece of a large one.
-	Chunk         *Chunk `protobuf:"bytes,3,opt,name=chunk,proto3" json:"chunk,omitempty"`
+	Chunk *Chunk `protobuf:"bytes,3,opt,name=chunk,proto3" json:"chunk,omitempty"`
+	// That of a FramesResponse.
+	Probe *Probe `protobuf:"bytes,4,opt,name=probe,proto3" json:"probe,omitempty"`
+	// That of a FramesResponse.
+	Echo          *Echo `protobuf:"bytes,5,opt,name=echo,proto3" json:"echo,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Envelope) Reset() {
 	*x = Envelope{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[6]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -635,7 +849,7 @@ func (x *Envelope) String() string {
 func (*Envelope) ProtoMessage() {}
 
 func (x *Envelope) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[6]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -648,7 +862,7 @@ func (x *Envelope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Envelope.ProtoReflect.Descriptor instead.
 func (*Envelope) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{6}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Envelope) GetMessages() [][]byte {
@@ -661,6 +875,20 @@ func (x *Envelope) GetMessages() [][]byte {
 func (x *Envelope) GetChunk() *Chunk {
 	if x != nil {
 		return x.Chunk
+	}
+	return nil
+}
+
+func (x *Envelope) GetProbe() *Probe {
+	if x != nil {
+		return x.Probe
+	}
+	return nil
+}
+
+func (x *Envelope) GetEcho() *Echo {
+	if x != nil {
+		return x.Echo
 	}
 	return nil
 }
@@ -679,7 +907,7 @@ type Chunk struct {
 
 func (x *Chunk) Reset() {
 	*x = Chunk{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[7]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -691,7 +919,7 @@ func (x *Chunk) String() string {
 func (*Chunk) ProtoMessage() {}
 
 func (x *Chunk) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[7]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -704,7 +932,7 @@ func (x *Chunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Chunk.ProtoReflect.Descriptor instead.
 func (*Chunk) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{7}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Chunk) GetData() []byte {
@@ -734,7 +962,7 @@ type Process struct {
 
 func (x *Process) Reset() {
 	*x = Process{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[8]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -746,7 +974,7 @@ func (x *Process) String() string {
 func (*Process) ProtoMessage() {}
 
 func (x *Process) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[8]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -759,7 +987,7 @@ func (x *Process) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Process.ProtoReflect.Descriptor instead.
 func (*Process) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{8}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Process) GetName() string {
@@ -789,7 +1017,7 @@ type Generation struct {
 
 func (x *Generation) Reset() {
 	*x = Generation{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[9]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -801,7 +1029,7 @@ func (x *Generation) String() string {
 func (*Generation) ProtoMessage() {}
 
 func (x *Generation) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[9]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -814,7 +1042,7 @@ func (x *Generation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Generation.ProtoReflect.Descriptor instead.
 func (*Generation) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{9}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Generation) GetNumber() uint64 {
@@ -846,7 +1074,7 @@ type Position struct {
 
 func (x *Position) Reset() {
 	*x = Position{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[10]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -858,7 +1086,7 @@ func (x *Position) String() string {
 func (*Position) ProtoMessage() {}
 
 func (x *Position) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[10]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -871,7 +1099,7 @@ func (x *Position) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Position.ProtoReflect.Descriptor instead.
 func (*Position) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{10}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Position) GetNumber() uint64 {
@@ -932,7 +1160,7 @@ type Frame struct {
 
 func (x *Frame) Reset() {
 	*x = Frame{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[11]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -944,7 +1172,7 @@ func (x *Frame) String() string {
 func (*Frame) ProtoMessage() {}
 
 func (x *Frame) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[11]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -957,7 +1185,7 @@ func (x *Frame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Frame.ProtoReflect.Descriptor instead.
 func (*Frame) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{11}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Frame) GetStamp() int64 {
@@ -1090,7 +1318,7 @@ type Heartbeat struct {
 
 func (x *Heartbeat) Reset() {
 	*x = Heartbeat{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[12]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1102,7 +1330,7 @@ func (x *Heartbeat) String() string {
 func (*Heartbeat) ProtoMessage() {}
 
 func (x *Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[12]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1115,7 +1343,7 @@ func (x *Heartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
 func (*Heartbeat) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{12}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Heartbeat) GetView() uint64 {
@@ -1217,7 +1445,7 @@ type PledgeRequest struct {
 
 func (x *PledgeRequest) Reset() {
 	*x = PledgeRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[13]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1229,7 +1457,7 @@ func (x *PledgeRequest) String() string {
 func (*PledgeRequest) ProtoMessage() {}
 
 func (x *PledgeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[13]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1242,7 +1470,7 @@ func (x *PledgeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PledgeRequest.ProtoReflect.Descriptor instead.
 func (*PledgeRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{13}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *PledgeRequest) GetPartition() uint32 {
@@ -1315,7 +1543,7 @@ type PledgeReply struct {
 
 func (x *PledgeReply) Reset() {
 	*x = PledgeReply{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[14]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1327,7 +1555,7 @@ func (x *PledgeReply) String() string {
 func (*PledgeReply) ProtoMessage() {}
 
 func (x *PledgeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[14]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1340,7 +1568,7 @@ func (x *PledgeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PledgeReply.ProtoReflect.Descriptor instead.
 func (*PledgeReply) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{14}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *PledgeReply) GetPartition() uint32 {
@@ -1433,7 +1661,7 @@ type VoteRequest struct {
 
 func (x *VoteRequest) Reset() {
 	*x = VoteRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[15]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1445,7 +1673,7 @@ func (x *VoteRequest) String() string {
 func (*VoteRequest) ProtoMessage() {}
 
 func (x *VoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[15]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1458,7 +1686,7 @@ func (x *VoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VoteRequest.ProtoReflect.Descriptor instead.
 func (*VoteRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{15}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *VoteRequest) GetPartition() uint32 {
@@ -1546,7 +1774,7 @@ type VoteReply struct {
 
 func (x *VoteReply) Reset() {
 	*x = VoteReply{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[16]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1558,7 +1786,7 @@ func (x *VoteReply) String() string {
 func (*VoteReply) ProtoMessage() {}
 
 func (x *VoteReply) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[16]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1571,7 +1799,7 @@ func (x *VoteReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VoteReply.ProtoReflect.Descriptor instead.
 func (*VoteReply) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{16}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *VoteReply) GetPartition() uint32 {
@@ -1629,7 +1857,7 @@ type Withdrawal struct {
 
 func (x *Withdrawal) Reset() {
 	*x = Withdrawal{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[17]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1641,7 +1869,7 @@ func (x *Withdrawal) String() string {
 func (*Withdrawal) ProtoMessage() {}
 
 func (x *Withdrawal) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[17]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1654,7 +1882,7 @@ func (x *Withdrawal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Withdrawal.ProtoReflect.Descriptor instead.
 func (*Withdrawal) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{17}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Withdrawal) GetPartition() uint32 {
@@ -1693,7 +1921,7 @@ type HandoffCommit struct {
 
 func (x *HandoffCommit) Reset() {
 	*x = HandoffCommit{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[18]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1705,7 +1933,7 @@ func (x *HandoffCommit) String() string {
 func (*HandoffCommit) ProtoMessage() {}
 
 func (x *HandoffCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[18]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1718,7 +1946,7 @@ func (x *HandoffCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandoffCommit.ProtoReflect.Descriptor instead.
 func (*HandoffCommit) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{18}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *HandoffCommit) GetPartition() uint32 {
@@ -1769,7 +1997,7 @@ type CopyRemoval struct {
 
 func (x *CopyRemoval) Reset() {
 	*x = CopyRemoval{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[19]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1781,7 +2009,7 @@ func (x *CopyRemoval) String() string {
 func (*CopyRemoval) ProtoMessage() {}
 
 func (x *CopyRemoval) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[19]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1794,7 +2022,7 @@ func (x *CopyRemoval) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyRemoval.ProtoReflect.Descriptor instead.
 func (*CopyRemoval) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{19}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *CopyRemoval) GetPartition() uint32 {
@@ -1824,7 +2052,7 @@ type RemovedCopy struct {
 
 func (x *RemovedCopy) Reset() {
 	*x = RemovedCopy{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[20]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1836,7 +2064,7 @@ func (x *RemovedCopy) String() string {
 func (*RemovedCopy) ProtoMessage() {}
 
 func (x *RemovedCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[20]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1849,7 +2077,7 @@ func (x *RemovedCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovedCopy.ProtoReflect.Descriptor instead.
 func (*RemovedCopy) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{20}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RemovedCopy) GetPartition() uint32 {
@@ -1891,7 +2119,7 @@ type MergeRequest struct {
 
 func (x *MergeRequest) Reset() {
 	*x = MergeRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[21]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1903,7 +2131,7 @@ func (x *MergeRequest) String() string {
 func (*MergeRequest) ProtoMessage() {}
 
 func (x *MergeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[21]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1916,7 +2144,7 @@ func (x *MergeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergeRequest.ProtoReflect.Descriptor instead.
 func (*MergeRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{21}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *MergeRequest) GetPartition() uint32 {
@@ -1992,7 +2220,7 @@ type Offer struct {
 
 func (x *Offer) Reset() {
 	*x = Offer{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[22]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2004,7 +2232,7 @@ func (x *Offer) String() string {
 func (*Offer) ProtoMessage() {}
 
 func (x *Offer) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[22]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2017,7 +2245,7 @@ func (x *Offer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Offer.ProtoReflect.Descriptor instead.
 func (*Offer) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{22}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Offer) GetPosition() *Position {
@@ -2061,7 +2289,7 @@ type LogSegment struct {
 
 func (x *LogSegment) Reset() {
 	*x = LogSegment{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[23]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2073,7 +2301,7 @@ func (x *LogSegment) String() string {
 func (*LogSegment) ProtoMessage() {}
 
 func (x *LogSegment) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[23]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2086,7 +2314,7 @@ func (x *LogSegment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogSegment.ProtoReflect.Descriptor instead.
 func (*LogSegment) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{23}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *LogSegment) GetChanges() *Changes {
@@ -2120,7 +2348,7 @@ type Changes struct {
 
 func (x *Changes) Reset() {
 	*x = Changes{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[24]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2132,7 +2360,7 @@ func (x *Changes) String() string {
 func (*Changes) ProtoMessage() {}
 
 func (x *Changes) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[24]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2145,7 +2373,7 @@ func (x *Changes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Changes.ProtoReflect.Descriptor instead.
 func (*Changes) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{24}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Changes) GetFirst() uint64 {
@@ -2198,7 +2426,7 @@ type MergeReply struct {
 
 func (x *MergeReply) Reset() {
 	*x = MergeReply{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[25]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2210,7 +2438,7 @@ func (x *MergeReply) String() string {
 func (*MergeReply) ProtoMessage() {}
 
 func (x *MergeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[25]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2223,7 +2451,7 @@ func (x *MergeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergeReply.ProtoReflect.Descriptor instead.
 func (*MergeReply) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{25}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *MergeReply) GetPartition() uint32 {
@@ -2291,7 +2519,7 @@ type ReplicationBatch struct {
 
 func (x *ReplicationBatch) Reset() {
 	*x = ReplicationBatch{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[26]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2303,7 +2531,7 @@ func (x *ReplicationBatch) String() string {
 func (*ReplicationBatch) ProtoMessage() {}
 
 func (x *ReplicationBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[26]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2316,7 +2544,7 @@ func (x *ReplicationBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationBatch.ProtoReflect.Descriptor instead.
 func (*ReplicationBatch) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{26}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ReplicationBatch) GetStamp() int64 {
@@ -2383,7 +2611,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[27]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2395,7 +2623,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[27]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2408,7 +2636,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{27}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Snapshot) GetPartition() uint32 {
@@ -2470,7 +2698,7 @@ type Delta struct {
 
 func (x *Delta) Reset() {
 	*x = Delta{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[28]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2482,7 +2710,7 @@ func (x *Delta) String() string {
 func (*Delta) ProtoMessage() {}
 
 func (x *Delta) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[28]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2495,7 +2723,7 @@ func (x *Delta) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delta.ProtoReflect.Descriptor instead.
 func (*Delta) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{28}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Delta) GetPartition() uint32 {
@@ -2541,7 +2769,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[29]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2553,7 +2781,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[29]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2566,7 +2794,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{29}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Ack) GetPartition() uint32 {
@@ -2608,7 +2836,7 @@ type ForwardRequest struct {
 
 func (x *ForwardRequest) Reset() {
 	*x = ForwardRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[30]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2620,7 +2848,7 @@ func (x *ForwardRequest) String() string {
 func (*ForwardRequest) ProtoMessage() {}
 
 func (x *ForwardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[30]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2633,7 +2861,7 @@ func (x *ForwardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardRequest.ProtoReflect.Descriptor instead.
 func (*ForwardRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{30}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ForwardRequest) GetHello() *Hello {
@@ -2683,7 +2911,7 @@ type KeptLease struct {
 
 func (x *KeptLease) Reset() {
 	*x = KeptLease{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[31]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2695,7 +2923,7 @@ func (x *KeptLease) String() string {
 func (*KeptLease) ProtoMessage() {}
 
 func (x *KeptLease) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[31]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2708,7 +2936,7 @@ func (x *KeptLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptLease.ProtoReflect.Descriptor instead.
 func (*KeptLease) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{31}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *KeptLease) GetKey() *Key {
@@ -2830,7 +3058,7 @@ type Call struct {
 
 func (x *Call) Reset() {
 	*x = Call{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[32]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2842,7 +3070,7 @@ func (x *Call) String() string {
 func (*Call) ProtoMessage() {}
 
 func (x *Call) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[32]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2855,7 +3083,7 @@ func (x *Call) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Call.ProtoReflect.Descriptor instead.
 func (*Call) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{32}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Call) GetId() uint64 {
@@ -3095,7 +3323,7 @@ type Meter struct {
 
 func (x *Meter) Reset() {
 	*x = Meter{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[33]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3107,7 +3335,7 @@ func (x *Meter) String() string {
 func (*Meter) ProtoMessage() {}
 
 func (x *Meter) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[33]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3120,7 +3348,7 @@ func (x *Meter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Meter.ProtoReflect.Descriptor instead.
 func (*Meter) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{33}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Meter) GetName() string {
@@ -3150,7 +3378,7 @@ type ForwardResponse struct {
 
 func (x *ForwardResponse) Reset() {
 	*x = ForwardResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[34]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3162,7 +3390,7 @@ func (x *ForwardResponse) String() string {
 func (*ForwardResponse) ProtoMessage() {}
 
 func (x *ForwardResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[34]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3175,7 +3403,7 @@ func (x *ForwardResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardResponse.ProtoReflect.Descriptor instead.
 func (*ForwardResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{34}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ForwardResponse) GetHello() *Hello {
@@ -3231,7 +3459,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[35]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3243,7 +3471,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[35]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3256,7 +3484,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{35}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Answer) GetId() uint64 {
@@ -3372,7 +3600,7 @@ type MeterAnswer struct {
 
 func (x *MeterAnswer) Reset() {
 	*x = MeterAnswer{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[36]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3384,7 +3612,7 @@ func (x *MeterAnswer) String() string {
 func (*MeterAnswer) ProtoMessage() {}
 
 func (x *MeterAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[36]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3397,7 +3625,7 @@ func (x *MeterAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MeterAnswer.ProtoReflect.Descriptor instead.
 func (*MeterAnswer) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{36}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *MeterAnswer) GetDecision() *Decision {
@@ -3450,7 +3678,7 @@ type Decision struct {
 
 func (x *Decision) Reset() {
 	*x = Decision{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[37]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3462,7 +3690,7 @@ func (x *Decision) String() string {
 func (*Decision) ProtoMessage() {}
 
 func (x *Decision) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[37]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3475,7 +3703,7 @@ func (x *Decision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decision.ProtoReflect.Descriptor instead.
 func (*Decision) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{37}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Decision) GetAllowed() bool {
@@ -3573,7 +3801,7 @@ type WindowState struct {
 
 func (x *WindowState) Reset() {
 	*x = WindowState{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[38]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3585,7 +3813,7 @@ func (x *WindowState) String() string {
 func (*WindowState) ProtoMessage() {}
 
 func (x *WindowState) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[38]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3598,7 +3826,7 @@ func (x *WindowState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WindowState.ProtoReflect.Descriptor instead.
 func (*WindowState) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{38}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *WindowState) GetLimit() uint32 {
@@ -3684,7 +3912,7 @@ type Grant struct {
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[39]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3696,7 +3924,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[39]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3709,7 +3937,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{39}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Grant) GetGranted() bool {
@@ -3784,7 +4012,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[40]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3796,7 +4024,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[40]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3809,7 +4037,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{40}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{42}
 }
 
 // StatusResponse says how a node is.
@@ -3887,7 +4115,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[41]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3899,7 +4127,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[41]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3912,7 +4140,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{41}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *StatusResponse) GetName() string {
@@ -4162,7 +4390,7 @@ type StoredCounts struct {
 
 func (x *StoredCounts) Reset() {
 	*x = StoredCounts{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[42]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4174,7 +4402,7 @@ func (x *StoredCounts) String() string {
 func (*StoredCounts) ProtoMessage() {}
 
 func (x *StoredCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[42]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4187,7 +4415,7 @@ func (x *StoredCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredCounts.ProtoReflect.Descriptor instead.
 func (*StoredCounts) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{42}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *StoredCounts) GetAsOfUnixMs() int64 {
@@ -4227,7 +4455,7 @@ type StatusMessage struct {
 
 func (x *StatusMessage) Reset() {
 	*x = StatusMessage{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[43]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4239,7 +4467,7 @@ func (x *StatusMessage) String() string {
 func (*StatusMessage) ProtoMessage() {}
 
 func (x *StatusMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[43]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4252,7 +4480,7 @@ func (x *StatusMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusMessage.ProtoReflect.Descriptor instead.
 func (*StatusMessage) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{43}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *StatusMessage) GetCode() string {
@@ -4297,7 +4525,7 @@ type XdsStatus struct {
 
 func (x *XdsStatus) Reset() {
 	*x = XdsStatus{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[44]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4309,7 +4537,7 @@ func (x *XdsStatus) String() string {
 func (*XdsStatus) ProtoMessage() {}
 
 func (x *XdsStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[44]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4322,7 +4550,7 @@ func (x *XdsStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use XdsStatus.ProtoReflect.Descriptor instead.
 func (*XdsStatus) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{44}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *XdsStatus) GetConnected() bool {
@@ -4378,7 +4606,7 @@ type EnvoyRulesRequest struct {
 
 func (x *EnvoyRulesRequest) Reset() {
 	*x = EnvoyRulesRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[45]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4390,7 +4618,7 @@ func (x *EnvoyRulesRequest) String() string {
 func (*EnvoyRulesRequest) ProtoMessage() {}
 
 func (x *EnvoyRulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[45]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4403,7 +4631,7 @@ func (x *EnvoyRulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnvoyRulesRequest.ProtoReflect.Descriptor instead.
 func (*EnvoyRulesRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{45}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *EnvoyRulesRequest) GetNodeId() string {
@@ -4424,7 +4652,7 @@ type EnvoyRulesResponse struct {
 
 func (x *EnvoyRulesResponse) Reset() {
 	*x = EnvoyRulesResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[46]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4436,7 +4664,7 @@ func (x *EnvoyRulesResponse) String() string {
 func (*EnvoyRulesResponse) ProtoMessage() {}
 
 func (x *EnvoyRulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[46]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4449,7 +4677,7 @@ func (x *EnvoyRulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnvoyRulesResponse.ProtoReflect.Descriptor instead.
 func (*EnvoyRulesResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{46}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *EnvoyRulesResponse) GetResponse() []byte {
@@ -4476,7 +4704,7 @@ type FormerMember struct {
 
 func (x *FormerMember) Reset() {
 	*x = FormerMember{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[47]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4488,7 +4716,7 @@ func (x *FormerMember) String() string {
 func (*FormerMember) ProtoMessage() {}
 
 func (x *FormerMember) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[47]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4501,7 +4729,7 @@ func (x *FormerMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerMember.ProtoReflect.Descriptor instead.
 func (*FormerMember) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{47}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *FormerMember) GetName() string {
@@ -4547,7 +4775,7 @@ type Key struct {
 
 func (x *Key) Reset() {
 	*x = Key{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4559,7 +4787,7 @@ func (x *Key) String() string {
 func (*Key) ProtoMessage() {}
 
 func (x *Key) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4572,7 +4800,7 @@ func (x *Key) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Key.ProtoReflect.Descriptor instead.
 func (*Key) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{48}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Key) GetPartition() uint32 {
@@ -4609,7 +4837,7 @@ type InspectRequest struct {
 
 func (x *InspectRequest) Reset() {
 	*x = InspectRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[49]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4621,7 +4849,7 @@ func (x *InspectRequest) String() string {
 func (*InspectRequest) ProtoMessage() {}
 
 func (x *InspectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[49]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4634,7 +4862,7 @@ func (x *InspectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectRequest.ProtoReflect.Descriptor instead.
 func (*InspectRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{49}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *InspectRequest) GetKey() *Key {
@@ -4684,7 +4912,7 @@ type InspectResponse struct {
 
 func (x *InspectResponse) Reset() {
 	*x = InspectResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[50]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4696,7 +4924,7 @@ func (x *InspectResponse) String() string {
 func (*InspectResponse) ProtoMessage() {}
 
 func (x *InspectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[50]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4709,7 +4937,7 @@ func (x *InspectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectResponse.ProtoReflect.Descriptor instead.
 func (*InspectResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{50}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *InspectResponse) GetNode() string {
@@ -4809,7 +5037,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[51]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4821,7 +5049,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[51]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4834,7 +5062,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{51}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Entry) GetAgeNs() int64 {
@@ -4886,7 +5114,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[52]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4898,7 +5126,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[52]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4911,7 +5139,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{52}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Lease) GetKey() *Key {
@@ -5018,7 +5246,7 @@ type LeasesRequest struct {
 
 func (x *LeasesRequest) Reset() {
 	*x = LeasesRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[53]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5030,7 +5258,7 @@ func (x *LeasesRequest) String() string {
 func (*LeasesRequest) ProtoMessage() {}
 
 func (x *LeasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[53]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5043,7 +5271,7 @@ func (x *LeasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeasesRequest.ProtoReflect.Descriptor instead.
 func (*LeasesRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{53}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *LeasesRequest) GetKey() *Key {
@@ -5073,7 +5301,7 @@ type LeasesResponse struct {
 
 func (x *LeasesResponse) Reset() {
 	*x = LeasesResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[54]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5085,7 +5313,7 @@ func (x *LeasesResponse) String() string {
 func (*LeasesResponse) ProtoMessage() {}
 
 func (x *LeasesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[54]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5098,7 +5326,7 @@ func (x *LeasesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeasesResponse.ProtoReflect.Descriptor instead.
 func (*LeasesResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{54}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *LeasesResponse) GetLeases() []*Lease {
@@ -5126,7 +5354,7 @@ type ResetRequest struct {
 
 func (x *ResetRequest) Reset() {
 	*x = ResetRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[55]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5138,7 +5366,7 @@ func (x *ResetRequest) String() string {
 func (*ResetRequest) ProtoMessage() {}
 
 func (x *ResetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[55]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5151,7 +5379,7 @@ func (x *ResetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRequest.ProtoReflect.Descriptor instead.
 func (*ResetRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{55}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ResetRequest) GetKey() *Key {
@@ -5172,7 +5400,7 @@ type ResetResponse struct {
 
 func (x *ResetResponse) Reset() {
 	*x = ResetResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[56]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5184,7 +5412,7 @@ func (x *ResetResponse) String() string {
 func (*ResetResponse) ProtoMessage() {}
 
 func (x *ResetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[56]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5197,7 +5425,7 @@ func (x *ResetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetResponse.ProtoReflect.Descriptor instead.
 func (*ResetResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{56}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ResetResponse) GetFound() bool {
@@ -5218,7 +5446,7 @@ type ForgetRequest struct {
 
 func (x *ForgetRequest) Reset() {
 	*x = ForgetRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[57]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5230,7 +5458,7 @@ func (x *ForgetRequest) String() string {
 func (*ForgetRequest) ProtoMessage() {}
 
 func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[57]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5243,7 +5471,7 @@ func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetRequest.ProtoReflect.Descriptor instead.
 func (*ForgetRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{57}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ForgetRequest) GetName() string {
@@ -5264,7 +5492,7 @@ type ForgetResponse struct {
 
 func (x *ForgetResponse) Reset() {
 	*x = ForgetResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[58]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5276,7 +5504,7 @@ func (x *ForgetResponse) String() string {
 func (*ForgetResponse) ProtoMessage() {}
 
 func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[58]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5289,7 +5517,7 @@ func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetResponse.ProtoReflect.Descriptor instead.
 func (*ForgetResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{58}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ForgetResponse) GetKnown() bool {
@@ -5325,7 +5553,7 @@ type FindRequest struct {
 
 func (x *FindRequest) Reset() {
 	*x = FindRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[59]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5337,7 +5565,7 @@ func (x *FindRequest) String() string {
 func (*FindRequest) ProtoMessage() {}
 
 func (x *FindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[59]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5350,7 +5578,7 @@ func (x *FindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindRequest.ProtoReflect.Descriptor instead.
 func (*FindRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{59}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *FindRequest) GetPrefix() string {
@@ -5406,7 +5634,7 @@ type FindResponse struct {
 
 func (x *FindResponse) Reset() {
 	*x = FindResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[60]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5418,7 +5646,7 @@ func (x *FindResponse) String() string {
 func (*FindResponse) ProtoMessage() {}
 
 func (x *FindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[60]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5431,7 +5659,7 @@ func (x *FindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindResponse.ProtoReflect.Descriptor instead.
 func (*FindResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{60}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *FindResponse) GetKeys() []*FoundKey {
@@ -5458,7 +5686,7 @@ type FoundKey struct {
 
 func (x *FoundKey) Reset() {
 	*x = FoundKey{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[61]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5470,7 +5698,7 @@ func (x *FoundKey) String() string {
 func (*FoundKey) ProtoMessage() {}
 
 func (x *FoundKey) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[61]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5483,7 +5711,7 @@ func (x *FoundKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundKey.ProtoReflect.Descriptor instead.
 func (*FoundKey) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{61}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *FoundKey) GetKey() *Key {
@@ -5526,7 +5754,7 @@ type CachedAnswer struct {
 
 func (x *CachedAnswer) Reset() {
 	*x = CachedAnswer{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[62]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5538,7 +5766,7 @@ func (x *CachedAnswer) String() string {
 func (*CachedAnswer) ProtoMessage() {}
 
 func (x *CachedAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[62]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5551,7 +5779,7 @@ func (x *CachedAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CachedAnswer.ProtoReflect.Descriptor instead.
 func (*CachedAnswer) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{62}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *CachedAnswer) GetKey() *Account {
@@ -5606,7 +5834,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[63]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5618,7 +5846,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[63]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5631,7 +5859,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{63}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Account) GetName() string {
@@ -5677,7 +5905,7 @@ type LimitedRequest struct {
 
 func (x *LimitedRequest) Reset() {
 	*x = LimitedRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[64]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5689,7 +5917,7 @@ func (x *LimitedRequest) String() string {
 func (*LimitedRequest) ProtoMessage() {}
 
 func (x *LimitedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[64]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5702,7 +5930,7 @@ func (x *LimitedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedRequest.ProtoReflect.Descriptor instead.
 func (*LimitedRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{64}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *LimitedRequest) GetMost() uint32 {
@@ -5747,7 +5975,7 @@ type LimitedResponse struct {
 
 func (x *LimitedResponse) Reset() {
 	*x = LimitedResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[65]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5759,7 +5987,7 @@ func (x *LimitedResponse) String() string {
 func (*LimitedResponse) ProtoMessage() {}
 
 func (x *LimitedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[65]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5772,7 +6000,7 @@ func (x *LimitedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedResponse.ProtoReflect.Descriptor instead.
 func (*LimitedResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{65}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *LimitedResponse) GetKeys() []*LimitedKey {
@@ -5848,7 +6076,7 @@ type LimitedKey struct {
 
 func (x *LimitedKey) Reset() {
 	*x = LimitedKey{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[66]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5860,7 +6088,7 @@ func (x *LimitedKey) String() string {
 func (*LimitedKey) ProtoMessage() {}
 
 func (x *LimitedKey) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[66]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5873,7 +6101,7 @@ func (x *LimitedKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedKey.ProtoReflect.Descriptor instead.
 func (*LimitedKey) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{66}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *LimitedKey) GetIdentityHi() uint64 {
@@ -5972,20 +6200,43 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x05hello\x18\x01 \x01(\v2\x15.sluice.peer.v1.HelloR\x05hello\x12\x14\n" +
 	"\x05stamp\x18\x02 \x01(\x03R\x05stamp\"<\n" +
 	"\rFramesRequest\x12+\n" +
-	"\x05hello\x18\x01 \x01(\v2\x15.sluice.peer.v1.HelloR\x05hello\"\x99\x01\n" +
+	"\x05hello\x18\x01 \x01(\v2\x15.sluice.peer.v1.HelloR\x05hello\"\xf0\x01\n" +
 	"\x0eFramesResponse\x12+\n" +
 	"\x05hello\x18\x01 \x01(\v2\x15.sluice.peer.v1.HelloR\x05hello\x12-\n" +
 	"\x06frames\x18\x02 \x03(\v2\x15.sluice.peer.v1.FrameR\x06frames\x12+\n" +
-	"\x05chunk\x18\x03 \x01(\v2\x15.sluice.peer.v1.ChunkR\x05chunk\"<\n" +
+	"\x05chunk\x18\x03 \x01(\v2\x15.sluice.peer.v1.ChunkR\x05chunk\x12+\n" +
+	"\x05probe\x18\x04 \x01(\v2\x15.sluice.peer.v1.ProbeR\x05probe\x12(\n" +
+	"\x04echo\x18\x05 \x01(\v2\x14.sluice.peer.v1.EchoR\x04echo\"\xb9\x02\n" +
+	"\x05Probe\x12\x17\n" +
+	"\asent_at\x18\x01 \x01(\x03R\x06sentAt\x12\x18\n" +
+	"\asuspect\x18\x02 \x01(\bR\asuspect\x12\x12\n" +
+	"\x04late\x18\x03 \x01(\x01R\x04late\x12\x1d\n" +
+	"\n" +
+	"other_late\x18\x04 \x01(\x01R\totherLate\x12\x18\n" +
+	"\aslowest\x18\x05 \x01(\x04R\aslowest\x12\x10\n" +
+	"\x03cpu\x18\x06 \x01(\x01R\x03cpu\x12\x1a\n" +
+	"\bcapacity\x18\a \x01(\x01R\bcapacity\x12\x1e\n" +
+	"\n" +
+	"overloaded\x18\b \x01(\bR\n" +
+	"overloaded\x12\x18\n" +
+	"\ajoining\x18\t \x01(\bR\ajoining\x12\x12\n" +
+	"\x04sick\x18\n" +
+	" \x01(\bR\x04sick\x12\x18\n" +
+	"\aexcused\x18\v \x01(\bR\aexcused\x12\x1a\n" +
+	"\bisolated\x18\f \x01(\bR\bisolated\"\x1f\n" +
+	"\x04Echo\x12\x17\n" +
+	"\asent_at\x18\x01 \x01(\x03R\x06sentAt\"<\n" +
 	"\rCopiesRequest\x12+\n" +
 	"\x05hello\x18\x01 \x01(\v2\x15.sluice.peer.v1.HelloR\x05hello\"\xa6\x01\n" +
 	"\x0eCopiesResponse\x12+\n" +
 	"\x05hello\x18\x01 \x01(\v2\x15.sluice.peer.v1.HelloR\x05hello\x12:\n" +
 	"\abatches\x18\x02 \x03(\v2 .sluice.peer.v1.ReplicationBatchR\abatches\x12+\n" +
-	"\x05chunk\x18\x03 \x01(\v2\x15.sluice.peer.v1.ChunkR\x05chunk\"S\n" +
+	"\x05chunk\x18\x03 \x01(\v2\x15.sluice.peer.v1.ChunkR\x05chunk\"\xaa\x01\n" +
 	"\bEnvelope\x12\x1a\n" +
 	"\bmessages\x18\x02 \x03(\fR\bmessages\x12+\n" +
-	"\x05chunk\x18\x03 \x01(\v2\x15.sluice.peer.v1.ChunkR\x05chunk\"/\n" +
+	"\x05chunk\x18\x03 \x01(\v2\x15.sluice.peer.v1.ChunkR\x05chunk\x12+\n" +
+	"\x05probe\x18\x04 \x01(\v2\x15.sluice.peer.v1.ProbeR\x05probe\x12(\n" +
+	"\x04echo\x18\x05 \x01(\v2\x14.sluice.peer.v1.EchoR\x04echo\"/\n" +
 	"\x05Chunk\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\bR\x04last\"1\n" +
@@ -6489,7 +6740,7 @@ func file_sluice_peer_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_sluice_peer_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_sluice_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 68)
+var file_sluice_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 70)
 var file_sluice_peer_v1_peer_proto_goTypes = []any{
 	(Purpose)(0),               // 0: sluice.peer.v1.Purpose
 	(Kind)(0),                  // 1: sluice.peer.v1.Kind
@@ -6498,182 +6749,188 @@ var file_sluice_peer_v1_peer_proto_goTypes = []any{
 	(*Greeting)(nil),           // 4: sluice.peer.v1.Greeting
 	(*FramesRequest)(nil),      // 5: sluice.peer.v1.FramesRequest
 	(*FramesResponse)(nil),     // 6: sluice.peer.v1.FramesResponse
-	(*CopiesRequest)(nil),      // 7: sluice.peer.v1.CopiesRequest
-	(*CopiesResponse)(nil),     // 8: sluice.peer.v1.CopiesResponse
-	(*Envelope)(nil),           // 9: sluice.peer.v1.Envelope
-	(*Chunk)(nil),              // 10: sluice.peer.v1.Chunk
-	(*Process)(nil),            // 11: sluice.peer.v1.Process
-	(*Generation)(nil),         // 12: sluice.peer.v1.Generation
-	(*Position)(nil),           // 13: sluice.peer.v1.Position
-	(*Frame)(nil),              // 14: sluice.peer.v1.Frame
-	(*Heartbeat)(nil),          // 15: sluice.peer.v1.Heartbeat
-	(*PledgeRequest)(nil),      // 16: sluice.peer.v1.PledgeRequest
-	(*PledgeReply)(nil),        // 17: sluice.peer.v1.PledgeReply
-	(*VoteRequest)(nil),        // 18: sluice.peer.v1.VoteRequest
-	(*VoteReply)(nil),          // 19: sluice.peer.v1.VoteReply
-	(*Withdrawal)(nil),         // 20: sluice.peer.v1.Withdrawal
-	(*HandoffCommit)(nil),      // 21: sluice.peer.v1.HandoffCommit
-	(*CopyRemoval)(nil),        // 22: sluice.peer.v1.CopyRemoval
-	(*RemovedCopy)(nil),        // 23: sluice.peer.v1.RemovedCopy
-	(*MergeRequest)(nil),       // 24: sluice.peer.v1.MergeRequest
-	(*Offer)(nil),              // 25: sluice.peer.v1.Offer
-	(*LogSegment)(nil),         // 26: sluice.peer.v1.LogSegment
-	(*Changes)(nil),            // 27: sluice.peer.v1.Changes
-	(*MergeReply)(nil),         // 28: sluice.peer.v1.MergeReply
-	(*ReplicationBatch)(nil),   // 29: sluice.peer.v1.ReplicationBatch
-	(*Snapshot)(nil),           // 30: sluice.peer.v1.Snapshot
-	(*Delta)(nil),              // 31: sluice.peer.v1.Delta
-	(*Ack)(nil),                // 32: sluice.peer.v1.Ack
-	(*ForwardRequest)(nil),     // 33: sluice.peer.v1.ForwardRequest
-	(*KeptLease)(nil),          // 34: sluice.peer.v1.KeptLease
-	(*Call)(nil),               // 35: sluice.peer.v1.Call
-	(*Meter)(nil),              // 36: sluice.peer.v1.Meter
-	(*ForwardResponse)(nil),    // 37: sluice.peer.v1.ForwardResponse
-	(*Answer)(nil),             // 38: sluice.peer.v1.Answer
-	(*MeterAnswer)(nil),        // 39: sluice.peer.v1.MeterAnswer
-	(*Decision)(nil),           // 40: sluice.peer.v1.Decision
-	(*WindowState)(nil),        // 41: sluice.peer.v1.WindowState
-	(*Grant)(nil),              // 42: sluice.peer.v1.Grant
-	(*StatusRequest)(nil),      // 43: sluice.peer.v1.StatusRequest
-	(*StatusResponse)(nil),     // 44: sluice.peer.v1.StatusResponse
-	(*StoredCounts)(nil),       // 45: sluice.peer.v1.StoredCounts
-	(*StatusMessage)(nil),      // 46: sluice.peer.v1.StatusMessage
-	(*XdsStatus)(nil),          // 47: sluice.peer.v1.XdsStatus
-	(*EnvoyRulesRequest)(nil),  // 48: sluice.peer.v1.EnvoyRulesRequest
-	(*EnvoyRulesResponse)(nil), // 49: sluice.peer.v1.EnvoyRulesResponse
-	(*FormerMember)(nil),       // 50: sluice.peer.v1.FormerMember
-	(*Key)(nil),                // 51: sluice.peer.v1.Key
-	(*InspectRequest)(nil),     // 52: sluice.peer.v1.InspectRequest
-	(*InspectResponse)(nil),    // 53: sluice.peer.v1.InspectResponse
-	(*Entry)(nil),              // 54: sluice.peer.v1.Entry
-	(*Lease)(nil),              // 55: sluice.peer.v1.Lease
-	(*LeasesRequest)(nil),      // 56: sluice.peer.v1.LeasesRequest
-	(*LeasesResponse)(nil),     // 57: sluice.peer.v1.LeasesResponse
-	(*ResetRequest)(nil),       // 58: sluice.peer.v1.ResetRequest
-	(*ResetResponse)(nil),      // 59: sluice.peer.v1.ResetResponse
-	(*ForgetRequest)(nil),      // 60: sluice.peer.v1.ForgetRequest
-	(*ForgetResponse)(nil),     // 61: sluice.peer.v1.ForgetResponse
-	(*FindRequest)(nil),        // 62: sluice.peer.v1.FindRequest
-	(*FindResponse)(nil),       // 63: sluice.peer.v1.FindResponse
-	(*FoundKey)(nil),           // 64: sluice.peer.v1.FoundKey
-	(*CachedAnswer)(nil),       // 65: sluice.peer.v1.CachedAnswer
-	(*Account)(nil),            // 66: sluice.peer.v1.Account
-	(*LimitedRequest)(nil),     // 67: sluice.peer.v1.LimitedRequest
-	(*LimitedResponse)(nil),    // 68: sluice.peer.v1.LimitedResponse
-	(*LimitedKey)(nil),         // 69: sluice.peer.v1.LimitedKey
-	nil,                        // 70: sluice.peer.v1.StoredCounts.ActiveUnixMsEntry
+	(*Probe)(nil),              // 7: sluice.peer.v1.Probe
+	(*Echo)(nil),               // 8: sluice.peer.v1.Echo
+	(*CopiesRequest)(nil),      // 9: sluice.peer.v1.CopiesRequest
+	(*CopiesResponse)(nil),     // 10: sluice.peer.v1.CopiesResponse
+	(*Envelope)(nil),           // 11: sluice.peer.v1.Envelope
+	(*Chunk)(nil),              // 12: sluice.peer.v1.Chunk
+	(*Process)(nil),            // 13: sluice.peer.v1.Process
+	(*Generation)(nil),         // 14: sluice.peer.v1.Generation
+	(*Position)(nil),           // 15: sluice.peer.v1.Position
+	(*Frame)(nil),              // 16: sluice.peer.v1.Frame
+	(*Heartbeat)(nil),          // 17: sluice.peer.v1.Heartbeat
+	(*PledgeRequest)(nil),      // 18: sluice.peer.v1.PledgeRequest
+	(*PledgeReply)(nil),        // 19: sluice.peer.v1.PledgeReply
+	(*VoteRequest)(nil),        // 20: sluice.peer.v1.VoteRequest
+	(*VoteReply)(nil),          // 21: sluice.peer.v1.VoteReply
+	(*Withdrawal)(nil),         // 22: sluice.peer.v1.Withdrawal
+	(*HandoffCommit)(nil),      // 23: sluice.peer.v1.HandoffCommit
+	(*CopyRemoval)(nil),        // 24: sluice.peer.v1.CopyRemoval
+	(*RemovedCopy)(nil),        // 25: sluice.peer.v1.RemovedCopy
+	(*MergeRequest)(nil),       // 26: sluice.peer.v1.MergeRequest
+	(*Offer)(nil),              // 27: sluice.peer.v1.Offer
+	(*LogSegment)(nil),         // 28: sluice.peer.v1.LogSegment
+	(*Changes)(nil),            // 29: sluice.peer.v1.Changes
+	(*MergeReply)(nil),         // 30: sluice.peer.v1.MergeReply
+	(*ReplicationBatch)(nil),   // 31: sluice.peer.v1.ReplicationBatch
+	(*Snapshot)(nil),           // 32: sluice.peer.v1.Snapshot
+	(*Delta)(nil),              // 33: sluice.peer.v1.Delta
+	(*Ack)(nil),                // 34: sluice.peer.v1.Ack
+	(*ForwardRequest)(nil),     // 35: sluice.peer.v1.ForwardRequest
+	(*KeptLease)(nil),          // 36: sluice.peer.v1.KeptLease
+	(*Call)(nil),               // 37: sluice.peer.v1.Call
+	(*Meter)(nil),              // 38: sluice.peer.v1.Meter
+	(*ForwardResponse)(nil),    // 39: sluice.peer.v1.ForwardResponse
+	(*Answer)(nil),             // 40: sluice.peer.v1.Answer
+	(*MeterAnswer)(nil),        // 41: sluice.peer.v1.MeterAnswer
+	(*Decision)(nil),           // 42: sluice.peer.v1.Decision
+	(*WindowState)(nil),        // 43: sluice.peer.v1.WindowState
+	(*Grant)(nil),              // 44: sluice.peer.v1.Grant
+	(*StatusRequest)(nil),      // 45: sluice.peer.v1.StatusRequest
+	(*StatusResponse)(nil),     // 46: sluice.peer.v1.StatusResponse
+	(*StoredCounts)(nil),       // 47: sluice.peer.v1.StoredCounts
+	(*StatusMessage)(nil),      // 48: sluice.peer.v1.StatusMessage
+	(*XdsStatus)(nil),          // 49: sluice.peer.v1.XdsStatus
+	(*EnvoyRulesRequest)(nil),  // 50: sluice.peer.v1.EnvoyRulesRequest
+	(*EnvoyRulesResponse)(nil), // 51: sluice.peer.v1.EnvoyRulesResponse
+	(*FormerMember)(nil),       // 52: sluice.peer.v1.FormerMember
+	(*Key)(nil),                // 53: sluice.peer.v1.Key
+	(*InspectRequest)(nil),     // 54: sluice.peer.v1.InspectRequest
+	(*InspectResponse)(nil),    // 55: sluice.peer.v1.InspectResponse
+	(*Entry)(nil),              // 56: sluice.peer.v1.Entry
+	(*Lease)(nil),              // 57: sluice.peer.v1.Lease
+	(*LeasesRequest)(nil),      // 58: sluice.peer.v1.LeasesRequest
+	(*LeasesResponse)(nil),     // 59: sluice.peer.v1.LeasesResponse
+	(*ResetRequest)(nil),       // 60: sluice.peer.v1.ResetRequest
+	(*ResetResponse)(nil),      // 61: sluice.peer.v1.ResetResponse
+	(*ForgetRequest)(nil),      // 62: sluice.peer.v1.ForgetRequest
+	(*ForgetResponse)(nil),     // 63: sluice.peer.v1.ForgetResponse
+	(*FindRequest)(nil),        // 64: sluice.peer.v1.FindRequest
+	(*FindResponse)(nil),       // 65: sluice.peer.v1.FindResponse
+	(*FoundKey)(nil),           // 66: sluice.peer.v1.FoundKey
+	(*CachedAnswer)(nil),       // 67: sluice.peer.v1.CachedAnswer
+	(*Account)(nil),            // 68: sluice.peer.v1.Account
+	(*LimitedRequest)(nil),     // 69: sluice.peer.v1.LimitedRequest
+	(*LimitedResponse)(nil),    // 70: sluice.peer.v1.LimitedResponse
+	(*LimitedKey)(nil),         // 71: sluice.peer.v1.LimitedKey
+	nil,                        // 72: sluice.peer.v1.StoredCounts.ActiveUnixMsEntry
 }
 var file_sluice_peer_v1_peer_proto_depIdxs = []int32{
 	3,  // 0: sluice.peer.v1.Greeting.hello:type_name -> sluice.peer.v1.Hello
 	3,  // 1: sluice.peer.v1.FramesRequest.hello:type_name -> sluice.peer.v1.Hello
 	3,  // 2: sluice.peer.v1.FramesResponse.hello:type_name -> sluice.peer.v1.Hello
-	14, // 3: sluice.peer.v1.FramesResponse.frames:type_name -> sluice.peer.v1.Frame
-	10, // 4: sluice.peer.v1.FramesResponse.chunk:type_name -> sluice.peer.v1.Chunk
-	3,  // 5: sluice.peer.v1.CopiesRequest.hello:type_name -> sluice.peer.v1.Hello
-	3,  // 6: sluice.peer.v1.CopiesResponse.hello:type_name -> sluice.peer.v1.Hello
-	29, // 7: sluice.peer.v1.CopiesResponse.batches:type_name -> sluice.peer.v1.ReplicationBatch
-	10, // 8: sluice.peer.v1.CopiesResponse.chunk:type_name -> sluice.peer.v1.Chunk
-	10, // 9: sluice.peer.v1.Envelope.chunk:type_name -> sluice.peer.v1.Chunk
-	11, // 10: sluice.peer.v1.Frame.processes:type_name -> sluice.peer.v1.Process
-	15, // 11: sluice.peer.v1.Frame.heartbeat:type_name -> sluice.peer.v1.Heartbeat
-	16, // 12: sluice.peer.v1.Frame.pledge_requests:type_name -> sluice.peer.v1.PledgeRequest
-	17, // 13: sluice.peer.v1.Frame.pledge_replies:type_name -> sluice.peer.v1.PledgeReply
-	18, // 14: sluice.peer.v1.Frame.vote_requests:type_name -> sluice.peer.v1.VoteRequest
-	19, // 15: sluice.peer.v1.Frame.vote_replies:type_name -> sluice.peer.v1.VoteReply
-	20, // 16: sluice.peer.v1.Frame.withdrawals:type_name -> sluice.peer.v1.Withdrawal
-	21, // 17: sluice.peer.v1.Frame.commits:type_name -> sluice.peer.v1.HandoffCommit
-	22, // 18: sluice.peer.v1.Frame.copy_removals:type_name -> sluice.peer.v1.CopyRemoval
-	23, // 19: sluice.peer.v1.Frame.removed_copies:type_name -> sluice.peer.v1.RemovedCopy
-	24, // 20: sluice.peer.v1.Frame.merge_requests:type_name -> sluice.peer.v1.MergeRequest
-	28, // 21: sluice.peer.v1.Frame.merge_replies:type_name -> sluice.peer.v1.MergeReply
-	13, // 22: sluice.peer.v1.PledgeRequest.parent:type_name -> sluice.peer.v1.Position
-	12, // 23: sluice.peer.v1.PledgeReply.latest:type_name -> sluice.peer.v1.Generation
-	0,  // 24: sluice.peer.v1.VoteRequest.purpose:type_name -> sluice.peer.v1.Purpose
-	13, // 25: sluice.peer.v1.VoteRequest.position:type_name -> sluice.peer.v1.Position
-	13, // 26: sluice.peer.v1.VoteRequest.stored:type_name -> sluice.peer.v1.Position
-	12, // 27: sluice.peer.v1.VoteReply.latest:type_name -> sluice.peer.v1.Generation
-	13, // 28: sluice.peer.v1.HandoffCommit.position:type_name -> sluice.peer.v1.Position
-	12, // 29: sluice.peer.v1.MergeRequest.generation:type_name -> sluice.peer.v1.Generation
-	13, // 30: sluice.peer.v1.MergeRequest.versions:type_name -> sluice.peer.v1.Position
-	26, // 31: sluice.peer.v1.MergeRequest.changes:type_name -> sluice.peer.v1.LogSegment
-	25, // 32: sluice.peer.v1.MergeRequest.offer:type_name -> sluice.peer.v1.Offer
-	13, // 33: sluice.peer.v1.Offer.position:type_name -> sluice.peer.v1.Position
-	27, // 34: sluice.peer.v1.LogSegment.changes:type_name -> sluice.peer.v1.Changes
-	13, // 35: sluice.peer.v1.LogSegment.merged:type_name -> sluice.peer.v1.Position
-	12, // 36: sluice.peer.v1.MergeReply.generation:type_name -> sluice.peer.v1.Generation
-	11, // 37: sluice.peer.v1.ReplicationBatch.processes:type_name -> sluice.peer.v1.Process
-	30, // 38: sluice.peer.v1.ReplicationBatch.snapshots:type_name -> sluice.peer.v1.Snapshot
-	31, // 39: sluice.peer.v1.ReplicationBatch.deltas:type_name -> sluice.peer.v1.Delta
-	32, // 40: sluice.peer.v1.ReplicationBatch.acks:type_name -> sluice.peer.v1.Ack
-	13, // 41: sluice.peer.v1.Snapshot.position:type_name -> sluice.peer.v1.Position
-	13, // 42: sluice.peer.v1.Snapshot.versions:type_name -> sluice.peer.v1.Position
-	27, // 43: sluice.peer.v1.Delta.changes:type_name -> sluice.peer.v1.Changes
-	13, // 44: sluice.peer.v1.Delta.merged:type_name -> sluice.peer.v1.Position
-	13, // 45: sluice.peer.v1.Ack.position:type_name -> sluice.peer.v1.Position
-	3,  // 46: sluice.peer.v1.ForwardRequest.hello:type_name -> sluice.peer.v1.Hello
-	35, // 47: sluice.peer.v1.ForwardRequest.calls:type_name -> sluice.peer.v1.Call
-	34, // 48: sluice.peer.v1.ForwardRequest.kept:type_name -> sluice.peer.v1.KeptLease
-	51, // 49: sluice.peer.v1.KeptLease.key:type_name -> sluice.peer.v1.Key
-	1,  // 50: sluice.peer.v1.Call.kind:type_name -> sluice.peer.v1.Kind
-	36, // 51: sluice.peer.v1.Call.meters:type_name -> sluice.peer.v1.Meter
-	3,  // 52: sluice.peer.v1.ForwardResponse.hello:type_name -> sluice.peer.v1.Hello
-	38, // 53: sluice.peer.v1.ForwardResponse.answers:type_name -> sluice.peer.v1.Answer
-	2,  // 54: sluice.peer.v1.Answer.outcome:type_name -> sluice.peer.v1.Outcome
-	40, // 55: sluice.peer.v1.Answer.decision:type_name -> sluice.peer.v1.Decision
-	41, // 56: sluice.peer.v1.Answer.windows:type_name -> sluice.peer.v1.WindowState
-	42, // 57: sluice.peer.v1.Answer.grant:type_name -> sluice.peer.v1.Grant
-	39, // 58: sluice.peer.v1.Answer.meters:type_name -> sluice.peer.v1.MeterAnswer
-	40, // 59: sluice.peer.v1.MeterAnswer.decision:type_name -> sluice.peer.v1.Decision
-	41, // 60: sluice.peer.v1.MeterAnswer.windows:type_name -> sluice.peer.v1.WindowState
-	40, // 61: sluice.peer.v1.Grant.decision:type_name -> sluice.peer.v1.Decision
-	50, // 62: sluice.peer.v1.StatusResponse.former:type_name -> sluice.peer.v1.FormerMember
-	47, // 63: sluice.peer.v1.StatusResponse.xds:type_name -> sluice.peer.v1.XdsStatus
-	46, // 64: sluice.peer.v1.StatusResponse.problem_details:type_name -> sluice.peer.v1.StatusMessage
-	46, // 65: sluice.peer.v1.StatusResponse.note_details:type_name -> sluice.peer.v1.StatusMessage
-	45, // 66: sluice.peer.v1.StatusResponse.stored_counts:type_name -> sluice.peer.v1.StoredCounts
-	70, // 67: sluice.peer.v1.StoredCounts.active_unix_ms:type_name -> sluice.peer.v1.StoredCounts.ActiveUnixMsEntry
-	51, // 68: sluice.peer.v1.InspectRequest.key:type_name -> sluice.peer.v1.Key
-	54, // 69: sluice.peer.v1.InspectResponse.history:type_name -> sluice.peer.v1.Entry
-	55, // 70: sluice.peer.v1.InspectResponse.leases:type_name -> sluice.peer.v1.Lease
-	51, // 71: sluice.peer.v1.Lease.key:type_name -> sluice.peer.v1.Key
-	51, // 72: sluice.peer.v1.LeasesRequest.key:type_name -> sluice.peer.v1.Key
-	55, // 73: sluice.peer.v1.LeasesResponse.leases:type_name -> sluice.peer.v1.Lease
-	51, // 74: sluice.peer.v1.ResetRequest.key:type_name -> sluice.peer.v1.Key
-	51, // 75: sluice.peer.v1.FindRequest.keys:type_name -> sluice.peer.v1.Key
-	51, // 76: sluice.peer.v1.FindRequest.name:type_name -> sluice.peer.v1.Key
-	64, // 77: sluice.peer.v1.FindResponse.keys:type_name -> sluice.peer.v1.FoundKey
-	51, // 78: sluice.peer.v1.FoundKey.key:type_name -> sluice.peer.v1.Key
-	65, // 79: sluice.peer.v1.FoundKey.answer:type_name -> sluice.peer.v1.CachedAnswer
-	66, // 80: sluice.peer.v1.CachedAnswer.key:type_name -> sluice.peer.v1.Account
-	66, // 81: sluice.peer.v1.CachedAnswer.organization:type_name -> sluice.peer.v1.Account
-	69, // 82: sluice.peer.v1.LimitedResponse.keys:type_name -> sluice.peer.v1.LimitedKey
-	5,  // 83: sluice.peer.v1.PeerService.Frames:input_type -> sluice.peer.v1.FramesRequest
-	7,  // 84: sluice.peer.v1.PeerService.Copies:input_type -> sluice.peer.v1.CopiesRequest
-	33, // 85: sluice.peer.v1.PeerService.Forward:input_type -> sluice.peer.v1.ForwardRequest
-	43, // 86: sluice.peer.v1.PeerService.Status:input_type -> sluice.peer.v1.StatusRequest
-	60, // 87: sluice.peer.v1.PeerService.Forget:input_type -> sluice.peer.v1.ForgetRequest
-	52, // 88: sluice.peer.v1.PeerService.Inspect:input_type -> sluice.peer.v1.InspectRequest
-	56, // 89: sluice.peer.v1.PeerService.Leases:input_type -> sluice.peer.v1.LeasesRequest
-	62, // 90: sluice.peer.v1.PeerService.Find:input_type -> sluice.peer.v1.FindRequest
-	58, // 91: sluice.peer.v1.PeerService.Reset:input_type -> sluice.peer.v1.ResetRequest
-	67, // 92: sluice.peer.v1.PeerService.Limited:input_type -> sluice.peer.v1.LimitedRequest
-	48, // 93: sluice.peer.v1.PeerService.EnvoyRules:input_type -> sluice.peer.v1.EnvoyRulesRequest
-	6,  // 94: sluice.peer.v1.PeerService.Frames:output_type -> sluice.peer.v1.FramesResponse
-	8,  // 95: sluice.peer.v1.PeerService.Copies:output_type -> sluice.peer.v1.CopiesResponse
-	37, // 96: sluice.peer.v1.PeerService.Forward:output_type -> sluice.peer.v1.ForwardResponse
-	44, // 97: sluice.peer.v1.PeerService.Status:output_type -> sluice.peer.v1.StatusResponse
-	61, // 98: sluice.peer.v1.PeerService.Forget:output_type -> sluice.peer.v1.ForgetResponse
-	53, // 99: sluice.peer.v1.PeerService.Inspect:output_type -> sluice.peer.v1.InspectResponse
-	57, // 100: sluice.peer.v1.PeerService.Leases:output_type -> sluice.peer.v1.LeasesResponse
-	63, // 101: sluice.peer.v1.PeerService.Find:output_type -> sluice.peer.v1.FindResponse
-	59, // 102: sluice.peer.v1.PeerService.Reset:output_type -> sluice.peer.v1.ResetResponse
-	68, // 103: sluice.peer.v1.PeerService.Limited:output_type -> sluice.peer.v1.LimitedResponse
-	49, // 104: sluice.peer.v1.PeerService.EnvoyRules:output_type -> sluice.peer.v1.EnvoyRulesResponse
-	94, // [94:105] is the sub-list for method output_type
-	83, // [83:94] is the sub-list for method input_type
-	83, // [83:83] is the sub-list for extension type_name
-	83, // [83:83] is the sub-list for extension extendee
-	0,  // [0:83] is the sub-list for field type_name
+	16, // 3: sluice.peer.v1.FramesResponse.frames:type_name -> sluice.peer.v1.Frame
+	12, // 4: sluice.peer.v1.FramesResponse.chunk:type_name -> sluice.peer.v1.Chunk
+	7,  // 5: sluice.peer.v1.FramesResponse.probe:type_name -> sluice.peer.v1.Probe
+	8,  // 6: sluice.peer.v1.FramesResponse.echo:type_name -> sluice.peer.v1.Echo
+	3,  // 7: sluice.peer.v1.CopiesRequest.hello:type_name -> sluice.peer.v1.Hello
+	3,  // 8: sluice.peer.v1.CopiesResponse.hello:type_name -> sluice.peer.v1.Hello
+	31, // 9: sluice.peer.v1.CopiesResponse.batches:type_name -> sluice.peer.v1.ReplicationBatch
+	12, // 10: sluice.peer.v1.CopiesResponse.chunk:type_name -> sluice.peer.v1.Chunk
+	12, // 11: sluice.peer.v1.Envelope.chunk:type_name -> sluice.peer.v1.Chunk
+	7,  // 12: sluice.peer.v1.Envelope.probe:type_name -> sluice.peer.v1.Probe
+	8,  // 13: sluice.peer.v1.Envelope.echo:type_name -> sluice.peer.v1.Echo
+	13, // 14: sluice.peer.v1.Frame.processes:type_name -> sluice.peer.v1.Process
+	17, // 15: sluice.peer.v1.Frame.heartbeat:type_name -> sluice.peer.v1.Heartbeat
+	18, // 16: sluice.peer.v1.Frame.pledge_requests:type_name -> sluice.peer.v1.PledgeRequest
+	19, // 17: sluice.peer.v1.Frame.pledge_replies:type_name -> sluice.peer.v1.PledgeReply
+	20, // 18: sluice.peer.v1.Frame.vote_requests:type_name -> sluice.peer.v1.VoteRequest
+	21, // 19: sluice.peer.v1.Frame.vote_replies:type_name -> sluice.peer.v1.VoteReply
+	22, // 20: sluice.peer.v1.Frame.withdrawals:type_name -> sluice.peer.v1.Withdrawal
+	23, // 21: sluice.peer.v1.Frame.commits:type_name -> sluice.peer.v1.HandoffCommit
+	24, // 22: sluice.peer.v1.Frame.copy_removals:type_name -> sluice.peer.v1.CopyRemoval
+	25, // 23: sluice.peer.v1.Frame.removed_copies:type_name -> sluice.peer.v1.RemovedCopy
+	26, // 24: sluice.peer.v1.Frame.merge_requests:type_name -> sluice.peer.v1.MergeRequest
+	30, // 25: sluice.peer.v1.Frame.merge_replies:type_name -> sluice.peer.v1.MergeReply
+	15, // 26: sluice.peer.v1.PledgeRequest.parent:type_name -> sluice.peer.v1.Position
+	14, // 27: sluice.peer.v1.PledgeReply.latest:type_name -> sluice.peer.v1.Generation
+	0,  // 28: sluice.peer.v1.VoteRequest.purpose:type_name -> sluice.peer.v1.Purpose
+	15, // 29: sluice.peer.v1.VoteRequest.position:type_name -> sluice.peer.v1.Position
+	15, // 30: sluice.peer.v1.VoteRequest.stored:type_name -> sluice.peer.v1.Position
+	14, // 31: sluice.peer.v1.VoteReply.latest:type_name -> sluice.peer.v1.Generation
+	15, // 32: sluice.peer.v1.HandoffCommit.position:type_name -> sluice.peer.v1.Position
+	14, // 33: sluice.peer.v1.MergeRequest.generation:type_name -> sluice.peer.v1.Generation
+	15, // 34: sluice.peer.v1.MergeRequest.versions:type_name -> sluice.peer.v1.Position
+	28, // 35: sluice.peer.v1.MergeRequest.changes:type_name -> sluice.peer.v1.LogSegment
+	27, // 36: sluice.peer.v1.MergeRequest.offer:type_name -> sluice.peer.v1.Offer
+	15, // 37: sluice.peer.v1.Offer.position:type_name -> sluice.peer.v1.Position
+	29, // 38: sluice.peer.v1.LogSegment.changes:type_name -> sluice.peer.v1.Changes
+	15, // 39: sluice.peer.v1.LogSegment.merged:type_name -> sluice.peer.v1.Position
+	14, // 40: sluice.peer.v1.MergeReply.generation:type_name -> sluice.peer.v1.Generation
+	13, // 41: sluice.peer.v1.ReplicationBatch.processes:type_name -> sluice.peer.v1.Process
+	32, // 42: sluice.peer.v1.ReplicationBatch.snapshots:type_name -> sluice.peer.v1.Snapshot
+	33, // 43: sluice.peer.v1.ReplicationBatch.deltas:type_name -> sluice.peer.v1.Delta
+	34, // 44: sluice.peer.v1.ReplicationBatch.acks:type_name -> sluice.peer.v1.Ack
+	15, // 45: sluice.peer.v1.Snapshot.position:type_name -> sluice.peer.v1.Position
+	15, // 46: sluice.peer.v1.Snapshot.versions:type_name -> sluice.peer.v1.Position
+	29, // 47: sluice.peer.v1.Delta.changes:type_name -> sluice.peer.v1.Changes
+	15, // 48: sluice.peer.v1.Delta.merged:type_name -> sluice.peer.v1.Position
+	15, // 49: sluice.peer.v1.Ack.position:type_name -> sluice.peer.v1.Position
+	3,  // 50: sluice.peer.v1.ForwardRequest.hello:type_name -> sluice.peer.v1.Hello
+	37, // 51: sluice.peer.v1.ForwardRequest.calls:type_name -> sluice.peer.v1.Call
+	36, // 52: sluice.peer.v1.ForwardRequest.kept:type_name -> sluice.peer.v1.KeptLease
+	53, // 53: sluice.peer.v1.KeptLease.key:type_name -> sluice.peer.v1.Key
+	1,  // 54: sluice.peer.v1.Call.kind:type_name -> sluice.peer.v1.Kind
+	38, // 55: sluice.peer.v1.Call.meters:type_name -> sluice.peer.v1.Meter
+	3,  // 56: sluice.peer.v1.ForwardResponse.hello:type_name -> sluice.peer.v1.Hello
+	40, // 57: sluice.peer.v1.ForwardResponse.answers:type_name -> sluice.peer.v1.Answer
+	2,  // 58: sluice.peer.v1.Answer.outcome:type_name -> sluice.peer.v1.Outcome
+	42, // 59: sluice.peer.v1.Answer.decision:type_name -> sluice.peer.v1.Decision
+	43, // 60: sluice.peer.v1.Answer.windows:type_name -> sluice.peer.v1.WindowState
+	44, // 61: sluice.peer.v1.Answer.grant:type_name -> sluice.peer.v1.Grant
+	41, // 62: sluice.peer.v1.Answer.meters:type_name -> sluice.peer.v1.MeterAnswer
+	42, // 63: sluice.peer.v1.MeterAnswer.decision:type_name -> sluice.peer.v1.Decision
+	43, // 64: sluice.peer.v1.MeterAnswer.windows:type_name -> sluice.peer.v1.WindowState
+	42, // 65: sluice.peer.v1.Grant.decision:type_name -> sluice.peer.v1.Decision
+	52, // 66: sluice.peer.v1.StatusResponse.former:type_name -> sluice.peer.v1.FormerMember
+	49, // 67: sluice.peer.v1.StatusResponse.xds:type_name -> sluice.peer.v1.XdsStatus
+	48, // 68: sluice.peer.v1.StatusResponse.problem_details:type_name -> sluice.peer.v1.StatusMessage
+	48, // 69: sluice.peer.v1.StatusResponse.note_details:type_name -> sluice.peer.v1.StatusMessage
+	47, // 70: sluice.peer.v1.StatusResponse.stored_counts:type_name -> sluice.peer.v1.StoredCounts
+	72, // 71: sluice.peer.v1.StoredCounts.active_unix_ms:type_name -> sluice.peer.v1.StoredCounts.ActiveUnixMsEntry
+	53, // 72: sluice.peer.v1.InspectRequest.key:type_name -> sluice.peer.v1.Key
+	56, // 73: sluice.peer.v1.InspectResponse.history:type_name -> sluice.peer.v1.Entry
+	57, // 74: sluice.peer.v1.InspectResponse.leases:type_name -> sluice.peer.v1.Lease
+	53, // 75: sluice.peer.v1.Lease.key:type_name -> sluice.peer.v1.Key
+	53, // 76: sluice.peer.v1.LeasesRequest.key:type_name -> sluice.peer.v1.Key
+	57, // 77: sluice.peer.v1.LeasesResponse.leases:type_name -> sluice.peer.v1.Lease
+	53, // 78: sluice.peer.v1.ResetRequest.key:type_name -> sluice.peer.v1.Key
+	53, // 79: sluice.peer.v1.FindRequest.keys:type_name -> sluice.peer.v1.Key
+	53, // 80: sluice.peer.v1.FindRequest.name:type_name -> sluice.peer.v1.Key
+	66, // 81: sluice.peer.v1.FindResponse.keys:type_name -> sluice.peer.v1.FoundKey
+	53, // 82: sluice.peer.v1.FoundKey.key:type_name -> sluice.peer.v1.Key
+	67, // 83: sluice.peer.v1.FoundKey.answer:type_name -> sluice.peer.v1.CachedAnswer
+	68, // 84: sluice.peer.v1.CachedAnswer.key:type_name -> sluice.peer.v1.Account
+	68, // 85: sluice.peer.v1.CachedAnswer.organization:type_name -> sluice.peer.v1.Account
+	71, // 86: sluice.peer.v1.LimitedResponse.keys:type_name -> sluice.peer.v1.LimitedKey
+	5,  // 87: sluice.peer.v1.PeerService.Frames:input_type -> sluice.peer.v1.FramesRequest
+	9,  // 88: sluice.peer.v1.PeerService.Copies:input_type -> sluice.peer.v1.CopiesRequest
+	35, // 89: sluice.peer.v1.PeerService.Forward:input_type -> sluice.peer.v1.ForwardRequest
+	45, // 90: sluice.peer.v1.PeerService.Status:input_type -> sluice.peer.v1.StatusRequest
+	62, // 91: sluice.peer.v1.PeerService.Forget:input_type -> sluice.peer.v1.ForgetRequest
+	54, // 92: sluice.peer.v1.PeerService.Inspect:input_type -> sluice.peer.v1.InspectRequest
+	58, // 93: sluice.peer.v1.PeerService.Leases:input_type -> sluice.peer.v1.LeasesRequest
+	64, // 94: sluice.peer.v1.PeerService.Find:input_type -> sluice.peer.v1.FindRequest
+	60, // 95: sluice.peer.v1.PeerService.Reset:input_type -> sluice.peer.v1.ResetRequest
+	69, // 96: sluice.peer.v1.PeerService.Limited:input_type -> sluice.peer.v1.LimitedRequest
+	50, // 97: sluice.peer.v1.PeerService.EnvoyRules:input_type -> sluice.peer.v1.EnvoyRulesRequest
+	6,  // 98: sluice.peer.v1.PeerService.Frames:output_type -> sluice.peer.v1.FramesResponse
+	10, // 99: sluice.peer.v1.PeerService.Copies:output_type -> sluice.peer.v1.CopiesResponse
+	39, // 100: sluice.peer.v1.PeerService.Forward:output_type -> sluice.peer.v1.ForwardResponse
+	46, // 101: sluice.peer.v1.PeerService.Status:output_type -> sluice.peer.v1.StatusResponse
+	63, // 102: sluice.peer.v1.PeerService.Forget:output_type -> sluice.peer.v1.ForgetResponse
+	55, // 103: sluice.peer.v1.PeerService.Inspect:output_type -> sluice.peer.v1.InspectResponse
+	59, // 104: sluice.peer.v1.PeerService.Leases:output_type -> sluice.peer.v1.LeasesResponse
+	65, // 105: sluice.peer.v1.PeerService.Find:output_type -> sluice.peer.v1.FindResponse
+	61, // 106: sluice.peer.v1.PeerService.Reset:output_type -> sluice.peer.v1.ResetResponse
+	70, // 107: sluice.peer.v1.PeerService.Limited:output_type -> sluice.peer.v1.LimitedResponse
+	51, // 108: sluice.peer.v1.PeerService.EnvoyRules:output_type -> sluice.peer.v1.EnvoyRulesResponse
+	98, // [98:109] is the sub-list for method output_type
+	87, // [87:98] is the sub-list for method input_type
+	87, // [87:87] is the sub-list for extension type_name
+	87, // [87:87] is the sub-list for extension extendee
+	0,  // [0:87] is the sub-list for field type_name
 }
 
 func init() { file_sluice_peer_v1_peer_proto_init() }
@@ -6681,15 +6938,15 @@ func file_sluice_peer_v1_peer_proto_init() {
 	if File_sluice_peer_v1_peer_proto != nil {
 		return
 	}
-	file_sluice_peer_v1_peer_proto_msgTypes[21].OneofWrappers = []any{}
-	file_sluice_peer_v1_peer_proto_msgTypes[32].OneofWrappers = []any{}
+	file_sluice_peer_v1_peer_proto_msgTypes[23].OneofWrappers = []any{}
+	file_sluice_peer_v1_peer_proto_msgTypes[34].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_sluice_peer_v1_peer_proto_rawDesc), len(file_sluice_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   68,
+			NumMessages:   70,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1,0 +1,81 @@
+// Package sickness finds a node that is much slower than the others, and decides when it is set
+// aside and when it returns. It has no network, clock, goroutine or log.
+//
+// # Measuring
+//
+// Every node sends probes to every other node, which echoes them at once. Pauses of the process and
+// lost packets both show as late echoes, so one measure covers both. The probes' intervals are
+// random, because a fixed interval could always miss a fault with the same rhythm.
+//
+// A node suspects a peer if many recent probes to it were late, and far fewer to its other peers.
+// The peer's longest pause is left out. Each probe carries that opinion and the sender's load. A
+// node is sick while most of the other members, and at least two, suspect it.
+//
+// # States
+//
+// Each node decides only about itself, and announces the result through gossip:
+//
+//	serving ──── sick, and there is no Obstacle ────▶ aside
+//	serving ◀─── well for long enough, or needed ──── aside
+//
+// The announcement is a request. [Aside] computes from the list of members whose request is
+// granted, so nodes with the same list agree, even while the sick node is frozen. That node then
+// owns no partition in the view, and the ordinary handoff moves its counts.
+//
+// # Invariants
+//
+//   - A view has at most one node aside, and then at least two other nodes that serve.
+//   - No node is aside in a view that has a member that doesn't allow it.
+//   - Permits and votes don't depend on this package. A wrong verdict costs handoffs, but no counts.
+//
+// # Failure cases
+//
+//	one pause, however long         It is the longest pause, which is left out.
+//	one bad link                    Each end has only one accuser.
+//	the accuser is the sick one     All of its peers look equally slow to it.
+//	a slow network everywhere       No peer stands out.
+//	another data center             A steady few milliseconds stay within lateBy.
+//	overload or a hot key           The node says that load explains its delays, and they don't count.
+//	gossip drops a frozen node      Its peers keep their measurements for as long as the process lives.
+//	the node dies while aside       It is missed like any member. A new process starts as serving.
+//	the others can't take its work  It returns, and stays for a time that doubles.
+//	it is sick only while it works  It returns, is set aside again, and then waits twice as long.
+package sickness
+
+import "time"
+
+// Measuring.
+const (
+	// The average time between probes. Most clusters are well most of the time, so a node probes
+	// quickly only for alertFor after a late probe.
+	calmInterval  = 200 * time.Millisecond
+	alertInterval = 40 * time.Millisecond
+	alertFor      = 10 * time.Second
+
+	// A probe is late if it takes this much longer than twice the fastest round trip to any peer.
+	lateBy = 20 * time.Millisecond
+
+	// A peer is suspect if minLate probes in the last Window were late, and contrast times as many as
+	// for a typical other peer. A severe fault gets there quickly, and a mild one takes longer.
+	Window   = 30 * time.Second
+	minLate  = 16
+	contrast = 5
+
+	// Trouble that lasts for less than a moment is ignored, and news that is older is outdated.
+	moment = 2 * time.Second
+)
+
+// Deciding.
+const (
+	// A node returns when it has been well for firstWait. The wait doubles each time that it is set
+	// aside, up to longestWait, and starts over once the node has served for that long.
+	firstWait   = 30 * time.Second
+	longestWait = 32 * time.Minute
+
+	// A node is short of CPU if it needs more than this share of its capacity.
+	fullShare = 0.8
+	// A node has more work than the others if it uses hotRatio times the CPU of the busiest one,
+	// plus hotCores.
+	hotRatio = 1.5
+	hotCores = 0.1
+)

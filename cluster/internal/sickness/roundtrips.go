@@ -1,0 +1,105 @@
+package sickness
+
+import (
+	"math"
+	"time"
+
+	"github.com/overten/sluice/limiter"
+)
+
+// roundTrips has the probes that were sent to one peer in the last Window, the oldest first.
+type roundTrips []roundTrip
+
+type roundTrip struct {
+	sent   limiter.Instant
+	took   time.Duration // so far, unless echoed
+	echoed bool
+}
+
+// advance drops old probes, and updates the time of those that still wait for an echo.
+func (r *roundTrips) advance(now limiter.Instant) {
+	trips := *r
+	for len(trips) > 0 && now.Sub(trips[0].sent) > Window {
+		trips = trips[1:]
+	}
+	for i := len(trips) - 1; i >= 0 && !trips[i].echoed; i-- {
+		trips[i].took = now.Sub(trips[i].sent)
+	}
+	*r = trips
+}
+
+// echo ends the wait of a probe and of all earlier ones, whose echoes may have been lost.
+func (r roundTrips) echo(sent, now limiter.Instant) {
+	for i := len(r) - 1; i >= 0 && !r[i].echoed; i-- {
+		if r[i].sent <= sent {
+			r[i].took, r[i].echoed = now.Sub(r[i].sent), true
+		}
+	}
+}
+
+// discardSince drops the probes that were sent after an instant.
+func (r *roundTrips) discardSince(since limiter.Instant) {
+	trips := *r
+	for len(trips) > 0 && trips[len(trips)-1].sent > since {
+		trips = trips[:len(trips)-1]
+	}
+	*r = trips
+}
+
+// unmeasured is longer than any round trip, and can be doubled.
+const unmeasured = time.Duration(math.MaxInt64 / 4)
+
+func (r roundTrips) fastest() time.Duration {
+	fastest := unmeasured
+	for _, t := range r {
+		if t.echoed {
+			fastest = min(fastest, t.took)
+		}
+	}
+	return fastest
+}
+
+// lateness sums up the late probes to one peer.
+type lateness struct {
+	count       int             // without those that waited during the longest pause
+	first, last limiter.Instant // when the first and the last were sent; 0 if none was late
+	slowest     time.Duration
+}
+
+// lateness looks at the probes that took longer than limit.
+func (r roundTrips) lateness(limit time.Duration) lateness {
+	var pause roundTrip
+	for _, t := range r {
+		if t.took > pause.took {
+			pause = t
+		}
+	}
+	l := lateness{slowest: pause.took}
+	for _, t := range r {
+		if t.took <= limit {
+			continue
+		}
+		if l.first == 0 {
+			l.first = t.sent
+		}
+		l.last = t.sent
+		if t.sent < pause.sent || t.sent > pause.sent.Add(pause.took) {
+			l.count++
+		}
+	}
+	return l
+}
+
+// shareLate returns the share of the probes from an instant on that took longer than limit.
+func (r roundTrips) shareLate(limit time.Duration, since limiter.Instant) float64 {
+	late, all := 0, 0
+	for _, t := range r {
+		if t.sent >= since {
+			all++
+			if t.took > limit {
+				late++
+			}
+		}
+	}
+	return float64(late) / float64(max(all, 1))
+}

@@ -1,0 +1,148 @@
+package sickness
+
+import (
+	"slices"
+
+	"github.com/overten/sluice/limiter"
+)
+
+// An Obstacle is a reason why a node must serve although it is sick. It is a clause for operators,
+// such as "node-1 is joining", and empty if there is no reason.
+type Obstacle string
+
+const tooFewServing Obstacle = "fewer than two other nodes are serving"
+
+// A situation is what a node knows about itself and the other members at one tick.
+type situation struct {
+	now    limiter.Instant
+	self   Member
+	load   Load
+	others []Member
+	peers  map[string]*peer
+}
+
+// heard yields the other members whose latest probe is current.
+func (s *situation) heard(yield func(Member, *peer) bool) {
+	for _, m := range s.others {
+		if p := s.peers[m.Name]; p.isHeard(s.now) && !yield(m, p) {
+			return
+		}
+	}
+}
+
+func (s *situation) hearsServingBesides(name string) bool {
+	for m := range s.heard {
+		if m.Name != name && !m.Draining {
+			return true
+		}
+	}
+	return false
+}
+
+// verdict combines the peers' opinions of this node. The result is Suspect if the node is sick.
+func (s *situation) verdict() Opinion {
+	var sum Opinion
+	accusers := 0
+	for _, p := range s.heard {
+		if o := p.probe.Opinion; o.Suspect {
+			accusers++
+			sum.Late += o.Late
+			sum.OtherLate += o.OtherLate
+			sum.Slowest = max(sum.Slowest, o.Slowest)
+		}
+	}
+	if accusers < 2 || 2*accusers <= len(s.others) || s.isExcused() {
+		return Opinion{}
+	}
+	n := float64(accusers)
+	return Opinion{Suspect: true, Late: sum.Late / n, OtherLate: sum.OtherLate / n, Slowest: sum.Slowest}
+}
+
+// isExcused reports whether load explains this node's delays, so that moving its work would only
+// move the problem. Its own overload proves nothing, because a sick node has little capacity.
+func (s *situation) isExcused() bool {
+	busiest, compared := 0.0, false
+	for _, p := range s.heard {
+		other := p.probe.Load
+		if s.load.Overloaded && other.Overloaded || s.load.CPU > fullShare*max(other.Capacity, s.load.Capacity) {
+			return true
+		}
+		busiest, compared = max(busiest, other.CPU), true
+	}
+	return compared && s.load.CPU > hotRatio*busiest+hotCores
+}
+
+// obstacle returns why this node, which serves, can't be set aside now.
+func (s *situation) obstacle() Obstacle {
+	if o := s.refusal(); o != "" {
+		return o
+	}
+	for _, m := range s.others {
+		if state := s.unfitState(m); state != "" {
+			return Obstacle(m.Name + " is " + state)
+		}
+	}
+	return ""
+}
+
+// unfitState returns why another member can't take its share of this node's work, or "" if it can.
+func (s *situation) unfitState(m Member) string {
+	p := s.peers[m.Name]
+	switch {
+	case m.Draining:
+		return "shutting down"
+	case m.WantsAside:
+		return "already set aside"
+	case !p.isHeard(s.now):
+		return "not responding"
+	case p.probe.Load.Joining:
+		return "joining"
+	}
+	other := p.probe.Load
+	share := max(s.load.CPU, other.CPU) / float64(len(s.others)) // a sick node may get less than it needs
+	if other.Overloaded || other.CPU+share > fullShare*other.Capacity {
+		return "short of CPU"
+	}
+	return ""
+}
+
+// refusal returns why this node can neither be set aside nor stay aside, whatever the load is.
+func (s *situation) refusal() Obstacle {
+	self := s.self
+	self.WantsAside = true
+	members := append(slices.Clip(s.others), self)
+	if i := slices.IndexFunc(members, func(m Member) bool { return !m.Allows }); i >= 0 {
+		return Obstacle(members[i].Name + " runs an older release or has --set-aside=false")
+	}
+	switch aside := Aside(members); {
+	case self.Draining:
+		return "it is shutting down"
+	case aside == "" || s.othersAreIsolated():
+		return tooFewServing
+	case aside != self.Name:
+		return Obstacle(aside + " is already set aside")
+	}
+	return ""
+}
+
+// othersAreIsolated reports whether the members that this node hears have only this node to
+// replicate to. Gossip doesn't notice that if only the peer port is blocked.
+func (s *situation) othersAreIsolated() (isolated bool) {
+	for _, p := range s.heard {
+		if !p.probe.Isolated {
+			return false
+		}
+		isolated = true
+	}
+	return isolated
+}
+
+// find returns the name of another member for which pred is true, or "".
+func (s *situation) find(pred func(*peer) bool) string {
+	for m, p := range s.heard {
+		if pred(p) {
+			return m.Name
+		}
+	}
+	return ""
+}
