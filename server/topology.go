@@ -13,7 +13,7 @@ func (t topology) Topology() (rpc.TopologyState, <-chan struct{}) {
 	now, changed := t.of.Topology()
 	s := rpc.TopologyState{ViewID: now.View, Holders: now.Holders, AnsweredBy: t.of.Name}
 	for _, m := range now.Members {
-		s.Nodes = append(s.Nodes, rpc.TopologyNode{Name: m.Name, Address: m.GRPC, Draining: m.Draining})
+		s.Nodes = append(s.Nodes, rpc.TopologyNode{Name: m.Name, Address: m.GRPC, Draining: m.Draining, SetAside: m.Name == now.Aside})
 	}
 	return s, changed
 }

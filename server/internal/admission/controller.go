@@ -49,6 +49,16 @@ func (c *Controller) Close() { c.poller.Close() }
 // IsOverloaded reports whether the node was overloaded when it last got a call.
 func (c *Controller) IsOverloaded() bool { return c.overloaded.Load() }
 
+// IsStillOverloaded is IsOverloaded for the present moment, even if calls have stopped coming.
+func (c *Controller) IsStillOverloaded() bool {
+	if !c.overloaded.Load() {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.queue.isOverloaded(time.Now())
+}
+
 // IsBusy reports whether a call that arrives now may have to wait, or be rejected.
 func (c *Controller) IsBusy() bool { return c.overloaded.Load() || c.budget.Load() < callCost }
 
