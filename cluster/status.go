@@ -18,7 +18,7 @@ import (
 
 // Status returns how this node is, for operators. It asks no other node. It locks n.mu.
 func (n *Node) Status() peer.NodeStatus {
-	former := n.former()
+	former, aside := n.former(), n.IsSetAside()
 	s := peer.NodeStatus{
 		Name: n.Name, Boot: n.Boot(), Version: n.Version, State: peer.Joining, GRPC: n.GRPC, Peer: n.Peer, Admin: n.Admin,
 		Uptime: time.Since(n.started), Policy: n.rules.Load().Policy, Keys: n.table.Keys(), Former: former,
@@ -41,6 +41,8 @@ func (n *Node) Status() peer.NodeStatus {
 			s.State = peer.Draining
 		case !of.EnoughMembers:
 			s.State = peer.Refusing
+		case aside:
+			s.State = peer.SetAside
 		default:
 			s.State = peer.Serving
 		}

@@ -27,7 +27,7 @@ func (n *Node) readings() metrics.Readings {
 	}
 	s, c := n.cluster.Status(), n.cluster.Counts()
 	r.Leases, r.Members, r.CopyLag, r.Unsent = n.cluster.LeasesInUse(), s.Members, s.CopyLag, s.Unsent
-	r.Incomplete = n.cluster.IncompletePartitions()
+	r.Incomplete, r.Slowness = n.cluster.IncompletePartitions(), n.slowness()
 	disk := n.cluster.Disk()
 	r.DiskWritten, r.DiskSize, r.DiskFailures, r.DiskLag, r.DiskDamaged = disk.Written, disk.Size, disk.Failures, disk.Behind, disk.Damage != ""
 	r.Partitions = partitionStates(s.Owned, s.Held, s.Waiting, s.Copies, s.Uncopied)
@@ -43,6 +43,15 @@ func (n *Node) readings() metrics.Readings {
 	f := &c.Forwarded
 	r.Forwards = []metrics.Result{{Name: "decided", Count: f.Decided}, {Name: "undecided", Count: f.Undecided}, {Name: "unknown", Count: f.Unknown}, {Name: "failed", Count: f.Failed}}
 	return r
+}
+
+func (n *Node) slowness() metrics.Slowness {
+	sickness := n.cluster.Sickness()
+	s := metrics.Slowness{Slow: sickness.Sick, SetAside: n.cluster.IsSetAside(), TimesSetAside: sickness.Times}
+	if s.Slow {
+		s.LateProbes, s.SlowestProbe = sickness.Measured.Late, sickness.Measured.Slowest
+	}
+	return s
 }
 
 // TableMemory returns how many bytes the node has allocated for its table of keys. They are not part of Go's heap.

@@ -72,10 +72,11 @@ type NodeState string
 
 // The states of a node.
 const (
-	Joining  NodeState = "joining"  // holds nothing, as it has not met the others
-	Serving  NodeState = "serving"  // decides
-	Refusing NodeState = "refusing" // sees too few members to decide
-	Draining NodeState = "draining" // hands over, to leave
+	Joining  NodeState = "joining"   // holds nothing, as it has not met the others
+	Serving  NodeState = "serving"   // decides
+	Refusing NodeState = "refusing"  // sees too few members to decide
+	Draining NodeState = "draining"  // hands over, to leave
+	SetAside NodeState = "set_aside" // was slow, so it only forwards calls
 )
 
 // KeyStatus explains one key. It comes from the node that holds the key's partition.

@@ -188,4 +188,5 @@ var nodeStates = map[peer.NodeState]adminv1.NodeState{
 	peer.Serving:  adminv1.NodeState_NODE_STATE_SERVING,
 	peer.Refusing: adminv1.NodeState_NODE_STATE_REFUSING,
 	peer.Draining: adminv1.NodeState_NODE_STATE_DRAINING,
+	peer.SetAside: adminv1.NodeState_NODE_STATE_SET_ASIDE,
 }

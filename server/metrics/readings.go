@@ -29,6 +29,7 @@ type Readings struct {
 	Unsent     int           // partitions that the node held, and with counts that no holder has merged yet
 	Incomplete int           // partitions that may lack counts, as they began without a disk that has not been merged
 	Lock       time.Duration // longest time for which one event blocked all others of the cluster's protocol
+	Slowness   Slowness
 
 	// What is kept in --data-dir; zero without it.
 	DiskWritten  uint64        // bytes written
@@ -154,6 +155,7 @@ var readingDescs = []*prometheus.Desc{
 	membersDesc, partitionsDesc, copyLagDesc, unsentDesc, incompleteDesc, lockDesc,
 	diskWrittenDesc, diskSizeDesc, diskFailuresDesc, diskLagDesc, diskDamagedDesc,
 	viewsDesc, roundsDesc, lostDesc, waitsDesc, receivedDesc, forwardsDesc, credentialsDesc, expiryDesc, renewByDesc, refusalsDesc,
+	slowDesc, lateProbesDesc, slowestProbeDesc, setAsideDesc, timesSetAsideDesc,
 	xdsConnectedDesc, xdsSinceDesc, xdsOutdatedDesc, xdsRulesDesc, xdsWrongDesc,
 }
 
@@ -198,6 +200,7 @@ func (r *Readings) collect(to chan<- prometheus.Metric) {
 	collectReloads(to, r.Reloads)
 	collectExpiry(to, r.Expiry)
 	collectRefusals(to, r.Refusals)
+	r.Slowness.collect(to)
 	r.XDS.collect(gauge)
 	collectLookups(to, r.Lookups)
 	for _, f := range r.Forwards {

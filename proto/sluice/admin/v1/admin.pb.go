@@ -38,6 +38,9 @@ const (
 	NodeState_NODE_STATE_REFUSING NodeState = 3
 	// The node is shutting down, and is handing over its partitions.
 	NodeState_NODE_STATE_DRAINING NodeState = 4
+	// The node was much slower than the others, so they lead its partitions until it has recovered.
+	// It still responds to calls, by forwarding them. Added in 0.4.0.
+	NodeState_NODE_STATE_SET_ASIDE NodeState = 5
 )
 
 // Enum value maps for NodeState.
@@ -48,6 +51,7 @@ var (
 		2: "NODE_STATE_SERVING",
 		3: "NODE_STATE_REFUSING",
 		4: "NODE_STATE_DRAINING",
+		5: "NODE_STATE_SET_ASIDE",
 	}
 	NodeState_value = map[string]int32{
 		"NODE_STATE_UNSPECIFIED": 0,
@@ -55,6 +59,7 @@ var (
 		"NODE_STATE_SERVING":     2,
 		"NODE_STATE_REFUSING":    3,
 		"NODE_STATE_DRAINING":    4,
+		"NODE_STATE_SET_ASIDE":   5,
 	}
 )
 
@@ -3385,13 +3390,14 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	" \x01(\v2\x17.sluice.admin.v1.WindowR\x06window\x12\x14\n" +
 	"\x05meter\x18\v \x01(\tR\x05meter\x12\x1d\n" +
 	"\n" +
-	"would_deny\x18\f \x01(\x04R\twouldDeny*\x89\x01\n" +
+	"would_deny\x18\f \x01(\x04R\twouldDeny*\xa3\x01\n" +
 	"\tNodeState\x12\x1a\n" +
 	"\x16NODE_STATE_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12NODE_STATE_JOINING\x10\x01\x12\x16\n" +
 	"\x12NODE_STATE_SERVING\x10\x02\x12\x17\n" +
 	"\x13NODE_STATE_REFUSING\x10\x03\x12\x17\n" +
-	"\x13NODE_STATE_DRAINING\x10\x04*\x88\x01\n" +
+	"\x13NODE_STATE_DRAINING\x10\x04\x12\x18\n" +
+	"\x14NODE_STATE_SET_ASIDE\x10\x05*\x88\x01\n" +
 	"\tKeyStatus\x12\x1a\n" +
 	"\x16KEY_STATUS_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11KEY_STATUS_ACTIVE\x10\x01\x12\x18\n" +
