@@ -22,11 +22,22 @@ type loadMeter struct {
 
 func (m *loadMeter) read() sickness.Load {
 	m.joined = m.joined || m.holdsItsShare()
-	load := sickness.Load{Joining: !m.joined, Overloaded: m.isOverloaded()}
+	load := sickness.Load{Joining: !m.joined, Overloaded: m.isOverloaded(), Memory: m.memory()}
 	if m.node.Network == nil { // nodes on a simulated network share a process, and its CPU time
 		load.CPU, load.Capacity = m.cpu.Read()
 	}
 	return load
+}
+
+func (m *loadMeter) memory() (share float64) {
+	table := m.node.table
+	if limit := m.node.MaxKeys; limit > 0 {
+		share = float64(table.Keys()) / float64(limit)
+	}
+	if limit := table.MaxLeaseMemory(); limit > 0 {
+		share = max(share, float64(table.LeaseMemory())/float64(limit))
+	}
+	return share
 }
 
 // holdsItsShare reports whether the node leads all partitions that it owns.

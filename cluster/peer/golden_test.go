@@ -58,6 +58,8 @@ func goldenFiles(t *testing.T) map[string]goldenFile {
 	restored := appendBatch(nil, &ownership.ReplicationBatch{Snapshots: []ownership.Snapshot{{Partition: 3, Position: at, State: []byte("st"), Restored: 2000}}})
 	files := map[string]goldenFile{
 		"post":                {withHello(envelopeOf([]byte("one"), []byte("two"))), new(peerv1.Envelope)},
+		"post_probe":          {goldenProbe(), new(peerv1.Envelope)},
+		"frames_probe":        {goldenProbe(), new(peerv1.FramesResponse)},
 		"frame":               {frame, new(peerv1.Frame)},
 		"frame_epoch":         {epoch, new(peerv1.Frame)},
 		"frame_deaf":          {deaf, new(peerv1.Frame)},

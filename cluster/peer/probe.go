@@ -65,7 +65,7 @@ func probeToProto(p sickness.Probe) *peerv1.Probe {
 	return &peerv1.Probe{
 		SentAt: int64(p.Sent), Sick: p.Sick, Excused: p.Excused, Isolated: p.Isolated,
 		Suspect: o.Suspect, Late: o.Late, OtherLate: o.OtherLate, Slowest: nonNegativeNanos(o.Slowest),
-		Cpu: l.CPU, Capacity: l.Capacity, Overloaded: l.Overloaded, Joining: l.Joining,
+		Cpu: l.CPU, Capacity: l.Capacity, Memory: l.Memory, Overloaded: l.Overloaded, Joining: l.Joining,
 	}
 }
 
@@ -73,6 +73,6 @@ func probeFromProto(m *peerv1.Probe) sickness.Probe {
 	return sickness.Probe{
 		Sent: limiter.Instant(m.SentAt), Sick: m.Sick, Excused: m.Excused, Isolated: m.Isolated,
 		Opinion: sickness.Opinion{Suspect: m.Suspect, Late: m.Late, OtherLate: m.OtherLate, Slowest: clampDuration(m.Slowest)},
-		Load:    sickness.Load{CPU: m.Cpu, Capacity: m.Capacity, Overloaded: m.Overloaded, Joining: m.Joining},
+		Load:    sickness.Load{CPU: m.Cpu, Capacity: m.Capacity, Memory: m.Memory, Overloaded: m.Overloaded, Joining: m.Joining},
 	}
 }

@@ -14,6 +14,7 @@ import (
 type Detector struct {
 	name     string
 	rand     *rand.Rand
+	nextTick limiter.Instant
 	observer observer
 	standing standing
 }
@@ -25,12 +26,7 @@ func New(name string, random *rand.Rand) *Detector {
 
 // ReceiveProbe handles a probe from a process of another node. The driver sends the echo.
 func (d *Detector) ReceiveProbe(now limiter.Instant, from string, boot uint64, probe Probe) {
-	if p := d.observer.process(from, boot, now); p != nil {
-		p.probe, p.heard = probe, now
-		if !probe.Load.Overloaded {
-			p.calm = now
-		}
-	}
+	d.observer.receive(from, boot, probe, now)
 }
 
 // ReceiveEcho handles the echo of the probe that this node sent at an instant.
@@ -51,6 +47,7 @@ func (d *Detector) Tick(now limiter.Instant, members []Member, load Load, send f
 			s.others = append(s.others, m)
 		}
 	}
+	d.observer.noteTick(d.nextTick, now)
 	d.observer.judge(s.others, now)
 	d.standing.update(&s)
 	d.sendProbes(&s, send)
@@ -58,7 +55,8 @@ func (d *Detector) Tick(now limiter.Instant, members []Member, load Load, send f
 	if d.observer.isAlert(now) {
 		interval = alertInterval
 	}
-	return interval/2 + time.Duration(d.rand.Int64N(int64(interval)))
+	d.nextTick = now.Add(interval/2 + time.Duration(d.rand.Int64N(int64(interval))))
+	return d.nextTick.Sub(now)
 }
 
 func (d *Detector) sendProbes(s *situation, send func(to string, p Probe)) {
@@ -71,7 +69,7 @@ func (d *Detector) sendProbes(s *situation, send func(to string, p Probe)) {
 	for _, name := range slices.Sorted(maps.Keys(s.peers)) {
 		p, probe := s.peers[name], common
 		probe.Opinion, probe.Isolated = p.opinion, !s.hearsServingBesides(name)
-		p.trips = append(p.trips, roundTrip{sent: s.now})
+		p.trips = append(p.trips, roundTrip{sent: s.now, limit: d.observer.limit})
 		send(name, probe)
 	}
 }

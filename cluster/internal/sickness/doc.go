@@ -33,6 +33,7 @@
 //	one pause, however long         It is the longest pause, which is left out.
 //	one bad link                    Each end has only one accuser.
 //	the accuser is the sick one     All of its peers look equally slow to it.
+//	all nodes pause                 An accuser also compares the peer with its own pauses.
 //	a slow network everywhere       No peer stands out.
 //	another data center             A steady few milliseconds stay within lateBy.
 //	overload or a hot key           The node says that load explains its delays, and they don't count.
@@ -52,12 +53,13 @@ const (
 	alertInterval = 40 * time.Millisecond
 	alertFor      = 10 * time.Second
 
-	// A probe is late if it takes this much longer than twice the fastest round trip to any peer.
+	// A probe is late if it takes this much longer than twice the fastest recent round trip to
+	// any peer.
 	lateBy = 20 * time.Millisecond
 
-	// A peer is suspect if minLate probes in the last Window were late, and contrast times as many as
+	// A peer is suspect if minLate probes in the last window were late, and contrast times as many as
 	// for a typical other peer. A severe fault gets there quickly, and a mild one takes longer.
-	Window   = 30 * time.Second
+	window   = 30 * time.Second
 	minLate  = 16
 	contrast = 5
 
@@ -72,8 +74,9 @@ const (
 	firstWait   = 30 * time.Second
 	longestWait = 32 * time.Minute
 
-	// A node is short of CPU if it needs more than this share of its capacity.
-	fullShare = 0.8
+	// A node is short of CPU or memory if it needs more than this share of what it has.
+	fullCPU    = 0.8
+	fullMemory = 0.9
 	// A node has more work than the others if it uses hotRatio times the CPU of the busiest one,
 	// plus hotCores.
 	hotRatio = 1.5

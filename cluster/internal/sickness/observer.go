@@ -14,7 +14,7 @@ type peer struct {
 	boot    uint64
 	probe   Probe // the latest
 	heard   limiter.Instant
-	calm    limiter.Instant // when it last said that it isn't overloaded
+	calm    limiter.Instant // by its own clock: when it last said that it isn't overloaded
 	trips   roundTrips
 	late    lateness
 	opinion Opinion // this node's
@@ -27,35 +27,49 @@ func (p *peer) isHeard(now limiter.Instant) bool { return p != nil && now.Sub(p.
 type observer struct {
 	peers    map[string]*peer
 	lastLate limiter.Instant // of any member's probes
+	limit    time.Duration   // for the next probes
+
+	// own has the probes that this node would have answered late, had it sent them to itself. Nodes
+	// that pause at the same times don't notice that in each other.
+	own roundTrips
 }
 
-// process returns the peer with that boot number, or nil if a later process has replaced it.
-func (o *observer) process(name string, boot uint64, now limiter.Instant) *peer {
+// noteTick records the pause, if any, that kept a tick from running when it was due.
+func (o *observer) noteTick(due, now limiter.Instant) {
+	o.own.advance(now)
+	for at := max(due, now.Add(-window)); due > 0 && now.Sub(at) > lateBy; at = at.Add(alertInterval) {
+		o.own = append(o.own, roundTrip{sent: at, took: now.Sub(at), limit: lateBy, echoed: true})
+	}
+}
+
+// receive keeps a probe, unless a later process has replaced its sender.
+func (o *observer) receive(name string, boot uint64, probe Probe, now limiter.Instant) {
 	p := o.peers[name]
 	if p == nil || p.boot < boot {
-		p = &peer{boot: boot, calm: now}
+		p = &peer{boot: boot, calm: probe.Sent}
 		o.peers[name] = p
 	}
 	if p.boot > boot {
-		return nil
+		return
 	}
-	return p
+	p.probe, p.heard = probe, now
+	if !probe.Load.Overloaded {
+		p.calm = probe.Sent
+	}
 }
 
 // judge updates this node's opinion of every peer. others are the members besides this node. Peers
 // that gossip has dropped are judged too, but nobody is compared with them.
 func (o *observer) judge(others []Member, now limiter.Instant) {
-	maps.DeleteFunc(o.peers, func(_ string, p *peer) bool { return now.Sub(p.heard) > Window })
-	limit := unmeasured
+	maps.DeleteFunc(o.peers, func(_ string, p *peer) bool { return now.Sub(p.heard) > window })
+	o.limit = unmeasured
 	for _, p := range o.peers {
 		p.trips.advance(now)
+		o.limit = min(o.limit, 2*p.trips.fastestSince(now.Add(-moment/2))+lateBy)
 		if p.probe.Excused { // it takes a node some time to notice its load
 			p.trips.discardSince(now.Add(-moment / 2))
 		}
-		limit = min(limit, 2*p.trips.fastest()+lateBy)
-	}
-	for _, p := range o.peers {
-		p.late = p.trips.lateness(limit)
+		p.late = p.trips.lateness()
 	}
 	var ranked []*peer
 	for _, m := range others {
@@ -66,12 +80,13 @@ func (o *observer) judge(others []Member, now limiter.Instant) {
 	}
 	slices.SortStableFunc(ranked, func(a, b *peer) int { return cmp.Compare(a.late.count, b.late.count) })
 	for _, p := range o.peers {
-		p.opinion = opinionOf(p, ranked, limit, now)
+		p.opinion = o.opinionOf(p, ranked, now)
 	}
 }
 
-// opinionOf compares p with the median of the other peers in ranked, which is sorted by late probes.
-func opinionOf(p *peer, ranked []*peer, limit time.Duration, now limiter.Instant) Opinion {
+// opinionOf compares p with this node and with the median of the other peers in ranked, which is
+// sorted by late probes.
+func (o *observer) opinionOf(p *peer, ranked []*peer, now limiter.Instant) Opinion {
 	if p.late.count < minLate || p.late.last.Sub(p.late.first) < moment || now.Sub(p.late.last) > moment {
 		return Opinion{}
 	}
@@ -80,12 +95,12 @@ func opinionOf(p *peer, ranked []*peer, limit time.Duration, now limiter.Instant
 		return Opinion{}
 	}
 	typical := rest[len(rest)/2]
-	if p.late.count < contrast*typical.late.count {
+	if p.late.count < contrast*max(typical.late.count, o.own.lateness().count) {
 		return Opinion{}
 	}
 	return Opinion{
 		Suspect: true, Slowest: p.late.slowest,
-		Late: p.trips.shareLate(limit, p.late.first), OtherLate: typical.trips.shareLate(limit, p.late.first),
+		Late: p.trips.shareLate(p.late.first), OtherLate: typical.trips.shareLate(p.late.first),
 	}
 }
 

@@ -18,7 +18,7 @@ type Probe struct {
 	Isolated bool // apart from the receiver, the sender hears no member that serves
 }
 
-// An Opinion is what one node has measured about a peer in the last Window.
+// An Opinion is what one node has measured about a peer in the last window.
 type Opinion struct {
 	Suspect   bool
 	Late      float64       // the share of the probes that were late, since the first late one
@@ -30,6 +30,7 @@ type Opinion struct {
 type Load struct {
 	CPU        float64 // cores in use; 0 if the system doesn't tell
 	Capacity   float64 // cores that the node may use
+	Memory     float64 // the share in use of its key table or its memory for leases, whichever is fuller
 	Overloaded bool    // it rejects calls
 	Joining    bool    // it hasn't received its partitions yet
 }

@@ -7,19 +7,22 @@ import (
 	"github.com/overten/sluice/limiter"
 )
 
-// roundTrips has the probes that were sent to one peer in the last Window, the oldest first.
+// roundTrips has the probes that were sent to one peer in the last window, the oldest first.
 type roundTrips []roundTrip
 
 type roundTrip struct {
 	sent   limiter.Instant
 	took   time.Duration // so far, unless echoed
+	limit  time.Duration // it is late if it takes longer
 	echoed bool
 }
+
+func (t roundTrip) isLate() bool { return t.took > t.limit }
 
 // advance drops old probes, and updates the time of those that still wait for an echo.
 func (r *roundTrips) advance(now limiter.Instant) {
 	trips := *r
-	for len(trips) > 0 && now.Sub(trips[0].sent) > Window {
+	for len(trips) > 0 && now.Sub(trips[0].sent) > window {
 		trips = trips[1:]
 	}
 	for i := len(trips) - 1; i >= 0 && !trips[i].echoed; i-- {
@@ -49,11 +52,11 @@ func (r *roundTrips) discardSince(since limiter.Instant) {
 // unmeasured is longer than any round trip, and can be doubled.
 const unmeasured = time.Duration(math.MaxInt64 / 4)
 
-func (r roundTrips) fastest() time.Duration {
+func (r roundTrips) fastestSince(since limiter.Instant) time.Duration {
 	fastest := unmeasured
-	for _, t := range r {
-		if t.echoed {
-			fastest = min(fastest, t.took)
+	for i := len(r) - 1; i >= 0 && r[i].sent > since; i-- {
+		if r[i].echoed {
+			fastest = min(fastest, r[i].took)
 		}
 	}
 	return fastest
@@ -66,8 +69,7 @@ type lateness struct {
 	slowest     time.Duration
 }
 
-// lateness looks at the probes that took longer than limit.
-func (r roundTrips) lateness(limit time.Duration) lateness {
+func (r roundTrips) lateness() lateness {
 	var pause roundTrip
 	for _, t := range r {
 		if t.took > pause.took {
@@ -76,7 +78,7 @@ func (r roundTrips) lateness(limit time.Duration) lateness {
 	}
 	l := lateness{slowest: pause.took}
 	for _, t := range r {
-		if t.took <= limit {
+		if !t.isLate() {
 			continue
 		}
 		if l.first == 0 {
@@ -90,13 +92,13 @@ func (r roundTrips) lateness(limit time.Duration) lateness {
 	return l
 }
 
-// shareLate returns the share of the probes from an instant on that took longer than limit.
-func (r roundTrips) shareLate(limit time.Duration, since limiter.Instant) float64 {
+// shareLate returns the share of the probes from an instant on that were late.
+func (r roundTrips) shareLate(since limiter.Instant) float64 {
 	late, all := 0, 0
 	for _, t := range r {
 		if t.sent >= since {
 			all++
-			if t.took > limit {
+			if t.isLate() {
 				late++
 			}
 		}

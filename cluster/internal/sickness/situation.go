@@ -10,7 +10,10 @@ import (
 // such as "node-1 is joining", and empty if there is no reason.
 type Obstacle string
 
-const tooFewServing Obstacle = "fewer than two other nodes are serving"
+const (
+	tooFewServing Obstacle = "fewer than two other nodes are serving"
+	shortOfMemory          = "close to --max-keys or --max-lease-mib"
+)
 
 // A situation is what a node knows about itself and the other members at one tick.
 type situation struct {
@@ -64,7 +67,7 @@ func (s *situation) isExcused() bool {
 	busiest, compared := 0.0, false
 	for _, p := range s.heard {
 		other := p.probe.Load
-		if s.load.Overloaded && other.Overloaded || s.load.CPU > fullShare*max(other.Capacity, s.load.Capacity) {
+		if s.load.Overloaded && other.Overloaded || s.load.CPU > fullCPU*max(other.Capacity, s.load.Capacity) {
 			return true
 		}
 		busiest, compared = max(busiest, other.CPU), true
@@ -100,8 +103,11 @@ func (s *situation) unfitState(m Member) string {
 	}
 	other := p.probe.Load
 	share := max(s.load.CPU, other.CPU) / float64(len(s.others)) // a sick node may get less than it needs
-	if other.Overloaded || other.CPU+share > fullShare*other.Capacity {
+	if other.Overloaded || other.CPU+share > fullCPU*other.Capacity {
 		return "short of CPU"
+	}
+	if other.Memory+s.load.Memory/float64(len(s.others)) > fullMemory {
+		return shortOfMemory
 	}
 	return ""
 }

@@ -28,7 +28,7 @@ type standing struct {
 	wait      time.Duration // for how long it must be well to return
 
 	returned    limiter.Instant
-	neededUntil limiter.Instant // the others were overloaded without it
+	neededUntil limiter.Instant // the others couldn't take its load
 }
 
 func (st *standing) update(s *situation) {
@@ -55,7 +55,7 @@ func (st *standing) update(s *situation) {
 func (st *standing) considerAside(s *situation) {
 	st.Obstacle = s.obstacle()
 	if st.Obstacle == "" && s.now < st.neededUntil {
-		st.Obstacle = "the other nodes were overloaded without it"
+		st.Obstacle = "the other nodes couldn't take its load the last time"
 	}
 	if st.Obstacle != "" {
 		return
@@ -70,13 +70,16 @@ func (st *standing) considerAside(s *situation) {
 
 func (st *standing) considerReturn(s *situation) {
 	well := s.now.Sub(st.wellSince)
-	overloaded := s.find(func(p *peer) bool { return p.heard.Sub(p.calm) >= moment })
+	overloaded := s.find(func(p *peer) bool { return p.probe.Sent.Sub(p.calm) >= moment })
+	full := s.find(func(p *peer) bool { return p.probe.Load.Memory > fullMemory })
 	sicker := s.find(func(p *peer) bool { return p.probe.Sick })
 	st.Obstacle = s.refusal()
 	switch {
 	case st.Obstacle != "":
 	case overloaded != "":
 		st.Obstacle, st.neededUntil = Obstacle(overloaded+" is overloaded"), s.now.Add(st.wait)
+	case full != "":
+		st.Obstacle, st.neededUntil = Obstacle(full+" is "+shortOfMemory), s.now.Add(st.wait)
 	case sicker != "" && well >= firstWait:
 		st.Obstacle = Obstacle(sicker + " needs to be set aside instead")
 	case well < st.wait:

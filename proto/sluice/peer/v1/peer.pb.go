@@ -545,7 +545,9 @@ type Probe struct {
 	// Whether load explains the sender's delays.
 	Excused bool `protobuf:"varint,11,opt,name=excused,proto3" json:"excused,omitempty"`
 	// Whether the sender hears no serving member apart from the receiver.
-	Isolated      bool `protobuf:"varint,12,opt,name=isolated,proto3" json:"isolated,omitempty"`
+	Isolated bool `protobuf:"varint,12,opt,name=isolated,proto3" json:"isolated,omitempty"`
+	// The share in use of the sender's key table or its memory for leases, whichever is fuller.
+	Memory        float64 `protobuf:"fixed64,13,opt,name=memory,proto3" json:"memory,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -662,6 +664,13 @@ func (x *Probe) GetIsolated() bool {
 		return x.Isolated
 	}
 	return false
+}
+
+func (x *Probe) GetMemory() float64 {
+	if x != nil {
+		return x.Memory
+	}
+	return 0
 }
 
 // Echo answers a probe and all earlier ones.
@@ -6206,7 +6215,7 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x06frames\x18\x02 \x03(\v2\x15.sluice.peer.v1.FrameR\x06frames\x12+\n" +
 	"\x05chunk\x18\x03 \x01(\v2\x15.sluice.peer.v1.ChunkR\x05chunk\x12+\n" +
 	"\x05probe\x18\x04 \x01(\v2\x15.sluice.peer.v1.ProbeR\x05probe\x12(\n" +
-	"\x04echo\x18\x05 \x01(\v2\x14.sluice.peer.v1.EchoR\x04echo\"\xb9\x02\n" +
+	"\x04echo\x18\x05 \x01(\v2\x14.sluice.peer.v1.EchoR\x04echo\"\xd1\x02\n" +
 	"\x05Probe\x12\x17\n" +
 	"\asent_at\x18\x01 \x01(\x03R\x06sentAt\x12\x18\n" +
 	"\asuspect\x18\x02 \x01(\bR\asuspect\x12\x12\n" +
@@ -6223,7 +6232,8 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x04sick\x18\n" +
 	" \x01(\bR\x04sick\x12\x18\n" +
 	"\aexcused\x18\v \x01(\bR\aexcused\x12\x1a\n" +
-	"\bisolated\x18\f \x01(\bR\bisolated\"\x1f\n" +
+	"\bisolated\x18\f \x01(\bR\bisolated\x12\x16\n" +
+	"\x06memory\x18\r \x01(\x01R\x06memory\"\x1f\n" +
 	"\x04Echo\x12\x17\n" +
 	"\asent_at\x18\x01 \x01(\x03R\x06sentAt\"<\n" +
 	"\rCopiesRequest\x12+\n" +

@@ -148,6 +148,12 @@ func (m *Probe) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Memory != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(math.Float64bits(float64(m.Memory))))
+		i--
+		dAtA[i] = 0x69
+	}
 	if m.Isolated {
 		i--
 		if m.Isolated {
@@ -3658,6 +3664,9 @@ func (m *Probe) SizeVT() (n int) {
 	if m.Isolated {
 		n += 2
 	}
+	if m.Memory != 0 {
+		n += 9
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -5304,6 +5313,17 @@ func (m *Probe) UnmarshalVTUnsafe(dAtA []byte) error {
 				}
 			}
 			m.Isolated = bool(v != 0)
+		case 13:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Memory", wireType)
+			}
+			var v uint64
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			v = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
+			m.Memory = float64(math.Float64frombits(v))
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
