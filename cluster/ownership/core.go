@@ -109,9 +109,13 @@ func (m *core) applyView() {
 	for _, p := range m.peers {
 		p.otherViewSince = 0 // it may be about to get the same view
 	}
+	sameMembers := differsOnlyInAside(last, v)
 	for i := range m.parts {
 		pt := &m.parts[i]
-		pt.owned, pt.watchedSince = v.Owner(i) == m.Name, m.now
+		pt.owned = v.Owner(i) == m.Name
+		if !sameMembers || !pt.hasCopy { // setting a node aside must not delay a failover
+			pt.watchedSince = m.now
+		}
 		m.markRouteChanged(pt)
 	}
 	m.heartbeatDue = true

@@ -140,6 +140,9 @@ func (m *core) isDraining(name string) bool {
 
 // isAside reports whether the view has set the named node aside, because it is slow.
 func (m *core) isAside(name string) bool {
+	if m.view == nil {
+		return false
+	}
 	member, ok := m.view.Member(name)
 	return ok && member.Aside
 }

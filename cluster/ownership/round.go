@@ -46,8 +46,14 @@ func (m *core) acceptsHolder(pt *partition) bool {
 		(m.sameProcess(h.name, h.gen.Boot) || h.gen.After(pt.position.Gen))
 }
 
-// isUnused reports whether no holder has counted on this node's copy for 1 s.
+// isUnused reports whether no holder has counted on this node's copy for 1 s. A pause starts
+// that second again. A node that is aside may never run for so long, so it only needs fresh news of
+// the holder.
 func (m *core) isUnused(pt *partition) bool {
+	heard := pt.holder.lastHeard
+	if heard.Sub(pt.lastAsked) > time.Second && heard.Sub(pt.watchedSince) > HeartbeatInterval && m.isAside(m.Name) {
+		return true
+	}
 	return m.now.Sub(max(pt.lastAsked, pt.watchedSince)) > time.Second
 }
 

@@ -1,0 +1,142 @@
+package ownership_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/overten/sluice/cluster/ownership"
+	"github.com/overten/sluice/cluster/ring"
+	"github.com/overten/sluice/limiter"
+)
+
+// setAside sets a node aside in all views, or none for "", and then lets the time d pass. The views
+// have the nodes of all sides.
+func (c *cluster) setAside(name string, d time.Duration) {
+	var members []ring.Member
+	for _, o := range c.names() {
+		members = append(members, ring.Member{Name: o, Boot: 1, Aside: o == name})
+	}
+	for _, o := range c.names() {
+		c.setView(o, members)
+	}
+	c.run(d)
+}
+
+func (c *cluster) wantShare(name string, held, copies int) {
+	c.t.Helper()
+	if h, n := c.up[name].CountPartitions(); h != held || n != copies {
+		c.t.Errorf("%s has %d partitions and %d copies, want %d and %d", name, h, n, held, copies)
+	}
+}
+
+// With MinMembers 3, the other two decide only because the node that is aside still counts.
+func TestNodeIsSetAsideAndReturns(t *testing.T) {
+	for minMembers := 1; minMembers <= 3; minMembers++ {
+		c, tier := newCluster(t, 30, minMembers, "a", "b", "c"), tierOf(t, 10)
+		p := c.partitionOf("c", "a")
+		held, copies := c.up["c"].CountPartitions()
+		c.admit("c", p, tier, 3)
+		c.setAside("c", 2*time.Second)
+		c.wantShare("c", 0, 0)
+		c.admit("a", p, tier, 3)
+		c.setAside("", 2*time.Second)
+		c.wantShare("c", held, copies)
+		if got := c.remaining(p, tier); got != 4 {
+			t.Errorf("MinMembers %d: %d units remain, want 4", minMembers, got)
+		}
+	}
+}
+
+func TestSettingAsideAppliesRightAfterAPause(t *testing.T) {
+	c := newCluster(t, 30, 1, "a", "b", "c")
+	c.up["c"].Suspended(c.now)
+	c.setAside("c", 500*time.Millisecond)
+	c.wantShare("c", 0, 0)
+}
+
+func TestViewThatAlsoDropsAMemberWaitsAfterAPause(t *testing.T) {
+	c := newCluster(t, 30, 1, "a", "b", "c", "d")
+	held, copies := c.up["c"].CountPartitions()
+	c.up["c"].Suspended(c.now)
+	c.setView("c", []ring.Member{{Name: "a", Boot: 1}, {Name: "b", Boot: 1}, {Name: "c", Boot: 1, Aside: true}})
+	c.run(500 * time.Millisecond)
+	c.wantShare("c", held, copies)
+}
+
+func TestNodeThatIsAsideIsTheLastResortForCopies(t *testing.T) {
+	c := newCluster(t, 30, 1, "a", "b", "c", "d")
+	c.setAside("d", 2*time.Second)
+	c.side["b"] = 1 // gossip doesn't notice
+	c.run(2 * time.Second)
+	c.wantShare("d", 0, 0)
+
+	c.kill("b")
+	c.setAside("d", 2*time.Second)
+	c.side["c"] = 1
+	c.run(2 * time.Second)
+	c.wantShare("d", 0, c.partitions)
+
+	c.side["c"] = 0
+	c.run(3 * time.Second)
+	c.wantShare("d", 0, 0)
+}
+
+// Holders drop the copies of a silent node without telling it.
+func TestNodeThatIsAsideDeletesUnusedCopies(t *testing.T) {
+	c := newCluster(t, 30, 1, "a", "b", "c")
+	p := c.partitionOf("a", "c")
+	c.side["c"] = 1
+	c.setAside("c", time.Second)
+	if got := c.up["a"].RegisteredCopies(p); !slices.Equal(got, []string{"b"}) {
+		t.Fatalf("the copies are at %v, want b", got)
+	}
+	c.side["c"] = 0
+	for range 8 { // it never runs for a whole second
+		c.up["c"].Suspended(c.now)
+		c.run(400 * time.Millisecond)
+	}
+	c.wantShare("c", 0, 0)
+}
+
+func TestNodeThatIsAsideKeepsTheOnlyCopyAfterAPause(t *testing.T) {
+	c, tier := newCluster(t, 30, 1, "a", "b", "c"), tierOf(t, 10)
+	p := c.partitionOf("a", "c")
+	c.side["b"] = 1
+	c.setAside("c", 2*time.Second)
+	c.admit("a", p, tier, 6)
+	c.run(100 * time.Millisecond)
+	delete(c.up, "a")
+	delete(c.up, "b")
+	c.now = c.now.Add(2 * time.Second) // c is paused while both vanish
+	c.run(time.Second)
+	c.updateViews()
+	c.run(5 * time.Second)
+	if got := c.remaining(p, tier); got != 4 {
+		t.Errorf("%d units remain, want 4", got)
+	}
+}
+
+// A copy can't replace a silent member without the vote of a third node.
+func TestNodeThatIsAsideVotes(t *testing.T) {
+	c := newCluster(t, 30, 2, "a", "b", "c")
+	c.setAside("c", 2*time.Second)
+	c.side["b"] = 1
+	c.run(time.Second)
+	for p := range limiter.PartitionID(c.partitions) {
+		if !c.mayDecide("a", p) {
+			t.Errorf("a doesn't decide for partition %d", p)
+		}
+	}
+}
+
+func TestSettingAsideDoesNotDelayAFailover(t *testing.T) {
+	c := newCluster(t, 30, 1, "a", "b", "c")
+	p := c.partitionOf("c", "a")
+	c.side["c"] = 1
+	c.run(ownership.PledgeDuration / 2)
+	c.setAside("c", ownership.PledgeDuration/2+ownership.TickInterval)
+	if !c.mayDecide("a", p) {
+		t.Error("a has not replaced the silent holder")
+	}
+}
