@@ -31,6 +31,21 @@ func TestMetaSurvivesTheTrip(t *testing.T) {
 	}
 }
 
+// The bits are part of the protocol. 0.3.0 sets and reads only the lowest.
+func TestMetaFlags(t *testing.T) {
+	for flags := range byte(8) {
+		m := Meta{Name: "a", Draining: flags&1 != 0, AllowsAside: flags&2 != 0, WantsAside: flags&4 != 0}
+		b := encoded(t, m)
+		if b[1] != flags {
+			t.Errorf("%+v has the flags %03b, want %03b", m, b[1], flags)
+		}
+		b[1] |= 0x80 // a flag of a later release
+		if got, err := decodeMeta(b); err != nil || got != m {
+			t.Errorf("sent %+v, received %+v, %v", m, got, err)
+		}
+	}
+}
+
 // A newer version may add fields at the end; one cut short is never half read.
 func TestMetaOfOtherVersions(t *testing.T) {
 	b := encoded(t, fullMeta)

@@ -155,6 +155,36 @@ func TestDrainingMembersOwnNothing(t *testing.T) {
 	}
 }
 
+func TestMemberThatIsAsideOwnsNothing(t *testing.T) {
+	members, builder := cluster(4), NewBuilder(production)
+	name := members[2].Name
+	for _, aside := range []bool{false, true, false} {
+		want := build(t, cluster(4), production)
+		if aside {
+			want = build(t, without(members, name), production)
+		}
+		members[2].Aside = aside
+		v, err := builder.Build(members)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if v.tableSum() != want.tableSum() {
+			t.Errorf("aside %v: wrong table, in which %s owns %d partitions", aside, name, len(v.Owned(name)))
+		}
+		if m, _ := v.Member(name); m != members[2] {
+			t.Errorf("the view has %+v, want %+v", m, members[2])
+		}
+	}
+}
+
+// Nodes of different releases compare their views by ID.
+func TestIDWithNobodyAsideIsPinned(t *testing.T) {
+	members := []Member{{Name: "a", Boot: 1}, {Name: "b", Boot: 2, Draining: true}, {Name: "c", Boot: 3}}
+	if got, want := build(t, members, production).ID(), uint64(0x4a38c6ef7dcccf74); got != want {
+		t.Errorf("the ID is %#x, and 0.3.0 computes %#x", got, want)
+	}
+}
+
 func TestAllDrain(t *testing.T) {
 	v := build(t, []Member{{Name: "a", Draining: true}, {Name: "b", Draining: true}}, 7)
 	for p := range 7 {
@@ -187,6 +217,7 @@ func TestIDTellsViewsApart(t *testing.T) {
 		"one":             build(t, []Member{{Name: "a"}}, 7),
 		"joined name":     build(t, []Member{{Name: "ab"}}, 7),
 		"draining":        build(t, []Member{{Name: "a"}, {Name: "b", Draining: true}}, 7),
+		"aside":           build(t, []Member{{Name: "a"}, {Name: "b", Aside: true}}, 7),
 		"boot":            build(t, []Member{{Name: "a", Boot: 1}, {Name: "b"}}, 7),
 		"more partitions": build(t, []Member{{Name: "a"}, {Name: "b"}}, 8),
 	}
@@ -240,7 +271,7 @@ func TestBuildRefuses(t *testing.T) {
 }
 
 func TestOfRefuses(t *testing.T) {
-	members := []Member{{Name: "a"}, {Name: "b"}, {Name: "c", Draining: true}}
+	members := []Member{{Name: "a"}, {Name: "b"}, {Name: "c", Draining: true}, {Name: "d", Aside: true}}
 	for _, c := range []struct {
 		owners, successors []string
 		want               string
@@ -249,6 +280,8 @@ func TestOfRefuses(t *testing.T) {
 		{[]string{"a"}, nil, "successors"},
 		{[]string{"x"}, []string{""}, "owners"},
 		{[]string{"c"}, []string{""}, "owners"},
+		{[]string{"d"}, []string{""}, "owners"},
+		{[]string{"a"}, []string{"d"}, "successors"},
 		{[]string{"a"}, []string{"c"}, "successors"},
 		{[]string{"a"}, []string{"a"}, "successors"},
 	} {
