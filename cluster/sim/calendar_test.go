@@ -13,6 +13,7 @@ func TestCalendars(t *testing.T) {
 	runSeeds(t, max(1, *seeds/10), func(seed uint64, lines int) Result {
 		o := optionsOf(seed)
 		o.Lines, o.Engine, o.Calendar, o.TwoVersions = lines, true, true, newBaseVersion != nil
+		o.Slow = hasSlowNodes(seed)
 		if seed%7 == 0 {
 			return RunRestarts(seed, o)
 		}

@@ -95,7 +95,7 @@ func (c *call) forwardOrWait() {
 	if c.hops < 2 && !route.Held && to != nil && to != n {
 		c.node = to
 		c.hops++
-		w.net.carry(n, to, w.net.delay(), arrival{c})
+		w.net.carry(n, to, w.net.delay(n, to), arrival{c})
 		return
 	}
 	w.ledger.undecided++

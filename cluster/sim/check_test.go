@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -33,9 +34,17 @@ func (w *world) checkPermits(n *node) {
 	}
 }
 
-// checkSettled fails the run unless all nodes that are up have the same view, each partition is held by its
-// owner, which may decide and has its one copy at the successor, and there are no unmerged writes.
+// checkSettled fails the run unless the cluster has settled.
 func (w *world) checkSettled() {
+	if err := w.settledError(); err != nil {
+		w.fail("%v", err)
+	}
+}
+
+// settledError returns an error unless all nodes that are up have the same view, each partition is held by its
+// owner, which may decide and has its one copy at the successor, and there are no unmerged writes.
+// A node that is set aside must have nothing.
+func (w *world) settledError() error {
 	var up []*node
 	for _, n := range w.nodes {
 		if n.up {
@@ -44,14 +53,14 @@ func (w *world) checkSettled() {
 	}
 	for _, n := range up {
 		if n.view != up[0].view {
-			w.fail("%s and %s have different views", up[0].name, n.name)
+			return fmt.Errorf("%s and %s have different views", up[0].name, n.name)
 		}
 		if n.machine.HasUnmergedWrites() {
-			w.fail("%s has unmerged writes", n.name)
+			return fmt.Errorf("%s has unmerged writes", n.name)
 		}
 	}
-	if w.failed != nil || len(up) == 0 {
-		return
+	if len(up) == 0 {
+		return nil
 	}
 	for p := range w.partitions {
 		var holders []*node
@@ -61,25 +70,25 @@ func (w *world) checkSettled() {
 			}
 		}
 		if len(holders) != 1 {
-			w.fail("partition %d has %d holders", p, len(holders))
-			return
+			return fmt.Errorf("partition %d has %d holders", p, len(holders))
 		}
 		h := holders[0]
 		v := w.views[h.view]
 		if v.Owner(p) != h.name {
-			w.fail("partition %d is held by %s, not by its owner %s", p, h.name, v.Owner(p))
+			return fmt.Errorf("partition %d is held by %s, not by its owner %s", p, h.name, v.Owner(p))
 		}
 		if !h.mayDecide(p) {
-			w.fail("partition %d: its holder %s may not decide", p, h.name)
+			return fmt.Errorf("partition %d: its holder %s may not decide", p, h.name)
 		}
 		var want []string
 		if s := v.Successor(p); s != "" {
 			want = []string{s}
 		}
 		if copies := h.machine.RegisteredCopies(limiter.PartitionID(p)); !slices.Equal(copies, want) {
-			w.fail("partition %d of %s has copies at %v, not at its successor %s", p, h.name, copies, v.Successor(p))
+			return fmt.Errorf("partition %d of %s has copies at %v, not at its successor %s", p, h.name, copies, v.Successor(p))
 		}
 	}
+	return w.asideError()
 }
 
 // calmCheck is what is needed to check that the cluster settles once nothing disturbs it.

@@ -11,6 +11,8 @@
 //     never live again. A node that has no state may say that it knows no lease: that is no release.
 //   - After 10 s without trouble each partition has one holder, the owner by the view, with a complete copy at its successor, and no
 //     writes are unmerged. No partition is without a node that decides for that long.
+//   - By then a node that is set aside has no partition and no copy. It also gets rid of them within
+//     10 s while it stays slow, and has its share again within 10 s after it returns.
 //   - While one direction, port or link fails, no partition is without a node that decides for longer than docs/cluster.md says: see
 //     partialFailures.
 //   - Once all leases are released none is live anywhere.
@@ -27,6 +29,14 @@
 // use a naive store, which can name each unit that is lost or counted twice. The others use the limiter.Table
 // of real nodes. Only these have meters. In most of them the policy changes, on each node at its own
 // time, and in a third the tables are too small for all keys.
+//
+// # Slow nodes
+//
+// In about half of the seeds, or in all with -slow, nodes also stutter, stall, freeze repeatedly or
+// have slow or lossy links. They ask to be set aside and return at random moments, so the detector
+// is not part of the simulation. Each node hears of a request up to 2 s late, and computes its view
+// with sickness.Aside. A symptom excuses what any pause or poor network does. Being set aside
+// excuses nothing, and some runs have requests without symptoms to check that.
 //
 // # Two versions
 //
@@ -56,6 +66,7 @@
 //	ledger, leases, check  which answers clients got, and what is checked against them
 //	scenario, faults       what happens in a run, and to its nodes
 //	partial                faults that concern only a part of the network
+//	slow, aside            slow nodes, their requests to be set aside, and what is checked of those
 //	restart, disk, forks   nodes with disks, which all end at once and start again
 //	late                   what a node that starts late must bring
 //	trace                  the last lines of what happened

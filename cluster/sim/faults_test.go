@@ -29,6 +29,7 @@ func (n *node) stop() {
 	w.disturb(0)
 	w.ledger.allowLoss(n, w.unreplicatedFor(n))
 	w.leases.allowLoss(w.unreplicatedFor(n))
+	w.coverage.note(crashedAside, n.isAside())
 	covered := w.allCopied()
 	n.up = false
 	n.life++

@@ -15,6 +15,7 @@ type network struct {
 	slowShare      float64       // the share of messages with a slow delay
 	lateShare      float64       // the share of messages that take up to 3 s
 	lossShare      float64       // the share of frames that are lost or duplicated; a quarter of that for batches
+	bad            badLinks
 	mergeDelay     time.Duration // so much longer a merge request takes, as one with a large state does
 	snapshotDelay  time.Duration // at most so much longer a snapshot takes to be sent, and again to be encoded and decoded
 	cut            [][]bool      // nothing arrives
@@ -27,6 +28,21 @@ type network struct {
 	// lastSnapshot says when the latest delayed message about a partition arrives.
 	lastSnapshot [][]map[limiter.PartitionID]moment
 	transits     pool[transit] // that have arrived
+}
+
+// badLinks delays and loses the messages from and to one node.
+type badLinks struct {
+	node       *node
+	until      moment
+	slow, loss float64 // as network.slowShare and network.lossShare
+}
+
+// shares returns the shares of slow and of lost messages between two nodes.
+func (k *network) shares(from, to *node) (slow, loss float64) {
+	if b := &k.bad; k.w.now < b.until && (from == b.node || to == b.node) {
+		return max(k.slowShare, b.slow), max(k.lossShare, b.loss)
+	}
+	return k.slowShare, k.lossShare
 }
 
 // init prepares a network of n nodes in which everything works.
@@ -49,11 +65,11 @@ func (k *network) init(w *world, n int) {
 }
 
 // delay returns how long the next message takes, at random.
-func (k *network) delay() time.Duration {
+func (k *network) delay(from, to *node) time.Duration {
 	if k.lateShare > 0 && k.w.chance(k.lateShare) {
 		return k.w.between(50*time.Millisecond, 3*time.Second)
 	}
-	if k.slowShare > 0 && k.w.chance(k.slowShare) {
+	if slow, _ := k.shares(from, to); slow > 0 && k.w.chance(slow) {
 		return k.w.between(k.fast, k.slow)
 	}
 	return k.w.between(100*time.Microsecond, k.fast)
@@ -78,17 +94,17 @@ func (k *network) sendFrame(from, to *node, f frame) {
 		k.delayMerges(from, to, f)
 	}
 	copies := 1
-	if k.lossShare > 0 && k.w.chance(k.lossShare) {
+	if _, loss := k.shares(from, to); loss > 0 && k.w.chance(loss) {
 		copies = k.w.rand.IntN(3) // lost, or duplicated
 	}
 	sender := from.process()
 	if k.mergeDelay > 0 {
 		if large := f.takeMerges(); large != nil {
-			k.deliver(from, to, k.mergeDelay+k.delay(), func() { large.deliver(sender, to) })
+			k.deliver(from, to, k.mergeDelay+k.delay(from, to), func() { large.deliver(sender, to) })
 		}
 	}
 	for range copies {
-		k.transmit(from, k.delay(), transit{frame: f, to: to, duplicated: copies > 1})
+		k.transmit(from, k.delay(from, to), transit{frame: f, to: to, duplicated: copies > 1})
 	}
 }
 
@@ -132,7 +148,7 @@ func (k *network) delayMerges(from, to *node, f frame) {
 	if merges == nil {
 		return
 	}
-	arrives, work := k.delay()+k.w.between(0, k.snapshotDelay), k.w.between(0, k.snapshotDelay)
+	arrives, work := k.delay(from, to)+k.w.between(0, k.snapshotDelay), k.w.between(0, k.snapshotDelay)
 	k.carry(from, to, arrives, function(func() { merges.prepare(sender, to) }))
 	k.deliver(from, to, arrives+work, func() { merges.deliver(sender, to) })
 }
@@ -156,11 +172,11 @@ func (k *network) sendBatch(from, to *node, b batch) {
 	if k.cut[i][j] {
 		return
 	}
-	if k.lossShare > 0 && k.w.chance(k.lossShare/4) {
+	if _, loss := k.shares(from, to); loss > 0 && k.w.chance(loss/4) {
 		k.resetLink(from, to, k.w.between(time.Millisecond, 100*time.Millisecond))
 		return
 	}
-	at := max(k.w.now.add(k.delay()), k.lastBatch[i][j])
+	at := max(k.w.now.add(k.delay(from, to)), k.lastBatch[i][j])
 	if k.snapshotDelay > 0 {
 		k.delaySnapshots(from, to, b, at)
 	}
@@ -301,7 +317,9 @@ func (k *network) hasCutLink(n *node) bool {
 }
 
 // isPoor reports whether messages are slow or lost at the moment.
-func (k *network) isPoor() bool { return k.slowShare > 0 || k.lateShare > 0 || k.lossShare > 0 }
+func (k *network) isPoor() bool {
+	return k.slowShare > 0 || k.lateShare > 0 || k.lossShare > 0 || k.w.now < k.bad.until
+}
 
 // maxLateExpiry returns by how much what moves between nodes may expire late. It never expires early.
 func (k *network) maxLateExpiry() time.Duration {

@@ -31,6 +31,7 @@ type node struct {
 	store        store
 	policy       policy
 	inbox        []event // what arrived while it was paused
+	request      asideRequest
 	storage
 
 	// What gossip knows of the other nodes, by their index.
@@ -61,6 +62,8 @@ func (n *node) start(alone bool) {
 	n.stopping, n.policy = false, w.meters.deployed
 	n.chooseVersion()
 	n.boot++
+	n.request = asideRequest{known: make([]bool, len(w.nodes)), arrives: make([]moment, len(w.nodes))}
+	w.coverage.note(oldNodeStarted, n.isBase() && slices.ContainsFunc(w.nodes, (*node).isAside))
 	n.clock = clock{origin: limiter.Instant(w.between(time.Hour, 1000*time.Hour)), ppm: w.rand.Int64N(101) - 50}
 	n.openDisk()
 	replicate := func() { n.machine.Replicate(n.local()) }
@@ -252,6 +255,7 @@ func (n *node) mayDecide(p int) bool {
 func (n *node) scheduleGossip(life int) {
 	n.repeat(life, 50*time.Millisecond, 250*time.Millisecond, func() {
 		n.updateView()
+		n.w.coverage.noteRequests(n)
 		n.flush()
 	})
 }
@@ -269,11 +273,13 @@ func (n *node) updateView() {
 		}
 		if o.up && !o.paused && w.net.gossips(n, o) {
 			n.lastGossip[o.index], n.firstGossip[o.index] = w.now, min(n.firstGossip[o.index], w.now)
+			o.request.gossipTo(n)
 		}
 		if w.now.since(n.lastGossip[o.index]) < n.gossipTimeout[o.index] && w.now >= n.suspectedUntil[o.index] && !o.hasLeft() {
 			members = append(members, ring.Member{Name: o.name, Boot: o.boot, Draining: o.draining})
 		}
 	}
+	n.markAside(members)
 	if v := w.views[n.view]; v != nil && slices.Equal(v.Members(), members) {
 		return // as most times
 	}

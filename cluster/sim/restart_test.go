@@ -43,7 +43,11 @@ func RunRestarts(seed uint64, o Options) Result {
 		t = &trace{maxLines: o.Lines}
 	}
 	w := newWorld(seed, 0, 0, t)
-	w = newWorld(seed, 1+w.rand.IntN(5), 1+w.rand.IntN(2), t)
+	nodes := 1 + w.rand.IntN(5)
+	if o.Slow {
+		nodes = max(nodes, 3)
+	}
+	w = newWorld(seed, nodes, 1+w.rand.IntN(2), t)
 	w.engine, w.window, w.retryWithin = true, diskWindow, 200*time.Millisecond
 	r := &restarts{w: w, writeEvery: w.between(20*time.Millisecond, 500*time.Millisecond)}
 	r.awaited, r.idleFrom, r.want = make([]bool, w.partitions), make([]moment, w.partitions), make([]limiter.Exactness, w.partitions)
@@ -52,7 +56,7 @@ func RunRestarts(seed uint64, o Options) Result {
 	w.restarts = r
 	least := 1 // of the times that all nodes end
 	if o.TwoVersions {
-		w.useTwoVersions()
+		w.useTwoVersions(o.Slow)
 		least = 2
 	}
 	const skew = 5 * 24 * 60 * wallMinute
@@ -76,11 +80,21 @@ func RunRestarts(seed uint64, o Options) Result {
 	w.scheduleCalmCheck()
 	w.run(moment(5 * time.Second))
 	for range max(least, 1+w.rand.IntN(3)) {
-		w.run(w.now.add(w.between(3*time.Second, 9*time.Second)))
+		end := w.now.add(w.between(3*time.Second, 9*time.Second))
+		harm := o.Slow && w.chance(0.5)
+		if o.Slow {
+			w.scheduleSlowNodes(w.now, end, harm)
+		}
+		w.run(end)
 		if w.chance(0.3) {
 			w.restartApart(w.anyNode())
 		}
 		clean := w.chance(0.5)
+		if clean && harm {
+			// For 2 s after a pause a node doesn't see that all drain. It would take over from the
+			// first one that stops, and report its counts as recovering.
+			w.run(w.now.add(2 * time.Second))
+		}
 		if clean {
 			r.stopAll()
 		} else {
@@ -103,7 +117,7 @@ func RunRestarts(seed uint64, o Options) Result {
 	res := Result{
 		Seed: seed, Err: w.failed, Kind: "restarting", Nodes: len(w.nodes), Engine: true, BothWays: w.upgrades > 0 && w.waysBack > 0,
 		Answered: w.ledger.answered, Denied: w.ledger.denied, Undecided: w.ledger.undecided, Leases: w.leases.granted, Settled: w.ledger.settled,
-		Periods: w.calendar.periodCount(),
+		Periods: w.calendar.periodCount(), Coverage: w.coverage,
 	}
 	if t != nil {
 		res.Trace = t.String()
@@ -137,6 +151,7 @@ func newDisk() *disk {
 
 // end ends the process of a node at this moment. Nothing is allowed to be lost.
 func (n *node) end() {
+	n.w.coverage.note(crashedAside, n.isAside())
 	n.w.disturb(0)
 	n.up = false
 	n.life++

@@ -14,6 +14,7 @@ type Options struct {
 	Partial     bool // one part of the network fails for long, instead of the usual trouble
 	Meters      bool // if state is kept in limiter.Tables, clients also settle meters, the policy changes, and tables may be full
 	Calendar    bool // clients also use calendar windows, and wall clocks disagree; it needs Engine
+	Slow        bool // nodes become slow, are set aside, and return
 	TwoVersions bool // nodes of the release before run beside today's, and change their version when they start again
 }
 
@@ -34,6 +35,7 @@ type Result struct {
 	Full      int  // how many calls were denied because a table was full
 	Periods   int  // how many days or months had units
 	BothWays  bool // a node was upgraded, and one went back
+	Coverage  coverage
 }
 
 // The kinds of trouble. Each but the last also has what the ones before it have.
@@ -82,6 +84,9 @@ func Run(seed uint64, o Options) Result {
 	if w.chance(0.1) {
 		nodes = 2 + w.rand.IntN(11)
 	}
+	if o.Slow {
+		nodes = max(nodes, 3)
+	}
 	if o.Partial {
 		kind, nodes = partial, 3+w.rand.IntN(3)
 	}
@@ -101,7 +106,7 @@ func Run(seed uint64, o Options) Result {
 		w.meters.enable(seed)
 	}
 	if o.TwoVersions {
-		w.useTwoVersions()
+		w.useTwoVersions(o.Slow)
 	}
 	if nodes > 2 && (w.chance(0.15) || kind == partial && w.chance(0.4)) {
 		w.minMembers = 2
@@ -113,8 +118,11 @@ func Run(seed uint64, o Options) Result {
 	if kind == partial {
 		end = w.schedulePartialFailure()
 	} else {
-		w.startNodes(kind)
+		w.startNodes(kind, o.Slow)
 		end = w.scheduleTrouble(kind)
+	}
+	if o.Slow { // the limits for a partial failure assume that no node is paused
+		w.scheduleSlowNodes(max(0, end.add(-troubleTime)), end, kind != partial && w.chance(0.7))
 	}
 	switch {
 	case o.TwoVersions && kind == partial: // afterwards, as its bounds are for nodes that stay
@@ -145,10 +153,14 @@ func Run(seed uint64, o Options) Result {
 		w.checkNoLeases()
 		w.meters.checkNothingReserved()
 	}
+	if o.Slow {
+		w.checkReturn()
+		w.checkRelief()
+	}
 	r := Result{
 		Seed: seed, Err: w.failed, Kind: kindNames[kind], Nodes: nodes, Engine: w.engine, BothWays: w.upgrades > 0 && w.waysBack > 0,
 		Answered: w.ledger.answered, Denied: w.ledger.denied, Undecided: w.ledger.undecided, Leases: w.leases.granted, Settled: w.ledger.settled,
-		Metered: w.meters.counted, Full: w.meters.full, Periods: w.calendar.periodCount(),
+		Metered: w.meters.counted, Full: w.meters.full, Periods: w.calendar.periodCount(), Coverage: w.coverage,
 	}
 	if t != nil {
 		r.Trace = t.String()
@@ -157,8 +169,8 @@ func Run(seed uint64, o Options) Result {
 }
 
 // startNodes starts some of the nodes, alone or together, and prepares a poor network and injected faults if
-// the kind of trouble has them.
-func (w *world) startNodes(kind int) {
+// the kind of trouble has them. With slowNodes it starts enough of them to set one aside.
+func (w *world) startNodes(kind int, slowNodes bool) {
 	if kind == losing {
 		w.net.lossShare, w.net.slowShare = 0.02, 0.05
 		if w.chance(0.5) {
@@ -169,6 +181,9 @@ func (w *world) startNodes(kind int) {
 		w.faults = faultInjector{left: 1 + w.rand.IntN(3), kills: kind >= dying}
 	}
 	first := 1 + w.rand.IntN(len(w.nodes))
+	if slowNodes {
+		first = max(first, 3, len(w.nodes)-1)
+	}
 	together := first > 1 && w.chance(0.5)
 	for i := range first {
 		n := w.nodes[i]

@@ -19,6 +19,7 @@ var (
 	first = flag.Uint64("first", 1, "the first seed that TestSeeds runs")
 	lines = flag.Int("lines", 200, "how many lines of the trace a failure shows")
 	force = flag.Bool("engine", false, "keep all state in a limiter.Table; otherwise every fourth seed of a kind does")
+	slow  = flag.Bool("slow", false, "have slow nodes in every run; otherwise about half of the seeds do")
 )
 
 // TestSeeds runs clusters through every kind of trouble. If the release before is built in, they have two versions, as
@@ -27,6 +28,7 @@ func TestSeeds(t *testing.T) {
 	runSeeds(t, *seeds, func(seed uint64, lines int) Result {
 		o := optionsOf(seed)
 		o.Lines, o.Engine, o.Meters, o.TwoVersions = lines, *force, true, newBaseVersion != nil
+		o.Slow = hasSlowNodes(seed)
 		return Run(seed, o)
 	})
 }
@@ -36,11 +38,15 @@ func optionsOf(seed uint64) Options {
 	return Options{Sleepers: seed/2%2 == 1, Repeats: seed/4%2 == 1, Partial: seed%6 == 5}
 }
 
+// hasSlowNodes is not part of optionsOf, so that seeds which found a fault without slow nodes still
+// give the same run. No other choice depends on the seed modulo 13.
+func hasSlowNodes(seed uint64) bool { return *slow || seed%13 < 6 }
+
 // TestRestarts ends all nodes of clusters at once, and starts them again with their disks. It runs a quarter of the seeds,
 // as each takes longer.
 func TestRestarts(t *testing.T) {
 	runSeeds(t, max(1, *seeds/4), func(seed uint64, lines int) Result {
-		return RunRestarts(seed, Options{Lines: lines, TwoVersions: newBaseVersion != nil})
+		return RunRestarts(seed, Options{Lines: lines, Slow: hasSlowNodes(seed), TwoVersions: newBaseVersion != nil})
 	})
 }
 
@@ -52,6 +58,7 @@ func runSeeds(t *testing.T, seeds uint64, run func(seed uint64, lines int) Resul
 	defer stop()
 	var next, done, failed, bothWays atomic.Uint64
 	var answered, denied, undecided, leases, settled, metered, full, periods atomic.Int64
+	var covered [situations]atomic.Int64
 	next.Store(*first - 1)
 	var mu sync.Mutex
 	began := time.Now()
@@ -76,6 +83,11 @@ func runSeeds(t *testing.T, seeds uint64, run func(seed uint64, lines int) Resul
 				metered.Add(int64(r.Metered))
 				full.Add(int64(r.Full))
 				periods.Add(int64(r.Periods))
+				for s, reached := range r.Coverage {
+					if reached {
+						covered[s].Add(1)
+					}
+				}
 				if r.BothWays {
 					bothWays.Add(1)
 				}
@@ -98,14 +110,17 @@ func runSeeds(t *testing.T, seeds uint64, run func(seed uint64, lines int) Resul
 	t.Logf("%s: %d units admitted, %d denied, %d waits, %d leases, %d reservations settled, %d settlements of meters, "+
 		"%d denials by a full table, %d calendar periods, %d seeds with an upgrade and a way back",
 		progress(), answered.Load(), denied.Load(), undecided.Load(), leases.Load(), settled.Load(), metered.Load(), full.Load(), periods.Load(), bothWays.Load())
+	for s, name := range situationNames {
+		t.Logf("%d seeds in which %s", covered[s].Load(), name)
+	}
 }
 
 // commandFor returns the command that repeats a seed.
 func commandFor(t *testing.T, seed uint64) string {
 	if newBaseVersion != nil {
-		return fmt.Sprintf("make sim-versions FIRST=%d SEEDS=1 SIM=%s ARGS=-engine=%v", seed, t.Name(), *force)
+		return fmt.Sprintf("make sim-versions FIRST=%d SEEDS=1 SIM=%s ARGS='-engine=%v -slow=%v'", seed, t.Name(), *force, *slow)
 	}
-	return fmt.Sprintf("go test ./cluster/sim -run '^%s$' -first %d -seeds 1 -engine=%v", t.Name(), seed, *force)
+	return fmt.Sprintf("go test ./cluster/sim -run '^%s$' -first %d -seeds 1 -engine=%v -slow=%v", t.Name(), seed, *force, *slow)
 }
 
 // TestSeedsThatFoundFaults runs seeds again that once found a fault. "A wrong check" was a fault of this
@@ -154,7 +169,7 @@ func TestRestartsThatFoundFaults(t *testing.T) {
 // The same seed gives the same run.
 func TestSameSeedSameRun(t *testing.T) {
 	for seed := uint64(1); seed <= 20; seed++ {
-		o := Options{Meters: true, TwoVersions: newBaseVersion != nil}
+		o := Options{Meters: true, Slow: hasSlowNodes(seed), TwoVersions: newBaseVersion != nil}
 		one, two := Run(seed, o), Run(seed, o)
 		if one.Err != nil || two.Err != nil || one != two {
 			t.Errorf("%+v\n%+v", one, two)

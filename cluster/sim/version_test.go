@@ -131,14 +131,17 @@ type versions struct {
 	base  version // the release before; nil: all nodes run today's
 
 	changing           *node // comes back as the other version each time
+	othersStay         bool  // all other nodes always run today's version
 	upgrades, waysBack int
 }
 
-// useTwoVersions lets each node begin as either version. No node may have started.
-func (w *world) useTwoVersions() {
+// useTwoVersions lets each node begin as either version. No node may have started. Most runs with
+// slow nodes have only one node that is ever old, because no node is set aside while it is a member.
+func (w *world) useTwoVersions(slowNodes bool) {
+	w.othersStay = slowNodes && w.chance(0.8)
 	w.base, w.changing = newBaseVersion(), w.anyNode()
 	for _, n := range w.nodes {
-		if w.chance(0.5) {
+		if (n == w.changing || !w.othersStay) && w.chance(0.5) {
 			n.version = w.base
 		}
 	}
@@ -151,7 +154,7 @@ func (n *node) isBase() bool { return n.version != n.w.today }
 func (n *node) chooseVersion() {
 	w := n.w
 	switch {
-	case w.base == nil || n.boot == 0 || n != w.changing && w.chance(0.5):
+	case w.base == nil || n.boot == 0 || n != w.changing && (w.othersStay || w.chance(0.5)):
 	case n.isBase():
 		n.version = w.today
 		w.upgrades++

@@ -9,7 +9,7 @@ import (
 
 // viewOf returns a view with these members. The owner of a partition is the member with the highest hash for
 // it, and the successor has the next highest. So the same members always give the same view, and few
-// partitions move when one comes or goes. Members that drain get none.
+// partitions move when one comes or goes. Members that drain or are aside get none.
 func (w *world) viewOf(members []ring.Member) *ring.View {
 	owners, successors := make([]string, w.partitions), make([]string, w.partitions)
 	for p := range w.partitions {
@@ -19,7 +19,7 @@ func (w *world) viewOf(members []ring.Member) *ring.View {
 		}
 		var scores []score
 		for _, m := range members {
-			if !m.Draining {
+			if !m.Draining && !m.Aside {
 				h := uint64(p+1) * 0x9e3779b97f4a7c15
 				for _, c := range m.Name {
 					h = (h ^ uint64(c)) * 0x100000001b3
@@ -56,6 +56,9 @@ func describe(v *ring.View) string {
 		s += " " + m.Name
 		if m.Draining {
 			s += "(draining)"
+		}
+		if m.Aside {
+			s += "(aside)"
 		}
 	}
 	for p := range v.Partitions() {

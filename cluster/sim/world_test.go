@@ -37,6 +37,7 @@ type world struct {
 	meters   metering
 	calendar *calendar // nil: no client has calendar windows
 	calm     calmCheck
+	coverage coverage
 	faults   faultInjector
 	checks   pool[check]           // that have ended
 	restarts *restarts             // nil: nodes have no disks
@@ -72,6 +73,9 @@ type dice struct{ rand *rand.Rand }
 func (d dice) between(low, high time.Duration) time.Duration {
 	return low + time.Duration(d.rand.Int64N(int64(high-low)+1))
 }
+
+// momentIn returns a moment between from and to, at random.
+func (d dice) momentIn(from, to moment) moment { return from.add(d.between(0, to.since(from))) }
 
 // chance returns true with probability p.
 func (d dice) chance(p float64) bool { return d.rand.Float64() < p }
