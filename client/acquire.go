@@ -121,7 +121,7 @@ func (r *AcquireRequest) proto() *sluicev1.AcquireRequest {
 // not decide and the client's [Policy] does not let the run start. With any other error the request was wrong, or the
 // limiter refuses this client (see [FailOpen]).
 //
-// Acquire blocks for the client's timeout ([WithTimeout]) at most, and for up to twice as long while another call for
+// Acquire blocks as long as [Client.Check], and for up to one more timeout while another call for
 // the same run is under way.
 //
 // If the answer is lost, the run may have a slot that nobody knows of. The client then finds out in the background and

@@ -37,7 +37,7 @@ type Result struct {
 // Result. Checks of the same key are decided in their order, except for those that a node could not decide at once,
 // which are sent again. Checks that an overloaded node rejects are not sent again.
 //
-// CheckBatch blocks for the client's timeout ([WithTimeout]) at most. The default of 50 ms is too short for thousands of
+// CheckBatch blocks as long as [Client.Check]. The default of 50 ms is too short for thousands of
 // checks: give them seconds by [WithCallTimeout]. Checks without an answer in time may have been counted all the same.
 //
 // If CheckBatch returns an error, there are no results: there are too many checks, or every call of the limiter failed
@@ -70,10 +70,12 @@ func (c *Client) checkBatch(ctx context.Context, checks []CheckRequest, asked ti
 		client: c, ctx: ctx, asked: asked, checks: checks,
 		requests: make([]*sluicev1.CheckRequest, len(checks)), results: make([]Result, len(checks)), errs: make([]*Error, len(checks)),
 	}
-	b.limit = c.newTimeLimit(ctx, asked, c.timeoutOf(ctx))
+	b.limit = c.decisionLimit(ctx, settingsOf(ctx), asked)
+	defer b.limit.stopWaiting()
 	if open := b.askNodes(b.prepare(), b.sendPart); len(open) > 0 {
 		b.retry(open)
 	}
+	b.awaitLookups()
 	for i, e := range b.errs {
 		if e != nil {
 			result := &b.results[i]
@@ -114,6 +116,8 @@ type batch struct {
 	requests []*sluicev1.CheckRequest // by the same index; nil: not to be sent
 	results  []Result
 	errs     []*Error // by the same index: why there is no decision so far
+
+	lookupTime time.Duration // how long a node may wait for key lookups before another is called too
 
 	mu          sync.Mutex // guards the rest. Goroutines write to results and errs at indexes of their own
 	decided     bool       // at least one check has a decision
@@ -182,11 +186,22 @@ func (b *batch) retry(open []int) {
 	b.client.delays.begin(time.Now()) // the batch is in flight during the pauses too
 	defer b.client.delays.end()
 	for pause := minPause; len(open) > 0; pause = min(2*pause, maxPause) {
+		if b.startWaiting(unaryWait) {
+			open = b.askNodes(open, b.askNode)
+			continue
+		}
+		b.limit.ping(time.Now())
 		if b.limit.left(time.Now()) <= pause || !sleep(b.ctx, pause) {
 			return
 		}
 		open = b.askNodes(open, b.retryPart)
 	}
+}
+
+// startWaiting extends the batch's timeout if it may wait for a slow cluster. No call may be in flight.
+func (b *batch) startWaiting(kind waitKind) bool {
+	rejected := slices.ContainsFunc(b.errs, func(e *Error) bool { return e != nil && e.overloaded })
+	return !rejected && b.limit.waitIfAlive(kind)
 }
 
 // retryPart sends the checks of one holder again, or leaves them for the next round if the retry
@@ -225,7 +240,7 @@ func (b *batch) sendMessage(part []int, partition int) {
 	for j, i := range part {
 		req.Checks[j] = b.requests[i]
 	}
-	r := route{partition: partition, limit: b.limit, work: time.Duration(len(part)) * workPerCheck, budgeted: true}
+	r := route{partition: partition, limit: b.limit, work: time.Duration(len(part))*workPerCheck + b.lookupTime, budgeted: true}
 	res, e := invoke(b.ctx, b.client, r, sluicev1.RateLimiterServiceClient.CheckBatch, req)
 	if e == nil && len(res.GetResults()) != len(part) {
 		e = errIncomplete("CheckBatch")

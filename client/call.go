@@ -61,6 +61,9 @@ func invoke[Req, Res any](ctx context.Context, c *Client, r route, method rpc[Re
 		var none Res
 		return none, e
 	}
+	if isLookupPending(answer.res) {
+		p.repeatAfterLookup(answer, r.limit)
+	}
 	if r.overtook != nil {
 		*r.overtook = p.overtook
 	}
@@ -76,6 +79,8 @@ func invoke[Req, Res any](ctx context.Context, c *Client, r route, method rpc[Re
 //	  ├── UNAVAILABLE ─ a short pause ───────────────▶ try   at another node if there is one
 //	  ├── overloaded ────────────────────────────────▶ returned, unless a try in flight gets an answer
 //	  └── no answer when due ─ another node ─────────▶ try   and the first answer counts
+//
+// Before it retries or gives up, a call may begin to wait for longer: see waiting.go.
 type pendingCall struct {
 	client    *Client
 	ctx       context.Context
@@ -121,6 +126,7 @@ type pendingCall struct {
 	lastFailed *node   // the node of that try
 	sent       bool    // a server may have carried out a try that has ended
 	overtook   bool    // a server may have carried out another try than the one that ended the call
+	extended   bool    // startWaiting has succeeded
 	rejection  *Error  // from an overloaded node; no further try begins once it is set
 }
 
@@ -176,12 +182,12 @@ var errTimedOut = errors.New("the time for the call is over")
 // awaitOnlyTry returns nil at once if another node may be asked before the deadline. Otherwise it
 // waits for the first try, a unary call, and returns its report, or nil if p.ctx ends first. At the
 // deadline it cancels the try and still waits, because gRPC then says what it was waiting for and
-// whether the request was sent.
+// whether the request was sent. It returns nil instead if the call begins to wait for a slow cluster.
 func (p *pendingCall) awaitOnlyTry() *report {
 	if p.first.due.Before(p.deadline) {
 		return nil
 	}
-	timer := time.NewTimer(time.Until(p.deadline))
+	timer := time.NewTimer(time.Until(p.first.wakeAt))
 	defer timer.Stop()
 	for {
 		select {
@@ -190,11 +196,15 @@ func (p *pendingCall) awaitOnlyTry() *report {
 		case <-p.ctx.Done():
 			return nil
 		case <-timer.C:
-			if left := p.limit.left(time.Now()); left > 0 {
-				timer.Reset(left)
-			} else {
-				p.cancel(errTimedOut)
-			}
+		}
+		now := time.Now()
+		switch p.catchUp(now); {
+		case now.Before(p.deadline):
+			timer.Reset(p.limit.pingIfSlow(now, p.deadline).Sub(now))
+		case p.startWaiting(now):
+			return nil
+		default:
+			p.cancel(errTimedOut)
 		}
 	}
 }
@@ -205,13 +215,7 @@ func (p *pendingCall) awaitOnlyTry() *report {
 // finish cancels all tries that are unary calls.
 func (p *pendingCall) finish(r *report) (*report, *Error) {
 	var decider *node
-	defer func() {
-		p.countMisses(decider)
-		p.ended.Store(true)
-		if p.cancel != nil {
-			p.cancel(nil)
-		}
-	}()
+	defer func() { p.end(decider) }()
 	if r != nil && r.err == nil && r.isAnswer() {
 		return r, nil
 	}
@@ -221,7 +225,10 @@ func (p *pendingCall) finish(r *report) (*report, *Error) {
 		now := time.Now()
 		p.catchUp(now)
 		p.noteOverdue(now)
-		if r != nil && r.isAnswer() {
+		if r != nil && r.err != nil && r.err.GRPC == codes.DeadlineExceeded {
+			p.startWaiting(now) // the node's timer was faster than the client's
+		}
+		if r != nil && r.isAnswer() && !p.isSuperseded(r) {
 			p.passOverWrongPort(r)
 			if p.endsWith(r, now) {
 				if r.err == nil {
@@ -230,6 +237,9 @@ func (p *pendingCall) finish(r *report) (*report, *Error) {
 				return r, r.err
 			}
 			p.noteFailure(r, now)
+		}
+		if p.needsTry || !now.Before(p.deadline) {
+			p.startWaiting(now)
 		}
 		switch {
 		case p.client.over.Load():
@@ -246,7 +256,7 @@ func (p *pendingCall) finish(r *report) (*report, *Error) {
 				return nil, p.lastErr
 			}
 		}
-		timer.Reset(time.Until(p.wakeAt(now)))
+		timer.Reset(time.Until(earlier(p.wakeAt(now), p.limit.pingIfSlow(now, p.deadline))))
 		select {
 		case r = <-p.reports:
 		case <-timer.C:
@@ -254,6 +264,18 @@ func (p *pendingCall) finish(r *report) (*report, *Error) {
 		case <-p.ctx.Done():
 			r = nil
 		}
+	}
+}
+
+// end cleans up after finish. decider is the node that has decided the call, or nil.
+func (p *pendingCall) end(decider *node) {
+	p.countMisses(decider)
+	p.ended.Store(true)
+	if p.cancel != nil {
+		p.cancel(nil)
+	}
+	if p.extended {
+		p.limit.stopWaiting()
 	}
 }
 
@@ -355,6 +377,7 @@ func (p *pendingCall) noteFailure(r *report, now time.Time) {
 	if r.broken || p.once {
 		p.paused = false
 	} else {
+		p.limit.ping(now)
 		p.startPause(now)
 	}
 }
@@ -416,7 +439,7 @@ func (t *try) explain(e *Error) *Error {
 	case p.client.over.Load() && p.unaryCtx.Err() == nil:
 		return e.closed()
 	}
-	had := p.limit.deadline(time.Now()).Sub(p.first.begun)
+	had := t.limit.deadline(time.Now()).Sub(p.first.begun)
 	if waitedFor, ok := strings.CutPrefix(e.Message, ended.Error()); ok {
 		e.Message = noAnswerText(had) + waitedFor // such as " while waiting for connections to become ready"
 	} else if e.GRPC == codes.DeadlineExceeded && strings.Contains(e.Message, "RST_STREAM") {

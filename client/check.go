@@ -94,8 +94,9 @@ func copyOf(p *uint32) *uint32 {
 // Check asks for one decision, and counts the request if it is allowed. A denial is a decision, not an error.
 //
 // Check blocks until there is an answer, but not longer than the client's timeout, even if ctx has more time left.
-// The timeout is 50 ms unless [WithTimeout] or [WithCallTimeout] sets another, and is extended in a busy process. If there
-// is no answer in time, the client's [Policy] decides: the call fails with [ErrUndecided], or the request is allowed and
+// The timeout is 50 ms unless [WithTimeout] or [WithCallTimeout] sets another, and is extended in a busy process. For a
+// slow cluster, see [DefaultTimeout]. If there is no answer in time, the client's [Policy] decides:
+// the call fails with [ErrUndecided], or the request is allowed and
 // the error is nil. The same applies if the deadline of ctx passes during the call. But if ctx is canceled before there
 // is an answer, or if the deadline of ctx had passed before the call began, the Policy does not count: the call of a valid
 // request then fails with ErrUndecided.
@@ -111,7 +112,7 @@ func copyOf(p *uint32) *uint32 {
 // comment of [Client] says when a check is retried.
 func (c *Client) Check(ctx context.Context, req CheckRequest) (d Decision, err error) {
 	asked, settings := time.Now(), settingsOf(ctx)
-	limit := c.newTimeLimit(ctx, asked, c.timeoutFor(settings))
+	limit := c.decisionLimit(ctx, settings, asked)
 	if e := req.validate(); e != nil {
 		err = e
 	} else if e := c.denials.find(&req, asked); e != nil && ctx.Err() == nil {
@@ -119,6 +120,7 @@ func (c *Client) Check(ctx context.Context, req CheckRequest) (d Decision, err e
 	} else {
 		err = c.askLimiter(ctx, settings, &req, asked, &limit, &d)
 	}
+	limit.stopWaiting()
 	if len(c.observers) > 0 {
 		c.observers.checked(ctx, asked, &req, &d, err)
 	}
@@ -178,8 +180,8 @@ func (c *Client) askLimiter(ctx context.Context, s settings, req *CheckRequest, 
 	return nil
 }
 
-// sendCheck sets d to a node's decision about req, or returns why there is none within limit. If a
-// stream has denied req with LookupPending, it also returns the node for awaitLookup.
+// sendCheck sets d to a node's decision about req, or returns why there is none within limit. If req is
+// denied with LookupPending and a second call could wait for longer, it also returns the node for awaitLookup.
 func (c *Client) sendCheck(
 	ctx context.Context, s settings, req *CheckRequest, id idempotencyKey, now time.Time, limit *timeLimit, d *Decision,
 ) (lookingUp *node, _ *Error) {
@@ -206,7 +208,7 @@ func (c *Client) sendCheck(
 		return nil, e
 	}
 	*d = r.decision
-	if d.Reason == LookupPending && r.streamed {
+	if d.Reason == LookupPending && (r.streamed || limit.waitIfAlive(lookupWait)) {
 		lookingUp = r.node
 	}
 	if p.idle {

@@ -24,6 +24,7 @@ import (
 // Each key is held by one node of the cluster. The client learns from the nodes which, and sends a request straight
 // there. Any other node would answer too, but more slowly. So the nodes must be reachable under the addresses that they
 // advertise, and with TLS their certificates must be valid for these. A node that is out of reach is passed over.
+// So is a node that the cluster has set aside because it is slow, unless no other node responds.
 //
 // Checks that are made at the same time for one node share messages on a long-lived stream, which is several times
 // cheaper than a call for each. A check whose context has outgoing gRPC metadata, such as a sampled traceparent, is sent
@@ -42,7 +43,8 @@ import (
 //
 // The client doesn't retry a call that an overloaded node has rejected: see [ErrOverloaded]. After a slow or
 // UNAVAILABLE node, retries of checks and acquisitions have a budget: a reserve of 100, plus one for every two calls.
-// While that is used up, a call keeps waiting for the tries that it has sent.
+// While that is used up, a call keeps waiting for the tries that it has sent. A call that waits for a slow cluster
+// (see [DefaultTimeout]) gets one more try outside the budget.
 //
 // All tries of a check have the same random idempotency key, so the check counts once even if a response is lost.
 // docs/counting.md has the exceptions, such as a failover between two tries. A run never takes two slots. If you call
@@ -60,6 +62,7 @@ type Client struct {
 	queues     *keyQueues
 	delays     *delayMeter
 	budget     *retryBudget
+	room       *waitingRoom // nil: calls never wait beyond their timeout
 
 	dial     []grpc.DialOption
 	seeds    []*node          // that the target names
@@ -131,6 +134,9 @@ func New(target string, opts ...Option) (*Client, error) {
 	}
 	if o.denials {
 		c.denials = newDenials()
+	}
+	if o.policy == FailClosed && !o.hasTimeout {
+		c.room = &waitingRoom{liveness: liveness{client: c}}
 	}
 	if err := c.connect(addresses); err != nil {
 		return nil, err

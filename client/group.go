@@ -37,7 +37,7 @@ const (
 // decideGroup returns a remembered denial, the answer that ask gets from the nodes, or what the
 // fail policy says. asked is when the caller made the call, and the timeout begins now.
 func (c *Client) decideGroup(ctx context.Context, g *group, asked time.Time, ask func(route) (AllGrant, *Error)) (AllGrant, error) {
-	r := c.routeTo(ctx, c.topology.Load().partition(g.checks[0].counted()), c.timeoutOf(ctx))
+	r := route{partition: c.topology.Load().partition(g.checks[0].counted()), limit: c.decisionLimit(ctx, settingsOf(ctx), time.Now())}
 	var answer AllGrant
 	if ctx.Err() == nil {
 		find := func(now time.Time) *denial { return c.denials.findGroup(g, now) }
@@ -64,6 +64,7 @@ func (c *Client) decideGroup(ctx context.Context, g *group, asked time.Time, ask
 
 // askInTurn calls ask when it is the turn of the first key, and updates the remembered denials.
 func (c *Client) askInTurn(ctx context.Context, g *group, r route, ask func(route) (AllGrant, *Error)) (AllGrant, *Error) {
+	defer r.limit.stopWaiting()
 	t, e := c.queues.enter(ctx, g.checks[0].Key, &r.limit)
 	if e != nil {
 		return AllGrant{}, e

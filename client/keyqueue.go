@@ -31,7 +31,7 @@ const (
 //
 //   - If the key's calls get decisions, the key is too busy. The call is rejected under every policy.
 //   - If they get none, the nodes have failed. The call ends after its normal timeout, and the fail
-//     policy applies.
+//     policy applies. But if it may wait for a slow cluster, it does so like the calls ahead of it.
 type keyQueues struct {
 	seed   maphash.Seed
 	shared [slotCounters]atomic.Int32
@@ -132,7 +132,7 @@ func (q *keyQueue) lastDecision() time.Time { return q.born.Add(time.Duration(q.
 func (q *keyQueue) wait(ctx context.Context, limit *timeLimit) bool {
 	limit.delays.begin(time.Now())
 	defer limit.delays.end()
-	timer := time.NewTimer(limit.left(time.Now()))
+	timer := time.NewTimer(nextLook(limit, time.Now()))
 	defer timer.Stop()
 	for from := limit.begun; ; {
 		hasSlot := false
@@ -147,15 +147,25 @@ func (q *keyQueue) wait(ctx context.Context, limit *timeLimit) bool {
 			limit.extend(last.Sub(from))
 			from = last
 		}
-		left := limit.left(time.Now())
+		now := time.Now()
+		// Rejections keep a queue from getting decisions too, and are no reason to wait.
+		if limit.mayWait() && limit.left(now) <= 0 && !limit.room.rejected.isSince(now.Add(-time.Second)) {
+			limit.waitIfAlive(queueWait)
+		}
+		left := limit.left(now)
 		if hasSlot && left <= 0 {
 			<-q.slots
 		}
 		if hasSlot || left <= 0 {
 			return left > 0
 		}
-		timer.Reset(left)
+		timer.Reset(nextLook(limit, now))
 	}
+}
+
+// nextLook returns how long a queued call can sleep. It pings if the call is slow.
+func nextLook(limit *timeLimit, now time.Time) time.Duration {
+	return limit.pingIfSlow(now, limit.deadline(now)).Sub(now)
 }
 
 // explain returns the error of a call that began at begun, waited in q, and then failed with e. If

@@ -2,12 +2,18 @@ package client
 
 import (
 	"context"
+	"slices"
 	"time"
+
+	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
 // A node may have to ask the application about a key before it can decide. Checks on a stream never
 // wait for that, because the other checks in their message would wait too. The node denies such a
 // check with LookupPending and counts nothing, and the client repeats it as a unary call, which waits.
+//
+// A unary call gets that denial when its time is nearly over. It is repeated only if it may wait for
+// longer: see waiting.go.
 
 const (
 	// maxLookupCalls limits these unary calls for each node. It is half of what a node accepts on one
@@ -18,7 +24,7 @@ const (
 	minLookupTime = 2 * time.Millisecond
 )
 
-// awaitLookup repeats a check that n has denied with LookupPending on a stream, and replaces d with
+// awaitLookup repeats a check that n has denied with LookupPending, and replaces d with
 // the new decision. If there is none, d stays a denial: the fail policy must not admit a key that
 // nobody has verified.
 //
@@ -26,6 +32,7 @@ const (
 // to wait for the application too. id is that of the earlier tries, one of which another node may
 // have counted.
 func (c *Client) awaitLookup(ctx context.Context, n *node, req *CheckRequest, id idempotencyKey, limit *timeLimit, d *Decision) {
+	limit.startWaiting(lookupWait) // needs no ping: n has just responded, and gets this call anyway
 	left := limit.left(time.Now())
 	if left < minLookupTime || !n.enterLookup(ctx, left/2) {
 		return
@@ -42,6 +49,60 @@ func (c *Client) awaitLookup(ctx context.Context, n *node, req *CheckRequest, id
 	n.noteAnswer(time.Now())
 	c.denials.noteDecision(req, &answer, sent)
 	*d = answer
+}
+
+// isLookupPending reports whether res denies a CheckAll or an acquisition with LookupPending.
+func isLookupPending(res any) bool {
+	switch res := res.(type) {
+	case *sluicev1.AcquireResponse:
+		return hasPendingReason(res)
+	case *sluicev1.AcquireAllResponse:
+		return slices.ContainsFunc(res.GetResults(), hasPendingReason)
+	case *sluicev1.CheckAllResponse:
+		return slices.ContainsFunc(res.GetDecisions(), hasPendingReason)
+	}
+	return false
+}
+
+func hasPendingReason[T interface{ GetReason() sluicev1.Reason }](res T) bool {
+	return res.GetReason() == sluicev1.Reason_REASON_LOOKUP_PENDING
+}
+
+// repeatAfterLookup is awaitLookup for a call of invoke that began with limit and has ended with denial.
+func (p *pendingCall) repeatAfterLookup(denial *report, limit timeLimit) {
+	if !limit.waitIfAlive(lookupWait) {
+		return
+	}
+	defer limit.stopWaiting()
+	ctx, cancel := context.WithDeadline(p.ctx, limit.deadline(time.Now()))
+	defer cancel()
+	if res, e := p.method(ctx, denial.node); e == nil {
+		denial.res = res
+	} else if e.sent {
+		p.overtook = true
+	}
+}
+
+// awaitLookups repeats the checks of a batch that were denied with LookupPending, if the batch may wait.
+// Those that get no new decision stay denied.
+func (b *batch) awaitLookups() {
+	var pending []int
+	var denials []Result
+	for i := 0; b.limit.room != nil && i < len(b.results); i++ {
+		if b.results[i].Decision.Reason == LookupPending {
+			pending, denials = append(pending, i), append(denials, b.results[i])
+		}
+	}
+	if len(pending) == 0 || !b.limit.isWaiting() && !b.startWaiting(lookupWait) || b.limit.left(time.Now()) < minLookupTime {
+		return
+	}
+	b.lookupTime = maxExtendedTimeout
+	b.askNodes(pending, b.askNode)
+	for j, i := range pending {
+		if b.errs[i] != nil {
+			b.results[i], b.errs[i] = denials[j], nil
+		}
+	}
 }
 
 // enterLookup waits up to patience for room among the node's maxLookupCalls. If it returns true, the

@@ -45,10 +45,15 @@ func (t *topology) holder(partition int) *node {
 }
 
 // pick returns the node that p should ask now, or nil if there is none. It passes over nodes that have failed for p or that p
-// waits for. The best is the holder of p's key, then any member that is connected, not draining and not avoided, then the node
+// waits for. The best is the holder of p's key, then any member that is usable and not avoided, then the node
 // that pickByRank returns. The caller must ask the node: if it was avoided, other calls rely on this one to find out whether it
-// answers again.
+// answers again. A call that waits for a slow cluster prefers the nodes that have answered its ping.
 func (t *topology) pick(p *pendingCall, now time.Time) *node {
+	if p.limit.isWaiting() && len(p.waitingFor) == 0 {
+		if n := t.pickConfirmed(p); n != nil {
+			return n
+		}
+	}
 	if h := t.holder(p.partition); h != nil && h.isUsable() && !p.excludes(h) && h.admit(now) {
 		return h
 	}
@@ -64,13 +69,19 @@ func (t *topology) pick(p *pendingCall, now time.Time) *node {
 // pickByRank returns the node with the lowest node.rank that has not failed for p and that p does not wait for, or nil if
 // there is none. It is the last resort: the caller must ask the node even if it is disconnected, draining or avoided. Of
 // nodes with the same rank members come first, and of these the first from the index start in t.nodes on, which callers
-// choose at random. start must not be negative. While p waits for an answer only members count.
+// choose at random. start must not be negative. While p waits for an answer only members count. A node that is set aside
+// counts only if no member is healthy.
 func (t *topology) pickByRank(p *pendingCall, start int) *node {
 	var best *node
 	bestRank := 0
+	// A first try must find a node, even if the nodes' states change meanwhile.
+	skipSetAside := len(p.waitingFor)+len(p.failed) > 0 && t.hasHealthyMember()
 	for i := range t.nodes {
 		place := (start + i) % len(t.nodes)
 		n := t.nodes[place]
+		if n.setAside.Load() && skipSetAside {
+			continue
+		}
 		rank := 2 * n.rank()
 		if place >= t.members {
 			if len(p.waitingFor) > 0 {
@@ -85,6 +96,10 @@ func (t *topology) pickByRank(p *pendingCall, start int) *node {
 	return best
 }
 
+func (t *topology) hasHealthyMember() bool {
+	return slices.ContainsFunc(t.nodes[:t.members], (*node).isHealthy)
+}
+
 // streamsPerNode returns how many streams the checks for one node share.
 func (t *topology) streamsPerNode() uint32 {
 	if t.members > 1 {
@@ -93,14 +108,12 @@ func (t *topology) streamsPerNode() uint32 {
 	return maxStreams
 }
 
-// hasAlternative reports whether p could ask another member than n that may well answer: its connection has not failed,
-// and it is not avoided. It may still be connecting, or be draining.
+// hasAlternative reports whether p could ask another member than n that may well answer: see node.isPromising.
 func (t *topology) hasAlternative(p *pendingCall, n *node) bool {
 	return slices.ContainsFunc(t.nodes[:t.members], func(o *node) bool { return o != n && o.isPromising() && !p.excludes(o) })
 }
 
-// hasUsable reports whether p could ask another member than n that is connected and not draining, though it may be
-// avoided.
+// hasUsable reports whether p could ask another member than n that is usable, though it may be avoided.
 func (t *topology) hasUsable(p *pendingCall, n *node) bool {
 	return slices.ContainsFunc(t.nodes[:t.members], func(o *node) bool { return o != n && o.isUsable() && !p.excludes(o) })
 }

@@ -35,11 +35,15 @@ type node struct {
 
 	state    atomic.Int32 // of the connection, a connectivity.State
 	draining atomic.Bool  // it is about to leave the cluster
+	setAside atomic.Bool  // the cluster has found it much slower than the others
 	noStream atomic.Bool  // it does not serve CheckStream
 
 	answeredAt   atomic.Int64 // when it last answered any call, from born on
 	misses       atomic.Int32 // tries without an answer since the last answer
 	avoidedUntil atomic.Int64 // from born on; 0: it is not avoided
+
+	pinging   atomic.Bool // a ping is in flight, or has just got a no
+	confirmed lastTime    // it said yes to a ping
 
 	endWatch atomic.Pointer[context.CancelFunc] // ends the subscription to its topology; nil: there is none
 
@@ -116,8 +120,13 @@ func (n *node) followState() {
 // is reports whether the connection was in this state when followState last looked.
 func (n *node) is(state connectivity.State) bool { return n.state.Load() == int32(state) }
 
-// isUsable reports whether the node is connected and not draining. It may be avoided all the same.
-func (n *node) isUsable() bool { return n.is(connectivity.Ready) && !n.draining.Load() }
+// isUsable reports whether the node is connected, and neither draining nor set aside. It may be avoided all the same.
+func (n *node) isUsable() bool {
+	return n.is(connectivity.Ready) && !n.draining.Load() && !n.setAside.Load()
+}
+
+// isHealthy reports whether the node is usable and not avoided.
+func (n *node) isHealthy() bool { return n.isUsable() && n.avoidedUntil.Load() == 0 }
 
 // admit reports whether a call may ask the node now: it is not avoided, or this call is the one that finds out whether
 // it answers again. So call it only if the node is then asked. It needs no lock, and does not look at the connection.
@@ -131,20 +140,21 @@ func (n *node) admit(now time.Time) bool {
 }
 
 // isPromising reports whether the node may answer a second try while another node is silent: its connection has not
-// failed, and it is not avoided. It may still be connecting, or be draining.
+// failed, and it is neither avoided nor set aside. It may still be connecting, or be draining.
 func (n *node) isPromising() bool {
-	return !n.is(connectivity.TransientFailure) && n.avoidedUntil.Load() == 0
+	return !n.is(connectivity.TransientFailure) && n.avoidedUntil.Load() == 0 && !n.setAside.Load()
 }
 
-// rank returns how good a choice the node is as a last resort: 1, the best, if it is connected; 2 if it is connected but avoided;
-// 3 if it is idle or connecting; 4 if its connection has failed. Draining does not count.
+// rank returns how good a choice the node is as a last resort. The best is 1. Draining does not count.
 func (n *node) rank() int {
 	switch {
 	case n.is(connectivity.TransientFailure):
-		return 4
+		return 5
 	case !n.is(connectivity.Ready):
-		return 3
+		return 4
 	case n.avoidedUntil.Load() != 0:
+		return 3
+	case n.setAside.Load():
 		return 2
 	}
 	return 1
@@ -185,11 +195,11 @@ func (n *node) noteAnswer(now time.Time) {
 func (n *node) answeredSince(t time.Time) bool { return n.answeredAt.Load() > int64(t.Sub(n.born)) }
 
 // enqueue sends t by one of the node's streams, and does not wait. It starts a stream if need be, so the caller must not hold
-// n.mu. The fields call, node, begun and due of t must be set; due is when another node is asked too. streams says how
+// n.mu. The fields call, node, begun, limit and wakeAt of t must be set. streams says how
 // many streams take turns, from 1 to maxStreams.
 //
 // The answer arrives as a report in t.call.reports, and so does an error, as when the node is closed. A report is dropped if
-// that channel is full. If there is no answer by t.due, or the call's context ends, a report without an answer only wakes
+// that channel is full. If there is no answer by t.wakeAt, or the call's context ends, a report without an answer only wakes
 // the caller. With t.awake there is no such report: the caller needs a timer of its own.
 func (n *node) enqueue(t *try, streams uint32) {
 	place := &n.streams[0]

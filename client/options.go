@@ -15,6 +15,11 @@ import (
 )
 
 // DefaultTimeout is how long a call may take unless [WithTimeout] says otherwise.
+//
+// If you set no timeout and the policy is [FailClosed], checks and acquisitions wait for up to one second
+// instead of failing, provided that a node confirms within DefaultTimeout that the cluster is alive. That
+// covers a slow node, a failover and a key lookup. They never wait beyond the deadline of their
+// context, or after [ErrOverloaded].
 const DefaultTimeout = 50 * time.Millisecond
 
 // An Option changes how a Client works. Pass it to [New].
@@ -27,6 +32,8 @@ type options struct {
 	anyPort bool // a target may have no port, as dial may turn on TLS or have a dialer
 	log     *slog.Logger
 	denials bool // rate denials are remembered
+
+	hasTimeout bool // the user has set timeout
 
 	allowance *Allowance // nil: failing open has no limit
 
@@ -72,12 +79,15 @@ func (o *options) validate() error {
 }
 
 // WithTimeout sets how long each call waits for the nodes, with all its tries. It must be positive; the default is
-// DefaultTimeout. For a longer timeout of single calls see [WithCallTimeout].
+// [DefaultTimeout]. With this option, calls never wait longer for a slow cluster, even if d is DefaultTimeout.
+// For a longer timeout of single calls see [WithCallTimeout].
 //
 // Time that the call loses in this process doesn't count: while the process is short of CPU time or paused, or while the
 // call waits behind others of its key. That extends a call to one second at most, and never beyond the deadline of its
 // context. So for a hard limit below one second, give the context a deadline.
-func WithTimeout(d time.Duration) Option { return func(o *options) { o.timeout = d } }
+func WithTimeout(d time.Duration) Option {
+	return func(o *options) { o.timeout, o.hasTimeout = d, true }
+}
 
 // WithPolicy sets what becomes of requests that the limiter does not decide. Without this option they fail:
 // [FailClosed].

@@ -142,6 +142,9 @@ func (c *Client) noteOutcome(ctx context.Context, asked time.Time, e *Error) {
 		c.outage.noteQueued(time.Now(), e)
 	case e != nil && e.overloaded:
 		now := time.Now()
+		if c.room != nil {
+			c.room.rejected.setIfOlder(now, pingInterval)
+		}
 		c.denials.noteRejection(now)
 		c.outage.noteRejection(now, e)
 	case e == nil || !outage && !e.unsendable:

@@ -52,8 +52,8 @@ func newStream(n *node) *stream {
 	return &stream{node: n, wake: make(chan struct{}, 1), proceed: make(chan struct{}, 1), sent: map[uint64]*message{}}
 }
 
-// add queues t and returns true. The fields call, begun and due of t must be set. add locks s.mu, and does not wait.
-// The answer arrives as a report in t.call.reports. If there is none by t.due, or the call's context ends, a report without an
+// add queues t and returns true. The fields call, begun, limit and wakeAt of t must be set. add locks s.mu, and does not wait.
+// The answer arrives as a report in t.call.reports. If there is none by t.wakeAt, or the call's context ends, a report without an
 // answer wakes the caller, unless t.awake is set. If the queue is full, t gets an error at once, and the result is true too. If
 // the stream has retired or ended, add returns false and does nothing: t needs another stream.
 func (s *stream) add(t *try) bool {
@@ -65,16 +65,16 @@ func (s *stream) add(t *try) bool {
 	m := s.queued
 	switch {
 	case m == nil:
-		m = s.queueMessageLocked(earlier(t.due, t.begun.Add(contextPoll)))
+		m = s.queueMessageLocked(earlier(t.wakeAt, t.begun.Add(contextPoll)))
 	case len(m.tries) == maxChecksPerMessage:
 		s.mu.Unlock()
 		full := errUnavailable("too many calls wait for the connection")
 		full.queued = true
 		t.send(report{node: s.node, err: full, broken: true})
 		return true
-	case t.due.Before(m.timerAt):
-		m.timerAt = t.due
-		m.timer.Reset(time.Until(t.due))
+	case t.wakeAt.Before(m.timerAt):
+		m.timerAt = t.wakeAt
+		m.timer.Reset(time.Until(t.wakeAt))
 	}
 	m.tries = append(m.tries, t)
 	first := len(m.tries) == 1
@@ -209,7 +209,7 @@ func (s *stream) checkTimes(m *message) {
 			continue
 		}
 		over := t.call.ended.Load() || t.call.ctx.Err() != nil
-		if !t.awake && (over || !now.Before(t.due)) {
+		if !t.awake && (over || !now.Before(t.wakeAt)) {
 			t.awake = true
 			t.send(report{node: s.node})
 		}
@@ -219,7 +219,7 @@ func (s *stream) checkTimes(m *message) {
 		}
 		waiting = true
 		if !t.awake {
-			m.timerAt = earlier(m.timerAt, t.due)
+			m.timerAt = earlier(m.timerAt, t.wakeAt)
 		}
 	}
 	if waiting {

@@ -92,7 +92,7 @@ func (s *stream) beginWait() time.Duration {
 	now, wait := time.Now(), overloadWait
 	for _, t := range s.queued.tries {
 		if t != nil && !t.call.ended.Load() {
-			wait = min(wait, t.call.limit.left(now)/8)
+			wait = min(wait, t.limit.left(now)/8)
 		}
 	}
 	return max(wait, maxWait)
@@ -172,7 +172,7 @@ func (s *stream) fill(req *streamRequest) (more, retired bool) {
 	for _, t := range m.tries {
 		switch {
 		case t == nil || t.call.ended.Load():
-		case timeouts.include(t.call.limit.left(now)):
+		case timeouts.include(t.limit.left(now)):
 			tries = append(tries, t)
 			req.checks = append(req.checks, t.call.check)
 		default:

@@ -6,7 +6,7 @@ import (
 )
 
 // maxExtendedTimeout is how long a call with a shorter timeout may take if the wait is this
-// process's own doing.
+// process's own doing, or if the call waits for a slow cluster.
 const maxExtendedTimeout = time.Second
 
 // A timeLimit says when a call gives up. Its timeout measures the nodes, so time that this process
@@ -19,6 +19,10 @@ type timeLimit struct {
 	// These count from begun.
 	timeout time.Duration // without delays
 	longest time.Duration // with any delay; at least timeout
+
+	// See waiting.go.
+	room   *waitingRoom // nil: the call never waits
+	places int32        // that it has in room
 }
 
 // newTimeLimit returns the limit of a call that begins at now. It never exceeds the deadline of ctx.

@@ -31,6 +31,8 @@ type try struct {
 	node    *node
 	begun   time.Time
 	due     time.Time     // when another node is asked too, unless this one answers other calls
+	wakeAt  time.Time     // when a stream wakes the caller; due at the latest
+	limit   timeLimit     // a copy for other goroutines, because that of the call changes when it begins to wait
 	delay   time.Duration // of the call when the try began
 	overdue bool          // the caller has found that it is; only the caller uses this
 	awake   bool          // the caller has a timer of its own, so that a stream need not wake it; the stream's mu guards this
@@ -47,6 +49,7 @@ type report struct {
 	broken   bool // err comes from this side, as the connection failed, and not from the node
 	streamed bool // decision came by a stream
 	noStream bool // the node must be asked again by a unary call
+	long     bool // with err: the try began while the call was waiting for a slow cluster
 }
 
 // isAnswer reports whether r has an answer or an error, and does not only wake the caller.
@@ -63,7 +66,10 @@ const reportsBuffered = 4
 
 // send passes r to the waiting caller, and nothing to a node. It never blocks: if the caller has as many reports as it
 // has room for, r is dropped.
-func (t *try) send(r report) { t.sendPointer(&r) }
+func (t *try) send(r report) {
+	r.long = t.limit.isWaiting()
+	t.sendPointer(&r)
+}
 
 // sendPointer passes r itself to the waiting caller, so r must not change afterwards. It never blocks: if the caller
 // has as many reports as it has room for, r is dropped.
@@ -132,6 +138,7 @@ func (p *pendingCall) startTry(now time.Time) bool {
 		p.observeRetry()
 	}
 	t.call, t.node, t.begun, t.due, t.delay = p, n, now, p.dueOf(top, n, now), p.delay
+	t.limit, t.wakeAt = p.limit, earlier(t.due, p.limit.pingIfSlow(now, p.deadline))
 	p.waitingFor, p.needsTry = append(p.waitingFor, t), false
 	if p.method == nil && !p.unary && !n.noStream.Load() {
 		n.enqueue(t, top.streamsPerNode())
@@ -164,7 +171,7 @@ func (p *pendingCall) dueOf(top *topology, n *node, now time.Time) time.Time {
 func (p *pendingCall) askUnary(t *try) {
 	n := t.node
 	r := report{node: n}
-	ctx := advisoryDeadline{p.unaryCtx, p.limit.deadline(time.Now())}
+	ctx := advisoryDeadline{p.unaryCtx, t.limit.deadline(time.Now())}
 	if p.method != nil {
 		r.res, r.err = p.method(ctx, n)
 	} else {

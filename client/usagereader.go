@@ -74,7 +74,7 @@ func (r *usageReader) candidates() []*node {
 		switch {
 		case n.draining.Load():
 			return 2*n.rank() + 1
-		case n == r.last:
+		case n == r.last && !n.setAside.Load():
 			return 0
 		}
 		return 2 * n.rank()

@@ -45,8 +45,8 @@ func (c *Client) watchTopology() {
 	}
 }
 
-// pickToWatch returns the node to subscribe to, never nil. If possible it is a node other than last that is connected,
-// not draining and not avoided. Failing that it is any other node, and last only if there is no other. last is the node of the
+// pickToWatch returns the node to subscribe to, never nil. If possible it is a node other than last that is healthy.
+// Failing that it is any other node, and last only if there is no other. last is the node of the
 // subscription before, or nil.
 func (t *topology) pickToWatch(last *node) *node {
 	best := last
@@ -59,7 +59,7 @@ func (t *topology) pickToWatch(last *node) *node {
 		if n == last {
 			continue
 		}
-		if n.isUsable() && n.avoidedUntil.Load() == 0 {
+		if n.isHealthy() {
 			return n
 		}
 		if best == last {
@@ -70,7 +70,7 @@ func (t *topology) pickToWatch(last *node) *node {
 }
 
 // subscribe applies each topology that n sends. It blocks until the subscription ends, as it does when the node that
-// sends is avoided. received says whether n has sent a topology, and err, never nil, why the subscription has ended. An
+// sends is avoided or set aside. received says whether n has sent a topology, and err, never nil, why the subscription has ended. An
 // invalid topology ends the subscription: received is then false, and err is errTopology. Only the goroutine of
 // watchTopology may call subscribe.
 func (c *Client) subscribe(n *node) (received bool, err error) {
@@ -86,7 +86,7 @@ func (c *Client) subscribe(n *node) (received bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	for {
+	for leaving := false; ; {
 		res, err := updates.Recv()
 		if err != nil {
 			return received, err
@@ -102,7 +102,20 @@ func (c *Client) subscribe(n *node) (received bool, err error) {
 			sender = member
 			sender.endWatch.Store(&cancel)
 		}
+		if sender.setAside.Load() && !leaving { // it would be slow to report further changes
+			leaving = c.spawn(func() {
+				c.awaitHealthyMember(ctx)
+				cancel()
+			})
+		}
 		received = true
+	}
+}
+
+// awaitHealthyMember blocks until a member is healthy, or ctx ends.
+func (c *Client) awaitHealthyMember(ctx context.Context) {
+	for ctx.Err() == nil && !c.topology.Load().hasHealthyMember() {
+		sleep(ctx, minWatchPause)
 	}
 }
 
@@ -123,6 +136,7 @@ func (c *Client) applyTopology(res *sluicev1.WatchResponse) (sender *node, err e
 			continue
 		}
 		n.draining.Store(member.GetDraining())
+		n.setAside.Store(member.GetSetAside())
 		members[i] = n
 		if member.GetName() == res.GetAnsweredBy() {
 			sender = n
@@ -135,6 +149,7 @@ func (c *Client) applyTopology(res *sluicev1.WatchResponse) (sender *node, err e
 	for _, seed := range c.seeds {
 		if !slices.Contains(t.nodes, seed) {
 			seed.draining.Store(false)
+			seed.setAside.Store(false)
 			t.nodes = append(t.nodes, seed)
 		}
 	}

@@ -50,7 +50,7 @@ func runClusterDemo(cmd *cobra.Command, ports demoPorts, log *slog.Logger) error
 		return err
 	}
 	defer group.stop()
-	config.Limiter, config.Timeout = nodes.list(grpcOf), demoCallTimeout
+	config.Limiter, config.Timeout, config.HasTimeout = nodes.list(grpcOf), demoCallTimeout, true
 	run := gatewayRun{config: config, log: log, drainTimeout: demoDrainTimeout}
 	return serveSampleAPI(ctx, run, ports.listen, func(addr string) {
 		greetCluster(out, addr, nodes, group.dir)

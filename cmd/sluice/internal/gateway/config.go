@@ -44,6 +44,9 @@ type Config struct {
 	Fail      client.Policy
 	Allowance *client.Allowance
 	Timeout   time.Duration
+	// HasTimeout says that the user has set Timeout. Otherwise the client's default applies, with which
+	// requests that would fail closed wait for a slow cluster.
+	HasTimeout bool
 	// LookupTimeout (1 ms to 10 s) is how long a request waits for the lookup of a key that isn't cached.
 	LookupTimeout time.Duration
 
@@ -159,8 +162,11 @@ func DefaultConfig() Config {
 // ClientOptions returns the options for the limiter's client that follow from c.
 func (c *Config) ClientOptions() []client.Option {
 	options := []client.Option{
-		client.WithTimeout(c.Timeout), client.WithPolicy(c.Fail),
+		client.WithPolicy(c.Fail),
 		client.WithDialOptions(grpc.WithPerRPCCredentials(lookedUpMetadata{lookedup.Metadata: "1"})),
+	}
+	if c.HasTimeout {
+		options = append(options, client.WithTimeout(c.Timeout))
 	}
 	if c.Allowance != nil {
 		options = append(options, client.WithAllowance(*c.Allowance))

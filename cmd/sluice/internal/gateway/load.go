@@ -66,6 +66,7 @@ func (d *decoder) config(c *Config, root field, open namedFiles) {
 	d.failPolicy(m.Get("fail"), &c.Fail)
 	c.Allowance = d.allowance(m.Get("allowance"))
 	d.duration(m.Get("timeout"), &c.Timeout)
+	c.HasTimeout = m.Get("timeout").Given()
 	d.duration(m.Get("lookup_timeout"), &c.LookupTimeout)
 	c.LimitingOff = d.choice(m.Get("limiting"), "on", "off")
 	d.duration(m.Get("sync_ceiling"), &c.SyncCeiling)

@@ -91,7 +91,7 @@ routes:
 		t.Errorf("the policy has %d keys", got.Policy.Keys())
 	}
 	want := gateway.Config{
-		Limiter: "dns:///sluice:7070", Fail: client.FailOpen, Timeout: 20 * time.Millisecond, Policy: got.Policy,
+		Limiter: "dns:///sluice:7070", Fail: client.FailOpen, Timeout: 20 * time.Millisecond, HasTimeout: true, Policy: got.Policy,
 		Allowance:   &client.Allowance{PerKey: 5, Total: 1000},
 		KeyPrefixes: []string{"ab_", "sk_test_"},
 		Memory:      gateway.Memory{Prompts: 64 << 20, Connections: 1 << 30},

@@ -228,7 +228,7 @@ func TestNodeRestartsWhileTheApplicationIsDown(t *testing.T) {
 	}
 	start()
 	defaults := gateway.DefaultConfig()
-	defaults.Timeout = testwait.Deadline
+	defaults.Timeout, defaults.HasTimeout = testwait.Deadline, true
 	dial := grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
 		return loopback{}.DialContext(ctx, "tcp", node.Load().Addr())
 	})

@@ -128,14 +128,15 @@ func (c *Config) keepFixed(old *Config) (kept []string) {
 	if !reflect.DeepEqual(c.Allowance, old.Allowance) {
 		kept = append(kept, "allowance")
 	}
-	if c.Timeout != old.Timeout {
+	if c.Timeout != old.Timeout || c.HasTimeout != old.HasTimeout {
 		kept = append(kept, "timeout")
 	}
 	if c.UpstreamProxy != old.UpstreamProxy {
 		kept = append(kept, "upstream_proxy")
 	}
 	c.UpstreamProxy = old.UpstreamProxy
-	c.Limiter, c.Fail, c.Allowance, c.Timeout = old.Limiter, old.Fail, old.Allowance, old.Timeout
+	c.Limiter, c.Fail, c.Allowance = old.Limiter, old.Fail, old.Allowance
+	c.Timeout, c.HasTimeout = old.Timeout, old.HasTimeout
 	return kept
 }
 
