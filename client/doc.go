@@ -26,8 +26,10 @@
 //
 // # What happens in an outage
 //
-// A call waits 50 ms for the nodes ([WithTimeout]), and meanwhile tries others. If none decides, the call fails with
-// ErrUndecided. With the option [WithPolicy] ([FailOpen]) the request is allowed instead, and [Decision.Decided] returns
+// A call waits 50 ms for the nodes ([WithTimeout]), and meanwhile tries others. By default it waits for up to a second
+// if the cluster is slow but alive: see [DefaultTimeout]. If no node decides, the call fails with ErrUndecided.
+//
+// With the option [WithPolicy] ([FailOpen]) the request is allowed instead, and [Decision.Decided] returns
 // false; [WithAllowance] limits how many such requests pass. Under either policy, a key that is known to be over its limit
 // stays denied until its wait is over.
 //

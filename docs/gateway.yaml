@@ -20,9 +20,11 @@ limiter: 127.0.0.1:7070
 # of twice its rate. Requests beyond the allowance get 503.
 fail: closed
 
-# How long a request waits for a decision. When the gateway itself is too busy to
-# read the nodes' responses, it extends this timeout to at most 1 s.
-timeout: 50ms
+# How long a request waits for a decision. Without this setting it waits for 50 ms,
+# and with `fail: closed` for up to 1 s if the cluster is slow but alive. When the
+# gateway itself is too busy to read the nodes' responses, it extends any timeout to
+# at most 1 s.
+# timeout: 300ms
 
 # How long a request waits for your application to look up a new key. After this
 # time, the request gets 503, even with `fail: open`. This setting applies only if
