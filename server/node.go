@@ -305,7 +305,7 @@ func (n *Node) serve(c *Config, secrets limiter.Secrets) {
 	port := rpc.Config{Guard: n.guards.grpc, NotReady: n.notReady}
 	if n.cluster != nil {
 		of.Cluster, of.UsageReader, port.Topology = n.cluster, n.cluster, topology{n.cluster}
-		port.WorthWaiting = n.isWorthWaiting
+		port.WorthWaiting, port.SetAside = n.isWorthWaiting, n.cluster.IsSetAside
 	}
 	if n.tracer != nil {
 		of.Tracer = n.tracer
@@ -348,7 +348,7 @@ func (n *Node) serve(c *Config, secrets limiter.Secrets) {
 func (n *Node) serveHTTP(c *Config) {
 	n.http = httpauth.NewServer(httpauth.Config{
 		Decider: n.decider, Log: c.Log, Tokens: n.guards.tokens, Fields: c.HTTPFields,
-		NotReady: n.notReady, Guard: n.guards.http,
+		NotReady: n.notReady, SetAside: n.isSetAsideFor, Guard: n.guards.http,
 	})
 	n.workers.Go(func() { n.reportFailure(n.http.Serve(n.rpc.Turns().Listen(n.httpLis))) })
 	n.guards.http.WarnIfOpen("HTTP", n.httpLis.Addr())

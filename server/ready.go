@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/http"
 	"strings"
 	"time"
 
 	"github.com/overten/sluice/cluster/diagnosis"
+	"github.com/overten/sluice/server/internal/healthcheck"
 )
 
 // The phases of a node.
@@ -43,6 +45,12 @@ func (n *Node) notReady() string {
 		return "cut off from all other nodes: " + cmp.Or(n.unreachedPeer(), "no traffic arrives from them")
 	}
 	return n.awaitedRules()
+}
+
+// isSetAsideFor reports whether a health check of the HTTP port should send traffic to other nodes.
+func (n *Node) isSetAsideFor(check *http.Request) bool {
+	c := n.cluster
+	return c != nil && c.IsSetAside() && healthcheck.ChoosesNodes(check, c.Name, c.Advertise)
 }
 
 // whyUndecided returns what may have kept a call from being decided, "" if this node knows of nothing.

@@ -172,7 +172,7 @@ paths:
       security: []
       responses:
         "200": {description: "The node is ready.", content: {text/plain: {schema: {type: string, const: "ok\n"}}}}
-        "503": {description: "The node is not ready, for example because it is joining the cluster or draining. The body gives the reason.", content: {text/plain: {schema: {type: string}}}}
+        "503": {description: "The node is not ready, for example because it is joining the cluster or draining, or it is set aside as slow. The body gives the reason.", content: {text/plain: {schema: {type: string}}}}
   /healthcheck:
     get:
       operationId: healthcheck

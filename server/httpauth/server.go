@@ -46,6 +46,9 @@ type Config struct {
 	Fields bool
 	// NotReady returns why the node is not ready for requests, "" if it is. nil: always ready.
 	NotReady func() string
+	// SetAside reports whether a readiness check should fail although the node is ready, so that its
+	// sender prefers other nodes. nil: never.
+	SetAside func(check *http.Request) bool
 	// Guard authenticates callers, and reports those without a valid token. nil: all are accepted.
 	Guard *secure.Guard
 }
@@ -105,7 +108,7 @@ func (s *Server) pages() http.Handler {
 		w.Header().Set("Content-Type", "application/yaml")
 		_, _ = w.Write(openAPI)
 	})
-	probes.Handle(mux, nil, s.NotReady)
+	probes.HandleChecks(mux, s.whyCheckFails)
 	mux.HandleFunc("/", notFound(mux))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		// Nearly all requests are these, and mux takes a while to find their handler. With RawPath the path may be another one, as /v1%2Fauth is.
@@ -119,6 +122,17 @@ func (s *Server) pages() http.Handler {
 		}
 		mux.ServeHTTP(w, r)
 	})
+}
+
+// whyCheckFails returns why a readiness check fails, or "" if it passes.
+func (s *Server) whyCheckFails(check *http.Request) (why string) {
+	if s.NotReady != nil {
+		why = s.NotReady()
+	}
+	if why == "" && s.SetAside != nil && s.SetAside(check) {
+		return "set aside: this node was much slower than the others. It still responds to calls, but prefer another node"
+	}
+	return why
 }
 
 // refuseCaller answers a gateway that failed to authenticate. For /v1/auth the answer is that of a node that cannot

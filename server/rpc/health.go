@@ -47,9 +47,11 @@ func (s *Server) refreshHealth() {
 	s.SetServing(s.notReady() == "")
 }
 
-// Health returns the server's health service, which other ports of the node can serve too.
-func (s *Server) Health() healthgrpc.HealthServer {
-	return healthServer{Server: s.health, service: s.service, refresh: s.refreshHealth}
+// Health returns a health service for other ports of the node. It ignores Config.SetAside.
+func (s *Server) Health() healthgrpc.HealthServer { return s.serveHealth(s.health) }
+
+func (s *Server) serveHealth(statuses *health.Server) healthServer {
+	return healthServer{Server: statuses, service: s.service, refresh: s.refreshHealth}
 }
 
 // healthServer is grpc's, but each call begins with the readiness of that moment, and its watches end when the server shuts down.

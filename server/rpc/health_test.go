@@ -110,7 +110,7 @@ func TestClientsThatCheckHealthWatchOnce(t *testing.T) {
 // Envoy asks for the health of its own services, or of "ratelimit".
 func TestHealthOfAddedServices(t *testing.T) {
 	const limits, authz = "envoy.service.ratelimit.v3.RateLimitService", "envoy.service.auth.v3.Authorization"
-	s := &Server{grpc: grpc.NewServer(), health: health.NewServer()}
+	s := &Server{grpc: grpc.NewServer(), health: health.NewServer(), routing: health.NewServer()}
 	defer s.grpc.Stop()
 	for _, name := range []string{limits, authz} {
 		s.RegisterService(&grpc.ServiceDesc{ServiceName: name, HandlerType: (*any)(nil)}, s)

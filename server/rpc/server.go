@@ -44,6 +44,9 @@ type Config struct {
 	Options []grpc.ServerOption
 	// NotReady returns why the node is not ready for calls, "" if it is. Health checks follow it. nil: they follow SetServing.
 	NotReady func() string
+	// SetAside reports whether callers should prefer other nodes. This port's health checks then fail,
+	// but not those of [Server.Health]. It needs NotReady. nil: never.
+	SetAside func() bool
 	Topology Topology // for clients that ask the deciding node directly; nil: there is no such service
 	// WorthWaiting reports whether the cluster's state lets callers wait for slow calls. nil: it always does.
 	WorthWaiting func() bool
@@ -52,14 +55,16 @@ type Config struct {
 // A Server serves the rate limiter, health and reflection on one port.
 type Server struct {
 	grpc    *grpc.Server
-	health  *health.Server
-	named   []string // the names by which health checks may ask for the server
-	alone   bool     // it has no Cluster, so it serves from the start
+	health  *health.Server // whether the node is ready
+	routing *health.Server // whether it is ready and not set aside
+	named   []string       // the names by which health checks may ask for the server
+	alone   bool           // it has no Cluster, so it serves from the start
 	service *service
 	open    connections
 	turns   *turns.Scheduler
 
 	notReady   func() string // see Config
+	setAside   func() bool   // see Config
 	refreshing sync.Mutex    // is held from a call of notReady until health has its result
 }
 
@@ -75,10 +80,11 @@ func NewServer(c Config) *Server {
 	s.turns = turns.NewPacedScheduler(service.admission.Yield)
 	_, s.alone = c.Decider.Cluster.(cluster.Alone)
 	s.named, s.notReady = []string{""}, c.NotReady
+	s.routing, s.setAside = health.NewServer(), c.SetAside
 	s.RegisterService(describe(), s.service)
 	s.RegisterService(describeUsage(), s.service)
 	sluicev1.RegisterLivenessServiceServer(s, livenessServer{admission: service.admission, worthWaiting: c.WorthWaiting})
-	healthgrpc.RegisterHealthServer(s, s.Health())
+	healthgrpc.RegisterHealthServer(s, portHealth{readiness: s.Health(), routing: s.serveHealth(s.routing)})
 	if c.Topology != nil {
 		sluicev1.RegisterTopologyServiceServer(s, &topologyServer{
 			topology: c.Topology, routingKey: c.Decider.Hasher.RoutingKey(), draining: service.draining, log: c.Decider.Log,
@@ -100,17 +106,25 @@ func (s *Server) RegisterService(of *grpc.ServiceDesc, impl any) {
 // Cluster serves from the start. With Config.NotReady, the next poll or health check overwrites it. After EndServing it has no
 // effect.
 func (s *Server) SetServing(serving bool) {
+	s.setHealth(s.health, serving)
+	s.setHealth(s.routing, serving && (s.setAside == nil || !s.setAside()))
+}
+
+func (s *Server) setHealth(statuses *health.Server, serving bool) {
 	status := healthgrpc.HealthCheckResponse_NOT_SERVING
 	if serving {
 		status = healthgrpc.HealthCheckResponse_SERVING
 	}
 	for _, name := range s.named {
-		s.health.SetServingStatus(name, status)
+		statuses.SetServingStatus(name, status)
 	}
 }
 
 // EndServing makes the health NOT_SERVING for good, so that gateways turn to other nodes while this one drains. Calls are still answered.
-func (s *Server) EndServing() { s.health.Shutdown() }
+func (s *Server) EndServing() {
+	s.health.Shutdown()
+	s.routing.Shutdown()
+}
 
 // Options returns the options of every gRPC server of Sluice: bounds, keep-alive and the codec. It is exported for benchmarks,
 // whose empty server must have the same.

@@ -29,25 +29,39 @@ func Handle(mux *http.ServeMux, metrics http.Handler, notReady func() string) {
 	if metrics != nil {
 		mux.Handle("GET /metrics", metrics)
 	}
+	HandleChecks(mux, forAnyRequest(notReady))
+}
+
+// HandleChecks adds only the health checks to mux, for a port whose readiness depends on who asks.
+func HandleChecks(mux *http.ServeMux, notReady func(*http.Request) string) {
 	mux.HandleFunc("GET "+Live, func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok\n") })
 	mux.Handle("GET "+Ready, readiness(notReady, "ok\n", http.StatusServiceUnavailable))
-	mux.Handle("GET "+Healthcheck, HealthcheckPage(notReady))
+	mux.Handle("GET "+Healthcheck, healthcheck(notReady))
+}
+
+func forAnyRequest(notReady func() string) func(*http.Request) string {
+	if notReady == nil {
+		return func(*http.Request) string { return "" }
+	}
+	return func(*http.Request) string { return notReady() }
 }
 
 // HealthcheckPage returns the page of Healthcheck. unhealthy returns why it fails, "" if it does not.
 func HealthcheckPage(unhealthy func() string) http.Handler {
+	return healthcheck(forAnyRequest(unhealthy))
+}
+
+func healthcheck(unhealthy func(*http.Request) string) http.Handler {
 	return readiness(unhealthy, "OK", http.StatusInternalServerError)
 }
 
 // readiness returns a page that answers with the text ok if the process is ready, and else with the status failed and the reason.
-func readiness(notReady func() string, ok string, failed int) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+func readiness(notReady func(*http.Request) string, ok string, failed int) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Cache-Control", "no-store")
-		if notReady != nil {
-			if why := notReady(); why != "" {
-				http.Error(w, why, failed)
-				return
-			}
+		if why := notReady(r); why != "" {
+			http.Error(w, why, failed)
+			return
 		}
 		_, _ = io.WriteString(w, ok)
 	})
