@@ -48,6 +48,7 @@ func (n *Node) Status() peer.NodeStatus {
 		}
 	})
 	s.ProblemDetails, s.NoteDetails = n.diagnose(former)
+	s.ProblemDetails = append(ownSlowness(n.Sickness(), aside), s.ProblemDetails...)
 	s.Problems, s.Notes = diagnosis.Texts(s.ProblemDetails), diagnosis.Texts(s.NoteDetails)
 	return s
 }
@@ -268,8 +269,8 @@ func (n *Node) members() []gossip.Meta {
 }
 
 // Members asks all members at once how they are, this node included, and yields their answers by name. It blocks until all have
-// answered or ctx ends. With an error only the member's name, boot number and addresses are known. A node that has not joined
-// yields its own status.
+// answered or ctx ends. With an error only the member's name, boot number and addresses are known, and whether it is slow.
+// A node that has not joined yields its own status.
 func (n *Node) Members(ctx context.Context) iter.Seq2[peer.NodeStatus, error] {
 	return func(yield func(peer.NodeStatus, error) bool) {
 		members := n.members()
@@ -293,6 +294,8 @@ func (n *Node) Members(ctx context.Context) iter.Seq2[peer.NodeStatus, error] {
 				s, err := n.statusOf(ctx, m.Name)
 				if err != nil {
 					s = peer.NodeStatus{Name: m.Name, Boot: m.Boot, GRPC: m.GRPC, Peer: m.Peer, Admin: m.Admin}
+					s.ProblemDetails = n.peerSlowness(m.Name)
+					s.Problems = diagnosis.Texts(s.ProblemDetails)
 				}
 				answers[i] = answer{s, err}
 			})

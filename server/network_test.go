@@ -45,10 +45,10 @@ func memoryNetwork(t *testing.T) *gossiptest.Network {
 	return network
 }
 
-// startNode is server.Start on the test's network.
+// startNode is server.Start on the test's network, unless c has its own.
 func startNode(t *testing.T, c server.Config) *server.Node {
 	t.Helper()
-	if network := memoryNetwork(t); network != nil {
+	if network := memoryNetwork(t); network != nil && (c.Cluster == nil || c.Cluster.Network == nil) {
 		server.SetNetwork(&c, network)
 	}
 	node, err := server.Start(c)

@@ -26,10 +26,12 @@ type overloadWatch struct {
 type overloadPeriod struct {
 	first, last limiter.Instant // of its rejections
 	rejected    uint64
+	queued      bool // the node's own queue was overloaded, so it didn't just pass on rejections
 }
 
-// observe notes how many calls the node has rejected since it started.
-func (w *overloadWatch) observe(total uint64, now limiter.Instant) {
+// observe notes how many calls the node has rejected since it started, and whether its own queue is
+// overloaded.
+func (w *overloadWatch) observe(total uint64, queued bool, now limiter.Instant) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if total == w.total {
@@ -39,9 +41,22 @@ func (w *overloadWatch) observe(total uint64, now limiter.Instant) {
 		w.current = overloadPeriod{first: now}
 	}
 	w.current.rejected += total - w.total
+	w.current.queued = w.current.queued || queued
 	w.current.last, w.total = now, total
 	if now.Sub(w.current.first) >= overloadLasts {
 		w.shown = w.current
+	}
+}
+
+// excuse forgets the rejections that a slow node explains, because more CPU or more nodes wouldn't
+// prevent them. That includes those from the seconds that it took to find the slow node.
+func (w *overloadWatch) excuse(selfIsSlow, peerIsSlow bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, period := range []*overloadPeriod{&w.current, &w.shown} {
+		if selfIsSlow || peerIsSlow && !period.queued {
+			*period = overloadPeriod{}
+		}
 	}
 }
 
@@ -54,6 +69,13 @@ func (w *overloadWatch) problems(now limiter.Instant) []string {
 	return []string{fmt.Sprintf("%s and has rejected %d calls in %v. Give the nodes more CPU, or add nodes. "+
 		"To find a flooding key, run sluice top --by requests",
 		diagnosis.NodeOverloaded, w.shown.rejected, w.shown.last.Sub(w.shown.first).Round(time.Second))}
+}
+
+func (n *Node) watchOverload(now limiter.Instant) {
+	n.overload.observe(n.rejectedCalls(), n.decider.Admission.IsOverloaded(), now)
+	if n.cluster != nil {
+		n.overload.excuse(n.cluster.Sickness().Sick, n.cluster.HasSlowPeer())
+	}
 }
 
 // rejectedCalls returns how many calls of clients and of other nodes this node has had no time for.

@@ -15,7 +15,7 @@ func TestStatusReportsLastingOverloadOnly(t *testing.T) {
 	run := func(d time.Duration, perSweep uint64) []string {
 		for range d / sweepEvery {
 			now, total = now.Add(sweepEvery), total+perSweep
-			w.observe(total, now)
+			w.observe(total, true, now)
 		}
 		return w.problems(now)
 	}
@@ -30,5 +30,25 @@ func TestStatusReportsLastingOverloadOnly(t *testing.T) {
 	}
 	if run(overloadShownFor, 0) == nil || run(sweepEvery, 0) != nil {
 		t.Errorf("the problem must be shown for exactly %v after the last rejection", overloadShownFor)
+	}
+}
+
+func TestRejectionsThatASlowNodeExplainsAreNoOverload(t *testing.T) {
+	for name, c := range map[string]struct{ queued, selfIsSlow, peerIsSlow, want bool }{
+		"no node is slow":                {want: true},
+		"this node is slow":              {queued: true, selfIsSlow: true},
+		"idle next to a slow node":       {peerIsSlow: true},
+		"overloaded next to a slow node": {queued: true, peerIsSlow: true, want: true},
+	} {
+		var w overloadWatch
+		now := limiter.Instant(time.Hour)
+		for total := range uint64(3 * time.Second / sweepEvery) {
+			now = now.Add(sweepEvery)
+			w.observe(total, c.queued && total%2 == 0, now)
+		}
+		w.excuse(c.selfIsSlow, c.peerIsSlow)
+		if got := w.problems(now); (got != nil) != c.want {
+			t.Errorf("%s: got %q, want a problem: %v", name, got, c.want)
+		}
 	}
 }

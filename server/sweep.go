@@ -43,7 +43,7 @@ func (n *Node) sweep(ctx context.Context, maxKeys int) {
 			}
 			n.topKeys.Tick(wall)
 			n.requests.Tick(wall)
-			n.overload.observe(n.rejectedCalls(), now)
+			n.watchOverload(now)
 			step := sweepStep(n.table.Keys(), maxKeys)
 			if limit := n.table.MaxLeaseMemory(); limit > 0 && n.table.LeaseMemory() > limit-limit/10 {
 				step = sweepKeys

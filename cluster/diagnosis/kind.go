@@ -61,6 +61,10 @@ const (
 	QuotasIgnored       // a member runs a release that ignores the quotas of key lookups
 
 	Unknown // a code of a later release
+
+	// Later kinds follow Unknown, whose number has been released.
+	NodeSlow     // a member is much slower than the others, and still leads partitions
+	NodeSetAside // a member was much slower than the others, so they lead its partitions
 )
 
 // codes are part of the protocols and of sluice status -o json. Never change or reuse one.
@@ -115,6 +119,8 @@ var codes = [...]string{
 	CountsUnsent:        "counts_unsent",
 	QuotasIgnored:       "quotas_ignored",
 	Unknown:             "unknown",
+	NodeSlow:            "node_slow",
+	NodeSetAside:        "node_set_aside",
 }
 
 // Code returns the stable name of k, such as "key_table_full".

@@ -11,7 +11,10 @@ func TestEveryKindHasADocumentedCodeOfItsOwn(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for kind := range Unknown {
+	for kind := range Kind(len(codes)) {
+		if kind == Unknown {
+			continue
+		}
 		if m := kind.Message(PolicyRejected); m.Code == "" || m.Kind() != kind {
 			t.Errorf("kind %d has the code %q, which stands for kind %d", kind, m.Code, m.Kind())
 		}

@@ -83,6 +83,8 @@ type memberJSON struct {
 	Stored      *storedCountsJSON `json:"stored_counts,omitempty"`
 
 	ProblemDetails []messageJSON `json:"problem_details,omitempty"` // Problems with their codes
+
+	stateInWords string
 }
 
 // clockOffsetJSON is the range of how far a member's wall clock is ahead of the answering node's.
@@ -137,7 +139,7 @@ func statusOf(resp *adminv1.MembersResponse, expected int) statusJSON {
 			Owned: m.GetOwned(), Held: m.GetHeld(), Waiting: m.GetWaiting(), Copies: m.GetCopies(), Uncopied: m.GetUncopied(),
 			Unsent: m.GetUnsent(), CopyLagMS: m.GetCopyLagMs(), Problems: diagnosis.Texts(problems), PlainPeers: m.GetPlainPeers(),
 			XDS: xdsOf(m.GetXds()), ClockOffset: clockOffsetOf(m.GetClockOffset()), ProblemDetails: messagesJSON(problems),
-			Stored: storedCountsOf(m.GetStoredCounts()),
+			Stored: storedCountsOf(m.GetStoredCounts()), stateInWords: health.StateInWords(m),
 		})
 	}
 	for _, f := range resp.GetFormer() {

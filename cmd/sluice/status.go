@@ -31,7 +31,8 @@ Sluice divides keys into partitions, and each partition has a leader, which is t
 its decisions. The table has these columns:
 
   state         serving, joining, draining (shutting down), refusing (sees fewer nodes than
-                --min-members), left (shut down cleanly) or down
+                --min-members), set aside (was slow, so it only forwards calls), left (shut down
+                cleanly) or down
   uptime        how long the node has been running, or how long ago it left or went down
   partitions    how many partitions the node leads
   waiting       partitions that the node leads but can't serve right now, so calls wait
@@ -46,7 +47,7 @@ node's stored counts were written. Use it to check that a backup was restored.
 Use -o json for more details about each node, and for a stable code for each problem.
 
 A cluster is healthy when all of these are true:
-  - Every node responds and is serving.
+  - Every node responds and is serving, and none is much slower than the others.
   - The nodes agree on the membership and the policy. A new policy has two minutes to roll out.
   - Every partition is being served. With two or more nodes, every partition also has a replica.
   - No node reports a problem, such as a full key table, a rejected policy file, invalid or
@@ -137,7 +138,7 @@ func (s statusJSON) print(w io.Writer) {
 			continue
 		}
 		rows = append(rows, []string{
-			m.Name, m.State, dash(m.GRPC), brief(millis(m.UptimeMS)), fmt.Sprint(m.Held), fmt.Sprint(m.Waiting), fmt.Sprint(m.Copies),
+			m.Name, m.stateInWords, dash(m.GRPC), brief(millis(m.UptimeMS)), fmt.Sprint(m.Held), fmt.Sprint(m.Waiting), fmt.Sprint(m.Copies),
 			fmt.Sprint(m.Uncopied), fmt.Sprintf("%dms", m.CopyLagMS), fmt.Sprint(m.Keys),
 		})
 	}

@@ -16,7 +16,7 @@ import (
 // that a retry may help.
 type Cluster interface {
 	// Members asks all members for their status, this node included, and yields the answers in any order. For a member
-	// that did not answer it yields an error, and a status with only the name, boot number and addresses.
+	// that did not answer it yields an error, and a status with only the name, boot number, addresses and any slowness.
 	Members(ctx context.Context) iter.Seq2[peer.NodeStatus, error]
 
 	// Limited asks all members for the keys of which they counted most, at most limit keys of each member. It returns

@@ -111,7 +111,7 @@ var stateKinds = map[adminv1.NodeState]diagnosis.Kind{
 }
 
 // memberProblems returns the problems of single members: no answer, a state other than serving, and what a member reports
-// itself.
+// itself. A member that is set aside explains that state itself.
 func memberProblems(members []*adminv1.Member) (problems messages) {
 	for _, m := range members {
 		if m.GetError() != "" {
@@ -120,8 +120,8 @@ func memberProblems(members []*adminv1.Member) (problems messages) {
 		}
 	}
 	for _, m := range members {
-		if m.GetError() == "" && m.GetState() != adminv1.NodeState_NODE_STATE_SERVING {
-			problems.add(stateKinds[m.GetState()], "%s is %s%s", m.GetName(), State(m), stateAdvice[m.GetState()])
+		if m.GetError() == "" && m.GetState() != adminv1.NodeState_NODE_STATE_SERVING && !isSetAside(m) {
+			problems.add(stateKinds[m.GetState()], "%s is %s%s", m.GetName(), StateInWords(m), stateAdvice[m.GetState()])
 		}
 	}
 	return slices.Concat(problems, reports(members, ProblemsOf), gatewayProblems(members))
@@ -250,6 +250,9 @@ func State(m *adminv1.Member) string {
 	}
 	return strings.ToLower(strings.TrimPrefix(m.GetState().String(), "NODE_STATE_"))
 }
+
+// StateInWords is State for people, such as "set aside" for set_aside.
+func StateInWords(m *adminv1.Member) string { return strings.ReplaceAll(State(m), "_", " ") }
 
 // View returns the fingerprint of a member's view: 16 hex digits, "" if the member has none.
 func View(m *adminv1.Member) string {

@@ -78,8 +78,8 @@ func (r *Report) headline(resp *adminv1.MembersResponse, answered []*adminv1.Mem
 		f := append(noteFindings(answered), finding{text: countAre(uint32(len(answered)), "node") + " serving"})[0]
 		return healthyVerdicts[f.impact] + f.text + "."
 	}
-	findings := slices.Concat(decisionFindings(resp, answered), missingFindings(resp, answered, expected), nodeFindings(answered),
-		noteFindings(answered))
+	findings := slices.Concat(slowFindings(resp), decisionFindings(resp, answered), missingFindings(resp, answered, expected),
+		nodeFindings(answered), noteFindings(answered))
 	if len(findings) == 0 {
 		return finding{impact: maybeAffected, text: "See the problems below"}.line()
 	}
@@ -177,6 +177,8 @@ func decisionFindings(resp *adminv1.MembersResponse, answered []*adminv1.Member)
 		all.add(affected, "No request gets a decision")
 	case someDecide && permitted > partitions*9/10 && slices.ContainsFunc(answered, hasProblem(diagnosis.Overloaded)):
 		// An overloaded node renews a few permits late, and the overload affects many more keys.
+	case someDecide && permitted < partitions && slices.ContainsFunc(answered, isSlowAndServing):
+		all.about(answered, isSlowAndServing, affected, slowHeadline) // its permits come and go
 	case someDecide && permitted < partitions:
 		all.add(affected, "Requests for "+shareOfKeys(partitions-permitted, partitions)+" get no decision")
 	case someDecide, slices.ContainsFunc(answered, joining):
@@ -184,7 +186,7 @@ func decisionFindings(resp *adminv1.MembersResponse, answered []*adminv1.Member)
 		// With such a note, a majority that these nodes can't see may be serving.
 		all.add(affected, "Too few nodes are up, so no request gets a decision")
 	}
-	all.about(resp.GetMembers(), func(m *adminv1.Member) bool { return m.GetError() != "" }, maybeAffected, "%s [is|are] not responding")
+	all.about(resp.GetMembers(), isUnexpectedlySilent, maybeAffected, "%s [is|are] not responding")
 	all.about(answered, refusing, maybeAffected, "%s [sees|see] too few nodes to make decisions")
 	all.about(answered, joining, maybeAffected, "%s [is|are] still joining the cluster")
 	return all
@@ -279,7 +281,7 @@ func nodeFindings(answered []*adminv1.Member) (all findings) {
 // hasUnclassifiedProblem reports whether m has a problem that is not known to be harmless. Examples
 // are outdated xDS rules, an unreachable peer and any code of a later release.
 func hasUnclassifiedProblem(m *adminv1.Member) bool {
-	harmless := hasKind(diagnosis.FileRejected, diagnosis.DiskBehind, diagnosis.GossipPortClosed)
+	harmless := hasKind(diagnosis.FileRejected, diagnosis.DiskBehind, diagnosis.GossipPortClosed, diagnosis.NodeSetAside)
 	return len(slices.DeleteFunc(ProblemsOf(m), harmless)) > 0
 }
 

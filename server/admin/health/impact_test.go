@@ -48,6 +48,11 @@ func TestHeadlineSaysWhetherCustomersAreAffected(t *testing.T) {
 	silent, split := diagnosis.Silent.Status([]string{"c"})[0], diagnosis.SilentAndAlone.Status([]string{"c"})[0]
 	problem := func(text string) func(*scene) { return func(s *scene) { s.b.Problems = []string{text} } }
 	note := func(text string) func(*scene) { return func(s *scene) { s.b.Notes = []string{text} } }
+	slow := func(s *scene) { addProblem(s.c, "node_slow", "slow", "") }
+	aside := func(s *scene) {
+		addProblem(s.c, "node_set_aside", "aside", "")
+		s.c.State, s.c.Held, s.c.Owned, s.a.Held, s.a.Owned = adminv1.NodeState_NODE_STATE_SET_ASIDE, 0, 0, 200, 200
+	}
 	skew := func(s *scene) {
 		s.a.ClockOffset, s.b.ClockOffset = new(adminv1.ClockOffset), &adminv1.ClockOffset{MinMs: 5000, MaxMs: 5001}
 	}
@@ -78,6 +83,16 @@ func TestHeadlineSaysWhetherCustomersAreAffected(t *testing.T) {
 		"a failing disk":              {problem("counts have not been saved to disk for 6s. Cause: full"), no + "b can't write counts to disk."},
 		"a closed UDP port":           {problem(diagnosis.UDPClosed.Status([]string{"a"})[0]), no + "some gossip traffic from b is blocked."},
 		"a long name":                 {func(s *scene) { s.c.Name = strings.Repeat("c", 60); s.lose(1) }, no + "1 node is down."},
+
+		"set aside":             {aside, no + "c was set aside for being slow."},
+		"set aside and silent":  {func(s *scene) { aside(s); s.c.Error = "timed out" }, no + "c was set aside for being slow."},
+		"being set aside":       {func(s *scene) { aside(s); s.a.Held, s.c.Held = 150, 50 }, maybe + "c is slow, and still handing over keys."},
+		"silent with its keys":  {func(s *scene) { aside(s); s.a.Held, s.c.Error = 150, "timed out" }, maybe + "c is slow, and still handing over keys."},
+		"another is silent":     {func(s *scene) { aside(s); s.b.Error = "timed out" }, maybe + "b is not responding."},
+		"another is overloaded": {func(s *scene) { aside(s); problem(diagnosis.NodeOverloaded)(s) }, yes + "b is overloaded."},
+		"slow":                  {slow, maybe + "c is much slower than the other nodes."},
+		"slow and silent":       {func(s *scene) { slow(s); s.c.Error = "timed out" }, maybe + "c is much slower than the other nodes."},
+		"slow without permits":  {func(s *scene) { slow(s); s.c.Waiting = 100 }, yes + "c is much slower than the other nodes."},
 
 		"a possible split":           {func(s *scene) { s.lose(1, split) }, maybe + "c is down, or the network is split."},
 		"two silent nodes":           {func(s *scene) { s.lose(2, silent) }, maybe + "b and c are down, or the network is split."},

@@ -26,7 +26,7 @@ func headlineAfter(change func(*scene)) string {
 }
 
 func TestRewordingLeavesTheHeadlineUnchanged(t *testing.T) {
-	for kind := range diagnosis.Unknown {
+	for kind := range diagnosis.NodeSetAside + 1 {
 		headlines := func(text string) [2]string {
 			return [2]string{
 				headlineAfter(func(s *scene) { addProblem(s.b, kind.Code(), text, "") }),
