@@ -1,8 +1,8 @@
 // Sends checks that leave a key's queue together as one call. A call costs this thread far more than a check in a batch does,
 // so without batches a busy key that is within its limit could run out of time in its own queue.
-import { call, minRetryMs, type CallOptions, type Outcome } from './call.js'
-import type { Deadline } from './deadline.js'
-import { isUndecided, keyBusy } from './errors.js'
+import { call, type CallOptions, type Outcome } from './call.js'
+import { minRetryMs, type Deadline } from './deadline.js'
+import { isUndecided, keyBusy, type Failure } from './errors.js'
 import type { CheckRequest, Methods } from './messages.js'
 import type { Nodes } from './nodes.js'
 import { identityOf } from './options.js'
@@ -32,22 +32,29 @@ export class Batches {
   async check(request: CheckRequest, options: CallOptions): Promise<Outcome<Methods['Check'][1]>> {
     const batch = this.batchFor(identityOf(request), options)
     const index = batch.checks.push({ ...request, requestId: options.requestId }) - 1
-    const { answer, failure: ofBatch } = await batch.outcome
+    const { answer, node, failure: ofBatch } = await batch.outcome
     const { decision, error } = answer?.results[index] ?? {}
-    if (decision) return { answer: { decision }, maybeDone: false }
+    if (decision) return { answer: { decision }, node, maybeDone: false }
     const failure = ofBatch ?? (error ? failureOfStatus(error) : incomplete('CheckBatch'))
     // If the first check has waited so long that the batch had too little time, none of the checks may fail open.
     if (isUndecided(failure) && isCrowdedOut(batch.deadline)) return { failure: keyBusy, maybeDone: true }
-    const mayRetry = error && failure.grpc === 'UNAVAILABLE' && !failure.isRejection && options.deadline.leftMs() >= minRetryMs
-    return mayRetry && this.budget.take(1) ? call(this.nodes, 'Check', request, options) : { failure, maybeDone: true }
+    const mayRetry = error && failure.grpc === 'UNAVAILABLE' && !failure.isRejection
+    return mayRetry ? this.retry(request, options, failure) : { failure, maybeDone: true }
   }
 
-  private batchFor(key: string, { deadline, failsClosed }: CallOptions): Batch {
+  /** Sends a check alone after a node could not decide it in a batch. */
+  private async retry(request: CheckRequest, options: CallOptions, failure: Failure): Promise<Outcome<Methods['Check'][1]>> {
+    if (options.wait?.extend()) return call(this.nodes, 'Check', request, options)
+    if (options.deadline.leftMs() < minRetryMs) return { failure, maybeDone: true }
+    return call(this.nodes, 'Check', request, { ...options, retryOf: failure })
+  }
+
+  private batchFor(key: string, { deadline, failsClosed, wait }: CallOptions): Batch {
     const known = this.open.get(key)
     if (known && Math.abs(deadline.leftMs() - known.deadline.leftMs()) <= maxSpreadMs) return known
     const outcome = new Promise(resolve => setImmediate(resolve)).then(() => {
       if (this.open.get(key) === batch) this.open.delete(key)
-      return call(this.nodes, 'CheckBatch', { checks: batch.checks }, { deadline, failsClosed, budget: this.budget, retryCost: batch.checks.length })
+      return call(this.nodes, 'CheckBatch', { checks: batch.checks }, { deadline, failsClosed, wait, budget: this.budget, retryCost: batch.checks.length })
     })
     const batch: Batch = { checks: [], deadline, outcome }
     this.open.set(key, batch)

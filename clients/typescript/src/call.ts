@@ -6,15 +6,18 @@
 //	  ├── overloaded ────────────────────────────────▶ returned, unless a try in flight gets an answer
 //	  └── no answer in time ─ another node too ──────▶ try   and the first answer counts
 //
+// A call that may wait (see waiting.ts) asks for the extended timeout before it tries again or gives up.
+//
 // Lag of this thread is never held against a node: it causes neither a miss nor a second try, which would only add load.
 import { status, type ServiceError } from '@grpc/grpc-js'
-import type { Deadline } from './deadline.js'
+import { minRetryMs, type Deadline } from './deadline.js'
 import { isUndecided, type Failure } from './errors.js'
 import type { Mark } from './lag.js'
 import type { Methods } from './messages.js'
 import type { Node } from './node.js'
 import { afterReading, type Nodes } from './nodes.js'
 import type { RetryBudget } from './retrybudget.js'
+import type { Wait } from './waiting.js'
 import { failureOf } from './wire.js'
 
 /** How long a node may take before another one is asked too: a third of the time left, within these bounds. */
@@ -24,9 +27,6 @@ const maxTryMs = 500
 /** The pause after a node could not decide. It doubles each time, and each is shortened by up to a half at random. */
 const minPauseMs = 2
 const maxPauseMs = 100
-
-/** A node gives up just before the timeout. A retry with less time than this could count, but hardly respond in time. */
-export const minRetryMs = 5
 
 export interface CallOptions {
   deadline: Deadline
@@ -39,11 +39,19 @@ export interface CallOptions {
   retryCost?: number
   /** The call waits as long as it has told a node, which could otherwise count a request that was rejected. */
   failsClosed?: boolean
+  /** Extends the deadline while the cluster is alive. */
+  wait?: Wait
+  /** How an earlier try has failed. The first try of this call then needs a token too. */
+  retryOf?: Failure
+  /** The node that is looking the key up. It is tried first, and silence causes no second try. */
+  lookupNode?: Node
 }
 
 /** What became of a call: an answer, or a failure. */
 export interface Outcome<T> {
   answer?: T
+  /** The node that the answer came from. */
+  node?: Node
   failure?: Failure
   /** Whether a node may have carried out a try whose answer did not arrive. */
   maybeDone: boolean
@@ -56,6 +64,8 @@ interface Try {
   patienceMs: number
   cancel: () => void
   overdue: boolean
+  /** The node was given the longest time to which the timeout can grow. */
+  isLong: boolean
 }
 
 /** Makes a call, and never throws. */
@@ -70,14 +80,15 @@ export function call<M extends keyof Methods>(
 
 class PendingCall<M extends keyof Methods> {
   private readonly tries = new Map<Node, Try>() // without an answer so far
+  private superseded: Try[] = [] // too short for the extended deadline, but their decisions still count
   private readonly failed = new Set<Node>() // not asked again before a pause
   private outcome: Outcome<Methods[M][1]> | undefined
   private lastFailure: Failure | undefined
   private rejection: Failure | undefined // from an overloaded node; no further try begins once it is set
   private sent = 0 // tries that a node may have carried out
   private notBefore = 0 // when the next try may begin
-  private freeTries = 1 // that need no token: the first, and one for each failed connection
-  private isExtended = false // a node was given the longest time to which the timeout can grow
+  private freeTries = 1 // that need no token: the first, one for each failed connection, and one for an extension
+  private hasSentLongTry = false
   private pauseMs = 0
   private wake: () => void = () => {}
 
@@ -86,35 +97,54 @@ class PendingCall<M extends keyof Methods> {
     private readonly method: M,
     private readonly request: Methods[M][0],
     private readonly options: CallOptions,
-  ) {}
+  ) {
+    this.lastFailure = options.retryOf
+    if (options.retryOf) this.freeTries = 0
+  }
 
   async run(): Promise<Outcome<Methods[M][1]>> {
-    const { deadline } = this.options
+    const { deadline, wait } = this.options
     deadline.onAbort = () => this.wake()
+    if (wait) wait.onConfirmed = deadline.onAbort
     while (!this.outcome) {
       if (this.waitMs() <= 0) {
         await this.giveUp()
         continue
       }
+      if (deadline.leftMs() <= 0) this.extend() // so that a long try at a silent node is not the last
       const next = deadline.leftMs() > 0 ? this.proceed(performance.now()) : Infinity
       if (!this.outcome) await this.event(Math.min(next, performance.now() + this.waitMs()))
     }
     this.tries.forEach(t => t.cancel())
+    this.superseded.forEach(t => t.cancel())
     return this.outcome
   }
 
   /** Returns how much longer the call waits for a response. */
   private waitMs(): number {
     const { deadline, failsClosed } = this.options
-    return failsClosed && this.isExtended && this.tries.size > 0 ? deadline.mostLeftMs() : deadline.leftMs()
+    return failsClosed && this.hasSentLongTry && this.tries.size > 0 ? deadline.mostLeftMs() : deadline.leftMs()
   }
 
-  /** Ends the call without an answer, unless one has already arrived, or lag has extended the deadline meanwhile. */
+  /** Ends the call without an answer, unless one has already arrived, or the deadline is extended. */
   private async giveUp(): Promise<void> {
     await afterReading()
-    if (this.outcome || this.waitMs() > 0) return
+    if (this.outcome || this.waitMs() > 0 || this.extend()) return
     const failure = this.lastFailure ?? (await this.noAnswer(performance.now()))
     this.outcome ??= { failure, maybeDone: this.sent > 0 }
+  }
+
+  /** Extends the deadline if the call may wait, and clears the way for a try that states the new time. */
+  private extend(): boolean {
+    if (this.rejection || !this.options.wait?.extend()) return false
+    this.superseded = [...this.tries.values()].filter(t => !t.isLong)
+    this.countMisses(this.superseded, performance.now())
+    for (const t of this.superseded) this.tries.delete(t.node)
+    this.failed.clear()
+    this.lastFailure = undefined
+    this.notBefore = this.pauseMs = 0
+    this.freeTries = 1 // one slow node of three delays more calls than the budget covers
+    return true
   }
 
   /** Begins a try if one is due, and returns when to look again unless something happens before. */
@@ -131,18 +161,19 @@ class PendingCall<M extends keyof Methods> {
       if (this.tries.size === 0) this.outcome = { failure: this.rejection, maybeDone: this.sent > 0 }
       return Infinity
     }
+    if (this.sent > 0 || this.lastFailure) this.extend()
     if (now < this.notBefore) return this.notBefore
     return this.tryNextNode(now)
   }
 
   /** Begins a try if there is a node and a token for it, and returns when to look again. */
   private tryNextNode(now: number): number {
-    const { budget, retryCost = 1 } = this.options
+    const { budget, retryCost = 1, wait } = this.options
     if (this.freeTries === 0 && budget && !budget.has(retryCost)) {
-      if (this.tries.size === 0) this.outcome = { failure: this.lastFailure!, maybeDone: this.sent > 0 }
+      if (this.tries.size === 0 && !wait) this.outcome = { failure: this.lastFailure!, maybeDone: this.sent > 0 }
       return now + maxPauseMs // other calls may have added tokens by then
     }
-    const node = this.nodes.pick(this.excluded, now)
+    const node = this.options.deadline.isExtended ? this.pickConfirmed(now) : this.nodes.pick(this.excluded, now)
     if (node) {
       if (this.freeTries > 0) this.freeTries--
       else budget?.take(retryCost)
@@ -159,6 +190,19 @@ class PendingCall<M extends keyof Methods> {
     return Infinity // until a node is connected, or answers
   }
 
+  /** Picks a node that has confirmed during this call, and if possible one that owes it no response. */
+  private pickConfirmed(now: number): Node | undefined {
+    const { deadline, lookupNode } = this.options
+    if (lookupNode?.isConnected && !this.excluded(lookupNode)) return lookupNode
+    const isUnfit = (node: Node) => this.excluded(node) || node.confirmedAt <= deadline.begun
+    const isSlow = (node: Node) => !node.isServing || this.superseded.some(t => t.node === node)
+    return this.nodes.pick(node => isUnfit(node) || isSlow(node), now) ?? this.nodes.pick(isUnfit, now)
+  }
+
+  private get mayHedge(): boolean {
+    return !this.options.lookupNode && this.nodes.hasOther(this.excluded)
+  }
+
   private readonly excluded = (node: Node): boolean => this.tries.has(node) || this.failed.has(node)
 
   /**
@@ -167,7 +211,7 @@ class PendingCall<M extends keyof Methods> {
    */
   private dueOf(t: Try, now: number): number {
     if (t.overdue) return now
-    if (!this.nodes.hasOther(this.excluded)) return Infinity
+    if (!this.mayHedge) return Infinity
     const patienceMs = t.node.answeredAt > t.begun.at ? maxTryMs : t.patienceMs
     return now + patienceMs - this.elapsedOf(t)
   }
@@ -180,27 +224,28 @@ class PendingCall<M extends keyof Methods> {
     const { deadline, requestId = '' } = this.options
     const leftMs = deadline.leftMs()
     const patienceMs = Math.min(maxTryMs, Math.max(minTryMs, leftMs / 3))
-    const t: Try = { node, begun: deadline.lag.mark(), patienceMs, overdue: false, cancel: () => {} }
+    // A node gives up when the time that it was told is over, which would undo an extension.
+    const isLong = (this.hasSentLongTry ||= deadline.isExtended || deadline.lag.isLagging)
+    const t: Try = { node, begun: deadline.lag.mark(), patienceMs, overdue: false, isLong, cancel: () => {} }
     this.tries.set(node, t)
     this.sent++
-    // A node gives up when the time that it was told is over, which would undo an extension.
-    this.isExtended ||= deadline.lag.isLagging
-    const timeoutMs = this.isExtended ? deadline.mostLeftMs() : leftMs
-    const times = { timeoutMs, patienceMs: this.nodes.hasOther(this.excluded) ? Math.min(patienceMs, leftMs) : leftMs }
+    const timeoutMs = isLong ? deadline.mostLeftMs() : leftMs
+    const times = { timeoutMs, patienceMs: this.mayHedge ? Math.min(patienceMs, leftMs) : leftMs }
     t.cancel = node.send(this.method, this.request, times, requestId, (error, response) => {
       if (this.outcome) return
-      this.tries.delete(node)
-      if (error) this.noteError(node, error)
+      if (this.tries.get(node) === t) this.tries.delete(node)
+      else this.superseded = this.superseded.filter(other => other !== t)
+      if (error) this.noteError(t, error)
       else {
         node.noteAnswer(performance.now())
-        this.outcome = { answer: response!, maybeDone: this.sent > 1 }
+        this.outcome = { answer: response!, node, maybeDone: this.sent > 1 }
       }
       this.wake()
     })
     return t
   }
 
-  private noteError(node: Node, error: ServiceError): void {
+  private noteError({ node, isLong }: Try, error: ServiceError): void {
     const now = performance.now()
     const failure = failureOf(error)
     const byNode = failure.info !== '' // else the connection has failed
@@ -212,12 +257,16 @@ class PendingCall<M extends keyof Methods> {
       return
     }
     const another = error.code === status.UNAVAILABLE || (!byNode && isUndecided(failure) && error.code !== status.DEADLINE_EXCEEDED)
+    if (!isLong && (another || error.code === status.DEADLINE_EXCEEDED)) {
+      if (this.options.deadline.isExtended || this.extend()) return // a long try takes over
+    }
     if (!another) {
-      this.outcome = { failure, maybeDone: isUndecided(failure) || this.tries.size + this.failed.size > 0 }
+      this.outcome = { failure, maybeDone: isUndecided(failure) || this.sent > 1 }
       return
     }
     this.lastFailure = failure
     this.failed.add(node)
+    this.options.wait?.noteSlow()
     if (!byNode) this.freeTries++
     else if (!this.options.once) this.pause(now)
   }
@@ -230,12 +279,16 @@ class PendingCall<M extends keyof Methods> {
     return this.notBefore
   }
 
-  /** Returns the failure of a call that no node has answered in time. */
-  private async noAnswer(now: number): Promise<Failure> {
-    for (const t of this.tries.values()) {
+  private countMisses(tries: Iterable<Try>, now: number): void {
+    for (const t of tries) {
       if (!t.overdue && this.elapsedOf(t) >= minTryMs && t.node.answeredAt < t.begun.at) t.node.countMiss(now)
     }
-    const within = `within ${Math.round(this.options.deadline.timeoutMs)} ms`
+  }
+
+  /** Returns the failure of a call that no node has answered in time. */
+  private async noAnswer(now: number): Promise<Failure> {
+    if (!this.options.lookupNode) this.countMisses(this.tries.values(), now)
+    const within = `within ${this.options.deadline.describe()}`
     const message = this.sent > 0 ? `no answer ${within}` : `no node was connected ${within}${await this.nodes.whyNotConnected()}`
     return { grpc: 'DEADLINE_EXCEEDED', message, info: '' }
   }

@@ -3,12 +3,17 @@ import type { LagMonitor, Mark } from './lag.js'
 /** How long a delayed call may take in all, unless its timeout is longer. */
 export const extendedMs = 1000
 
+/** A node gives up just before the timeout. A retry with less time than this could count, but hardly respond in time. */
+export const minRetryMs = 5
+
 /**
  * When a call must end. Its timeout is the time that the nodes get, so delays in this process extend it:
  *
  * - Lag of this thread does not count.
  * - Lag of more than twice the timeout extends it all the way, as the machine is then likely to stay short of CPU time.
  * - The wait in a key's queue does not count while nodes are responding: see {@link restart}.
+ *
+ * A call that waits for a slow cluster has the same limit: see {@link extend}.
  */
 export class Deadline {
   /** When the call began, by performance.now(). */
@@ -16,6 +21,8 @@ export class Deadline {
   /** Is called by {@link abort}. Whoever is waiting for the deadline sets it. */
   onAbort: () => void = () => {}
   isAborted = false
+  /** Whether {@link extend} was called. */
+  isExtended = false
   private start: Mark
   private latest: number
 
@@ -34,7 +41,7 @@ export class Deadline {
   leftMs(): number {
     const now = this.lag.mark()
     const lagMs = now.lagMs - this.start.lagMs
-    const end = lagMs > 2 * this.timeoutMs ? Infinity : this.start.at + this.timeoutMs + lagMs
+    const end = this.isExtended || lagMs > 2 * this.timeoutMs ? Infinity : this.start.at + this.timeoutMs + lagMs
     return Math.min(end, this.latest) - now.at
   }
 
@@ -51,6 +58,16 @@ export class Deadline {
   /** Counts the timeout from a later moment. An earlier one changes nothing. */
   restart(mark: Mark): void {
     if (mark.at > this.start.at) this.start = mark
+  }
+
+  /** Extends the timeout all the way. */
+  extend(): void {
+    this.isExtended = true
+  }
+
+  /** Says how long the nodes had, for an error message. */
+  describe(): string {
+    return `${Math.round(this.isExtended ? this.latest - this.begun : this.timeoutMs)} ms`
   }
 
   /** Takes back all extensions, because the caller no longer wants the result. */

@@ -7,22 +7,27 @@ import type { Denials } from './denials.js'
 import { DeniedKeys } from './deniedkeys.js'
 import { isUndecided, type Failure } from './errors.js'
 import type { Leases } from './leases.js'
+import { awaitLookup, isLookupPending } from './lookups.js'
 import type { AcquireAllResponse, AcquireRequest, AcquireResponse, CheckAllResponse, CheckRequest, Decision } from './messages.js'
 import type { Nodes } from './nodes.js'
 import { identityOf, type Key } from './options.js'
-import type { Result } from './protocol.js'
+import type { Result, Terms } from './protocol.js'
 import type { KeyQueues } from './queues.js'
 import { RetryBudget } from './retrybudget.js'
+import { Liveness, type Wait } from './waiting.js'
 import { incomplete, lacksMeters, olderNode } from './wire.js'
 
 /** What is known about a key without a remembered denial, next to one that has one. */
 const unknown: Decision = { allowed: true, limit: 0, remaining: 0, resetAfterMs: 0, reason: 0, exactness: 0, windows: [], meters: {}, deniedBy: '' }
+
+type Options = CallOptions & Pick<Terms, 'mayWait'>
 
 export class Decider {
   /** Whether any node has responded to a call so far. */
   hasResponded = false
   private readonly budget = new RetryBudget()
   private readonly batches: Batches
+  private readonly liveness: Liveness
   private readonly deniedKeys = new DeniedKeys(key => this.denials.hashOf(identityOf(key)))
 
   constructor(
@@ -32,32 +37,35 @@ export class Decider {
     private readonly denials: Denials,
   ) {
     this.batches = new Batches(nodes, this.budget)
+    this.liveness = new Liveness(nodes)
   }
 
-  async check(checks: CheckRequest[], options: CallOptions): Promise<Result<'check'>> {
+  async check(checks: CheckRequest[], options: Options): Promise<Result<'check'>> {
     const { budget } = this
-    const { answer, failure } = await this.queues.run<CheckAllResponse>(queueOf(checks), {
+    const { answer, failure } = await this.withWait(options, wait => this.queues.run<CheckAllResponse>(queueOf(checks), {
       deadline: options.deadline,
-      send: hasWaited => budget.during(() => this.sendChecks(withIdempotencyKey(checks), { ...options, budget }, hasWaited)),
+      wait,
+      send: hasWaited => budget.during(() => this.sendChecks(withIdempotencyKey(checks), { ...options, budget, wait }, hasWaited)),
       signature: () => JSON.stringify(checks),
       isDenial: response => !response.allowed,
-    })
+    }))
     if (!failure) return { answer }
     const failsClosed = this.failsClosed(checks, failure)
     const decisions = this.recall(checks, failure)
     return decisions ? { answer: { allowed: false, decisions }, inPlaceOf: failure } : { failure: { ...failure, failsClosed } }
   }
 
-  async acquire(runs: AcquireRequest[], options: CallOptions, letExpire?: boolean, failsOpen = false): Promise<Result<'acquire'>> {
+  async acquire(runs: AcquireRequest[], options: Options, letExpire?: boolean, failsOpen = false): Promise<Result<'acquire'>> {
     const { budget } = this
     let passes = failsOpen
     const mayRun = () => passes && !options.deadline.isAborted
-    const { answer, failure } = await this.queues.run<AcquireAllResponse>(queueOf(runs), {
+    const { answer, failure } = await this.withWait(options, wait => this.queues.run<AcquireAllResponse>(queueOf(runs), {
       deadline: options.deadline,
-      send: () => budget.during(() => this.sendRuns(runs, { ...options, budget }, mayRun, letExpire)),
+      wait,
+      send: () => budget.during(() => this.sendRuns(runs, { ...options, budget, wait }, mayRun, letExpire)),
       signature: () => JSON.stringify(runs.map(run => [checkOf(run), run.withoutSlot])),
       isDenial: response => !response.granted && !response.results.some(r => r.joined),
-    })
+    }))
     if (!failure) return { answer }
     const failsClosed = this.failsClosed(runs, failure)
     const decisions = this.recall(runs.map(checkOf), failure)
@@ -75,12 +83,20 @@ export class Decider {
   /** Returns the result of a call as it is sent to the application. */
   resultOf<T>({ answer, failure }: Outcome<T>): { answer: T; failure?: undefined } | { answer?: undefined; failure: Failure } {
     if (answer || !isUndecided(failure!)) this.hasResponded = true
+    if (failure?.isRejection) this.liveness.rejectedAt = performance.now()
     return answer ? { answer } : { failure: failure! }
+  }
+
+  private withWait<T>({ deadline, mayWait }: Options, work: (wait?: Wait) => Promise<T>): Promise<T> {
+    return mayWait ? this.liveness.during(deadline, work) : work()
   }
 
   private async sendChecks(checks: CheckRequest[], options: CallOptions, hasWaited: boolean): Promise<Result<'check'>> {
     const sentAt = performance.now()
-    const outcome = checks.length === 1 ? await this.sendOne(checks[0]!, options, hasWaited) : await call(this.nodes, 'CheckAll', { checks }, options)
+    const send = (options: CallOptions, inBatch = false) =>
+      checks.length === 1 ? this.sendOne(checks[0]!, options, inBatch) : call(this.nodes, 'CheckAll', { checks }, options)
+    let outcome = await send(options, hasWaited)
+    if (outcome.answer && isLookupPending(outcome.answer.decisions)) outcome = await awaitLookup(outcome, options, send)
     const decisions = outcome.answer?.decisions.filter(d => d.exactness !== 'EXACTNESS_UNSPECIFIED')
     if (decisions && decisions.length !== checks.length) return { failure: incomplete('Check') }
     const result = this.resultOf(outcome)

@@ -8,6 +8,7 @@ import { call, type CallOptions, type Outcome } from './call.js'
 import { Deadline, extendedMs } from './deadline.js'
 import { closed, isUndecided, type Failure } from './errors.js'
 import type { LagMonitor } from './lag.js'
+import { awaitLookup, isLookupPending } from './lookups.js'
 import type { AcquireAllResponse, AcquireRequest, AcquireResponse, LeaseRenewal, ReleaseRequest } from './messages.js'
 import type { Nodes } from './nodes.js'
 import { identityOf, unused } from './options.js'
@@ -83,11 +84,11 @@ export class Leases {
    */
   async acquire(runs: AcquireRequest[], options: CallOptions, letExpire = false, mayRun = () => false): Promise<Outcome<AcquireAllResponse>> {
     const earlier = runs.flatMap(run => this.orphans.get(nameOf(run)) ?? [])
-    if (earlier.length > 0 && !(await endsInTime(Promise.all(earlier.map(orphan => orphan.trying)), options.deadline))) return { failure: underWay, maybeDone: false }
+    if (earlier.length > 0 && !(await endsInTime(Promise.all(earlier.map(orphan => orphan.trying)), options))) return { failure: underWay, maybeDone: false }
     for (const run of runs) run.attempt = this.takeOrphan(run)
     if (this.isClosing) return { failure: closed, maybeDone: false }
     const begun = performance.now()
-    const asking = this.ask(runs, options)
+    const asking = this.askAndAwaitLookup(runs, options)
     this.remember(asking) // close waits for it, as it may bring a lease to release
     const outcome = await asking
     const answer = outcome.answer
@@ -96,7 +97,8 @@ export class Leases {
       if (outcome.maybeDone || (outcome.failure?.isRejection && earlier.length > 0)) runs.forEach(run => this.adopt(run, mayRun))
       return outcome
     }
-    if ((outcome.maybeDone || earlier.length > 0) && isLookupPending(answer)) {
+    if ((outcome.maybeDone || earlier.length > 0) && isLookupPending(answer.results)) {
+      // The node can't know yet whether an earlier try was granted.
       // This request is denied, but the earlier one may have failed open.
       runs.forEach(run => this.adopt(run, earlier[0]?.mayRun ?? (() => false)))
     }
@@ -118,6 +120,12 @@ export class Leases {
       this.hold(renewal, begun + result.expiresInMs)
     })
     return outcome
+  }
+
+  private async askAndAwaitLookup(runs: AcquireRequest[], options: CallOptions): Promise<Outcome<AcquireAllResponse>> {
+    const outcome = await this.ask(runs, options)
+    if (!outcome.answer || !isLookupPending(outcome.answer.results)) return outcome
+    return awaitLookup(outcome, options, repeat => this.ask(runs, repeat))
   }
 
   /** Makes the call. A reservation goes by AcquireAll even if it is alone: older nodes would give it a slot. */
@@ -307,7 +315,7 @@ export class Leases {
     const again: AcquireRequest = { ...rest, ttlMs: 1000 }
     if (run.withoutSlot) again.requestCost = 1 // required; it is given back
     const { answer, failure } = await this.ask([again], { deadline: new Deadline(this.lag, 1000) })
-    if (answer ? isLookupPending(answer) : failure!.grpc !== 'FAILED_PRECONDITION') return false
+    if (answer ? isLookupPending(answer.results) : failure!.grpc !== 'FAILED_PRECONDITION') return false
     delete orphan.attempt
     if (!answer) return true // the lease has ended
     const lease = answer.results[0]!
@@ -322,19 +330,16 @@ function refundOf(run: AcquireRequest, leaseId: string, mayRun: boolean): Releas
   return { leaseId, cost: mayRun && !run.withoutSlot ? undefined : 0, meters: unused(run) }
 }
 
-/** Reports whether the node is still looking a key up. It then can't know whether an earlier try was granted. */
-function isLookupPending(answer: AcquireAllResponse): boolean {
-  return answer.results.some(r => r.reason === 'REASON_LOOKUP_PENDING')
-}
-
 function nameOf(run: AcquireRequest): string {
   return `${run.runId}\n${identityOf(run)}`
 }
 
 /** Waits for work until the deadline, and reports whether it has ended. */
-async function endsInTime(work: Promise<unknown>, deadline: Deadline): Promise<boolean> {
+async function endsInTime(work: Promise<unknown>, options: CallOptions): Promise<boolean> {
+  const { deadline, wait } = options
   const ended = work.then(() => true)
   const aborted = new Promise<void>(resolve => (deadline.onAbort = resolve))
   if (await Promise.race([ended, aborted, sleep(deadline.leftMs())])) return true
-  return deadline.leftMs() > 0 && endsInTime(work, deadline)
+  if (deadline.leftMs() <= 0) wait?.extendInQueue()
+  return deadline.leftMs() > 0 && endsInTime(work, options)
 }

@@ -1,4 +1,4 @@
-// The messages of proto/sluice/v1/rate_limiter.proto and usage.proto that this client sends and reads, as proto-loader has them.
+// The messages of proto/sluice/v1 that this client sends and reads, as proto-loader has them.
 
 /** Units of meters by their names, as `{ tokens: 2000 }`. */
 export type Meters = Readonly<Record<string, number>>
@@ -187,5 +187,6 @@ export interface Methods {
   AcquireAll: [{ runs: AcquireRequest[] }, AcquireAllResponse]
   Renew: [{ leases: LeaseRenewal[] }, RenewResponse]
   Release: [ReleaseRequest, ReleaseResponse]
+  Ping: [object, { worthWaiting: boolean }]
   Usage: [{ organizations: Organization[] }, { results: UsageResult[] }]
 }

@@ -2,6 +2,7 @@
 import { connect } from 'node:net'
 import { Client, connectivityState, Metadata, type ServiceError } from '@grpc/grpc-js'
 import type { Credentials } from './credentials.js'
+import { HealthWatch } from './health.js'
 import type { Methods } from './messages.js'
 import { methodOf } from './wire.js'
 
@@ -25,6 +26,9 @@ const options = {
 export class Node {
   /** When it last answered any call. */
   answeredAt = -Infinity
+  /** When it last confirmed, in response to a ping, that slow calls should wait. */
+  confirmedAt = -Infinity
+  private readonly health = new HealthWatch()
   private misses = 0
   private avoidedUntil = 0
   private client: Client
@@ -59,7 +63,12 @@ export class Node {
       const channel = client.getChannel()
       const state = channel.getConnectivityState(true) // and connects if it was idle
       if (state === connectivityState.SHUTDOWN) return
-      if (state === connectivityState.READY) this.endAvoidance() // it may be a new process
+      if (state === connectivityState.READY) {
+        this.endAvoidance() // it may be a new process
+        this.health.start(client)
+      } else {
+        this.health.stop()
+      }
       channel.watchConnectivityState(state, Infinity, follow)
       this.changed()
     }
@@ -96,11 +105,16 @@ export class Node {
 
   close(): void {
     this.isClosed = true
+    this.health.stop()
     this.client.close()
   }
 
   get isConnected(): boolean {
     return !this.isClosed && this.client.getChannel().getConnectivityState(false) === connectivityState.READY
+  }
+
+  get isServing(): boolean {
+    return this.health.isServing
   }
 
   get isAvoided(): boolean {

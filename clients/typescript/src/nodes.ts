@@ -85,17 +85,21 @@ export class Nodes {
   /**
    * Returns the node to ask now, or undefined if none is connected that is not excluded. Nodes take turns. The caller must
    * ask the node: if it is avoided, others rely on this call to find out whether it answers again.
+   * A node that reports NOT_SERVING still forwards calls, so it is the next best after a healthy one.
    */
   pick(excluded: (node: Node) => boolean, now: number): Node | undefined {
     const start = this.next++
-    let avoided: Node | undefined
+    let fallback: Node | undefined
     for (let i = 0; i < this.all.length; i++) {
       const node = this.all[(start + i) % this.all.length]!
       if (!node.isConnected || excluded(node)) continue
-      if (node.admit(now)) return node
-      avoided ??= node
+      if (node.isServing && node.admit(now)) {
+        this.next += i // or else this node would also get the turns of those that were skipped
+        return node
+      }
+      if (!fallback || (fallback.isAvoided && !node.isAvoided)) fallback = node
     }
-    return avoided
+    return fallback
   }
 
   /**
@@ -105,7 +109,8 @@ export class Nodes {
    */
   ranked(prefer?: string): Node[] {
     if (this.isClosed) return []
-    const rankOf = (node: Node) => (!node.isConnected ? 4 : node.isAvoided ? 2 : 0) + (node.address === prefer ? 0 : 1) + Math.random()
+    const penaltyOf = (node: Node) => (!node.isConnected ? 6 : node.isAvoided ? 4 : !node.isServing ? 2 : 0)
+    const rankOf = (node: Node) => penaltyOf(node) + (node.address === prefer ? 0 : 1) + Math.random()
     const ranks = this.all.map(node => ({ node, rank: rankOf(node) }))
     return ranks.sort((a, b) => a.rank - b.rank).map(({ node }) => node)
   }

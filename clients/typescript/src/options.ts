@@ -23,7 +23,8 @@ export interface SluiceOptions {
   fail?: 'closed' | 'open'
   /**
    * How long a call may take, with all its tries. If this process delays the call, a shorter timeout is extended up to one
-   * second in all. Default: 50.
+   * second in all. Default: 50, but a client that fails closed then waits for up to one second while the cluster is alive.
+   * Setting any value, even 50, turns that off.
    */
   timeoutMs?: number
   /** Encrypts the connections. `{}` trusts the authorities of Node.js. Absent: plain text. */

@@ -2,13 +2,21 @@
 import type { AcquireAllResponse, AcquireRequest, CheckAllResponse, CheckRequest, Decision, Organization, OrganizationUsage, ReleaseRequest } from './messages.js'
 import type { Failure } from './errors.js'
 
+/** How long a check or an acquisition may take, and what happens after that. */
+export interface Terms {
+  timeoutMs: number
+  failsOpen: boolean
+  /** The call may wait beyond its timeout while the cluster is alive. */
+  mayWait: boolean
+}
+
 /** The calls that the client's thread takes, each with its arguments and its answer. */
 export interface Calls {
   /** Waits until a node has answered this client. */
   ready: { timeoutMs: number; answer: object }
-  check: { checks: CheckRequest[]; failsOpen: boolean; requestId: string; timeoutMs: number; answer: CheckAllResponse }
+  check: Terms & { checks: CheckRequest[]; requestId: string; answer: CheckAllResponse }
   /** The leases that are granted are renewed from then on, unless they are left to expire. */
-  acquire: { runs: AcquireRequest[]; letExpire?: boolean; failsOpen: boolean; requestId: string; timeoutMs: number; answer: AcquireAllResponse }
+  acquire: Terms & { runs: AcquireRequest[]; letExpire?: boolean; requestId: string; answer: AcquireAllResponse }
   /** Looks for a remembered denial, and calls no node. */
   recall: { check: CheckRequest; answer: { denial?: Decision } }
   attach: { leaseId: string; ttlMs: number; answer: object }

@@ -3,12 +3,14 @@
 //   - is sent at once if its key has room, and is rejected if the key's queue is full. Otherwise it waits, until
 //   - it is the oldest, there is room, and it has enough time left for a response: it is sent.
 //   - an equal call that was sent after it began is denied: it gets the same denial.
-//   - no node has responded for its whole timeout: that is an outage, and the option `fail` applies.
+//   - no node has responded for its whole timeout: that is an outage, and the option `fail` applies. But a call that may
+//     wait for a slow cluster is extended, and stays in the queue.
 //   - it has used up the extended timeout although nodes respond: it is rejected, and never fails open.
 import { extendedMs, type Deadline } from './deadline.js'
 import { aborted, isUndecided, keyBusy, type Failure } from './errors.js'
 import type { LagMonitor, Mark } from './lag.js'
 import { afterReading } from './nodes.js'
+import type { Wait } from './waiting.js'
 
 /** Each key may have minInFlight calls in flight. Keys with more calls than that are busy, and split sharedInFlight evenly. */
 const minInFlight = 4
@@ -24,6 +26,7 @@ type Result<T> = { answer: T; failure?: undefined } | { answer?: undefined; fail
 
 export interface Job<T> {
   deadline: Deadline
+  wait?: Wait
   /** Makes the call. The promise is never rejected. */
   send(hasWaited: boolean): Promise<Result<T>>
   /** Returns a text that is equal for calls that a node would deny alike. */
@@ -40,9 +43,11 @@ interface Waiter {
 interface Queue {
   key: string
   inFlight: number
-  /** The oldest comes first, and only its deadline has a timer. */
+  /** The oldest comes first. */
   waiting: Set<Waiter>
   timer?: NodeJS.Timeout
+  /** When the timer fires: at the earliest deadline of a waiting call. */
+  expiresAt: number
 }
 
 export class KeyQueues {
@@ -56,7 +61,7 @@ export class KeyQueues {
 
   /** Sends a call when it is its turn, and returns its result. The promise is never rejected. */
   run<T>(key: string, job: Job<T>): Promise<Result<T>> {
-    const queue = this.queues.get(key) ?? { key, inFlight: 0, waiting: new Set() }
+    const queue = this.queues.get(key) ?? { key, inFlight: 0, waiting: new Set(), expiresAt: Infinity }
     this.queues.set(key, queue)
     if (queue.inFlight >= minInFlight) this.busy.add(queue)
     // In an outage this overtakes calls that have too little time left, and so finds out when the nodes are back.
@@ -69,7 +74,7 @@ export class KeyQueues {
         if (queue.waiting.delete(waiter)) resolve({ failure: aborted })
         this.advance(queue)
       }
-      if (queue.waiting.size === 1) this.advance(queue)
+      if (performance.now() + job.deadline.leftMs() < queue.expiresAt) this.advance(queue)
     }) as Promise<Result<T>> // an equal signature means an equal type
   }
 
@@ -100,24 +105,33 @@ export class KeyQueues {
    */
   private advance(queue: Queue, readAt = -Infinity): void {
     clearTimeout(queue.timer)
+    let nextMs = Infinity
     for (const waiter of queue.waiting) {
-      const { deadline } = waiter.job
-      deadline.restart(this.lastResponse)
-      const leftMs = deadline.leftMs()
-      if (isCrowdedOut(deadline) && (this.hasRoom(queue) || leftMs <= 0)) {
-        waiter.resolve({ failure: keyBusy })
-      } else if (performance.now() + leftMs <= readAt) {
-        waiter.resolve({ failure: timeoutOf(deadline) })
-      } else if (this.hasRoom(queue) && leftMs >= Math.min(deadline.timeoutMs / 2, lastMomentsMs)) {
-        deadline.onAbort = () => {}
-        waiter.resolve(this.sendAfterWait(queue, waiter.job))
-      } else {
-        queue.timer = setTimeout(() => void this.expire(queue), Math.max(0, Math.ceil(leftMs)))
-        break
+      const result = this.sendOrEnd(queue, waiter.job, readAt)
+      if (result) {
+        waiter.resolve(result)
+        queue.waiting.delete(waiter)
+        continue
       }
-      queue.waiting.delete(waiter)
+      nextMs = Math.min(nextMs, waiter.job.deadline.leftMs())
+      if (!waiter.job.deadline.isExtended) break // the calls behind it have at least as much time
     }
+    queue.expiresAt = performance.now() + nextMs
+    if (nextMs < Infinity) queue.timer = setTimeout(() => void this.expire(queue), Math.max(0, Math.ceil(nextMs)))
     this.tidy(queue)
+  }
+
+  /** Returns the result of a waiting call, or undefined if it stays in the queue. */
+  private sendOrEnd(queue: Queue, job: Job<unknown>, readAt: number): Result<unknown> | Promise<Result<unknown>> | undefined {
+    const { deadline, wait } = job
+    deadline.restart(this.lastResponse)
+    if (deadline.leftMs() <= 0) wait?.extendInQueue()
+    const leftMs = deadline.leftMs()
+    if (isCrowdedOut(deadline) && (this.hasRoom(queue) || leftMs <= 0)) return { failure: keyBusy }
+    if (performance.now() + leftMs <= readAt) return { failure: timeoutOf(deadline) }
+    if (!this.hasRoom(queue) || leftMs < Math.min(deadline.timeoutMs / 2, lastMomentsMs)) return undefined
+    deadline.onAbort = () => {}
+    return this.sendAfterWait(queue, job)
   }
 
   private async expire(queue: Queue): Promise<void> {
@@ -149,5 +163,5 @@ export function isCrowdedOut(deadline: Deadline): boolean {
 }
 
 function timeoutOf(deadline: Deadline): Failure {
-  return { grpc: 'DEADLINE_EXCEEDED', message: `no answer within ${Math.round(deadline.timeoutMs)} ms`, info: '' }
+  return { grpc: 'DEADLINE_EXCEEDED', message: `no answer within ${deadline.describe()}`, info: '' }
 }

@@ -23,7 +23,7 @@ import {
 import type { Organization } from './organization.js'
 import type { UsageResult } from './organizationusage.js'
 import { Outage } from './outage.js'
-import type { Ask } from './protocol.js'
+import type { Ask, Terms } from './protocol.js'
 import { Thread } from './thread.js'
 import { readUsage, type ReadUsageOptions } from './usagelist.js'
 
@@ -43,8 +43,7 @@ export interface Tentative {
 export class Sluice {
   /** @internal */
   ask: Ask
-  private readonly timeoutMs: number
-  private readonly isOpen: boolean
+  private readonly terms: Terms
   /** @internal */
   readonly log: NonNullable<SluiceOptions['log']>
   private readonly outage: Outage
@@ -58,8 +57,8 @@ export class Sluice {
    */
   constructor(target: string, options: SluiceOptions = {}) {
     checkOptions(options)
-    this.timeoutMs = options.timeoutMs ?? 50
-    this.isOpen = options.fail === 'open'
+    const failsOpen = options.fail === 'open'
+    this.terms = { timeoutMs: options.timeoutMs ?? 50, failsOpen, mayWait: !failsOpen && !options.timeoutMs }
     this.log = options.log ?? console
     this.outage = new Outage(this.log, options.fail ?? 'closed')
     const data = { target: targetsOf(target), tls: options.tls, tokenFile: options.tokenFile }
@@ -89,7 +88,7 @@ export class Sluice {
   async check(key: string, options: CheckOptions = {}): Promise<Decision> {
     const checks = checksOf(key, options)
     const requestId = checkRequestId(options.requestId)
-    const { answer, failure, inPlaceOf } = await this.ask({ call: 'check', checks, failsOpen: this.isOpen, requestId, timeoutMs: this.timeoutMs })
+    const { answer, failure, inPlaceOf } = await this.ask({ call: 'check', checks, requestId, ...this.terms })
     if (failure) return this.pass(failure, checks.length)
     this.noteAnswer(inPlaceOf)
     return tightest(answer.decisions)
@@ -174,9 +173,9 @@ export class Sluice {
    * @internal
    */
   async countTentatively(key: string, options: Pick<RunOptions, 'tier' | 'ttlMs'>): Promise<Tentative> {
-    const { timeoutMs } = this
+    const { timeoutMs } = this.terms
     const runs = runsOf(key, options, true, randomUUID)
-    const { answer, failure, inPlaceOf } = await this.ask({ call: 'acquire', runs, letExpire: true, failsOpen: this.isOpen, requestId: '', timeoutMs })
+    const { answer, failure, inPlaceOf } = await this.ask({ call: 'acquire', runs, letExpire: true, requestId: '', ...this.terms })
     if (failure) return { decision: this.pass(failure, 1) }
     this.noteAnswer(inPlaceOf)
     const takeBack = async () => {
@@ -205,7 +204,7 @@ export class Sluice {
     const runId = runs[0]!.runId
     const own = [undefined, ...(options.also ?? []).map(keyOf)].map(k => ({ keepsCost: typeof k?.cost === 'number', keepsMeters: !!k?.meters }))
     options.signal?.throwIfAborted()
-    const call = { call: 'acquire', runs, failsOpen: this.isOpen, requestId, timeoutMs: this.timeoutMs } as const
+    const call = { call: 'acquire', runs, requestId, ...this.terms } as const
     const { answer, failure, inPlaceOf } = await this.ask(call, options.signal)
     if (failure ?? inPlaceOf) options.signal?.throwIfAborted() // the abort may be why there is no decision
     if (failure) return this.newLease(runId, this.pass(failure, runs.length), [], options.signal)
@@ -229,7 +228,7 @@ export class Sluice {
   }
 
   private async end(lease: Lease, parts: Part[], ending: Ending): Promise<void> {
-    const timeoutMs = this.timeoutMs
+    const { timeoutMs } = this.terms
     await Promise.all(
       parts.map(async part => {
         const { leaseId, identity } = part
@@ -264,7 +263,7 @@ export class Sluice {
   private pass(failure: Failure, keys: number): Decision {
     if (!isUndecided(failure)) throw errorOf(failure)
     this.outage.noteUndecided(failure)
-    if (!this.isOpen || failure.isKeyBusy || failure.failsClosed) throw errorOf(failure)
+    if (!this.terms.failsOpen || failure.isKeyBusy || failure.failsClosed) throw errorOf(failure)
     return tightest(Array.from({ length: keys }, () => ({ allowed: true })))
   }
 }

@@ -7,8 +7,13 @@ import { withHint } from './hints.js'
 import type { Decision, Meters, Methods, Status } from './messages.js'
 
 const format = { longs: String, enums: String, defaults: true, arrays: true }
-const protos = loadSync(['sluice/v1/rate_limiter.proto', 'sluice/v1/usage.proto'], { ...format, includeDirs: [join(__dirname, '..', 'proto')] })
-const methods = { ...(protos['sluice.v1.RateLimiterService'] as ServiceDefinition), ...(protos['sluice.v1.UsageService'] as ServiceDefinition) }
+const files = ['sluice/v1/rate_limiter.proto', 'sluice/v1/usage.proto', 'sluice/v1/liveness.proto']
+const protos = loadSync(files, { ...format, includeDirs: [join(__dirname, '..', 'proto')] })
+const methods = {
+  ...(protos['sluice.v1.RateLimiterService'] as ServiceDefinition),
+  ...(protos['sluice.v1.UsageService'] as ServiceDefinition),
+  ...(protos['sluice.v1.LivenessService'] as ServiceDefinition),
+}
 const statusType = protos['google.rpc.Status'] as MessageTypeDefinition<object, Status>
 const errorInfoFields = { reason: { type: 'string', id: 1 }, domain: { type: 'string', id: 2 }, metadata: { keyType: 'string', type: 'string', id: 3 } }
 const errorInfo = fromJSON({ nested: { ErrorInfo: { fields: errorInfoFields } } }, format)['ErrorInfo'] as MessageTypeDefinition<object, ErrorInfo>

@@ -50,11 +50,12 @@ const done = { answer: {} }
 async function handle(c: Call, number: number): Promise<Result<keyof Calls>> {
   switch (c.call) {
     case 'check':
-      return decider.check(c.checks, { deadline: deadlineAfter(c.timeoutMs), requestId: c.requestId, failsClosed: !c.failsOpen })
+      return decider.check(c.checks, { deadline: deadlineAfter(c.timeoutMs), requestId: c.requestId, failsClosed: !c.failsOpen, mayWait: c.mayWait })
     case 'acquire': {
       const deadline = deadlineAfter(c.timeoutMs)
       abortable.set(number, deadline)
-      return decider.acquire(c.runs, { deadline, requestId: c.requestId }, c.letExpire, c.failsOpen).finally(() => abortable.delete(number))
+      const options = { deadline, requestId: c.requestId, mayWait: c.mayWait }
+      return decider.acquire(c.runs, options, c.letExpire, c.failsOpen).finally(() => abortable.delete(number))
     }
     case 'recall':
       return decider.recallCheck(c.check)

@@ -69,6 +69,7 @@ export interface Request {
 
 /** A call that a node has received. */
 export interface Received {
+  node: PlayedNode
   method: string
   request: Request
   timeoutMs: number
@@ -76,8 +77,8 @@ export interface Received {
   respond(response: object): void
   /** Responds as an overloaded node does. */
   reject(): void
-  /** Fails with UNAVAILABLE. */
-  fail(by: 'node' | 'connection'): void
+  /** Fails with UNAVAILABLE, or for `deadline` with DEADLINE_EXCEEDED. */
+  fail(by: keyof typeof failedCalls): void
 }
 
 /** Encodes a protobuf field with a string or a message of fewer than 128 bytes. */
@@ -104,12 +105,19 @@ const unavailableInfo = field(3, field(1, errorInfo.type_url), field(2, field(1,
 const failedCalls = {
   node: { code: 14, details: 'the key has no leader', metadata: new Map([['grpc-status-details-bin', [unavailableInfo]]]) },
   connection: { code: 14, details: 'Connection dropped' },
+  deadline: { code: 4, details: 'context deadline exceeded' },
 }
 
 /** Stands in for the class Node, and records what the client holds against it. */
 class PlayedNode {
   answeredAt = -Infinity
+  confirmedAt = -Infinity
+  isConnected = true
+  isServing = true
   misses = 0
+  pings = 0
+  /** The response to a ping, which takes a millisecond. `unimplemented` is that of 0.3.0. */
+  pong: 'yes' | 'no' | 'unimplemented' | 'silence' = 'silence'
 
   constructor(private readonly pending: Set<Received>) {}
 
@@ -122,10 +130,19 @@ class PlayedNode {
   }
 
   send(method: string, request: Request, times: Pick<Received, 'timeoutMs' | 'patienceMs'>, _id: string, done: (error: object | null, response?: object) => void): () => void {
+    if (method === 'Ping') return this.ping(done)
     const end: typeof done = (error, response) => void (this.pending.delete(call) && done(error, response))
-    const call: Received = { method, request, ...times, respond: response => end(null, response), reject: () => end(rejectedCall), fail: by => end(failedCalls[by]) }
+    const call: Received = { node: this, method, request, ...times, respond: response => end(null, response), reject: () => end(rejectedCall), fail: by => end(failedCalls[by]) }
     this.pending.add(call)
     return () => this.pending.delete(call)
+  }
+
+  private ping(done: (error: object | null, response?: object) => void): () => void {
+    const { pong } = this
+    this.pings++
+    if (pong === 'unimplemented') setTimeout(() => done({ code: 12 }), 1)
+    else if (pong !== 'silence') setTimeout(() => done(null, { worthWaiting: pong === 'yes' }), 1)
+    return () => done({ code: 1 })
   }
 }
 
@@ -153,6 +170,7 @@ interface Call {
   runs: object[]
   letExpire?: boolean
   failsOpen?: boolean
+  mayWait?: boolean
 }
 
 /** A client whose calls reach the played nodes without a thread. It makes checks and acquisitions only. */
@@ -168,15 +186,15 @@ export class Rig {
     this.clock = new Clock(t)
     this.nodes = Array.from({ length: size }, () => new PlayedNode(this.pending))
     const pick = (excluded: (node: PlayedNode) => boolean) => this.nodes.find(node => !excluded(node))
-    const nodes = { pick, hasOther: pick, onChange: () => () => {} }
+    const nodes = { pick, hasOther: pick, ranked: () => this.nodes, onChange: () => () => {} }
     const lag = make<{ during(work: () => Promise<object>): Promise<object> }>('lag', 'LagMonitor')
     const parts = [nodes, make('leases', 'Leases', nodes, lag, () => {}), make('queues', 'KeyQueues', lag), make('denials', 'Denials')]
     const decider = make<Record<string, (requests: object, ...options: unknown[]) => Promise<object>>>('decider', 'Decider', ...parts)
-    const ask = ({ call, check, checks, runs, timeoutMs, requestId, letExpire, failsOpen }: Call, signal?: AbortSignal) => {
+    const ask = ({ call, check, checks, runs, timeoutMs, requestId, letExpire, failsOpen, mayWait }: Call, signal?: AbortSignal) => {
       if (call === 'recall') return decider['recallCheck']!(check)
       const deadline = make<{ abort(): void }>('deadline', 'Deadline', lag, timeoutMs)
       signal?.addEventListener('abort', () => deadline.abort())
-      return lag.during(() => decider[call]!(checks ?? runs, { deadline, requestId, failsClosed: call === 'check' && !failsOpen }, letExpire, failsOpen))
+      return lag.during(() => decider[call]!(checks ?? runs, { deadline, requestId, mayWait, failsClosed: call === 'check' && !failsOpen }, letExpire, failsOpen))
     }
     const log = { info() {}, warn: (message: string) => void this.warnings.push(message) }
     this.limiter = Object.assign(new Sluice('virtual:7070', { fail: 'open', log, ...options }), { ask })
