@@ -62,6 +62,7 @@ func (w *world) schedulePartialFailure() (end moment) {
 	i := w.rand.IntN(len(w.nodes))
 	n, other := w.nodes[i], w.nodes[(i+1+w.rand.IntN(len(w.nodes)-1))%len(w.nodes)]
 	began := moment(w.between(6*time.Second, 7*time.Second))
+	w.partialAt = began
 	lasts := w.between(5*time.Second, 15*time.Second)
 	within := f.maxGap
 	if w.minMembers > 1 { // no node decides without a copy, and one node gets all snapshots in two batches, each delayed twice
@@ -83,6 +84,16 @@ func (w *world) schedulePartialFailure() (end moment) {
 		w.checkDecided(d)
 	})
 	return d.end
+}
+
+// avoidOnset postpones a change of view that would move partitions while the partial failure begins.
+// maxGap is for a failure that hits a settled cluster. During any move, also that of a drain, the
+// failover can take longer. The trouble of kind splitting cuts links during moves.
+func (w *world) avoidOnset(at moment) moment {
+	if w.partialAt == 0 || w.partialAt.since(at) > maxGossipDelay+time.Second {
+		return at
+	}
+	return max(at, w.partialAt.add(1200*time.Millisecond))
 }
 
 // crashDuring kills one or two nodes during a partial failure and restarts them, and allows longer gaps from
