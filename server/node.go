@@ -305,7 +305,7 @@ func (n *Node) serve(c *Config, secrets limiter.Secrets) {
 	port := rpc.Config{Guard: n.guards.grpc, NotReady: n.notReady}
 	if n.cluster != nil {
 		of.Cluster, of.UsageReader, port.Topology = n.cluster, n.cluster, topology{n.cluster}
-		port.WorthWaiting, port.SetAside = n.isWorthWaiting, n.cluster.IsSetAside
+		port.WorthWaiting, port.SetAside, port.Names = n.isWorthWaiting, n.cluster.IsSetAside, n.ownNames()
 	}
 	if n.tracer != nil {
 		of.Tracer = n.tracer

@@ -49,8 +49,11 @@ func (n *Node) notReady() string {
 
 // isSetAsideFor reports whether a health check of the HTTP port should send traffic to other nodes.
 func (n *Node) isSetAsideFor(check *http.Request) bool {
-	c := n.cluster
-	return c != nil && c.IsSetAside() && healthcheck.ChoosesNodes(check, c.Name, c.Advertise)
+	return n.cluster != nil && n.cluster.IsSetAside() && n.ownNames().ChoosesOverHTTP(check)
+}
+
+func (n *Node) ownNames() healthcheck.Names {
+	return healthcheck.Names{n.cluster.Name, n.cluster.Advertise}
 }
 
 // whyUndecided returns what may have kept a call from being decided, "" if this node knows of nothing.

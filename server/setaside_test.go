@@ -14,6 +14,7 @@ import (
 
 	"google.golang.org/grpc"
 	healthgrpc "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/overten/sluice/cluster/gossip"
 	"github.com/overten/sluice/internal/testlog"
@@ -153,9 +154,10 @@ func (s *slowCluster) passesHTTP(url, host, userAgent string) bool {
 	return resp.StatusCode == http.StatusOK
 }
 
-func (s *slowCluster) passesGRPC(address, userAgent string) bool {
+func (s *slowCluster) passesGRPC(address, userAgent string, headers ...string) bool {
+	ctx := metadata.AppendToOutgoingContext(s.t.Context(), headers...)
 	conn := dialGRPC(s.t, address, grpc.WithUserAgent(userAgent))
-	resp, err := healthgrpc.NewHealthClient(conn).Check(s.t.Context(), new(healthgrpc.HealthCheckRequest))
+	resp, err := healthgrpc.NewHealthClient(conn).Check(ctx, new(healthgrpc.HealthCheckRequest))
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -175,6 +177,7 @@ func (s *slowCluster) expectTraffic(want bool) {
 	}
 	for name, got := range map[string]bool{
 		"the topology":    !topology.GetNodes()[2].GetSetAside(),
+		"Envoy":           s.passesGRPC(s.c.Addr(), "Envoy/HC", "x-sluice-address", s.c.Addr()),
 		"gRPC health":     s.passesGRPC(s.c.Addr(), ""),
 		"/readyz":         s.passesHTTP(s.c.HTTPAddr()+"/readyz", "", ""),
 		"/readyz by name": s.passesHTTP(s.c.HTTPAddr()+"/readyz", "c.sluice-nodes.limits.svc", ""),
@@ -231,6 +234,8 @@ func TestANodeThatIsSetAsideStaysReady(t *testing.T) {
 			"the kubelet over HTTP": s.passesHTTP(c.HTTPAddr()+"/readyz", "", kubelet),
 			"the kubelet over gRPC": s.passesGRPC(c.Addr(), kubelet),
 			"Compose's inspect":     inspectErr == nil,
+			"Envoy with a Service":  s.passesGRPC(c.Addr(), "Envoy/HC", "x-sluice-address", "10.96.0.7:7070"),
+			"Envoy as in 0.3.0":     s.passesGRPC(c.Addr(), "Envoy/HC"),
 			"Ping":                  err == nil && ping.GetWorthWaiting(),
 			"client.Ready":          newClient(t, c.Addr()).Ready(ctx) == nil,
 		} {

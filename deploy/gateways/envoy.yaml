@@ -319,7 +319,17 @@ static_resources:
       # A node counts as down after two failed checks in a row. With a threshold of 1, a single slow
       # check on a busy machine could remove the last healthy node. Keep no_traffic_interval short,
       # because by default Envoy waits 60 s before the second check.
-      health_checks: [{timeout: 0.3s, interval: 0.5s, no_traffic_interval: 0.5s, unhealthy_threshold: 2, healthy_threshold: 1, grpc_health_check: {}}]
+      health_checks:
+        - timeout: 0.3s
+          interval: 0.5s
+          no_traffic_interval: 0.5s
+          unhealthy_threshold: 2
+          healthy_threshold: 1
+          # Tells the node which address Envoy is checking. A slow node passes the check for an
+          # address that all nodes share, such as a Kubernetes Service.
+          grpc_health_check:
+            initial_metadata: [{header: {key: x-sluice-address, value: "%UPSTREAM_HOST%"}}]
+      # A slow node fails that check. If you list only one node of a cluster, change 0 to 50.
       common_lb_config: {healthy_panic_threshold: {value: 0}} # never call nodes that are known to be down
       # max_requests caps the in-flight calls to all nodes together, so that requests don't pile up
       # in Envoy while the nodes hang. Requests beyond the cap fail open or closed, according to

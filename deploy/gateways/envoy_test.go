@@ -119,7 +119,10 @@ func TestEnvoyLeavesAHungConnection(t *testing.T) {
 
 // startService relays connections to a node. After a call of hang, those that are open stay silent.
 func startService(t *testing.T, node string) (address string, hang func()) {
-	lis := listen(t)
+	lis, err := net.Listen("tcp", "127.0.0.4:0") // like a ClusterIP, it is no node's IP address
+	if err != nil {
+		t.Fatal(err)
+	}
 	t.Cleanup(func() { lis.Close() })
 	var hangs atomic.Int32
 	relay := func(caller net.Conn, hangsBefore int32) {

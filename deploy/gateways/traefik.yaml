@@ -113,6 +113,7 @@ http:
       loadBalancer:
         servers: [{url: "http://127.0.0.1:7080"}, {url: "http://127.0.0.2:7080"}, {url: "http://127.0.0.3:7080"}]
         serversTransport: nodes
+        # A slow node fails this check. If you list only one node of a cluster, check /livez instead.
         healthCheck: {path: /readyz, interval: 1s, timeout: 300ms}
   serversTransports:
     nodes:

@@ -2,23 +2,22 @@ package rpc
 
 import (
 	"context"
-	"slices"
 
 	healthgrpc "google.golang.org/grpc/health/grpc_health_v1"
-	"google.golang.org/grpc/metadata"
 
 	"github.com/overten/sluice/server/internal/healthcheck"
 )
 
 // portHealth is the health service of the gRPC port. It tells load balancers to avoid a node that
-// is set aside, and tells Kubernetes only whether the node is ready.
+// is set aside, and tells other senders only whether the node is ready.
 type portHealth struct {
 	healthgrpc.UnimplementedHealthServer
+	names              healthcheck.Names
 	readiness, routing healthgrpc.HealthServer
 }
 
 func (h portHealth) Check(ctx context.Context, req *healthgrpc.HealthCheckRequest) (*healthgrpc.HealthCheckResponse, error) {
-	if slices.ContainsFunc(metadata.ValueFromIncomingContext(ctx, "user-agent"), healthcheck.IsKubelet) {
+	if !h.names.ChoosesOverGRPC(ctx) {
 		return h.readiness.Check(ctx, req)
 	}
 	return h.routing.Check(ctx, req)

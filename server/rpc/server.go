@@ -47,6 +47,7 @@ type Config struct {
 	// SetAside reports whether callers should prefer other nodes. This port's health checks then fail,
 	// but not those of [Server.Health]. It needs NotReady. nil: never.
 	SetAside func() bool
+	Names    []string // by which a health check can address this node in particular
 	Topology Topology // for clients that ask the deciding node directly; nil: there is no such service
 	// WorthWaiting reports whether the cluster's state lets callers wait for slow calls. nil: it always does.
 	WorthWaiting func() bool
@@ -84,7 +85,7 @@ func NewServer(c Config) *Server {
 	s.RegisterService(describe(), s.service)
 	s.RegisterService(describeUsage(), s.service)
 	sluicev1.RegisterLivenessServiceServer(s, livenessServer{admission: service.admission, worthWaiting: c.WorthWaiting})
-	healthgrpc.RegisterHealthServer(s, portHealth{readiness: s.Health(), routing: s.serveHealth(s.routing)})
+	healthgrpc.RegisterHealthServer(s, portHealth{names: c.Names, readiness: s.Health(), routing: s.serveHealth(s.routing)})
 	if c.Topology != nil {
 		sluicev1.RegisterTopologyServiceServer(s, &topologyServer{
 			topology: c.Topology, routingKey: c.Decider.Hasher.RoutingKey(), draining: service.draining, log: c.Decider.Log,

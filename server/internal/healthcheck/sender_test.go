@@ -32,7 +32,7 @@ func TestOnlyACheckOfThisNodesOwnAddressChoosesNodes(t *testing.T) {
 		ctx := context.WithValue(t.Context(), http.LocalAddrContextKey, &net.TCPAddr{IP: net.ParseIP(c.local), Port: 7080})
 		r := httptest.NewRequestWithContext(ctx, http.MethodGet, "/readyz", nil)
 		r.Host = c.host
-		if got := ChoosesNodes(r, "sluice-1", "192.0.2.3", ""); got != c.want {
+		if got := (Names{"sluice-1", "192.0.2.3", ""}).ChoosesOverHTTP(r); got != c.want {
 			t.Errorf("Host %q at %s: got %v, want %v", c.host, c.local, got, c.want)
 		}
 	}
