@@ -38,9 +38,12 @@ groups:
           description: >-
             Customers are affected. Gateways fail open or closed for these requests, as configured. Run
             `sluice status` first. If the cluster is healthy, check whether the nodes are short of CPU.
+      # A slow node causes rejections that more CPU doesn't prevent. SluiceNodeSlow pages instead.
       - alert: SluiceOverloaded
         expr: |
           sum by (job, namespace, service, instance) (rate(sluice_overload_refusals_total[1m])) > 1
+            unless on (job, namespace, service, instance) min_over_time(sluice_slow[1m]) == 1
+            unless on (job, namespace, service) (min_over_time(sluice_slow[2m]) == 1 and sluice_set_aside == 0)
         for: 2m
         labels: {severity: page}
         annotations:
@@ -48,6 +51,27 @@ groups:
           description: >-
             Customers are affected. Gateways fail open or closed for the rejected requests, as configured.
             Give the nodes more CPU, or add nodes. To find a flooding key, run `sluice top --by requests`.
+      - alert: SluiceNodeSlow
+        expr: sluice_slow_late_probes_ratio and sluice_slow == 1 and sluice_set_aside == 0
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "Node {{ $labels.instance }} answers {{ $value | humanizePercentage }} of probes late, and is not set aside"
+          description: >-
+            Customers may be affected, because the node still leads its keys. Run `sluice status` to see why
+            it can't be set aside. Check its machine for CPU throttling, busy neighbors, swapping and packet
+            loss. If the other nodes can take its load, stop the node with SIGTERM.
+      # The two minutes bridge failed scrapes, and the short returns of a node that is slow only under load.
+      - alert: SluiceNodeSetAside
+        expr: max_over_time(sluice_slow_late_probes_ratio[1h]) and max_over_time(sluice_set_aside[2m]) == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Node {{ $labels.instance }} is set aside, because it answered up to {{ $value | humanizePercentage }} of probes late"
+          description: >-
+            Customers are not affected, because the other nodes lead its keys. Only callers that can't avoid
+            the node, such as nginx, still see its delays. Check its machine for CPU throttling, busy
+            neighbors, swapping and packet loss. The node returns by itself once it is well.
       - alert: SluiceGatewayUndecided
         expr: |
           sum by (job, namespace, service) (rate(sluice_gateway_requests_total{outcome="undecided"}[2m]) or rate(sluice_gateway_requests_total{code="service_unavailable"}[2m]))

@@ -72,6 +72,67 @@ tests:
                 Customers are affected. Gateways fail open or closed for the rejected requests, as configured.
                 Give the nodes more CPU, or add nodes. To find a flooding key, run `sluice top --by requests`.
 
+  - name: a slow node serves, and the rejections that it causes are no overload
+    interval: 15s
+    input_series:
+      - {series: 'sluice_slow{job="sluice",instance="c"}', values: '1x40'}
+      - {series: 'sluice_slow_late_probes_ratio{job="sluice",instance="c"}', values: '0.6x40'}
+      - {series: 'sluice_overload_refusals_total{job="sluice",instance="a"}', values: '0+150x40'}
+      - {series: 'sluice_overload_refusals_total{job="sluice",instance="c"}', values: '0+150x40'}
+      - {series: 'sluice_set_aside{job="sluice",instance="c"}', values: '0x40'}
+    alert_rule_test:
+      - {eval_time: 6m, alertname: SluiceOverloaded, exp_alerts: []}
+      - {eval_time: 6m, alertname: SluiceNodeSetAside, exp_alerts: []}
+      - eval_time: 3m
+        alertname: SluiceNodeSlow
+        exp_alerts:
+          - exp_labels: {severity: page, job: sluice, instance: c}
+            exp_annotations:
+              summary: "Node c answers 60% of probes late, and is not set aside"
+              description: >-
+                Customers may be affected, because the node still leads its keys. Run `sluice status` to see
+                why it can't be set aside. Check its machine for CPU throttling, busy neighbors, swapping and
+                packet loss. If the other nodes can take its load, stop the node with SIGTERM.
+
+  - name: a slow node is set aside with a short break, and another is overloaded
+    interval: 15s
+    input_series:
+      - {series: 'sluice_slow{job="sluice",instance="c"}', values: '1x40'}
+      - {series: 'sluice_slow_late_probes_ratio{job="sluice",instance="c"}', values: '0.6x40'}
+      - {series: 'sluice_overload_refusals_total{job="sluice",instance="a"}', values: '0+150x40'}
+      - {series: 'sluice_overload_refusals_total{job="sluice",instance="c"}', values: '0+150x40'}
+      - {series: 'sluice_set_aside{job="sluice",instance="c"}', values: '1x8 0 1x30'}
+    alert_rule_test:
+      - {eval_time: 6m, alertname: SluiceNodeSlow, exp_alerts: []}
+      - eval_time: 6m
+        alertname: SluiceNodeSetAside
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sluice, instance: c}
+            exp_annotations:
+              summary: "Node c is set aside, because it answered up to 60% of probes late"
+              description: >-
+                Customers are not affected, because the other nodes lead its keys. Only callers that can't
+                avoid the node, such as nginx, still see its delays. Check its machine for CPU throttling,
+                busy neighbors, swapping and packet loss. The node returns by itself once it is well.
+      - eval_time: 6m
+        alertname: SluiceOverloaded
+        exp_alerts:
+          - exp_labels: {severity: page, job: sluice, instance: a}
+            exp_annotations:
+              summary: "a is overloaded and rejects 10 calls a second"
+              description: >-
+                Customers are affected. Gateways fail open or closed for the rejected requests, as configured.
+                Give the nodes more CPU, or add nodes. To find a flooding key, run `sluice top --by requests`.
+
+  - name: a node that is set aside for a minute needs nobody
+    interval: 15s
+    input_series:
+      - {series: 'sluice_slow_late_probes_ratio{job="sluice",instance="c"}', values: '0.6 0x40'}
+      - {series: 'sluice_set_aside{job="sluice",instance="c"}', values: '1x4 0x36'}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: SluiceNodeSetAside, exp_alerts: []}
+      - {eval_time: 6m, alertname: SluiceNodeSetAside, exp_alerts: []}
+
   - name: gateways reach no node
     interval: 15s
     input_series:

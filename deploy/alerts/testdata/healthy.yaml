@@ -31,110 +31,95 @@ tests:
         - series: process_open_fds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
           values: 32x160
         - series: process_resident_memory_bytes{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
-          values: 5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
-            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
-            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
-            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
-            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
-            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
-            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
-            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
-            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
-            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
-            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
-            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
-            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
-            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
-            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
-            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
-            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
-            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
-            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
-            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
-            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
-            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
-            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
-            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
-            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
-            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
-            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
-            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
-            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
-            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
-            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
-            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
+          values: 5.2084736e+07 5.7724928e+07 6.20544e+07 6.4806912e+07 6.9394432e+07
+            5.2084736e+07 5.7724928e+07 6.20544e+07 6.4806912e+07 6.9394432e+07 5.2084736e+07
+            5.7724928e+07 6.20544e+07 6.4806912e+07 6.9394432e+07 5.2084736e+07 5.7724928e+07
+            6.20544e+07 6.4806912e+07 6.9394432e+07 5.2084736e+07 5.7724928e+07 6.20544e+07
+            6.4806912e+07 6.9394432e+07 5.2084736e+07 5.7724928e+07 6.20544e+07 6.4806912e+07
+            6.9394432e+07 5.2084736e+07 5.7724928e+07 6.20544e+07 6.4806912e+07 6.9394432e+07
+            5.2084736e+07 5.7724928e+07 6.20544e+07 6.4806912e+07 6.9394432e+07 5.2084736e+07
+            5.7724928e+07 6.20544e+07 6.4806912e+07 6.9394432e+07 5.2084736e+07 5.7724928e+07
+            6.20544e+07 6.4806912e+07 6.9394432e+07 5.2084736e+07 5.7724928e+07 6.20544e+07
+            6.4806912e+07 6.9394432e+07 5.2084736e+07 5.7724928e+07 6.20544e+07 6.4806912e+07
+            6.9394432e+07 5.2084736e+07 5.7724928e+07 6.20544e+07 6.4806912e+07 6.9394432e+07
+            5.2084736e+07 5.7724928e+07 6.20544e+07 6.4806912e+07 6.9394432e+07 5.2084736e+07
+            5.7724928e+07 6.20544e+07 6.4806912e+07 6.9394432e+07 5.2084736e+07 5.7724928e+07
+            6.20544e+07 6.4806912e+07 6.9394432e+07 5.2084736e+07 5.7724928e+07 6.20544e+07
+            6.4806912e+07 6.9394432e+07 5.2084736e+07 5.7724928e+07 6.20544e+07 6.4806912e+07
+            6.9394432e+07 5.2084736e+07 5.7724928e+07 6.20544e+07 6.4806912e+07 6.9394432e+07
+            5.2084736e+07 5.7724928e+07 6.20544e+07 6.4806912e+07 6.9394432e+07 5.2084736e+07
+            5.7724928e+07 6.20544e+07 6.4806912e+07 6.9394432e+07 5.2084736e+07 5.7724928e+07
+            6.20544e+07 6.4806912e+07 6.9394432e+07 5.2084736e+07 5.7724928e+07 6.20544e+07
+            6.4806912e+07 6.9394432e+07 5.2084736e+07 5.7724928e+07 6.20544e+07 6.4806912e+07
+            6.9394432e+07 5.2084736e+07 5.7724928e+07 6.20544e+07 6.4806912e+07 6.9394432e+07
+            5.2084736e+07 5.7724928e+07 6.20544e+07 6.4806912e+07 6.9394432e+07 5.2084736e+07
+            5.7724928e+07 6.20544e+07 6.4806912e+07 6.9394432e+07 5.2084736e+07 5.7724928e+07
+            6.20544e+07 6.4806912e+07 6.9394432e+07 5.2084736e+07 5.7724928e+07 6.20544e+07
+            6.4806912e+07 6.9394432e+07 5.2084736e+07 5.7724928e+07 6.20544e+07 6.4806912e+07
+            6.9394432e+07 5.2084736e+07 5.7724928e+07 6.20544e+07 6.4806912e+07 6.9394432e+07
+            5.2084736e+07 5.7724928e+07 6.20544e+07 6.4806912e+07 6.9394432e+07
         - series: process_resident_memory_bytes{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
-          values: 5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
-            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
-            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
-            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
-            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
-            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
-            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
-            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
-            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
-            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
-            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
-            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
-            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
-            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
-            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
-            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
-            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
-            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
-            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
-            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
-            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
-            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
-            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
-            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
-            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
-            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
-            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
-            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
-            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
-            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
-            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
-            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
+          values: 5.1462144e+07 5.709824e+07 6.2476288e+07 6.4835584e+07 6.9029888e+07
+            5.1462144e+07 5.709824e+07 6.2476288e+07 6.4835584e+07 6.9029888e+07 5.1462144e+07
+            5.709824e+07 6.2476288e+07 6.4835584e+07 6.9029888e+07 5.1462144e+07 5.709824e+07
+            6.2476288e+07 6.4835584e+07 6.9029888e+07 5.1462144e+07 5.709824e+07 6.2476288e+07
+            6.4835584e+07 6.9029888e+07 5.1462144e+07 5.709824e+07 6.2476288e+07 6.4835584e+07
+            6.9029888e+07 5.1462144e+07 5.709824e+07 6.2476288e+07 6.4835584e+07 6.9029888e+07
+            5.1462144e+07 5.709824e+07 6.2476288e+07 6.4835584e+07 6.9029888e+07 5.1462144e+07
+            5.709824e+07 6.2476288e+07 6.4835584e+07 6.9029888e+07 5.1462144e+07 5.709824e+07
+            6.2476288e+07 6.4835584e+07 6.9029888e+07 5.1462144e+07 5.709824e+07 6.2476288e+07
+            6.4835584e+07 6.9029888e+07 5.1462144e+07 5.709824e+07 6.2476288e+07 6.4835584e+07
+            6.9029888e+07 5.1462144e+07 5.709824e+07 6.2476288e+07 6.4835584e+07 6.9029888e+07
+            5.1462144e+07 5.709824e+07 6.2476288e+07 6.4835584e+07 6.9029888e+07 5.1462144e+07
+            5.709824e+07 6.2476288e+07 6.4835584e+07 6.9029888e+07 5.1462144e+07 5.709824e+07
+            6.2476288e+07 6.4835584e+07 6.9029888e+07 5.1462144e+07 5.709824e+07 6.2476288e+07
+            6.4835584e+07 6.9029888e+07 5.1462144e+07 5.709824e+07 6.2476288e+07 6.4835584e+07
+            6.9029888e+07 5.1462144e+07 5.709824e+07 6.2476288e+07 6.4835584e+07 6.9029888e+07
+            5.1462144e+07 5.709824e+07 6.2476288e+07 6.4835584e+07 6.9029888e+07 5.1462144e+07
+            5.709824e+07 6.2476288e+07 6.4835584e+07 6.9029888e+07 5.1462144e+07 5.709824e+07
+            6.2476288e+07 6.4835584e+07 6.9029888e+07 5.1462144e+07 5.709824e+07 6.2476288e+07
+            6.4835584e+07 6.9029888e+07 5.1462144e+07 5.709824e+07 6.2476288e+07 6.4835584e+07
+            6.9029888e+07 5.1462144e+07 5.709824e+07 6.2476288e+07 6.4835584e+07 6.9029888e+07
+            5.1462144e+07 5.709824e+07 6.2476288e+07 6.4835584e+07 6.9029888e+07 5.1462144e+07
+            5.709824e+07 6.2476288e+07 6.4835584e+07 6.9029888e+07 5.1462144e+07 5.709824e+07
+            6.2476288e+07 6.4835584e+07 6.9029888e+07 5.1462144e+07 5.709824e+07 6.2476288e+07
+            6.4835584e+07 6.9029888e+07 5.1462144e+07 5.709824e+07 6.2476288e+07 6.4835584e+07
+            6.9029888e+07 5.1462144e+07 5.709824e+07 6.2476288e+07 6.4835584e+07 6.9029888e+07
+            5.1462144e+07 5.709824e+07 6.2476288e+07 6.4835584e+07 6.9029888e+07
         - series: process_resident_memory_bytes{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
-          values: 5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
-            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
-            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
-            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
-            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
-            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
-            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
-            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
-            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
-            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
-            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
-            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
-            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
-            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
-            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
-            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
-            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
-            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
-            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
-            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
-            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
-            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
-            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
-            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
-            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
-            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
-            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
-            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
-            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
-            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
-            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
-            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
+          values: 5.1699712e+07 5.746688e+07 6.258688e+07 6.5077248e+07 6.9271552e+07
+            5.1699712e+07 5.746688e+07 6.258688e+07 6.5077248e+07 6.9271552e+07 5.1699712e+07
+            5.746688e+07 6.258688e+07 6.5077248e+07 6.9271552e+07 5.1699712e+07 5.746688e+07
+            6.258688e+07 6.5077248e+07 6.9271552e+07 5.1699712e+07 5.746688e+07 6.258688e+07
+            6.5077248e+07 6.9271552e+07 5.1699712e+07 5.746688e+07 6.258688e+07 6.5077248e+07
+            6.9271552e+07 5.1699712e+07 5.746688e+07 6.258688e+07 6.5077248e+07 6.9271552e+07
+            5.1699712e+07 5.746688e+07 6.258688e+07 6.5077248e+07 6.9271552e+07 5.1699712e+07
+            5.746688e+07 6.258688e+07 6.5077248e+07 6.9271552e+07 5.1699712e+07 5.746688e+07
+            6.258688e+07 6.5077248e+07 6.9271552e+07 5.1699712e+07 5.746688e+07 6.258688e+07
+            6.5077248e+07 6.9271552e+07 5.1699712e+07 5.746688e+07 6.258688e+07 6.5077248e+07
+            6.9271552e+07 5.1699712e+07 5.746688e+07 6.258688e+07 6.5077248e+07 6.9271552e+07
+            5.1699712e+07 5.746688e+07 6.258688e+07 6.5077248e+07 6.9271552e+07 5.1699712e+07
+            5.746688e+07 6.258688e+07 6.5077248e+07 6.9271552e+07 5.1699712e+07 5.746688e+07
+            6.258688e+07 6.5077248e+07 6.9271552e+07 5.1699712e+07 5.746688e+07 6.258688e+07
+            6.5077248e+07 6.9271552e+07 5.1699712e+07 5.746688e+07 6.258688e+07 6.5077248e+07
+            6.9271552e+07 5.1699712e+07 5.746688e+07 6.258688e+07 6.5077248e+07 6.9271552e+07
+            5.1699712e+07 5.746688e+07 6.258688e+07 6.5077248e+07 6.9271552e+07 5.1699712e+07
+            5.746688e+07 6.258688e+07 6.5077248e+07 6.9271552e+07 5.1699712e+07 5.746688e+07
+            6.258688e+07 6.5077248e+07 6.9271552e+07 5.1699712e+07 5.746688e+07 6.258688e+07
+            6.5077248e+07 6.9271552e+07 5.1699712e+07 5.746688e+07 6.258688e+07 6.5077248e+07
+            6.9271552e+07 5.1699712e+07 5.746688e+07 6.258688e+07 6.5077248e+07 6.9271552e+07
+            5.1699712e+07 5.746688e+07 6.258688e+07 6.5077248e+07 6.9271552e+07 5.1699712e+07
+            5.746688e+07 6.258688e+07 6.5077248e+07 6.9271552e+07 5.1699712e+07 5.746688e+07
+            6.258688e+07 6.5077248e+07 6.9271552e+07 5.1699712e+07 5.746688e+07 6.258688e+07
+            6.5077248e+07 6.9271552e+07 5.1699712e+07 5.746688e+07 6.258688e+07 6.5077248e+07
+            6.9271552e+07 5.1699712e+07 5.746688e+07 6.258688e+07 6.5077248e+07 6.9271552e+07
+            5.1699712e+07 5.746688e+07 6.258688e+07 6.5077248e+07 6.9271552e+07
         - series: process_start_time_seconds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
-          values: 1.79847021631e+09x160
+          values: 1.79867969238e+09x160
         - series: process_start_time_seconds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
-          values: 1.79847021631e+09x160
+          values: 1.79867969238e+09x160
         - series: process_start_time_seconds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
-          values: 1.79847021631e+09x160
+          values: 1.79867969238e+09x160
         - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="degraded",reason="allowed",tier="pro"}
           values: 10+7.5x160
         - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="degraded",reason="concurrency_limited",tier="(call)"}
@@ -219,28 +204,28 @@ tests:
           values: 0+0x160
         - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="recovering",reason="concurrency_limited",tier="pro"}
           values: 0+0x160
-        - series: sluice_build_info{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",go_version="go1.26.8",version="0.3.0"}
+        - series: sluice_build_info{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",go_version="go1.26.8",version="0.4.0"}
           values: 1x160
-        - series: sluice_build_info{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",go_version="go1.26.8",version="0.3.0"}
+        - series: sluice_build_info{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",go_version="go1.26.8",version="0.4.0"}
           values: 1x160
-        - series: sluice_build_info{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",go_version="go1.26.8",version="0.3.0"}
+        - series: sluice_build_info{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",go_version="go1.26.8",version="0.4.0"}
           values: 1x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="+Inf"}
           values: 10+10.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="0.000524288"}
-          values: 1+1.25x160
+          values: 0+1.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="0.001048576"}
-          values: 8+7.5x160
+          values: 0+4.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="0.002097152"}
-          values: 9+8.25x160
+          values: 0+5.75x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="0.004194304"}
-          values: 9+9.25x160
+          values: 6+7.75x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="0.008388608"}
-          values: 10+10x160
+          values: 10+8.75x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="0.016777216"}
-          values: 10+10.25x160
+          values: 10+9.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="0.033554432"}
-          values: 10+10.25x160
+          values: 10+10x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="0.067108864"}
           values: 10+10.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="0.134217728"}
@@ -258,57 +243,57 @@ tests:
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="8.589934592"}
           values: 10+10.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="+Inf"}
-          values: 90+90x160
+          values: 90+90.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.000131072"}
-          values: 0+5.25x160
+          values: 0+5.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.000262144"}
-          values: 0+5.25x160
+          values: 0+7.75x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.000524288"}
-          values: 25+33.5x160
+          values: 3+25.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.001048576"}
-          values: 73+76.25x160
+          values: 18+43.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.002097152"}
-          values: 80+83.75x160
+          values: 35+57x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.004194304"}
-          values: 88+88.25x160
+          values: 61+76x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.008388608"}
-          values: 90+89.75x160
+          values: 80+83.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.016777216"}
-          values: 90+90x160
+          values: 86+87.75x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.033554432"}
           values: 90+90x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.067108864"}
-          values: 90+90x160
+          values: 90+90.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.134217728"}
-          values: 90+90x160
+          values: 90+90.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.268435456"}
-          values: 90+90x160
+          values: 90+90.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.536870912"}
-          values: 90+90x160
+          values: 90+90.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="1.073741824"}
-          values: 90+90x160
+          values: 90+90.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="2.147483648"}
-          values: 90+90x160
+          values: 90+90.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="4.294967296"}
-          values: 90+90x160
+          values: 90+90.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="6.5536e-05"}
-          values: 0+4.5x160
+          values: 0+5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="8.589934592"}
-          values: 90+90x160
+          values: 90+90.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Acquire",le="+Inf"}
           values: 10+10x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Acquire",le="0.000524288"}
-          values: 1+1x160
+          values: 0+0.75x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Acquire",le="0.001048576"}
-          values: 8+8.25x160
+          values: 0+3.75x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Acquire",le="0.002097152"}
-          values: 9+9.25x160
+          values: 3+5.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Acquire",le="0.004194304"}
-          values: 9+9.75x160
+          values: 7+8.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Acquire",le="0.008388608"}
-          values: 10+10x160
+          values: 9+9.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Acquire",le="0.016777216"}
-          values: 10+10x160
+          values: 9+9.75x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Acquire",le="0.033554432"}
           values: 10+10x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Acquire",le="0.067108864"}
@@ -328,57 +313,57 @@ tests:
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Acquire",le="8.589934592"}
           values: 10+10x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="+Inf"}
-          values: 90+90.25x160
+          values: 90+90.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.000131072"}
-          values: 0+7.75x160
+          values: 0+7.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.000262144"}
-          values: 0+7.75x160
+          values: 0+8.75x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.000524288"}
-          values: 26+35.75x160
+          values: 3+27.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.001048576"}
-          values: 76+75x160
+          values: 15+42.75x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.002097152"}
-          values: 81+83.5x160
+          values: 30+54.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.004194304"}
-          values: 88+88.75x160
+          values: 55+75x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.008388608"}
-          values: 90+90.25x160
+          values: 76+83x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.016777216"}
-          values: 90+90.25x160
+          values: 84+87.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.033554432"}
-          values: 90+90.25x160
+          values: 89+90x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.067108864"}
-          values: 90+90.25x160
+          values: 90+90.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.134217728"}
-          values: 90+90.25x160
+          values: 90+90.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.268435456"}
-          values: 90+90.25x160
+          values: 90+90.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.536870912"}
-          values: 90+90.25x160
+          values: 90+90.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="1.073741824"}
-          values: 90+90.25x160
+          values: 90+90.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="2.147483648"}
-          values: 90+90.25x160
+          values: 90+90.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="4.294967296"}
-          values: 90+90.25x160
+          values: 90+90.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="6.5536e-05"}
-          values: 0+5.5x160
+          values: 0+7.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="8.589934592"}
-          values: 90+90.25x160
+          values: 90+90.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Acquire",le="+Inf"}
           values: 10+10x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Acquire",le="0.000524288"}
-          values: 6+3x160
+          values: 1+2x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Acquire",le="0.001048576"}
-          values: 10+9.25x160
+          values: 3+3.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Acquire",le="0.002097152"}
-          values: 10+9.25x160
+          values: 4+5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Acquire",le="0.004194304"}
-          values: 10+9.25x160
+          values: 9+7.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Acquire",le="0.008388608"}
-          values: 10+10x160
+          values: 10+8.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Acquire",le="0.016777216"}
-          values: 10+10x160
+          values: 10+9.75x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Acquire",le="0.033554432"}
           values: 10+10x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Acquire",le="0.067108864"}
@@ -398,49 +383,49 @@ tests:
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Acquire",le="8.589934592"}
           values: 10+10x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="+Inf"}
-          values: 90+90.25x160
+          values: 90+90.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.000131072"}
           values: 0+8.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.000262144"}
-          values: 0+8.5x160
+          values: 0+10.75x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.000524288"}
-          values: 30+40x160
+          values: 3+30.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.001048576"}
-          values: 78+78.25x160
+          values: 14+45x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.002097152"}
-          values: 86+84.75x160
+          values: 35+57.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.004194304"}
-          values: 89+89.25x160
+          values: 69+75.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.008388608"}
-          values: 90+90.25x160
+          values: 81+84.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.016777216"}
-          values: 90+90.25x160
+          values: 88+88.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.033554432"}
           values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.067108864"}
-          values: 90+90.25x160
+          values: 90+90.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.134217728"}
-          values: 90+90.25x160
+          values: 90+90.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.268435456"}
-          values: 90+90.25x160
+          values: 90+90.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.536870912"}
-          values: 90+90.25x160
+          values: 90+90.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="1.073741824"}
-          values: 90+90.25x160
+          values: 90+90.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="2.147483648"}
-          values: 90+90.25x160
+          values: 90+90.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="4.294967296"}
-          values: 90+90.25x160
+          values: 90+90.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="6.5536e-05"}
-          values: 0+6.75x160
+          values: 0+7.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="8.589934592"}
-          values: 90+90.25x160
+          values: 90+90.5x160
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire"}
           values: 10+10.25x160
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="AcquireAll"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check"}
-          values: 90+90x160
+          values: 90+90.5x160
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="CheckAll"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="CheckBatch"}
@@ -451,12 +436,14 @@ tests:
           values: 0+0x160
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Renew"}
           values: 0+0x160
+        - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Usage"}
+          values: 0+0x160
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Acquire"}
           values: 10+10x160
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="AcquireAll"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check"}
-          values: 90+90.25x160
+          values: 90+90.5x160
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="CheckAll"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="CheckBatch"}
@@ -467,12 +454,14 @@ tests:
           values: 0+0x160
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Renew"}
           values: 0+0x160
+        - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Usage"}
+          values: 0+0x160
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Acquire"}
           values: 10+10x160
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="AcquireAll"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check"}
-          values: 90+90.25x160
+          values: 90+90.5x160
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="CheckAll"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="CheckBatch"}
@@ -483,12 +472,14 @@ tests:
           values: 0+0x160
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Renew"}
           values: 0+0x160
+        - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Usage"}
+          values: 0+0x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire"}
-          values: 0.013110732+0.015179877500000001x160
+          values: 0.037326097+0.04550723525x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="AcquireAll"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check"}
-          values: 0.08719012+0.07688639450000001x160
+          values: 0.394097529+0.2570881805x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="CheckAll"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="CheckBatch"}
@@ -499,12 +490,14 @@ tests:
           values: 0+0x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Renew"}
           values: 0+0x160
+        - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Usage"}
+          values: 0+0x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Acquire"}
-          values: 0.010878323+0.01020168175x160
+          values: 0.060907022+0.031599054x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="AcquireAll"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check"}
-          values: 0.082916247+0.076585871x160
+          values: 0.477958082+0.27136446825x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="CheckAll"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="CheckBatch"}
@@ -515,12 +508,14 @@ tests:
           values: 0+0x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Renew"}
           values: 0+0x160
+        - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Usage"}
+          values: 0+0x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Acquire"}
-          values: 0.005790645+0.009301548000000001x160
+          values: 0.027404907+0.0372322435x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="AcquireAll"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check"}
-          values: 0.069938953+0.069115821x160
+          values: 0.342084915+0.2407287285x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="CheckAll"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="CheckBatch"}
@@ -531,22 +526,32 @@ tests:
           values: 0+0x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Renew"}
           values: 0+0x160
+        - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Usage"}
+          values: 0+0x160
         - series: sluice_calls_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",code="OK",method="Acquire"}
           values: 10+10.25x160
         - series: sluice_calls_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",code="OK",method="Check"}
-          values: 90+90x160
+          values: 90+90.5x160
         - series: sluice_calls_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",code="OK",method="Acquire"}
           values: 10+10x160
         - series: sluice_calls_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",code="OK",method="Check"}
-          values: 90+90.25x160
+          values: 90+90.5x160
         - series: sluice_calls_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",code="OK",method="Acquire"}
           values: 10+10x160
         - series: sluice_calls_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",code="OK",method="Check"}
-          values: 90+90.25x160
+          values: 90+90.5x160
         - series: sluice_copy_lag_seconds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
           values: "0x160"
         - series: sluice_copy_lag_seconds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
-          values: "0x160"
+          values: 0 0 2.124e-05 0 0 0 0 2.124e-05 0 0 0 0 2.124e-05 0 0 0 0 2.124e-05
+            0 0 0 0 2.124e-05 0 0 0 0 2.124e-05 0 0 0 0 2.124e-05 0 0 0 0 2.124e-05
+            0 0 0 0 2.124e-05 0 0 0 0 2.124e-05 0 0 0 0 2.124e-05 0 0 0 0 2.124e-05
+            0 0 0 0 2.124e-05 0 0 0 0 2.124e-05 0 0 0 0 2.124e-05 0 0 0 0 2.124e-05
+            0 0 0 0 2.124e-05 0 0 0 0 2.124e-05 0 0 0 0 2.124e-05 0 0 0 0 2.124e-05
+            0 0 0 0 2.124e-05 0 0 0 0 2.124e-05 0 0 0 0 2.124e-05 0 0 0 0 2.124e-05
+            0 0 0 0 2.124e-05 0 0 0 0 2.124e-05 0 0 0 0 2.124e-05 0 0 0 0 2.124e-05
+            0 0 0 0 2.124e-05 0 0 0 0 2.124e-05 0 0 0 0 2.124e-05 0 0 0 0 2.124e-05
+            0 0
         - series: sluice_copy_lag_seconds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
           values: "0x160"
         - series: sluice_credential_reloads_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",port="admin",result="applied"}
@@ -634,17 +639,17 @@ tests:
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="degraded",reason="rate_limited",tier="enterprise"}
           values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="degraded",reason="rate_limited",tier="free"}
-          values: 0+15x160
+          values: 0+14.75x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="degraded",reason="rate_limited",tier="pro"}
           values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="exact",reason="allowed",tier="free"}
-          values: 0+16x160
+          values: 0+15x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="exact",reason="rate_limited",tier="(call)"}
           values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="exact",reason="rate_limited",tier="enterprise"}
           values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="exact",reason="rate_limited",tier="free"}
-          values: 0+6.5x160
+          values: 0+8.25x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="exact",reason="rate_limited",tier="pro"}
           values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="recovering",reason="rate_limited",tier="(call)"}
@@ -672,7 +677,7 @@ tests:
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="exact",reason="rate_limited",tier="enterprise"}
           values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="exact",reason="rate_limited",tier="free"}
-          values: 0+8.25x160
+          values: 0+8.5x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="exact",reason="rate_limited",tier="pro"}
           values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="recovering",reason="rate_limited",tier="(call)"}
@@ -690,17 +695,17 @@ tests:
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="degraded",reason="rate_limited",tier="enterprise"}
           values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="degraded",reason="rate_limited",tier="free"}
-          values: 0+14.75x160
+          values: 0+14.5x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="degraded",reason="rate_limited",tier="pro"}
           values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="exact",reason="allowed",tier="free"}
-          values: 0+15.25x160
+          values: 0+16.75x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="exact",reason="rate_limited",tier="(call)"}
           values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="exact",reason="rate_limited",tier="enterprise"}
           values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="exact",reason="rate_limited",tier="free"}
-          values: 0+7.75x160
+          values: 0+6.75x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="exact",reason="rate_limited",tier="pro"}
           values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="recovering",reason="rate_limited",tier="(call)"}
@@ -720,11 +725,11 @@ tests:
         - series: sluice_forwards_received_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
           values: 48+48x160
         - series: sluice_forwards_received_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
-          values: 66+66x160
+          values: 66+66.5x160
         - series: sluice_forwards_received_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
-          values: 86+86.5x160
+          values: 87+86.5x160
         - series: sluice_forwards_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",result="decided"}
-          values: 76+76.25x160
+          values: 76+76.75x160
         - series: sluice_forwards_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",result="failed"}
           values: 0+0x160
         - series: sluice_forwards_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",result="undecided"}
@@ -740,12 +745,24 @@ tests:
         - series: sluice_forwards_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",result="unknown"}
           values: 0+0x160
         - series: sluice_forwards_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",result="decided"}
-          values: 57+57x160
+          values: 57+57.25x160
         - series: sluice_forwards_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",result="failed"}
           values: 0+0x160
         - series: sluice_forwards_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",result="undecided"}
           values: 0+0x160
         - series: sluice_forwards_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",result="unknown"}
+          values: 0+0x160
+        - series: sluice_idempotency_bytes{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
+          values: "0x160"
+        - series: sluice_idempotency_bytes{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
+          values: "0x160"
+        - series: sluice_idempotency_bytes{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
+          values: "0x160"
+        - series: sluice_idempotency_dropped_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
+          values: 0+0x160
+        - series: sluice_idempotency_dropped_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
+          values: 0+0x160
+        - series: sluice_idempotency_dropped_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
           values: 0+0x160
         - series: sluice_incomplete_partitions{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
           values: "0x160"
@@ -756,13 +773,13 @@ tests:
         - series: sluice_keys{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
           values: 75x160
         - series: sluice_keys{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
-          values: 53 52 52 51 53 53 52 52 51 53 53 52 52 51 53 53 52 52 51 53 53 52
-            52 51 53 53 52 52 51 53 53 52 52 51 53 53 52 52 51 53 53 52 52 51 53 53
-            52 52 51 53 53 52 52 51 53 53 52 52 51 53 53 52 52 51 53 53 52 52 51 53
-            53 52 52 51 53 53 52 52 51 53 53 52 52 51 53 53 52 52 51 53 53 52 52 51
-            53 53 52 52 51 53 53 52 52 51 53 53 52 52 51 53 53 52 52 51 53 53 52 52
-            51 53 53 52 52 51 53 53 52 52 51 53 53 52 52 51 53 53 52 52 51 53 53 52
-            52 51 53 53 52 52 51 53 53 52 52 51 53 53 52 52 51 53
+          values: 53 52 52 52 53 53 52 52 52 53 53 52 52 52 53 53 52 52 52 53 53 52
+            52 52 53 53 52 52 52 53 53 52 52 52 53 53 52 52 52 53 53 52 52 52 53 53
+            52 52 52 53 53 52 52 52 53 53 52 52 52 53 53 52 52 52 53 53 52 52 52 53
+            53 52 52 52 53 53 52 52 52 53 53 52 52 52 53 53 52 52 52 53 53 52 52 52
+            53 53 52 52 52 53 53 52 52 52 53 53 52 52 52 53 53 52 52 52 53 53 52 52
+            52 53 53 52 52 52 53 53 52 52 52 53 53 52 52 52 53 53 52 52 52 53 53 52
+            52 52 53 53 52 52 52 53 53 52 52 52 53 53 52 52 52 53
         - series: sluice_keys{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
           values: 71 70 71 71 70 71 70 71 71 70 71 70 71 71 70 71 70 71 71 70 71 70
             71 71 70 71 70 71 71 70 71 70 71 71 70 71 70 71 71 70 71 70 71 71 70 71
@@ -771,6 +788,51 @@ tests:
             70 71 70 71 71 70 71 70 71 71 70 71 70 71 71 70 71 70 71 71 70 71 70 71
             71 70 71 70 71 71 70 71 70 71 71 70 71 70 71 71 70 71 70 71 71 70 71 70
             71 71 70 71 70 71 71 70 71 70 71 71 70 71 70 71 71 70
+        - series: sluice_lease_bytes{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
+          values: 2562 2324 2086 2091 2569 2562 2324 2086 2091 2569 2562 2324 2086
+            2091 2569 2562 2324 2086 2091 2569 2562 2324 2086 2091 2569 2562 2324
+            2086 2091 2569 2562 2324 2086 2091 2569 2562 2324 2086 2091 2569 2562
+            2324 2086 2091 2569 2562 2324 2086 2091 2569 2562 2324 2086 2091 2569
+            2562 2324 2086 2091 2569 2562 2324 2086 2091 2569 2562 2324 2086 2091
+            2569 2562 2324 2086 2091 2569 2562 2324 2086 2091 2569 2562 2324 2086
+            2091 2569 2562 2324 2086 2091 2569 2562 2324 2086 2091 2569 2562 2324
+            2086 2091 2569 2562 2324 2086 2091 2569 2562 2324 2086 2091 2569 2562
+            2324 2086 2091 2569 2562 2324 2086 2091 2569 2562 2324 2086 2091 2569
+            2562 2324 2086 2091 2569 2562 2324 2086 2091 2569 2562 2324 2086 2091
+            2569 2562 2324 2086 2091 2569 2562 2324 2086 2091 2569 2562 2324 2086
+            2091 2569 2562 2324 2086 2091 2569
+        - series: sluice_lease_bytes{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
+          values: 3248 3024 2786 2793 3256 3248 3024 2786 2793 3256 3248 3024 2786
+            2793 3256 3248 3024 2786 2793 3256 3248 3024 2786 2793 3256 3248 3024
+            2786 2793 3256 3248 3024 2786 2793 3256 3248 3024 2786 2793 3256 3248
+            3024 2786 2793 3256 3248 3024 2786 2793 3256 3248 3024 2786 2793 3256
+            3248 3024 2786 2793 3256 3248 3024 2786 2793 3256 3248 3024 2786 2793
+            3256 3248 3024 2786 2793 3256 3248 3024 2786 2793 3256 3248 3024 2786
+            2793 3256 3248 3024 2786 2793 3256 3248 3024 2786 2793 3256 3248 3024
+            2786 2793 3256 3248 3024 2786 2793 3256 3248 3024 2786 2793 3256 3248
+            3024 2786 2793 3256 3248 3024 2786 2793 3256 3248 3024 2786 2793 3256
+            3248 3024 2786 2793 3256 3248 3024 2786 2793 3256 3248 3024 2786 2793
+            3256 3248 3024 2786 2793 3256 3248 3024 2786 2793 3256 3248 3024 2786
+            2793 3256 3248 3024 2786 2793 3256
+        - series: sluice_lease_bytes{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
+          values: 4158 3934 4158 4167 3943 4158 3934 4158 4167 3943 4158 3934 4158
+            4167 3943 4158 3934 4158 4167 3943 4158 3934 4158 4167 3943 4158 3934
+            4158 4167 3943 4158 3934 4158 4167 3943 4158 3934 4158 4167 3943 4158
+            3934 4158 4167 3943 4158 3934 4158 4167 3943 4158 3934 4158 4167 3943
+            4158 3934 4158 4167 3943 4158 3934 4158 4167 3943 4158 3934 4158 4167
+            3943 4158 3934 4158 4167 3943 4158 3934 4158 4167 3943 4158 3934 4158
+            4167 3943 4158 3934 4158 4167 3943 4158 3934 4158 4167 3943 4158 3934
+            4158 4167 3943 4158 3934 4158 4167 3943 4158 3934 4158 4167 3943 4158
+            3934 4158 4167 3943 4158 3934 4158 4167 3943 4158 3934 4158 4167 3943
+            4158 3934 4158 4167 3943 4158 3934 4158 4167 3943 4158 3934 4158 4167
+            3943 4158 3934 4158 4167 3943 4158 3934 4158 4167 3943 4158 3934 4158
+            4167 3943 4158 3934 4158 4167 3943
+        - series: sluice_lease_limit_bytes{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
+          values: 2.5165824e+08x160
+        - series: sluice_lease_limit_bytes{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
+          values: 2.5165824e+08x160
+        - series: sluice_lease_limit_bytes{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
+          values: 2.5165824e+08x160
         - series: sluice_leases_in_use{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
           values: "0x160"
         - series: sluice_leases_in_use{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
@@ -778,63 +840,89 @@ tests:
         - series: sluice_leases_in_use{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
           values: 4x160
         - series: sluice_longest_lock_seconds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
-          values: 0.003882174x160
+          values: 0.018743941 0.024356158 0.029093084 0.029093084 0.029093084 0.018743941
+            0.024356158 0.029093084 0.029093084 0.029093084 0.018743941 0.024356158
+            0.029093084 0.029093084 0.029093084 0.018743941 0.024356158 0.029093084
+            0.029093084 0.029093084 0.018743941 0.024356158 0.029093084 0.029093084
+            0.029093084 0.018743941 0.024356158 0.029093084 0.029093084 0.029093084
+            0.018743941 0.024356158 0.029093084 0.029093084 0.029093084 0.018743941
+            0.024356158 0.029093084 0.029093084 0.029093084 0.018743941 0.024356158
+            0.029093084 0.029093084 0.029093084 0.018743941 0.024356158 0.029093084
+            0.029093084 0.029093084 0.018743941 0.024356158 0.029093084 0.029093084
+            0.029093084 0.018743941 0.024356158 0.029093084 0.029093084 0.029093084
+            0.018743941 0.024356158 0.029093084 0.029093084 0.029093084 0.018743941
+            0.024356158 0.029093084 0.029093084 0.029093084 0.018743941 0.024356158
+            0.029093084 0.029093084 0.029093084 0.018743941 0.024356158 0.029093084
+            0.029093084 0.029093084 0.018743941 0.024356158 0.029093084 0.029093084
+            0.029093084 0.018743941 0.024356158 0.029093084 0.029093084 0.029093084
+            0.018743941 0.024356158 0.029093084 0.029093084 0.029093084 0.018743941
+            0.024356158 0.029093084 0.029093084 0.029093084 0.018743941 0.024356158
+            0.029093084 0.029093084 0.029093084 0.018743941 0.024356158 0.029093084
+            0.029093084 0.029093084 0.018743941 0.024356158 0.029093084 0.029093084
+            0.029093084 0.018743941 0.024356158 0.029093084 0.029093084 0.029093084
+            0.018743941 0.024356158 0.029093084 0.029093084 0.029093084 0.018743941
+            0.024356158 0.029093084 0.029093084 0.029093084 0.018743941 0.024356158
+            0.029093084 0.029093084 0.029093084 0.018743941 0.024356158 0.029093084
+            0.029093084 0.029093084 0.018743941 0.024356158 0.029093084 0.029093084
+            0.029093084 0.018743941 0.024356158 0.029093084 0.029093084 0.029093084
+            0.018743941 0.024356158 0.029093084 0.029093084 0.029093084 0.018743941
+            0.024356158 0.029093084 0.029093084 0.029093084
         - series: sluice_longest_lock_seconds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
-          values: 0.003060206 0.004695025 0.004695025 0.004695025 0.004695025 0.003060206
-            0.004695025 0.004695025 0.004695025 0.004695025 0.003060206 0.004695025
-            0.004695025 0.004695025 0.004695025 0.003060206 0.004695025 0.004695025
-            0.004695025 0.004695025 0.003060206 0.004695025 0.004695025 0.004695025
-            0.004695025 0.003060206 0.004695025 0.004695025 0.004695025 0.004695025
-            0.003060206 0.004695025 0.004695025 0.004695025 0.004695025 0.003060206
-            0.004695025 0.004695025 0.004695025 0.004695025 0.003060206 0.004695025
-            0.004695025 0.004695025 0.004695025 0.003060206 0.004695025 0.004695025
-            0.004695025 0.004695025 0.003060206 0.004695025 0.004695025 0.004695025
-            0.004695025 0.003060206 0.004695025 0.004695025 0.004695025 0.004695025
-            0.003060206 0.004695025 0.004695025 0.004695025 0.004695025 0.003060206
-            0.004695025 0.004695025 0.004695025 0.004695025 0.003060206 0.004695025
-            0.004695025 0.004695025 0.004695025 0.003060206 0.004695025 0.004695025
-            0.004695025 0.004695025 0.003060206 0.004695025 0.004695025 0.004695025
-            0.004695025 0.003060206 0.004695025 0.004695025 0.004695025 0.004695025
-            0.003060206 0.004695025 0.004695025 0.004695025 0.004695025 0.003060206
-            0.004695025 0.004695025 0.004695025 0.004695025 0.003060206 0.004695025
-            0.004695025 0.004695025 0.004695025 0.003060206 0.004695025 0.004695025
-            0.004695025 0.004695025 0.003060206 0.004695025 0.004695025 0.004695025
-            0.004695025 0.003060206 0.004695025 0.004695025 0.004695025 0.004695025
-            0.003060206 0.004695025 0.004695025 0.004695025 0.004695025 0.003060206
-            0.004695025 0.004695025 0.004695025 0.004695025 0.003060206 0.004695025
-            0.004695025 0.004695025 0.004695025 0.003060206 0.004695025 0.004695025
-            0.004695025 0.004695025 0.003060206 0.004695025 0.004695025 0.004695025
-            0.004695025 0.003060206 0.004695025 0.004695025 0.004695025 0.004695025
-            0.003060206 0.004695025 0.004695025 0.004695025 0.004695025 0.003060206
-            0.004695025 0.004695025 0.004695025 0.004695025
+          values: 0.013635629 0.018495445 0.018495445 0.018495445 0.023097918 0.013635629
+            0.018495445 0.018495445 0.018495445 0.023097918 0.013635629 0.018495445
+            0.018495445 0.018495445 0.023097918 0.013635629 0.018495445 0.018495445
+            0.018495445 0.023097918 0.013635629 0.018495445 0.018495445 0.018495445
+            0.023097918 0.013635629 0.018495445 0.018495445 0.018495445 0.023097918
+            0.013635629 0.018495445 0.018495445 0.018495445 0.023097918 0.013635629
+            0.018495445 0.018495445 0.018495445 0.023097918 0.013635629 0.018495445
+            0.018495445 0.018495445 0.023097918 0.013635629 0.018495445 0.018495445
+            0.018495445 0.023097918 0.013635629 0.018495445 0.018495445 0.018495445
+            0.023097918 0.013635629 0.018495445 0.018495445 0.018495445 0.023097918
+            0.013635629 0.018495445 0.018495445 0.018495445 0.023097918 0.013635629
+            0.018495445 0.018495445 0.018495445 0.023097918 0.013635629 0.018495445
+            0.018495445 0.018495445 0.023097918 0.013635629 0.018495445 0.018495445
+            0.018495445 0.023097918 0.013635629 0.018495445 0.018495445 0.018495445
+            0.023097918 0.013635629 0.018495445 0.018495445 0.018495445 0.023097918
+            0.013635629 0.018495445 0.018495445 0.018495445 0.023097918 0.013635629
+            0.018495445 0.018495445 0.018495445 0.023097918 0.013635629 0.018495445
+            0.018495445 0.018495445 0.023097918 0.013635629 0.018495445 0.018495445
+            0.018495445 0.023097918 0.013635629 0.018495445 0.018495445 0.018495445
+            0.023097918 0.013635629 0.018495445 0.018495445 0.018495445 0.023097918
+            0.013635629 0.018495445 0.018495445 0.018495445 0.023097918 0.013635629
+            0.018495445 0.018495445 0.018495445 0.023097918 0.013635629 0.018495445
+            0.018495445 0.018495445 0.023097918 0.013635629 0.018495445 0.018495445
+            0.018495445 0.023097918 0.013635629 0.018495445 0.018495445 0.018495445
+            0.023097918 0.013635629 0.018495445 0.018495445 0.018495445 0.023097918
+            0.013635629 0.018495445 0.018495445 0.018495445 0.023097918 0.013635629
+            0.018495445 0.018495445 0.018495445 0.023097918
         - series: sluice_longest_lock_seconds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
-          values: 0.002763851 0.002763851 0.003339699 0.003339699 0.003339699 0.002763851
-            0.002763851 0.003339699 0.003339699 0.003339699 0.002763851 0.002763851
-            0.003339699 0.003339699 0.003339699 0.002763851 0.002763851 0.003339699
-            0.003339699 0.003339699 0.002763851 0.002763851 0.003339699 0.003339699
-            0.003339699 0.002763851 0.002763851 0.003339699 0.003339699 0.003339699
-            0.002763851 0.002763851 0.003339699 0.003339699 0.003339699 0.002763851
-            0.002763851 0.003339699 0.003339699 0.003339699 0.002763851 0.002763851
-            0.003339699 0.003339699 0.003339699 0.002763851 0.002763851 0.003339699
-            0.003339699 0.003339699 0.002763851 0.002763851 0.003339699 0.003339699
-            0.003339699 0.002763851 0.002763851 0.003339699 0.003339699 0.003339699
-            0.002763851 0.002763851 0.003339699 0.003339699 0.003339699 0.002763851
-            0.002763851 0.003339699 0.003339699 0.003339699 0.002763851 0.002763851
-            0.003339699 0.003339699 0.003339699 0.002763851 0.002763851 0.003339699
-            0.003339699 0.003339699 0.002763851 0.002763851 0.003339699 0.003339699
-            0.003339699 0.002763851 0.002763851 0.003339699 0.003339699 0.003339699
-            0.002763851 0.002763851 0.003339699 0.003339699 0.003339699 0.002763851
-            0.002763851 0.003339699 0.003339699 0.003339699 0.002763851 0.002763851
-            0.003339699 0.003339699 0.003339699 0.002763851 0.002763851 0.003339699
-            0.003339699 0.003339699 0.002763851 0.002763851 0.003339699 0.003339699
-            0.003339699 0.002763851 0.002763851 0.003339699 0.003339699 0.003339699
-            0.002763851 0.002763851 0.003339699 0.003339699 0.003339699 0.002763851
-            0.002763851 0.003339699 0.003339699 0.003339699 0.002763851 0.002763851
-            0.003339699 0.003339699 0.003339699 0.002763851 0.002763851 0.003339699
-            0.003339699 0.003339699 0.002763851 0.002763851 0.003339699 0.003339699
-            0.003339699 0.002763851 0.002763851 0.003339699 0.003339699 0.003339699
-            0.002763851 0.002763851 0.003339699 0.003339699 0.003339699 0.002763851
-            0.002763851 0.003339699 0.003339699 0.003339699
+          values: 0.018805767 0.022086661 0.022086661 0.022086661 0.022086661 0.018805767
+            0.022086661 0.022086661 0.022086661 0.022086661 0.018805767 0.022086661
+            0.022086661 0.022086661 0.022086661 0.018805767 0.022086661 0.022086661
+            0.022086661 0.022086661 0.018805767 0.022086661 0.022086661 0.022086661
+            0.022086661 0.018805767 0.022086661 0.022086661 0.022086661 0.022086661
+            0.018805767 0.022086661 0.022086661 0.022086661 0.022086661 0.018805767
+            0.022086661 0.022086661 0.022086661 0.022086661 0.018805767 0.022086661
+            0.022086661 0.022086661 0.022086661 0.018805767 0.022086661 0.022086661
+            0.022086661 0.022086661 0.018805767 0.022086661 0.022086661 0.022086661
+            0.022086661 0.018805767 0.022086661 0.022086661 0.022086661 0.022086661
+            0.018805767 0.022086661 0.022086661 0.022086661 0.022086661 0.018805767
+            0.022086661 0.022086661 0.022086661 0.022086661 0.018805767 0.022086661
+            0.022086661 0.022086661 0.022086661 0.018805767 0.022086661 0.022086661
+            0.022086661 0.022086661 0.018805767 0.022086661 0.022086661 0.022086661
+            0.022086661 0.018805767 0.022086661 0.022086661 0.022086661 0.022086661
+            0.018805767 0.022086661 0.022086661 0.022086661 0.022086661 0.018805767
+            0.022086661 0.022086661 0.022086661 0.022086661 0.018805767 0.022086661
+            0.022086661 0.022086661 0.022086661 0.018805767 0.022086661 0.022086661
+            0.022086661 0.022086661 0.018805767 0.022086661 0.022086661 0.022086661
+            0.022086661 0.018805767 0.022086661 0.022086661 0.022086661 0.022086661
+            0.018805767 0.022086661 0.022086661 0.022086661 0.022086661 0.018805767
+            0.022086661 0.022086661 0.022086661 0.022086661 0.018805767 0.022086661
+            0.022086661 0.022086661 0.022086661 0.018805767 0.022086661 0.022086661
+            0.022086661 0.022086661 0.018805767 0.022086661 0.022086661 0.022086661
+            0.022086661 0.018805767 0.022086661 0.022086661 0.022086661 0.022086661
+            0.018805767 0.022086661 0.022086661 0.022086661 0.022086661 0.018805767
+            0.022086661 0.022086661 0.022086661 0.022086661
         - series: sluice_lost_partitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
           values: 0+0x160
         - series: sluice_lost_partitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
@@ -865,6 +953,8 @@ tests:
           values: 0+0x160
         - series: sluice_overload_refusals_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Renew"}
           values: 0+0x160
+        - series: sluice_overload_refusals_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Usage"}
+          values: 0+0x160
         - series: sluice_overload_refusals_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Acquire"}
           values: 0+0x160
         - series: sluice_overload_refusals_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="AcquireAll"}
@@ -883,6 +973,8 @@ tests:
           values: 0+0x160
         - series: sluice_overload_refusals_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Renew"}
           values: 0+0x160
+        - series: sluice_overload_refusals_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Usage"}
+          values: 0+0x160
         - series: sluice_overload_refusals_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Acquire"}
           values: 0+0x160
         - series: sluice_overload_refusals_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="AcquireAll"}
@@ -900,6 +992,8 @@ tests:
         - series: sluice_overload_refusals_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Release"}
           values: 0+0x160
         - series: sluice_overload_refusals_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Renew"}
+          values: 0+0x160
+        - series: sluice_overload_refusals_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Usage"}
           values: 0+0x160
         - series: sluice_partitions{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",state="copies"}
           values: 391x160
@@ -1027,20 +1121,26 @@ tests:
           values: 0+0x160
         - series: sluice_refused_connections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",port="peer",reason="not_accepted"}
           values: 0+0x160
+        - series: sluice_repeated_checks_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
+          values: 0+0x160
+        - series: sluice_repeated_checks_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
+          values: 0+0x160
+        - series: sluice_repeated_checks_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
+          values: 0+0x160
         - series: sluice_requests_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",code="OK",request="acquire"}
           values: 10+10.25x160
         - series: sluice_requests_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",code="OK",request="check"}
-          values: 90+90x160
+          values: 90+90.5x160
         - series: sluice_requests_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",code="OK",request="acquire"}
           values: 10+10x160
         - series: sluice_requests_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",code="OK",request="check"}
-          values: 90+90.25x160
+          values: 90+90.5x160
         - series: sluice_requests_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",code="OK",request="acquire"}
           values: 10+10x160
         - series: sluice_requests_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",code="OK",request="check"}
-          values: 90+90.25x160
+          values: 90+90.5x160
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",purpose="begin",result="withdrawn"}
-          values: 1430+0x160
+          values: 1407+0x160
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",purpose="begin",result="won"}
           values: 335+0x160
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",purpose="drop",result="withdrawn"}
@@ -1052,7 +1152,7 @@ tests:
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",purpose="promote",result="won"}
           values: 0+0x160
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",purpose="begin",result="withdrawn"}
-          values: 1236+0x160
+          values: 1370+0x160
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",purpose="begin",result="won"}
           values: 358+0x160
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",purpose="drop",result="withdrawn"}
@@ -1064,7 +1164,7 @@ tests:
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",purpose="promote",result="won"}
           values: 0+0x160
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",purpose="begin",result="withdrawn"}
-          values: 1396+0x160
+          values: 1081+0x160
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",purpose="begin",result="won"}
           values: 328+0x160
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",purpose="drop",result="withdrawn"}
@@ -1075,6 +1175,36 @@ tests:
           values: 0+0x160
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",purpose="promote",result="won"}
           values: 0+0x160
+        - series: sluice_set_aside_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
+          values: 0+0x160
+        - series: sluice_set_aside_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
+          values: 0+0x160
+        - series: sluice_set_aside_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
+          values: 0+0x160
+        - series: sluice_set_aside{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
+          values: "0x160"
+        - series: sluice_set_aside{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
+          values: "0x160"
+        - series: sluice_set_aside{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
+          values: "0x160"
+        - series: sluice_slow_late_probes_ratio{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
+          values: "0x160"
+        - series: sluice_slow_late_probes_ratio{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
+          values: "0x160"
+        - series: sluice_slow_late_probes_ratio{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
+          values: "0x160"
+        - series: sluice_slow_longest_probe_seconds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
+          values: "0x160"
+        - series: sluice_slow_longest_probe_seconds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
+          values: "0x160"
+        - series: sluice_slow_longest_probe_seconds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
+          values: "0x160"
+        - series: sluice_slow{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
+          values: "0x160"
+        - series: sluice_slow{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
+          values: "0x160"
+        - series: sluice_slow{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
+          values: "0x160"
         - series: sluice_table_bytes{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
           values: 2.097152e+06x160
         - series: sluice_table_bytes{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
@@ -1090,22 +1220,22 @@ tests:
         - series: sluice_table_used_bytes{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
           values: 589824x160
         - series: sluice_table_used_bytes{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
-          values: 417792 409600 409600 401408 417792 417792 409600 409600 401408 417792
-            417792 409600 409600 401408 417792 417792 409600 409600 401408 417792
-            417792 409600 409600 401408 417792 417792 409600 409600 401408 417792
-            417792 409600 409600 401408 417792 417792 409600 409600 401408 417792
-            417792 409600 409600 401408 417792 417792 409600 409600 401408 417792
-            417792 409600 409600 401408 417792 417792 409600 409600 401408 417792
-            417792 409600 409600 401408 417792 417792 409600 409600 401408 417792
-            417792 409600 409600 401408 417792 417792 409600 409600 401408 417792
-            417792 409600 409600 401408 417792 417792 409600 409600 401408 417792
-            417792 409600 409600 401408 417792 417792 409600 409600 401408 417792
-            417792 409600 409600 401408 417792 417792 409600 409600 401408 417792
-            417792 409600 409600 401408 417792 417792 409600 409600 401408 417792
-            417792 409600 409600 401408 417792 417792 409600 409600 401408 417792
-            417792 409600 409600 401408 417792 417792 409600 409600 401408 417792
-            417792 409600 409600 401408 417792 417792 409600 409600 401408 417792
-            417792 409600 409600 401408 417792 417792 409600 409600 401408 417792
+          values: 417792 409600 409600 409600 417792 417792 409600 409600 409600 417792
+            417792 409600 409600 409600 417792 417792 409600 409600 409600 417792
+            417792 409600 409600 409600 417792 417792 409600 409600 409600 417792
+            417792 409600 409600 409600 417792 417792 409600 409600 409600 417792
+            417792 409600 409600 409600 417792 417792 409600 409600 409600 417792
+            417792 409600 409600 409600 417792 417792 409600 409600 409600 417792
+            417792 409600 409600 409600 417792 417792 409600 409600 409600 417792
+            417792 409600 409600 409600 417792 417792 409600 409600 409600 417792
+            417792 409600 409600 409600 417792 417792 409600 409600 409600 417792
+            417792 409600 409600 409600 417792 417792 409600 409600 409600 417792
+            417792 409600 409600 409600 417792 417792 409600 409600 409600 417792
+            417792 409600 409600 409600 417792 417792 409600 409600 409600 417792
+            417792 409600 409600 409600 417792 417792 409600 409600 409600 417792
+            417792 409600 409600 409600 417792 417792 409600 409600 409600 417792
+            417792 409600 409600 409600 417792 417792 409600 409600 409600 417792
+            417792 409600 409600 409600 417792 417792 409600 409600 409600 417792
         - series: sluice_table_used_bytes{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
           values: 540672 532480 540672 540672 532480 540672 532480 540672 540672 532480
             540672 532480 540672 540672 532480 540672 532480 540672 540672 532480
@@ -1173,6 +1303,12 @@ tests:
           alertname: SluiceOverloaded
           exp_alerts: []
         - eval_time: 2m
+          alertname: SluiceNodeSlow
+          exp_alerts: []
+        - eval_time: 2m
+          alertname: SluiceNodeSetAside
+          exp_alerts: []
+        - eval_time: 2m
           alertname: SluiceGatewayUndecided
           exp_alerts: []
         - eval_time: 2m
@@ -1275,6 +1411,12 @@ tests:
           alertname: SluiceOverloaded
           exp_alerts: []
         - eval_time: 5m
+          alertname: SluiceNodeSlow
+          exp_alerts: []
+        - eval_time: 5m
+          alertname: SluiceNodeSetAside
+          exp_alerts: []
+        - eval_time: 5m
           alertname: SluiceGatewayUndecided
           exp_alerts: []
         - eval_time: 5m
@@ -1377,6 +1519,12 @@ tests:
           alertname: SluiceOverloaded
           exp_alerts: []
         - eval_time: 20m
+          alertname: SluiceNodeSlow
+          exp_alerts: []
+        - eval_time: 20m
+          alertname: SluiceNodeSetAside
+          exp_alerts: []
+        - eval_time: 20m
           alertname: SluiceGatewayUndecided
           exp_alerts: []
         - eval_time: 20m
@@ -1477,6 +1625,12 @@ tests:
           exp_alerts: []
         - eval_time: 39m
           alertname: SluiceOverloaded
+          exp_alerts: []
+        - eval_time: 39m
+          alertname: SluiceNodeSlow
+          exp_alerts: []
+        - eval_time: 39m
+          alertname: SluiceNodeSetAside
           exp_alerts: []
         - eval_time: 39m
           alertname: SluiceGatewayUndecided
