@@ -102,6 +102,9 @@ func (c *Controller) submitBusy(r *Request, size backlog, now time.Time) bool {
 	accepted, quiet := c.queue.judge(r, size, now)
 	c.overloaded.Store(c.queue.isOverloaded(now))
 	if !accepted {
+		if !c.overloaded.Load() {
+			c.startPacingLocked() // to find out whether the node catches up after its pause
+		}
 		return false
 	}
 	r.job = &job{request: r, cost: size.cost, quiet: quiet, changed: make(chan struct{}, 1)}
@@ -191,6 +194,7 @@ func (c *Controller) pace() {
 		again = lagging || !c.queue.isEmpty() || c.held.len() > 0
 		c.startRoundLocked(cpu, now)
 		if !again {
+			c.queue.noteCaughtUp()
 			c.lag.stopPolling()
 			c.pacing.Store(false)
 		}

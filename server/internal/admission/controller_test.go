@@ -66,6 +66,7 @@ func TestOnePauseIsNoOverload(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		c := New(NewPoller())
 		defer c.Close()
+		c.pacing.Store(true) // the node never catches up
 		for i, step := range []struct {
 			after  time.Duration
 			paused bool
@@ -75,6 +76,20 @@ func TestOnePauseIsNoOverload(t *testing.T) {
 			if accepted := c.Submit(r, 1, 0, time.Now()); accepted || r.WasPaused() != step.paused {
 				t.Errorf("call %d: accepted is %v, paused is %v", i, accepted, r.WasPaused())
 			}
+		}
+	})
+}
+
+func TestRepeatedPausesAreNoOverloadIfTheNodeCatchesUp(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
+		c := New(NewPoller())
+		defer c.Close()
+		for i := range 20 {
+			r := &Request{Context: t.Context(), Flow: new(Flow), Arrived: time.Now().Add(-80 * ms), Timeout: 50 * ms}
+			if accepted := c.Submit(r, 1, 0, time.Now()); accepted || !r.WasPaused() {
+				t.Errorf("pause %d: accepted is %v, paused is %v", i, accepted, r.WasPaused())
+			}
+			time.Sleep(100 * ms)
 		}
 	})
 }

@@ -79,7 +79,7 @@ func (q *queue) isFull() bool { return q.backlog.calls >= maxCalls+q.budget/call
 // pauses reports whether the node should stop reading a flow's calls for now.
 func (q *queue) pauses(f *Flow) bool { return q.isFull() && f.hasLongBacklog() }
 
-// noteRejection makes the node overloaded, unless a single pause explains the rejection: the call has
+// noteRejection makes the node overloaded, unless a pause explains the rejection: the call has
 // waited for long although few are queued, and that has only just begun to happen.
 func (q *queue) noteRejection(r *Request, cost int, now time.Time) {
 	r.Flow.rejected += cost
@@ -91,6 +91,10 @@ func (q *queue) noteRejection(r *Request, cost int, now time.Time) {
 		q.rejectedAt = now
 	}
 }
+
+// noteCaughtUp says that the node has run out of work. Its last pause is then over, and the next one
+// is judged by itself. So a node that is stopped again and again is overloaded only if it falls behind.
+func (q *queue) noteCaughtUp() { q.resumedAt = time.Time{} }
 
 // hasTimeFor reports whether an arriving call of a flow that isn't quiet will probably be in time.
 //
