@@ -7,7 +7,7 @@ import itertools
 from collections.abc import Callable
 from concurrent.futures import Future
 from types import SimpleNamespace
-from typing import Any
+from typing import Any, Literal
 
 import grpc
 import pytest
@@ -17,6 +17,7 @@ from sluice import SyncSluice
 from sluice.fake import _Limiter
 from sluice.jobs import Check
 from sluice.v1 import rate_limiter_pb2 as pb
+from sluice.v1.liveness_pb2 import PingRequest
 
 
 class Clock:
@@ -120,17 +121,24 @@ class Try:
 
 
 class Stub:
-    """A client that fails open, with three nodes that answer nothing by themselves."""
+    """A client that by default fails open, with three nodes that answer nothing by themselves."""
 
-    def __init__(self, monkeypatch: pytest.MonkeyPatch, timeout: float = 0.05) -> None:
+    def __init__(
+        self,
+        monkeypatch: pytest.MonkeyPatch,
+        timeout: float | None = 0.05,
+        fail: Literal["closed", "open"] = "open",
+        target: str = "a:7070,b:7070,c:7070",
+    ) -> None:
         self.clock = clock = Clock()
         self.tries: list[Try] = []
-        for module in ("call", "client", "deadline", "engine", "jobs", "nodes", "queues"):
+        self.pings: list[Try] = []
+        for module in ("call", "client", "deadline", "engine", "jobs", "nodes", "queues", "waiting"):
             monkeypatch.setattr(f"sluice.{module}.time", clock)
         monkeypatch.setattr("sluice.engine._engines", [])
         monkeypatch.setattr("sluice.engine.Background", lambda: SimpleNamespace(loop=clock, call_at=clock.call_at))
         monkeypatch.setattr("sluice.client.Credentials", lambda *_: _Limiter(None, None))
-        self.limiter = SyncSluice("a:7070,b:7070,c:7070", fail="open", timeout=timeout)
+        self.limiter = SyncSluice(target, fail=fail, timeout=timeout)
         self.engine = self.limiter._engines.get()
         for node in self.engine.nodes.all:
             monkeypatch.setattr(node, "ask", lambda _, *call, to=node.address: self._ask(to, *call))
@@ -144,6 +152,6 @@ class Stub:
 
     def _ask(self, node: str, request: Any, timeout: float, metadata: list[tuple[str, str]]) -> Try:
         sent = Try(node, request, timeout, metadata)
-        self.tries.append(sent)
+        (self.pings if isinstance(request, PingRequest) else self.tries).append(sent)
         self.clock.call_later(timeout, lambda: sent.end(grpc.StatusCode.DEADLINE_EXCEEDED))
         return sent

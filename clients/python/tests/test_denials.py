@@ -35,7 +35,7 @@ def real(nodes):
 
 
 def begin_outage(monkeypatch):
-    monkeypatch.setattr("sluice.call.Call._try", lambda call: call._end(undecided("told to fail")))
+    monkeypatch.setattr("sluice.call.Call._start", lambda call: call._end(undecided("told to fail")))
 
 
 @pytest.mark.parametrize("fail", ["open", "closed"])

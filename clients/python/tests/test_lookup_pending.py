@@ -14,6 +14,8 @@ from test_settling import Rig
 from sluice import Key, Undecided
 from sluice.deadline import Deadline
 from sluice.v1 import rate_limiter_pb2 as pb
+from sluice.v1.liveness_pb2 import PingResponse
+from sluice.waiting import WaitingRoom
 
 GRANTED = pb.REASON_UNSPECIFIED
 PENDING = pb.REASON_LOOKUP_PENDING
@@ -34,6 +36,9 @@ class Script:
 
     def ask(self, method: str, request: Any, timeout: float, metadata: list[tuple[str, str]]) -> Try:
         sent = Try("node", request, timeout, metadata)
+        if method == "Ping":
+            self.rig.loop.call_later(0.001, sent.respond, PingResponse(worth_waiting=True))
+            return sent
         if method == "Release":
             cost = request.cost if request.HasField("cost") else None
             self.releases.append((request.lease_id, cost, request.meters.get("tokens")))
@@ -98,6 +103,13 @@ def test_the_lease_of_an_earlier_call_is_freed(
     script.acquire(keys, SILENT, SILENT, fails_open=fails_open)
     script.acquire(keys, PENDING)
     script.assert_freed(keys, cost)
+
+
+@pytest.mark.parametrize("repeat", [SILENT, BROKEN])
+def test_the_lease_of_a_try_that_waited_for_the_lookup_is_freed(script: Script, keys: list[str], repeat: str) -> None:
+    script.rig.leases._waiting_room = WaitingRoom(script.rig.nodes)
+    script.acquire(keys, PENDING, repeat, fails_open=False)
+    script.assert_freed(keys)
 
 
 def test_freeing_goes_on_until_the_key_is_known(script: Script, keys: list[str]) -> None:

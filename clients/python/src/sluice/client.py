@@ -24,6 +24,7 @@ from .usage_reader import USAGE_TIMEOUT, UsageReader
 from .v1 import rate_limiter_pb2 as pb
 
 MAX_TIMEOUT = 10
+_DEFAULT_TIMEOUT = 0.05
 
 
 class _Client:
@@ -34,7 +35,7 @@ class _Client:
         target: str,
         *,
         fail: Literal["closed", "open"] = "closed",
-        timeout: float = 0.05,
+        timeout: float | None = None,
         tls: TLS | None = None,
         token_file: Path | None = None,
     ) -> None:
@@ -44,16 +45,19 @@ class _Client:
         fail: what becomes of a request if no node decides: "closed" raises Undecided, "open" lets it pass.
             Either way a key that is known to have nothing left is denied until its wait is over.
         timeout: how long a call may take with all its tries, in seconds. While this process is too busy to read
-            responses, a shorter timeout grows to one second at most.
+            responses, a shorter timeout grows to one second at most. None: 50 ms, but with fail="closed" a slow call
+            waits for up to one second if the cluster shows that it is alive.
         tls: files for encrypted connections; None: plain text.
         token_file: a file with the token that nodes ask for.
         """
         if fail not in ("closed", "open"):
             raise ValueError(f'fail is {fail!r}, must be "closed" or "open"')
+        waits = timeout is None and fail == "closed"
+        timeout = _DEFAULT_TIMEOUT if timeout is None else timeout
         if not 0 < timeout <= MAX_TIMEOUT:
             raise ValueError(f"timeout is {timeout} seconds, must be above 0 and at most {MAX_TIMEOUT}; 50 ms are 0.05")
         self._open = fail == "open"
-        self._engines = Engines(target, Credentials(tls, token_file), timeout)
+        self._engines = Engines(target, Credentials(tls, token_file), timeout, waits=waits)
 
     def _ping(self, timeout: float) -> Future[Any]:
         nodes = self._engines.get().nodes

@@ -118,12 +118,17 @@ class Deadline:
     def __init__(self, delays: DelayMonitor, now: float, timeout: float, at_most: float = MAX_EXTENDED) -> None:
         self.begun = now
         self.limit = now + max(timeout, at_most)
+        self.is_full = False  # see extend_fully
         self._timeout = timeout
         self._stopwatch = Stopwatch(delays, now)
 
     def left(self, now: float) -> float:
         """Returns the seconds that are left if the process is not delayed any more. At 0 or below the time is over."""
         return min(self._timeout - self._stopwatch.elapsed(now), self.limit - now)
+
+    def elapsed(self, now: float) -> float:
+        """Returns how much of the timeout is used up."""
+        return self._stopwatch.elapsed(now)
 
     def granted(self, now: float) -> float:
         """Returns the timeout with its extension so far."""
@@ -133,6 +138,12 @@ class Deadline:
         """Treats all time before the start of the stopwatch as delay."""
         if stopwatch.begun > self._stopwatch.begun:
             self._stopwatch = stopwatch
+
+    def extend_fully(self) -> None:
+        """Makes the timeout as long as it can grow, with or without delays. Nothing takes that back."""
+        self._timeout = MAX_EXTENDED
+        self.limit = self.begun + MAX_EXTENDED
+        self.is_full = True
 
     def stop_extending(self) -> None:
         """Goes back to the plain timeout, for a call that has failed for another reason than delay."""

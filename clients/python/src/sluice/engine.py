@@ -18,6 +18,7 @@ from .errors import Overloaded, SluiceError
 from .leases import Leases
 from .nodes import Nodes
 from .queues import Queues
+from .waiting import WaitingRoom
 
 log = logging.getLogger("sluice")
 
@@ -35,15 +36,18 @@ _CONNECTIONS_TO_A_NAME = 3
 
 
 class Engine:
-    def __init__(self, addresses: list[str], credentials: Credentials, timeout: float, denied_keys: int) -> None:
+    def __init__(
+        self, addresses: list[str], credentials: Credentials, timeout: float, denied_keys: int, waits: bool
+    ) -> None:
         self.born = time.monotonic()
         self.timeout = timeout
         self.background = Background()
         self.nodes = Nodes(addresses, credentials, self.background)
-        self.queues = Queues(self.nodes.delays)
+        self.waiting_room = WaitingRoom(self.nodes) if waits else None
+        self.queues = Queues(self.nodes.delays, self.background, self.waiting_room)
         self.denials = Denials(denied_keys)
         self.denied_keys = DeniedKeys(denied_keys, self.denials.hash)
-        self.leases = Leases(self.nodes, self.background, self.denials, timeout)
+        self.leases = Leases(self.nodes, self.background, self.denials, timeout, self.waiting_room)
         self.ended = False
         self._undecided = 0  # since the last line of the log
         self._log_at = 0.0
@@ -76,12 +80,18 @@ class Engines:
     """The engines of one client. A process never uses that of the process from which it was forked."""
 
     def __init__(
-        self, target: str, credentials: Credentials, timeout: float, denied_keys: int = MAX_DENIED_KEYS
+        self,
+        target: str,
+        credentials: Credentials,
+        timeout: float,
+        denied_keys: int = MAX_DENIED_KEYS,
+        waits: bool = False,
     ) -> None:
         self._addresses = addresses(target, credentials.tls is not None)
         self._credentials = credentials
         self._timeout = timeout
         self._denied_keys = denied_keys
+        self._waits = waits
         self._by_process: dict[int, Engine] = {}  # inherited ones stay, as gRPC must not end them here
 
     def get(self) -> Engine:
@@ -92,7 +102,7 @@ class Engines:
                 if engine is None or engine.ended:
                     if _grpc_is_broken:
                         raise SluiceError(_BROKEN, "internal_error", "FAILED_PRECONDITION")
-                    engine = Engine(self._addresses, self._credentials, self._timeout, self._denied_keys)
+                    engine = Engine(self._addresses, self._credentials, self._timeout, self._denied_keys, self._waits)
                     self._by_process[_forks] = engine
         return engine
 

@@ -14,8 +14,8 @@ import grpc
 from .client import Sluice, SyncSluice
 from .credentials import Credentials
 from .engine import Engines
+from .v1 import liveness_pb2, usage_pb2
 from .v1 import rate_limiter_pb2 as pb
-from .v1 import usage_pb2
 
 _TARGET = "127.0.0.1:0"  # nothing connects to it
 _TIMEOUT = 5.0  # tests may be slow, and nothing here is
@@ -93,6 +93,9 @@ class _Limiter(Credentials):
                     self.metered[name][check.key] += units
         waits = [decision.retry_after_ms for decision in decisions if not decision.allowed]
         return pb.CheckAllResponse(allowed=allowed, decisions=decisions, retry_after_ms=max(waits, default=None))
+
+    def _ping(self, request: liveness_pb2.PingRequest) -> liveness_pb2.PingResponse:
+        return liveness_pb2.PingResponse()
 
     def _checkbatch(self, request: pb.CheckBatchRequest) -> pb.CheckBatchResponse:
         return pb.CheckBatchResponse()

@@ -101,6 +101,7 @@ class Check(LimiterJob):
             self.request_id,
             budget=nodes.retry_budget,
             fails_closed=not self._fails_open,
+            waiting_room=self.engine.waiting_room,
         ).future
 
     def is_denial(self, result: Any) -> bool:

@@ -24,6 +24,7 @@ from .errors import AlreadyRunning, Overloaded, SluiceError, Undecided, from_sta
 from .nodes import Nodes
 from .releases import FAILOVER_TIME, MAX_LEASE_EXTENSION, Release, Releases
 from .v1 import rate_limiter_pb2 as pb
+from .waiting import WaitingRoom
 
 log = logging.getLogger("sluice")
 
@@ -102,11 +103,19 @@ class _Orphan:
 
 
 class Leases:
-    def __init__(self, nodes: Nodes, background: Background, denials: Denials, timeout: float) -> None:
+    def __init__(
+        self,
+        nodes: Nodes,
+        background: Background,
+        denials: Denials,
+        timeout: float,
+        waiting_room: WaitingRoom | None = None,
+    ) -> None:
         self._nodes = nodes
         self._background = background
         self._denials = denials
         self._timeout = timeout
+        self._waiting_room = waiting_room
         self._releases = Releases(nodes, denials, timeout)
         self._slots: set[Slot] = set()
         self._orphans: dict[tuple[str, str], _Orphan] = {}
@@ -138,7 +147,15 @@ class Leases:
                 run.attempt = await self._attempt(run, deadline)
             sent_at = time.monotonic()
             method, request = ("Acquire", runs[0]) if single else ("AcquireAll", pb.AcquireAllRequest(runs=runs))
-            call = Call(self._nodes, method, request, deadline, request_id, budget=self._nodes.retry_budget)
+            call = Call(
+                self._nodes,
+                method,
+                request,
+                deadline,
+                request_id,
+                budget=self._nodes.retry_budget,
+                waiting_room=self._waiting_room,
+            )
             answer = await asyncio.wrap_future(call.future)
             results = [answer] if single else list(answer.results)
             if len(results) != len(runs) or not all(

@@ -6,6 +6,7 @@ import itertools
 import threading
 import time
 from collections.abc import Callable, Container
+from contextlib import suppress
 from typing import Any
 
 import grpc
@@ -14,13 +15,14 @@ from .background import Background
 from .credentials import Credentials
 from .deadline import DelayMonitor
 from .retry_budget import RetryBudget
+from .v1 import liveness_pb2, usage_pb2
 from .v1 import rate_limiter_pb2 as pb
-from .v1 import usage_pb2
 
 # A node that was silent so often in a row is asked by probes alone until it answers one.
 _MAX_MISSES = 3
 _PROBE_EVERY = 0.25
 _PROBE_TIMEOUT = 1.0
+_POLL_EVERY = 1.0  # the health of nodes that are in use
 _SERVING = b"\x08\x01"  # a HealthCheckResponse
 _SILENT = (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED)
 # How long the old connection stays open after the certificates were replaced.
@@ -54,8 +56,9 @@ _ANSWERS: dict[str, Any] = {
     "Renew": pb.RenewResponse,
     "Release": pb.ReleaseResponse,
     "Usage": usage_pb2.UsageResponse,
+    "Ping": liveness_pb2.PingResponse,
 }
-_SERVICES = {"Usage": "UsageService"}  # the other methods are in RateLimiterService
+_SERVICES = {"Usage": "UsageService", "Ping": "LivenessService"}  # the other methods are in RateLimiterService
 
 
 class Node:
@@ -65,7 +68,8 @@ class Node:
         self.address = address
         self.answered_at = 0.0  # as time.monotonic() has it
         self.misses = 0  # since the last answer
-        self.avoided = False  # only probes ask it
+        self.avoided = False  # it gets calls only if no other node is left
+        self.unreachable = False  # its last probe got no response
         self.watch: Any = None  # of its health
         self.connect(credentials)
 
@@ -83,6 +87,12 @@ class Node:
     def ask(self, method: str, request: Any, timeout: float, metadata: list[tuple[str, str]]) -> Any:
         """Begins a call and returns it as grpc has it: a future, a context and perhaps an error."""
         return self._methods[method].future(request, timeout=timeout, metadata=metadata)
+
+    def check_health(self, on_end: Callable[[Any], None]) -> None:
+        """Starts a health check, unless the channel is closed."""
+        with suppress(ValueError):
+            check = self.channel.unary_unary("/grpc.health.v1.Health/Check")
+            check.future(b"", timeout=_PROBE_TIMEOUT).add_done_callback(on_end)
 
     def note_answer(self) -> None:
         self.answered_at = time.monotonic()
@@ -105,14 +115,15 @@ class Nodes:
         for node in self.all:  # the first call of each finds a connection
             self._probe(node)
             self._watch(node)
+            if len(self.all) > 1:
+                self._poll_later(node)
 
     def pick(self, excluded: Container[Node]) -> Node | None:
         """Returns the next node in turn, if possible one that answers. None: all are excluded."""
         self.refresh_credentials()
-        turn = next(self._turns)
-        ordered = [self.all[(turn + i) % len(self.all)] for i in range(len(self.all))]
-        candidates = [node for node in ordered if node not in excluded]
-        return next((node for node in candidates if not node.avoided), candidates[0] if candidates else None)
+        candidates = [node for node in self.all if node not in excluded]
+        best = [n for n in candidates if not n.avoided] or [n for n in candidates if not n.unreachable] or candidates
+        return best[next(self._turns) % len(best)] if best else None
 
     def refresh_credentials(self) -> None:
         """Picks up a replaced token or certificate."""
@@ -144,18 +155,25 @@ class Nodes:
             code = call.code()
             if code is grpc.StatusCode.CANCELLED:  # the channel was closed
                 return
-            if code in _SILENT or code is grpc.StatusCode.OK and call.result() != _SERVING:
+            node.unreachable = code in _SILENT
+            if node.unreachable or _is_not_serving(call):
                 node.avoided = True
                 self._later(lambda: self._probe(node))
             else:
                 node.note_answer()
                 node.avoided = False
 
-        try:
-            check = node.channel.unary_unary("/grpc.health.v1.Health/Check")
-            check.future(b"", timeout=_PROBE_TIMEOUT).add_done_callback(ended)
-        except ValueError:  # the channel is closed
-            pass
+        node.check_health(ended)
+
+    def _poll_later(self, node: Node) -> None:
+        """Notices when the cluster sets the node aside. Reading the watch instead would need a thread for each node."""
+
+        def ended(call: Any) -> None:
+            if _is_not_serving(call):
+                self.avoid(node)
+            self._poll_later(node)
+
+        self.background.call_at(time.monotonic() + _POLL_EVERY, lambda: node.check_health(ended))
 
     def _watch(self, node: Node) -> None:
         """Keeps a call open that ends when the node shuts down. Without one grpc starts a thread for each call."""
@@ -182,3 +200,7 @@ class Nodes:
             for node in self.all:
                 node.connect(self.credentials)
         self.background.call_at(time.monotonic() + _CLOSE_AFTER, lambda: [channel.close() for channel in old])
+
+
+def _is_not_serving(health_check: Any) -> bool:
+    return health_check.code() is grpc.StatusCode.OK and health_check.result() != _SERVING

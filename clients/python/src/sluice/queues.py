@@ -9,7 +9,8 @@ call ── few in flight ──────────────────
 A call that has waited and gets no decision, sent or not, fails with KeyBusy if nodes are answering. Otherwise it is an
 outage, and the fail policy applies.
 
-Queues need no timers: the calls in flight began before those that wait, so they also end first.
+The calls in flight began before the queued ones, so they also end first, unless the WaitingRoom has admitted them. Only
+for that case does a queue need a timer.
 """
 
 from __future__ import annotations
@@ -23,8 +24,10 @@ from concurrent.futures import Future, InvalidStateError
 from dataclasses import dataclass, field
 from typing import Any
 
+from .background import Background
 from .deadline import Deadline, DelayMonitor, Stopwatch
 from .errors import KeyBusy, Overloaded, Undecided, undecided
+from .waiting import SLOW_AFTER, WaitingRoom
 
 # A key may have as many calls in flight as would pass by its last response, within these limits. So a flood above the
 # limit is held back early, and a short hiccup does not put a key that is within its limit into the queue.
@@ -38,8 +41,11 @@ MAX_WAITING = 10_000  # calls of one key
 # The share of its longest time that a call may spend waiting. If calls were sent at the last moment, nodes would count
 # them all and answer none in time.
 _WAIT_SHARE = 0.75
+_FULL_WAIT_SHARE = 0.95  # for the few calls in the WaitingRoom, which must outlast a failover
+_REVIEW_EVERY = 0.01
 _MAX_SHARED = 64  # different denials in one queue
 _TIME_RAN_OUT = "the time ran out behind other calls of this key"
+_NO_ANSWER = "no answer to earlier calls of this key"
 
 
 class Job(ABC):
@@ -77,6 +83,7 @@ class _Queue:
     max_in_flight: int = MIN_IN_FLIGHT
     waiting: deque[_Waiter] = field(default_factory=deque)
     draining: bool = False  # a thread is taking calls from `waiting`
+    timed: bool = False  # a review is scheduled
     answered: bool = False  # the call that ended last got a response
     since_answer: Stopwatch | None = None  # started by the last response that came while calls waited
     denials: dict[Hashable, tuple[float, Any]] = field(default_factory=dict)  # by signature: when it was sent, result
@@ -85,8 +92,10 @@ class _Queue:
 class Queues:
     """The queues of all keys that have calls in flight. Its methods may be called from any thread."""
 
-    def __init__(self, delays: DelayMonitor) -> None:
+    def __init__(self, delays: DelayMonitor, background: Background, waiting_room: WaitingRoom | None) -> None:
         self._delays = delays
+        self._background = background
+        self._room = waiting_room
         self._answered_at = 0.0  # the last time that a call of any key was decided
         self._lock = threading.Lock()  # guards the queues
         self._queues: dict[Hashable, _Queue] = {}
@@ -100,11 +109,41 @@ class Queues:
             if queue.waiting or queue.in_flight >= queue.max_in_flight:
                 waiter = _Waiter(job)
                 queue.waiting.append(waiter)
+                self._review_later(queue)
                 return waiter.future
             queue.in_flight += 1
         sent = _send(job)
         sent.add_done_callback(lambda _: self._finish(queue, job, sent))
         return sent
+
+    def _review_later(self, queue: _Queue) -> None:
+        """Schedules a review if the queue needs one. The lock must be held."""
+        if (room := self._room) is not None and queue.waiting and not queue.timed:
+            queue.timed = True
+            self._background.call_at(time.monotonic() + _REVIEW_EVERY, lambda: self._review(queue, room))
+
+    def _review(self, queue: _Queue, room: WaitingRoom) -> None:
+        """Pings for slow queued calls. Those whose time is over enter the waiting room, or fail."""
+        now = time.monotonic()
+        with self._lock:
+            slow = _slow_waiters(queue, now)
+            overdue = [waiter for waiter in slow if self._is_overdue(waiter, now)]
+            failed = [] if room.is_empty() else overdue  # with an empty room, the calls in flight end first
+            for waiter in failed:
+                queue.waiting.remove(waiter)
+            queue.timed = False
+            self._review_later(queue)
+        if slow:
+            room.liveness.ping(slow[-1].job.deadline.begun)
+        for waiter in failed:
+            self._fail(waiter, undecided(_NO_ANSWER, "DEADLINE_EXCEEDED"))
+
+    def _is_overdue(self, waiter: _Waiter, now: float) -> bool:
+        """Reports whether the call's time is over, after trying to get it into the waiting room."""
+        deadline = waiter.job.deadline
+        if deadline.left(now) <= 0 and self._room is not None:
+            self._room.admit_queued(deadline, waiter.future)
+        return deadline.left(now) <= 0
 
     def _finish(self, queue: _Queue, job: Job, sent: Future[Any]) -> None:
         """Gives the place of a call that has ended to those that wait."""
@@ -145,10 +184,11 @@ class Queues:
             return False
         if queue.since_answer is not None:  # waiting in a queue that moves is a delay in this process
             deadline.count_from(queue.since_answer)
-        too_late = now - deadline.begun > _WAIT_SHARE * (deadline.limit - deadline.begun)
-        if too_late or deadline.left(now) <= 0:
+        share = _FULL_WAIT_SHARE if deadline.is_full else _WAIT_SHARE
+        too_late = now - deadline.begun > share * (deadline.limit - deadline.begun)
+        if too_late or self._is_overdue(waiter, now):
             # A starved thread can get here long after the response that it is handling. That is no outage.
-            silence = undecided("no answer to earlier calls of this key", "DEADLINE_EXCEEDED")
+            silence = undecided(_NO_ANSWER, "DEADLINE_EXCEEDED")
             self._fail(waiter, KeyBusy(_TIME_RAN_OUT) if queue.answered else silence)
             return False
         sent = _send(job)
@@ -176,6 +216,21 @@ class Queues:
         if answering and isinstance(error, Undecided) and not isinstance(error, Overloaded):
             error = KeyBusy(_TIME_RAN_OUT)
         _resolve(waiter.future, error)
+
+
+def _slow_waiters(queue: _Queue, now: float) -> list[_Waiter]:
+    """Returns the slow calls that aren't in the waiting room, oldest first. A queue that moves has none."""
+    slow = []
+    for waiter in queue.waiting:
+        deadline = waiter.job.deadline
+        if deadline.is_full:
+            continue
+        if queue.since_answer is not None:
+            deadline.count_from(queue.since_answer)
+        if deadline.elapsed(now) < SLOW_AFTER:
+            break
+        slow.append(waiter)
+    return slow
 
 
 def _max_in_flight(job: Job, result: Any) -> int:
