@@ -46,3 +46,11 @@ func AvoidedNodes(c *Client) (avoided int) {
 	}
 	return avoided
 }
+
+// TakenWaitingPlaces returns how many places the waiting calls of c have.
+func TakenWaitingPlaces(c *Client) int {
+	if c.room == nil {
+		return 0
+	}
+	return int(c.room.taken.Load())
+}

@@ -14,6 +14,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -66,6 +67,10 @@ type Limiter struct {
 	SetsSubjects bool
 	// PairsNoLeases says that AcquireAll returns no paired lease ID, as on nodes of 0.2.0.
 	PairsNoLeases bool
+
+	// WorthWaiting is the response to pings, and Pings counts them. They have no hooks and aren't in Calls.
+	WorthWaiting atomic.Bool
+	Pings        atomic.Int32
 
 	listener *bufconn.Listener // nil in a Cluster
 

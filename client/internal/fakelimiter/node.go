@@ -45,6 +45,7 @@ func newNode(f *Limiter, index int, opts ...grpc.ServerOption) *Node {
 	}, opts...)...)
 	sluicev1.RegisterRateLimiterServiceServer(n.server, &service{f, n})
 	sluicev1.RegisterUsageServiceServer(n.server, &usageService{limiter: f})
+	sluicev1.RegisterLivenessServiceServer(n.server, &livenessService{limiter: f})
 	return n
 }
 
@@ -112,6 +113,9 @@ func (n *Node) intercept(ctx context.Context, req any, info *grpc.UnaryServerInf
 	if err := n.waitUntilAwake(ctx); err != nil {
 		return nil, err
 	}
+	if info.FullMethod == sluicev1.LivenessService_Ping_FullMethodName {
+		return handle(ctx, req)
+	}
 	call := Call{
 		Method: info.FullMethod[strings.LastIndexByte(info.FullMethod, '/')+1:],
 		Node:   n.index, Request: req.(proto.Message),
@@ -122,6 +126,17 @@ func (n *Node) intercept(ctx context.Context, req any, info *grpc.UnaryServerInf
 	}
 	n.limiter.record(call)
 	return n.limiter.serve(ctx, call, func() (any, error) { return handle(ctx, req) })
+}
+
+type livenessService struct {
+	sluicev1.UnimplementedLivenessServiceServer
+	limiter *Limiter
+}
+
+// Ping responds with Limiter.WorthWaiting.
+func (s *livenessService) Ping(context.Context, *sluicev1.PingRequest) (*sluicev1.PingResponse, error) {
+	s.limiter.Pings.Add(1)
+	return &sluicev1.PingResponse{WorthWaiting: s.limiter.WorthWaiting.Load()}, nil
 }
 
 // A service is the Limiter as one node serves it.
