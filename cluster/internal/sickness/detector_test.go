@@ -189,6 +189,28 @@ func TestTheWaitDoublesAndStartsOver(t *testing.T) {
 	check(30 * time.Second)
 }
 
+func TestNoiseOnTheOthersDoesNotMakeANodeWell(t *testing.T) {
+	forSeeds(t, 3, func(c *cluster) {
+		n := c.setAside()
+		c.delay = func(_, _ *node) time.Duration { return c.loss(0.025)() }
+		c.run(3 * window)
+		if s := n.status(); !s.Aside || s.Times != 1 {
+			c.Errorf("got %+v", s)
+		}
+	})
+}
+
+func TestOneLateProbeDoesNotRestartTheWait(t *testing.T) {
+	forSeeds(t, 3, func(c *cluster) {
+		n := c.setAside()
+		c.run(10 * time.Second)
+		n.resumes = nil
+		c.run(20 * time.Second)
+		c.pause(n, 200*ms, time.Hour)
+		c.await(n, false, 13*time.Second)
+	})
+}
+
 func TestFrozenTimeDoesNotCountAsWell(t *testing.T) {
 	forSeeds(t, 3, func(c *cluster) {
 		n := c.setAside()

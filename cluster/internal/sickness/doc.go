@@ -62,6 +62,8 @@ const (
 	window   = 30 * time.Second
 	minLate  = 16
 	contrast = 5
+	// Less is enough to keep a node aside, or some noise on the others would make it seem well.
+	asideContrast = 2
 
 	// Trouble that lasts for less than a moment is ignored, and news that is older is outdated.
 	moment = 2 * time.Second

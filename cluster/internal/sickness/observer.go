@@ -15,6 +15,7 @@ type peer struct {
 	probe   Probe // the latest
 	heard   limiter.Instant
 	calm    limiter.Instant // by its own clock: when it last said that it isn't overloaded
+	aside   bool            // when it was last a member
 	trips   roundTrips
 	late    lateness
 	opinion Opinion // this node's
@@ -22,6 +23,16 @@ type peer struct {
 
 // isHeard reports whether the latest probe of p, which may be nil, is still current.
 func (p *peer) isHeard(now limiter.Instant) bool { return p != nil && now.Sub(p.heard) < moment }
+
+// keepsBeingLate reports whether p has often been late, and still is. A stray late probe must not
+// revive the evidence of a fault that is over.
+func (p *peer) keepsBeingLate(now limiter.Instant) bool {
+	if p.late.count < minLate || p.late.last.Sub(p.late.first) < moment || now.Sub(p.late.last) > moment {
+		return false
+	}
+	late, _ := p.trips.countSince(now.Add(-window / 3))
+	return late >= minLate/3
+}
 
 // An observer measures the other nodes, and keeps what they have said.
 type observer struct {
@@ -74,6 +85,7 @@ func (o *observer) judge(others []Member, now limiter.Instant) {
 	var ranked []*peer
 	for _, m := range others {
 		if p := o.peers[m.Name]; p != nil {
+			p.aside = m.WantsAside
 			ranked = append(ranked, p)
 			o.lastLate = max(o.lastLate, p.late.last)
 		}
@@ -87,15 +99,18 @@ func (o *observer) judge(others []Member, now limiter.Instant) {
 // opinionOf compares p with this node and with the median of the other peers in ranked, which is
 // sorted by late probes.
 func (o *observer) opinionOf(p *peer, ranked []*peer, now limiter.Instant) Opinion {
-	if p.late.count < minLate || p.late.last.Sub(p.late.first) < moment || now.Sub(p.late.last) > moment {
+	if !p.keepsBeingLate(now) {
 		return Opinion{}
 	}
 	rest := slices.DeleteFunc(slices.Clone(ranked), func(other *peer) bool { return other == p })
 	if len(rest) == 0 {
 		return Opinion{}
 	}
-	typical := rest[len(rest)/2]
-	if p.late.count < contrast*max(typical.late.count, o.own.lateness().count) {
+	typical, factor := rest[len(rest)/2], contrast
+	if p.aside {
+		factor = asideContrast
+	}
+	if p.late.count < factor*max(typical.late.count, o.own.lateness().count) {
 		return Opinion{}
 	}
 	return Opinion{

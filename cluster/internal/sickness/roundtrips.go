@@ -94,7 +94,11 @@ func (r roundTrips) lateness() lateness {
 
 // shareLate returns the share of the probes from an instant on that were late.
 func (r roundTrips) shareLate(since limiter.Instant) float64 {
-	late, all := 0, 0
+	late, all := r.countSince(since)
+	return float64(late) / float64(max(all, 1))
+}
+
+func (r roundTrips) countSince(since limiter.Instant) (late, all int) {
 	for _, t := range r {
 		if t.sent >= since {
 			all++
@@ -103,5 +107,5 @@ func (r roundTrips) shareLate(since limiter.Instant) float64 {
 			}
 		}
 	}
-	return float64(late) / float64(max(all, 1))
+	return late, all
 }
