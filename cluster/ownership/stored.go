@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/overten/sluice/cluster/ring"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -32,6 +33,7 @@ type disk struct {
 	awaitsHolders   bool            // some partition may not have begun since this process started
 	anyBegun        bool            // some partition has
 	view            uint64          // id of the view that nameMembers last got
+	pendingView     *ring.View      // the one that waited then, or nil
 	stopped         bool            // see Stop
 	restoredCount   uint64          // how often it began with a state from disk, whose counts were not lost
 	lateCounts      LateCounts
@@ -104,18 +106,22 @@ func (m *Machine) nameMembers() {
 	for _, member := range m.view.Members() {
 		names = append(names, member.Name)
 	}
+	if m.pendingView != nil { // its new members may get partitions while it waits
+		for _, member := range m.pendingView.Members() {
+			names = append(names, member.Name)
+		}
+	}
 	if m.disk.awaitsHolders {
 		names = append(names, m.disk.lastRun.Members...)
-		slices.Sort(names)
-		names = slices.Compact(names)
 	}
-	m.Files.SetMembers(names)
+	slices.Sort(names)
+	m.Files.SetMembers(slices.Compact(names))
 }
 
-// reviewView names the members if the view has changed.
+// reviewView names the members if the view, or the one that waits after a pause, has changed.
 func (m *Machine) reviewView() {
-	if m.view != nil && m.view.ID() != m.disk.view {
-		m.disk.view = m.view.ID()
+	if m.view != nil && (m.view.ID() != m.disk.view || m.pendingView != m.disk.pendingView) {
+		m.disk.view, m.disk.pendingView = m.view.ID(), m.pendingView
 		m.nameMembers()
 	}
 }

@@ -272,3 +272,18 @@ func TestFilesNameANewMemberOnlyOnceAPartitionHasBegun(t *testing.T) {
 		t.Errorf("after the partition has begun the files name %v, want a and b", f.members)
 	}
 }
+
+// A view waits after a pause, but its new members get partitions from other nodes. If all crash
+// then, this node must wait for their files.
+func TestFilesNameAMemberThatJoinsAfterAPause(t *testing.T) {
+	c := newCluster(t, 7, 1, "a")
+	files := filesOf(nil, 0, 0)
+	c.files = map[string]*memoryFiles{"b": files}
+	c.start("b")
+	c.run(5 * time.Second)
+	c.up["b"].Suspended(c.now)
+	c.start("c")
+	if want := []string{"a", "b", "c"}; !slices.Equal(files.members, want) {
+		t.Errorf("the files name %v, want %v", files.members, want)
+	}
+}
