@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import random
 from collections import Counter
 from collections.abc import Callable
 from concurrent.futures import Future
@@ -283,3 +284,40 @@ def test_a_node_that_is_set_aside_is_used_only_if_the_others_are_gone(stub: Stub
     assert calls_with_health(not_serving, serving, serving) == [0, 6, 6]
     assert calls_with_health(not_serving, None, None) == [12, 0, 0]
     assert calls_with_health(serving, serving, serving) == [4, 4, 4]
+
+
+@pytest.mark.parametrize("order", [1, -1])
+def test_the_tries_of_a_lagging_caller_can_time_out_in_any_order(stub: Stub, order: int) -> None:
+    stub.check()
+    stub.clock.stall(0.03)
+    stub.tries[0].allow()
+    call = stub.check()
+    run(stub, 999)
+    for sent in stub.open_tries()[::order]:
+        assert not call.done()
+        sent.end(grpc.StatusCode.DEADLINE_EXCEEDED)
+    assert failed(call)
+
+
+@pytest.mark.parametrize("target", ["127.0.0.1:7070", "a:7070,b:7070", "a:7070,b:7070,c:7070"])
+def test_every_call_ends_whatever_the_nodes_do(monkeypatch: pytest.MonkeyPatch, target: str) -> None:
+    stub, rng = Stub(monkeypatch, None, "closed", target), random.Random(1)
+    for module in ("call", "waiting"):
+        monkeypatch.setattr(f"sluice.{module}.random", rng)
+    codes = [UNAVAILABLE, UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.CANCELLED]
+    faults = [Try.reject, lambda sent: sent.respond(PENDING)]
+    faults += 6 * [lambda sent: sent.end(rng.choice(codes), rng.choice(["", "no leader"]))]
+    for _ in range(300):
+        calls = [stub.check() for _ in range(5)]
+        end = stub.clock.now + 1.01
+        while stub.clock.now < end:
+            pass_time = stub.clock.stall if rng.random() < 0.05 else stub.clock.idle
+            pass_time(rng.choice([0.001, 0.005, 0.02, 0.06]))
+            run(stub, 1, rng.choice([confirm, REFUSALS["silence"]]))
+            if (tries := stub.open_tries()) and rng.random() < 0.4:
+                rng.choice(faults)(rng.choice(tries))
+        assert all(call.done() for call in calls)
+        assert stub.engine.waiting_room.is_empty()
+        assert not stub.open_tries()
+        stub.tries.clear()
+        stub.pings.clear()

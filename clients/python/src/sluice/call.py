@@ -221,6 +221,7 @@ class Call:
             earlier.rpc.cancel()
         self._phase, self._pause, self._free_tries = _Phase.WAITING, 0.0, 0
         self._failed.clear()
+        self._retry_at(self._deadline.limit)  # ends the call if no try is left to do so
         return self._send(node, now, self._deadline.left(now))
 
     def _wait_for_lookup(self, node: Node, room: WaitingRoom) -> None:
@@ -347,6 +348,8 @@ class Call:
             retries = self._handle_error(sent, error, from_node)
             if sent.phase is _Phase.LOOKUP:
                 self._fail()
+            elif sent.phase is not self._phase and (self._rejection is not None or not self._has_time()):
+                self._fail_unless_trying()  # no retry follows, and this try may have outlasted the later ones
         if retries:
             self._retry(sent.phase)
 
