@@ -72,6 +72,9 @@ func (c *floodCommand) run(ctx context.Context) (err error) {
 	for _, t := range trials {
 		began := time.Now()
 		o, err := c.play(ctx, t)
+		if t.variant.nodes == oneFrozen {
+			err = errors.Join(err, c.stack.ReplaceFrozenNode(ctx))
+		}
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}

@@ -154,13 +154,26 @@ func (s *Stack) Crashed() error {
 
 // WithFrozenNode keeps one node from running, with its connections open, until wait has returned.
 func (s *Stack) WithFrozenNode(wait func()) error {
-	n := s.fleet.Nodes[0] // the first of each list of addresses, which some clients prefer
+	n := s.nodeToFreeze()
 	if err := n.Pause(); err != nil {
 		return err
 	}
 	wait()
 	return n.Resume()
 }
+
+// ReplaceFrozenNode gives the node of WithFrozenNode a new process. A process that freezes again and
+// again is set aside, and freezing it would then test nothing.
+func (s *Stack) ReplaceFrozenNode(ctx context.Context) error {
+	n := s.nodeToFreeze()
+	if err := n.Kill(); err != nil {
+		return err
+	}
+	return n.Start(ctx)
+}
+
+// nodeToFreeze is the first of each list of addresses, which some clients prefer.
+func (s *Stack) nodeToFreeze() *fleet.Node { return s.fleet.Nodes[0] }
 
 // Checks returns how many checks gateways have sent to the running nodes. Each check of a batch
 // counts, and forwarding between nodes does not.
