@@ -6,7 +6,8 @@
 //	go run ./cmd/bench -before ~/sluice-main     # what a change gains
 //	go run ./cmd/bench -surge check              # overload three nodes with one kind of call
 //
-// It exits with 0 whatever it measured, and with 1 if it could not measure. bench/README.md has the method.
+// It exits with 0 whatever it measured, and with 1 if it could not measure or a node was set aside.
+// bench/README.md has the method.
 package main
 
 import (

@@ -2,8 +2,11 @@ package main
 
 import (
 	"context"
+	"errors"
 	"time"
 
+	"github.com/overten/sluice/bench/internal/disk"
+	"github.com/overten/sluice/bench/internal/fleet"
 	"github.com/overten/sluice/bench/internal/nameserver"
 	"github.com/overten/sluice/bench/internal/verdict"
 )
@@ -20,11 +23,27 @@ type disturbance struct {
 	network    networkUse
 	dns        nameserver.Trouble // of all nodes at their first start
 	kept       bool               // nodes keep their counts on disk
+	faultyDisk bool               // the first node's disk can hang; it is mounted in the network's namespaces
+	packetLoss bool               // the play drops packets
 	previous   bool               // nodes begin with the earlier build
 	reserves   bool               // the load has reservations too
 
 	short bool // it is part of the short form
 	long  bool // it goes on for a while by itself, so it is played only once with each window
+	once  bool // it takes so long that it is played only with the first window
+}
+
+// unavailable returns why d can't be played on this machine, or nil. network may be nil.
+func (d disturbance) unavailable(network *fleet.Network) error {
+	switch {
+	case d.network == needed && network == nil:
+		return errors.New("it needs ip from iproute2, and either root or user namespaces")
+	case d.packetLoss:
+		return fleet.CanLosePackets()
+	case d.faultyDisk:
+		return disk.Available()
+	}
+	return nil
 }
 
 // A play makes a disturbance happen. Its error counts as a broken bound.
@@ -63,6 +82,15 @@ type bounds = verdict.Bounds
 // planned must hold whenever nodes come and go as they should.
 var planned = bounds{Failures: verdict.NoneFail, Denials: verdict.DeniedNever}
 
+// A sick node loses no count or lease. If it is silent for so long that the others take over, its
+// last counts reach them late.
+var (
+	slowed          = bounds{Aside: 8 * time.Second}
+	stalled         = bounds{Aside: slowed.Aside, Over: verdict.LateAnswers, MayOverload: true}
+	frozen          = bounds{Aside: 15 * time.Second, Over: verdict.LateAnswers} // the first freeze doesn't count
+	slowedAndKilled = bounds{Aside: slowed.Aside, Over: verdict.LostAnswers}
+)
+
 // chaos shows the bounds of docs/cluster.md.
 var chaos = []disturbance{
 	{name: "join-1-2", play: scale(2), bounds: planned, nodes: 1, spare: 1},
@@ -91,6 +119,22 @@ var chaos = []disturbance{
 	{name: "reservations", play: comeAndGo, bounds: bounds{Over: verdict.LostAnswers}, spare: 1, reserves: true, short: true, long: true},
 	{name: "busy", play: busy, spare: 1, long: true},
 	{name: "hostile", play: hostile, bounds: bounds{Longest: time.Second}, nodes: 1, long: true},
+	{name: "hostile-of-three", play: hostile, bounds: bounds{Longest: time.Second}, once: true},
+	{name: "stutter", play: sicken(stutter), bounds: slowed, long: true},
+	{name: "stutter-of-five", play: sicken(stutter), bounds: slowed, nodes: 5, once: true},
+	{name: "stalls", play: sicken(stalls), bounds: stalled, short: true, long: true},
+	{name: "stalls-of-five", play: sicken(stalls), bounds: stalled, nodes: 5, once: true},
+	{name: "freezes", play: sicken(freezes), bounds: frozen, long: true},
+	{name: "freezes-of-five", play: sicken(freezes), bounds: frozen, nodes: 5, once: true},
+	{name: "lossy", play: sicken(lossy), bounds: slowed, network: needed, packetLoss: true, long: true},
+	{name: "lossy-of-five", play: sicken(lossy), bounds: slowed, nodes: 5, network: needed, packetLoss: true, once: true},
+	{name: "aside-kill", play: sickenAndKill(stutter), bounds: slowedAndKilled, long: true},
+	{name: "aside-kill-of-five", play: sickenAndKill(stutter), bounds: slowedAndKilled, nodes: 5, once: true},
+	{name: "disk-hangs", play: hangDisk(scale(4, 3)), bounds: planned, spare: 1, network: needed, kept: true, faultyDisk: true, long: true},
+	{
+		name: "disk-hangs-flood", play: hangDisk(floodDisks), bounds: bounds{Longest: time.Second},
+		nodes: 2, network: needed, kept: true, faultyDisk: true, once: true,
+	},
 }
 
 // How long DNS is wrong: for less time than the nodes' --bootstrap-after, which is 10 s, and for more.

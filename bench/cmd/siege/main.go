@@ -1,6 +1,6 @@
 // Command siege disturbs a cluster of real nodes under load, and judges from outside whether it keeps its promises.
 //
-//	go run ./cmd/siege chaos                      # nodes join, stop, die, sleep and lose each other
+//	go run ./cmd/siege chaos                      # nodes join, stop, die, slow down and lose each other
 //	go run ./cmd/siege rehearse -from COMMIT      # upgrades, scaling, wrong answers of DNS
 //	go run ./cmd/siege chaos -only 'kill|pause' -repeat 20 -seed 7
 //	go run ./cmd/siege kubernetes -h              # the chart on a real cluster
@@ -155,6 +155,8 @@ func (o options) windows(d disturbance) []time.Duration {
 	windows := byForm(o, o.set.windows, o.set.windows[:1])
 	if o.window > 0 {
 		windows = []time.Duration{o.window}
+	} else if d.once {
+		windows = windows[:1]
 	} else if d.long {
 		windows = slices.Compact(slices.Clone(windows))
 	}
@@ -248,16 +250,17 @@ var buildFlags = []string{"-pgo=off", "-trimpath", "-buildvcs=false"}
 type report struct {
 	Holds   bool             `json:"holds"`
 	Seed    uint64           `json:"seed"`
-	Skipped []string         `json:"skipped,omitempty"` // they need a network
+	Skipped []string         `json:"skipped,omitempty"` // this machine lacks what they need
 	Results []verdict.Result `json:"results"`
 }
 
-// playAll plays what o selects, and prints the report. Without a network, which may be nil, it leaves out what needs one.
+// playAll plays what o selects, and prints the report. It skips what this machine can't play. network may be nil.
 func playAll(ctx context.Context, o options, network *fleet.Network) error {
 	fmt.Fprintf(o.format.Progress(), "%s, %d processors, %d keys, %d calls a second, seed %d, logs in %s\n\n", runtime.Version(), runtime.NumCPU(), o.keys, o.rate, o.seed, o.logs)
 	r := report{Holds: true, Seed: o.seed}
 	for _, d := range o.selected() {
-		if d.network == needed && network == nil {
+		if err := d.unavailable(network); err != nil {
+			fmt.Fprintf(o.format.Progress(), "SKIPPED %s: %v\n", d.name, err)
 			r.Skipped = append(r.Skipped, d.name)
 			continue
 		}
@@ -278,7 +281,7 @@ func playAll(ctx context.Context, o options, network *fleet.Network) error {
 	}
 	verdict.WriteTable(os.Stdout, r.Results)
 	if len(r.Skipped) > 0 {
-		fmt.Println("left out, as nodes have no network of their own:", strings.Join(r.Skipped, ", "))
+		fmt.Println("skipped, because this machine lacks what they need:", strings.Join(r.Skipped, ", "))
 	}
 	return err
 }

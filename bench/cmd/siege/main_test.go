@@ -56,6 +56,9 @@ func TestDisturbancesAreBounded(t *testing.T) {
 		if d.bounds.Failures == verdict.AllFail && d.bounds.Agreed == 0 && !d.kept {
 			t.Errorf("%s has no bound on failed calls, though nodes run all the time", d.name)
 		}
+		if (d.packetLoss || d.faultyDisk) && d.network != needed {
+			t.Errorf("%s would change the machine's own firewall or mounts", d.name)
+		}
 		if d.short && d.network == needed {
 			t.Errorf("%s is part of the short form, and is left out on machines without namespaces", d.name)
 		}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/overten/sluice/bench/internal/fleet"
@@ -32,9 +31,9 @@ func (s *stage) victim() *fleet.Node {
 	return nodes[s.random.IntN(len(nodes))]
 }
 
-// admins returns the operators' services of the nodes that answer.
-func (s *stage) admins() (all []adminv1.AdminServiceClient) {
-	for _, n := range s.fleet.Answering() {
+// admins returns the operators' services of nodes.
+func admins(nodes []*fleet.Node) (all []adminv1.AdminServiceClient) {
+	for _, n := range nodes {
 		all = append(all, n.Admin())
 	}
 	return all
@@ -54,20 +53,19 @@ func names(nodes []*fleet.Node) (all []string) {
 	return all
 }
 
-// each prints what, followed by the names of nodes, and calls do for all of them at the same time. It returns when all calls have.
-// Under load it marks the time: the bounds Answered and Agreed count from there.
-func (s *stage) each(what string, do func(*fleet.Node) error, nodes ...*fleet.Node) error {
+// mark prints what, followed by the names of nodes. Under load it records the time: the bounds
+// Answered and Agreed count from there.
+func (s *stage) mark(what string, nodes ...*fleet.Node) {
 	s.say("%s %s", what, strings.Join(names(nodes), ", "))
 	if s.load != nil {
 		s.marks = append(s.marks, s.load.Log.Now())
 	}
-	errs := make([]error, len(nodes))
-	var all sync.WaitGroup
-	for i, n := range nodes {
-		all.Go(func() { errs[i] = do(n) })
-	}
-	all.Wait()
-	return errors.Join(errs...)
+}
+
+// each sets a mark, and calls do for all nodes at the same time. It returns when all calls have.
+func (s *stage) each(what string, do func(*fleet.Node) error, nodes ...*fleet.Node) error {
+	s.mark(what, nodes...)
+	return fleet.Each(nodes, do)
 }
 
 // lose is each for a do that silences nodes. Other nodes may not know what these have decided in the time last before.
@@ -106,11 +104,11 @@ func (s *stage) restart(ctx context.Context, nodes ...*fleet.Node) error {
 	return s.settle(ctx)
 }
 
-// settle waits until all nodes agree.
+// settle waits until all nodes agree. If one is set aside, checkOnlySickAside judges that.
 func (s *stage) settle(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
-	return s.fleet.Settle(ctx)
+	return s.fleet.SettleExcept(ctx, fleet.ErrAside)
 }
 
 // waitUpTo waits for a random time below limit.
@@ -121,7 +119,7 @@ func (s *stage) waitUpTo(ctx context.Context, limit time.Duration) error {
 // assemble starts nodes at the same time, and waits until they agree. Where they find each other by DNS, none may be ready before
 // they are one cluster, or it would decide alone.
 func (s *stage) assemble(ctx context.Context, nodes []*fleet.Node) error {
-	if s.network == nil {
+	if s.network == nil || s.disturbance.kept { // nodes with empty data directories wait for --bootstrap-after
 		return errors.Join(s.start(ctx, nodes...), s.settle(ctx))
 	}
 	began := time.Now()

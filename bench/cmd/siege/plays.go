@@ -158,7 +158,7 @@ func comeAndGo(ctx context.Context, s *stage) error {
 				return err
 			}
 		}
-		if err := errors.Join(s.settle(ctx), stop(ctx, s), s.settle(ctx), s.load.Locate(ctx, s.admins()), kill(ctx, s), s.settle(ctx)); err != nil {
+		if err := errors.Join(s.settle(ctx), stop(ctx, s), s.settle(ctx), s.load.Locate(ctx, admins(s.fleet.Answering())), kill(ctx, s), s.settle(ctx)); err != nil {
 			return err
 		}
 	}

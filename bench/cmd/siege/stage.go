@@ -17,6 +17,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/overten/sluice/bench/internal/disk"
 	"github.com/overten/sluice/bench/internal/fleet"
 	"github.com/overten/sluice/bench/internal/gateway"
 	"github.com/overten/sluice/bench/internal/process"
@@ -33,6 +34,8 @@ type stage struct {
 
 	network  *fleet.Network // nil: nodes are on loopback
 	fleet    *fleet.Fleet
+	sick     *fleet.Node // nil: no node was made slow
+	disk     *disk.Disk  // the first node's, if the disturbance has faultyDisk
 	load     *gateway.Load
 	probe    *probe
 	marks    []time.Duration // when something was done to nodes, by the clock of the load's log
@@ -61,6 +64,13 @@ func (s *stage) dir() string { return filepath.Join(s.options.logs, s.name) }
 func (s *stage) check(err error) {
 	if err != nil {
 		s.result.Break("%v", err)
+	}
+}
+
+// checkUnlessBusy is check for an error that a busy machine can cause. The short form only reports it.
+func (s *stage) checkUnlessBusy(err error) {
+	if err != nil {
+		s.result.Slow = append(s.result.Slow, err.Error())
 	}
 }
 
@@ -112,7 +122,13 @@ func (s *stage) run(ctx context.Context) (err error) {
 	if s.fleet, err = fleet.New(config); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, s.fleet.Close()) }()
+	defer func() { err = errors.Join(err, s.closeFleet()) }()
+	defer s.checkOnlySickAside()
+	if d.faultyDisk {
+		if s.disk, err = disk.Mount(s.fleet.Nodes[0].DataDir()); err != nil {
+			return err
+		}
+	}
 	if err := s.assemble(ctx, s.fleet.Nodes[:config.Nodes-d.spare]); err != nil {
 		return fmt.Errorf("the first start: %w", err)
 	}
@@ -125,13 +141,21 @@ func (s *stage) run(ctx context.Context) (err error) {
 	}
 	defer s.probe.circle.Close()
 	empty, err := s.fleet.Counter(ctx, lostPartitions)
-	if err := errors.Join(err, s.load.Locate(ctx, s.admins())); err != nil {
+	if err := errors.Join(err, s.load.Locate(ctx, admins(s.fleet.Answering()))); err != nil {
 		return err
 	}
 	if err := s.measureMachine(ctx, s.disturb); err != nil {
 		return err
 	}
 	return s.audit(ctx, empty)
+}
+
+func (s *stage) closeFleet() error {
+	err := s.fleet.Close()
+	if s.disk != nil {
+		err = errors.Join(err, s.disk.Unmount())
+	}
+	return err
 }
 
 // covered reports whether the window is so short that the stage waits until the nodes' histories cover it. Otherwise all answers
@@ -230,7 +254,7 @@ func (s *stage) audit(ctx context.Context, empty uint64) error {
 		return err
 	}
 	defer circle.Close()
-	evidence, err := s.load.Audit(ctx, circle, s.admins())
+	evidence, err := s.load.Audit(ctx, circle, admins(s.fleet.Answering()))
 	if err != nil {
 		return err
 	}

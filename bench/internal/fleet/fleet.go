@@ -5,6 +5,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -153,11 +154,14 @@ func (f *Fleet) Dead() string {
 const settlePoll = 50 * time.Millisecond
 
 // Settle waits until all nodes that answer have the same view, and each partition is held by its owner and has a copy.
-// If ctx ends before, the error says what is missing.
-func (f *Fleet) Settle(ctx context.Context) error {
+// No node may be set aside. If ctx ends before, the error says what is missing.
+func (f *Fleet) Settle(ctx context.Context) error { return f.SettleExcept(ctx, nil) }
+
+// SettleExcept is Settle, but also succeeds if [Amiss] returns the tolerated error.
+func (f *Fleet) SettleExcept(ctx context.Context, tolerated error) error {
 	for {
 		amiss := Amiss(ctx, f.Answering())
-		if amiss == nil {
+		if amiss == nil || errors.Is(amiss, tolerated) {
 			return nil
 		}
 		if dead := f.Dead(); dead != "" {
@@ -175,11 +179,15 @@ func (f *Fleet) Settle(ctx context.Context) error {
 // copy or a permit.
 var ErrRaw = errors.New("held, but not yet for good")
 
+// ErrAside means that the cluster has settled with a node set aside, which has no partitions or
+// replicas left.
+var ErrAside = errors.New("set aside")
+
 // Amiss returns why these members are not a settled cluster, see [Fleet.Settle]; nil if they are. The error is ErrRaw
-// (errors.Is) only if there is no other reason.
+// or ErrAside (errors.Is) only if there is no other reason.
 func Amiss(ctx context.Context, members []*Node) error {
 	var view uint64
-	var raw error
+	var raw, aside error
 	for _, n := range members {
 		ask, cancel := context.WithTimeout(ctx, time.Second)
 		resp, err := n.Admin().Members(ask, &adminv1.MembersRequest{})
@@ -189,6 +197,8 @@ func Amiss(ctx context.Context, members []*Node) error {
 		}
 		if err := disagreement(resp, len(members)); errors.Is(err, ErrRaw) {
 			raw = fmt.Errorf("%s says: %w", n.Name, err)
+		} else if errors.Is(err, ErrAside) {
+			aside = err
 		} else if err != nil {
 			return fmt.Errorf("%s says: %w", n.Name, err)
 		}
@@ -198,7 +208,7 @@ func Amiss(ctx context.Context, members []*Node) error {
 			return fmt.Errorf("%s goes by view %x, %s by %x", n.Name, id, members[0].Name, view)
 		}
 	}
-	return raw
+	return cmp.Or(raw, aside)
 }
 
 // disagreement returns what is missing in a node's answer about a cluster of so many nodes; nil if nothing is.
@@ -210,13 +220,19 @@ func disagreement(r *adminv1.MembersResponse, nodes int) error {
 		return errors.New("members do not agree")
 	}
 	held := uint32(0)
-	var raw error
+	var raw, aside error
 	for _, m := range r.GetMembers() {
 		held += m.GetHeld()
+		isAside := m.GetState() == adminv1.NodeState_NODE_STATE_SET_ASIDE
+		if isAside {
+			aside = fmt.Errorf("%s is %w", m.GetName(), ErrAside)
+		}
 		switch {
 		case m.GetError() != "":
 			return fmt.Errorf("%s does not answer: %s", m.GetName(), m.GetError())
-		case m.GetState() != adminv1.NodeState_NODE_STATE_SERVING:
+		case isAside && m.GetHeld()+m.GetCopies() > 0:
+			return fmt.Errorf("%s is set aside, but has %d partitions and %d replicas", m.GetName(), m.GetHeld(), m.GetCopies())
+		case !isAside && m.GetState() != adminv1.NodeState_NODE_STATE_SERVING:
 			return fmt.Errorf("%s is %s", m.GetName(), m.GetState())
 		case int(m.GetViewMembers()) != nodes:
 			return fmt.Errorf("%s has a view of %d members, of %d nodes", m.GetName(), m.GetViewMembers(), nodes)
@@ -233,5 +249,5 @@ func disagreement(r *adminv1.MembersResponse, nodes int) error {
 	if held != r.GetPartitions() {
 		return fmt.Errorf("%d of %d partitions are held", held, r.GetPartitions())
 	}
-	return raw
+	return cmp.Or(raw, aside)
 }

@@ -232,6 +232,20 @@ func (n *Node) Kill() error {
 // Pause keeps the node from running until Resume. It returns when the node has stopped.
 func (n *Node) Pause() error {
 	n.answers.Store(false)
+	return n.suspend()
+}
+
+// Stall keeps the node from running until wait has returned. Unlike with Pause, the node still
+// counts as answering, because it is only slow.
+func (n *Node) Stall(wait func()) error {
+	if err := n.suspend(); err != nil {
+		return err
+	}
+	wait()
+	return n.signal(syscall.SIGCONT)
+}
+
+func (n *Node) suspend() error {
 	if err := n.signal(syscall.SIGSTOP); err != nil {
 		return err
 	}

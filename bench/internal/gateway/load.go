@@ -37,10 +37,17 @@ const (
 	maxLate = 5 * time.Millisecond
 )
 
+// UnlimitedTier is a tier of Policy that counts every check and denies none.
+const UnlimitedTier = "unlimited"
+
 // Policy returns a policy file with the tiers that a load needs. window is that of the default tier.
 func Policy(window time.Duration) string {
-	return fmt.Sprintf("default_tier: checked\ntiers:\n  checked: {windows: [{limit: %d, per: %s}], concurrent: %d}\n  %s: {windows: [{limit: %d, per: %s}]}\n",
-		Limit, window, Concurrent, reservedTier, reservedLimit, reservedWindow)
+	return fmt.Sprintf(`default_tier: checked
+tiers:
+  checked: {windows: [{limit: %d, per: %s}], concurrent: %d}
+  %s: {windows: [{limit: %d, per: %s}]}
+  %s: {windows: [{limit: 1000000000, per: 1s}]}
+`, Limit, window, Concurrent, reservedTier, reservedLimit, reservedWindow, UnlimitedTier)
 }
 
 // Config says how a load reaches a cluster, and what it asks for.
@@ -74,9 +81,11 @@ type Load struct {
 	runs     *Runs
 	workers  *Workers // nil: nothing is reserved
 	reserved []audit.Reservation
-	located  []Sight // by key: as Locate has found them
-	losses   []audit.Loss
-	orphans  map[int]bool // keys whose holder and copies were lost together
+
+	mu      sync.Mutex // lets Locate and Lose run at the same time
+	located []Sight    // by key: as Locate has found them
+	losses  []audit.Loss
+	orphans map[int]bool // keys whose holder and copies were lost together
 }
 
 // Open connects the gateways, acquires the leases, and takes a random part of each key's limit, from minUsed units up to all.
@@ -145,6 +154,8 @@ func (l *Load) Run(ctx context.Context) error {
 func (l *Load) Locate(ctx context.Context, nodes []adminv1.AdminServiceClient) error {
 	located, err := l.Inspect(ctx, nodes)
 	if err == nil {
+		l.mu.Lock()
+		defer l.mu.Unlock()
 		l.located = located
 	}
 	return err
@@ -157,6 +168,8 @@ const starved = 500 * time.Millisecond
 // Lose notes that the nodes with these names no longer run, or reach nobody. No other node may know what they have decided from
 // since, a time of the log's clock, until now.
 func (l *Load) Lose(since time.Duration, names ...string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	loss := audit.Loss{Keys: map[int]bool{}, From: since, To: l.Log.Now(), Starved: starved}
 	lives := func(name string) bool { return !slices.Contains(names, name) }
 	for k, at := range l.located {

@@ -60,7 +60,7 @@ type Result struct {
 	Failovers int    // elections, membership changes and lost partitions, summed over all nodes
 }
 
-// Run starts new nodes, measures one surge, and stops the nodes.
+// Run starts new nodes, measures one surge, and stops the nodes. It fails if a node was set aside.
 func Run(ctx context.Context, c Config) (r Result, err error) {
 	cores := process.Cores()
 	if _, err := exec.LookPath("taskset"); err != nil || len(cores) < 2 {
@@ -70,7 +70,7 @@ func Run(ctx context.Context, c Config) (r Result, err error) {
 	if err != nil {
 		return r, err
 	}
-	defer func() { err = errors.Join(err, nodes.stop()) }()
+	defer func() { err = errors.Join(err, nodes.CheckNoneSetAside(), nodes.stop()) }()
 	before, err := nodes.failoverEvents(ctx)
 	if err != nil {
 		return r, err

@@ -85,7 +85,8 @@ func Start(ctx context.Context, c Config) (*Target, error) {
 	return t, nil
 }
 
-// Close kills all processes, and waits until they have ended.
+// Close kills all processes, and waits until they have ended. It fails if a node was set aside,
+// because the figures would then be those of a smaller cluster.
 func (t *Target) Close() error {
 	if t.application != nil {
 		defer t.application.Close()
@@ -97,7 +98,7 @@ func (t *Target) Close() error {
 	if t.fleet == nil {
 		return nil
 	}
-	return t.fleet.Close()
+	return errors.Join(t.fleet.CheckNoneSetAside(), t.fleet.Close())
 }
 
 // Counts are what a target reports besides its processor time.

@@ -60,10 +60,15 @@ type Bounds struct {
 	Failures Failures
 	Leases   LeaseLoss
 
+	// MayOverload says that on a busy machine, the disturbance leaves a node so little CPU time that
+	// it rejects calls.
+	MayOverload bool
+
 	// A time of 0 is no bound.
 	Longest  time.Duration // of a call with a deadline of 5 s
 	Answered time.Duration // within which all keys are answered again
 	Agreed   time.Duration // within which all nodes agree
+	Aside    time.Duration // within which a sick node is set aside
 }
 
 // excess returns by how many units f is beyond b.Over: those that the key got, and those that were forgotten. orphan says that
@@ -105,7 +110,9 @@ func (b Bounds) Judge(r *Result) {
 	} else if b.Denials == DeniedNever && r.Early > 0 {
 		slow("falsely denied: %d units, though tries explain it that may have been counted", r.Early)
 	}
-	if n := r.Failed[gateway.Patient]; b.Failures != AllFail && n > 0 {
+	if n := r.Failed[gateway.Patient]; b.MayOverload && n > 0 {
+		slow("failed at 5 s: %d calls", n)
+	} else if b.Failures != AllFail && n > 0 {
 		r.Break("failed at 5 s: %d calls", n)
 	}
 	if n := r.Failed[gateway.Impatient]; b.Failures == NoneFail && n > 0 {
@@ -116,6 +123,9 @@ func (b Bounds) Judge(r *Result) {
 	}
 	if b.Answered > 0 && r.Answered > b.Answered {
 		slow("all keys were answered after %s, not %v", Span(r.Answered), b.Answered)
+	}
+	if b.Aside > 0 && r.Aside > b.Aside {
+		slow("the sick node was set aside after %s, not %v", Span(r.Aside), b.Aside)
 	}
 	if b.Agreed > 0 && r.Agreed > b.Agreed {
 		r.Break("all nodes agreed after %s, not %v", Span(r.Agreed), b.Agreed)

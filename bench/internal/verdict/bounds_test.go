@@ -110,6 +110,28 @@ func TestTable(t *testing.T) {
 	}
 }
 
+func TestANodeThatIsSetAsideLate(t *testing.T) {
+	r := Result{Name: "stalls", Window: time.Minute, Aside: 9 * time.Second, Emptied: 10 * time.Second}
+	Bounds{Aside: 8 * time.Second}.Judge(&r)
+	if len(r.Broken) != 0 || len(r.Slow) != 1 {
+		t.Errorf("broken: %q, slow: %q, want it to be slow", r.Broken, r.Slow)
+	}
+	var b strings.Builder
+	WriteTable(&b, []Result{{Name: "kill"}, r})
+	_, rows, _ := strings.Cut(b.String(), "returned\n")
+	if got, want := strings.Join(strings.Fields(rows), " "), "stalls 1m 9s 10s -"; got != want {
+		t.Errorf("the rows are %q, want %q", got, want)
+	}
+}
+
+func TestOverloadExplainsFailedCalls(t *testing.T) {
+	r := Result{Failed: [...]int{1, 0}}
+	Bounds{MayOverload: true}.Judge(&r)
+	if len(r.Broken) != 0 || len(r.Slow) != 1 {
+		t.Errorf("broken: %q, slow: %q, want it to be slow", r.Broken, r.Slow)
+	}
+}
+
 func TestSpan(t *testing.T) {
 	for d, want := range map[time.Duration]string{
 		audit.Never: "never", 0: "-", 4123 * time.Microsecond: "4.12ms", 65400 * time.Microsecond: "65ms",

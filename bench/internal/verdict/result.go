@@ -34,6 +34,11 @@ type Result struct {
 	Others      float64             `json:"processors_of_other_programs"` // a share; 0 also if it is not known
 	Stalled     time.Duration       `json:"machine_stood_still_ns"`       // at most; 0 or less if it is not known
 
+	// These are 0 unless a sick node got that far.
+	Aside    time.Duration `json:"set_aside_after_ns,omitempty"`
+	Emptied  time.Duration `json:"emptied_after_ns,omitempty"`
+	Returned time.Duration `json:"returned_after_ns,omitempty"`
+
 	Broken  []string `json:"broken,omitempty"`
 	Slow    []string `json:"slow,omitempty"` // bounds that a busy machine can break too
 	Details []string `json:"details,omitempty"`
@@ -131,6 +136,27 @@ func WriteTable(w io.Writer, results []Result) {
 			r.Name, Span(r.Window), Span(r.Took.Round(time.Second)), r.Calls, r.Over.All, r.Excused, r.Early, r.Denied,
 			r.Failed[gateway.Patient], r.Failed[gateway.Impatient], Span(r.P99), Span(r.Longest), Span(r.Answered), Span(r.Agreed),
 			r.Uncounted.All, r.Overcounted, r.Leases.Lost, r.Leases.Doubled, r.Leases.Left, others, Span(max(r.Stalled, 0)), verdict)
+	}
+	t.Flush()
+	writeSickNodes(w, results)
+}
+
+const sickLegend = `aside     from the start of the fault until the sick node was set aside
+emptied   from the start of the fault until all nodes reported that it had no partitions or replicas
+returned  from the end of the fault until it had its partitions again
+`
+
+// writeSickNodes writes a table of the results in which a sick node was set aside, if there are any.
+func writeSickNodes(w io.Writer, results []Result) {
+	results = slices.DeleteFunc(slices.Clone(results), func(r Result) bool { return r.Aside == 0 })
+	if len(results) == 0 {
+		return
+	}
+	fmt.Fprint(w, "\n", sickLegend, "\n")
+	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(t, "name\twindow\taside\temptied\treturned")
+	for _, r := range results {
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", r.Name, Span(r.Window), Span(r.Aside), Span(r.Emptied), Span(r.Returned))
 	}
 	t.Flush()
 }
