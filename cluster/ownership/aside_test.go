@@ -140,3 +140,27 @@ func TestSettingAsideDoesNotDelayAFailover(t *testing.T) {
 		t.Error("a has not replaced the silent holder")
 	}
 }
+
+// The commit never arrives, and gossip still lists the node. The old holder must not wait for its vote.
+func TestReturningNodeFallsSilentDuringAHandoff(t *testing.T) {
+	c := newCluster(t, 30, 1, "a", "b", "c")
+	c.setAside("c", 2*time.Second)
+	var committed []ownership.HandoffCommit
+	c.delay = func(f *ownership.Frame) time.Duration {
+		if len(f.Commits) == 0 {
+			return 0
+		}
+		committed, c.side["c"] = append(committed, f.Commits...), 1
+		return time.Hour
+	}
+	c.setAside("", 1200*time.Millisecond)
+	if len(committed) == 0 {
+		t.Fatal("no handoff was committed")
+	}
+	for _, commit := range committed {
+		p := commit.Partition
+		if c.up["a"].Route(p).Until <= c.now && c.up["b"].Route(p).Until <= c.now {
+			t.Errorf("no node decides for partition %d", p)
+		}
+	}
+}

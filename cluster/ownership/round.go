@@ -101,6 +101,9 @@ func (m *core) startRound(pt *partition, purpose Purpose) {
 		if r.rival = pt.holder.name; r.rival == "" || m.hooks.keepsState(pt) {
 			r.rival = pt.position.Gen.Name // whose changes this node's copy has followed
 		}
+		if r.rival == m.Name && pt.commit != nil {
+			r.rival = pt.commit.to // it fell silent during the handoff
+		}
 		silent = []string{r.rival}
 	}
 	var ok bool
