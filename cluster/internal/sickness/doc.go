@@ -82,5 +82,5 @@ const (
 	// A node has more work than the others if it uses hotRatio times the CPU of the busiest one,
 	// plus hotCores.
 	hotRatio = 1.5
-	hotCores = 0.1
+	hotCores = 0.03
 )
