@@ -12,6 +12,7 @@ import (
 
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/internal/address"
+	"github.com/overten/sluice/internal/retransmit"
 	"github.com/overten/sluice/server/internal/triage"
 	"github.com/overten/sluice/server/metrics"
 	"github.com/overten/sluice/server/secure"
@@ -133,8 +134,11 @@ func (n *Node) listen(at string, g *secure.Guard) (net.Listener, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--%s: %w", g.Name, address.ExplainListen(err))
 	}
-	if g == n.guards.http {
+	switch g {
+	case n.guards.http:
 		lis = triage.Listen(lis, nodeLoad{n})
+	case n.guards.peer:
+		lis = retransmit.Listener(lis)
 	}
 	return g.Listen(lis, n.guards.maxConnections), nil
 }

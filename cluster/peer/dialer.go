@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
+	"github.com/overten/sluice/internal/retransmit"
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 )
 
@@ -178,7 +179,11 @@ func (d *dialer) connectOnce(ctx context.Context, addr string) (reached bool, er
 
 func dialTCP(ctx context.Context, addr string) (net.Conn, error) {
 	tcp := net.Dialer{Timeout: dialTimeout, KeepAlive: -1}
-	return tcp.DialContext(ctx, "tcp", addr)
+	conn, err := tcp.DialContext(ctx, "tcp", addr)
+	if err == nil {
+		retransmit.Sooner(conn)
+	}
+	return conn, err
 }
 
 // waitForGoAway blocks until conn, once connected, takes no further streams, and returns true. That happens when the

@@ -50,7 +50,7 @@ const (
 	// The average time between probes. Most clusters are well most of the time, so a node probes
 	// quickly only for alertFor after a late probe.
 	calmInterval  = 200 * time.Millisecond
-	alertInterval = 40 * time.Millisecond
+	alertInterval = 30 * time.Millisecond
 	alertFor      = 10 * time.Second
 
 	// A probe is late if it takes this much longer than twice the fastest recent round trip to
