@@ -164,3 +164,13 @@ func TestReturningNodeFallsSilentDuringAHandoff(t *testing.T) {
 		}
 	}
 }
+
+// In steps of 8 partitions, this would take more than 4 s.
+func TestNodeBehindASlowLinkHandsOverInFewRoundTrips(t *testing.T) {
+	c := newCluster(t, 1021, 1, "a", "b", "c")
+	c.delay = func(*ownership.Frame) time.Duration { return 50 * time.Millisecond }
+	c.setAside("c", time.Second)
+	if held, _ := c.up["c"].CountPartitions(); held > 0 {
+		t.Errorf("c still has %d partitions", held)
+	}
+}

@@ -24,6 +24,7 @@ type sentCommit struct {
 
 const (
 	maxHandoffs       = 8           // partitions that are handed over at a time, so that none stays frozen for long
+	maxAsideHandoffs  = 64          // the same for a node that is set aside
 	minReturnInterval = time.Second // how long a partition is not handed back to the node that it came from
 )
 
@@ -68,7 +69,13 @@ func (m *core) mayFreeze(pt *partition, c *copyProgress) bool {
 	wouldReturn := p != nil && p.heartbeat.Draining ||
 		c.name == pt.receivedFrom && m.now.Sub(pt.holdingBegan) < minReturnInterval && !m.isDraining(m.Name)
 	return c.registered && c.state == copyFollowing && !wouldReturn && m.now >= h.noHandoffBefore &&
-		m.hooks.allowsHandoff(pt, c.name, h.permittedUntil > m.now && m.handoffs < maxHandoffs)
+		m.hooks.allowsHandoff(pt, c.name, h.permittedUntil > m.now && m.hasRoomForHandoff())
+}
+
+// hasRoomForHandoff limits the partitions that are frozen at a time. A node that is set aside needs
+// long for each round trip, and its calls are slow until it is done, so it takes larger steps.
+func (m *core) hasRoomForHandoff() bool {
+	return m.handoffs < maxHandoffs || m.handoffs < maxAsideHandoffs && m.isAside(m.Name)
 }
 
 // countHandoffs sets m.handoffs: how many partitions are frozen, or have an unconfirmed commit younger than maxFreeze.

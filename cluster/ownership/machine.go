@@ -109,7 +109,7 @@ func (m beside) allowsHandoff(pt *partition, to string, usual bool) bool {
 	if p := m.peers[to]; p != nil && p.heartbeat.TooFewMembers {
 		return false // it would hand the partition back
 	}
-	return usual || m.isClosed(pt) && m.computePermit(pt) > m.now && m.handoffs < maxHandoffs
+	return usual || m.isClosed(pt) && m.computePermit(pt) > m.now && m.hasRoomForHandoff()
 }
 
 func (m beside) nextHolder(pt *partition) string { return m.minorityTarget(pt) }

@@ -156,6 +156,7 @@ func (d *dialer) connectOnce(ctx context.Context, addr string) (reached bool, er
 		d.helloAccepted.Store(err == nil)
 		if err == nil {
 			silence = newSilenceTimer(silenceTimeout[d.kind], d.handleSilence)
+			d.startProbes(ctx, conn, h)
 		}
 		return boot, silence, err
 	}
@@ -177,13 +178,16 @@ func (d *dialer) connectOnce(ctx context.Context, addr string) (reached bool, er
 	return true, err
 }
 
-func dialTCP(ctx context.Context, addr string) (net.Conn, error) {
-	tcp := net.Dialer{Timeout: dialTimeout, KeepAlive: -1}
-	conn, err := tcp.DialContext(ctx, "tcp", addr)
-	if err == nil {
-		retransmit.Sooner(conn)
+// startProbes sends probes on the connection for frames, if both nodes support them.
+func (d *dialer) startProbes(ctx context.Context, conn *grpc.ClientConn, h *peerv1.Hello) {
+	if t := d.node.transport; d.kind == frameStream && t.Probes != nil && h.GetRelease() != "" {
+		t.goroutines.Go(func() { d.node.probes.run(ctx, conn, h.GetBoot()) })
 	}
-	return conn, err
+}
+
+func dialTCP(ctx context.Context, addr string) (net.Conn, error) {
+	tcp := net.Dialer{Timeout: dialTimeout, KeepAlive: -1, Control: retransmit.Control}
+	return tcp.DialContext(ctx, "tcp", addr)
 }
 
 // waitForGoAway blocks until conn, once connected, takes no further streams, and returns true. That happens when the

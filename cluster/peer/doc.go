@@ -8,7 +8,7 @@
 // traffic waits for another:
 //
 //	stream        carries                                        from whom to whom
-//	frames        heartbeats, votes, pledges, probes; lossy      to the node that has dialled
+//	frames        heartbeats, votes, pledges; may be lost        to the node that has dialled
 //	replication   states of partitions, changes, their acks      to the node that has dialled
 //	calls         requests of clients for the other node         from the node that has dialled; answers come back
 //
@@ -16,6 +16,8 @@
 // is a member, and for up to a minute afterwards. The members are those that the latest call of [Transport.SetPeers]
 // has named. The node that was dialled sends something on each stream at least every second or so: if nothing comes
 // for some seconds, the node that has dialled closes the stream and dials again.
+//
+// The connection for frames also carries the probes that find a slow node: see probe.go.
 //
 // Frames and replication batches go to the node that has dialled, as a gRPC client reads all that had arrived when a connection
 // broke, and a gRPC server may lose the end of it. What a node sent just before it died is what the copies of its partitions

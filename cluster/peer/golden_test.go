@@ -58,8 +58,8 @@ func goldenFiles(t *testing.T) map[string]goldenFile {
 	restored := appendBatch(nil, &ownership.ReplicationBatch{Snapshots: []ownership.Snapshot{{Partition: 3, Position: at, State: []byte("st"), Restored: 2000}}})
 	files := map[string]goldenFile{
 		"post":                {withHello(envelopeOf([]byte("one"), []byte("two"))), new(peerv1.Envelope)},
-		"post_probe":          {goldenProbe(), new(peerv1.Envelope)},
-		"frames_probe":        {goldenProbe(), new(peerv1.FramesResponse)},
+		"probe_request":       {goldenProbe(), new(peerv1.ProbeRequest)},
+		"probe_response":      {encoded(&peerv1.ProbeResponse{SentAt: 9}), new(peerv1.ProbeResponse)},
 		"frame":               {frame, new(peerv1.Frame)},
 		"frame_epoch":         {epoch, new(peerv1.Frame)},
 		"frame_deaf":          {deaf, new(peerv1.Frame)},

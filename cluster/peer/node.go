@@ -25,6 +25,7 @@ type node struct {
 	transport *Transport
 	name      string
 	forwarder *forwarder
+	probes    *probeSender
 	dialers   [streamKinds]*dialer
 	lastHeard atomic.Int64 // limiter.Instant at which n last sent a frame or began a stream
 
@@ -56,6 +57,7 @@ type node struct {
 // dials the node before setListed.
 func newNode(t *Transport, name string) *node {
 	n := &node{transport: t, name: name}
+	n.probes = &probeSender{node: n, wake: newSignal()}
 	n.forwarder = newForwarder(t.Clock)
 	for kind := range n.dialers {
 		done := make(chan struct{})

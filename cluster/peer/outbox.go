@@ -23,8 +23,7 @@ var errOverflow = status.Error(codes.Aborted, "messages came faster than they co
 // An outbox holds what is to be sent on one stream of frames or replication batches, until the stream's messageSender
 // takes it out. Small messages overtake large ones, but never one about the same partition.
 type outbox struct {
-	wake   signal // for the sender
-	probes pendingProbes
+	wake signal // for the sender
 
 	mu           sync.Mutex // guards what follows
 	small        messageQueue

@@ -1,7 +1,10 @@
 package peer
 
 import (
+	"context"
 	"sync/atomic"
+
+	"google.golang.org/grpc"
 
 	"github.com/overten/sluice/cluster/internal/sickness"
 	"github.com/overten/sluice/limiter"
@@ -15,63 +18,98 @@ type ProbeHandler interface {
 	HandleEcho(from string, boot uint64, sent limiter.Instant)
 }
 
-// SendProbe sends a probe on the stream of frames, where it meets the same delays as heartbeats. It
-// never blocks, and drops the probe if there is no stream. Nodes of 0.3.0 ignore probes.
+// SendProbe never blocks. It replaces an earlier probe that is still waiting to be sent.
 func (t *Transport) SendProbe(to string, p sickness.Probe) {
-	n := t.findNode(to)
-	if n == nil {
-		return
-	}
-	if s := n.acceptedStream(frameStream); s != nil {
-		s.outbox.probes.probe.Store(probeToProto(p))
-		s.outbox.wake.raise()
+	if n := t.findNode(to); n != nil {
+		n.probes.next.Store(probeToProto(p))
+		n.probes.wake.raise()
 	}
 }
 
-// receiveProbes handles the probe and the echo in an envelope from a process of n, if it has any.
-func (n *node) receiveProbes(boot uint64, e *envelope) {
-	handler := n.transport.Probes
-	if handler == nil {
+// A probeSender sends this node's probes to one other node.
+//
+// They use the connection for frames, in the direction that has no other traffic. A lost probe is then
+// late, like the lone call of a client. In a busy direction, TCP would repair most losses unnoticed.
+type probeSender struct {
+	node *node
+	next atomic.Pointer[peerv1.ProbeRequest]
+	wake signal
+}
+
+// run sends probes to the process at the other end of conn, until the stream or ctx ends.
+func (s *probeSender) run(ctx context.Context, conn *grpc.ClientConn, boot uint64) {
+	t, name := s.node.transport, s.node.name
+	stream, err := peerv1.NewPeerProbeServiceClient(conn).Probe(ctx)
+	if err != nil {
 		return
 	}
-	if e.Probe != nil {
-		if s := n.acceptedStream(frameStream); s != nil {
-			s.outbox.probes.echo.Store(&peerv1.Echo{SentAt: e.Probe.SentAt})
-			s.outbox.wake.raise()
+	t.goroutines.Go(func() {
+		for echo, err := stream.Recv(); err == nil; echo, err = stream.Recv() {
+			t.Probes.HandleEcho(name, boot, limiter.Instant(echo.GetSentAt()))
 		}
-		handler.HandleProbe(n.name, boot, probeFromProto(e.Probe))
-	}
-	if e.Echo != nil {
-		handler.HandleEcho(n.name, boot, limiter.Instant(e.Echo.SentAt))
+	})
+	for err = stream.Send(&peerv1.ProbeRequest{Hello: t.newHello(name)}); err == nil; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.wake:
+		}
+		if probe := s.next.Swap(nil); probe != nil {
+			err = stream.Send(probe)
+		}
 	}
 }
 
-// pendingProbes has the probe and the echo that wait for a stream. A newer one replaces an older one.
-type pendingProbes struct {
-	probe atomic.Pointer[peerv1.Probe]
-	echo  atomic.Pointer[peerv1.Echo]
+type probeService struct {
+	peerv1.UnimplementedPeerProbeServiceServer
+	transport *Transport
 }
 
-func (p *pendingProbes) flush(send func(*envelope) error) error {
-	probe, echo := p.probe.Swap(nil), p.echo.Swap(nil)
-	if probe == nil && echo == nil {
+// Probe echoes probes until the stream ends or the Transport is closed.
+func (s *probeService) Probe(stream peerv1.PeerProbeService_ProbeServer) error {
+	ended := make(chan error, 1)
+	go func() { ended <- s.echo(stream) }()
+	select {
+	case err := <-ended:
+		return err
+	case <-s.transport.stopServing:
 		return nil
 	}
-	return send(&envelope{Envelope: peerv1.Envelope{Probe: probe, Echo: echo}})
 }
 
-func probeToProto(p sickness.Probe) *peerv1.Probe {
+func (s *probeService) echo(stream peerv1.PeerProbeService_ProbeServer) error {
+	first, err := stream.Recv()
+	if err != nil {
+		return err
+	}
+	from := first.GetHello()
+	if err := s.transport.checkHello(from); err != nil {
+		return err
+	}
+	for {
+		probe, err := stream.Recv()
+		if err != nil {
+			return err
+		}
+		if err := stream.Send(&peerv1.ProbeResponse{SentAt: probe.GetSentAt()}); err != nil {
+			return err
+		}
+		s.transport.Probes.HandleProbe(from.GetName(), from.GetBoot(), probeFromProto(probe))
+	}
+}
+
+func probeToProto(p sickness.Probe) *peerv1.ProbeRequest {
 	o, l := p.Opinion, p.Load
-	return &peerv1.Probe{
-		SentAt: int64(p.Sent), Sick: p.Sick, Excused: p.Excused, Isolated: p.Isolated,
+	return &peerv1.ProbeRequest{
+		SentAt: int64(p.Sent), SawLate: p.SawLate, Sick: p.Sick, Excused: p.Excused, Isolated: p.Isolated,
 		Suspect: o.Suspect, Late: o.Late, OtherLate: o.OtherLate, Slowest: nonNegativeNanos(o.Slowest),
 		Cpu: l.CPU, Capacity: l.Capacity, Memory: l.Memory, Overloaded: l.Overloaded, Joining: l.Joining,
 	}
 }
 
-func probeFromProto(m *peerv1.Probe) sickness.Probe {
+func probeFromProto(m *peerv1.ProbeRequest) sickness.Probe {
 	return sickness.Probe{
-		Sent: limiter.Instant(m.SentAt), Sick: m.Sick, Excused: m.Excused, Isolated: m.Isolated,
+		Sent: limiter.Instant(m.SentAt), SawLate: m.SawLate, Sick: m.Sick, Excused: m.Excused, Isolated: m.Isolated,
 		Opinion: sickness.Opinion{Suspect: m.Suspect, Late: m.Late, OtherLate: m.OtherLate, Slowest: clampDuration(m.Slowest)},
 		Load:    sickness.Load{CPU: m.Cpu, Capacity: m.Capacity, Memory: m.Memory, Overloaded: m.Overloaded, Joining: m.Joining},
 	}

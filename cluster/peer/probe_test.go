@@ -2,21 +2,21 @@ package peer
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/cluster/internal/sickness"
 	"github.com/overten/sluice/limiter"
-	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 )
 
-// goldenProbe returns an encoded envelope with every field of a probe and an echo.
+// goldenProbe returns an encoded probe with every field.
 func goldenProbe() []byte {
-	return encoded(&peerv1.Envelope{Echo: &peerv1.Echo{SentAt: 7}, Probe: probeToProto(sickness.Probe{
-		Sent: 9, Sick: true, Excused: true, Isolated: true,
+	m := probeToProto(sickness.Probe{
+		Sent: 9, SawLate: true, Sick: true, Excused: true, Isolated: true,
 		Opinion: sickness.Opinion{Suspect: true, Late: 0.5, OtherLate: 0.125, Slowest: time.Second},
 		Load:    sickness.Load{CPU: 0.25, Capacity: 4, Memory: 0.75, Overloaded: true, Joining: true},
-	})})
+	})
+	m.Hello = goldenHello
+	return encoded(m)
 }
 
 type probeEvent struct {
@@ -48,6 +48,7 @@ func TestAProbeArrivesWholeAndIsEchoed(t *testing.T) {
 			{Sent: 4, Sick: true},
 			{Sent: 5, Excused: true},
 			{Sent: 6, Isolated: true},
+			{Sent: 7, SawLate: true},
 		} {
 			a.SendProbe("b", p)
 			if got := <-atB; got != (probeEvent{"a", 1, p}) {
@@ -57,9 +58,11 @@ func TestAProbeArrivesWholeAndIsEchoed(t *testing.T) {
 				t.Errorf("a got the echo %+v for %+v", got, p)
 			}
 		}
-		synctest.Wait()
-		if frames := b.receivedFrames(); len(frames) > 0 {
-			t.Errorf("the ownership protocol got %d frames", len(frames))
+		a.findNode("b").restartStreams()
+		time.Sleep(time.Second)
+		a.SendProbe("b", sickness.Probe{Sent: 8})
+		if got := <-atA; got.value != limiter.Instant(8) {
+			t.Errorf("on a new connection, a got the echo %+v", got)
 		}
 	})
 }

@@ -90,7 +90,6 @@ func (d *dialer) receiveMessages(
 		if err != nil {
 			return err
 		}
-		d.node.receiveProbes(boot, e)
 		err = assembler.add(e)
 		e.release()
 		if err != nil {

@@ -105,9 +105,6 @@ func (s *messageSender) sendAll() error {
 // other node does not read. After an error the stream must end.
 func (s *messageSender) sendPending() error {
 	for {
-		if err := s.outbox.probes.flush(s.send); err != nil {
-			return err
-		}
 		sentSmall, err := s.sendSmall()
 		if err != nil {
 			return err

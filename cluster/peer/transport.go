@@ -53,7 +53,7 @@ type Config struct {
 	OnKeep func(limiter.KeptLease)
 	// Usage reads and sets usage. If it is nil, other nodes get UNIMPLEMENTED.
 	Usage UsageHandler
-	// Probes gets probes and echoes. If it is nil, this node ignores them.
+	// Probes gets probes and echoes. If it is nil, this node has no probes.
 	Probes ProbeHandler
 }
 
@@ -121,6 +121,9 @@ func New(c Config) *Transport {
 	}
 	t.server = grpc.NewServer(append(options, c.ServerOptions...)...)
 	peerv1.RegisterPeerServiceServer(t.server, &service{transport: t})
+	if c.Probes != nil {
+		peerv1.RegisterPeerProbeServiceServer(t.server, &probeService{transport: t})
+	}
 	if c.Usage != nil {
 		peerv1.RegisterPeerUsageServiceServer(t.server, &usageService{handler: c.Usage})
 	}

@@ -15,12 +15,11 @@ func TestBothEndsGetTheTimeout(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer lis.Close()
-	dialed, err := net.Dial("tcp", lis.Addr().String())
+	dialed, err := (&net.Dialer{Control: Control}).Dial("tcp", lis.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer dialed.Close()
-	Sooner(dialed)
 	accepted, err := Listener(lis).Accept()
 	if err != nil {
 		t.Fatal(err)

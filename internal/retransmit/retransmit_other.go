@@ -2,7 +2,4 @@
 
 package retransmit
 
-import "net"
-
-// Sooner does nothing on this system.
-func Sooner(net.Conn) {}
+func setOptions(uintptr) {}

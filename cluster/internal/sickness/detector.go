@@ -52,15 +52,18 @@ func (d *Detector) Tick(now limiter.Instant, members []Member, load Load, send f
 	d.standing.update(&s)
 	d.sendProbes(&s, send)
 	interval := calmInterval
-	if d.observer.isAlert(now) {
-		interval = alertInterval
+	if d.observer.sawLate(now) || s.find(func(p *peer) bool { return p.probe.SawLate }) != "" {
+		interval = min(max(alertInterval, time.Duration(len(s.others))*perPeer), calmInterval)
 	}
 	d.nextTick = now.Add(interval/2 + time.Duration(d.rand.Int64N(int64(interval))))
 	return d.nextTick.Sub(now)
 }
 
 func (d *Detector) sendProbes(s *situation, send func(to string, p Probe)) {
-	common := Probe{Sent: s.now, Load: s.load, Sick: d.standing.lastSick == s.now, Excused: s.isExcused()}
+	common := Probe{
+		Sent: s.now, Load: s.load,
+		SawLate: d.observer.sawLate(s.now), Sick: d.standing.lastSick == s.now, Excused: s.isExcused(),
+	}
 	for _, m := range s.others {
 		if s.peers[m.Name] == nil {
 			send(m.Name, common)

@@ -211,6 +211,23 @@ func TestOneLateProbeDoesNotRestartTheWait(t *testing.T) {
 	})
 }
 
+func TestAllNodesProbeQuicklyAfterALateProbeAndThenCalmDown(t *testing.T) {
+	forSeeds(t, 3, func(c *cluster) {
+		probesOfBystander := func() int {
+			start := c.now
+			c.run(5 * time.Second)
+			_, all := c.nodes[2].detector.observer.peers["n0"].trips.countSince(start)
+			return all
+		}
+		c.nodes[0].arrival[c.nodes[1]] = c.now.Add(500 * ms)
+		alert := probesOfBystander()
+		c.run(alertFor)
+		if calm := probesOfBystander(); alert < 120 || calm > 35 {
+			c.Errorf("%d probes in 5 s at first, and %d later", alert, calm)
+		}
+	})
+}
+
 func TestFrozenTimeDoesNotCountAsWell(t *testing.T) {
 	forSeeds(t, 3, func(c *cluster) {
 		n := c.setAside()

@@ -47,10 +47,11 @@ import "time"
 
 // Measuring.
 const (
-	// The average time between probes. Most clusters are well most of the time, so a node probes
-	// quickly only for alertFor after a late probe.
+	// The average time between probes. Most clusters are well most of the time, so the nodes probe
+	// quickly only for alertFor after any of them has seen a late probe.
 	calmInterval  = 200 * time.Millisecond
 	alertInterval = 30 * time.Millisecond
+	perPeer       = 5 * time.Millisecond // the least alertInterval, which limits the cost in large clusters
 	alertFor      = 10 * time.Second
 
 	// A probe is late if it takes this much longer than twice the fastest recent round trip to

@@ -119,6 +119,6 @@ func (o *observer) opinionOf(p *peer, ranked []*peer, now limiter.Instant) Opini
 	}
 }
 
-func (o *observer) isAlert(now limiter.Instant) bool {
+func (o *observer) sawLate(now limiter.Instant) bool {
 	return o.lastLate > 0 && now.Sub(o.lastLate) < alertFor
 }

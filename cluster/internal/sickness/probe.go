@@ -13,6 +13,7 @@ type Probe struct {
 	Opinion Opinion         // about the receiver
 	Load    Load
 
+	SawLate  bool // one of the sender's recent probes was late, so all nodes should look closer
 	Sick     bool // most of the sender's peers suspect it
 	Excused  bool // load explains the sender's delays
 	Isolated bool // apart from the receiver, the sender hears no member that serves

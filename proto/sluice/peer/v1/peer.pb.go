@@ -444,11 +444,7 @@ type FramesResponse struct {
 	// Frames, in the order of sending.
 	Frames []*Frame `protobuf:"bytes,2,rep,name=frames,proto3" json:"frames,omitempty"`
 	// A piece of a frame that is too large for one message.
-	Chunk *Chunk `protobuf:"bytes,3,opt,name=chunk,proto3" json:"chunk,omitempty"`
-	// A request for an echo.
-	Probe *Probe `protobuf:"bytes,4,opt,name=probe,proto3" json:"probe,omitempty"`
-	// The reply to the receiver's latest probe.
-	Echo          *Echo `protobuf:"bytes,5,opt,name=echo,proto3" json:"echo,omitempty"`
+	Chunk         *Chunk `protobuf:"bytes,3,opt,name=chunk,proto3" json:"chunk,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -504,221 +500,6 @@ func (x *FramesResponse) GetChunk() *Chunk {
 	return nil
 }
 
-func (x *FramesResponse) GetProbe() *Probe {
-	if x != nil {
-		return x.Probe
-	}
-	return nil
-}
-
-func (x *FramesResponse) GetEcho() *Echo {
-	if x != nil {
-		return x.Echo
-	}
-	return nil
-}
-
-// Probe measures the round trip to the receiver, and says how the sender is doing. Package
-// cluster/internal/sickness explains the fields.
-type Probe struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// When it was sent.
-	SentAt int64 `protobuf:"varint,1,opt,name=sent_at,json=sentAt,proto3" json:"sent_at,omitempty"`
-	// Whether the sender finds the receiver much slower than the other nodes.
-	Suspect bool `protobuf:"varint,2,opt,name=suspect,proto3" json:"suspect,omitempty"`
-	// If so, the share of its probes that the receiver answered late.
-	Late float64 `protobuf:"fixed64,3,opt,name=late,proto3" json:"late,omitempty"`
-	// The same share for a typical other node.
-	OtherLate float64 `protobuf:"fixed64,4,opt,name=other_late,json=otherLate,proto3" json:"other_late,omitempty"`
-	// The longest round trip to the receiver.
-	Slowest uint64 `protobuf:"varint,5,opt,name=slowest,proto3" json:"slowest,omitempty"`
-	// The CPU cores that the sender uses.
-	Cpu float64 `protobuf:"fixed64,6,opt,name=cpu,proto3" json:"cpu,omitempty"`
-	// The CPU cores that it may use.
-	Capacity float64 `protobuf:"fixed64,7,opt,name=capacity,proto3" json:"capacity,omitempty"`
-	// Whether the sender rejects calls.
-	Overloaded bool `protobuf:"varint,8,opt,name=overloaded,proto3" json:"overloaded,omitempty"`
-	// Whether the sender has yet to receive its partitions.
-	Joining bool `protobuf:"varint,9,opt,name=joining,proto3" json:"joining,omitempty"`
-	// Whether most nodes suspect the sender.
-	Sick bool `protobuf:"varint,10,opt,name=sick,proto3" json:"sick,omitempty"`
-	// Whether load explains the sender's delays.
-	Excused bool `protobuf:"varint,11,opt,name=excused,proto3" json:"excused,omitempty"`
-	// Whether the sender hears no serving member apart from the receiver.
-	Isolated bool `protobuf:"varint,12,opt,name=isolated,proto3" json:"isolated,omitempty"`
-	// The share in use of the sender's key table or its memory for leases, whichever is fuller.
-	Memory        float64 `protobuf:"fixed64,13,opt,name=memory,proto3" json:"memory,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Probe) Reset() {
-	*x = Probe{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[4]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Probe) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Probe) ProtoMessage() {}
-
-func (x *Probe) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[4]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Probe.ProtoReflect.Descriptor instead.
-func (*Probe) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{4}
-}
-
-func (x *Probe) GetSentAt() int64 {
-	if x != nil {
-		return x.SentAt
-	}
-	return 0
-}
-
-func (x *Probe) GetSuspect() bool {
-	if x != nil {
-		return x.Suspect
-	}
-	return false
-}
-
-func (x *Probe) GetLate() float64 {
-	if x != nil {
-		return x.Late
-	}
-	return 0
-}
-
-func (x *Probe) GetOtherLate() float64 {
-	if x != nil {
-		return x.OtherLate
-	}
-	return 0
-}
-
-func (x *Probe) GetSlowest() uint64 {
-	if x != nil {
-		return x.Slowest
-	}
-	return 0
-}
-
-func (x *Probe) GetCpu() float64 {
-	if x != nil {
-		return x.Cpu
-	}
-	return 0
-}
-
-func (x *Probe) GetCapacity() float64 {
-	if x != nil {
-		return x.Capacity
-	}
-	return 0
-}
-
-func (x *Probe) GetOverloaded() bool {
-	if x != nil {
-		return x.Overloaded
-	}
-	return false
-}
-
-func (x *Probe) GetJoining() bool {
-	if x != nil {
-		return x.Joining
-	}
-	return false
-}
-
-func (x *Probe) GetSick() bool {
-	if x != nil {
-		return x.Sick
-	}
-	return false
-}
-
-func (x *Probe) GetExcused() bool {
-	if x != nil {
-		return x.Excused
-	}
-	return false
-}
-
-func (x *Probe) GetIsolated() bool {
-	if x != nil {
-		return x.Isolated
-	}
-	return false
-}
-
-func (x *Probe) GetMemory() float64 {
-	if x != nil {
-		return x.Memory
-	}
-	return 0
-}
-
-// Echo answers a probe and all earlier ones.
-type Echo struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// That of the probe, by the receiver's clock.
-	SentAt        int64 `protobuf:"varint,1,opt,name=sent_at,json=sentAt,proto3" json:"sent_at,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Echo) Reset() {
-	*x = Echo{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[5]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Echo) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Echo) ProtoMessage() {}
-
-func (x *Echo) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[5]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Echo.ProtoReflect.Descriptor instead.
-func (*Echo) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{5}
-}
-
-func (x *Echo) GetSentAt() int64 {
-	if x != nil {
-		return x.SentAt
-	}
-	return 0
-}
-
 // CopiesRequest opens a stream of copies.
 type CopiesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -730,7 +511,7 @@ type CopiesRequest struct {
 
 func (x *CopiesRequest) Reset() {
 	*x = CopiesRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[6]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -742,7 +523,7 @@ func (x *CopiesRequest) String() string {
 func (*CopiesRequest) ProtoMessage() {}
 
 func (x *CopiesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[6]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -755,7 +536,7 @@ func (x *CopiesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopiesRequest.ProtoReflect.Descriptor instead.
 func (*CopiesRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{6}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *CopiesRequest) GetHello() *Hello {
@@ -780,7 +561,7 @@ type CopiesResponse struct {
 
 func (x *CopiesResponse) Reset() {
 	*x = CopiesResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[7]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -792,7 +573,7 @@ func (x *CopiesResponse) String() string {
 func (*CopiesResponse) ProtoMessage() {}
 
 func (x *CopiesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[7]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -805,7 +586,7 @@ func (x *CopiesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopiesResponse.ProtoReflect.Descriptor instead.
 func (*CopiesResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{7}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *CopiesResponse) GetHello() *Hello {
@@ -835,18 +616,14 @@ type Envelope struct {
 	// Each is a Frame or a ReplicationBatch.
 	Messages [][]byte `protobuf:"bytes,2,rep,name=messages,proto3" json:"messages,omitempty"`
 	// A piece of a large one.
-	Chunk *Chunk `protobuf:"bytes,3,opt,name=chunk,proto3" json:"chunk,omitempty"`
-	// That of a FramesResponse.
-	Probe *Probe `protobuf:"bytes,4,opt,name=probe,proto3" json:"probe,omitempty"`
-	// That of a FramesResponse.
-	Echo          *Echo `protobuf:"bytes,5,opt,name=echo,proto3" json:"echo,omitempty"`
+	Chunk         *Chunk `protobuf:"bytes,3,opt,name=chunk,proto3" json:"chunk,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Envelope) Reset() {
 	*x = Envelope{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[8]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -858,7 +635,7 @@ func (x *Envelope) String() string {
 func (*Envelope) ProtoMessage() {}
 
 func (x *Envelope) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[8]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -871,7 +648,7 @@ func (x *Envelope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Envelope.ProtoReflect.Descriptor instead.
 func (*Envelope) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{8}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Envelope) GetMessages() [][]byte {
@@ -884,20 +661,6 @@ func (x *Envelope) GetMessages() [][]byte {
 func (x *Envelope) GetChunk() *Chunk {
 	if x != nil {
 		return x.Chunk
-	}
-	return nil
-}
-
-func (x *Envelope) GetProbe() *Probe {
-	if x != nil {
-		return x.Probe
-	}
-	return nil
-}
-
-func (x *Envelope) GetEcho() *Echo {
-	if x != nil {
-		return x.Echo
 	}
 	return nil
 }
@@ -916,7 +679,7 @@ type Chunk struct {
 
 func (x *Chunk) Reset() {
 	*x = Chunk{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[9]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -928,7 +691,7 @@ func (x *Chunk) String() string {
 func (*Chunk) ProtoMessage() {}
 
 func (x *Chunk) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[9]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -941,7 +704,7 @@ func (x *Chunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Chunk.ProtoReflect.Descriptor instead.
 func (*Chunk) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{9}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Chunk) GetData() []byte {
@@ -971,7 +734,7 @@ type Process struct {
 
 func (x *Process) Reset() {
 	*x = Process{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[10]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -983,7 +746,7 @@ func (x *Process) String() string {
 func (*Process) ProtoMessage() {}
 
 func (x *Process) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[10]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -996,7 +759,7 @@ func (x *Process) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Process.ProtoReflect.Descriptor instead.
 func (*Process) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{10}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Process) GetName() string {
@@ -1026,7 +789,7 @@ type Generation struct {
 
 func (x *Generation) Reset() {
 	*x = Generation{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[11]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1038,7 +801,7 @@ func (x *Generation) String() string {
 func (*Generation) ProtoMessage() {}
 
 func (x *Generation) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[11]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1051,7 +814,7 @@ func (x *Generation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Generation.ProtoReflect.Descriptor instead.
 func (*Generation) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{11}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Generation) GetNumber() uint64 {
@@ -1083,7 +846,7 @@ type Position struct {
 
 func (x *Position) Reset() {
 	*x = Position{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[12]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1095,7 +858,7 @@ func (x *Position) String() string {
 func (*Position) ProtoMessage() {}
 
 func (x *Position) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[12]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1108,7 +871,7 @@ func (x *Position) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Position.ProtoReflect.Descriptor instead.
 func (*Position) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{12}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Position) GetNumber() uint64 {
@@ -1169,7 +932,7 @@ type Frame struct {
 
 func (x *Frame) Reset() {
 	*x = Frame{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[13]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1181,7 +944,7 @@ func (x *Frame) String() string {
 func (*Frame) ProtoMessage() {}
 
 func (x *Frame) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[13]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1194,7 +957,7 @@ func (x *Frame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Frame.ProtoReflect.Descriptor instead.
 func (*Frame) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{13}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Frame) GetStamp() int64 {
@@ -1327,7 +1090,7 @@ type Heartbeat struct {
 
 func (x *Heartbeat) Reset() {
 	*x = Heartbeat{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[14]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1339,7 +1102,7 @@ func (x *Heartbeat) String() string {
 func (*Heartbeat) ProtoMessage() {}
 
 func (x *Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[14]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1352,7 +1115,7 @@ func (x *Heartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
 func (*Heartbeat) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{14}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Heartbeat) GetView() uint64 {
@@ -1454,7 +1217,7 @@ type PledgeRequest struct {
 
 func (x *PledgeRequest) Reset() {
 	*x = PledgeRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[15]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1466,7 +1229,7 @@ func (x *PledgeRequest) String() string {
 func (*PledgeRequest) ProtoMessage() {}
 
 func (x *PledgeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[15]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1479,7 +1242,7 @@ func (x *PledgeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PledgeRequest.ProtoReflect.Descriptor instead.
 func (*PledgeRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{15}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *PledgeRequest) GetPartition() uint32 {
@@ -1552,7 +1315,7 @@ type PledgeReply struct {
 
 func (x *PledgeReply) Reset() {
 	*x = PledgeReply{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[16]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1564,7 +1327,7 @@ func (x *PledgeReply) String() string {
 func (*PledgeReply) ProtoMessage() {}
 
 func (x *PledgeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[16]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1577,7 +1340,7 @@ func (x *PledgeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PledgeReply.ProtoReflect.Descriptor instead.
 func (*PledgeReply) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{16}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *PledgeReply) GetPartition() uint32 {
@@ -1670,7 +1433,7 @@ type VoteRequest struct {
 
 func (x *VoteRequest) Reset() {
 	*x = VoteRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[17]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1682,7 +1445,7 @@ func (x *VoteRequest) String() string {
 func (*VoteRequest) ProtoMessage() {}
 
 func (x *VoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[17]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1695,7 +1458,7 @@ func (x *VoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VoteRequest.ProtoReflect.Descriptor instead.
 func (*VoteRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{17}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *VoteRequest) GetPartition() uint32 {
@@ -1783,7 +1546,7 @@ type VoteReply struct {
 
 func (x *VoteReply) Reset() {
 	*x = VoteReply{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[18]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1795,7 +1558,7 @@ func (x *VoteReply) String() string {
 func (*VoteReply) ProtoMessage() {}
 
 func (x *VoteReply) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[18]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1808,7 +1571,7 @@ func (x *VoteReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VoteReply.ProtoReflect.Descriptor instead.
 func (*VoteReply) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{18}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *VoteReply) GetPartition() uint32 {
@@ -1866,7 +1629,7 @@ type Withdrawal struct {
 
 func (x *Withdrawal) Reset() {
 	*x = Withdrawal{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[19]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1878,7 +1641,7 @@ func (x *Withdrawal) String() string {
 func (*Withdrawal) ProtoMessage() {}
 
 func (x *Withdrawal) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[19]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1891,7 +1654,7 @@ func (x *Withdrawal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Withdrawal.ProtoReflect.Descriptor instead.
 func (*Withdrawal) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{19}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Withdrawal) GetPartition() uint32 {
@@ -1930,7 +1693,7 @@ type HandoffCommit struct {
 
 func (x *HandoffCommit) Reset() {
 	*x = HandoffCommit{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[20]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1942,7 +1705,7 @@ func (x *HandoffCommit) String() string {
 func (*HandoffCommit) ProtoMessage() {}
 
 func (x *HandoffCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[20]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1955,7 +1718,7 @@ func (x *HandoffCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandoffCommit.ProtoReflect.Descriptor instead.
 func (*HandoffCommit) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{20}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *HandoffCommit) GetPartition() uint32 {
@@ -2006,7 +1769,7 @@ type CopyRemoval struct {
 
 func (x *CopyRemoval) Reset() {
 	*x = CopyRemoval{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[21]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2018,7 +1781,7 @@ func (x *CopyRemoval) String() string {
 func (*CopyRemoval) ProtoMessage() {}
 
 func (x *CopyRemoval) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[21]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2031,7 +1794,7 @@ func (x *CopyRemoval) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyRemoval.ProtoReflect.Descriptor instead.
 func (*CopyRemoval) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{21}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CopyRemoval) GetPartition() uint32 {
@@ -2061,7 +1824,7 @@ type RemovedCopy struct {
 
 func (x *RemovedCopy) Reset() {
 	*x = RemovedCopy{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[22]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2073,7 +1836,7 @@ func (x *RemovedCopy) String() string {
 func (*RemovedCopy) ProtoMessage() {}
 
 func (x *RemovedCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[22]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2086,7 +1849,7 @@ func (x *RemovedCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovedCopy.ProtoReflect.Descriptor instead.
 func (*RemovedCopy) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{22}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RemovedCopy) GetPartition() uint32 {
@@ -2128,7 +1891,7 @@ type MergeRequest struct {
 
 func (x *MergeRequest) Reset() {
 	*x = MergeRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[23]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2140,7 +1903,7 @@ func (x *MergeRequest) String() string {
 func (*MergeRequest) ProtoMessage() {}
 
 func (x *MergeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[23]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2153,7 +1916,7 @@ func (x *MergeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergeRequest.ProtoReflect.Descriptor instead.
 func (*MergeRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{23}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *MergeRequest) GetPartition() uint32 {
@@ -2229,7 +1992,7 @@ type Offer struct {
 
 func (x *Offer) Reset() {
 	*x = Offer{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[24]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2241,7 +2004,7 @@ func (x *Offer) String() string {
 func (*Offer) ProtoMessage() {}
 
 func (x *Offer) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[24]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2254,7 +2017,7 @@ func (x *Offer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Offer.ProtoReflect.Descriptor instead.
 func (*Offer) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{24}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Offer) GetPosition() *Position {
@@ -2298,7 +2061,7 @@ type LogSegment struct {
 
 func (x *LogSegment) Reset() {
 	*x = LogSegment{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[25]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2310,7 +2073,7 @@ func (x *LogSegment) String() string {
 func (*LogSegment) ProtoMessage() {}
 
 func (x *LogSegment) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[25]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2323,7 +2086,7 @@ func (x *LogSegment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogSegment.ProtoReflect.Descriptor instead.
 func (*LogSegment) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{25}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *LogSegment) GetChanges() *Changes {
@@ -2357,7 +2120,7 @@ type Changes struct {
 
 func (x *Changes) Reset() {
 	*x = Changes{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[26]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2369,7 +2132,7 @@ func (x *Changes) String() string {
 func (*Changes) ProtoMessage() {}
 
 func (x *Changes) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[26]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2382,7 +2145,7 @@ func (x *Changes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Changes.ProtoReflect.Descriptor instead.
 func (*Changes) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{26}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Changes) GetFirst() uint64 {
@@ -2435,7 +2198,7 @@ type MergeReply struct {
 
 func (x *MergeReply) Reset() {
 	*x = MergeReply{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[27]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2447,7 +2210,7 @@ func (x *MergeReply) String() string {
 func (*MergeReply) ProtoMessage() {}
 
 func (x *MergeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[27]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2460,7 +2223,7 @@ func (x *MergeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergeReply.ProtoReflect.Descriptor instead.
 func (*MergeReply) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{27}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *MergeReply) GetPartition() uint32 {
@@ -2528,7 +2291,7 @@ type ReplicationBatch struct {
 
 func (x *ReplicationBatch) Reset() {
 	*x = ReplicationBatch{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[28]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2540,7 +2303,7 @@ func (x *ReplicationBatch) String() string {
 func (*ReplicationBatch) ProtoMessage() {}
 
 func (x *ReplicationBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[28]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2553,7 +2316,7 @@ func (x *ReplicationBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationBatch.ProtoReflect.Descriptor instead.
 func (*ReplicationBatch) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{28}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ReplicationBatch) GetStamp() int64 {
@@ -2620,7 +2383,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[29]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2632,7 +2395,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[29]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2645,7 +2408,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{29}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Snapshot) GetPartition() uint32 {
@@ -2707,7 +2470,7 @@ type Delta struct {
 
 func (x *Delta) Reset() {
 	*x = Delta{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[30]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2719,7 +2482,7 @@ func (x *Delta) String() string {
 func (*Delta) ProtoMessage() {}
 
 func (x *Delta) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[30]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2732,7 +2495,7 @@ func (x *Delta) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delta.ProtoReflect.Descriptor instead.
 func (*Delta) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{30}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Delta) GetPartition() uint32 {
@@ -2778,7 +2541,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[31]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2790,7 +2553,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[31]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2803,7 +2566,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{31}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Ack) GetPartition() uint32 {
@@ -2845,7 +2608,7 @@ type ForwardRequest struct {
 
 func (x *ForwardRequest) Reset() {
 	*x = ForwardRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[32]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2857,7 +2620,7 @@ func (x *ForwardRequest) String() string {
 func (*ForwardRequest) ProtoMessage() {}
 
 func (x *ForwardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[32]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2870,7 +2633,7 @@ func (x *ForwardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardRequest.ProtoReflect.Descriptor instead.
 func (*ForwardRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{32}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ForwardRequest) GetHello() *Hello {
@@ -2920,7 +2683,7 @@ type KeptLease struct {
 
 func (x *KeptLease) Reset() {
 	*x = KeptLease{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[33]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2932,7 +2695,7 @@ func (x *KeptLease) String() string {
 func (*KeptLease) ProtoMessage() {}
 
 func (x *KeptLease) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[33]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2945,7 +2708,7 @@ func (x *KeptLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptLease.ProtoReflect.Descriptor instead.
 func (*KeptLease) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{33}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *KeptLease) GetKey() *Key {
@@ -3067,7 +2830,7 @@ type Call struct {
 
 func (x *Call) Reset() {
 	*x = Call{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[34]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3079,7 +2842,7 @@ func (x *Call) String() string {
 func (*Call) ProtoMessage() {}
 
 func (x *Call) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[34]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3092,7 +2855,7 @@ func (x *Call) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Call.ProtoReflect.Descriptor instead.
 func (*Call) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{34}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Call) GetId() uint64 {
@@ -3332,7 +3095,7 @@ type Meter struct {
 
 func (x *Meter) Reset() {
 	*x = Meter{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[35]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3344,7 +3107,7 @@ func (x *Meter) String() string {
 func (*Meter) ProtoMessage() {}
 
 func (x *Meter) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[35]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3357,7 +3120,7 @@ func (x *Meter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Meter.ProtoReflect.Descriptor instead.
 func (*Meter) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{35}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Meter) GetName() string {
@@ -3387,7 +3150,7 @@ type ForwardResponse struct {
 
 func (x *ForwardResponse) Reset() {
 	*x = ForwardResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[36]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3399,7 +3162,7 @@ func (x *ForwardResponse) String() string {
 func (*ForwardResponse) ProtoMessage() {}
 
 func (x *ForwardResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[36]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3412,7 +3175,7 @@ func (x *ForwardResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardResponse.ProtoReflect.Descriptor instead.
 func (*ForwardResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{36}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ForwardResponse) GetHello() *Hello {
@@ -3468,7 +3231,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[37]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3480,7 +3243,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[37]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3493,7 +3256,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{37}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Answer) GetId() uint64 {
@@ -3609,7 +3372,7 @@ type MeterAnswer struct {
 
 func (x *MeterAnswer) Reset() {
 	*x = MeterAnswer{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[38]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3621,7 +3384,7 @@ func (x *MeterAnswer) String() string {
 func (*MeterAnswer) ProtoMessage() {}
 
 func (x *MeterAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[38]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3634,7 +3397,7 @@ func (x *MeterAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MeterAnswer.ProtoReflect.Descriptor instead.
 func (*MeterAnswer) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{38}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *MeterAnswer) GetDecision() *Decision {
@@ -3687,7 +3450,7 @@ type Decision struct {
 
 func (x *Decision) Reset() {
 	*x = Decision{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[39]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3699,7 +3462,7 @@ func (x *Decision) String() string {
 func (*Decision) ProtoMessage() {}
 
 func (x *Decision) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[39]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3712,7 +3475,7 @@ func (x *Decision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decision.ProtoReflect.Descriptor instead.
 func (*Decision) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{39}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Decision) GetAllowed() bool {
@@ -3810,7 +3573,7 @@ type WindowState struct {
 
 func (x *WindowState) Reset() {
 	*x = WindowState{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[40]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3822,7 +3585,7 @@ func (x *WindowState) String() string {
 func (*WindowState) ProtoMessage() {}
 
 func (x *WindowState) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[40]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3835,7 +3598,7 @@ func (x *WindowState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WindowState.ProtoReflect.Descriptor instead.
 func (*WindowState) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{40}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *WindowState) GetLimit() uint32 {
@@ -3921,7 +3684,7 @@ type Grant struct {
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[41]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3933,7 +3696,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[41]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3946,7 +3709,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{41}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Grant) GetGranted() bool {
@@ -4021,7 +3784,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[42]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4033,7 +3796,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[42]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4046,7 +3809,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{42}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{40}
 }
 
 // StatusResponse says how a node is.
@@ -4124,7 +3887,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[43]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4136,7 +3899,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[43]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4149,7 +3912,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{43}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *StatusResponse) GetName() string {
@@ -4399,7 +4162,7 @@ type StoredCounts struct {
 
 func (x *StoredCounts) Reset() {
 	*x = StoredCounts{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[44]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4411,7 +4174,7 @@ func (x *StoredCounts) String() string {
 func (*StoredCounts) ProtoMessage() {}
 
 func (x *StoredCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[44]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4424,7 +4187,7 @@ func (x *StoredCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredCounts.ProtoReflect.Descriptor instead.
 func (*StoredCounts) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{44}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *StoredCounts) GetAsOfUnixMs() int64 {
@@ -4464,7 +4227,7 @@ type StatusMessage struct {
 
 func (x *StatusMessage) Reset() {
 	*x = StatusMessage{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[45]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4476,7 +4239,7 @@ func (x *StatusMessage) String() string {
 func (*StatusMessage) ProtoMessage() {}
 
 func (x *StatusMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[45]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4489,7 +4252,7 @@ func (x *StatusMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusMessage.ProtoReflect.Descriptor instead.
 func (*StatusMessage) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{45}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *StatusMessage) GetCode() string {
@@ -4534,7 +4297,7 @@ type XdsStatus struct {
 
 func (x *XdsStatus) Reset() {
 	*x = XdsStatus{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[46]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4546,7 +4309,7 @@ func (x *XdsStatus) String() string {
 func (*XdsStatus) ProtoMessage() {}
 
 func (x *XdsStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[46]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4559,7 +4322,7 @@ func (x *XdsStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use XdsStatus.ProtoReflect.Descriptor instead.
 func (*XdsStatus) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{46}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *XdsStatus) GetConnected() bool {
@@ -4615,7 +4378,7 @@ type EnvoyRulesRequest struct {
 
 func (x *EnvoyRulesRequest) Reset() {
 	*x = EnvoyRulesRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[47]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4627,7 +4390,7 @@ func (x *EnvoyRulesRequest) String() string {
 func (*EnvoyRulesRequest) ProtoMessage() {}
 
 func (x *EnvoyRulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[47]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4640,7 +4403,7 @@ func (x *EnvoyRulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnvoyRulesRequest.ProtoReflect.Descriptor instead.
 func (*EnvoyRulesRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{47}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *EnvoyRulesRequest) GetNodeId() string {
@@ -4661,7 +4424,7 @@ type EnvoyRulesResponse struct {
 
 func (x *EnvoyRulesResponse) Reset() {
 	*x = EnvoyRulesResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4673,7 +4436,7 @@ func (x *EnvoyRulesResponse) String() string {
 func (*EnvoyRulesResponse) ProtoMessage() {}
 
 func (x *EnvoyRulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4686,7 +4449,7 @@ func (x *EnvoyRulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnvoyRulesResponse.ProtoReflect.Descriptor instead.
 func (*EnvoyRulesResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{48}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *EnvoyRulesResponse) GetResponse() []byte {
@@ -4713,7 +4476,7 @@ type FormerMember struct {
 
 func (x *FormerMember) Reset() {
 	*x = FormerMember{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[49]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4725,7 +4488,7 @@ func (x *FormerMember) String() string {
 func (*FormerMember) ProtoMessage() {}
 
 func (x *FormerMember) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[49]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4738,7 +4501,7 @@ func (x *FormerMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerMember.ProtoReflect.Descriptor instead.
 func (*FormerMember) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{49}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *FormerMember) GetName() string {
@@ -4784,7 +4547,7 @@ type Key struct {
 
 func (x *Key) Reset() {
 	*x = Key{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[50]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4796,7 +4559,7 @@ func (x *Key) String() string {
 func (*Key) ProtoMessage() {}
 
 func (x *Key) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[50]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4809,7 +4572,7 @@ func (x *Key) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Key.ProtoReflect.Descriptor instead.
 func (*Key) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{50}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Key) GetPartition() uint32 {
@@ -4846,7 +4609,7 @@ type InspectRequest struct {
 
 func (x *InspectRequest) Reset() {
 	*x = InspectRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[51]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4858,7 +4621,7 @@ func (x *InspectRequest) String() string {
 func (*InspectRequest) ProtoMessage() {}
 
 func (x *InspectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[51]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4871,7 +4634,7 @@ func (x *InspectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectRequest.ProtoReflect.Descriptor instead.
 func (*InspectRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{51}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *InspectRequest) GetKey() *Key {
@@ -4921,7 +4684,7 @@ type InspectResponse struct {
 
 func (x *InspectResponse) Reset() {
 	*x = InspectResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[52]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4933,7 +4696,7 @@ func (x *InspectResponse) String() string {
 func (*InspectResponse) ProtoMessage() {}
 
 func (x *InspectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[52]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4946,7 +4709,7 @@ func (x *InspectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectResponse.ProtoReflect.Descriptor instead.
 func (*InspectResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{52}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *InspectResponse) GetNode() string {
@@ -5046,7 +4809,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[53]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5058,7 +4821,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[53]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5071,7 +4834,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{53}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Entry) GetAgeNs() int64 {
@@ -5123,7 +4886,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[54]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5135,7 +4898,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[54]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5148,7 +4911,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{54}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Lease) GetKey() *Key {
@@ -5255,7 +5018,7 @@ type LeasesRequest struct {
 
 func (x *LeasesRequest) Reset() {
 	*x = LeasesRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[55]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5267,7 +5030,7 @@ func (x *LeasesRequest) String() string {
 func (*LeasesRequest) ProtoMessage() {}
 
 func (x *LeasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[55]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5280,7 +5043,7 @@ func (x *LeasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeasesRequest.ProtoReflect.Descriptor instead.
 func (*LeasesRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{55}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *LeasesRequest) GetKey() *Key {
@@ -5310,7 +5073,7 @@ type LeasesResponse struct {
 
 func (x *LeasesResponse) Reset() {
 	*x = LeasesResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[56]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5322,7 +5085,7 @@ func (x *LeasesResponse) String() string {
 func (*LeasesResponse) ProtoMessage() {}
 
 func (x *LeasesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[56]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5335,7 +5098,7 @@ func (x *LeasesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeasesResponse.ProtoReflect.Descriptor instead.
 func (*LeasesResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{56}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *LeasesResponse) GetLeases() []*Lease {
@@ -5363,7 +5126,7 @@ type ResetRequest struct {
 
 func (x *ResetRequest) Reset() {
 	*x = ResetRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[57]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5375,7 +5138,7 @@ func (x *ResetRequest) String() string {
 func (*ResetRequest) ProtoMessage() {}
 
 func (x *ResetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[57]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5388,7 +5151,7 @@ func (x *ResetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRequest.ProtoReflect.Descriptor instead.
 func (*ResetRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{57}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ResetRequest) GetKey() *Key {
@@ -5409,7 +5172,7 @@ type ResetResponse struct {
 
 func (x *ResetResponse) Reset() {
 	*x = ResetResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[58]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5421,7 +5184,7 @@ func (x *ResetResponse) String() string {
 func (*ResetResponse) ProtoMessage() {}
 
 func (x *ResetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[58]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5434,7 +5197,7 @@ func (x *ResetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetResponse.ProtoReflect.Descriptor instead.
 func (*ResetResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{58}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ResetResponse) GetFound() bool {
@@ -5455,7 +5218,7 @@ type ForgetRequest struct {
 
 func (x *ForgetRequest) Reset() {
 	*x = ForgetRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[59]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5467,7 +5230,7 @@ func (x *ForgetRequest) String() string {
 func (*ForgetRequest) ProtoMessage() {}
 
 func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[59]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5480,7 +5243,7 @@ func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetRequest.ProtoReflect.Descriptor instead.
 func (*ForgetRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{59}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ForgetRequest) GetName() string {
@@ -5501,7 +5264,7 @@ type ForgetResponse struct {
 
 func (x *ForgetResponse) Reset() {
 	*x = ForgetResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[60]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5513,7 +5276,7 @@ func (x *ForgetResponse) String() string {
 func (*ForgetResponse) ProtoMessage() {}
 
 func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[60]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5526,7 +5289,7 @@ func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetResponse.ProtoReflect.Descriptor instead.
 func (*ForgetResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{60}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ForgetResponse) GetKnown() bool {
@@ -5562,7 +5325,7 @@ type FindRequest struct {
 
 func (x *FindRequest) Reset() {
 	*x = FindRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[61]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5574,7 +5337,7 @@ func (x *FindRequest) String() string {
 func (*FindRequest) ProtoMessage() {}
 
 func (x *FindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[61]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5587,7 +5350,7 @@ func (x *FindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindRequest.ProtoReflect.Descriptor instead.
 func (*FindRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{61}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *FindRequest) GetPrefix() string {
@@ -5643,7 +5406,7 @@ type FindResponse struct {
 
 func (x *FindResponse) Reset() {
 	*x = FindResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[62]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5655,7 +5418,7 @@ func (x *FindResponse) String() string {
 func (*FindResponse) ProtoMessage() {}
 
 func (x *FindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[62]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5668,7 +5431,7 @@ func (x *FindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindResponse.ProtoReflect.Descriptor instead.
 func (*FindResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{62}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *FindResponse) GetKeys() []*FoundKey {
@@ -5695,7 +5458,7 @@ type FoundKey struct {
 
 func (x *FoundKey) Reset() {
 	*x = FoundKey{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[63]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5707,7 +5470,7 @@ func (x *FoundKey) String() string {
 func (*FoundKey) ProtoMessage() {}
 
 func (x *FoundKey) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[63]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5720,7 +5483,7 @@ func (x *FoundKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundKey.ProtoReflect.Descriptor instead.
 func (*FoundKey) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{63}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *FoundKey) GetKey() *Key {
@@ -5763,7 +5526,7 @@ type CachedAnswer struct {
 
 func (x *CachedAnswer) Reset() {
 	*x = CachedAnswer{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[64]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5775,7 +5538,7 @@ func (x *CachedAnswer) String() string {
 func (*CachedAnswer) ProtoMessage() {}
 
 func (x *CachedAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[64]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5788,7 +5551,7 @@ func (x *CachedAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CachedAnswer.ProtoReflect.Descriptor instead.
 func (*CachedAnswer) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{64}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *CachedAnswer) GetKey() *Account {
@@ -5843,7 +5606,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[65]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5855,7 +5618,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[65]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5868,7 +5631,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{65}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Account) GetName() string {
@@ -5914,7 +5677,7 @@ type LimitedRequest struct {
 
 func (x *LimitedRequest) Reset() {
 	*x = LimitedRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[66]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5926,7 +5689,7 @@ func (x *LimitedRequest) String() string {
 func (*LimitedRequest) ProtoMessage() {}
 
 func (x *LimitedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[66]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5939,7 +5702,7 @@ func (x *LimitedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedRequest.ProtoReflect.Descriptor instead.
 func (*LimitedRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{66}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *LimitedRequest) GetMost() uint32 {
@@ -5984,7 +5747,7 @@ type LimitedResponse struct {
 
 func (x *LimitedResponse) Reset() {
 	*x = LimitedResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[67]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5996,7 +5759,7 @@ func (x *LimitedResponse) String() string {
 func (*LimitedResponse) ProtoMessage() {}
 
 func (x *LimitedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[67]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6009,7 +5772,7 @@ func (x *LimitedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedResponse.ProtoReflect.Descriptor instead.
 func (*LimitedResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{67}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *LimitedResponse) GetKeys() []*LimitedKey {
@@ -6085,7 +5848,7 @@ type LimitedKey struct {
 
 func (x *LimitedKey) Reset() {
 	*x = LimitedKey{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[68]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6097,7 +5860,7 @@ func (x *LimitedKey) String() string {
 func (*LimitedKey) ProtoMessage() {}
 
 func (x *LimitedKey) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[68]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6110,7 +5873,7 @@ func (x *LimitedKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedKey.ProtoReflect.Descriptor instead.
 func (*LimitedKey) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{68}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *LimitedKey) GetIdentityHi() uint64 {
@@ -6190,6 +5953,225 @@ func (x *LimitedKey) GetQuota() string {
 	return ""
 }
 
+// ProbeRequest measures the round trip to the receiver, and says how the sender is doing. Package
+// cluster/internal/sickness explains the fields.
+type ProbeRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// When it was sent.
+	SentAt int64 `protobuf:"varint,1,opt,name=sent_at,json=sentAt,proto3" json:"sent_at,omitempty"`
+	// Whether the sender finds the receiver much slower than the other nodes.
+	Suspect bool `protobuf:"varint,2,opt,name=suspect,proto3" json:"suspect,omitempty"`
+	// If so, the share of its probes that the receiver answered late.
+	Late float64 `protobuf:"fixed64,3,opt,name=late,proto3" json:"late,omitempty"`
+	// The same share for a typical other node.
+	OtherLate float64 `protobuf:"fixed64,4,opt,name=other_late,json=otherLate,proto3" json:"other_late,omitempty"`
+	// The longest round trip to the receiver.
+	Slowest uint64 `protobuf:"varint,5,opt,name=slowest,proto3" json:"slowest,omitempty"`
+	// The CPU cores that the sender uses.
+	Cpu float64 `protobuf:"fixed64,6,opt,name=cpu,proto3" json:"cpu,omitempty"`
+	// The CPU cores that it may use.
+	Capacity float64 `protobuf:"fixed64,7,opt,name=capacity,proto3" json:"capacity,omitempty"`
+	// Whether the sender rejects calls.
+	Overloaded bool `protobuf:"varint,8,opt,name=overloaded,proto3" json:"overloaded,omitempty"`
+	// Whether the sender has yet to receive its partitions.
+	Joining bool `protobuf:"varint,9,opt,name=joining,proto3" json:"joining,omitempty"`
+	// Whether most nodes suspect the sender.
+	Sick bool `protobuf:"varint,10,opt,name=sick,proto3" json:"sick,omitempty"`
+	// Whether load explains the sender's delays.
+	Excused bool `protobuf:"varint,11,opt,name=excused,proto3" json:"excused,omitempty"`
+	// Whether the sender hears no serving member apart from the receiver.
+	Isolated bool `protobuf:"varint,12,opt,name=isolated,proto3" json:"isolated,omitempty"`
+	// The share in use of the sender's key table or its memory for leases, whichever is fuller.
+	Memory float64 `protobuf:"fixed64,13,opt,name=memory,proto3" json:"memory,omitempty"`
+	// Whether one of the sender's recent probes was late.
+	SawLate bool `protobuf:"varint,14,opt,name=saw_late,json=sawLate,proto3" json:"saw_late,omitempty"`
+	// Who calls. In the first request only.
+	Hello         *Hello `protobuf:"bytes,15,opt,name=hello,proto3" json:"hello,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProbeRequest) Reset() {
+	*x = ProbeRequest{}
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[67]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProbeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProbeRequest) ProtoMessage() {}
+
+func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[67]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProbeRequest.ProtoReflect.Descriptor instead.
+func (*ProbeRequest) Descriptor() ([]byte, []int) {
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{67}
+}
+
+func (x *ProbeRequest) GetSentAt() int64 {
+	if x != nil {
+		return x.SentAt
+	}
+	return 0
+}
+
+func (x *ProbeRequest) GetSuspect() bool {
+	if x != nil {
+		return x.Suspect
+	}
+	return false
+}
+
+func (x *ProbeRequest) GetLate() float64 {
+	if x != nil {
+		return x.Late
+	}
+	return 0
+}
+
+func (x *ProbeRequest) GetOtherLate() float64 {
+	if x != nil {
+		return x.OtherLate
+	}
+	return 0
+}
+
+func (x *ProbeRequest) GetSlowest() uint64 {
+	if x != nil {
+		return x.Slowest
+	}
+	return 0
+}
+
+func (x *ProbeRequest) GetCpu() float64 {
+	if x != nil {
+		return x.Cpu
+	}
+	return 0
+}
+
+func (x *ProbeRequest) GetCapacity() float64 {
+	if x != nil {
+		return x.Capacity
+	}
+	return 0
+}
+
+func (x *ProbeRequest) GetOverloaded() bool {
+	if x != nil {
+		return x.Overloaded
+	}
+	return false
+}
+
+func (x *ProbeRequest) GetJoining() bool {
+	if x != nil {
+		return x.Joining
+	}
+	return false
+}
+
+func (x *ProbeRequest) GetSick() bool {
+	if x != nil {
+		return x.Sick
+	}
+	return false
+}
+
+func (x *ProbeRequest) GetExcused() bool {
+	if x != nil {
+		return x.Excused
+	}
+	return false
+}
+
+func (x *ProbeRequest) GetIsolated() bool {
+	if x != nil {
+		return x.Isolated
+	}
+	return false
+}
+
+func (x *ProbeRequest) GetMemory() float64 {
+	if x != nil {
+		return x.Memory
+	}
+	return 0
+}
+
+func (x *ProbeRequest) GetSawLate() bool {
+	if x != nil {
+		return x.SawLate
+	}
+	return false
+}
+
+func (x *ProbeRequest) GetHello() *Hello {
+	if x != nil {
+		return x.Hello
+	}
+	return nil
+}
+
+// ProbeResponse echoes a probe and all earlier ones.
+type ProbeResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// That of the probe, by the receiver's clock.
+	SentAt        int64 `protobuf:"varint,1,opt,name=sent_at,json=sentAt,proto3" json:"sent_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProbeResponse) Reset() {
+	*x = ProbeResponse{}
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[68]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProbeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProbeResponse) ProtoMessage() {}
+
+func (x *ProbeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[68]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProbeResponse.ProtoReflect.Descriptor instead.
+func (*ProbeResponse) Descriptor() ([]byte, []int) {
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{68}
+}
+
+func (x *ProbeResponse) GetSentAt() int64 {
+	if x != nil {
+		return x.SentAt
+	}
+	return 0
+}
+
 var File_sluice_peer_v1_peer_proto protoreflect.FileDescriptor
 
 const file_sluice_peer_v1_peer_proto_rawDesc = "" +
@@ -6209,44 +6191,20 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x05hello\x18\x01 \x01(\v2\x15.sluice.peer.v1.HelloR\x05hello\x12\x14\n" +
 	"\x05stamp\x18\x02 \x01(\x03R\x05stamp\"<\n" +
 	"\rFramesRequest\x12+\n" +
-	"\x05hello\x18\x01 \x01(\v2\x15.sluice.peer.v1.HelloR\x05hello\"\xf0\x01\n" +
+	"\x05hello\x18\x01 \x01(\v2\x15.sluice.peer.v1.HelloR\x05hello\"\x99\x01\n" +
 	"\x0eFramesResponse\x12+\n" +
 	"\x05hello\x18\x01 \x01(\v2\x15.sluice.peer.v1.HelloR\x05hello\x12-\n" +
 	"\x06frames\x18\x02 \x03(\v2\x15.sluice.peer.v1.FrameR\x06frames\x12+\n" +
-	"\x05chunk\x18\x03 \x01(\v2\x15.sluice.peer.v1.ChunkR\x05chunk\x12+\n" +
-	"\x05probe\x18\x04 \x01(\v2\x15.sluice.peer.v1.ProbeR\x05probe\x12(\n" +
-	"\x04echo\x18\x05 \x01(\v2\x14.sluice.peer.v1.EchoR\x04echo\"\xd1\x02\n" +
-	"\x05Probe\x12\x17\n" +
-	"\asent_at\x18\x01 \x01(\x03R\x06sentAt\x12\x18\n" +
-	"\asuspect\x18\x02 \x01(\bR\asuspect\x12\x12\n" +
-	"\x04late\x18\x03 \x01(\x01R\x04late\x12\x1d\n" +
-	"\n" +
-	"other_late\x18\x04 \x01(\x01R\totherLate\x12\x18\n" +
-	"\aslowest\x18\x05 \x01(\x04R\aslowest\x12\x10\n" +
-	"\x03cpu\x18\x06 \x01(\x01R\x03cpu\x12\x1a\n" +
-	"\bcapacity\x18\a \x01(\x01R\bcapacity\x12\x1e\n" +
-	"\n" +
-	"overloaded\x18\b \x01(\bR\n" +
-	"overloaded\x12\x18\n" +
-	"\ajoining\x18\t \x01(\bR\ajoining\x12\x12\n" +
-	"\x04sick\x18\n" +
-	" \x01(\bR\x04sick\x12\x18\n" +
-	"\aexcused\x18\v \x01(\bR\aexcused\x12\x1a\n" +
-	"\bisolated\x18\f \x01(\bR\bisolated\x12\x16\n" +
-	"\x06memory\x18\r \x01(\x01R\x06memory\"\x1f\n" +
-	"\x04Echo\x12\x17\n" +
-	"\asent_at\x18\x01 \x01(\x03R\x06sentAt\"<\n" +
+	"\x05chunk\x18\x03 \x01(\v2\x15.sluice.peer.v1.ChunkR\x05chunk\"<\n" +
 	"\rCopiesRequest\x12+\n" +
 	"\x05hello\x18\x01 \x01(\v2\x15.sluice.peer.v1.HelloR\x05hello\"\xa6\x01\n" +
 	"\x0eCopiesResponse\x12+\n" +
 	"\x05hello\x18\x01 \x01(\v2\x15.sluice.peer.v1.HelloR\x05hello\x12:\n" +
 	"\abatches\x18\x02 \x03(\v2 .sluice.peer.v1.ReplicationBatchR\abatches\x12+\n" +
-	"\x05chunk\x18\x03 \x01(\v2\x15.sluice.peer.v1.ChunkR\x05chunk\"\xaa\x01\n" +
+	"\x05chunk\x18\x03 \x01(\v2\x15.sluice.peer.v1.ChunkR\x05chunk\"S\n" +
 	"\bEnvelope\x12\x1a\n" +
 	"\bmessages\x18\x02 \x03(\fR\bmessages\x12+\n" +
-	"\x05chunk\x18\x03 \x01(\v2\x15.sluice.peer.v1.ChunkR\x05chunk\x12+\n" +
-	"\x05probe\x18\x04 \x01(\v2\x15.sluice.peer.v1.ProbeR\x05probe\x12(\n" +
-	"\x04echo\x18\x05 \x01(\v2\x14.sluice.peer.v1.EchoR\x04echo\"/\n" +
+	"\x05chunk\x18\x03 \x01(\v2\x15.sluice.peer.v1.ChunkR\x05chunk\"/\n" +
 	"\x05Chunk\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\bR\x04last\"1\n" +
@@ -6701,7 +6659,29 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\btier_ref\x18\t \x01(\tR\atierRef\x12\x17\n" +
 	"\alast_ns\x18\n" +
 	" \x01(\x04R\x06lastNs\x12\x14\n" +
-	"\x05quota\x18\v \x01(\tR\x05quota*\\\n" +
+	"\x05quota\x18\v \x01(\tR\x05quota\"\xa0\x03\n" +
+	"\fProbeRequest\x12\x17\n" +
+	"\asent_at\x18\x01 \x01(\x03R\x06sentAt\x12\x18\n" +
+	"\asuspect\x18\x02 \x01(\bR\asuspect\x12\x12\n" +
+	"\x04late\x18\x03 \x01(\x01R\x04late\x12\x1d\n" +
+	"\n" +
+	"other_late\x18\x04 \x01(\x01R\totherLate\x12\x18\n" +
+	"\aslowest\x18\x05 \x01(\x04R\aslowest\x12\x10\n" +
+	"\x03cpu\x18\x06 \x01(\x01R\x03cpu\x12\x1a\n" +
+	"\bcapacity\x18\a \x01(\x01R\bcapacity\x12\x1e\n" +
+	"\n" +
+	"overloaded\x18\b \x01(\bR\n" +
+	"overloaded\x12\x18\n" +
+	"\ajoining\x18\t \x01(\bR\ajoining\x12\x12\n" +
+	"\x04sick\x18\n" +
+	" \x01(\bR\x04sick\x12\x18\n" +
+	"\aexcused\x18\v \x01(\bR\aexcused\x12\x1a\n" +
+	"\bisolated\x18\f \x01(\bR\bisolated\x12\x16\n" +
+	"\x06memory\x18\r \x01(\x01R\x06memory\x12\x19\n" +
+	"\bsaw_late\x18\x0e \x01(\bR\asawLate\x12+\n" +
+	"\x05hello\x18\x0f \x01(\v2\x15.sluice.peer.v1.HelloR\x05hello\"(\n" +
+	"\rProbeResponse\x12\x17\n" +
+	"\asent_at\x18\x01 \x01(\x03R\x06sentAt*\\\n" +
 	"\aPurpose\x12\x17\n" +
 	"\x13PURPOSE_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fPURPOSE_PROMOTE\x10\x01\x12\x10\n" +
@@ -6735,7 +6715,9 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x05Reset\x12\x1c.sluice.peer.v1.ResetRequest\x1a\x1d.sluice.peer.v1.ResetResponse\x12J\n" +
 	"\aLimited\x12\x1e.sluice.peer.v1.LimitedRequest\x1a\x1f.sluice.peer.v1.LimitedResponse\x12S\n" +
 	"\n" +
-	"EnvoyRules\x12!.sluice.peer.v1.EnvoyRulesRequest\x1a\".sluice.peer.v1.EnvoyRulesResponseB7Z5github.com/overten/sluice/proto/sluice/peer/v1;peerv1b\x06proto3"
+	"EnvoyRules\x12!.sluice.peer.v1.EnvoyRulesRequest\x1a\".sluice.peer.v1.EnvoyRulesResponse2\\\n" +
+	"\x10PeerProbeService\x12H\n" +
+	"\x05Probe\x12\x1c.sluice.peer.v1.ProbeRequest\x1a\x1d.sluice.peer.v1.ProbeResponse(\x010\x01B7Z5github.com/overten/sluice/proto/sluice/peer/v1;peerv1b\x06proto3"
 
 var (
 	file_sluice_peer_v1_peer_proto_rawDescOnce sync.Once
@@ -6759,188 +6741,187 @@ var file_sluice_peer_v1_peer_proto_goTypes = []any{
 	(*Greeting)(nil),           // 4: sluice.peer.v1.Greeting
 	(*FramesRequest)(nil),      // 5: sluice.peer.v1.FramesRequest
 	(*FramesResponse)(nil),     // 6: sluice.peer.v1.FramesResponse
-	(*Probe)(nil),              // 7: sluice.peer.v1.Probe
-	(*Echo)(nil),               // 8: sluice.peer.v1.Echo
-	(*CopiesRequest)(nil),      // 9: sluice.peer.v1.CopiesRequest
-	(*CopiesResponse)(nil),     // 10: sluice.peer.v1.CopiesResponse
-	(*Envelope)(nil),           // 11: sluice.peer.v1.Envelope
-	(*Chunk)(nil),              // 12: sluice.peer.v1.Chunk
-	(*Process)(nil),            // 13: sluice.peer.v1.Process
-	(*Generation)(nil),         // 14: sluice.peer.v1.Generation
-	(*Position)(nil),           // 15: sluice.peer.v1.Position
-	(*Frame)(nil),              // 16: sluice.peer.v1.Frame
-	(*Heartbeat)(nil),          // 17: sluice.peer.v1.Heartbeat
-	(*PledgeRequest)(nil),      // 18: sluice.peer.v1.PledgeRequest
-	(*PledgeReply)(nil),        // 19: sluice.peer.v1.PledgeReply
-	(*VoteRequest)(nil),        // 20: sluice.peer.v1.VoteRequest
-	(*VoteReply)(nil),          // 21: sluice.peer.v1.VoteReply
-	(*Withdrawal)(nil),         // 22: sluice.peer.v1.Withdrawal
-	(*HandoffCommit)(nil),      // 23: sluice.peer.v1.HandoffCommit
-	(*CopyRemoval)(nil),        // 24: sluice.peer.v1.CopyRemoval
-	(*RemovedCopy)(nil),        // 25: sluice.peer.v1.RemovedCopy
-	(*MergeRequest)(nil),       // 26: sluice.peer.v1.MergeRequest
-	(*Offer)(nil),              // 27: sluice.peer.v1.Offer
-	(*LogSegment)(nil),         // 28: sluice.peer.v1.LogSegment
-	(*Changes)(nil),            // 29: sluice.peer.v1.Changes
-	(*MergeReply)(nil),         // 30: sluice.peer.v1.MergeReply
-	(*ReplicationBatch)(nil),   // 31: sluice.peer.v1.ReplicationBatch
-	(*Snapshot)(nil),           // 32: sluice.peer.v1.Snapshot
-	(*Delta)(nil),              // 33: sluice.peer.v1.Delta
-	(*Ack)(nil),                // 34: sluice.peer.v1.Ack
-	(*ForwardRequest)(nil),     // 35: sluice.peer.v1.ForwardRequest
-	(*KeptLease)(nil),          // 36: sluice.peer.v1.KeptLease
-	(*Call)(nil),               // 37: sluice.peer.v1.Call
-	(*Meter)(nil),              // 38: sluice.peer.v1.Meter
-	(*ForwardResponse)(nil),    // 39: sluice.peer.v1.ForwardResponse
-	(*Answer)(nil),             // 40: sluice.peer.v1.Answer
-	(*MeterAnswer)(nil),        // 41: sluice.peer.v1.MeterAnswer
-	(*Decision)(nil),           // 42: sluice.peer.v1.Decision
-	(*WindowState)(nil),        // 43: sluice.peer.v1.WindowState
-	(*Grant)(nil),              // 44: sluice.peer.v1.Grant
-	(*StatusRequest)(nil),      // 45: sluice.peer.v1.StatusRequest
-	(*StatusResponse)(nil),     // 46: sluice.peer.v1.StatusResponse
-	(*StoredCounts)(nil),       // 47: sluice.peer.v1.StoredCounts
-	(*StatusMessage)(nil),      // 48: sluice.peer.v1.StatusMessage
-	(*XdsStatus)(nil),          // 49: sluice.peer.v1.XdsStatus
-	(*EnvoyRulesRequest)(nil),  // 50: sluice.peer.v1.EnvoyRulesRequest
-	(*EnvoyRulesResponse)(nil), // 51: sluice.peer.v1.EnvoyRulesResponse
-	(*FormerMember)(nil),       // 52: sluice.peer.v1.FormerMember
-	(*Key)(nil),                // 53: sluice.peer.v1.Key
-	(*InspectRequest)(nil),     // 54: sluice.peer.v1.InspectRequest
-	(*InspectResponse)(nil),    // 55: sluice.peer.v1.InspectResponse
-	(*Entry)(nil),              // 56: sluice.peer.v1.Entry
-	(*Lease)(nil),              // 57: sluice.peer.v1.Lease
-	(*LeasesRequest)(nil),      // 58: sluice.peer.v1.LeasesRequest
-	(*LeasesResponse)(nil),     // 59: sluice.peer.v1.LeasesResponse
-	(*ResetRequest)(nil),       // 60: sluice.peer.v1.ResetRequest
-	(*ResetResponse)(nil),      // 61: sluice.peer.v1.ResetResponse
-	(*ForgetRequest)(nil),      // 62: sluice.peer.v1.ForgetRequest
-	(*ForgetResponse)(nil),     // 63: sluice.peer.v1.ForgetResponse
-	(*FindRequest)(nil),        // 64: sluice.peer.v1.FindRequest
-	(*FindResponse)(nil),       // 65: sluice.peer.v1.FindResponse
-	(*FoundKey)(nil),           // 66: sluice.peer.v1.FoundKey
-	(*CachedAnswer)(nil),       // 67: sluice.peer.v1.CachedAnswer
-	(*Account)(nil),            // 68: sluice.peer.v1.Account
-	(*LimitedRequest)(nil),     // 69: sluice.peer.v1.LimitedRequest
-	(*LimitedResponse)(nil),    // 70: sluice.peer.v1.LimitedResponse
-	(*LimitedKey)(nil),         // 71: sluice.peer.v1.LimitedKey
+	(*CopiesRequest)(nil),      // 7: sluice.peer.v1.CopiesRequest
+	(*CopiesResponse)(nil),     // 8: sluice.peer.v1.CopiesResponse
+	(*Envelope)(nil),           // 9: sluice.peer.v1.Envelope
+	(*Chunk)(nil),              // 10: sluice.peer.v1.Chunk
+	(*Process)(nil),            // 11: sluice.peer.v1.Process
+	(*Generation)(nil),         // 12: sluice.peer.v1.Generation
+	(*Position)(nil),           // 13: sluice.peer.v1.Position
+	(*Frame)(nil),              // 14: sluice.peer.v1.Frame
+	(*Heartbeat)(nil),          // 15: sluice.peer.v1.Heartbeat
+	(*PledgeRequest)(nil),      // 16: sluice.peer.v1.PledgeRequest
+	(*PledgeReply)(nil),        // 17: sluice.peer.v1.PledgeReply
+	(*VoteRequest)(nil),        // 18: sluice.peer.v1.VoteRequest
+	(*VoteReply)(nil),          // 19: sluice.peer.v1.VoteReply
+	(*Withdrawal)(nil),         // 20: sluice.peer.v1.Withdrawal
+	(*HandoffCommit)(nil),      // 21: sluice.peer.v1.HandoffCommit
+	(*CopyRemoval)(nil),        // 22: sluice.peer.v1.CopyRemoval
+	(*RemovedCopy)(nil),        // 23: sluice.peer.v1.RemovedCopy
+	(*MergeRequest)(nil),       // 24: sluice.peer.v1.MergeRequest
+	(*Offer)(nil),              // 25: sluice.peer.v1.Offer
+	(*LogSegment)(nil),         // 26: sluice.peer.v1.LogSegment
+	(*Changes)(nil),            // 27: sluice.peer.v1.Changes
+	(*MergeReply)(nil),         // 28: sluice.peer.v1.MergeReply
+	(*ReplicationBatch)(nil),   // 29: sluice.peer.v1.ReplicationBatch
+	(*Snapshot)(nil),           // 30: sluice.peer.v1.Snapshot
+	(*Delta)(nil),              // 31: sluice.peer.v1.Delta
+	(*Ack)(nil),                // 32: sluice.peer.v1.Ack
+	(*ForwardRequest)(nil),     // 33: sluice.peer.v1.ForwardRequest
+	(*KeptLease)(nil),          // 34: sluice.peer.v1.KeptLease
+	(*Call)(nil),               // 35: sluice.peer.v1.Call
+	(*Meter)(nil),              // 36: sluice.peer.v1.Meter
+	(*ForwardResponse)(nil),    // 37: sluice.peer.v1.ForwardResponse
+	(*Answer)(nil),             // 38: sluice.peer.v1.Answer
+	(*MeterAnswer)(nil),        // 39: sluice.peer.v1.MeterAnswer
+	(*Decision)(nil),           // 40: sluice.peer.v1.Decision
+	(*WindowState)(nil),        // 41: sluice.peer.v1.WindowState
+	(*Grant)(nil),              // 42: sluice.peer.v1.Grant
+	(*StatusRequest)(nil),      // 43: sluice.peer.v1.StatusRequest
+	(*StatusResponse)(nil),     // 44: sluice.peer.v1.StatusResponse
+	(*StoredCounts)(nil),       // 45: sluice.peer.v1.StoredCounts
+	(*StatusMessage)(nil),      // 46: sluice.peer.v1.StatusMessage
+	(*XdsStatus)(nil),          // 47: sluice.peer.v1.XdsStatus
+	(*EnvoyRulesRequest)(nil),  // 48: sluice.peer.v1.EnvoyRulesRequest
+	(*EnvoyRulesResponse)(nil), // 49: sluice.peer.v1.EnvoyRulesResponse
+	(*FormerMember)(nil),       // 50: sluice.peer.v1.FormerMember
+	(*Key)(nil),                // 51: sluice.peer.v1.Key
+	(*InspectRequest)(nil),     // 52: sluice.peer.v1.InspectRequest
+	(*InspectResponse)(nil),    // 53: sluice.peer.v1.InspectResponse
+	(*Entry)(nil),              // 54: sluice.peer.v1.Entry
+	(*Lease)(nil),              // 55: sluice.peer.v1.Lease
+	(*LeasesRequest)(nil),      // 56: sluice.peer.v1.LeasesRequest
+	(*LeasesResponse)(nil),     // 57: sluice.peer.v1.LeasesResponse
+	(*ResetRequest)(nil),       // 58: sluice.peer.v1.ResetRequest
+	(*ResetResponse)(nil),      // 59: sluice.peer.v1.ResetResponse
+	(*ForgetRequest)(nil),      // 60: sluice.peer.v1.ForgetRequest
+	(*ForgetResponse)(nil),     // 61: sluice.peer.v1.ForgetResponse
+	(*FindRequest)(nil),        // 62: sluice.peer.v1.FindRequest
+	(*FindResponse)(nil),       // 63: sluice.peer.v1.FindResponse
+	(*FoundKey)(nil),           // 64: sluice.peer.v1.FoundKey
+	(*CachedAnswer)(nil),       // 65: sluice.peer.v1.CachedAnswer
+	(*Account)(nil),            // 66: sluice.peer.v1.Account
+	(*LimitedRequest)(nil),     // 67: sluice.peer.v1.LimitedRequest
+	(*LimitedResponse)(nil),    // 68: sluice.peer.v1.LimitedResponse
+	(*LimitedKey)(nil),         // 69: sluice.peer.v1.LimitedKey
+	(*ProbeRequest)(nil),       // 70: sluice.peer.v1.ProbeRequest
+	(*ProbeResponse)(nil),      // 71: sluice.peer.v1.ProbeResponse
 	nil,                        // 72: sluice.peer.v1.StoredCounts.ActiveUnixMsEntry
 }
 var file_sluice_peer_v1_peer_proto_depIdxs = []int32{
 	3,  // 0: sluice.peer.v1.Greeting.hello:type_name -> sluice.peer.v1.Hello
 	3,  // 1: sluice.peer.v1.FramesRequest.hello:type_name -> sluice.peer.v1.Hello
 	3,  // 2: sluice.peer.v1.FramesResponse.hello:type_name -> sluice.peer.v1.Hello
-	16, // 3: sluice.peer.v1.FramesResponse.frames:type_name -> sluice.peer.v1.Frame
-	12, // 4: sluice.peer.v1.FramesResponse.chunk:type_name -> sluice.peer.v1.Chunk
-	7,  // 5: sluice.peer.v1.FramesResponse.probe:type_name -> sluice.peer.v1.Probe
-	8,  // 6: sluice.peer.v1.FramesResponse.echo:type_name -> sluice.peer.v1.Echo
-	3,  // 7: sluice.peer.v1.CopiesRequest.hello:type_name -> sluice.peer.v1.Hello
-	3,  // 8: sluice.peer.v1.CopiesResponse.hello:type_name -> sluice.peer.v1.Hello
-	31, // 9: sluice.peer.v1.CopiesResponse.batches:type_name -> sluice.peer.v1.ReplicationBatch
-	12, // 10: sluice.peer.v1.CopiesResponse.chunk:type_name -> sluice.peer.v1.Chunk
-	12, // 11: sluice.peer.v1.Envelope.chunk:type_name -> sluice.peer.v1.Chunk
-	7,  // 12: sluice.peer.v1.Envelope.probe:type_name -> sluice.peer.v1.Probe
-	8,  // 13: sluice.peer.v1.Envelope.echo:type_name -> sluice.peer.v1.Echo
-	13, // 14: sluice.peer.v1.Frame.processes:type_name -> sluice.peer.v1.Process
-	17, // 15: sluice.peer.v1.Frame.heartbeat:type_name -> sluice.peer.v1.Heartbeat
-	18, // 16: sluice.peer.v1.Frame.pledge_requests:type_name -> sluice.peer.v1.PledgeRequest
-	19, // 17: sluice.peer.v1.Frame.pledge_replies:type_name -> sluice.peer.v1.PledgeReply
-	20, // 18: sluice.peer.v1.Frame.vote_requests:type_name -> sluice.peer.v1.VoteRequest
-	21, // 19: sluice.peer.v1.Frame.vote_replies:type_name -> sluice.peer.v1.VoteReply
-	22, // 20: sluice.peer.v1.Frame.withdrawals:type_name -> sluice.peer.v1.Withdrawal
-	23, // 21: sluice.peer.v1.Frame.commits:type_name -> sluice.peer.v1.HandoffCommit
-	24, // 22: sluice.peer.v1.Frame.copy_removals:type_name -> sluice.peer.v1.CopyRemoval
-	25, // 23: sluice.peer.v1.Frame.removed_copies:type_name -> sluice.peer.v1.RemovedCopy
-	26, // 24: sluice.peer.v1.Frame.merge_requests:type_name -> sluice.peer.v1.MergeRequest
-	30, // 25: sluice.peer.v1.Frame.merge_replies:type_name -> sluice.peer.v1.MergeReply
-	15, // 26: sluice.peer.v1.PledgeRequest.parent:type_name -> sluice.peer.v1.Position
-	14, // 27: sluice.peer.v1.PledgeReply.latest:type_name -> sluice.peer.v1.Generation
-	0,  // 28: sluice.peer.v1.VoteRequest.purpose:type_name -> sluice.peer.v1.Purpose
-	15, // 29: sluice.peer.v1.VoteRequest.position:type_name -> sluice.peer.v1.Position
-	15, // 30: sluice.peer.v1.VoteRequest.stored:type_name -> sluice.peer.v1.Position
-	14, // 31: sluice.peer.v1.VoteReply.latest:type_name -> sluice.peer.v1.Generation
-	15, // 32: sluice.peer.v1.HandoffCommit.position:type_name -> sluice.peer.v1.Position
-	14, // 33: sluice.peer.v1.MergeRequest.generation:type_name -> sluice.peer.v1.Generation
-	15, // 34: sluice.peer.v1.MergeRequest.versions:type_name -> sluice.peer.v1.Position
-	28, // 35: sluice.peer.v1.MergeRequest.changes:type_name -> sluice.peer.v1.LogSegment
-	27, // 36: sluice.peer.v1.MergeRequest.offer:type_name -> sluice.peer.v1.Offer
-	15, // 37: sluice.peer.v1.Offer.position:type_name -> sluice.peer.v1.Position
-	29, // 38: sluice.peer.v1.LogSegment.changes:type_name -> sluice.peer.v1.Changes
-	15, // 39: sluice.peer.v1.LogSegment.merged:type_name -> sluice.peer.v1.Position
-	14, // 40: sluice.peer.v1.MergeReply.generation:type_name -> sluice.peer.v1.Generation
-	13, // 41: sluice.peer.v1.ReplicationBatch.processes:type_name -> sluice.peer.v1.Process
-	32, // 42: sluice.peer.v1.ReplicationBatch.snapshots:type_name -> sluice.peer.v1.Snapshot
-	33, // 43: sluice.peer.v1.ReplicationBatch.deltas:type_name -> sluice.peer.v1.Delta
-	34, // 44: sluice.peer.v1.ReplicationBatch.acks:type_name -> sluice.peer.v1.Ack
-	15, // 45: sluice.peer.v1.Snapshot.position:type_name -> sluice.peer.v1.Position
-	15, // 46: sluice.peer.v1.Snapshot.versions:type_name -> sluice.peer.v1.Position
-	29, // 47: sluice.peer.v1.Delta.changes:type_name -> sluice.peer.v1.Changes
-	15, // 48: sluice.peer.v1.Delta.merged:type_name -> sluice.peer.v1.Position
-	15, // 49: sluice.peer.v1.Ack.position:type_name -> sluice.peer.v1.Position
-	3,  // 50: sluice.peer.v1.ForwardRequest.hello:type_name -> sluice.peer.v1.Hello
-	37, // 51: sluice.peer.v1.ForwardRequest.calls:type_name -> sluice.peer.v1.Call
-	36, // 52: sluice.peer.v1.ForwardRequest.kept:type_name -> sluice.peer.v1.KeptLease
-	53, // 53: sluice.peer.v1.KeptLease.key:type_name -> sluice.peer.v1.Key
-	1,  // 54: sluice.peer.v1.Call.kind:type_name -> sluice.peer.v1.Kind
-	38, // 55: sluice.peer.v1.Call.meters:type_name -> sluice.peer.v1.Meter
-	3,  // 56: sluice.peer.v1.ForwardResponse.hello:type_name -> sluice.peer.v1.Hello
-	40, // 57: sluice.peer.v1.ForwardResponse.answers:type_name -> sluice.peer.v1.Answer
-	2,  // 58: sluice.peer.v1.Answer.outcome:type_name -> sluice.peer.v1.Outcome
-	42, // 59: sluice.peer.v1.Answer.decision:type_name -> sluice.peer.v1.Decision
-	43, // 60: sluice.peer.v1.Answer.windows:type_name -> sluice.peer.v1.WindowState
-	44, // 61: sluice.peer.v1.Answer.grant:type_name -> sluice.peer.v1.Grant
-	41, // 62: sluice.peer.v1.Answer.meters:type_name -> sluice.peer.v1.MeterAnswer
-	42, // 63: sluice.peer.v1.MeterAnswer.decision:type_name -> sluice.peer.v1.Decision
-	43, // 64: sluice.peer.v1.MeterAnswer.windows:type_name -> sluice.peer.v1.WindowState
-	42, // 65: sluice.peer.v1.Grant.decision:type_name -> sluice.peer.v1.Decision
-	52, // 66: sluice.peer.v1.StatusResponse.former:type_name -> sluice.peer.v1.FormerMember
-	49, // 67: sluice.peer.v1.StatusResponse.xds:type_name -> sluice.peer.v1.XdsStatus
-	48, // 68: sluice.peer.v1.StatusResponse.problem_details:type_name -> sluice.peer.v1.StatusMessage
-	48, // 69: sluice.peer.v1.StatusResponse.note_details:type_name -> sluice.peer.v1.StatusMessage
-	47, // 70: sluice.peer.v1.StatusResponse.stored_counts:type_name -> sluice.peer.v1.StoredCounts
-	72, // 71: sluice.peer.v1.StoredCounts.active_unix_ms:type_name -> sluice.peer.v1.StoredCounts.ActiveUnixMsEntry
-	53, // 72: sluice.peer.v1.InspectRequest.key:type_name -> sluice.peer.v1.Key
-	56, // 73: sluice.peer.v1.InspectResponse.history:type_name -> sluice.peer.v1.Entry
-	57, // 74: sluice.peer.v1.InspectResponse.leases:type_name -> sluice.peer.v1.Lease
-	53, // 75: sluice.peer.v1.Lease.key:type_name -> sluice.peer.v1.Key
-	53, // 76: sluice.peer.v1.LeasesRequest.key:type_name -> sluice.peer.v1.Key
-	57, // 77: sluice.peer.v1.LeasesResponse.leases:type_name -> sluice.peer.v1.Lease
-	53, // 78: sluice.peer.v1.ResetRequest.key:type_name -> sluice.peer.v1.Key
-	53, // 79: sluice.peer.v1.FindRequest.keys:type_name -> sluice.peer.v1.Key
-	53, // 80: sluice.peer.v1.FindRequest.name:type_name -> sluice.peer.v1.Key
-	66, // 81: sluice.peer.v1.FindResponse.keys:type_name -> sluice.peer.v1.FoundKey
-	53, // 82: sluice.peer.v1.FoundKey.key:type_name -> sluice.peer.v1.Key
-	67, // 83: sluice.peer.v1.FoundKey.answer:type_name -> sluice.peer.v1.CachedAnswer
-	68, // 84: sluice.peer.v1.CachedAnswer.key:type_name -> sluice.peer.v1.Account
-	68, // 85: sluice.peer.v1.CachedAnswer.organization:type_name -> sluice.peer.v1.Account
-	71, // 86: sluice.peer.v1.LimitedResponse.keys:type_name -> sluice.peer.v1.LimitedKey
-	5,  // 87: sluice.peer.v1.PeerService.Frames:input_type -> sluice.peer.v1.FramesRequest
-	9,  // 88: sluice.peer.v1.PeerService.Copies:input_type -> sluice.peer.v1.CopiesRequest
-	35, // 89: sluice.peer.v1.PeerService.Forward:input_type -> sluice.peer.v1.ForwardRequest
-	45, // 90: sluice.peer.v1.PeerService.Status:input_type -> sluice.peer.v1.StatusRequest
-	62, // 91: sluice.peer.v1.PeerService.Forget:input_type -> sluice.peer.v1.ForgetRequest
-	54, // 92: sluice.peer.v1.PeerService.Inspect:input_type -> sluice.peer.v1.InspectRequest
-	58, // 93: sluice.peer.v1.PeerService.Leases:input_type -> sluice.peer.v1.LeasesRequest
-	64, // 94: sluice.peer.v1.PeerService.Find:input_type -> sluice.peer.v1.FindRequest
-	60, // 95: sluice.peer.v1.PeerService.Reset:input_type -> sluice.peer.v1.ResetRequest
-	69, // 96: sluice.peer.v1.PeerService.Limited:input_type -> sluice.peer.v1.LimitedRequest
-	50, // 97: sluice.peer.v1.PeerService.EnvoyRules:input_type -> sluice.peer.v1.EnvoyRulesRequest
-	6,  // 98: sluice.peer.v1.PeerService.Frames:output_type -> sluice.peer.v1.FramesResponse
-	10, // 99: sluice.peer.v1.PeerService.Copies:output_type -> sluice.peer.v1.CopiesResponse
-	39, // 100: sluice.peer.v1.PeerService.Forward:output_type -> sluice.peer.v1.ForwardResponse
-	46, // 101: sluice.peer.v1.PeerService.Status:output_type -> sluice.peer.v1.StatusResponse
-	63, // 102: sluice.peer.v1.PeerService.Forget:output_type -> sluice.peer.v1.ForgetResponse
-	55, // 103: sluice.peer.v1.PeerService.Inspect:output_type -> sluice.peer.v1.InspectResponse
-	59, // 104: sluice.peer.v1.PeerService.Leases:output_type -> sluice.peer.v1.LeasesResponse
-	65, // 105: sluice.peer.v1.PeerService.Find:output_type -> sluice.peer.v1.FindResponse
-	61, // 106: sluice.peer.v1.PeerService.Reset:output_type -> sluice.peer.v1.ResetResponse
-	70, // 107: sluice.peer.v1.PeerService.Limited:output_type -> sluice.peer.v1.LimitedResponse
-	51, // 108: sluice.peer.v1.PeerService.EnvoyRules:output_type -> sluice.peer.v1.EnvoyRulesResponse
-	98, // [98:109] is the sub-list for method output_type
-	87, // [87:98] is the sub-list for method input_type
-	87, // [87:87] is the sub-list for extension type_name
-	87, // [87:87] is the sub-list for extension extendee
-	0,  // [0:87] is the sub-list for field type_name
+	14, // 3: sluice.peer.v1.FramesResponse.frames:type_name -> sluice.peer.v1.Frame
+	10, // 4: sluice.peer.v1.FramesResponse.chunk:type_name -> sluice.peer.v1.Chunk
+	3,  // 5: sluice.peer.v1.CopiesRequest.hello:type_name -> sluice.peer.v1.Hello
+	3,  // 6: sluice.peer.v1.CopiesResponse.hello:type_name -> sluice.peer.v1.Hello
+	29, // 7: sluice.peer.v1.CopiesResponse.batches:type_name -> sluice.peer.v1.ReplicationBatch
+	10, // 8: sluice.peer.v1.CopiesResponse.chunk:type_name -> sluice.peer.v1.Chunk
+	10, // 9: sluice.peer.v1.Envelope.chunk:type_name -> sluice.peer.v1.Chunk
+	11, // 10: sluice.peer.v1.Frame.processes:type_name -> sluice.peer.v1.Process
+	15, // 11: sluice.peer.v1.Frame.heartbeat:type_name -> sluice.peer.v1.Heartbeat
+	16, // 12: sluice.peer.v1.Frame.pledge_requests:type_name -> sluice.peer.v1.PledgeRequest
+	17, // 13: sluice.peer.v1.Frame.pledge_replies:type_name -> sluice.peer.v1.PledgeReply
+	18, // 14: sluice.peer.v1.Frame.vote_requests:type_name -> sluice.peer.v1.VoteRequest
+	19, // 15: sluice.peer.v1.Frame.vote_replies:type_name -> sluice.peer.v1.VoteReply
+	20, // 16: sluice.peer.v1.Frame.withdrawals:type_name -> sluice.peer.v1.Withdrawal
+	21, // 17: sluice.peer.v1.Frame.commits:type_name -> sluice.peer.v1.HandoffCommit
+	22, // 18: sluice.peer.v1.Frame.copy_removals:type_name -> sluice.peer.v1.CopyRemoval
+	23, // 19: sluice.peer.v1.Frame.removed_copies:type_name -> sluice.peer.v1.RemovedCopy
+	24, // 20: sluice.peer.v1.Frame.merge_requests:type_name -> sluice.peer.v1.MergeRequest
+	28, // 21: sluice.peer.v1.Frame.merge_replies:type_name -> sluice.peer.v1.MergeReply
+	13, // 22: sluice.peer.v1.PledgeRequest.parent:type_name -> sluice.peer.v1.Position
+	12, // 23: sluice.peer.v1.PledgeReply.latest:type_name -> sluice.peer.v1.Generation
+	0,  // 24: sluice.peer.v1.VoteRequest.purpose:type_name -> sluice.peer.v1.Purpose
+	13, // 25: sluice.peer.v1.VoteRequest.position:type_name -> sluice.peer.v1.Position
+	13, // 26: sluice.peer.v1.VoteRequest.stored:type_name -> sluice.peer.v1.Position
+	12, // 27: sluice.peer.v1.VoteReply.latest:type_name -> sluice.peer.v1.Generation
+	13, // 28: sluice.peer.v1.HandoffCommit.position:type_name -> sluice.peer.v1.Position
+	12, // 29: sluice.peer.v1.MergeRequest.generation:type_name -> sluice.peer.v1.Generation
+	13, // 30: sluice.peer.v1.MergeRequest.versions:type_name -> sluice.peer.v1.Position
+	26, // 31: sluice.peer.v1.MergeRequest.changes:type_name -> sluice.peer.v1.LogSegment
+	25, // 32: sluice.peer.v1.MergeRequest.offer:type_name -> sluice.peer.v1.Offer
+	13, // 33: sluice.peer.v1.Offer.position:type_name -> sluice.peer.v1.Position
+	27, // 34: sluice.peer.v1.LogSegment.changes:type_name -> sluice.peer.v1.Changes
+	13, // 35: sluice.peer.v1.LogSegment.merged:type_name -> sluice.peer.v1.Position
+	12, // 36: sluice.peer.v1.MergeReply.generation:type_name -> sluice.peer.v1.Generation
+	11, // 37: sluice.peer.v1.ReplicationBatch.processes:type_name -> sluice.peer.v1.Process
+	30, // 38: sluice.peer.v1.ReplicationBatch.snapshots:type_name -> sluice.peer.v1.Snapshot
+	31, // 39: sluice.peer.v1.ReplicationBatch.deltas:type_name -> sluice.peer.v1.Delta
+	32, // 40: sluice.peer.v1.ReplicationBatch.acks:type_name -> sluice.peer.v1.Ack
+	13, // 41: sluice.peer.v1.Snapshot.position:type_name -> sluice.peer.v1.Position
+	13, // 42: sluice.peer.v1.Snapshot.versions:type_name -> sluice.peer.v1.Position
+	27, // 43: sluice.peer.v1.Delta.changes:type_name -> sluice.peer.v1.Changes
+	13, // 44: sluice.peer.v1.Delta.merged:type_name -> sluice.peer.v1.Position
+	13, // 45: sluice.peer.v1.Ack.position:type_name -> sluice.peer.v1.Position
+	3,  // 46: sluice.peer.v1.ForwardRequest.hello:type_name -> sluice.peer.v1.Hello
+	35, // 47: sluice.peer.v1.ForwardRequest.calls:type_name -> sluice.peer.v1.Call
+	34, // 48: sluice.peer.v1.ForwardRequest.kept:type_name -> sluice.peer.v1.KeptLease
+	51, // 49: sluice.peer.v1.KeptLease.key:type_name -> sluice.peer.v1.Key
+	1,  // 50: sluice.peer.v1.Call.kind:type_name -> sluice.peer.v1.Kind
+	36, // 51: sluice.peer.v1.Call.meters:type_name -> sluice.peer.v1.Meter
+	3,  // 52: sluice.peer.v1.ForwardResponse.hello:type_name -> sluice.peer.v1.Hello
+	38, // 53: sluice.peer.v1.ForwardResponse.answers:type_name -> sluice.peer.v1.Answer
+	2,  // 54: sluice.peer.v1.Answer.outcome:type_name -> sluice.peer.v1.Outcome
+	40, // 55: sluice.peer.v1.Answer.decision:type_name -> sluice.peer.v1.Decision
+	41, // 56: sluice.peer.v1.Answer.windows:type_name -> sluice.peer.v1.WindowState
+	42, // 57: sluice.peer.v1.Answer.grant:type_name -> sluice.peer.v1.Grant
+	39, // 58: sluice.peer.v1.Answer.meters:type_name -> sluice.peer.v1.MeterAnswer
+	40, // 59: sluice.peer.v1.MeterAnswer.decision:type_name -> sluice.peer.v1.Decision
+	41, // 60: sluice.peer.v1.MeterAnswer.windows:type_name -> sluice.peer.v1.WindowState
+	40, // 61: sluice.peer.v1.Grant.decision:type_name -> sluice.peer.v1.Decision
+	50, // 62: sluice.peer.v1.StatusResponse.former:type_name -> sluice.peer.v1.FormerMember
+	47, // 63: sluice.peer.v1.StatusResponse.xds:type_name -> sluice.peer.v1.XdsStatus
+	46, // 64: sluice.peer.v1.StatusResponse.problem_details:type_name -> sluice.peer.v1.StatusMessage
+	46, // 65: sluice.peer.v1.StatusResponse.note_details:type_name -> sluice.peer.v1.StatusMessage
+	45, // 66: sluice.peer.v1.StatusResponse.stored_counts:type_name -> sluice.peer.v1.StoredCounts
+	72, // 67: sluice.peer.v1.StoredCounts.active_unix_ms:type_name -> sluice.peer.v1.StoredCounts.ActiveUnixMsEntry
+	51, // 68: sluice.peer.v1.InspectRequest.key:type_name -> sluice.peer.v1.Key
+	54, // 69: sluice.peer.v1.InspectResponse.history:type_name -> sluice.peer.v1.Entry
+	55, // 70: sluice.peer.v1.InspectResponse.leases:type_name -> sluice.peer.v1.Lease
+	51, // 71: sluice.peer.v1.Lease.key:type_name -> sluice.peer.v1.Key
+	51, // 72: sluice.peer.v1.LeasesRequest.key:type_name -> sluice.peer.v1.Key
+	55, // 73: sluice.peer.v1.LeasesResponse.leases:type_name -> sluice.peer.v1.Lease
+	51, // 74: sluice.peer.v1.ResetRequest.key:type_name -> sluice.peer.v1.Key
+	51, // 75: sluice.peer.v1.FindRequest.keys:type_name -> sluice.peer.v1.Key
+	51, // 76: sluice.peer.v1.FindRequest.name:type_name -> sluice.peer.v1.Key
+	64, // 77: sluice.peer.v1.FindResponse.keys:type_name -> sluice.peer.v1.FoundKey
+	51, // 78: sluice.peer.v1.FoundKey.key:type_name -> sluice.peer.v1.Key
+	65, // 79: sluice.peer.v1.FoundKey.answer:type_name -> sluice.peer.v1.CachedAnswer
+	66, // 80: sluice.peer.v1.CachedAnswer.key:type_name -> sluice.peer.v1.Account
+	66, // 81: sluice.peer.v1.CachedAnswer.organization:type_name -> sluice.peer.v1.Account
+	69, // 82: sluice.peer.v1.LimitedResponse.keys:type_name -> sluice.peer.v1.LimitedKey
+	3,  // 83: sluice.peer.v1.ProbeRequest.hello:type_name -> sluice.peer.v1.Hello
+	5,  // 84: sluice.peer.v1.PeerService.Frames:input_type -> sluice.peer.v1.FramesRequest
+	7,  // 85: sluice.peer.v1.PeerService.Copies:input_type -> sluice.peer.v1.CopiesRequest
+	33, // 86: sluice.peer.v1.PeerService.Forward:input_type -> sluice.peer.v1.ForwardRequest
+	43, // 87: sluice.peer.v1.PeerService.Status:input_type -> sluice.peer.v1.StatusRequest
+	60, // 88: sluice.peer.v1.PeerService.Forget:input_type -> sluice.peer.v1.ForgetRequest
+	52, // 89: sluice.peer.v1.PeerService.Inspect:input_type -> sluice.peer.v1.InspectRequest
+	56, // 90: sluice.peer.v1.PeerService.Leases:input_type -> sluice.peer.v1.LeasesRequest
+	62, // 91: sluice.peer.v1.PeerService.Find:input_type -> sluice.peer.v1.FindRequest
+	58, // 92: sluice.peer.v1.PeerService.Reset:input_type -> sluice.peer.v1.ResetRequest
+	67, // 93: sluice.peer.v1.PeerService.Limited:input_type -> sluice.peer.v1.LimitedRequest
+	48, // 94: sluice.peer.v1.PeerService.EnvoyRules:input_type -> sluice.peer.v1.EnvoyRulesRequest
+	70, // 95: sluice.peer.v1.PeerProbeService.Probe:input_type -> sluice.peer.v1.ProbeRequest
+	6,  // 96: sluice.peer.v1.PeerService.Frames:output_type -> sluice.peer.v1.FramesResponse
+	8,  // 97: sluice.peer.v1.PeerService.Copies:output_type -> sluice.peer.v1.CopiesResponse
+	37, // 98: sluice.peer.v1.PeerService.Forward:output_type -> sluice.peer.v1.ForwardResponse
+	44, // 99: sluice.peer.v1.PeerService.Status:output_type -> sluice.peer.v1.StatusResponse
+	61, // 100: sluice.peer.v1.PeerService.Forget:output_type -> sluice.peer.v1.ForgetResponse
+	53, // 101: sluice.peer.v1.PeerService.Inspect:output_type -> sluice.peer.v1.InspectResponse
+	57, // 102: sluice.peer.v1.PeerService.Leases:output_type -> sluice.peer.v1.LeasesResponse
+	63, // 103: sluice.peer.v1.PeerService.Find:output_type -> sluice.peer.v1.FindResponse
+	59, // 104: sluice.peer.v1.PeerService.Reset:output_type -> sluice.peer.v1.ResetResponse
+	68, // 105: sluice.peer.v1.PeerService.Limited:output_type -> sluice.peer.v1.LimitedResponse
+	49, // 106: sluice.peer.v1.PeerService.EnvoyRules:output_type -> sluice.peer.v1.EnvoyRulesResponse
+	71, // 107: sluice.peer.v1.PeerProbeService.Probe:output_type -> sluice.peer.v1.ProbeResponse
+	96, // [96:108] is the sub-list for method output_type
+	84, // [84:96] is the sub-list for method input_type
+	84, // [84:84] is the sub-list for extension type_name
+	84, // [84:84] is the sub-list for extension extendee
+	0,  // [0:84] is the sub-list for field type_name
 }
 
 func init() { file_sluice_peer_v1_peer_proto_init() }
@@ -6948,8 +6929,8 @@ func file_sluice_peer_v1_peer_proto_init() {
 	if File_sluice_peer_v1_peer_proto != nil {
 		return
 	}
-	file_sluice_peer_v1_peer_proto_msgTypes[23].OneofWrappers = []any{}
-	file_sluice_peer_v1_peer_proto_msgTypes[34].OneofWrappers = []any{}
+	file_sluice_peer_v1_peer_proto_msgTypes[21].OneofWrappers = []any{}
+	file_sluice_peer_v1_peer_proto_msgTypes[32].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
@@ -6958,7 +6939,7 @@ func file_sluice_peer_v1_peer_proto_init() {
 			NumEnums:      3,
 			NumMessages:   70,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_sluice_peer_v1_peer_proto_goTypes,
 		DependencyIndexes: file_sluice_peer_v1_peer_proto_depIdxs,

@@ -549,3 +549,105 @@ var PeerService_ServiceDesc = grpc.ServiceDesc{
 	},
 	Metadata: "sluice/peer/v1/peer.proto",
 }
+
+const (
+	PeerProbeService_Probe_FullMethodName = "/sluice.peer.v1.PeerProbeService/Probe"
+)
+
+// PeerProbeServiceClient is the client API for PeerProbeService service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// PeerProbeService lets nodes find one that is slow. Nodes of 0.3.0 don't have it.
+type PeerProbeServiceClient interface {
+	// Probe echoes each probe at once. The first request has hello and nothing else.
+	Probe(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ProbeRequest, ProbeResponse], error)
+}
+
+type peerProbeServiceClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewPeerProbeServiceClient(cc grpc.ClientConnInterface) PeerProbeServiceClient {
+	return &peerProbeServiceClient{cc}
+}
+
+func (c *peerProbeServiceClient) Probe(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ProbeRequest, ProbeResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &PeerProbeService_ServiceDesc.Streams[0], PeerProbeService_Probe_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[ProbeRequest, ProbeResponse]{ClientStream: stream}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type PeerProbeService_ProbeClient = grpc.BidiStreamingClient[ProbeRequest, ProbeResponse]
+
+// PeerProbeServiceServer is the server API for PeerProbeService service.
+// All implementations must embed UnimplementedPeerProbeServiceServer
+// for forward compatibility.
+//
+// PeerProbeService lets nodes find one that is slow. Nodes of 0.3.0 don't have it.
+type PeerProbeServiceServer interface {
+	// Probe echoes each probe at once. The first request has hello and nothing else.
+	Probe(grpc.BidiStreamingServer[ProbeRequest, ProbeResponse]) error
+	mustEmbedUnimplementedPeerProbeServiceServer()
+}
+
+// UnimplementedPeerProbeServiceServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedPeerProbeServiceServer struct{}
+
+func (UnimplementedPeerProbeServiceServer) Probe(grpc.BidiStreamingServer[ProbeRequest, ProbeResponse]) error {
+	return status.Error(codes.Unimplemented, "method Probe not implemented")
+}
+func (UnimplementedPeerProbeServiceServer) mustEmbedUnimplementedPeerProbeServiceServer() {}
+func (UnimplementedPeerProbeServiceServer) testEmbeddedByValue()                          {}
+
+// UnsafePeerProbeServiceServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to PeerProbeServiceServer will
+// result in compilation errors.
+type UnsafePeerProbeServiceServer interface {
+	mustEmbedUnimplementedPeerProbeServiceServer()
+}
+
+func RegisterPeerProbeServiceServer(s grpc.ServiceRegistrar, srv PeerProbeServiceServer) {
+	// If the following call panics, it indicates UnimplementedPeerProbeServiceServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&PeerProbeService_ServiceDesc, srv)
+}
+
+func _PeerProbeService_Probe_Handler(srv interface{}, stream grpc.ServerStream) error {
+	return srv.(PeerProbeServiceServer).Probe(&grpc.GenericServerStream[ProbeRequest, ProbeResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type PeerProbeService_ProbeServer = grpc.BidiStreamingServer[ProbeRequest, ProbeResponse]
+
+// PeerProbeService_ServiceDesc is the grpc.ServiceDesc for PeerProbeService service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var PeerProbeService_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "sluice.peer.v1.PeerProbeService",
+	HandlerType: (*PeerProbeServiceServer)(nil),
+	Methods:     []grpc.MethodDesc{},
+	Streams: []grpc.StreamDesc{
+		{
+			StreamName:    "Probe",
+			Handler:       _PeerProbeService_Probe_Handler,
+			ServerStreams: true,
+			ClientStreams: true,
+		},
+	},
+	Metadata: "sluice/peer/v1/peer.proto",
+}
