@@ -164,8 +164,7 @@ func (a *acquisition) ask(ctx context.Context, r route) (AllGrant, *Error) {
 		e = a.reqs[i].Meters.checkAnswer(&g.Each[i].Decision, g.Granted)
 	}
 	if e == nil {
-		// A node that is still looking the key up can't know whether an earlier try was granted.
-		if *r.overtook && slices.ContainsFunc(g.Each, func(one Grant) bool { return one.Reason == LookupPending }) {
+		if *r.overtook && g.mayHideLease() {
 			a.freeLostRuns(ctx)
 		}
 		g.extendWait()
@@ -178,6 +177,13 @@ func (a *acquisition) ask(ctx context.Context, r route) (AllGrant, *Error) {
 		a.freeLostRuns(ctx)
 	}
 	return AllGrant{}, e
+}
+
+// mayHideLease reports whether g is a denial despite which another try of the call may have left a
+// lease. One of several keys may have granted it, and a node that is still looking a key up can't
+// know.
+func (g *AllGrant) mayHideLease() bool {
+	return !g.Granted && (len(g.Each) > 1 || g.Each[0].Reason == LookupPending)
 }
 
 func (a *acquisition) freeLostRuns(ctx context.Context) {

@@ -284,3 +284,30 @@ func TestAFailedWaitForALookupKeepsTheDenial(t *testing.T) {
 		}
 	})
 }
+
+// The first try leaves leases behind, and a later one is denied.
+func TestADeniedAcquireAllFreesTheLeasesOfAnEarlierTry(t *testing.T) {
+	bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
+		limiter.WorthWaiting.Store(true)
+		limiter.Units = 100
+		c := newClient(t, limiter)
+		limiter.After("AcquireAll", func(ctx context.Context, m proto.Message) error {
+			limiter.After("AcquireAll", nil)
+			limiter.Before("AcquireAll", func(_ context.Context, retry proto.Message) error {
+				run := retry.(*sluicev1.AcquireAllRequest).GetRuns()[1]
+				run.RunId, run.RequestCost = "too expensive", client.Cost(101)
+				return nil
+			})
+			return fakelimiter.Lose(ctx, m)
+		})
+		g, err := c.AcquireAll(t.Context(),
+			client.AcquireRequest{Key: "a", RequestCost: client.Cost(1)}, client.AcquireRequest{Key: "b"})
+		if err != nil || g.Granted || len(limiter.Held()) == 0 {
+			t.Fatalf("got %+v, %v, held %v", g, err, limiter.Held())
+		}
+		pass(time.Second)
+		if len(limiter.Held()) != 0 || limiter.Used() != 0 {
+			t.Errorf("held %v, used %d", limiter.Held(), limiter.Used())
+		}
+	})
+}
