@@ -28,7 +28,7 @@ func apply(t *limiter.Table, c *peer.Call, tier *limiter.Tier, now limiter.Insta
 	if tier == nil && (c.Kind == peer.Check || c.Kind == peer.Acquire) {
 		return ErrUnknownTier
 	}
-	switch op := c.Operation(); op {
+	switch c.Operation() {
 	case peer.OpCheck, peer.OpClaimReport: // see trackReports for the claim
 		applyCheck(t, c, tier, now, a)
 	case peer.OpPendingCheck:
@@ -43,12 +43,15 @@ func apply(t *limiter.Table, c *peer.Call, tier *limiter.Tier, now limiter.Insta
 		a.Meters, a.Windows = metersOf(&acquisition)
 	case peer.OpRenew: // without a tier the table restores no lost lease
 		a.Left, err = t.Renew(c.Ref, c.TTL, tier, now)
-	case peer.OpRelease, peer.OpCancel:
+	case peer.OpRelease:
 		a.Meters = slices.Clone(c.Meters)
-		if op == peer.OpCancel && c.Ref.NoSlot && len(c.Meters) > 0 && t.CancelMeters(c.Ref, c.Meters, now) {
+		a.Released, a.Settled, err = t.SettleMeters(c.Ref, costOf(c), a.Meters, now)
+	case peer.OpCancel:
+		a.Meters = slices.Clone(c.Meters)
+		if c.Ref.NoSlot && len(c.Meters) > 0 && t.CancelMeters(c.Ref, c.Meters, now) {
 			a.Released, a.Settled = true, true
 		} else {
-			a.Released, a.Settled, err = t.SettleMeters(c.Ref, costOf(c), a.Meters, now)
+			a.Released, a.Settled, err = t.Cancel(c.Ref, a.Meters, now)
 		}
 	case peer.OpRefund:
 		a.Settled, err = t.GiveBack(c.Ref.Key, limiter.Cost(c.Cost), c.TTL, c.Ref.Run, c.Ref.Nonce, now)

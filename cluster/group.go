@@ -22,7 +22,8 @@ import (
 //
 // A denied group has changed nothing, so it can be asked for again. A group whose answer is lost is never sent again: the node that
 // asked gives back what its calls may have taken, which it names by the nonces that it chose. A check is then tried anew, with other
-// nonces. If an overloaded holder rejects a part, the call fails and the other parts are given back.
+// nonces. If an overloaded holder rejects a part, the call fails and the other parts are given back. See pending.go for
+// acquisitions whose nonce the client chose.
 
 // decideGroups has this node's table decide the calls of each Group together, and answers them. It returns all other calls: those
 // without a group, and those that the table cannot decide together with others now. pending and others are indexes in r.calls,

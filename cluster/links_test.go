@@ -129,7 +129,10 @@ type linked struct {
 // sockets, and its links cannot be cut.
 func startLinked(t *testing.T, nw gossip.Network, minMembers int) *linked {
 	t.Helper()
-	tier, err := limiter.NewTier(limiter.TierSpec{Name: "t", Concurrent: 1, Windows: []limiter.Window{{Limit: 10, Per: 10 * time.Minute}}})
+	windows := []limiter.Window{{Limit: 10, Per: 10 * time.Minute}}
+	tier, err := limiter.NewTier(limiter.TierSpec{
+		Name: "t", Concurrent: 1, Windows: windows, Meters: []limiter.MeterSpec{{Name: "tokens", Windows: windows}},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -276,7 +279,7 @@ func (l *linked) run(p int) {
 		if !a.Grant.Granted || a.Grant.InUse != 1 {
 			l.t.Fatalf("partition %d: %+v", p, a.Grant)
 		}
-		ref, other := limiter.LeaseRef{Nonce: a.Grant.Nonce}, l.nodes[1-i]
+		ref, other := limiter.LeaseRef{Tier: 1, Nonce: a.Grant.Nonce}, l.nodes[1-i]
 		if a, _ := l.decided(other, p, peer.Call{Kind: peer.Renew, Ref: ref, TTL: time.Minute}); a.Left <= 0 {
 			l.t.Errorf("partition %d: the renewed lease has %v", p, a.Left)
 		}

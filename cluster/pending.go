@@ -10,6 +10,21 @@ import (
 	"github.com/overten/sluice/limiter"
 )
 
+// Tries of one acquisition can overlap, and a cancel names a lease only by its run and nonce, which
+// the tries may share. The invariant is that no try ends a lease that another one relies on.
+//
+//	lease    event at the holder  next state
+//	none     a try is granted     pending
+//	none     cancel               none
+//	pending  another try joins    final
+//	pending  cancel               none, and a retry gets a new lease
+//	final    a try joins, cancel  final
+//
+// A try that was granted the lease can safely cancel it: either the lease is final, or no other try
+// has it. A try that got no answer can't, because another try may have created the pending lease. It
+// leaves what it may have taken to the caller's retry or to expiry, as a lone run does. Checks and
+// tries with a nonce of their own can always cancel.
+
 const (
 	// maxPending is for how long leases are held while another node does not decide. Then they are given back, and all keys are
 	// asked again. A reservation lives twice as long, so that there is time to give it back.
@@ -138,9 +153,26 @@ func (n *Node) keep(l limiter.KeptLease) {
 
 // giveBack releases, with a cost of 0, the pending leases that the try has taken or may have taken, so that their units count no
 // more. It does not block, and ignores failures; the result is closed when the holders have answered, or after maxReturn. Call it
-// before finish, which clears the grants of checks.
+// before finish, which clears the grants of checks. See mayLeaveLease for the exception.
 func (t *pendingTry) giveBack() (returned <-chan struct{}) {
-	return t.cancel(func(i int) bool { return t.hasTaken(i) || t.answers[i].Unknown })
+	return t.cancel(func(i int) bool {
+		return t.hasTaken(i) || t.answers[i].Unknown && !t.mayLeaveLease(i)
+	})
+}
+
+// mayLeaveLease reports whether call i may have taken a lease that isn't safe to cancel.
+func (t *pendingTry) mayLeaveLease(i int) bool {
+	return t.answers[i].Unknown && t.asked[i].SharesNonce
+}
+
+// markFailuresUnknown replaces all failures with Unknown. The others, such as a rejection for
+// overload, would tell the caller that there is nothing to clean up.
+func (t *pendingTry) markFailuresUnknown() {
+	for i, a := range t.answers {
+		if a.Undecided || a.Err != nil {
+			t.answers[i] = peer.Answer{Unknown: true, Forwarded: a.Forwarded}
+		}
+	}
 }
 
 // cancel is giveBack for the calls whose indexes are selected.
@@ -185,6 +217,9 @@ func (t *pendingTry) finish() []peer.Answer {
 	for i, c := range t.calls {
 		if !t.isKept() {
 			t.undo(i)
+		}
+		if t.mayLeaveLease(i) && !t.asked[i].Peek {
+			t.markFailuresUnknown()
 		}
 		if a := &t.answers[i]; c.Kind == peer.Check {
 			a.Decision, a.Grant = a.Grant.Decision, limiter.Grant{}

@@ -33,8 +33,8 @@ func (n *Node) CheckAll(checks []limiter.KeyCheck, now limiter.Instant) ([]limit
 // AskAll returns the answers to calls that are allowed together or not at all: all are checks or all are acquisitions, each for
 // another key, with one deadline. It blocks until a moment after that deadline at most. The answers are in the calls' order, and
 // each has the verdict of its own key: the calls are allowed only if all answers say so. If a key denies or does not answer, what
-// others gave is given back in the background. Only leases that this node granted, and whose copies it then lost, stay until they
-// expire: a retry gets them. There must be at least one call, and each must have its tier in Of.
+// others gave is given back in the background. Only a lease whose answer is Unknown may stay until it expires:
+// a retry gets it. There must be at least one call, and each must have its tier in Of.
 //
 // If a call has MayBeReport, a denial waits until the units are given back, for up to half of the
 // time that is left. Otherwise the caller's next check would find them still counted.

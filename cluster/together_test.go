@@ -148,7 +148,7 @@ func TestSettledUnitsEndDenials(t *testing.T) {
 		if a, _ := l.decided(n, away, peer.Call{Kind: peer.Check, Cost: 1}); !got.Grant.Granted || a.Decision.Allowed {
 			t.Fatalf("reserved %+v, and then %+v", got.Grant, a.Decision)
 		}
-		ref := limiter.LeaseRef{Nonce: got.Grant.Nonce, NoSlot: true}
+		ref := limiter.LeaseRef{Tier: 1, Nonce: got.Grant.Nonce, NoSlot: true}
 		if a, _ := l.decided(n, away, peer.Call{Kind: peer.Release, Ref: ref, HasCost: true, Cost: 4}); !a.Settled {
 			t.Fatalf("not settled: %+v", a)
 		}

@@ -9,8 +9,8 @@ package limiter
 // or for the requested TTL after an acquisition, and Displace can't evict them in that time.
 
 // A PendingCheck names the reservations of a check, by which its units can be given back within
-// MinTTL: with [Table.CancelMeters] and, if that returns false, with [Table.SettleMeters] and costs
-// of 0. Their LeaseRef has this Run and Nonce, and NoSlot.
+// MinTTL: with [Table.CancelMeters] and, if that returns false, with [Table.Cancel].
+// Their LeaseRef has this Run and Nonce, and NoSlot.
 type PendingCheck struct {
 	Run   RunHash // random, or the Run of the check's CheckID if it has one
 	Nonce uint64  // random

@@ -33,8 +33,8 @@ type Acquisition struct {
 	// Peek has AcquireAll decide all its acquisitions and take nothing. Acquire ignores it.
 	Peek bool
 	// Pending says that the caller also asks other tables for other keys, and gives this lease back within moments if one
-	// of these denies: by Settle, with a cost of 0 and this Nonce. Of a lease that another acquisition has got again since,
-	// that Settle takes nothing. Like any retry, one of the whole call gets the lease again, or a new one if it was given
+	// of these denies: by Cancel, with this Nonce. Of a lease that another acquisition has got again since,
+	// Cancel takes nothing. Like any retry, one of the whole call gets the lease again, or a new one if it was given
 	// back.
 	Pending bool
 	// Last says of a pending lease that all other tables have allowed the call already. It is given back

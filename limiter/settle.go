@@ -68,7 +68,29 @@ func (t *Table) SettleMeters(ref LeaseRef, cost *Cost, used Meters, now Instant)
 		t.releaseUnknown(p, set, ref, now)
 		return false, settled, nil
 	}
-	ended := of.current(l)
+	return true, t.settleLease(p, ref, of.current(l), cost, used, now), nil
+}
+
+// Cancel gives back a pending lease. It is SettleMeters with a cost of 0, and meters must have costs
+// of 0 too. But it changes nothing if the lease is unknown or no longer pending, because the run
+// hasn't ended: another try of the acquisition may have the lease, or be about to get it.
+func (t *Table) Cancel(ref LeaseRef, meters Meters, now Instant) (released, settled bool, err error) {
+	p := &t.partitions[ref.Key.Partition]
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now = p.advanceClock(now)
+	if !t.mayDecide(p, now) {
+		return false, false, ErrUndecided
+	}
+	_, list, l := p.findLease(ref, now)
+	if l == nil || !l.granted.Pending {
+		return false, false, nil
+	}
+	return true, t.settleLease(p, ref, list.current(l), new(Cost), meters, now), nil
+}
+
+// settleLease is SettleMeters for the live lease that ref names.
+func (t *Table) settleLease(p *partition, ref LeaseRef, ended Lease, cost *Cost, used Meters, now Instant) (settled bool) {
 	switch {
 	case ended.Taken.Period == 0:
 		cost, used = nil, nil
@@ -84,10 +106,10 @@ func (t *Table) SettleMeters(ref LeaseRef, cost *Cost, used Meters, now Instant)
 	}
 	outcome := t.settleMeters(p, ref.Key, &ended, counted, now)
 	if cost == nil {
-		return true, false, nil
+		return false
 	}
 	p.leaveReceipt(ref.Key, &ended, used, outcome, now)
-	return true, !outcome.failed, nil
+	return !outcome.failed
 }
 
 // settle ends a live lease of the key id, leaves a tombstone, and records that for the copies. ended is the lease as

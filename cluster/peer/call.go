@@ -50,6 +50,9 @@ type Call struct {
 	// IsOrganization says that Key is shared by many API keys, so that in a call over several keys it is
 	// asked last. It is not sent.
 	IsOrganization bool
+	// SharesNonce says that other tries of an acquisition may have the same Nonce, so that a
+	// CancelCall can't tell their leases from this one's. It is not sent.
+	SharesNonce bool
 
 	// Meters has the Name and the Cost of each meter that a Check or an Acquire takes, or that a Release settles. Nobody changes it.
 	Meters limiter.Meters

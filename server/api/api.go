@@ -144,7 +144,10 @@ func RunItem(req *sluicev1.AcquireRequest) decide.Item {
 	return decide.Item{
 		Key: req.GetKey(), Tier: req.GetTier(), Cost: req.GetRequestCost(), HasCost: req != nil && req.RequestCost != nil, Meters: Meters(req.GetMeters()),
 		Organization: req.GetOrganization(), Quota: req.GetQuota(),
-		Run: &decide.Run{ID: req.GetRunId(), TaskID: req.GetTaskId(), TTL: duration(req.GetTtlMs()), Attempt: req.GetAttempt(), WithoutSlot: req.GetWithoutSlot()},
+		Run: &decide.Run{
+			ID: req.GetRunId(), TaskID: req.GetTaskId(), TTL: duration(req.GetTtlMs()),
+			Attempt: req.GetAttempt(), MayOverlap: req.GetAttempt() != 0, WithoutSlot: req.GetWithoutSlot(),
+		},
 	}
 }
 

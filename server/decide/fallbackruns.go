@@ -58,7 +58,7 @@ func (c *Call) hasFallbackLease(it *resolved) bool {
 	peek := &peer.Call{
 		Kind: peer.Acquire, Peek: true, Key: *it.fallbackKey, Of: tier, Tier: tier.Ref(), AnyTier: true, Deadline: now.Add(wait),
 		Run: c.service.Hasher.Run(run.RunID), RunID: run.RunID, TaskID: run.TaskID, Nonce: run.Nonce, TTL: run.TTL,
-		NoSlot: run.NoSlot, HasCost: run.NoSlot, Cost: 1,
+		NoSlot: run.NoSlot, HasCost: run.NoSlot, Cost: 1, SharesNonce: true,
 	}
 	a := &c.service.Cluster.AskAll(ctx, []*peer.Call{peek})[0]
 	return a.Grant.ExpiresIn > 0 || errors.Is(a.Err, limiter.ErrConflict) || errors.Is(a.Err, limiter.ErrGone)

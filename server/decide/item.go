@@ -61,6 +61,9 @@ type Run struct {
 	TTL         time.Duration
 	Attempt     uint64 // the same in each retry; 0: the call is no retry, and gets none
 	WithoutSlot bool   // a reservation
+
+	// MayOverlap says that the caller may have several tries with this Attempt in flight.
+	MayOverlap bool
 }
 
 // A Rule is a key and its limits that a port has found by itself, and no client can name. The tier must be one of limits in a call, which

@@ -45,6 +45,7 @@ func (c *Call) resolveRun(it *resolved, item *Item) (err error) {
 	it.lease = &peer.Call{
 		Kind: peer.Acquire, Run: c.service.Hasher.Run(run.ID), RunID: run.ID, TaskID: run.TaskID,
 		Nonce: run.Attempt, TTL: run.TTL, NoSlot: run.WithoutSlot, HasCost: item.HasCost, Cost: item.Cost,
+		SharesNonce: run.MayOverlap,
 	}
 	if run.Attempt == 0 {
 		it.lease.Nonce = rand.Uint64()

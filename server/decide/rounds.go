@@ -36,7 +36,7 @@ func (c *Call) askAll(calls []*peer.Call) []peer.Answer {
 		}
 		got := c.service.Cluster.AskAll(c.ctx, asked)
 		for j, i := range round {
-			if answers[i] = got[j]; got[j].Unknown || got[j].Grant.Nonce != 0 && limiter.SameAttempt(got[j].Grant.Nonce, asked[j].Nonce) {
+			if answers[i] = got[j]; mayCancel(asked[j], &got[j]) {
 				taken = append(taken, asked[j])
 			}
 		}
@@ -49,6 +49,15 @@ func (c *Call) askAll(calls []*peer.Call) []peer.Answer {
 		}
 	}
 	return answers
+}
+
+// mayCancel reports whether a call may have taken a lease, and canceling that can't harm another
+// try. cluster/pending.go has the reasons.
+func mayCancel(call *peer.Call, a *peer.Answer) bool {
+	if a.Unknown {
+		return !call.SharesNonce
+	}
+	return a.Grant.Nonce != 0 && limiter.SameAttempt(a.Grant.Nonce, call.Nonce)
 }
 
 func isNotGranted(a peer.Answer) bool { return !a.Grant.Granted }
