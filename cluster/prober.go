@@ -48,6 +48,7 @@ func (p *prober) run(ctx context.Context) {
 		before := p.status()
 		timer.Reset(p.tick(load.read()))
 		after := p.status()
+		p.node.table.ListChecks(after.Alert)
 		if after.Aside != before.Aside {
 			p.node.announce()
 			p.changed.raise()

@@ -15,7 +15,7 @@ type partition struct {
 	recorder *recorder // nil: changes are not recorded
 	state              // most decisions need only its first fields, which share a cache line with those above
 	paused   *recorder // the recorder during a Pause, when the field recorder is nil
-	_        [24]byte
+	_        [16]byte
 }
 
 // A state is what a partition knows of its keys. Leaving expired data in it changes no decision.

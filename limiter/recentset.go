@@ -83,6 +83,11 @@ func (s *recentSet) remove(e recentEntry) {
 
 // add adds an entry, unless the set already has it or is full.
 func (s *recentSet) add(e recentEntry, now Instant) (known, full bool) {
+	return s.addFor(e, repeatMillis, now)
+}
+
+// addFor is add with a lifetime from 1 to repeatMillis.
+func (s *recentSet) addFor(e recentEntry, lifetime wrappedMillis, now Instant) (known, full bool) {
 	shard := &s.shards[e.shard]
 	shard.mu.Lock()
 	defer shard.mu.Unlock()
@@ -90,7 +95,7 @@ func (s *recentSet) add(e recentEntry, now Instant) (known, full bool) {
 	if s.find(shard.pages.Load(), e.tag, ms) != nil {
 		return true, false
 	}
-	for !s.insert(shard.pages.Load(), e.tag, ms+repeatMillis, ms) {
+	for !s.insert(shard.pages.Load(), e.tag, ms+lifetime, ms) {
 		if !s.grow(shard, ms) {
 			return false, true
 		}

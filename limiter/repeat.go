@@ -21,6 +21,7 @@ import (
 //	kept         repeated, or asked to be undone  kept
 //	any          RepeatWindow since the count     unknown
 //	any          the partition's state replaced   unknown
+//	any          handed off                       the same at the next leader, if it is in RecentChecks
 //
 // A pending check's reservations are named by its CheckID, so a repeat finds them, and undoing them finds
 // the entry. A repeat keeps the count by ending the reservations. That change is replicated, so the count
@@ -71,6 +72,8 @@ func (t *Table) CheckIdempotent(k Key, tier *Tier, cost Cost, id CheckID, now In
 		t.repeats.set.remove(entry)
 	case full:
 		t.repeats.unremembered.Add(1)
+	default:
+		p.counted.list(id.reservation(), now)
 	}
 	return d
 }
@@ -111,6 +114,7 @@ func (t *Table) ExpectRepeats(ids []CheckID) {
 // repeatMemory is shared by all partitions of a table.
 type repeatMemory struct {
 	set                   *recentSet
+	listing               atomic.Bool // see ListChecks
 	states                atomic.Uint32
 	repeats, unremembered atomic.Uint64
 }
@@ -120,9 +124,12 @@ type repeatMemory struct {
 type countedChecks struct {
 	memory *repeatMemory
 	state  uint32
+	listed *checkList // nil until a check is listed
 }
 
-func (m *repeatMemory) forNewState() countedChecks { return countedChecks{m, m.states.Add(1)} }
+func (m *repeatMemory) forNewState() countedChecks {
+	return countedChecks{memory: m, state: m.states.Add(1)}
+}
 
 // entry leaves the bits that choose the bucket alone, so that ExpectRepeats needs no lock.
 func (c countedChecks) entry(reservation RunHash) recentEntry {
@@ -133,13 +140,14 @@ func (c countedChecks) has(id CheckID, now Instant) bool {
 	return !id.IsZero() && c.memory.set.has(c.entry(id.reservation()), now)
 }
 
-func (c countedChecks) add(id CheckID, now Instant) {
+func (c *countedChecks) add(id CheckID, now Instant) {
 	if id.IsZero() {
 		return
 	}
 	if _, full := c.memory.set.add(c.entry(id.reservation()), now); full {
 		c.memory.unremembered.Add(1)
 	}
+	c.list(id.reservation(), now)
 }
 
 // forget forgets the check, if any, whose reservation is giving its units back.

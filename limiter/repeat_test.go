@@ -117,11 +117,14 @@ func (m *retryModel) undo(try *pendingTry) {
 }
 
 // changeLeader promotes the replica, which has followed the changes. The old leader gets a snapshot.
-func (m *retryModel) changeLeader() {
+func (m *retryModel) changeLeader(handoff bool) {
 	if changes := m.leader.Take(0).Bytes; len(changes) > 0 {
 		if err := m.replica.Apply(0, changes, 0, m.now); err != nil {
 			m.t.Fatal(err)
 		}
+	}
+	if handoff {
+		m.replica.AdoptChecks(0, m.leader.RecentChecks(0, m.now), m.now)
 	}
 	m.leader, m.replica = m.replica, m.leader
 	m.leader.Record(0, true)
@@ -131,7 +134,9 @@ func (m *retryModel) changeLeader() {
 		m.t.Fatal(err)
 	}
 	for _, q := range m.requests {
-		q.remembered = 0
+		if !handoff {
+			q.remembered = 0
+		}
 	}
 }
 
@@ -149,8 +154,8 @@ func (m *retryModel) step() {
 			m.undo(m.pending[i])
 		}
 		m.pending = slices.Delete(m.pending, i, i+1)
-	case n >= 98:
-		m.changeLeader()
+	case n >= 97:
+		m.changeLeader(n == 97)
 	default:
 		m.now += millis([]int64{1, 10, 100, 1000, 2500}[m.r.IntN(5)])
 	}
@@ -181,6 +186,8 @@ func TestRepeatsAndUndoneCountsEqualTheOracle(t *testing.T) {
 			m := retryModel{t: t, r: r, tier: tier, now: Instant(3 * MaxPer), seen: seen}
 			m.leader, m.replica = meteredTable(t, Config{MaxKeys: 10}), meteredTable(t, Config{MaxKeys: 10})
 			m.leader.Record(0, true)
+			m.leader.ListChecks(true)
+			m.replica.ListChecks(true)
 			for range 300 {
 				m.step()
 				m.verify()

@@ -174,3 +174,27 @@ func TestNodeBehindASlowLinkHandsOverInFewRoundTrips(t *testing.T) {
 		t.Errorf("c still has %d partitions", held)
 	}
 }
+
+func TestRetryAfterAHandoffCountsOnce(t *testing.T) {
+	c, tier := newCluster(t, 30, 1, "a", "b", "c"), tierOf(t, 100)
+	key := limiter.Key{Partition: c.partitionOf("c", "a"), ID: limiter.IdentityOf(1, 2)}
+	check := func(node string, id uint64, want int) {
+		t.Helper()
+		d := c.tables[node].CheckIdempotent(key, tier, 1, limiter.CheckIDOf(id, id<<40), c.now)
+		if !d.Allowed || int(d.Remaining) != want {
+			t.Fatalf("check %d at %s: got %+v, want %d remaining", id, node, d, want)
+		}
+	}
+	c.tables["c"].ListChecks(true)
+	for id := 1; id <= 65; id++ {
+		check("c", uint64(id), 100-id)
+	}
+	c.up["c"].Replicate(c.now)
+	c.run(2 * time.Second)
+	c.setAside("c", 2900*time.Millisecond)
+	check("a", 65, 35)
+	check("a", 2, 35)
+	check("a", 1, 34) // the list had no room for it
+	c.run(200 * time.Millisecond)
+	check("a", 65, 33) // the handoff didn't extend its time
+}

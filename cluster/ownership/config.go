@@ -37,6 +37,12 @@ type Store interface {
 	ApplyFrom(p limiter.PartitionID, changes []byte, from, first uint64, shift time.Duration, now limiter.Instant) error
 }
 
+// A checkMemory is a Store that recognizes retried checks, and passes that on in a handoff.
+type checkMemory interface {
+	RecentChecks(p limiter.PartitionID, now limiter.Instant) []limiter.RecentCheck
+	AdoptChecks(p limiter.PartitionID, checks []limiter.RecentCheck, now limiter.Instant)
+}
+
 // Config describes the node that a [Machine] works for.
 type Config struct {
 	Name       string // of this node; unique in the cluster

@@ -124,6 +124,9 @@ func (h *holding) copiesHaveAll() bool {
 func (m *core) commitHandoff(pt *partition) {
 	h, p := pt.holding, m.peers[pt.holding.handoff.to]
 	commit := HandoffCommit{Partition: pt.id, Position: Position{pt.gen, h.log.last}, Copies: []string{m.Name}, Epoch: pt.epoch}
+	if memory, ok := m.Store.(checkMemory); ok {
+		commit.Checks = memory.RecentChecks(pt.id, m.now)
+	}
 	var pledged limiter.Instant
 	if p != nil {
 		pledged = p.lastHeard
@@ -163,6 +166,9 @@ func (m *core) handleHandoffCommit(pt *partition, p *peer, c *HandoffCommit) {
 	fromHolder := c.Position.Gen.Name == p.name && c.Position.Gen.Boot == p.boot
 	if pt.role() != roleCopy || pt.position != c.Position || !fromHolder || pt.pledge.to != p.name && m.isBound(pt) {
 		return
+	}
+	if memory, ok := m.Store.(checkMemory); ok {
+		memory.AdoptChecks(pt.id, c.Checks, m.now)
 	}
 	m.becomeHolder(pt, pt.latestGen.Number+1, c.Position, true, c.Epoch)
 	pt.receivedFrom = p.name

@@ -163,7 +163,8 @@ type HandoffCommit struct {
 	// Pledged is an instant of the receiver's clock. The nodes in Copies are bound to the receiver as if it
 	// had asked for their pledges then. 0: they are not.
 	Pledged limiter.Instant
-	Epoch   limiter.Epoch // of the partition's leases; 0 if the sender knows none
+	Epoch   limiter.Epoch         // of the partition's leases; 0 if the sender knows none
+	Checks  []limiter.RecentCheck // the sender has counted them, and retries may follow
 }
 
 // A CopyRemoval asks the receiver to delete its copy, which the sender, the holder, does not need any more.

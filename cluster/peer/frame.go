@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/limiter"
@@ -43,6 +44,7 @@ func appendFrame(b []byte, f *ownership.Frame) []byte {
 	m.Commits = toMessages(nil, f.Commits, func(m *peerv1.HandoffCommit, c *ownership.HandoffCommit) {
 		m.Partition, m.Position, m.Copies = uint32(c.Partition), e.position(&c.Position), c.Copies
 		m.PledgedAt, m.Epoch = int64(c.Pledged), uint32(c.Epoch)
+		m.Checks = toMessages(nil, c.Checks, setRecentCheckMessage)
 	})
 	m.CopyRemovals = toMessages(nil, f.CopyRemovals, func(m *peerv1.CopyRemoval, r *ownership.CopyRemoval) {
 		m.Partition, m.Number = uint32(r.Partition), r.Number
@@ -74,6 +76,15 @@ func (e *encoder) setMergeRequest(m *peerv1.MergeRequest, r *ownership.MergeRequ
 	m.Changes = toMessages(nil, r.Changes, func(m *peerv1.LogSegment, s *ownership.LogSegment) {
 		m.Changes, m.Merged = e.changesToProto(&s.Changes), e.position(&s.Merged)
 	})
+}
+
+func setRecentCheckMessage(m *peerv1.RecentCheck, c *limiter.RecentCheck) {
+	m.HashHi, m.HashLo = c.Hash.Words()
+	m.Age = int64(c.Age)
+}
+
+func setRecentCheck(c *limiter.RecentCheck, m *peerv1.RecentCheck) {
+	c.Hash, c.Age = limiter.RunHashOf(m.HashHi, m.HashLo), time.Duration(m.Age)
 }
 
 // heartbeatToProto returns the message for h, nil if h is nil. The message is e's own: the next call overwrites it.
@@ -155,6 +166,7 @@ func (d *frameDecoder) setFrame(m *peerv1.Frame) {
 	f.Commits = fromMessages(nil, m.Commits, func(c *ownership.HandoffCommit, m *peerv1.HandoffCommit) {
 		c.Partition, c.Position = d.partition(m.Partition), d.position(m.Position)
 		c.Pledged, c.Epoch = limiter.Instant(m.PledgedAt), limiter.Epoch(m.Epoch)
+		c.Checks = fromMessages(nil, m.Checks, setRecentCheck)
 		for _, name := range m.Copies {
 			c.Copies = append(c.Copies, d.name(name, ""))
 		}

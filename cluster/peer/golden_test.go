@@ -51,6 +51,9 @@ func goldenFiles(t *testing.T) map[string]goldenFile {
 	closed := appendBatch(nil, &ownership.ReplicationBatch{Snapshots: []ownership.Snapshot{{Partition: 3, Position: at, State: []byte("st"), ClosedFor: time.Minute}}})
 	patient := appendBatch(nil, &ownership.ReplicationBatch{Acks: []ownership.Ack{{Partition: 3, Position: at}}, DelayAcks: true})
 	epoch := appendFrame(nil, &ownership.Frame{Commits: []ownership.HandoffCommit{{Partition: 3, Position: at, Epoch: 7}}})
+	checks := appendFrame(nil, &ownership.Frame{Commits: []ownership.HandoffCommit{
+		{Partition: 3, Position: at, Checks: []limiter.RecentCheck{{Hash: limiter.RunHashOf(1, 2), Age: time.Second}}},
+	}})
 	deaf := appendFrame(nil, &ownership.Frame{ReceivesNothing: true, Heartbeat: &ownership.Heartbeat{View: 0xabcdef, TooFewMembers: true, EnoughMembers: true}})
 	histories := appendFrame(nil, historiesFrame())
 	stored := appendFrame(nil, storedFrame())
@@ -62,6 +65,7 @@ func goldenFiles(t *testing.T) map[string]goldenFile {
 		"probe_response":      {encoded(&peerv1.ProbeResponse{SentAt: 9}), new(peerv1.ProbeResponse)},
 		"frame":               {frame, new(peerv1.Frame)},
 		"frame_epoch":         {epoch, new(peerv1.Frame)},
+		"frame_checks":        {checks, new(peerv1.Frame)},
 		"frame_deaf":          {deaf, new(peerv1.Frame)},
 		"frame_histories":     {histories, new(peerv1.Frame)},
 		"frame_stored":        {stored, new(peerv1.Frame)},

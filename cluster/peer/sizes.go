@@ -7,8 +7,9 @@ import (
 
 // Upper bounds of what an item takes when it is encoded, in bytes, without the names and bytes in it.
 const (
-	itemOverhead = 96
-	heldSize     = 20 // a partition in a heartbeat
+	itemOverhead    = 96
+	recentCheckSize = 32
+	heldSize        = 20 // a partition in a heartbeat
 )
 
 // generationSize returns an upper bound of the encoded size of g in bytes, with its process.
@@ -47,7 +48,7 @@ func maxFrameSize(f *ownership.Frame) int {
 		n += generationSize(f.VoteReplies[i].Latest)
 	}
 	for i := range f.Commits {
-		n += generationSize(f.Commits[i].Position.Gen)
+		n += generationSize(f.Commits[i].Position.Gen) + recentCheckSize*len(f.Commits[i].Checks)
 		for _, name := range f.Commits[i].Copies {
 			n += len(name) + 4
 		}

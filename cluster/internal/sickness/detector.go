@@ -52,7 +52,8 @@ func (d *Detector) Tick(now limiter.Instant, members []Member, load Load, send f
 	d.standing.update(&s)
 	d.sendProbes(&s, send)
 	interval := calmInterval
-	if d.observer.sawLate(now) || s.find(func(p *peer) bool { return p.probe.SawLate }) != "" {
+	d.standing.Alert = d.observer.sawLate(now) || s.find(func(p *peer) bool { return p.probe.SawLate }) != ""
+	if d.standing.Alert {
 		interval = min(max(alertInterval, time.Duration(len(s.others))*perPeer), calmInterval)
 	}
 	d.nextTick = now.Add(interval/2 + time.Duration(d.rand.Int64N(int64(interval))))

@@ -8,6 +8,7 @@ import (
 
 // Status is one node's own state.
 type Status struct {
+	Alert    bool    // some member has seen a late probe in the last few seconds
 	Sick     bool    // most peers have suspected it in the last few seconds
 	Measured Opinion // what they said when they last did
 

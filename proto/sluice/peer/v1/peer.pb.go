@@ -1686,7 +1686,9 @@ type HandoffCommit struct {
 	PledgedAt int64 `protobuf:"varint,4,opt,name=pledged_at,json=pledgedAt,proto3" json:"pledged_at,omitempty"`
 	// The epoch of the partition's leases, up to 16777215; 0: the sender knows of none. The receiver
 	// goes on with it.
-	Epoch         uint32 `protobuf:"varint,5,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Epoch uint32 `protobuf:"varint,5,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	// Some of the latest checks that the sender has counted, so that their retries count nothing.
+	Checks        []*RecentCheck `protobuf:"bytes,6,rep,name=checks,proto3" json:"checks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1756,6 +1758,77 @@ func (x *HandoffCommit) GetEpoch() uint32 {
 	return 0
 }
 
+func (x *HandoffCommit) GetChecks() []*RecentCheck {
+	if x != nil {
+		return x.Checks
+	}
+	return nil
+}
+
+// RecentCheck is a check with an idempotency key.
+type RecentCheck struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The first half of the hash by which it is remembered.
+	HashHi uint64 `protobuf:"fixed64,1,opt,name=hash_hi,json=hashHi,proto3" json:"hash_hi,omitempty"`
+	// The second half.
+	HashLo uint64 `protobuf:"fixed64,2,opt,name=hash_lo,json=hashLo,proto3" json:"hash_lo,omitempty"`
+	// How long ago it was counted.
+	Age           int64 `protobuf:"varint,3,opt,name=age,proto3" json:"age,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecentCheck) Reset() {
+	*x = RecentCheck{}
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecentCheck) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecentCheck) ProtoMessage() {}
+
+func (x *RecentCheck) ProtoReflect() protoreflect.Message {
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecentCheck.ProtoReflect.Descriptor instead.
+func (*RecentCheck) Descriptor() ([]byte, []int) {
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *RecentCheck) GetHashHi() uint64 {
+	if x != nil {
+		return x.HashHi
+	}
+	return 0
+}
+
+func (x *RecentCheck) GetHashLo() uint64 {
+	if x != nil {
+		return x.HashLo
+	}
+	return 0
+}
+
+func (x *RecentCheck) GetAge() int64 {
+	if x != nil {
+		return x.Age
+	}
+	return 0
+}
+
 // CopyRemoval tells a copy that it is no longer needed.
 type CopyRemoval struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1769,7 +1842,7 @@ type CopyRemoval struct {
 
 func (x *CopyRemoval) Reset() {
 	*x = CopyRemoval{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[19]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1781,7 +1854,7 @@ func (x *CopyRemoval) String() string {
 func (*CopyRemoval) ProtoMessage() {}
 
 func (x *CopyRemoval) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[19]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1794,7 +1867,7 @@ func (x *CopyRemoval) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyRemoval.ProtoReflect.Descriptor instead.
 func (*CopyRemoval) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{19}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *CopyRemoval) GetPartition() uint32 {
@@ -1824,7 +1897,7 @@ type RemovedCopy struct {
 
 func (x *RemovedCopy) Reset() {
 	*x = RemovedCopy{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[20]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1836,7 +1909,7 @@ func (x *RemovedCopy) String() string {
 func (*RemovedCopy) ProtoMessage() {}
 
 func (x *RemovedCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[20]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1849,7 +1922,7 @@ func (x *RemovedCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovedCopy.ProtoReflect.Descriptor instead.
 func (*RemovedCopy) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{20}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RemovedCopy) GetPartition() uint32 {
@@ -1891,7 +1964,7 @@ type MergeRequest struct {
 
 func (x *MergeRequest) Reset() {
 	*x = MergeRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[21]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1903,7 +1976,7 @@ func (x *MergeRequest) String() string {
 func (*MergeRequest) ProtoMessage() {}
 
 func (x *MergeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[21]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1916,7 +1989,7 @@ func (x *MergeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergeRequest.ProtoReflect.Descriptor instead.
 func (*MergeRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{21}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *MergeRequest) GetPartition() uint32 {
@@ -1992,7 +2065,7 @@ type Offer struct {
 
 func (x *Offer) Reset() {
 	*x = Offer{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[22]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2004,7 +2077,7 @@ func (x *Offer) String() string {
 func (*Offer) ProtoMessage() {}
 
 func (x *Offer) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[22]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2017,7 +2090,7 @@ func (x *Offer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Offer.ProtoReflect.Descriptor instead.
 func (*Offer) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{22}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Offer) GetPosition() *Position {
@@ -2061,7 +2134,7 @@ type LogSegment struct {
 
 func (x *LogSegment) Reset() {
 	*x = LogSegment{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[23]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2073,7 +2146,7 @@ func (x *LogSegment) String() string {
 func (*LogSegment) ProtoMessage() {}
 
 func (x *LogSegment) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[23]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2086,7 +2159,7 @@ func (x *LogSegment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogSegment.ProtoReflect.Descriptor instead.
 func (*LogSegment) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{23}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *LogSegment) GetChanges() *Changes {
@@ -2120,7 +2193,7 @@ type Changes struct {
 
 func (x *Changes) Reset() {
 	*x = Changes{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[24]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2132,7 +2205,7 @@ func (x *Changes) String() string {
 func (*Changes) ProtoMessage() {}
 
 func (x *Changes) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[24]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2145,7 +2218,7 @@ func (x *Changes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Changes.ProtoReflect.Descriptor instead.
 func (*Changes) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{24}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Changes) GetFirst() uint64 {
@@ -2198,7 +2271,7 @@ type MergeReply struct {
 
 func (x *MergeReply) Reset() {
 	*x = MergeReply{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[25]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2210,7 +2283,7 @@ func (x *MergeReply) String() string {
 func (*MergeReply) ProtoMessage() {}
 
 func (x *MergeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[25]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2223,7 +2296,7 @@ func (x *MergeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergeReply.ProtoReflect.Descriptor instead.
 func (*MergeReply) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{25}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *MergeReply) GetPartition() uint32 {
@@ -2291,7 +2364,7 @@ type ReplicationBatch struct {
 
 func (x *ReplicationBatch) Reset() {
 	*x = ReplicationBatch{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[26]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2303,7 +2376,7 @@ func (x *ReplicationBatch) String() string {
 func (*ReplicationBatch) ProtoMessage() {}
 
 func (x *ReplicationBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[26]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2316,7 +2389,7 @@ func (x *ReplicationBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationBatch.ProtoReflect.Descriptor instead.
 func (*ReplicationBatch) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{26}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ReplicationBatch) GetStamp() int64 {
@@ -2383,7 +2456,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[27]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2395,7 +2468,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[27]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2408,7 +2481,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{27}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Snapshot) GetPartition() uint32 {
@@ -2470,7 +2543,7 @@ type Delta struct {
 
 func (x *Delta) Reset() {
 	*x = Delta{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[28]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2482,7 +2555,7 @@ func (x *Delta) String() string {
 func (*Delta) ProtoMessage() {}
 
 func (x *Delta) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[28]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2495,7 +2568,7 @@ func (x *Delta) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delta.ProtoReflect.Descriptor instead.
 func (*Delta) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{28}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Delta) GetPartition() uint32 {
@@ -2541,7 +2614,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[29]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2553,7 +2626,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[29]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2566,7 +2639,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{29}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Ack) GetPartition() uint32 {
@@ -2608,7 +2681,7 @@ type ForwardRequest struct {
 
 func (x *ForwardRequest) Reset() {
 	*x = ForwardRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[30]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2620,7 +2693,7 @@ func (x *ForwardRequest) String() string {
 func (*ForwardRequest) ProtoMessage() {}
 
 func (x *ForwardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[30]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2633,7 +2706,7 @@ func (x *ForwardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardRequest.ProtoReflect.Descriptor instead.
 func (*ForwardRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{30}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ForwardRequest) GetHello() *Hello {
@@ -2683,7 +2756,7 @@ type KeptLease struct {
 
 func (x *KeptLease) Reset() {
 	*x = KeptLease{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[31]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2695,7 +2768,7 @@ func (x *KeptLease) String() string {
 func (*KeptLease) ProtoMessage() {}
 
 func (x *KeptLease) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[31]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2708,7 +2781,7 @@ func (x *KeptLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptLease.ProtoReflect.Descriptor instead.
 func (*KeptLease) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{31}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *KeptLease) GetKey() *Key {
@@ -2830,7 +2903,7 @@ type Call struct {
 
 func (x *Call) Reset() {
 	*x = Call{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[32]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2842,7 +2915,7 @@ func (x *Call) String() string {
 func (*Call) ProtoMessage() {}
 
 func (x *Call) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[32]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2855,7 +2928,7 @@ func (x *Call) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Call.ProtoReflect.Descriptor instead.
 func (*Call) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{32}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Call) GetId() uint64 {
@@ -3095,7 +3168,7 @@ type Meter struct {
 
 func (x *Meter) Reset() {
 	*x = Meter{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[33]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3107,7 +3180,7 @@ func (x *Meter) String() string {
 func (*Meter) ProtoMessage() {}
 
 func (x *Meter) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[33]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3120,7 +3193,7 @@ func (x *Meter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Meter.ProtoReflect.Descriptor instead.
 func (*Meter) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{33}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Meter) GetName() string {
@@ -3150,7 +3223,7 @@ type ForwardResponse struct {
 
 func (x *ForwardResponse) Reset() {
 	*x = ForwardResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[34]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3162,7 +3235,7 @@ func (x *ForwardResponse) String() string {
 func (*ForwardResponse) ProtoMessage() {}
 
 func (x *ForwardResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[34]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3175,7 +3248,7 @@ func (x *ForwardResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardResponse.ProtoReflect.Descriptor instead.
 func (*ForwardResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{34}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ForwardResponse) GetHello() *Hello {
@@ -3231,7 +3304,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[35]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3243,7 +3316,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[35]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3256,7 +3329,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{35}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Answer) GetId() uint64 {
@@ -3372,7 +3445,7 @@ type MeterAnswer struct {
 
 func (x *MeterAnswer) Reset() {
 	*x = MeterAnswer{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[36]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3384,7 +3457,7 @@ func (x *MeterAnswer) String() string {
 func (*MeterAnswer) ProtoMessage() {}
 
 func (x *MeterAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[36]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3397,7 +3470,7 @@ func (x *MeterAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MeterAnswer.ProtoReflect.Descriptor instead.
 func (*MeterAnswer) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{36}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *MeterAnswer) GetDecision() *Decision {
@@ -3450,7 +3523,7 @@ type Decision struct {
 
 func (x *Decision) Reset() {
 	*x = Decision{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[37]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3462,7 +3535,7 @@ func (x *Decision) String() string {
 func (*Decision) ProtoMessage() {}
 
 func (x *Decision) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[37]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3475,7 +3548,7 @@ func (x *Decision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decision.ProtoReflect.Descriptor instead.
 func (*Decision) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{37}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Decision) GetAllowed() bool {
@@ -3573,7 +3646,7 @@ type WindowState struct {
 
 func (x *WindowState) Reset() {
 	*x = WindowState{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[38]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3585,7 +3658,7 @@ func (x *WindowState) String() string {
 func (*WindowState) ProtoMessage() {}
 
 func (x *WindowState) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[38]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3598,7 +3671,7 @@ func (x *WindowState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WindowState.ProtoReflect.Descriptor instead.
 func (*WindowState) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{38}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *WindowState) GetLimit() uint32 {
@@ -3684,7 +3757,7 @@ type Grant struct {
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[39]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3696,7 +3769,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[39]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3709,7 +3782,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{39}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Grant) GetGranted() bool {
@@ -3784,7 +3857,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[40]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3796,7 +3869,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[40]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3809,7 +3882,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{40}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{41}
 }
 
 // StatusResponse says how a node is.
@@ -3887,7 +3960,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[41]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3899,7 +3972,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[41]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3912,7 +3985,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{41}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *StatusResponse) GetName() string {
@@ -4162,7 +4235,7 @@ type StoredCounts struct {
 
 func (x *StoredCounts) Reset() {
 	*x = StoredCounts{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[42]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4174,7 +4247,7 @@ func (x *StoredCounts) String() string {
 func (*StoredCounts) ProtoMessage() {}
 
 func (x *StoredCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[42]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4187,7 +4260,7 @@ func (x *StoredCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredCounts.ProtoReflect.Descriptor instead.
 func (*StoredCounts) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{42}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *StoredCounts) GetAsOfUnixMs() int64 {
@@ -4227,7 +4300,7 @@ type StatusMessage struct {
 
 func (x *StatusMessage) Reset() {
 	*x = StatusMessage{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[43]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4239,7 +4312,7 @@ func (x *StatusMessage) String() string {
 func (*StatusMessage) ProtoMessage() {}
 
 func (x *StatusMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[43]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4252,7 +4325,7 @@ func (x *StatusMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusMessage.ProtoReflect.Descriptor instead.
 func (*StatusMessage) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{43}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *StatusMessage) GetCode() string {
@@ -4297,7 +4370,7 @@ type XdsStatus struct {
 
 func (x *XdsStatus) Reset() {
 	*x = XdsStatus{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[44]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4309,7 +4382,7 @@ func (x *XdsStatus) String() string {
 func (*XdsStatus) ProtoMessage() {}
 
 func (x *XdsStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[44]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4322,7 +4395,7 @@ func (x *XdsStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use XdsStatus.ProtoReflect.Descriptor instead.
 func (*XdsStatus) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{44}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *XdsStatus) GetConnected() bool {
@@ -4378,7 +4451,7 @@ type EnvoyRulesRequest struct {
 
 func (x *EnvoyRulesRequest) Reset() {
 	*x = EnvoyRulesRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[45]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4390,7 +4463,7 @@ func (x *EnvoyRulesRequest) String() string {
 func (*EnvoyRulesRequest) ProtoMessage() {}
 
 func (x *EnvoyRulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[45]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4403,7 +4476,7 @@ func (x *EnvoyRulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnvoyRulesRequest.ProtoReflect.Descriptor instead.
 func (*EnvoyRulesRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{45}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *EnvoyRulesRequest) GetNodeId() string {
@@ -4424,7 +4497,7 @@ type EnvoyRulesResponse struct {
 
 func (x *EnvoyRulesResponse) Reset() {
 	*x = EnvoyRulesResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[46]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4436,7 +4509,7 @@ func (x *EnvoyRulesResponse) String() string {
 func (*EnvoyRulesResponse) ProtoMessage() {}
 
 func (x *EnvoyRulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[46]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4449,7 +4522,7 @@ func (x *EnvoyRulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnvoyRulesResponse.ProtoReflect.Descriptor instead.
 func (*EnvoyRulesResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{46}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *EnvoyRulesResponse) GetResponse() []byte {
@@ -4476,7 +4549,7 @@ type FormerMember struct {
 
 func (x *FormerMember) Reset() {
 	*x = FormerMember{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[47]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4488,7 +4561,7 @@ func (x *FormerMember) String() string {
 func (*FormerMember) ProtoMessage() {}
 
 func (x *FormerMember) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[47]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4501,7 +4574,7 @@ func (x *FormerMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerMember.ProtoReflect.Descriptor instead.
 func (*FormerMember) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{47}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *FormerMember) GetName() string {
@@ -4547,7 +4620,7 @@ type Key struct {
 
 func (x *Key) Reset() {
 	*x = Key{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4559,7 +4632,7 @@ func (x *Key) String() string {
 func (*Key) ProtoMessage() {}
 
 func (x *Key) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4572,7 +4645,7 @@ func (x *Key) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Key.ProtoReflect.Descriptor instead.
 func (*Key) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{48}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Key) GetPartition() uint32 {
@@ -4609,7 +4682,7 @@ type InspectRequest struct {
 
 func (x *InspectRequest) Reset() {
 	*x = InspectRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[49]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4621,7 +4694,7 @@ func (x *InspectRequest) String() string {
 func (*InspectRequest) ProtoMessage() {}
 
 func (x *InspectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[49]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4634,7 +4707,7 @@ func (x *InspectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectRequest.ProtoReflect.Descriptor instead.
 func (*InspectRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{49}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *InspectRequest) GetKey() *Key {
@@ -4684,7 +4757,7 @@ type InspectResponse struct {
 
 func (x *InspectResponse) Reset() {
 	*x = InspectResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[50]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4696,7 +4769,7 @@ func (x *InspectResponse) String() string {
 func (*InspectResponse) ProtoMessage() {}
 
 func (x *InspectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[50]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4709,7 +4782,7 @@ func (x *InspectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectResponse.ProtoReflect.Descriptor instead.
 func (*InspectResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{50}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *InspectResponse) GetNode() string {
@@ -4809,7 +4882,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[51]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4821,7 +4894,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[51]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4834,7 +4907,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{51}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Entry) GetAgeNs() int64 {
@@ -4886,7 +4959,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[52]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4898,7 +4971,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[52]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4911,7 +4984,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{52}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Lease) GetKey() *Key {
@@ -5018,7 +5091,7 @@ type LeasesRequest struct {
 
 func (x *LeasesRequest) Reset() {
 	*x = LeasesRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[53]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5030,7 +5103,7 @@ func (x *LeasesRequest) String() string {
 func (*LeasesRequest) ProtoMessage() {}
 
 func (x *LeasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[53]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5043,7 +5116,7 @@ func (x *LeasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeasesRequest.ProtoReflect.Descriptor instead.
 func (*LeasesRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{53}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *LeasesRequest) GetKey() *Key {
@@ -5073,7 +5146,7 @@ type LeasesResponse struct {
 
 func (x *LeasesResponse) Reset() {
 	*x = LeasesResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[54]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5085,7 +5158,7 @@ func (x *LeasesResponse) String() string {
 func (*LeasesResponse) ProtoMessage() {}
 
 func (x *LeasesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[54]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5098,7 +5171,7 @@ func (x *LeasesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeasesResponse.ProtoReflect.Descriptor instead.
 func (*LeasesResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{54}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *LeasesResponse) GetLeases() []*Lease {
@@ -5126,7 +5199,7 @@ type ResetRequest struct {
 
 func (x *ResetRequest) Reset() {
 	*x = ResetRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[55]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5138,7 +5211,7 @@ func (x *ResetRequest) String() string {
 func (*ResetRequest) ProtoMessage() {}
 
 func (x *ResetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[55]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5151,7 +5224,7 @@ func (x *ResetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRequest.ProtoReflect.Descriptor instead.
 func (*ResetRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{55}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ResetRequest) GetKey() *Key {
@@ -5172,7 +5245,7 @@ type ResetResponse struct {
 
 func (x *ResetResponse) Reset() {
 	*x = ResetResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[56]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5184,7 +5257,7 @@ func (x *ResetResponse) String() string {
 func (*ResetResponse) ProtoMessage() {}
 
 func (x *ResetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[56]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5197,7 +5270,7 @@ func (x *ResetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetResponse.ProtoReflect.Descriptor instead.
 func (*ResetResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{56}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ResetResponse) GetFound() bool {
@@ -5218,7 +5291,7 @@ type ForgetRequest struct {
 
 func (x *ForgetRequest) Reset() {
 	*x = ForgetRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[57]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5230,7 +5303,7 @@ func (x *ForgetRequest) String() string {
 func (*ForgetRequest) ProtoMessage() {}
 
 func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[57]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5243,7 +5316,7 @@ func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetRequest.ProtoReflect.Descriptor instead.
 func (*ForgetRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{57}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ForgetRequest) GetName() string {
@@ -5264,7 +5337,7 @@ type ForgetResponse struct {
 
 func (x *ForgetResponse) Reset() {
 	*x = ForgetResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[58]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5276,7 +5349,7 @@ func (x *ForgetResponse) String() string {
 func (*ForgetResponse) ProtoMessage() {}
 
 func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[58]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5289,7 +5362,7 @@ func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetResponse.ProtoReflect.Descriptor instead.
 func (*ForgetResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{58}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ForgetResponse) GetKnown() bool {
@@ -5325,7 +5398,7 @@ type FindRequest struct {
 
 func (x *FindRequest) Reset() {
 	*x = FindRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[59]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5337,7 +5410,7 @@ func (x *FindRequest) String() string {
 func (*FindRequest) ProtoMessage() {}
 
 func (x *FindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[59]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5350,7 +5423,7 @@ func (x *FindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindRequest.ProtoReflect.Descriptor instead.
 func (*FindRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{59}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *FindRequest) GetPrefix() string {
@@ -5406,7 +5479,7 @@ type FindResponse struct {
 
 func (x *FindResponse) Reset() {
 	*x = FindResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[60]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5418,7 +5491,7 @@ func (x *FindResponse) String() string {
 func (*FindResponse) ProtoMessage() {}
 
 func (x *FindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[60]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5431,7 +5504,7 @@ func (x *FindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindResponse.ProtoReflect.Descriptor instead.
 func (*FindResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{60}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *FindResponse) GetKeys() []*FoundKey {
@@ -5458,7 +5531,7 @@ type FoundKey struct {
 
 func (x *FoundKey) Reset() {
 	*x = FoundKey{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[61]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5470,7 +5543,7 @@ func (x *FoundKey) String() string {
 func (*FoundKey) ProtoMessage() {}
 
 func (x *FoundKey) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[61]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5483,7 +5556,7 @@ func (x *FoundKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundKey.ProtoReflect.Descriptor instead.
 func (*FoundKey) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{61}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *FoundKey) GetKey() *Key {
@@ -5526,7 +5599,7 @@ type CachedAnswer struct {
 
 func (x *CachedAnswer) Reset() {
 	*x = CachedAnswer{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[62]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5538,7 +5611,7 @@ func (x *CachedAnswer) String() string {
 func (*CachedAnswer) ProtoMessage() {}
 
 func (x *CachedAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[62]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5551,7 +5624,7 @@ func (x *CachedAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CachedAnswer.ProtoReflect.Descriptor instead.
 func (*CachedAnswer) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{62}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *CachedAnswer) GetKey() *Account {
@@ -5606,7 +5679,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[63]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5618,7 +5691,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[63]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5631,7 +5704,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{63}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Account) GetName() string {
@@ -5677,7 +5750,7 @@ type LimitedRequest struct {
 
 func (x *LimitedRequest) Reset() {
 	*x = LimitedRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[64]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5689,7 +5762,7 @@ func (x *LimitedRequest) String() string {
 func (*LimitedRequest) ProtoMessage() {}
 
 func (x *LimitedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[64]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5702,7 +5775,7 @@ func (x *LimitedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedRequest.ProtoReflect.Descriptor instead.
 func (*LimitedRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{64}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *LimitedRequest) GetMost() uint32 {
@@ -5747,7 +5820,7 @@ type LimitedResponse struct {
 
 func (x *LimitedResponse) Reset() {
 	*x = LimitedResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[65]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5759,7 +5832,7 @@ func (x *LimitedResponse) String() string {
 func (*LimitedResponse) ProtoMessage() {}
 
 func (x *LimitedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[65]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5772,7 +5845,7 @@ func (x *LimitedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedResponse.ProtoReflect.Descriptor instead.
 func (*LimitedResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{65}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *LimitedResponse) GetKeys() []*LimitedKey {
@@ -5848,7 +5921,7 @@ type LimitedKey struct {
 
 func (x *LimitedKey) Reset() {
 	*x = LimitedKey{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[66]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5860,7 +5933,7 @@ func (x *LimitedKey) String() string {
 func (*LimitedKey) ProtoMessage() {}
 
 func (x *LimitedKey) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[66]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5873,7 +5946,7 @@ func (x *LimitedKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedKey.ProtoReflect.Descriptor instead.
 func (*LimitedKey) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{66}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *LimitedKey) GetIdentityHi() uint64 {
@@ -5993,7 +6066,7 @@ type ProbeRequest struct {
 
 func (x *ProbeRequest) Reset() {
 	*x = ProbeRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[67]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6005,7 +6078,7 @@ func (x *ProbeRequest) String() string {
 func (*ProbeRequest) ProtoMessage() {}
 
 func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[67]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6018,7 +6091,7 @@ func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeRequest.ProtoReflect.Descriptor instead.
 func (*ProbeRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{67}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ProbeRequest) GetSentAt() int64 {
@@ -6137,7 +6210,7 @@ type ProbeResponse struct {
 
 func (x *ProbeResponse) Reset() {
 	*x = ProbeResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[68]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6149,7 +6222,7 @@ func (x *ProbeResponse) String() string {
 func (*ProbeResponse) ProtoMessage() {}
 
 func (x *ProbeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[68]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6162,7 +6235,7 @@ func (x *ProbeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeResponse.ProtoReflect.Descriptor instead.
 func (*ProbeResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{68}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ProbeResponse) GetSentAt() int64 {
@@ -6289,14 +6362,19 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"Withdrawal\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x14\n" +
-	"\x05round\x18\x02 \x01(\x04R\x05round\"\xb0\x01\n" +
+	"\x05round\x18\x02 \x01(\x04R\x05round\"\xe5\x01\n" +
 	"\rHandoffCommit\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x124\n" +
 	"\bposition\x18\x02 \x01(\v2\x18.sluice.peer.v1.PositionR\bposition\x12\x16\n" +
 	"\x06copies\x18\x03 \x03(\tR\x06copies\x12\x1d\n" +
 	"\n" +
 	"pledged_at\x18\x04 \x01(\x03R\tpledgedAt\x12\x14\n" +
-	"\x05epoch\x18\x05 \x01(\rR\x05epoch\"C\n" +
+	"\x05epoch\x18\x05 \x01(\rR\x05epoch\x123\n" +
+	"\x06checks\x18\x06 \x03(\v2\x1b.sluice.peer.v1.RecentCheckR\x06checks\"Q\n" +
+	"\vRecentCheck\x12\x17\n" +
+	"\ahash_hi\x18\x01 \x01(\x06R\x06hashHi\x12\x17\n" +
+	"\ahash_lo\x18\x02 \x01(\x06R\x06hashLo\x12\x10\n" +
+	"\x03age\x18\x03 \x01(\x03R\x03age\"C\n" +
 	"\vCopyRemoval\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\"C\n" +
@@ -6732,7 +6810,7 @@ func file_sluice_peer_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_sluice_peer_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_sluice_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 70)
+var file_sluice_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 71)
 var file_sluice_peer_v1_peer_proto_goTypes = []any{
 	(Purpose)(0),               // 0: sluice.peer.v1.Purpose
 	(Kind)(0),                  // 1: sluice.peer.v1.Kind
@@ -6756,57 +6834,58 @@ var file_sluice_peer_v1_peer_proto_goTypes = []any{
 	(*VoteReply)(nil),          // 19: sluice.peer.v1.VoteReply
 	(*Withdrawal)(nil),         // 20: sluice.peer.v1.Withdrawal
 	(*HandoffCommit)(nil),      // 21: sluice.peer.v1.HandoffCommit
-	(*CopyRemoval)(nil),        // 22: sluice.peer.v1.CopyRemoval
-	(*RemovedCopy)(nil),        // 23: sluice.peer.v1.RemovedCopy
-	(*MergeRequest)(nil),       // 24: sluice.peer.v1.MergeRequest
-	(*Offer)(nil),              // 25: sluice.peer.v1.Offer
-	(*LogSegment)(nil),         // 26: sluice.peer.v1.LogSegment
-	(*Changes)(nil),            // 27: sluice.peer.v1.Changes
-	(*MergeReply)(nil),         // 28: sluice.peer.v1.MergeReply
-	(*ReplicationBatch)(nil),   // 29: sluice.peer.v1.ReplicationBatch
-	(*Snapshot)(nil),           // 30: sluice.peer.v1.Snapshot
-	(*Delta)(nil),              // 31: sluice.peer.v1.Delta
-	(*Ack)(nil),                // 32: sluice.peer.v1.Ack
-	(*ForwardRequest)(nil),     // 33: sluice.peer.v1.ForwardRequest
-	(*KeptLease)(nil),          // 34: sluice.peer.v1.KeptLease
-	(*Call)(nil),               // 35: sluice.peer.v1.Call
-	(*Meter)(nil),              // 36: sluice.peer.v1.Meter
-	(*ForwardResponse)(nil),    // 37: sluice.peer.v1.ForwardResponse
-	(*Answer)(nil),             // 38: sluice.peer.v1.Answer
-	(*MeterAnswer)(nil),        // 39: sluice.peer.v1.MeterAnswer
-	(*Decision)(nil),           // 40: sluice.peer.v1.Decision
-	(*WindowState)(nil),        // 41: sluice.peer.v1.WindowState
-	(*Grant)(nil),              // 42: sluice.peer.v1.Grant
-	(*StatusRequest)(nil),      // 43: sluice.peer.v1.StatusRequest
-	(*StatusResponse)(nil),     // 44: sluice.peer.v1.StatusResponse
-	(*StoredCounts)(nil),       // 45: sluice.peer.v1.StoredCounts
-	(*StatusMessage)(nil),      // 46: sluice.peer.v1.StatusMessage
-	(*XdsStatus)(nil),          // 47: sluice.peer.v1.XdsStatus
-	(*EnvoyRulesRequest)(nil),  // 48: sluice.peer.v1.EnvoyRulesRequest
-	(*EnvoyRulesResponse)(nil), // 49: sluice.peer.v1.EnvoyRulesResponse
-	(*FormerMember)(nil),       // 50: sluice.peer.v1.FormerMember
-	(*Key)(nil),                // 51: sluice.peer.v1.Key
-	(*InspectRequest)(nil),     // 52: sluice.peer.v1.InspectRequest
-	(*InspectResponse)(nil),    // 53: sluice.peer.v1.InspectResponse
-	(*Entry)(nil),              // 54: sluice.peer.v1.Entry
-	(*Lease)(nil),              // 55: sluice.peer.v1.Lease
-	(*LeasesRequest)(nil),      // 56: sluice.peer.v1.LeasesRequest
-	(*LeasesResponse)(nil),     // 57: sluice.peer.v1.LeasesResponse
-	(*ResetRequest)(nil),       // 58: sluice.peer.v1.ResetRequest
-	(*ResetResponse)(nil),      // 59: sluice.peer.v1.ResetResponse
-	(*ForgetRequest)(nil),      // 60: sluice.peer.v1.ForgetRequest
-	(*ForgetResponse)(nil),     // 61: sluice.peer.v1.ForgetResponse
-	(*FindRequest)(nil),        // 62: sluice.peer.v1.FindRequest
-	(*FindResponse)(nil),       // 63: sluice.peer.v1.FindResponse
-	(*FoundKey)(nil),           // 64: sluice.peer.v1.FoundKey
-	(*CachedAnswer)(nil),       // 65: sluice.peer.v1.CachedAnswer
-	(*Account)(nil),            // 66: sluice.peer.v1.Account
-	(*LimitedRequest)(nil),     // 67: sluice.peer.v1.LimitedRequest
-	(*LimitedResponse)(nil),    // 68: sluice.peer.v1.LimitedResponse
-	(*LimitedKey)(nil),         // 69: sluice.peer.v1.LimitedKey
-	(*ProbeRequest)(nil),       // 70: sluice.peer.v1.ProbeRequest
-	(*ProbeResponse)(nil),      // 71: sluice.peer.v1.ProbeResponse
-	nil,                        // 72: sluice.peer.v1.StoredCounts.ActiveUnixMsEntry
+	(*RecentCheck)(nil),        // 22: sluice.peer.v1.RecentCheck
+	(*CopyRemoval)(nil),        // 23: sluice.peer.v1.CopyRemoval
+	(*RemovedCopy)(nil),        // 24: sluice.peer.v1.RemovedCopy
+	(*MergeRequest)(nil),       // 25: sluice.peer.v1.MergeRequest
+	(*Offer)(nil),              // 26: sluice.peer.v1.Offer
+	(*LogSegment)(nil),         // 27: sluice.peer.v1.LogSegment
+	(*Changes)(nil),            // 28: sluice.peer.v1.Changes
+	(*MergeReply)(nil),         // 29: sluice.peer.v1.MergeReply
+	(*ReplicationBatch)(nil),   // 30: sluice.peer.v1.ReplicationBatch
+	(*Snapshot)(nil),           // 31: sluice.peer.v1.Snapshot
+	(*Delta)(nil),              // 32: sluice.peer.v1.Delta
+	(*Ack)(nil),                // 33: sluice.peer.v1.Ack
+	(*ForwardRequest)(nil),     // 34: sluice.peer.v1.ForwardRequest
+	(*KeptLease)(nil),          // 35: sluice.peer.v1.KeptLease
+	(*Call)(nil),               // 36: sluice.peer.v1.Call
+	(*Meter)(nil),              // 37: sluice.peer.v1.Meter
+	(*ForwardResponse)(nil),    // 38: sluice.peer.v1.ForwardResponse
+	(*Answer)(nil),             // 39: sluice.peer.v1.Answer
+	(*MeterAnswer)(nil),        // 40: sluice.peer.v1.MeterAnswer
+	(*Decision)(nil),           // 41: sluice.peer.v1.Decision
+	(*WindowState)(nil),        // 42: sluice.peer.v1.WindowState
+	(*Grant)(nil),              // 43: sluice.peer.v1.Grant
+	(*StatusRequest)(nil),      // 44: sluice.peer.v1.StatusRequest
+	(*StatusResponse)(nil),     // 45: sluice.peer.v1.StatusResponse
+	(*StoredCounts)(nil),       // 46: sluice.peer.v1.StoredCounts
+	(*StatusMessage)(nil),      // 47: sluice.peer.v1.StatusMessage
+	(*XdsStatus)(nil),          // 48: sluice.peer.v1.XdsStatus
+	(*EnvoyRulesRequest)(nil),  // 49: sluice.peer.v1.EnvoyRulesRequest
+	(*EnvoyRulesResponse)(nil), // 50: sluice.peer.v1.EnvoyRulesResponse
+	(*FormerMember)(nil),       // 51: sluice.peer.v1.FormerMember
+	(*Key)(nil),                // 52: sluice.peer.v1.Key
+	(*InspectRequest)(nil),     // 53: sluice.peer.v1.InspectRequest
+	(*InspectResponse)(nil),    // 54: sluice.peer.v1.InspectResponse
+	(*Entry)(nil),              // 55: sluice.peer.v1.Entry
+	(*Lease)(nil),              // 56: sluice.peer.v1.Lease
+	(*LeasesRequest)(nil),      // 57: sluice.peer.v1.LeasesRequest
+	(*LeasesResponse)(nil),     // 58: sluice.peer.v1.LeasesResponse
+	(*ResetRequest)(nil),       // 59: sluice.peer.v1.ResetRequest
+	(*ResetResponse)(nil),      // 60: sluice.peer.v1.ResetResponse
+	(*ForgetRequest)(nil),      // 61: sluice.peer.v1.ForgetRequest
+	(*ForgetResponse)(nil),     // 62: sluice.peer.v1.ForgetResponse
+	(*FindRequest)(nil),        // 63: sluice.peer.v1.FindRequest
+	(*FindResponse)(nil),       // 64: sluice.peer.v1.FindResponse
+	(*FoundKey)(nil),           // 65: sluice.peer.v1.FoundKey
+	(*CachedAnswer)(nil),       // 66: sluice.peer.v1.CachedAnswer
+	(*Account)(nil),            // 67: sluice.peer.v1.Account
+	(*LimitedRequest)(nil),     // 68: sluice.peer.v1.LimitedRequest
+	(*LimitedResponse)(nil),    // 69: sluice.peer.v1.LimitedResponse
+	(*LimitedKey)(nil),         // 70: sluice.peer.v1.LimitedKey
+	(*ProbeRequest)(nil),       // 71: sluice.peer.v1.ProbeRequest
+	(*ProbeResponse)(nil),      // 72: sluice.peer.v1.ProbeResponse
+	nil,                        // 73: sluice.peer.v1.StoredCounts.ActiveUnixMsEntry
 }
 var file_sluice_peer_v1_peer_proto_depIdxs = []int32{
 	3,  // 0: sluice.peer.v1.Greeting.hello:type_name -> sluice.peer.v1.Hello
@@ -6816,7 +6895,7 @@ var file_sluice_peer_v1_peer_proto_depIdxs = []int32{
 	10, // 4: sluice.peer.v1.FramesResponse.chunk:type_name -> sluice.peer.v1.Chunk
 	3,  // 5: sluice.peer.v1.CopiesRequest.hello:type_name -> sluice.peer.v1.Hello
 	3,  // 6: sluice.peer.v1.CopiesResponse.hello:type_name -> sluice.peer.v1.Hello
-	29, // 7: sluice.peer.v1.CopiesResponse.batches:type_name -> sluice.peer.v1.ReplicationBatch
+	30, // 7: sluice.peer.v1.CopiesResponse.batches:type_name -> sluice.peer.v1.ReplicationBatch
 	10, // 8: sluice.peer.v1.CopiesResponse.chunk:type_name -> sluice.peer.v1.Chunk
 	10, // 9: sluice.peer.v1.Envelope.chunk:type_name -> sluice.peer.v1.Chunk
 	11, // 10: sluice.peer.v1.Frame.processes:type_name -> sluice.peer.v1.Process
@@ -6827,10 +6906,10 @@ var file_sluice_peer_v1_peer_proto_depIdxs = []int32{
 	19, // 15: sluice.peer.v1.Frame.vote_replies:type_name -> sluice.peer.v1.VoteReply
 	20, // 16: sluice.peer.v1.Frame.withdrawals:type_name -> sluice.peer.v1.Withdrawal
 	21, // 17: sluice.peer.v1.Frame.commits:type_name -> sluice.peer.v1.HandoffCommit
-	22, // 18: sluice.peer.v1.Frame.copy_removals:type_name -> sluice.peer.v1.CopyRemoval
-	23, // 19: sluice.peer.v1.Frame.removed_copies:type_name -> sluice.peer.v1.RemovedCopy
-	24, // 20: sluice.peer.v1.Frame.merge_requests:type_name -> sluice.peer.v1.MergeRequest
-	28, // 21: sluice.peer.v1.Frame.merge_replies:type_name -> sluice.peer.v1.MergeReply
+	23, // 18: sluice.peer.v1.Frame.copy_removals:type_name -> sluice.peer.v1.CopyRemoval
+	24, // 19: sluice.peer.v1.Frame.removed_copies:type_name -> sluice.peer.v1.RemovedCopy
+	25, // 20: sluice.peer.v1.Frame.merge_requests:type_name -> sluice.peer.v1.MergeRequest
+	29, // 21: sluice.peer.v1.Frame.merge_replies:type_name -> sluice.peer.v1.MergeReply
 	13, // 22: sluice.peer.v1.PledgeRequest.parent:type_name -> sluice.peer.v1.Position
 	12, // 23: sluice.peer.v1.PledgeReply.latest:type_name -> sluice.peer.v1.Generation
 	0,  // 24: sluice.peer.v1.VoteRequest.purpose:type_name -> sluice.peer.v1.Purpose
@@ -6838,90 +6917,91 @@ var file_sluice_peer_v1_peer_proto_depIdxs = []int32{
 	13, // 26: sluice.peer.v1.VoteRequest.stored:type_name -> sluice.peer.v1.Position
 	12, // 27: sluice.peer.v1.VoteReply.latest:type_name -> sluice.peer.v1.Generation
 	13, // 28: sluice.peer.v1.HandoffCommit.position:type_name -> sluice.peer.v1.Position
-	12, // 29: sluice.peer.v1.MergeRequest.generation:type_name -> sluice.peer.v1.Generation
-	13, // 30: sluice.peer.v1.MergeRequest.versions:type_name -> sluice.peer.v1.Position
-	26, // 31: sluice.peer.v1.MergeRequest.changes:type_name -> sluice.peer.v1.LogSegment
-	25, // 32: sluice.peer.v1.MergeRequest.offer:type_name -> sluice.peer.v1.Offer
-	13, // 33: sluice.peer.v1.Offer.position:type_name -> sluice.peer.v1.Position
-	27, // 34: sluice.peer.v1.LogSegment.changes:type_name -> sluice.peer.v1.Changes
-	13, // 35: sluice.peer.v1.LogSegment.merged:type_name -> sluice.peer.v1.Position
-	12, // 36: sluice.peer.v1.MergeReply.generation:type_name -> sluice.peer.v1.Generation
-	11, // 37: sluice.peer.v1.ReplicationBatch.processes:type_name -> sluice.peer.v1.Process
-	30, // 38: sluice.peer.v1.ReplicationBatch.snapshots:type_name -> sluice.peer.v1.Snapshot
-	31, // 39: sluice.peer.v1.ReplicationBatch.deltas:type_name -> sluice.peer.v1.Delta
-	32, // 40: sluice.peer.v1.ReplicationBatch.acks:type_name -> sluice.peer.v1.Ack
-	13, // 41: sluice.peer.v1.Snapshot.position:type_name -> sluice.peer.v1.Position
-	13, // 42: sluice.peer.v1.Snapshot.versions:type_name -> sluice.peer.v1.Position
-	27, // 43: sluice.peer.v1.Delta.changes:type_name -> sluice.peer.v1.Changes
-	13, // 44: sluice.peer.v1.Delta.merged:type_name -> sluice.peer.v1.Position
-	13, // 45: sluice.peer.v1.Ack.position:type_name -> sluice.peer.v1.Position
-	3,  // 46: sluice.peer.v1.ForwardRequest.hello:type_name -> sluice.peer.v1.Hello
-	35, // 47: sluice.peer.v1.ForwardRequest.calls:type_name -> sluice.peer.v1.Call
-	34, // 48: sluice.peer.v1.ForwardRequest.kept:type_name -> sluice.peer.v1.KeptLease
-	51, // 49: sluice.peer.v1.KeptLease.key:type_name -> sluice.peer.v1.Key
-	1,  // 50: sluice.peer.v1.Call.kind:type_name -> sluice.peer.v1.Kind
-	36, // 51: sluice.peer.v1.Call.meters:type_name -> sluice.peer.v1.Meter
-	3,  // 52: sluice.peer.v1.ForwardResponse.hello:type_name -> sluice.peer.v1.Hello
-	38, // 53: sluice.peer.v1.ForwardResponse.answers:type_name -> sluice.peer.v1.Answer
-	2,  // 54: sluice.peer.v1.Answer.outcome:type_name -> sluice.peer.v1.Outcome
-	40, // 55: sluice.peer.v1.Answer.decision:type_name -> sluice.peer.v1.Decision
-	41, // 56: sluice.peer.v1.Answer.windows:type_name -> sluice.peer.v1.WindowState
-	42, // 57: sluice.peer.v1.Answer.grant:type_name -> sluice.peer.v1.Grant
-	39, // 58: sluice.peer.v1.Answer.meters:type_name -> sluice.peer.v1.MeterAnswer
-	40, // 59: sluice.peer.v1.MeterAnswer.decision:type_name -> sluice.peer.v1.Decision
-	41, // 60: sluice.peer.v1.MeterAnswer.windows:type_name -> sluice.peer.v1.WindowState
-	40, // 61: sluice.peer.v1.Grant.decision:type_name -> sluice.peer.v1.Decision
-	50, // 62: sluice.peer.v1.StatusResponse.former:type_name -> sluice.peer.v1.FormerMember
-	47, // 63: sluice.peer.v1.StatusResponse.xds:type_name -> sluice.peer.v1.XdsStatus
-	46, // 64: sluice.peer.v1.StatusResponse.problem_details:type_name -> sluice.peer.v1.StatusMessage
-	46, // 65: sluice.peer.v1.StatusResponse.note_details:type_name -> sluice.peer.v1.StatusMessage
-	45, // 66: sluice.peer.v1.StatusResponse.stored_counts:type_name -> sluice.peer.v1.StoredCounts
-	72, // 67: sluice.peer.v1.StoredCounts.active_unix_ms:type_name -> sluice.peer.v1.StoredCounts.ActiveUnixMsEntry
-	51, // 68: sluice.peer.v1.InspectRequest.key:type_name -> sluice.peer.v1.Key
-	54, // 69: sluice.peer.v1.InspectResponse.history:type_name -> sluice.peer.v1.Entry
-	55, // 70: sluice.peer.v1.InspectResponse.leases:type_name -> sluice.peer.v1.Lease
-	51, // 71: sluice.peer.v1.Lease.key:type_name -> sluice.peer.v1.Key
-	51, // 72: sluice.peer.v1.LeasesRequest.key:type_name -> sluice.peer.v1.Key
-	55, // 73: sluice.peer.v1.LeasesResponse.leases:type_name -> sluice.peer.v1.Lease
-	51, // 74: sluice.peer.v1.ResetRequest.key:type_name -> sluice.peer.v1.Key
-	51, // 75: sluice.peer.v1.FindRequest.keys:type_name -> sluice.peer.v1.Key
-	51, // 76: sluice.peer.v1.FindRequest.name:type_name -> sluice.peer.v1.Key
-	64, // 77: sluice.peer.v1.FindResponse.keys:type_name -> sluice.peer.v1.FoundKey
-	51, // 78: sluice.peer.v1.FoundKey.key:type_name -> sluice.peer.v1.Key
-	65, // 79: sluice.peer.v1.FoundKey.answer:type_name -> sluice.peer.v1.CachedAnswer
-	66, // 80: sluice.peer.v1.CachedAnswer.key:type_name -> sluice.peer.v1.Account
-	66, // 81: sluice.peer.v1.CachedAnswer.organization:type_name -> sluice.peer.v1.Account
-	69, // 82: sluice.peer.v1.LimitedResponse.keys:type_name -> sluice.peer.v1.LimitedKey
-	3,  // 83: sluice.peer.v1.ProbeRequest.hello:type_name -> sluice.peer.v1.Hello
-	5,  // 84: sluice.peer.v1.PeerService.Frames:input_type -> sluice.peer.v1.FramesRequest
-	7,  // 85: sluice.peer.v1.PeerService.Copies:input_type -> sluice.peer.v1.CopiesRequest
-	33, // 86: sluice.peer.v1.PeerService.Forward:input_type -> sluice.peer.v1.ForwardRequest
-	43, // 87: sluice.peer.v1.PeerService.Status:input_type -> sluice.peer.v1.StatusRequest
-	60, // 88: sluice.peer.v1.PeerService.Forget:input_type -> sluice.peer.v1.ForgetRequest
-	52, // 89: sluice.peer.v1.PeerService.Inspect:input_type -> sluice.peer.v1.InspectRequest
-	56, // 90: sluice.peer.v1.PeerService.Leases:input_type -> sluice.peer.v1.LeasesRequest
-	62, // 91: sluice.peer.v1.PeerService.Find:input_type -> sluice.peer.v1.FindRequest
-	58, // 92: sluice.peer.v1.PeerService.Reset:input_type -> sluice.peer.v1.ResetRequest
-	67, // 93: sluice.peer.v1.PeerService.Limited:input_type -> sluice.peer.v1.LimitedRequest
-	48, // 94: sluice.peer.v1.PeerService.EnvoyRules:input_type -> sluice.peer.v1.EnvoyRulesRequest
-	70, // 95: sluice.peer.v1.PeerProbeService.Probe:input_type -> sluice.peer.v1.ProbeRequest
-	6,  // 96: sluice.peer.v1.PeerService.Frames:output_type -> sluice.peer.v1.FramesResponse
-	8,  // 97: sluice.peer.v1.PeerService.Copies:output_type -> sluice.peer.v1.CopiesResponse
-	37, // 98: sluice.peer.v1.PeerService.Forward:output_type -> sluice.peer.v1.ForwardResponse
-	44, // 99: sluice.peer.v1.PeerService.Status:output_type -> sluice.peer.v1.StatusResponse
-	61, // 100: sluice.peer.v1.PeerService.Forget:output_type -> sluice.peer.v1.ForgetResponse
-	53, // 101: sluice.peer.v1.PeerService.Inspect:output_type -> sluice.peer.v1.InspectResponse
-	57, // 102: sluice.peer.v1.PeerService.Leases:output_type -> sluice.peer.v1.LeasesResponse
-	63, // 103: sluice.peer.v1.PeerService.Find:output_type -> sluice.peer.v1.FindResponse
-	59, // 104: sluice.peer.v1.PeerService.Reset:output_type -> sluice.peer.v1.ResetResponse
-	68, // 105: sluice.peer.v1.PeerService.Limited:output_type -> sluice.peer.v1.LimitedResponse
-	49, // 106: sluice.peer.v1.PeerService.EnvoyRules:output_type -> sluice.peer.v1.EnvoyRulesResponse
-	71, // 107: sluice.peer.v1.PeerProbeService.Probe:output_type -> sluice.peer.v1.ProbeResponse
-	96, // [96:108] is the sub-list for method output_type
-	84, // [84:96] is the sub-list for method input_type
-	84, // [84:84] is the sub-list for extension type_name
-	84, // [84:84] is the sub-list for extension extendee
-	0,  // [0:84] is the sub-list for field type_name
+	22, // 29: sluice.peer.v1.HandoffCommit.checks:type_name -> sluice.peer.v1.RecentCheck
+	12, // 30: sluice.peer.v1.MergeRequest.generation:type_name -> sluice.peer.v1.Generation
+	13, // 31: sluice.peer.v1.MergeRequest.versions:type_name -> sluice.peer.v1.Position
+	27, // 32: sluice.peer.v1.MergeRequest.changes:type_name -> sluice.peer.v1.LogSegment
+	26, // 33: sluice.peer.v1.MergeRequest.offer:type_name -> sluice.peer.v1.Offer
+	13, // 34: sluice.peer.v1.Offer.position:type_name -> sluice.peer.v1.Position
+	28, // 35: sluice.peer.v1.LogSegment.changes:type_name -> sluice.peer.v1.Changes
+	13, // 36: sluice.peer.v1.LogSegment.merged:type_name -> sluice.peer.v1.Position
+	12, // 37: sluice.peer.v1.MergeReply.generation:type_name -> sluice.peer.v1.Generation
+	11, // 38: sluice.peer.v1.ReplicationBatch.processes:type_name -> sluice.peer.v1.Process
+	31, // 39: sluice.peer.v1.ReplicationBatch.snapshots:type_name -> sluice.peer.v1.Snapshot
+	32, // 40: sluice.peer.v1.ReplicationBatch.deltas:type_name -> sluice.peer.v1.Delta
+	33, // 41: sluice.peer.v1.ReplicationBatch.acks:type_name -> sluice.peer.v1.Ack
+	13, // 42: sluice.peer.v1.Snapshot.position:type_name -> sluice.peer.v1.Position
+	13, // 43: sluice.peer.v1.Snapshot.versions:type_name -> sluice.peer.v1.Position
+	28, // 44: sluice.peer.v1.Delta.changes:type_name -> sluice.peer.v1.Changes
+	13, // 45: sluice.peer.v1.Delta.merged:type_name -> sluice.peer.v1.Position
+	13, // 46: sluice.peer.v1.Ack.position:type_name -> sluice.peer.v1.Position
+	3,  // 47: sluice.peer.v1.ForwardRequest.hello:type_name -> sluice.peer.v1.Hello
+	36, // 48: sluice.peer.v1.ForwardRequest.calls:type_name -> sluice.peer.v1.Call
+	35, // 49: sluice.peer.v1.ForwardRequest.kept:type_name -> sluice.peer.v1.KeptLease
+	52, // 50: sluice.peer.v1.KeptLease.key:type_name -> sluice.peer.v1.Key
+	1,  // 51: sluice.peer.v1.Call.kind:type_name -> sluice.peer.v1.Kind
+	37, // 52: sluice.peer.v1.Call.meters:type_name -> sluice.peer.v1.Meter
+	3,  // 53: sluice.peer.v1.ForwardResponse.hello:type_name -> sluice.peer.v1.Hello
+	39, // 54: sluice.peer.v1.ForwardResponse.answers:type_name -> sluice.peer.v1.Answer
+	2,  // 55: sluice.peer.v1.Answer.outcome:type_name -> sluice.peer.v1.Outcome
+	41, // 56: sluice.peer.v1.Answer.decision:type_name -> sluice.peer.v1.Decision
+	42, // 57: sluice.peer.v1.Answer.windows:type_name -> sluice.peer.v1.WindowState
+	43, // 58: sluice.peer.v1.Answer.grant:type_name -> sluice.peer.v1.Grant
+	40, // 59: sluice.peer.v1.Answer.meters:type_name -> sluice.peer.v1.MeterAnswer
+	41, // 60: sluice.peer.v1.MeterAnswer.decision:type_name -> sluice.peer.v1.Decision
+	42, // 61: sluice.peer.v1.MeterAnswer.windows:type_name -> sluice.peer.v1.WindowState
+	41, // 62: sluice.peer.v1.Grant.decision:type_name -> sluice.peer.v1.Decision
+	51, // 63: sluice.peer.v1.StatusResponse.former:type_name -> sluice.peer.v1.FormerMember
+	48, // 64: sluice.peer.v1.StatusResponse.xds:type_name -> sluice.peer.v1.XdsStatus
+	47, // 65: sluice.peer.v1.StatusResponse.problem_details:type_name -> sluice.peer.v1.StatusMessage
+	47, // 66: sluice.peer.v1.StatusResponse.note_details:type_name -> sluice.peer.v1.StatusMessage
+	46, // 67: sluice.peer.v1.StatusResponse.stored_counts:type_name -> sluice.peer.v1.StoredCounts
+	73, // 68: sluice.peer.v1.StoredCounts.active_unix_ms:type_name -> sluice.peer.v1.StoredCounts.ActiveUnixMsEntry
+	52, // 69: sluice.peer.v1.InspectRequest.key:type_name -> sluice.peer.v1.Key
+	55, // 70: sluice.peer.v1.InspectResponse.history:type_name -> sluice.peer.v1.Entry
+	56, // 71: sluice.peer.v1.InspectResponse.leases:type_name -> sluice.peer.v1.Lease
+	52, // 72: sluice.peer.v1.Lease.key:type_name -> sluice.peer.v1.Key
+	52, // 73: sluice.peer.v1.LeasesRequest.key:type_name -> sluice.peer.v1.Key
+	56, // 74: sluice.peer.v1.LeasesResponse.leases:type_name -> sluice.peer.v1.Lease
+	52, // 75: sluice.peer.v1.ResetRequest.key:type_name -> sluice.peer.v1.Key
+	52, // 76: sluice.peer.v1.FindRequest.keys:type_name -> sluice.peer.v1.Key
+	52, // 77: sluice.peer.v1.FindRequest.name:type_name -> sluice.peer.v1.Key
+	65, // 78: sluice.peer.v1.FindResponse.keys:type_name -> sluice.peer.v1.FoundKey
+	52, // 79: sluice.peer.v1.FoundKey.key:type_name -> sluice.peer.v1.Key
+	66, // 80: sluice.peer.v1.FoundKey.answer:type_name -> sluice.peer.v1.CachedAnswer
+	67, // 81: sluice.peer.v1.CachedAnswer.key:type_name -> sluice.peer.v1.Account
+	67, // 82: sluice.peer.v1.CachedAnswer.organization:type_name -> sluice.peer.v1.Account
+	70, // 83: sluice.peer.v1.LimitedResponse.keys:type_name -> sluice.peer.v1.LimitedKey
+	3,  // 84: sluice.peer.v1.ProbeRequest.hello:type_name -> sluice.peer.v1.Hello
+	5,  // 85: sluice.peer.v1.PeerService.Frames:input_type -> sluice.peer.v1.FramesRequest
+	7,  // 86: sluice.peer.v1.PeerService.Copies:input_type -> sluice.peer.v1.CopiesRequest
+	34, // 87: sluice.peer.v1.PeerService.Forward:input_type -> sluice.peer.v1.ForwardRequest
+	44, // 88: sluice.peer.v1.PeerService.Status:input_type -> sluice.peer.v1.StatusRequest
+	61, // 89: sluice.peer.v1.PeerService.Forget:input_type -> sluice.peer.v1.ForgetRequest
+	53, // 90: sluice.peer.v1.PeerService.Inspect:input_type -> sluice.peer.v1.InspectRequest
+	57, // 91: sluice.peer.v1.PeerService.Leases:input_type -> sluice.peer.v1.LeasesRequest
+	63, // 92: sluice.peer.v1.PeerService.Find:input_type -> sluice.peer.v1.FindRequest
+	59, // 93: sluice.peer.v1.PeerService.Reset:input_type -> sluice.peer.v1.ResetRequest
+	68, // 94: sluice.peer.v1.PeerService.Limited:input_type -> sluice.peer.v1.LimitedRequest
+	49, // 95: sluice.peer.v1.PeerService.EnvoyRules:input_type -> sluice.peer.v1.EnvoyRulesRequest
+	71, // 96: sluice.peer.v1.PeerProbeService.Probe:input_type -> sluice.peer.v1.ProbeRequest
+	6,  // 97: sluice.peer.v1.PeerService.Frames:output_type -> sluice.peer.v1.FramesResponse
+	8,  // 98: sluice.peer.v1.PeerService.Copies:output_type -> sluice.peer.v1.CopiesResponse
+	38, // 99: sluice.peer.v1.PeerService.Forward:output_type -> sluice.peer.v1.ForwardResponse
+	45, // 100: sluice.peer.v1.PeerService.Status:output_type -> sluice.peer.v1.StatusResponse
+	62, // 101: sluice.peer.v1.PeerService.Forget:output_type -> sluice.peer.v1.ForgetResponse
+	54, // 102: sluice.peer.v1.PeerService.Inspect:output_type -> sluice.peer.v1.InspectResponse
+	58, // 103: sluice.peer.v1.PeerService.Leases:output_type -> sluice.peer.v1.LeasesResponse
+	64, // 104: sluice.peer.v1.PeerService.Find:output_type -> sluice.peer.v1.FindResponse
+	60, // 105: sluice.peer.v1.PeerService.Reset:output_type -> sluice.peer.v1.ResetResponse
+	69, // 106: sluice.peer.v1.PeerService.Limited:output_type -> sluice.peer.v1.LimitedResponse
+	50, // 107: sluice.peer.v1.PeerService.EnvoyRules:output_type -> sluice.peer.v1.EnvoyRulesResponse
+	72, // 108: sluice.peer.v1.PeerProbeService.Probe:output_type -> sluice.peer.v1.ProbeResponse
+	97, // [97:109] is the sub-list for method output_type
+	85, // [85:97] is the sub-list for method input_type
+	85, // [85:85] is the sub-list for extension type_name
+	85, // [85:85] is the sub-list for extension extendee
+	0,  // [0:85] is the sub-list for field type_name
 }
 
 func init() { file_sluice_peer_v1_peer_proto_init() }
@@ -6929,15 +7009,15 @@ func file_sluice_peer_v1_peer_proto_init() {
 	if File_sluice_peer_v1_peer_proto != nil {
 		return
 	}
-	file_sluice_peer_v1_peer_proto_msgTypes[21].OneofWrappers = []any{}
-	file_sluice_peer_v1_peer_proto_msgTypes[32].OneofWrappers = []any{}
+	file_sluice_peer_v1_peer_proto_msgTypes[22].OneofWrappers = []any{}
+	file_sluice_peer_v1_peer_proto_msgTypes[33].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_sluice_peer_v1_peer_proto_rawDesc), len(file_sluice_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   70,
+			NumMessages:   71,
 			NumExtensions: 0,
 			NumServices:   2,
 		},
