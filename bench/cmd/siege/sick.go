@@ -47,7 +47,7 @@ const (
 	staysSick = 5 * time.Second // after the node has handed everything over
 
 	// A node returns 30 s after its peers last suspected it. They remember the fault for another
-	// 30 s, in which one late probe renews their suspicion.
+	// 30 s, in which a few late probes renew their suspicion.
 	earliestReturn = 28 * time.Second
 	latestReturn   = 65 * time.Second
 )

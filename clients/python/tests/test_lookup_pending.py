@@ -124,8 +124,17 @@ def test_a_retry_gets_the_lease_that_could_not_be_freed_yet(script: Script, keys
     script.assert_freed(keys)
 
 
-@pytest.mark.parametrize("steps", [[PENDING], [SILENT, pb.REASON_RATE_LIMITED]], ids=["the only try", "by the holder"])
-def test_other_denials_leave_nothing_to_free(script: Script, keys: list[str], steps: list[int | str]) -> None:
-    script.acquire(keys, *steps)
+@pytest.mark.parametrize("reason", [PENDING, pb.REASON_RATE_LIMITED])
+def test_a_denial_of_the_only_try_leaves_nothing_to_free(script: Script, keys: list[str], reason: int) -> None:
+    script.acquire(keys, reason)
     script.rig.wait(5)
-    assert len(script.runs) == len(steps) * len(keys)
+    assert len(script.runs) == len(keys)
+
+
+def test_a_denial_by_one_leader_says_nothing_about_other_keys(script: Script, keys: list[str]) -> None:
+    script.acquire(keys, SILENT, pb.REASON_RATE_LIMITED)
+    if len(keys) > 1:
+        script.assert_freed(keys)
+    else:
+        script.rig.wait(5)
+        assert len(script.runs) == 2

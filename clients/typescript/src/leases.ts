@@ -97,8 +97,10 @@ export class Leases {
       if (outcome.maybeDone || (outcome.failure?.isRejection && earlier.length > 0)) runs.forEach(run => this.adopt(run, mayRun))
       return outcome
     }
-    if ((outcome.maybeDone || earlier.length > 0) && isLookupPending(answer.results)) {
-      // The node can't know yet whether an earlier try was granted.
+    // Despite a denial, an earlier try may have left a lease: one of several keys may have granted it,
+    // and a node that is still looking the key up can't know.
+    const mayHideLease = !answer.granted && (runs.length > 1 || isLookupPending(answer.results))
+    if ((outcome.maybeDone || earlier.length > 0) && mayHideLease) {
       // This request is denied, but the earlier one may have failed open.
       runs.forEach(run => this.adopt(run, earlier[0]?.mayRun ?? (() => false)))
     }

@@ -183,6 +183,16 @@ test('a run is denied, and its lease is looked for, if the repeat for a lookup i
   assert.deepEqual([outcomes, rig.inFlight('key').map(run => run.attempt)], [{ lookup_pending: 1 }, [attempt]])
 })
 
+test('a denied run of several keys looks for the leases of its earlier try', async t => {
+  const rig = rigOf(t, ['yes', 'yes', 'yes'])
+  const outcomes = start(1, () => rig.limiter.acquire('key', { also: ['org'] }))
+  const { attempt } = rig.inFlight('org')[0]!
+  await rig.clock.run(100)
+  await rig.respond(denied(1000))
+  await rig.clock.run(150)
+  assert.deepEqual([outcomes, rig.inFlight('org')[0]?.attempt], [{ rate_limited: 1 }, attempt])
+})
+
 test('a rejection of the long try ends the call', async t => {
   const rig = rigOf(t, ['yes', 'yes', 'yes'])
   const outcomes = start(1, () => rig.limiter.require('key'))

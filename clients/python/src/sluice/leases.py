@@ -168,8 +168,10 @@ class Leases:
                 if run.attempt and (call is None or call.lost or maybe_granted):
                     self._settle(run, may_run)
             raise
-        # A node that is still looking the key up can't know whether an earlier try was granted.
-        if (call.lost or resumed) and any(result.reason == pb.REASON_LOOKUP_PENDING for result in results):
+        # Despite a denial, an earlier try may have left a lease: one of several keys may have granted it,
+        # and a node that is still looking the key up can't know.
+        may_hide_lease = len(results) > 1 or results[0].reason == pb.REASON_LOOKUP_PENDING
+        if (call.lost or resumed) and not answer.granted and may_hide_lease:
             for run in runs:  # this request is denied, but the earlier one may have failed open
                 self._settle(run, resumed.may_run if resumed else lambda: False)
         slots = [_slot(*each, sent_at) for each in zip(runs, results, keys)] if answer.granted else []
