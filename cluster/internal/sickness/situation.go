@@ -10,10 +10,9 @@ import (
 // such as "node-1 is joining", and empty if there is no reason.
 type Obstacle string
 
-const (
-	tooFewServing Obstacle = "fewer than two other nodes are serving"
-	shortOfMemory          = "close to --max-keys or --max-lease-mib"
-)
+const tooFewServing Obstacle = "fewer than two other nodes are serving"
+
+const shortOfMemory = "close to --max-keys or --max-lease-mib"
 
 // A situation is what a node knows about itself and the other members at one tick.
 type situation struct {
