@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -167,7 +168,7 @@ func (n *Node) announce() {
 	if g == nil {
 		return // it is starting, and Start announces afterwards
 	}
-	if err := g.Update(n.meta()); err != nil {
+	if err := g.Update(n.meta()); err != nil && !errors.Is(err, gossip.ErrStopped) {
 		n.Log.Warn("could not announce this node's new state to the other nodes", "error", err)
 	}
 }

@@ -71,7 +71,7 @@ func (p *prober) logChange(before, after Sickness) {
 	case before.Aside && !after.Aside && after.Obstacle == "":
 		log.Info("this node is well again, and is no longer set aside")
 	case before.Aside && !after.Aside:
-		log.Info("this node is no longer set aside", "cause", string(after.Obstacle))
+		log.Warn("this node may still be slow, but can't stay set aside", "cause", string(after.Obstacle))
 	case after.Sick && !before.Sick && !after.Aside:
 		log.Warn("this node is much slower than the others, but can't be set aside",
 			"measured", describeOpinion(after.Measured), "cause", string(after.Obstacle))

@@ -34,7 +34,7 @@ func ownSlowness(s Sickness, aside bool) []diagnosis.Message {
 	switch {
 	case aside && s.Sick:
 		return slowProblem(diagnosis.NodeSetAside, "the node is set aside, because it is much slower than the others: %s. "+
-			"It returns once it has been well for %v", measured, wait)
+			"It returns in %v if it is well from now on", measured, wait)
 	case aside:
 		return slowProblem(diagnosis.NodeSetAside, "the node is set aside, because it was much slower than the others: %s. "+
 			"It returns in %v if it stays well", measured, wait)

@@ -101,7 +101,7 @@ func (s *slowCluster) setAside() {
 	s.t.Helper()
 	s.link.slow.Store(true)
 	s.awaitStatus(time.Second, setAsideHeadline, `^c: the node is set aside, because it is much slower than the others: `+
-		measuredText+`It returns once it has been well for 30s\. Check its machine.*$`)
+		measuredText+`It returns in 30s if it is well from now on\. Check its machine.*$`)
 }
 
 func (s *slowCluster) heal() {

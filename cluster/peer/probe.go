@@ -21,7 +21,7 @@ type ProbeHandler interface {
 // SendProbe never blocks. It replaces an earlier probe that is still waiting to be sent.
 func (t *Transport) SendProbe(to string, p sickness.Probe) {
 	if n := t.findNode(to); n != nil {
-		n.probes.next.Store(probeToProto(p))
+		n.probes.next.Store(&p)
 		n.probes.wake.raise()
 	}
 }
@@ -32,7 +32,7 @@ func (t *Transport) SendProbe(to string, p sickness.Probe) {
 // late, like the lone call of a client. In a busy direction, TCP would repair most losses unnoticed.
 type probeSender struct {
 	node *node
-	next atomic.Pointer[peerv1.ProbeRequest]
+	next atomic.Pointer[sickness.Probe]
 	wake signal
 }
 
@@ -55,7 +55,10 @@ func (s *probeSender) run(ctx context.Context, conn *grpc.ClientConn, boot uint6
 		case <-s.wake:
 		}
 		if probe := s.next.Swap(nil); probe != nil {
-			err = stream.Send(probe)
+			if probe.About != boot { // the node has restarted
+				probe.Opinion = sickness.Opinion{}
+			}
+			err = stream.Send(probeToProto(*probe))
 		}
 	}
 }

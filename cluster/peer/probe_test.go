@@ -50,7 +50,9 @@ func TestAProbeArrivesWholeAndIsEchoed(t *testing.T) {
 			{Sent: 6, Isolated: true},
 			{Sent: 7, SawLate: true},
 		} {
-			a.SendProbe("b", p)
+			sent := p
+			sent.About = 2
+			a.SendProbe("b", sent)
 			if got := <-atB; got != (probeEvent{"a", 1, p}) {
 				t.Errorf("b got %+v, want %+v", got, p)
 			}
@@ -60,7 +62,10 @@ func TestAProbeArrivesWholeAndIsEchoed(t *testing.T) {
 		}
 		a.findNode("b").restartStreams()
 		time.Sleep(time.Second)
-		a.SendProbe("b", sickness.Probe{Sent: 8})
+		a.SendProbe("b", sickness.Probe{Sent: 8, About: 1, Opinion: sickness.Opinion{Suspect: true}})
+		if got := <-atB; got.value != (sickness.Probe{Sent: 8}) {
+			t.Errorf("b got the opinion of its earlier process: %+v", got)
+		}
 		if got := <-atA; got.value != limiter.Instant(8) {
 			t.Errorf("on a new connection, a got the echo %+v", got)
 		}

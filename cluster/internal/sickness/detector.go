@@ -49,10 +49,10 @@ func (d *Detector) Tick(now limiter.Instant, members []Member, load Load, send f
 	}
 	d.observer.noteTick(d.nextTick, now)
 	d.observer.judge(s.others, now)
+	d.standing.Alert = d.observer.sawLate(now) || s.find(func(p *peer) bool { return p.probe.SawLate }) != ""
 	d.standing.update(&s)
 	d.sendProbes(&s, send)
 	interval := calmInterval
-	d.standing.Alert = d.observer.sawLate(now) || s.find(func(p *peer) bool { return p.probe.SawLate }) != ""
 	if d.standing.Alert {
 		interval = min(max(alertInterval, time.Duration(len(s.others))*perPeer), calmInterval)
 	}
@@ -72,7 +72,7 @@ func (d *Detector) sendProbes(s *situation, send func(to string, p Probe)) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.peers)) {
 		p, probe := s.peers[name], common
-		probe.Opinion, probe.Isolated = p.opinion, !s.hearsServingBesides(name)
+		probe.Opinion, probe.About, probe.Isolated = p.opinion, p.boot, !s.hearsServingBesides(name)
 		p.trips = append(p.trips, roundTrip{sent: s.now, limit: d.observer.limit})
 		send(name, probe)
 	}

@@ -228,6 +228,20 @@ func TestAllNodesProbeQuicklyAfterALateProbeAndThenCalmDown(t *testing.T) {
 	})
 }
 
+func TestANodeThatFallsSickJustBeforeItsReturnStaysAside(t *testing.T) {
+	forSeeds(t, 3, func(c *cluster) {
+		n := c.setAside()
+		n.resumes = nil
+		c.run(firstWait)
+		c.run(n.status().ReturnsIn - time.Second)
+		c.pause(n, 1500*ms, time.Second)
+		c.run(20 * time.Second)
+		if s := n.status(); !s.Aside || s.Times != 1 {
+			c.Errorf("got %+v", s)
+		}
+	})
+}
+
 func TestFrozenTimeDoesNotCountAsWell(t *testing.T) {
 	forSeeds(t, 3, func(c *cluster) {
 		n := c.setAside()

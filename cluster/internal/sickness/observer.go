@@ -37,7 +37,7 @@ func (p *peer) keepsBeingLate(now limiter.Instant) bool {
 // An observer measures the other nodes, and keeps what they have said.
 type observer struct {
 	peers    map[string]*peer
-	lastLate limiter.Instant // of any member's probes
+	lastLate limiter.Instant // of any member's probes, or of own
 	limit    time.Duration   // for the next probes
 
 	// own has the probes that this node would have answered late, had it sent them to itself. Nodes
@@ -50,6 +50,7 @@ func (o *observer) noteTick(due, now limiter.Instant) {
 	o.own.advance(now)
 	for at := max(due, now.Add(-window)); due > 0 && now.Sub(at) > lateBy; at = at.Add(alertInterval) {
 		o.own = append(o.own, roundTrip{sent: at, took: now.Sub(at), limit: lateBy, echoed: true})
+		o.lastLate = now
 	}
 }
 

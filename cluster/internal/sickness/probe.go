@@ -11,6 +11,7 @@ import (
 type Probe struct {
 	Sent    limiter.Instant // by the sender's clock
 	Opinion Opinion         // about the receiver
+	About   uint64          // the boot number that Opinion is for; the driver withholds it from other processes
 	Load    Load
 
 	SawLate  bool // one of the sender's recent probes was late, so all nodes should look closer

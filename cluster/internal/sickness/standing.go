@@ -86,6 +86,9 @@ func (st *standing) considerReturn(s *situation) {
 	case well < st.wait:
 		st.ReturnsIn = st.wait - well
 		return
+	case st.Alert && well < st.wait+alertFor: // the fault may be back, and a verdict takes time
+		st.ReturnsIn = st.wait + alertFor - well
+		return
 	}
 	st.Aside, st.ReturnsIn, st.returned = false, 0, s.now
 }
