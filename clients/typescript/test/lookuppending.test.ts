@@ -78,7 +78,7 @@ for (const also of [[], ['organization']]) {
     assert.deepEqual(await begin(rig), attempts)
   })
 
-  test(`${kind}: other denials leave nothing to free`, async t => {
+  test(`${kind}: after other denials, only an earlier try for several keys leaves something to free`, async t => {
     const rig = new Rig(t, { timeoutMs: 300 }, 2)
     await begin(rig)
     await rig.respond(lookupPending)
@@ -87,6 +87,6 @@ for (const also of [[], ['organization']]) {
     await begin(rig)
     await overtake(rig, denied(1000, { meters }))
     await rig.clock.run(200)
-    assert.equal(rig.pending.size, 0, 'after a denial by the holder')
+    assert.equal(rig.pending.size, also.length > 0 ? 2 : 0, 'after a denial by one holder')
   })
 }
