@@ -43,7 +43,7 @@ type node struct {
 // forSeeds runs a test on several clusters of a size, each of which has been well for a few seconds.
 func forSeeds(t *testing.T, size int, test func(c *cluster)) {
 	t.Helper()
-	for seed := range uint64(4) {
+	for seed := range uint64(10) {
 		t.Run(fmt.Sprintf("%d nodes, seed %d", size, seed), func(t *testing.T) { test(newCluster(t, size, seed)) })
 	}
 }
