@@ -55,6 +55,16 @@ func TestSettingAsideAppliesRightAfterAPause(t *testing.T) {
 	c.wantShare("c", 0, 0)
 }
 
+func TestDrainingAppliesRightAfterAPause(t *testing.T) {
+	c := newCluster(t, 30, 1, "a", "b", "c")
+	c.up["c"].Suspended(c.now)
+	for _, name := range c.names() {
+		c.setView(name, []ring.Member{{Name: "a", Boot: 1}, {Name: "b", Boot: 1}, {Name: "c", Boot: 1, Draining: true}})
+	}
+	c.run(500 * time.Millisecond)
+	c.wantShare("c", 0, 0)
+}
+
 func TestViewThatAlsoDropsAMemberWaitsAfterAPause(t *testing.T) {
 	c := newCluster(t, 30, 1, "a", "b", "c", "d")
 	held, copies := c.up["c"].CountPartitions()

@@ -65,15 +65,15 @@ func (m *core) Tick(now limiter.Instant) {
 }
 
 // SetView replaces the view. For 2 s after a pause of this node the new view only adds members, and a later Tick
-// applies the rest: what gossip knows at that time is old. A view that only sets a node aside
-// applies at once, or a node that pauses often would keep its partitions.
+// applies the rest: what gossip knows at that time is old. A view in which nodes are only set aside,
+// return or begin to drain applies at once, or a node that pauses often would keep its partitions.
 func (m *core) SetView(now limiter.Instant, v *ring.View) {
 	m.advanceClock(now)
 	if m.pendingView == nil {
 		m.pendingSince = m.now
 	}
 	m.pendingView = v
-	if now >= m.viewsHeldUntil || differsOnlyInAside(m.view, v) {
+	if now >= m.viewsHeldUntil || differsOnlyInRoles(m.view, v) {
 		m.applyView()
 	} else {
 		m.addMembers(v)
@@ -81,11 +81,18 @@ func (m *core) SetView(now limiter.Instant, v *ring.View) {
 	m.evaluateQueued()
 }
 
+// differsOnlyInRoles reports whether next is a new view with the same processes as last, which may
+// be nil.
+func differsOnlyInRoles(last, next *ring.View) bool {
+	return last != nil && last.ID() != next.ID() && slices.EqualFunc(last.Members(), next.Members(), func(a, b ring.Member) bool {
+		return a.Name == b.Name && a.Boot == b.Boot
+	})
+}
+
 // differsOnlyInAside reports whether next is last, which may be nil, with another node or none aside.
 func differsOnlyInAside(last, next *ring.View) bool {
-	return last != nil && last.ID() != next.ID() && slices.EqualFunc(last.Members(), next.Members(), func(a, b ring.Member) bool {
-		a.Aside = b.Aside
-		return a == b
+	return differsOnlyInRoles(last, next) && slices.EqualFunc(last.Members(), next.Members(), func(a, b ring.Member) bool {
+		return a.Draining == b.Draining
 	})
 }
 

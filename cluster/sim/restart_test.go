@@ -81,20 +81,14 @@ func RunRestarts(seed uint64, o Options) Result {
 	w.run(moment(5 * time.Second))
 	for range max(least, 1+w.rand.IntN(3)) {
 		end := w.now.add(w.between(3*time.Second, 9*time.Second))
-		harm := o.Slow && w.chance(0.5)
 		if o.Slow {
-			w.scheduleSlowNodes(w.now, end, harm)
+			w.scheduleSlowNodes(w.now, end, w.chance(0.5))
 		}
 		w.run(end)
 		if w.chance(0.3) {
 			w.restartApart(w.anyNode())
 		}
 		clean := w.chance(0.5)
-		if clean && harm {
-			// For 2 s after a pause a node doesn't see that all drain. It would take over from the
-			// first one that stops, and report its counts as recovering.
-			w.run(w.now.add(2 * time.Second))
-		}
 		if clean {
 			r.stopAll()
 		} else {
