@@ -170,8 +170,15 @@ func (n *node) hasCopied(p int) bool {
 	id := limiter.PartitionID(p)
 	return slices.ContainsFunc(n.machine.RegisteredCopies(id), func(name string) bool {
 		c := n.w.byName[name]
-		return c.up && !c.paused && !n.machine.CopyIsLeaving(id, name)
+		return c.up && !c.paused && !c.restartedEmpty() && !n.machine.CopyIsLeaving(id, name)
 	})
+}
+
+// restartedEmpty reports whether the node has restarted and has no state yet. A holder that hasn't
+// heard the new process still lists the copy of the old one.
+func (n *node) restartedEmpty() bool {
+	held, copies := n.machine.CountPartitions()
+	return n.boot > 1 && held+copies == 0
 }
 
 // cutsOffOnlyState reports whether a split leaves the latest holder of a partition on a side that must not decide,

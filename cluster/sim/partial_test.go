@@ -62,13 +62,16 @@ func (w *world) schedulePartialFailure() (end moment) {
 	i := w.rand.IntN(len(w.nodes))
 	n, other := w.nodes[i], w.nodes[(i+1+w.rand.IntN(len(w.nodes)-1))%len(w.nodes)]
 	began := moment(w.between(6*time.Second, 7*time.Second))
-	w.partialAt = began
 	lasts := w.between(5*time.Second, 15*time.Second)
 	within := f.maxGap
 	if w.minMembers > 1 { // no node decides without a copy, and one node gets all snapshots in two batches, each delayed twice
 		within += 4 * w.net.snapshotDelay
 	}
-	d := &decisionGaps{failure: f, maxGap: within, lastDecided: slices.Repeat([]moment{began}, w.partitions), end: began.add(lasts)}
+	d := &decisionGaps{
+		failure: f, maxGap: within, began: began, end: began.add(lasts),
+		lastDecided: slices.Repeat([]moment{began}, w.partitions),
+	}
+	w.gaps = d
 	if w.chance(0.5) {
 		d.end = began.add(2 * lasts)
 		w.schedule(began.add(w.between(0, lasts)), func() { w.crashDuring(d) })
@@ -84,16 +87,6 @@ func (w *world) schedulePartialFailure() (end moment) {
 		w.checkDecided(d)
 	})
 	return d.end
-}
-
-// avoidOnset postpones a change of view that would move partitions while the partial failure begins.
-// maxGap is for a failure that hits a settled cluster. During any move, also that of a drain, the
-// failover can take longer. The trouble of kind splitting cuts links during moves.
-func (w *world) avoidOnset(at moment) moment {
-	if w.partialAt == 0 || w.partialAt.since(at) > maxGossipDelay+time.Second {
-		return at
-	}
-	return max(at, w.partialAt.add(1200*time.Millisecond))
 }
 
 // crashDuring kills one or two nodes during a partial failure and restarts them, and allows longer gaps from
@@ -117,7 +110,17 @@ type decisionGaps struct {
 	failure     *partialFailure
 	maxGap      time.Duration // what is allowed: failure.maxGap, or more
 	lastDecided []moment      // by partition: when some node last had a permit
-	end         moment
+	began, end  moment
+	moving      bool // partitions move during the failover
+}
+
+// noteMove takes the moment of a change of view; d may be nil. A partition that moves has two
+// copies, and the fresher one may notice the failure later. So docs/cluster.md allows twice the time.
+func (d *decisionGaps) noteMove(at moment) {
+	if d != nil && !d.moving && d.began.since(at) <= maxGossipDelay+time.Second && at.since(d.began) < 1200*time.Millisecond {
+		d.moving = true
+		d.maxGap += d.failure.maxGap
+	}
 }
 
 // checkDecided fails the run if a partition has had no node with a permit for longer than is allowed. It

@@ -155,6 +155,17 @@ func TestSeedsThatFoundFaults(t *testing.T) {
 	}
 }
 
+// In this run, a holder freezes 70 ms after the machine with its copy has rebooted. That is the loss
+// of both, although the holder still lists the copy.
+func TestHolderFreezesBeforeItMissesItsCopy(t *testing.T) {
+	const seed = 3698
+	o := optionsOf(seed)
+	o.Meters, o.Slow = true, true
+	if r := Run(seed, o); r.Err != nil {
+		t.Error(r)
+	}
+}
+
 // TestRestartsThatFoundFaults does the same for runs in which all nodes end.
 func TestRestartsThatFoundFaults(t *testing.T) {
 	for seed, fault := range map[uint64]string{

@@ -31,19 +31,19 @@ type world struct {
 	repeatedRuns   bool // each run begins once again after its release
 
 	versions
-	net       network
-	ledger    ledger
-	leases    leases
-	meters    metering
-	calendar  *calendar // nil: no client has calendar windows
-	calm      calmCheck
-	partialAt moment // when the partial failure begins; 0: there is none
-	coverage  coverage
-	faults    faultInjector
-	checks    pool[check]           // that have ended
-	restarts  *restarts             // nil: nodes have no disks
-	views     map[uint64]*ring.View // by id
-	failed    error                 // the first failure
+	net      network
+	ledger   ledger
+	leases   leases
+	meters   metering
+	calendar *calendar // nil: no client has calendar windows
+	calm     calmCheck
+	gaps     *decisionGaps // nil: there is no partial failure
+	coverage coverage
+	faults   faultInjector
+	checks   pool[check]           // that have ended
+	restarts *restarts             // nil: nodes have no disks
+	views    map[uint64]*ring.View // by id
+	failed   error                 // the first failure
 }
 
 // newWorld returns a cluster of nodes that have not started. The seed determines all that happens at random.
