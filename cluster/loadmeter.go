@@ -3,8 +3,8 @@ package cluster
 import (
 	"time"
 
-	"github.com/overten/sluice/cluster/internal/cpu"
 	"github.com/overten/sluice/cluster/internal/sickness"
+	"github.com/overten/sluice/internal/cpu"
 	"github.com/overten/sluice/limiter"
 )
 

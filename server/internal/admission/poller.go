@@ -5,6 +5,8 @@ import (
 	"runtime"
 	"syscall"
 	"time"
+
+	"github.com/overten/sluice/internal/cpu"
 )
 
 // A Poller tells a [Controller] when a round ends.
@@ -40,9 +42,9 @@ func (p *pipePoller) Poll(measure bool) time.Duration {
 		p.await()
 		return 0
 	}
-	before := cpuTime()
+	before := cpu.Time()
 	p.await()
-	return cpuTime() - before
+	return cpu.Time() - before
 }
 
 func (p *pipePoller) await() {

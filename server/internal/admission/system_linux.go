@@ -29,10 +29,3 @@ func (s rawSocket) sinceLastArrival() (since time.Duration) {
 	}
 	return since
 }
-
-// cpuTime returns the CPU time that the process has used.
-func cpuTime() time.Duration {
-	var used unix.Timespec
-	_ = unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &used) // fails only for an unknown clock
-	return time.Duration(used.Nano())
-}

@@ -7,5 +7,3 @@ import "time"
 func (rawSocket) unread() int { return 0 }
 
 func (rawSocket) sinceLastArrival() time.Duration { return 0 }
-
-func cpuTime() time.Duration { return 0 }

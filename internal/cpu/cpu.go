@@ -27,7 +27,7 @@ func (m *Meter) Read() (cores, capacity float64) {
 	if now.Sub(m.limitRead) >= rereadLimits {
 		m.limitRead, m.capacity = now, min(float64(runtime.GOMAXPROCS(0)), quota(os.DirFS("/")))
 	}
-	m.observe(now, processTime())
+	m.observe(now, Time())
 	return m.cores, m.capacity
 }
 
