@@ -46,10 +46,10 @@ func lossy(ctx context.Context, s *stage) error { return s.sick.LosePackets(10, 
 const (
 	staysSick = 5 * time.Second // after the node has handed everything over
 
-	// A node returns 30 s after its peers last suspected it. They remember the fault for another
-	// 30 s, in which a few late probes renew their suspicion.
+	// A node returns 30 s after its peers last suspected it. That is up to 2 s after the fault. It
+	// waits 10 s more if a probe has just been late, and then its partitions have to move.
 	earliestReturn = 28 * time.Second
-	latestReturn   = 65 * time.Second
+	latestReturn   = 45 * time.Second
 )
 
 // sicken gives one node a fault until it has been set aside, and then waits for it to return.
