@@ -192,7 +192,7 @@ const rejectionLogPause = 10 * time.Second
 func (o *outage) noteRejection(now time.Time, e *Error) {
 	o.rejected.Add(1)
 	if o.overloadLines.Due(now, rejectionLogPause) {
-		o.log.Warn("the limiter is overloaded and is rejecting calls: give the nodes more CPU, or add nodes",
+		o.log.Warn("the limiter is overloaded and is rejecting calls: run sluice status to find the cause",
 			"policy", o.policy.String(), "rejected", o.rejected.Swap(0), "error", e)
 	}
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // errOverloaded says "a node", because the rejection may come from the key's holder.
-var errOverloaded = errors.New("a node is overloaded and rejected the call: try again, or run sluice status to see which node needs more CPU")
+var errOverloaded = errors.New("a node is overloaded and rejected the call: try again, or run sluice status to find the cause")
 
 // A callError is the error of a call to one node. Its text is for people, and status.Convert returns what gRPC said.
 type callError struct {

@@ -200,6 +200,6 @@ func (s *Service) countRejection(ctx context.Context, method metrics.Method, now
 		what = "batches"
 	}
 	s.Log.LogAttrs(ctx, slog.LevelWarn, "rejecting "+what+" because the responses would arrive too late: "+
-		"a client is sending too many checks, or the nodes need more CPU",
+		"run sluice status to see whether a node is slow or overloaded",
 		append(attrs, slog.Int64("more", events-1))...)
 }

@@ -51,7 +51,7 @@ func (c *Call) errorOf(a *peer.Answer, place int) error {
 		}
 		return rpcerror.Unavailable(text)
 	case a.Unknown:
-		return rpcerror.Unavailable("the node that decides did not say what it decided")
+		return rpcerror.Unavailable("the key's leader did not respond, so the call may or may not have counted")
 	case errors.Is(a.Err, peer.ErrOverloaded) && c.request != nil: // else an earlier step may have counted
 		return errRejected
 	case errors.Is(a.Err, limiter.ErrConflict):

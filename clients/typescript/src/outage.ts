@@ -42,7 +42,7 @@ export class Outage {
   private noteRejection(): void {
     if (performance.now() < this.overloadNotBefore) return
     this.overloadNotBefore = performance.now() + rejectedEveryMs
-    this.log.warn(`sluice: the limiter is overloaded and is rejecting calls (fail: ${this.fail}): give the nodes more CPU, or add nodes`)
+    this.log.warn(`sluice: the limiter is overloaded and is rejecting calls (fail: ${this.fail}): run sluice status to find the cause`)
   }
 
   private begin(isOut: boolean): void {
