@@ -41,6 +41,9 @@ func (d *Detector) ReceiveEcho(now limiter.Instant, from string, boot uint64, se
 func (d *Detector) Tick(now limiter.Instant, members []Member, load Load, send func(to string, p Probe)) time.Duration {
 	s := situation{now: now, load: load, peers: d.observer.peers}
 	for _, m := range members {
+		if m.WantsAside {
+			d.observer.lastAside = now
+		}
 		if m.Name == d.name {
 			s.self = m
 		} else {

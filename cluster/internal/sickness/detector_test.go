@@ -338,6 +338,22 @@ func TestAWellNodeMakesRoomForASickOne(t *testing.T) {
 	})
 }
 
+func TestAFaultThatMovesToAnotherNodeIsFollowed(t *testing.T) {
+	for _, size := range []int{3, 5} {
+		forSeeds(t, size, func(c *cluster) {
+			first, second := c.setAside(), c.nodes[1]
+			c.run(window)
+			first.resumes = nil
+			c.stutter(second)
+			c.await(second, true, 14*time.Second)
+			c.run(2 * window)
+			if a, b := first.status(), second.status(); a.Aside || !b.Aside || a.Times+b.Times != 2 {
+				c.Errorf("got %+v and %+v", a, b)
+			}
+		})
+	}
+}
+
 func TestOfTwoSickNodesOneIsAside(t *testing.T) {
 	forSeeds(t, 5, func(c *cluster) {
 		a, b := c.nodes[1], c.nodes[3]

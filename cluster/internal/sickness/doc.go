@@ -40,6 +40,7 @@
 //	gossip drops a frozen node      Its peers keep their measurements for as long as the process lives.
 //	the node dies while aside       It is missed like any member. A new process starts as serving.
 //	the others can't take its work  It returns, and stays for a time that doubles.
+//	it recovers, another falls sick Its old delays would hide that, so the window's end is judged too.
 //	it is sick only while it works  It returns, is set aside again, and then waits twice as long.
 package sickness
 
@@ -65,6 +66,9 @@ const (
 	contrast = 5
 	// Less is enough to keep a node aside, or some noise on the others would make it seem well.
 	asideContrast = 2
+
+	// The end of the window, which shows whether a fault is still there.
+	lately = window / 3
 
 	// Trouble that lasts for less than a moment is ignored, and news that is older is outdated.
 	moment = 2 * time.Second

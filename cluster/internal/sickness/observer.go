@@ -30,15 +30,16 @@ func (p *peer) keepsBeingLate(now limiter.Instant) bool {
 	if p.late.count < minLate || p.late.last.Sub(p.late.first) < moment || now.Sub(p.late.last) > moment {
 		return false
 	}
-	late, _ := p.trips.countSince(now.Add(-window / 3))
+	late, _ := p.trips.countSince(now.Add(-lately))
 	return late >= minLate/3
 }
 
 // An observer measures the other nodes, and keeps what they have said.
 type observer struct {
-	peers    map[string]*peer
-	lastLate limiter.Instant // of any member's probes, or of own
-	limit    time.Duration   // for the next probes
+	peers     map[string]*peer
+	lastLate  limiter.Instant // of any member's probes, or of own
+	lastAside limiter.Instant // when any member last asked to be aside, or 0
+	limit     time.Duration   // for the next probes
 
 	// own has the probes that this node would have answered late, had it sent them to itself. Nodes
 	// that pause at the same times don't notice that in each other.
@@ -107,16 +108,28 @@ func (o *observer) opinionOf(p *peer, ranked []*peer, now limiter.Instant) Opini
 	if len(rest) == 0 {
 		return Opinion{}
 	}
-	typical, factor := rest[len(rest)/2], contrast
+	typical := rest[len(rest)/2]
+	opinion := o.compare(p, typical, now.Add(-window))
+	if !opinion.Suspect && o.lastAside > 0 && now.Sub(o.lastAside) < window {
+		return o.compare(p, typical, now.Add(-lately))
+	}
+	return opinion
+}
+
+// compare judges p by the probes that were sent from an instant on.
+func (o *observer) compare(p, typical *peer, start limiter.Instant) Opinion {
+	factor := contrast
 	if p.aside {
 		factor = asideContrast
 	}
-	if p.late.count < factor*max(typical.late.count, o.own.lateness().count) {
+	late := p.trips.since(start).lateness()
+	usual := max(typical.trips.since(start).lateness().count, o.own.since(start).lateness().count)
+	if late.count < max(minLate, factor*usual) {
 		return Opinion{}
 	}
 	return Opinion{
-		Suspect: true, Slowest: p.late.slowest,
-		Late: p.trips.shareLate(p.late.first), OtherLate: typical.trips.shareLate(p.late.first),
+		Suspect: true, Slowest: late.slowest,
+		Late: p.trips.shareLate(late.first), OtherLate: typical.trips.shareLate(late.first),
 	}
 }
 

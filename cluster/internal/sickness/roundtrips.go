@@ -2,6 +2,7 @@ package sickness
 
 import (
 	"math"
+	"sort"
 	"time"
 
 	"github.com/overten/sluice/limiter"
@@ -47,6 +48,11 @@ func (r *roundTrips) discardSince(since limiter.Instant) {
 		trips = trips[:len(trips)-1]
 	}
 	*r = trips
+}
+
+// since returns the probes that were sent from an instant on.
+func (r roundTrips) since(start limiter.Instant) roundTrips {
+	return r[sort.Search(len(r), func(i int) bool { return r[i].sent >= start }):]
 }
 
 // unmeasured is longer than any round trip, and can be doubled.
@@ -99,13 +105,11 @@ func (r roundTrips) shareLate(since limiter.Instant) float64 {
 }
 
 func (r roundTrips) countSince(since limiter.Instant) (late, all int) {
-	for _, t := range r {
-		if t.sent >= since {
-			all++
-			if t.isLate() {
-				late++
-			}
+	trips := r.since(since)
+	for _, t := range trips {
+		if t.isLate() {
+			late++
 		}
 	}
-	return late, all
+	return late, len(trips)
 }

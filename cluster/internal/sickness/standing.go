@@ -81,7 +81,7 @@ func (st *standing) considerReturn(s *situation) {
 		st.Obstacle, st.neededUntil = Obstacle(overloaded+" is overloaded"), s.now.Add(st.wait)
 	case full != "":
 		st.Obstacle, st.neededUntil = Obstacle(full+" is "+shortOfMemory), s.now.Add(st.wait)
-	case sicker != "" && well >= firstWait:
+	case sicker != "" && well >= lately:
 		st.Obstacle = Obstacle(sicker + " needs to be set aside instead")
 	case well < st.wait:
 		st.ReturnsIn = st.wait - well
