@@ -8,6 +8,7 @@ const hints: [RegExp, string][] = [
   [/unknown service sluice\.v1\./, `this is the wrong port: ${rightPort}`],
   [/^unknown method /, 'the node runs an older version that does not support this call: upgrade all nodes'],
   [/ECONNREFUSED/, 'nothing is listening at this address: start the node, or fix the address'],
+  [/^Call cancelled$/, 'the node or a proxy ended the call without a response, usually because its timeout had passed'],
   [/wrong version number|packet length too long/, 'the port speaks plain text: leave out the option tls, or use the port that has TLS'],
   [/self.signed certificate|unable to (verify|get local issuer)/, "set tls.ca to the CA that signed the node's certificate"],
   [/altnames/, 'connect with a host name that is in the certificate, or set that name in tls.name'],

@@ -105,3 +105,12 @@ test("rejections don't free a denied key of a store with a prefix", async t => {
   assert.equal(await rejected(rig, store.increment('flood')), 'overloaded')
   assert.equal(await rejected(rig, store.increment('other')), 'passed')
 })
+
+test("a stream that the node resets isn't blamed on the caller", async t => {
+  const rig = new Rig(t, { fail: 'closed' })
+  const failed = assert.rejects(rig.limiter.require('key'), /the node or a proxy ended the call/)
+  await rig.clock.run()
+  for (const received of [...rig.pending]) received.fail('reset')
+  await rig.clock.run(2000)
+  await failed
+})

@@ -77,7 +77,7 @@ export interface Received {
   respond(response: object): void
   /** Responds as an overloaded node does. */
   reject(): void
-  /** Fails with UNAVAILABLE, or for `deadline` with DEADLINE_EXCEEDED. */
+  /** Fails with UNAVAILABLE, for `deadline` with DEADLINE_EXCEEDED, or for `reset` with CANCELLED. */
   fail(by: keyof typeof failedCalls): void
 }
 
@@ -106,6 +106,7 @@ const failedCalls = {
   node: { code: 14, details: 'the key has no leader', metadata: new Map([['grpc-status-details-bin', [unavailableInfo]]]) },
   connection: { code: 14, details: 'Connection dropped' },
   deadline: { code: 4, details: 'context deadline exceeded' },
+  reset: { code: 1, details: 'Call cancelled' },
 }
 
 /** Stands in for the class Node, and records what the client holds against it. */
