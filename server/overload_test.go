@@ -117,6 +117,12 @@ func (n *slowNode) take(key string, cost uint32) int {
 	return int(resp.GetDecision().GetLimit() - resp.GetDecision().GetRemaining())
 }
 
+// exhaust uses up a key's limit, and has one more check denied.
+func (n *slowNode) exhaust(key string) {
+	n.take(key, 100_000)
+	n.take(key, 1)
+}
+
 func (n *slowNode) shouldRateLimit(ctx context.Context, key string, cost uint32) error {
 	_, err := ratelimitv3.NewRateLimitServiceClient(n.conn).ShouldRateLimit(ctx, &ratelimitv3.RateLimitRequest{
 		Domain: "api", HitsAddend: cost,

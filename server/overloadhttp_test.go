@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/internal/rpcerror"
@@ -166,7 +167,7 @@ func TestAConnectionThatGetsOnlyRejectionsStaysOpen(t *testing.T) {
 
 func TestHTTPCallersThatSendAgainAtOnceAreSlowedDown(t *testing.T) {
 	onSlowNode(t, func(t *testing.T, n *slowNode) {
-		n.take("flooding", 100_000)
+		n.exhaust("flooding")
 		end := time.Now().Add(3 * time.Second)
 		var callers sync.WaitGroup
 		var served, rejected atomic.Int64
@@ -188,6 +189,32 @@ func TestHTTPCallersThatSendAgainAtOnceAreSlowedDown(t *testing.T) {
 		callers.Wait()
 		if served.Load() < 1000 || rejected.Load() == 0 || rejected.Load() > 6*served.Load() {
 			t.Errorf("%d calls were served and %d rejected", served.Load(), rejected.Load())
+		}
+	})
+}
+
+func TestAKeyThatWasDeniedJustBeforeASurgeStaysDenied(t *testing.T) {
+	onSlowNode(t, func(t *testing.T, n *slowNode) {
+		n.exhaust("flooding")
+		var callers sync.WaitGroup
+		var rejected atomic.Int64
+		for i := range 900 {
+			callers.Go(func() {
+				if rpcerror.IsOverloaded(n.send(http.MethodHead, "/v1/auth?wait=400ms", key(i))) {
+					rejected.Add(1)
+				}
+			})
+		}
+		synctest.Wait() // the flood comes last, so none of its calls would get to the front in time
+		for range 20 {
+			callers.Go(func() {
+				if err := n.send(http.MethodHead, "/v1/auth?wait=400ms", "flooding"); !strings.Contains(fmt.Sprint(err), "429") {
+					t.Errorf("the flooding key got %v", err)
+				}
+			})
+		}
+		if callers.Wait(); rejected.Load() == 0 {
+			t.Error("the surge didn't overload the node")
 		}
 	})
 }

@@ -36,7 +36,7 @@ func (c *Call) admit(items []Item) error {
 	}
 	// At the start of a flood, the key is first denied while the call waits. The key may also have room
 	// again, so an expired call must not be decided.
-	if (denied || c.hasDeniedKey(items)) && time.Since(r.Arrived) < r.Timeout {
+	if (denied || c.hasDeniedKey(items)) && !r.IsExpired(time.Now()) {
 		return nil
 	}
 	if r.WasPaused() {
@@ -97,9 +97,10 @@ func (c *Call) hasDeniedKey(items []Item) bool {
 	return false
 }
 
-// noteDenials remembers the denied items while the node is busy.
+// noteDenials remembers the denied items of a small call. An idle node does that too, because in a
+// sudden surge none of a flooding key's calls may get through the queue.
 func (c *Call) noteDenials(items []Item, results []Result) {
-	if c.request == nil || !c.request.FoundBusy() || len(items) >= cluster.TurnCalls {
+	if c.request == nil || len(items) >= cluster.TurnCalls {
 		return
 	}
 	for i := range items {
@@ -127,12 +128,16 @@ func (d *deniedKeys) find(item *Item) (slot *atomic.Uint64, hash uint64) {
 
 func (d *deniedKeys) add(item *Item, now time.Time) {
 	slot, hash := d.find(item)
-	slot.Store(hash + uint64(now.Unix()))
+	// In a flood, a write for each call would make the processors compete for the slot.
+	if entry := hash + uint64(now.Unix()); slot.Load() != entry {
+		slot.Store(entry)
+	}
 }
 
 func (d *deniedKeys) has(item *Item, now time.Time) bool {
 	slot, hash := d.find(item)
-	return hash+uint64(now.Unix())-slot.Load() <= 1
+	age := int64(hash + uint64(now.Unix()) - slot.Load())
+	return -1 <= age && age <= 1 // another call may have read the clock later than this one
 }
 
 // errRejected is the error of a rejected call. It is made once, because that takes longer than a check.

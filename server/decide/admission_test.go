@@ -2,6 +2,7 @@ package decide
 
 import (
 	"context"
+	"hash/maphash"
 	"testing"
 	"time"
 
@@ -59,11 +60,12 @@ func TestACallThatRunsOutOfTimeOnAnOverloadedNodeIsRejected(t *testing.T) {
 
 func TestOfTheEssentialCallsOnlyAReportIsDecidedAfterItsDeadline(t *testing.T) {
 	for _, test := range []struct {
-		age             time.Duration
-		report, decided bool
+		age                     time.Duration
+		hungUp, report, decided bool
 	}{
 		{age: 950 * time.Millisecond, decided: true},
 		{age: time.Second},
+		{hungUp: true},
 		{age: time.Second, report: true, decided: true},
 	} {
 		racetest.Bubble(t, func(t *testing.T) {
@@ -72,11 +74,44 @@ func TestOfTheEssentialCallsOnlyAReportIsDecidedAfterItsDeadline(t *testing.T) {
 			r := &admission.Request{Context: t.Context(), Flow: new(admission.Flow), Arrived: time.Now().Add(-test.age), Timeout: time.Second}
 			c, item := s.Begin(r, metrics.Check, ""), Item{Key: "key", MayBeReport: test.report}
 			s.denied.add(&item, c.wall)
+			if test.hungUp {
+				s.Admission.RejectIfExpired(r, r.Timeout)
+			}
 			_, err := c.One(item)
 			if c.End(&err); (err == nil) != test.decided {
 				t.Errorf("%+v: %v", test, err)
 			}
 		})
+	}
+}
+
+func TestAKeyThatIsFirstDeniedWhileItsCallWaitsIsDecided(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
+		now, node := limiter.Instant(time.Hour), admissiontest.New()
+		s := newService(t, &now, func(c *Config) { c.Admission = node.Controller })
+		item, resume := Item{Key: "key"}, node.Stall()
+		time.AfterFunc(950*time.Millisecond, func() { // too late for the queue
+			s.denied.add(&item, s.Now())
+			resume()
+		})
+		r := &admission.Request{Context: t.Context(), Flow: new(admission.Flow), Arrived: time.Now(), Timeout: time.Second}
+		c := s.Begin(r, metrics.Check, "")
+		_, err := c.One(item)
+		if c.End(&err); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestHowLongADenialIsRemembered(t *testing.T) {
+	keys, item, denied := deniedKeys{seed: maphash.MakeSeed()}, &Item{Key: "key"}, time.Unix(1_700_000_000, 0)
+	keys.add(item, denied)
+	for age, want := range map[time.Duration]bool{
+		-time.Hour: false, -time.Microsecond: true, 0: true, 1999 * time.Millisecond: true, 2 * time.Second: false,
+	} {
+		if got := keys.has(item, denied.Add(age)); got != want {
+			t.Errorf("after %v: got %t, want %t", age, got, want)
+		}
 	}
 }
 

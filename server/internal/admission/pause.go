@@ -96,7 +96,7 @@ func (p *StreamPosition) AfterMessage(bytes int, now time.Time) time.Duration {
 // doesn't make the node overloaded, so its caller may retry.
 func (c *Controller) RejectIfExpired(r *Request, wait time.Duration) bool {
 	if wait > shareOf(r.Timeout, maxShare) {
-		r.controller, r.rejected = c, true
+		r.controller, r.rejected, r.abandoned = c, true, true
 	}
 	return r.rejected
 }

@@ -45,6 +45,7 @@ type Request struct {
 
 	claimed, rejected bool
 	bypassed          bool        // see Controller.Bypass
+	abandoned         bool        // its caller has given up, or may have
 	fillsRound        bool        // see queue.hasTimeFor
 	decided           int32       // checks
 	controller        *Controller // nil until it is submitted
@@ -81,6 +82,12 @@ func Claim(ctx context.Context) *Request {
 // IsStale reports whether the call has waited so long that even an idle node would be too late.
 func (r *Request) IsStale(now time.Time) bool {
 	return now.Sub(r.Arrived) > shareOf(r.Timeout, maxShare)
+}
+
+// IsExpired reports whether the call's timeout has passed, or it was rejected because its caller may
+// have given up.
+func (r *Request) IsExpired(now time.Time) bool {
+	return r.abandoned || now.Sub(r.Arrived) >= r.Timeout
 }
 
 // IsSubmitted reports whether the request was passed to [Controller.Submit].
@@ -125,7 +132,7 @@ func (r *Request) AwaitTurn() bool {
 
 // Abandon rejects a request after AwaitTurn, because its caller has given up without ending its context.
 func (r *Request) Abandon() {
-	r.rejected = true
+	r.rejected, r.abandoned = true, true
 	c, now := r.controller, time.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
