@@ -41,9 +41,6 @@ func (d *Detector) ReceiveEcho(now limiter.Instant, from string, boot uint64, se
 func (d *Detector) Tick(now limiter.Instant, members []Member, load Load, send func(to string, p Probe)) time.Duration {
 	s := situation{now: now, load: load, peers: d.observer.peers}
 	for _, m := range members {
-		if m.WantsAside {
-			d.observer.lastAside = now
-		}
 		if m.Name == d.name {
 			s.self = m
 		} else {
@@ -54,6 +51,9 @@ func (d *Detector) Tick(now limiter.Instant, members []Member, load Load, send f
 	d.observer.judge(s.others, now)
 	d.standing.Alert = d.observer.sawLate(now) || s.find(func(p *peer) bool { return p.probe.SawLate }) != ""
 	d.standing.update(&s)
+	if d.standing.lastSick == now || s.find(func(p *peer) bool { return p.probe.Sick }) != "" {
+		d.observer.lastSick = now
+	}
 	d.sendProbes(&s, send)
 	interval := calmInterval
 	if d.standing.Alert {

@@ -354,6 +354,21 @@ func TestAFaultThatMovesToAnotherNodeIsFollowed(t *testing.T) {
 	}
 }
 
+func TestAFaultThatMovesIsFollowedEvenIfNoNodeMayBeSetAside(t *testing.T) {
+	forSeeds(t, 3, func(c *cluster) {
+		first, second := c.nodes[0], c.nodes[1]
+		first.Allows = false
+		c.stutter(first)
+		c.run(window)
+		first.resumes = nil
+		c.stutter(second)
+		c.run(14 * time.Second)
+		if a, b := first.status(), second.status(); a.Sick || !b.Sick {
+			c.Errorf("got %+v and %+v", a, b)
+		}
+	})
+}
+
 func TestOfTwoSickNodesOneIsAside(t *testing.T) {
 	forSeeds(t, 5, func(c *cluster) {
 		a, b := c.nodes[1], c.nodes[3]

@@ -36,10 +36,10 @@ func (p *peer) keepsBeingLate(now limiter.Instant) bool {
 
 // An observer measures the other nodes, and keeps what they have said.
 type observer struct {
-	peers     map[string]*peer
-	lastLate  limiter.Instant // of any member's probes, or of own
-	lastAside limiter.Instant // when any member last asked to be aside, or 0
-	limit     time.Duration   // for the next probes
+	peers    map[string]*peer
+	lastLate limiter.Instant // of any member's probes, or of own
+	lastSick limiter.Instant // when any member was last found sick, or 0
+	limit    time.Duration   // for the next probes
 
 	// own has the probes that this node would have answered late, had it sent them to itself. Nodes
 	// that pause at the same times don't notice that in each other.
@@ -110,7 +110,7 @@ func (o *observer) opinionOf(p *peer, ranked []*peer, now limiter.Instant) Opini
 	}
 	typical := rest[len(rest)/2]
 	opinion := o.compare(p, typical, now.Add(-window))
-	if !opinion.Suspect && o.lastAside > 0 && now.Sub(o.lastAside) < window {
+	if !opinion.Suspect && o.lastSick > 0 && now.Sub(o.lastSick) < window {
 		return o.compare(p, typical, now.Add(-lately))
 	}
 	return opinion
