@@ -265,6 +265,29 @@ func TestALeaseOutlivesAPatientFloodOnItsConnection(t *testing.T) {
 	}
 }
 
+func TestAKeyThatWasDeniedJustBeforeEnvoysSurgeStaysDenied(t *testing.T) {
+	onSlowNode(t, func(t *testing.T, n *slowNode) {
+		n.exhaust("flooding")
+		time.AfterFunc(360*time.Millisecond, n.cpu.Stall()) // too late for every queued call
+		ctx, cancel := context.WithTimeout(t.Context(), 400*time.Millisecond)
+		defer cancel()
+		var callers sync.WaitGroup
+		defer callers.Wait()
+		for i := range 20 {
+			callers.Go(func() {
+				if err := n.shouldRateLimit(ctx, key(i), 1); status.Code(err) != codes.Unavailable {
+					t.Errorf("another key got %v", err)
+				}
+			})
+			callers.Go(func() {
+				if err := n.shouldRateLimit(ctx, "flooding", 1); err != nil {
+					t.Errorf("the flooding key got %v", err)
+				}
+			})
+		}
+	})
+}
+
 // Envoy fails open for a rejected call, and never repeats a report.
 func TestAnOverloadedNodeDecidesFloodingKeysAndReports(t *testing.T) {
 	for name, c := range map[string]struct{ usedBefore, cost, every, usedAfter int }{

@@ -167,7 +167,7 @@ func TestAConnectionThatGetsOnlyRejectionsStaysOpen(t *testing.T) {
 
 func TestHTTPCallersThatSendAgainAtOnceAreSlowedDown(t *testing.T) {
 	onSlowNode(t, func(t *testing.T, n *slowNode) {
-		n.exhaust("flooding")
+		n.take("flooding", 100_000)
 		end := time.Now().Add(3 * time.Second)
 		var callers sync.WaitGroup
 		var served, rejected atomic.Int64
