@@ -114,7 +114,7 @@ func (m *core) reviewCopies(pt *partition, wanted string) {
 		c := h.copies[i]
 		lost := m.isLost(c)
 		switch {
-		case lost && c.registered:
+		case m.needsDropRound(h, c):
 			m.startRound(pt, Drop)
 		case lost && c.state >= copyInstalling: // its node may have all of the state
 			m.dropCopy(pt, c)
@@ -139,9 +139,22 @@ func (m *core) isLost(c *copyProgress) bool {
 	return p == nil || p.ended || p.boot != c.boot || !m.heardRecently(p)
 }
 
-// lostCopies returns the registered copies that are lost.
+// needsDropRound reports whether the holder should ask for votes to go on without a registered copy.
+//
+// A copy that no longer hears the holder usually takes over. It can't if a second copy still follows
+// the holder, as it does during a move. The holder then doesn't wait until the first counts as lost.
+func (m *core) needsDropRound(h *holding, c *copyProgress) bool {
+	return c.registered && (m.isLost(c) || !m.isFollowing(c) && slices.ContainsFunc(h.copies, m.isFollowing))
+}
+
+// isFollowing reports whether a copy is registered, and its node and this one hear each other.
+func (m *core) isFollowing(c *copyProgress) bool {
+	return c.registered && !m.isLost(c) && !m.peers[c.name].receivesNothing
+}
+
+// lostCopies returns the copies that a round to Drop is for.
 func (m *core) lostCopies(pt *partition) []*copyProgress {
-	return slices.DeleteFunc(slices.Clone(pt.holding.copies), func(c *copyProgress) bool { return !c.registered || !m.isLost(c) })
+	return slices.DeleteFunc(slices.Clone(pt.holding.copies), func(c *copyProgress) bool { return !m.needsDropRound(pt.holding, c) })
 }
 
 // dropCopy goes on without a copy that may still exist. Its node is not told.

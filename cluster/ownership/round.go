@@ -92,7 +92,9 @@ func (m *core) startRound(pt *partition, purpose Purpose) {
 	if purpose == Drop {
 		r.position = Position{pt.gen, pt.holding.log.last}
 		for _, c := range m.lostCopies(pt) {
-			silent = append(silent, c.name)
+			if !m.reachable(c.name) || m.peers[c.name].receivesNothing { // else its new process votes
+				silent = append(silent, c.name)
+			}
 		}
 	} else {
 		if pt.hasCopy { // the position of a copy that the store refused must not beat a real one
@@ -104,7 +106,9 @@ func (m *core) startRound(pt *partition, purpose Purpose) {
 		if r.rival == m.Name && pt.commit != nil {
 			r.rival = pt.commit.to // it fell silent during the handoff
 		}
-		silent = []string{r.rival}
+		if !m.reachable(r.rival) {
+			silent = []string{r.rival}
+		}
 	}
 	var ok bool
 	if r.waiting, ok = m.votersWithout(silent); !ok {
@@ -121,15 +125,15 @@ func (m *core) startRound(pt *partition, purpose Purpose) {
 	m.checkRound(pt)
 }
 
-// votersWithout returns the nodes whose votes a round needs, sorted: all live ones, without those of the given nodes that
-// are silent. With ok and no voter this node is alone, and wins at once. ok is false if only silent nodes could vote: this node
+// votersWithout returns the nodes whose votes a round needs, sorted: all live ones, except for the given silent
+// ones. With ok and no voter this node is alone, and wins at once. ok is false if only silent nodes could vote: this node
 // may be the one that is cut off, so it must wait until they count as gone.
 func (m *core) votersWithout(silent []string) (voters []string, ok bool) {
 	skipped := false
 	for _, name := range slices.Sorted(maps.Keys(m.peers)) {
 		switch p := m.peers[name]; {
 		case !m.isLive(p):
-		case slices.Contains(silent, name) && !m.heardRecently(p):
+		case slices.Contains(silent, name):
 			skipped = true
 		default:
 			voters = append(voters, name)

@@ -67,11 +67,7 @@ func (w *world) schedulePartialFailure() (end moment) {
 	if w.minMembers > 1 { // no node decides without a copy, and one node gets all snapshots in two batches, each delayed twice
 		within += 4 * w.net.snapshotDelay
 	}
-	d := &decisionGaps{
-		failure: f, maxGap: within, began: began, end: began.add(lasts),
-		lastDecided: slices.Repeat([]moment{began}, w.partitions),
-	}
-	w.gaps = d
+	d := &decisionGaps{failure: f, maxGap: within, lastDecided: slices.Repeat([]moment{began}, w.partitions), end: began.add(lasts)}
 	if w.chance(0.5) {
 		d.end = began.add(2 * lasts)
 		w.schedule(began.add(w.between(0, lasts)), func() { w.crashDuring(d) })
@@ -110,17 +106,7 @@ type decisionGaps struct {
 	failure     *partialFailure
 	maxGap      time.Duration // what is allowed: failure.maxGap, or more
 	lastDecided []moment      // by partition: when some node last had a permit
-	began, end  moment
-	moving      bool // partitions move during the failover
-}
-
-// noteMove takes the moment of a change of view; d may be nil. A partition that moves has two
-// copies, and the fresher one may notice the failure later. So docs/cluster.md allows twice the time.
-func (d *decisionGaps) noteMove(at moment) {
-	if d != nil && !d.moving && d.began.since(at) <= maxGossipDelay+time.Second && at.since(d.began) < 1200*time.Millisecond {
-		d.moving = true
-		d.maxGap += d.failure.maxGap
-	}
+	end         moment
 }
 
 // checkDecided fails the run if a partition has had no node with a permit for longer than is allowed. It

@@ -166,6 +166,18 @@ func TestHolderFreezesBeforeItMissesItsCopy(t *testing.T) {
 	}
 }
 
+// In these runs, a node stops hearing another one while partitions are moving. Calls must not wait
+// longer than they would in a settled cluster.
+func TestALinkFailsInOneDirectionDuringAMove(t *testing.T) {
+	for _, seed := range []uint64{1113, 2589, 5251, 10050} {
+		o := optionsOf(seed)
+		o.Partial, o.Slow = true, true
+		if r := Run(seed, o); r.Err != nil {
+			t.Error(r)
+		}
+	}
+}
+
 // TestRestartsThatFoundFaults does the same for runs in which all nodes end.
 func TestRestartsThatFoundFaults(t *testing.T) {
 	for seed, fault := range map[uint64]string{

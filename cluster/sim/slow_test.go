@@ -51,7 +51,6 @@ func (w *world) beginEpisode(end moment, harm bool) {
 	n.slowDown(s, w.momentIn(w.now, end))
 	at := w.momentIn(w.now, min(end, w.now.add(2*time.Second)))
 	for i := range 1 + w.rand.IntN(4) {
-		w.gaps.noteMove(at)
 		n.after(at.since(w.now), func() { n.announce(i%2 == 0) })
 		latest := end
 		if w.chance(0.3) { // during the handoffs

@@ -37,7 +37,6 @@ type world struct {
 	meters   metering
 	calendar *calendar // nil: no client has calendar windows
 	calm     calmCheck
-	gaps     *decisionGaps // nil: there is no partial failure
 	coverage coverage
 	faults   faultInjector
 	checks   pool[check]           // that have ended
