@@ -79,7 +79,7 @@ func (r *Report) headline(resp *adminv1.MembersResponse, answered []*adminv1.Mem
 		return healthyVerdicts[f.impact] + f.text + "."
 	}
 	findings := slices.Concat(slowFindings(resp), decisionFindings(resp, answered), missingFindings(resp, answered, expected),
-		nodeFindings(answered), noteFindings(answered))
+		asideFindings(resp), nodeFindings(answered), noteFindings(answered))
 	if len(findings) == 0 {
 		return finding{impact: maybeAffected, text: "See the problems below"}.line()
 	}

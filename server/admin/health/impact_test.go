@@ -89,6 +89,7 @@ func TestHeadlineSaysWhetherCustomersAreAffected(t *testing.T) {
 		"being set aside":       {func(s *scene) { aside(s); s.a.Held, s.c.Held = 150, 50 }, maybe + "c is slow, and still handing over keys."},
 		"silent with its keys":  {func(s *scene) { aside(s); s.a.Held, s.c.Error = 150, "timed out" }, maybe + "c is slow, and still handing over keys."},
 		"another is silent":     {func(s *scene) { aside(s); s.b.Error = "timed out" }, maybe + "b is not responding."},
+		"another is down":       {func(s *scene) { aside(s); s.Former = []*adminv1.FormerMember{{Name: "d"}} }, no + "d is down."},
 		"another is overloaded": {func(s *scene) { aside(s); problem(diagnosis.NodeOverloaded)(s) }, yes + "b is overloaded."},
 		"slow":                  {slow, maybe + "c is much slower than the other nodes."},
 		"slow and silent":       {func(s *scene) { slow(s); s.c.Error = "timed out" }, maybe + "c is much slower than the other nodes."},
