@@ -45,6 +45,7 @@ const (
 	drainTimeout = 30 * time.Second
 	drainPoll    = 10 * time.Millisecond
 	desertedWait = 2 * time.Second // how long Drain waits for a node to hand over to
+	announceWait = 2 * time.Second // how long it waits for the others to learn that this node drains
 )
 
 // Drain hands the partitions that this node holds to the others, and blocks until they have them all, with their copies. It gives
@@ -60,10 +61,11 @@ func (n *Node) Drain(ctx context.Context) (left int) {
 	}
 	ticker := time.NewTicker(drainPoll)
 	defer ticker.Stop()
-	receiverSeen := time.Now()
+	began := time.Now()
+	receiverSeen := began
 	for {
 		held, rest, anyStays := n.undrained()
-		if held+rest == 0 {
+		if held+rest == 0 && (!anyStays || n.isDrainKnown() || time.Since(began) > announceWait) {
 			return 0
 		}
 		if anyStays {
@@ -103,4 +105,12 @@ func (n *Node) undrained() (held, rest int, anyStays bool) {
 func (n *Node) alone() (alone bool) {
 	n.do(func(m *ownership.Machine, _ limiter.Instant) { alone = m.Alone() })
 	return alone
+}
+
+// isDrainKnown reports whether the other members have learned that this node drains. A node that is
+// set aside has nothing to hand over. If it left at once, the others would report a crash.
+func (n *Node) isDrainKnown() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.machine.PeersHaveView(n.topology.currentView().ID())
 }

@@ -71,6 +71,16 @@ func (m *core) reachable(name string) bool {
 	return p != nil && !p.ended && m.heardRecently(p)
 }
 
+// PeersHaveView reports whether every other member that is reachable has the view with this ID.
+func (m *Machine) PeersHaveView(id uint64) bool {
+	for name, p := range m.peers {
+		if p.inView && m.reachable(name) && p.heartbeat.View != id {
+			return false
+		}
+	}
+	return true
+}
+
 // sameProcess reports whether the named node may still run the process with this boot: also if it is silent or unknown.
 func (m *core) sameProcess(name string, boot uint64) bool {
 	if name == m.Name {
