@@ -308,3 +308,25 @@ func TestASlowNodeIsReportedButServesIfOneMemberHasTheFlagOff(t *testing.T) {
 		s.c.expectMetrics("sluice_slow 1", "sluice_set_aside 0", "sluice_set_aside_total 0")
 	})
 }
+
+func TestStoppingANodeThatIsSetAsideIsNoCrash(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s := newSlowCluster(t)
+		s.setAside()
+		s.stop("c")
+		if r := s.a.healthReport(t); !r.Healthy() {
+			t.Errorf("%s %q", r.Headline, r.Problems)
+		}
+	})
+}
+
+func TestASlowNodeIsStillReportedAfterAnotherHasCrashed(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s := newSlowCluster(t)
+		s.setAside()
+		s.crash("b")
+		time.Sleep(20 * time.Second) // the last verdict of both peers has expired
+		s.awaitStatus(time.Second, slowHeadline, `(?s)b went down.*`+measuredText+`It can't be set aside, because fewer than two`)
+		s.c.expectMetrics("sluice_slow 1", "sluice_set_aside 0")
+	})
+}

@@ -21,7 +21,7 @@ type Detector struct {
 
 // New returns the Detector of the named node.
 func New(name string, random *rand.Rand) *Detector {
-	return &Detector{name: name, rand: random, observer: observer{peers: make(map[string]*peer)}}
+	return &Detector{name: name, rand: random, observer: observer{peers: make(map[string]*peer), limit: unmeasured}}
 }
 
 // ReceiveProbe handles a probe from a process of another node. The driver sends the echo.

@@ -300,6 +300,49 @@ func TestASickNodeReturnsWhenItIsNeeded(t *testing.T) {
 	}
 }
 
+func TestASickNodeIsStillReportedWhenOnlyOnePeerIsLeft(t *testing.T) {
+	for name, harm := range map[string]func(c *cluster, n *node){
+		"stutter": (*cluster).stutter,
+		"freezes": func(c *cluster, n *node) { c.pause(n, 3*time.Second, 2*time.Second) },
+		"loss":    func(c *cluster, n *node) { c.delayLinks(n, c.loss(0.1)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			forSeeds(t, 3, func(c *cluster) {
+				sick, dead, left := c.nodes[0], c.nodes[1], c.nodes[2]
+				harm(c, sick)
+				c.await(sick, true, 15*time.Second)
+				c.pause(dead, 24*time.Hour, 0)
+				c.run(5 * time.Second)
+				dead.dropped = true
+				c.run(5 * time.Second)
+				for range 120 {
+					c.run(time.Second)
+					if s := sick.status(); !s.Sick || s.Aside || s.Obstacle != tooFewServing || left.status().Sick {
+						c.Fatalf("the sick node has %+v, and the other one %+v", s, left.status())
+					}
+				}
+				sick.resumes, c.delay = nil, nil
+				c.run(moment + alertFor + time.Second)
+				if s := sick.status(); s.Sick || s.Obstacle != "" {
+					c.Errorf("after its recovery, it has %+v", s)
+				}
+			})
+		})
+	}
+}
+
+func TestOnePeerAloneFindsNoNodeSick(t *testing.T) {
+	forSeeds(t, 2, func(c *cluster) {
+		c.delayLinks(c.nodes[0], c.loss(0.1))
+		c.run(2 * window)
+		for _, n := range c.nodes {
+			if suspects := n.detector.Suspects(); n.status().Sick || len(suspects) > 0 {
+				c.Errorf("%s has %+v, and suspects %v", n.Name, n.status(), suspects)
+			}
+		}
+	})
+}
+
 func TestOneRejectionBringsNoNodeBack(t *testing.T) {
 	forSeeds(t, 3, func(c *cluster) {
 		n := c.setAside()

@@ -9,7 +9,8 @@
 //
 // A node suspects a peer if many recent probes to it were late, and far fewer to its other peers.
 // The peer's longest pause is left out. Each probe carries that opinion and the sender's load. A
-// node is sick while most of the other members, and at least two, suspect it.
+// node is sick while most of the other members, and at least two, suspect it. If it then hears only
+// one peer, it stays sick for as long as that peer finds it late.
 //
 // # States
 //
@@ -39,6 +40,7 @@
 //	overload or a hot key           The node says that load explains its delays, and they don't count.
 //	gossip drops a frozen node      Its peers keep their measurements for as long as the process lives.
 //	the node dies while aside       It is missed like any member. A new process starts as serving.
+//	one of the two others dies      The node returns, but is still reported as sick.
 //	the others can't take its work  It returns, and stays for a time that doubles.
 //	it recovers, another falls sick Its old delays would hide that, so the window's end is judged too.
 //	it is sick only while it works  It returns, is set aside again, and then waits twice as long.

@@ -15,6 +15,7 @@ type peer struct {
 	probe   Probe // the latest
 	heard   limiter.Instant
 	calm    limiter.Instant // by its own clock: when it last said that it isn't overloaded
+	sick    limiter.Instant // when it last said that it is sick, or 0
 	aside   bool            // when it was last a member
 	trips   roundTrips
 	late    lateness
@@ -69,16 +70,18 @@ func (o *observer) receive(name string, boot uint64, probe Probe, now limiter.In
 	if !probe.Load.Overloaded {
 		p.calm = probe.Sent
 	}
+	if probe.Sick {
+		p.sick = now
+	}
 }
 
 // judge updates this node's opinion of every peer. others are the members besides this node. Peers
 // that gossip has dropped are judged too, but nobody is compared with them.
 func (o *observer) judge(others []Member, now limiter.Instant) {
 	maps.DeleteFunc(o.peers, func(_ string, p *peer) bool { return now.Sub(p.heard) > window })
-	o.limit = unmeasured
+	o.updateLimit(now)
 	for _, p := range o.peers {
 		p.trips.advance(now)
-		o.limit = min(o.limit, 2*p.trips.fastestSince(now.Add(-moment/2))+lateBy)
 		if p.probe.Excused { // it takes a node some time to notice its load
 			p.trips.discardSince(now.Add(-moment / 2))
 		}
@@ -98,6 +101,25 @@ func (o *observer) judge(others []Member, now limiter.Instant) {
 	}
 }
 
+// updateLimit sets how long the next probes may take. While only sick peers answer, it doesn't rise,
+// or their delays would become the norm.
+func (o *observer) updateLimit(now limiter.Instant) {
+	limit, anySick, anyWell := unmeasured, false, false
+	for _, p := range o.peers {
+		fastest := p.trips.fastestSince(now.Add(-moment / 2))
+		limit = min(limit, 2*fastest+lateBy)
+		if isInWindow(p.sick, now) {
+			anySick = true
+		} else if fastest < unmeasured {
+			anyWell = true
+		}
+	}
+	if anySick && !anyWell {
+		limit = min(limit, o.limit)
+	}
+	o.limit = limit
+}
+
 // opinionOf compares p with this node and with the median of the other peers in ranked, which is
 // sorted by late probes.
 func (o *observer) opinionOf(p *peer, ranked []*peer, now limiter.Instant) Opinion {
@@ -105,12 +127,15 @@ func (o *observer) opinionOf(p *peer, ranked []*peer, now limiter.Instant) Opini
 		return Opinion{}
 	}
 	rest := slices.DeleteFunc(slices.Clone(ranked), func(other *peer) bool { return other == p })
-	if len(rest) == 0 {
-		return Opinion{}
+	if len(rest) == 0 { // nobody is left to compare with, so only an earlier verdict can be confirmed
+		if !isInWindow(p.sick, now) {
+			return Opinion{}
+		}
+		return o.compare(p, new(peer), now.Add(-window))
 	}
 	typical := rest[len(rest)/2]
 	opinion := o.compare(p, typical, now.Add(-window))
-	if !opinion.Suspect && o.lastSick > 0 && now.Sub(o.lastSick) < window {
+	if !opinion.Suspect && isInWindow(o.lastSick, now) {
 		return o.compare(p, typical, now.Add(-lately))
 	}
 	return opinion
@@ -132,6 +157,9 @@ func (o *observer) compare(p, typical *peer, start limiter.Instant) Opinion {
 		Late: p.trips.shareLate(late.first), OtherLate: typical.trips.shareLate(late.first),
 	}
 }
+
+// isInWindow reports whether an instant, which is 0 for never, is in the last window.
+func isInWindow(at, now limiter.Instant) bool { return at > 0 && now.Sub(at) < window }
 
 func (o *observer) sawLate(now limiter.Instant) bool {
 	return o.lastLate > 0 && now.Sub(o.lastLate) < alertFor

@@ -60,6 +60,21 @@ func (s *situation) verdict() Opinion {
 	return Opinion{Suspect: true, Late: sum.Late / n, OtherLate: sum.OtherLate / n, Slowest: sum.Slowest}
 }
 
+// confirmation returns the opinion of the only peer that this node still hears. That is no verdict,
+// but it shows whether an earlier one still holds.
+func (s *situation) confirmation() Opinion {
+	var opinion Opinion
+	heard := 0
+	for _, p := range s.heard {
+		opinion = p.probe.Opinion
+		heard++
+	}
+	if heard != 1 || s.isExcused() {
+		return Opinion{}
+	}
+	return opinion
+}
+
 // isExcused reports whether load explains this node's delays, so that moving its work would only
 // move the problem. Its own overload proves nothing, because a sick node has little capacity.
 func (s *situation) isExcused() bool {

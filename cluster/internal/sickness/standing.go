@@ -34,6 +34,10 @@ type standing struct {
 
 func (st *standing) update(s *situation) {
 	verdict := s.verdict()
+	if !verdict.Suspect && isInWindow(st.lastSick, s.now) {
+		verdict = s.confirmation()
+		verdict.OtherLate = st.Measured.OtherLate // no other node can be measured now
+	}
 	if verdict.Suspect {
 		st.lastSick, st.Measured = s.now, verdict
 	}
