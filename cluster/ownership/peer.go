@@ -72,7 +72,7 @@ func (m *core) reachable(name string) bool {
 }
 
 // PeersHaveView reports whether every other member that is reachable has the view with this ID.
-func (m *Machine) PeersHaveView(id uint64) bool {
+func (m *core) PeersHaveView(id uint64) bool {
 	for name, p := range m.peers {
 		if p.inView && m.reachable(name) && p.heartbeat.View != id {
 			return false
