@@ -54,10 +54,9 @@ func (n *Node) serve(l net.Listener) {
 	n.serving.Go(func() { _ = n.server.Serve(l) })
 }
 
-// Stop ends the node at once, as if it was killed: connections break, and new ones are refused. It waits for calls
-// under way.
+// Stop ends the node at once, as if it was killed: connections break, and new ones are refused. A
+// hung node doesn't respond to the calls that it holds. Stop waits for their handlers to return.
 func (n *Node) Stop() {
-	n.Wake()
 	n.server.Stop()
 	n.serving.Wait()
 }
