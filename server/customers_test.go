@@ -258,6 +258,21 @@ func TestAStreamMakesNoKnownKeyWait(t *testing.T) {
 	})
 }
 
+func TestABatchCanSkipTheWaitForLookups(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCustomers(t, 1, "on_failure: default_tier", "")
+		c.app.Set("sk_known", `{"tier": "pro"}`)
+		c.ways[0].check(keyRequest{key: "sk_known"})
+		began := time.Now()
+		resp, err := c.ways[0].rpc.CheckBatch(t.Context(), &sluicev1.CheckBatchRequest{
+			Checks: []*sluicev1.CheckRequest{{Key: "sk_new"}, {Key: "sk_known"}}, SkipLookupWait: true,
+		})
+		if got := reasonsOf(resp.GetResults()); err != nil || !slices.Equal(got, []int{503, 200}) || time.Since(began) > 0 {
+			t.Errorf("%v, %v after %v", got, err, time.Since(began))
+		}
+	})
+}
+
 func TestABatchOfNewKeysIsDecidedInOrder(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newCustomers(t, 3, "", "")

@@ -33,7 +33,7 @@ func Decision(r *decide.Result) *sluicev1.Decision {
 		RetryAfterMs: wait(r.RetryAfter), Reason: sluicev1.Reason(r.Reason), Exactness: sluicev1.Exactness(r.Exactness),
 		Windows: windows(r.Windows), DeniedBy: r.DeniedBy(), CalendarReset: r.ResetDate != 0,
 		Subject: sluicev1.Subject(r.Subject), FullRetryAfterMs: wait(r.FullRetryAfter), DeniedCalendar: r.DeniedCalendar,
-		WouldDeny: WouldDeny(r),
+		WouldDeny: WouldDeny(r), Partition: route(r),
 	}
 	if r.Shadow {
 		d.Shadow = new(true)
@@ -45,6 +45,14 @@ func Decision(r *decide.Result) *sluicev1.Decision {
 		d.Meters[r.Meters[i].Name] = meterState(r, &r.Meters[i])
 	}
 	return d
+}
+
+// route returns the partition that the caller should learn, or nil.
+func route(r *decide.Result) *uint32 {
+	if !r.HasRoute {
+		return nil
+	}
+	return new(uint32(r.Route))
 }
 
 // WouldDeny returns r.WouldDeny as a new message, or nil if r has none.
@@ -112,6 +120,9 @@ func Meters(costs map[string]uint32) (meters limiter.Meters) {
 // result. After an error the response must not be used. It blocks until all are decided. The caller begins c with
 // metrics.CheckBatch, and ends it.
 func CheckBatch(c *decide.Call, req *sluicev1.CheckBatchRequest) (*sluicev1.CheckBatchResponse, error) {
+	if req.GetSkipLookupWait() {
+		c.SetLookupWait(decide.DeferLookups)
+	}
 	results, err := decideList(req.GetChecks(), CheckItem, c.Each)
 	resp := new(sluicev1.CheckBatchResponse)
 	for i := range results {
@@ -158,7 +169,7 @@ func Grant(req *sluicev1.AcquireRequest, r *decide.Result) *sluicev1.AcquireResp
 	resp := &sluicev1.AcquireResponse{
 		Granted: l.Granted, InUse: l.InUse, Limit: l.Limit, Reason: sluicev1.Reason(l.Reason), Exactness: sluicev1.Exactness(l.Exactness),
 		LeaseId: l.ID, ExpiresInMs: millis(l.ExpiresIn), Joined: l.Joined, RetryAfterMs: wait(l.RetryAfter),
-		Subject: sluicev1.Subject(r.Subject), PairedLeaseId: l.PairedID, WouldDeny: WouldDeny(r),
+		Subject: sluicev1.Subject(r.Subject), PairedLeaseId: l.PairedID, WouldDeny: WouldDeny(r), Partition: route(r),
 	}
 	if req.RequestCost != nil || len(r.Meters) > 0 {
 		resp.Decision = Decision(r)

@@ -36,6 +36,8 @@ type Call struct {
 	followUp bool            // see followup.go
 	// ofOneRequest says that the items are decided one by one, but any of them denies the request.
 	ofOneRequest bool
+	// reportsRoutes says that the caller can use the partitions of forwarded items.
+	reportsRoutes bool
 
 	request  *admission.Request // nil: the call needs no admission
 	rejected bool
@@ -123,6 +125,10 @@ func NewRequestID() string {
 	binary.LittleEndian.PutUint64(id[8:], rand.Uint64())
 	return string(hex.AppendEncode(make([]byte, 0, 2*len(id)), id[:]))
 }
+
+// ReportRoutes makes the result of each forwarded item name its partition, so that the caller can send
+// the key's next requests straight to the leader. Call it before the call decides.
+func (c *Call) ReportRoutes() { c.reportsRoutes = true }
 
 // Began returns when the call began, by the node's clock.
 func (c *Call) Began() limiter.Instant { return c.began }

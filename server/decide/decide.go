@@ -259,6 +259,9 @@ func (c *Call) record(it *resolved, item *Item, r *Result, by decidedBy) {
 	if it.inFallback {
 		c.finishFallback(it, r)
 	}
+	if by.other && c.reportsRoutes && it.refused == limiter.ReasonNone {
+		r.HasRoute, r.Route = true, it.key.Partition
+	}
 	r.DecidedAt = by.wall.UnixNano()
 	r.ResetUnix = resetUnix(r.DecidedAt, &r.Decision)
 	if it.period {

@@ -89,6 +89,11 @@ type Result struct {
 	Subject        contract.Subject  // whose limit or status denied the request
 	Shadow         bool              // the item's tier is a shadow
 
+	// HasRoute says that the caller should learn Route, the partition that counts the key: see
+	// [Call.ReportRoutes].
+	HasRoute bool
+	Route    limiter.PartitionID
+
 	partition limiter.PartitionID // of the key, if the decision was made without asking the cluster
 }
 

@@ -240,7 +240,9 @@ func TestOpenAPIDescribesWhatIsServed(t *testing.T) {
 		}
 		var fields []string
 		for i := range of.Fields().Len() {
-			fields = append(fields, string(of.Fields().Get(i).Name()))
+			if field := string(of.Fields().Get(i).Name()); field != "partition" { // that is set only over gRPC
+				fields = append(fields, field)
+			}
 		}
 		slices.Sort(fields)
 		if described := slices.Sorted(maps.Keys(schema.Properties)); !slices.Equal(described, fields) {

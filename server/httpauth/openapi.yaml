@@ -242,6 +242,7 @@ components:
       required: [checks]
       properties:
         checks: {type: array, maxItems: 100000, items: {$ref: "#/components/schemas/CheckRequest"}}
+        skip_lookup_wait: {type: boolean, description: "Don't wait for the lookups of new keys. Such a key is denied with REASON_LOOKUP_PENDING."}
     CheckAllRequest:
       type: object
       additionalProperties: false

@@ -37,6 +37,9 @@ func (s *service) checkBatch(ctx context.Context, c *decide.Call, in *batchReque
 	if err := in.open(); err != nil {
 		return nil, err
 	}
+	if in.skipLookupWait {
+		c.SetLookupWait(decide.DeferLookups)
+	}
 	answer := newBatchAnswer(1, nil, len(in.items)+len(in.meters), to)
 	if err = c.StartEach(in.items, in.results, r); err == nil {
 		err = c.FinishEach(in.results)

@@ -32,7 +32,7 @@ func (in *streamRequest) open() error                               { return in.
 // is the field of the checks.
 type batch struct {
 	rawMessage
-	sequence       uint64 // of a stream's batch, as the next two
+	sequence       uint64 // of a stream's batch, as the next field
 	timeoutMs      uint32
 	skipLookupWait bool
 	estimate       int // how many checks there are, about, before they are parsed
@@ -75,11 +75,13 @@ func (m *batch) parseHead(b []byte, size int, number protowire.Number) bool {
 
 // setField sets the field f, which is no check.
 func (m *batch) setField(f *wireField, number protowire.Number) {
-	if number == 3 { // only a stream's batch has others
-		f.uint64(1, &m.sequence)
-		f.uint32(2, &m.timeoutMs)
-		f.bool(4, &m.skipLookupWait)
+	if number == 1 { // a CheckBatchRequest
+		f.bool(2, &m.skipLookupWait)
+		return
 	}
+	f.uint64(1, &m.sequence)
+	f.uint32(2, &m.timeoutMs)
+	f.bool(4, &m.skipLookupWait)
 }
 
 // parse parses the held message into m.items, which share its memory, and makes m.results as long. Call it once. number is the

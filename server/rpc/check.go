@@ -222,6 +222,9 @@ func appendDecision(b []byte, r *decide.Result) []byte {
 	if r.Shadow {
 		b = appendShadow(b, r)
 	}
+	if r.HasRoute {
+		b = appendVarint(protowire.AppendTag(b, 18, protowire.VarintType), uint64(r.Route))
+	}
 	if len(r.Meters) == 0 {
 		return b
 	}

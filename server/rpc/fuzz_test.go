@@ -124,7 +124,7 @@ func translate(m proto.Message) (p parsed) {
 	case *sluicev1.CheckRequest:
 		checks = append(checks, m)
 	case *sluicev1.CheckBatchRequest:
-		checks = m.GetChecks()
+		p.skipLookupWait, checks = m.GetSkipLookupWait(), m.GetChecks()
 	case *sluicev1.CheckStreamRequest:
 		p.sequence, p.timeoutMs, p.skipLookupWait, checks = m.GetSequence(), m.GetTimeoutMs(), m.GetSkipLookupWait(), m.GetChecks()
 	}

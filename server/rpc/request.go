@@ -62,6 +62,7 @@ func unary[I any, P request[I], R any](method metrics.Method, handle func(*servi
 			}
 			id, hasID := requestIDOf(ctx)
 			*c = s.decider.Begin(ctx, method, id)
+			c.ReportRoutes()
 			defer func() {
 				if err != nil && (c.Rejected() || decide.IsRejection(err)) {
 					stopSidecarRetries(ctx)

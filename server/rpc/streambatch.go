@@ -33,6 +33,7 @@ func (s *streamBatch) arrive(by *batches) (accepted bool) {
 		}
 	}
 	s.call = by.decider.Begin(r, metrics.CheckStream, by.loggedID())
+	s.call.ReportRoutes()
 	s.call.Deadline() // fixes it now, as the batch may wait for the one before it
 	s.weight, s.turn = int64(in.estimate+batchWeight), r
 	now := time.Now()

@@ -14,6 +14,10 @@ import (
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
+// apiRevision is WatchResponse.api_revision. Raise it when clients must be able to tell that a node
+// supports an addition to the API.
+const apiRevision = 1
+
 // A Topology knows where keys are decided.
 type Topology interface {
 	// Topology returns what is known now, and a channel that is closed when that changes.
@@ -131,7 +135,7 @@ func pause(ctx context.Context, d time.Duration) bool {
 // not known. It needs no lock.
 func (t *topologyServer) response(s TopologyState) *sluicev1.WatchResponse {
 	resp := &sluicev1.WatchResponse{
-		ViewId: s.ViewID, RoutingKey: t.routingKey, AnsweredBy: s.AnsweredBy,
+		ViewId: s.ViewID, RoutingKey: t.routingKey, AnsweredBy: s.AnsweredBy, ApiRevision: apiRevision,
 		Nodes: make([]*sluicev1.Node, len(s.Nodes)), Holders: make([]uint32, len(s.Holders)),
 	}
 	place := make(map[string]uint32, len(s.Nodes)) // the index in Nodes, plus one

@@ -540,7 +540,12 @@ type Decision struct {
 	WouldDeny *WouldDeny `protobuf:"bytes,16,opt,name=would_deny,json=wouldDeny,proto3,oneof" json:"would_deny,omitempty"`
 	// True if the key's tier is a dry run, and otherwise not set. If any decision in a call has
 	// `would_deny`, dry-run tiers count nothing for that call. Added in 0.3.0.
-	Shadow        *bool `protobuf:"varint,17,opt,name=shadow,proto3,oneof" json:"shadow,omitempty"`
+	Shadow *bool `protobuf:"varint,17,opt,name=shadow,proto3,oneof" json:"shadow,omitempty"`
+	// The partition that counts this key. It is set only over gRPC, and only if the node had to
+	// forward the request. To save that hop, remember the partition, and send the key's next requests
+	// to its leader (see `TopologyService`). For a key that has only its organization's limits, this
+	// is the organization's partition. Added in 0.4.0.
+	Partition     *uint32 `protobuf:"varint,18,opt,name=partition,proto3,oneof" json:"partition,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -692,6 +697,13 @@ func (x *Decision) GetShadow() bool {
 		return *x.Shadow
 	}
 	return false
+}
+
+func (x *Decision) GetPartition() uint32 {
+	if x != nil && x.Partition != nil {
+		return *x.Partition
+	}
+	return 0
 }
 
 // The denial that a request would have received if its tier were enforced instead of being a dry
@@ -1023,9 +1035,15 @@ func (x *WindowState) GetWarmUpMs() uint32 {
 type CheckBatchRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Up to 100,000 checks, which the node handles in this order. The list can be empty.
-	Checks        []*CheckRequest `protobuf:"bytes,1,rep,name=checks,proto3" json:"checks,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Checks []*CheckRequest `protobuf:"bytes,1,rep,name=checks,proto3" json:"checks,omitempty"`
+	// Matters only if the policy has `key_lookup`. By default, the batch waits for the lookups of its
+	// new keys. With this field, it doesn't wait: a key that has no lookup result yet is denied with
+	// `REASON_LOOKUP_PENDING`, even if the policy would give it the default tier. You can then call
+	// `Check` to wait for the lookup. Added in 0.4.0. Older nodes ignore it over gRPC, and reject it
+	// in JSON.
+	SkipLookupWait bool `protobuf:"varint,2,opt,name=skip_lookup_wait,json=skipLookupWait,proto3" json:"skip_lookup_wait,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *CheckBatchRequest) Reset() {
@@ -1063,6 +1081,13 @@ func (x *CheckBatchRequest) GetChecks() []*CheckRequest {
 		return x.Checks
 	}
 	return nil
+}
+
+func (x *CheckBatchRequest) GetSkipLookupWait() bool {
+	if x != nil {
+		return x.SkipLookupWait
+	}
+	return false
 }
 
 // The response of `CheckBatch`.
@@ -1529,7 +1554,9 @@ type AcquireResponse struct {
 	// Set if the lease is granted only because the key's tier is a dry run, as in
 	// `Decision.would_deny`. The tier then counts neither the run's slot nor its cost, even after
 	// `Release`. Added in 0.3.0.
-	WouldDeny     *WouldDeny `protobuf:"bytes,13,opt,name=would_deny,json=wouldDeny,proto3,oneof" json:"would_deny,omitempty"`
+	WouldDeny *WouldDeny `protobuf:"bytes,13,opt,name=would_deny,json=wouldDeny,proto3,oneof" json:"would_deny,omitempty"`
+	// The partition that counts this key, as in `Decision.partition`. Added in 0.4.0.
+	Partition     *uint32 `protobuf:"varint,14,opt,name=partition,proto3,oneof" json:"partition,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1653,6 +1680,13 @@ func (x *AcquireResponse) GetWouldDeny() *WouldDeny {
 		return x.WouldDeny
 	}
 	return nil
+}
+
+func (x *AcquireResponse) GetPartition() uint32 {
+	if x != nil && x.Partition != nil {
+		return *x.Partition
+	}
+	return 0
 }
 
 // The request of `Renew`.
@@ -2305,7 +2339,7 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01B\a\n" +
 	"\x05_cost\"@\n" +
 	"\rCheckResponse\x12/\n" +
-	"\bdecision\x18\x01 \x01(\v2\x13.sluice.v1.DecisionR\bdecision\"\xe4\x06\n" +
+	"\bdecision\x18\x01 \x01(\v2\x13.sluice.v1.DecisionR\bdecision\"\x95\a\n" +
 	"\bDecision\x12\x18\n" +
 	"\aallowed\x18\x01 \x01(\bR\aallowed\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x1c\n" +
@@ -2326,14 +2360,17 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\x0fdenied_calendar\x18\x0f \x01(\x0e2\x13.sluice.v1.CalendarR\x0edeniedCalendar\x128\n" +
 	"\n" +
 	"would_deny\x18\x10 \x01(\v2\x14.sluice.v1.WouldDenyH\x02R\twouldDeny\x88\x01\x01\x12\x1b\n" +
-	"\x06shadow\x18\x11 \x01(\bH\x03R\x06shadow\x88\x01\x01\x1aP\n" +
+	"\x06shadow\x18\x11 \x01(\bH\x03R\x06shadow\x88\x01\x01\x12!\n" +
+	"\tpartition\x18\x12 \x01(\rH\x04R\tpartition\x88\x01\x01\x1aP\n" +
 	"\vMetersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12+\n" +
 	"\x05value\x18\x02 \x01(\v2\x15.sluice.v1.MeterStateR\x05value:\x028\x01B\x11\n" +
 	"\x0f_retry_after_msB\x16\n" +
 	"\x14_full_retry_after_msB\r\n" +
 	"\v_would_denyB\t\n" +
-	"\a_shadow\"\xf0\x01\n" +
+	"\a_shadowB\f\n" +
+	"\n" +
+	"_partition\"\xf0\x01\n" +
 	"\tWouldDeny\x12)\n" +
 	"\x06reason\x18\x01 \x01(\x0e2\x11.sluice.v1.ReasonR\x06reason\x12,\n" +
 	"\asubject\x18\x02 \x01(\x0e2\x12.sluice.v1.SubjectR\asubject\x128\n" +
@@ -2369,9 +2406,10 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\n" +
 	"warm_up_ms\x18\t \x01(\rH\x01R\bwarmUpMs\x88\x01\x01B\x11\n" +
 	"\x0f_retry_after_msB\r\n" +
-	"\v_warm_up_ms\"D\n" +
+	"\v_warm_up_ms\"n\n" +
 	"\x11CheckBatchRequest\x12/\n" +
-	"\x06checks\x18\x01 \x03(\v2\x17.sluice.v1.CheckRequestR\x06checks\"F\n" +
+	"\x06checks\x18\x01 \x03(\v2\x17.sluice.v1.CheckRequestR\x06checks\x12(\n" +
+	"\x10skip_lookup_wait\x18\x02 \x01(\bR\x0eskipLookupWait\"F\n" +
 	"\x12CheckBatchResponse\x120\n" +
 	"\aresults\x18\x01 \x03(\v2\x16.sluice.v1.CheckResultR\aresults\"v\n" +
 	"\vCheckResult\x121\n" +
@@ -2407,7 +2445,7 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"QuotaEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01B\x0f\n" +
-	"\r_request_cost\"\xae\x04\n" +
+	"\r_request_cost\"\xdf\x04\n" +
 	"\x0fAcquireResponse\x12\x18\n" +
 	"\agranted\x18\x01 \x01(\bR\agranted\x12\x19\n" +
 	"\blease_id\x18\x02 \x01(\tR\aleaseId\x12\"\n" +
@@ -2423,10 +2461,13 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\asubject\x18\v \x01(\x0e2\x12.sluice.v1.SubjectR\asubject\x12&\n" +
 	"\x0fpaired_lease_id\x18\f \x01(\tR\rpairedLeaseId\x128\n" +
 	"\n" +
-	"would_deny\x18\r \x01(\v2\x14.sluice.v1.WouldDenyH\x02R\twouldDeny\x88\x01\x01B\x11\n" +
+	"would_deny\x18\r \x01(\v2\x14.sluice.v1.WouldDenyH\x02R\twouldDeny\x88\x01\x01\x12!\n" +
+	"\tpartition\x18\x0e \x01(\rH\x03R\tpartition\x88\x01\x01B\x11\n" +
 	"\x0f_retry_after_msB\v\n" +
 	"\t_decisionB\r\n" +
-	"\v_would_deny\"?\n" +
+	"\v_would_denyB\f\n" +
+	"\n" +
+	"_partition\"?\n" +
 	"\fRenewRequest\x12/\n" +
 	"\x06leases\x18\x01 \x03(\v2\x17.sluice.v1.LeaseRenewalR\x06leases\"X\n" +
 	"\fLeaseRenewal\x12\x19\n" +

@@ -76,9 +76,17 @@ type WatchResponse struct {
 	// API key's bytes, using these bytes as two little-endian 64-bit halves. The partition is the
 	// result modulo the length of `holders`. This hash key is used only for routing, and reveals
 	// nothing about the hashes under which nodes store keys.
+	//
+	// An organization's ID is hashed with the two halves swapped. A key that has only its
+	// organization's limits is counted in the organization's partition, which you learn from
+	// `Decision.partition`.
 	RoutingKey []byte `protobuf:"bytes,4,opt,name=routing_key,json=routingKey,proto3" json:"routing_key,omitempty"`
 	// The name of the responding node, which is one of `nodes`.
-	AnsweredBy    string `protobuf:"bytes,5,opt,name=answered_by,json=answeredBy,proto3" json:"answered_by,omitempty"`
+	AnsweredBy string `protobuf:"bytes,5,opt,name=answered_by,json=answeredBy,proto3" json:"answered_by,omitempty"`
+	// Which additions to the API the responding node supports. It is 0 before 0.4.0. From 1 on, the
+	// node recognizes `CheckRequest.idempotency_key` and `CheckBatchRequest.skip_lookup_wait`, and
+	// sets `Decision.partition`. Added in 0.4.0.
+	ApiRevision   uint32 `protobuf:"varint,6,opt,name=api_revision,json=apiRevision,proto3" json:"api_revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -146,6 +154,13 @@ func (x *WatchResponse) GetAnsweredBy() string {
 		return x.AnsweredBy
 	}
 	return ""
+}
+
+func (x *WatchResponse) GetApiRevision() uint32 {
+	if x != nil {
+		return x.ApiRevision
+	}
+	return 0
 }
 
 // A member of the cluster.
@@ -228,7 +243,7 @@ var File_sluice_v1_topology_proto protoreflect.FileDescriptor
 const file_sluice_v1_topology_proto_rawDesc = "" +
 	"\n" +
 	"\x18sluice/v1/topology.proto\x12\tsluice.v1\"\x0e\n" +
-	"\fWatchRequest\"\xab\x01\n" +
+	"\fWatchRequest\"\xce\x01\n" +
 	"\rWatchResponse\x12\x17\n" +
 	"\aview_id\x18\x01 \x01(\x04R\x06viewId\x12%\n" +
 	"\x05nodes\x18\x02 \x03(\v2\x0f.sluice.v1.NodeR\x05nodes\x12\x18\n" +
@@ -236,7 +251,8 @@ const file_sluice_v1_topology_proto_rawDesc = "" +
 	"\vrouting_key\x18\x04 \x01(\fR\n" +
 	"routingKey\x12\x1f\n" +
 	"\vanswered_by\x18\x05 \x01(\tR\n" +
-	"answeredBy\"m\n" +
+	"answeredBy\x12!\n" +
+	"\fapi_revision\x18\x06 \x01(\rR\vapiRevision\"m\n" +
 	"\x04Node\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x1a\n" +

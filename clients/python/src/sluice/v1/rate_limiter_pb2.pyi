@@ -100,7 +100,7 @@ class CheckResponse(_message.Message):
     def __init__(self, decision: _Optional[_Union[Decision, _Mapping]] = ...) -> None: ...
 
 class Decision(_message.Message):
-    __slots__ = ("allowed", "limit", "remaining", "reset_unix", "reset_after_ms", "retry_after_ms", "reason", "exactness", "windows", "meters", "denied_by", "calendar_reset", "subject", "full_retry_after_ms", "denied_calendar", "would_deny", "shadow")
+    __slots__ = ("allowed", "limit", "remaining", "reset_unix", "reset_after_ms", "retry_after_ms", "reason", "exactness", "windows", "meters", "denied_by", "calendar_reset", "subject", "full_retry_after_ms", "denied_calendar", "would_deny", "shadow", "partition")
     class MetersEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -125,6 +125,7 @@ class Decision(_message.Message):
     DENIED_CALENDAR_FIELD_NUMBER: _ClassVar[int]
     WOULD_DENY_FIELD_NUMBER: _ClassVar[int]
     SHADOW_FIELD_NUMBER: _ClassVar[int]
+    PARTITION_FIELD_NUMBER: _ClassVar[int]
     allowed: bool
     limit: int
     remaining: int
@@ -142,7 +143,8 @@ class Decision(_message.Message):
     denied_calendar: Calendar
     would_deny: WouldDeny
     shadow: bool
-    def __init__(self, allowed: bool = ..., limit: _Optional[int] = ..., remaining: _Optional[int] = ..., reset_unix: _Optional[int] = ..., reset_after_ms: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., reason: _Optional[_Union[Reason, str]] = ..., exactness: _Optional[_Union[Exactness, str]] = ..., windows: _Optional[_Iterable[_Union[WindowState, _Mapping]]] = ..., meters: _Optional[_Mapping[str, MeterState]] = ..., denied_by: _Optional[str] = ..., calendar_reset: bool = ..., subject: _Optional[_Union[Subject, str]] = ..., full_retry_after_ms: _Optional[int] = ..., denied_calendar: _Optional[_Union[Calendar, str]] = ..., would_deny: _Optional[_Union[WouldDeny, _Mapping]] = ..., shadow: bool = ...) -> None: ...
+    partition: int
+    def __init__(self, allowed: bool = ..., limit: _Optional[int] = ..., remaining: _Optional[int] = ..., reset_unix: _Optional[int] = ..., reset_after_ms: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., reason: _Optional[_Union[Reason, str]] = ..., exactness: _Optional[_Union[Exactness, str]] = ..., windows: _Optional[_Iterable[_Union[WindowState, _Mapping]]] = ..., meters: _Optional[_Mapping[str, MeterState]] = ..., denied_by: _Optional[str] = ..., calendar_reset: bool = ..., subject: _Optional[_Union[Subject, str]] = ..., full_retry_after_ms: _Optional[int] = ..., denied_calendar: _Optional[_Union[Calendar, str]] = ..., would_deny: _Optional[_Union[WouldDeny, _Mapping]] = ..., shadow: bool = ..., partition: _Optional[int] = ...) -> None: ...
 
 class WouldDeny(_message.Message):
     __slots__ = ("reason", "subject", "meters")
@@ -208,10 +210,12 @@ class WindowState(_message.Message):
     def __init__(self, limit: _Optional[int] = ..., per_ms: _Optional[int] = ..., used: _Optional[int] = ..., remaining: _Optional[int] = ..., reset_after_ms: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., calendar: _Optional[_Union[Calendar, str]] = ..., ends_unix: _Optional[int] = ..., warm_up_ms: _Optional[int] = ...) -> None: ...
 
 class CheckBatchRequest(_message.Message):
-    __slots__ = ("checks",)
+    __slots__ = ("checks", "skip_lookup_wait")
     CHECKS_FIELD_NUMBER: _ClassVar[int]
+    SKIP_LOOKUP_WAIT_FIELD_NUMBER: _ClassVar[int]
     checks: _containers.RepeatedCompositeFieldContainer[CheckRequest]
-    def __init__(self, checks: _Optional[_Iterable[_Union[CheckRequest, _Mapping]]] = ...) -> None: ...
+    skip_lookup_wait: bool
+    def __init__(self, checks: _Optional[_Iterable[_Union[CheckRequest, _Mapping]]] = ..., skip_lookup_wait: bool = ...) -> None: ...
 
 class CheckBatchResponse(_message.Message):
     __slots__ = ("results",)
@@ -288,7 +292,7 @@ class AcquireRequest(_message.Message):
     def __init__(self, key: _Optional[str] = ..., tier: _Optional[str] = ..., run_id: _Optional[str] = ..., task_id: _Optional[str] = ..., ttl_ms: _Optional[int] = ..., request_cost: _Optional[int] = ..., attempt: _Optional[int] = ..., without_slot: bool = ..., meters: _Optional[_Mapping[str, int]] = ..., organization: _Optional[str] = ..., quota: _Optional[_Mapping[str, int]] = ...) -> None: ...
 
 class AcquireResponse(_message.Message):
-    __slots__ = ("granted", "lease_id", "expires_in_ms", "in_use", "limit", "retry_after_ms", "reason", "exactness", "decision", "joined", "subject", "paired_lease_id", "would_deny")
+    __slots__ = ("granted", "lease_id", "expires_in_ms", "in_use", "limit", "retry_after_ms", "reason", "exactness", "decision", "joined", "subject", "paired_lease_id", "would_deny", "partition")
     GRANTED_FIELD_NUMBER: _ClassVar[int]
     LEASE_ID_FIELD_NUMBER: _ClassVar[int]
     EXPIRES_IN_MS_FIELD_NUMBER: _ClassVar[int]
@@ -302,6 +306,7 @@ class AcquireResponse(_message.Message):
     SUBJECT_FIELD_NUMBER: _ClassVar[int]
     PAIRED_LEASE_ID_FIELD_NUMBER: _ClassVar[int]
     WOULD_DENY_FIELD_NUMBER: _ClassVar[int]
+    PARTITION_FIELD_NUMBER: _ClassVar[int]
     granted: bool
     lease_id: str
     expires_in_ms: int
@@ -315,7 +320,8 @@ class AcquireResponse(_message.Message):
     subject: Subject
     paired_lease_id: str
     would_deny: WouldDeny
-    def __init__(self, granted: bool = ..., lease_id: _Optional[str] = ..., expires_in_ms: _Optional[int] = ..., in_use: _Optional[int] = ..., limit: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., reason: _Optional[_Union[Reason, str]] = ..., exactness: _Optional[_Union[Exactness, str]] = ..., decision: _Optional[_Union[Decision, _Mapping]] = ..., joined: bool = ..., subject: _Optional[_Union[Subject, str]] = ..., paired_lease_id: _Optional[str] = ..., would_deny: _Optional[_Union[WouldDeny, _Mapping]] = ...) -> None: ...
+    partition: int
+    def __init__(self, granted: bool = ..., lease_id: _Optional[str] = ..., expires_in_ms: _Optional[int] = ..., in_use: _Optional[int] = ..., limit: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., reason: _Optional[_Union[Reason, str]] = ..., exactness: _Optional[_Union[Exactness, str]] = ..., decision: _Optional[_Union[Decision, _Mapping]] = ..., joined: bool = ..., subject: _Optional[_Union[Subject, str]] = ..., paired_lease_id: _Optional[str] = ..., would_deny: _Optional[_Union[WouldDeny, _Mapping]] = ..., partition: _Optional[int] = ...) -> None: ...
 
 class RenewRequest(_message.Message):
     __slots__ = ("leases",)
