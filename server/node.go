@@ -302,7 +302,7 @@ func (n *Node) serve(c *Config, secrets limiter.Secrets) {
 		Metrics: n.metrics, TopKeys: n.topKeys, Requests: n.requests, WouldDeny: n.wouldDeny, Seen: &n.seen, WhyUndecided: n.whyUndecided, Lookups: n.lookups,
 		Admission: c.admission,
 	}
-	port := rpc.Config{Guard: n.guards.grpc, NotReady: n.notReady}
+	port := rpc.Config{Guard: n.guards.grpc, NotReady: n.notReady, MaxConnectionAge: c.Ports.MaxConnectionAge}
 	if n.cluster != nil {
 		of.Cluster, of.UsageReader, port.Topology = n.cluster, n.cluster, topology{n.cluster}
 		port.WorthWaiting, port.SetAside, port.Names = n.isWorthWaiting, n.cluster.IsSetAside, n.ownNames()

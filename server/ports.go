@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"strings"
+	"time"
 
 	"google.golang.org/grpc/status"
 
@@ -23,6 +24,9 @@ import (
 type Ports struct {
 	GRPC, HTTP, Peer, Admin secure.Port // Start sets their Name
 	MaxConnections          int         // open connections of each port; 0: DefaultMaxConnections
+	// MaxConnectionAge is how long a connection to the gRPC port is used, give or take a tenth, before the
+	// node asks its client to reconnect. No call or stream is interrupted. 0: the node never asks.
+	MaxConnectionAge time.Duration
 }
 
 // DefaultMaxConnections is how many connections a port has at the same time, unless Ports.MaxConnections is set.
@@ -43,6 +47,9 @@ func openGuards(c *Config) (g guards, err error) {
 		return g, fmt.Errorf("max connections must not be negative, got %d", g.maxConnections)
 	} else if g.maxConnections == 0 {
 		g.maxConnections = DefaultMaxConnections
+	}
+	if c.Ports.MaxConnectionAge < 0 {
+		return g, fmt.Errorf("max connection age must not be negative, got %v", c.Ports.MaxConnectionAge)
 	}
 	if p := &c.Ports.Peer; p.Encrypted() && p.CA == "" {
 		return g, errors.New("peer: the CA file is missing: nodes need it to verify each other's certificates")

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"time"
 
 	"github.com/spf13/pflag"
 	"google.golang.org/grpc"
@@ -20,6 +21,7 @@ type portFlags struct {
 	gateways, peer, admin secure.Port
 	httpAllow             []string
 	most                  int
+	maxAge                time.Duration
 }
 
 // add defines the flags on to.
@@ -34,6 +36,7 @@ func (f *portFlags) add(to *pflag.FlagSet) {
 	to.StringSliceVar(&f.peer.Allow, "peer-allow", nil, "`names` of the certificates that are accepted from other nodes (default any name)")
 	addAdminPort(to, &f.admin)
 	to.IntVar(&f.most, "max-connections", server.DefaultMaxConnections, "maximum number of connections on each port; further connections are closed immediately")
+	to.DurationVar(&f.maxAge, "max-connection-age", 3*time.Minute, "how long a connection to --grpc is used before the node asks its client to reconnect, so that the client finds added nodes. Calls and streams are not interrupted. 0 turns this off")
 }
 
 // addPort defines the flags for the certificates of the port p, with prefix before their names. whose names the
@@ -56,11 +59,14 @@ func addAdminPort(to *pflag.FlagSet, p *secure.Port) {
 func (f *portFlags) ports() server.Ports {
 	http := f.gateways
 	http.Allow, http.TokenFile = f.httpAllow, ""
-	return server.Ports{GRPC: f.gateways, HTTP: http, Peer: f.peer, Admin: f.admin, MaxConnections: f.most}
+	return server.Ports{GRPC: f.gateways, HTTP: http, Peer: f.peer, Admin: f.admin, MaxConnections: f.most, MaxConnectionAge: f.maxAge}
 }
 
 // check returns an error with a line for each flag whose file is missing or wrong.
 func (f *portFlags) check() error {
+	if f.maxAge != 0 && f.maxAge < time.Second {
+		return fmt.Errorf("--max-connection-age: is %v, must be at least 1s, or 0 to keep connections open", f.maxAge)
+	}
 	return errors.Join(
 		checkPort("", "grpc-allow", f.gateways, flagFile{"grpc-token-file", f.gateways.TokenFile, tokens}),
 		checkPort("peer-", "peer-allow", f.peer),

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/server"
@@ -103,28 +104,61 @@ func TestReferenceClient(t *testing.T) {
 // including those of the health checks, reach a healthy one.
 func TestEnvoyLeavesAHungConnection(t *testing.T) {
 	t.Parallel()
-	service, hangOpenConnections := startService(t, startNode(t).Addr())
-	s := before(service, service, startAPI(t).at)
+	service := startService(t, startNode(t).Addr())
+	s := before(service.address, service.address, startAPI(t).at)
 	const endpoint = "- endpoint: {address: {socket_address: {address: "
 	s.edits = []edit{{endpoint + "127.0.0.2", "# ", endpoint + "127.0.0.3", "# "}}
 	g := envoy.start(t, s)
 	decided := func() bool { return counted(g.send(t, "GET", "/api/items", newKey(), "").header) }
 	testwait.Until(t, "requests are decided", decided)
-	hangOpenConnections()
+	service.hang()
 	if decided() {
 		t.Fatal("a request was decided on a hung connection")
 	}
 	testwait.Until(t, "requests are decided again", decided)
 }
 
-// startService relays connections to a node. After a call of hang, those that are open stay silent.
-func startService(t *testing.T, node string) (address string, hang func()) {
+func TestEnvoyReconnectsWhenItsConnectionIsOld(t *testing.T) {
+	t.Parallel()
+	inBothVersions(t, []*program{envoy}, func(t *testing.T, p *program) {
+		for _, edits := range [][]edit{nil, rateLimitService(t)} {
+			node := startNode(t, func(c *server.Config) { c.Ports.MaxConnectionAge = 100 * time.Millisecond })
+			service := startService(t, node.Addr())
+			s := before(service.address, service.address, startAPI(t).at)
+			s.edits = edits
+			g := p.start(t, s)
+			remaining := func() string {
+				return g.send(t, "GET", "/api/items", "", "", "X-Api-Key", newKey()).header.Get("X-RateLimit-Remaining")
+			}
+			testwait.Until(t, "requests are decided", func() bool { return remaining() != "" })
+			first := service.connections.Load()
+			testwait.Until(t, "Envoy has reconnected many times", func() bool {
+				if got := remaining(); got != "1" {
+					t.Fatalf("X-RateLimit-Remaining is %q after the first of two requests", got)
+				}
+				return service.connections.Load() >= first+20
+			})
+		}
+	})
+}
+
+// A service relays connections to a node.
+type service struct {
+	address     string
+	connections atomic.Int32 // so far
+	hangs       atomic.Int32
+}
+
+// hang makes the open connections silent.
+func (s *service) hang() { s.hangs.Add(1) }
+
+func startService(t *testing.T, node string) *service {
 	lis, err := net.Listen("tcp", "127.0.0.4:0") // like a ClusterIP, it is no node's IP address
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { lis.Close() })
-	var hangs atomic.Int32
+	s := &service{address: lis.Addr().String()}
 	relay := func(caller net.Conn, hangsBefore int32) {
 		defer caller.Close()
 		conn, err := net.Dial("tcp", node)
@@ -135,17 +169,18 @@ func startService(t *testing.T, node string) (address string, hang func()) {
 		go func() { _, _ = io.Copy(caller, conn) }()
 		for data := make([]byte, 4096); err == nil; {
 			var n int
-			if n, err = caller.Read(data); hangs.Load() == hangsBefore {
+			if n, err = caller.Read(data); s.hangs.Load() == hangsBefore {
 				_, _ = conn.Write(data[:n])
 			}
 		}
 	}
 	go func() {
 		for caller, err := lis.Accept(); err == nil; caller, err = lis.Accept() {
-			go relay(caller, hangs.Load())
+			s.connections.Add(1)
+			go relay(caller, s.hangs.Load())
 		}
 	}()
-	return lis.Addr().String(), func() { hangs.Add(1) }
+	return s
 }
 
 // rateLimitService returns the manual's steps for using the rate limit service.

@@ -27,8 +27,8 @@ func TestANodeIsSetAside(t *testing.T) {
 	nodes, all := startProcesses(t)
 	all.api = startAPI(t).at
 	slow := nodes[2]
-	grpcService, _ := startService(t, all.grpc[2])
-	httpService, _ := startService(t, all.http[2])
+	grpcService := startService(t, all.grpc[2]).address
+	httpService := startService(t, all.http[2]).address
 	withChoice, withoutChoice := &day{t: t}, &day{t: t}
 	for _, p := range programs {
 		change, checksHealth := forOneNode[p.name]

@@ -51,6 +51,9 @@ type Config struct {
 	Topology Topology // for clients that ask the deciding node directly; nil: there is no such service
 	// WorthWaiting reports whether the cluster's state lets callers wait for slow calls. nil: it always does.
 	WorthWaiting func() bool
+	// MaxConnectionAge is how long a connection is used, give or take a tenth, before the server asks its
+	// client to open another. Calls and streams on the old one continue without a limit. 0: never.
+	MaxConnectionAge time.Duration
 }
 
 // A Server serves the rate limiter, health and reflection on one port.
@@ -76,7 +79,7 @@ func NewServer(c Config) *Server {
 	if len(c.Options) == 0 {
 		c.Options = securerpc.ServerOptionsWithTap(c.Guard, service.tap)
 	}
-	options := append(Options(), grpc.StreamInterceptor(service.endReflection))
+	options := append(Options(), grpc.StreamInterceptor(service.endReflection), keepaliveOption(c.MaxConnectionAge))
 	s := &Server{grpc: grpc.NewServer(append(options, c.Options...)...), health: health.NewServer(), service: service}
 	s.turns = turns.NewPacedScheduler(service.admission.Yield)
 	_, s.alone = c.Decider.Cluster.(cluster.Alone)
@@ -141,8 +144,14 @@ func Options() []grpc.ServerOption {
 		grpc.MaxHeaderListSize(maxHeaderList),
 		grpc.ConnectionTimeout(10 * time.Second),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 10 * time.Second, PermitWithoutStream: true}),
-		grpc.KeepaliveParams(keepalive.ServerParameters{Time: time.Minute, Timeout: 20 * time.Second}),
+		keepaliveOption(0),
 	}
+}
+
+// keepaliveOption detects dead clients, and sends GOAWAY after maxAge unless that is 0. gRPC clients
+// look a name up again only when they lose a connection, so without GOAWAY they never find added nodes.
+func keepaliveOption(maxAge time.Duration) grpc.ServerOption {
+	return grpc.KeepaliveParams(keepalive.ServerParameters{Time: time.Minute, Timeout: 20 * time.Second, MaxConnectionAge: maxAge})
 }
 
 // Listen returns a listener for a server with Options. Its connections take turns as those of Serve do.
