@@ -210,6 +210,11 @@ func (a *acquisition) send(ctx context.Context, r route) (res *sluicev1.AcquireA
 	if e == nil && !isComplete(res, len(a.runs)) {
 		e = errIncomplete(method)
 	}
+	if e == nil {
+		for i, result := range res.GetResults() {
+			c.noteRoute(countedKeyOfRun(a.runs[i]), result.Partition)
+		}
+	}
 	return res, e
 }
 

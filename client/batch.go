@@ -276,6 +276,7 @@ func (b *batch) sendMessage(part []int, partition int) {
 // denials. It neither takes nor needs b.mu.
 func (b *batch) read(i int, r *sluicev1.CheckResult) (Decision, *Error) {
 	if d := r.GetDecision(); d.GetExactness() != 0 {
+		b.client.noteRoute(b.checks[i].counted(), d.Partition)
 		out := readDecision(d)
 		if e := b.checks[i].Meters.checkAnswer(&out, out.Allowed); e != nil {
 			b.client.denials.noteCounted(b.checks[i].counted(), b.asked)

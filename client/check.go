@@ -28,9 +28,9 @@ type CheckRequest struct {
 	// just denied.
 	Explain bool
 	// Organization is the ID of the key's organization, up to 200 bytes. It is optional, and only for a key
-	// that has no limits of its own. The client then calls the node that counts for the organization, which
-	// saves a hop. It also shares remembered denials and the [Allowance] among the organization's keys, so
-	// the ID must be right. The nodes still determine the key's organization themselves.
+	// that has no limits of its own. The client then shares remembered denials and the [Allowance] among the
+	// organization's keys, so the ID must be right. Even the key's first call goes straight to the node that
+	// counts for the organization. The nodes still determine the key's organization themselves.
 	Organization string `json:",omitzero"`
 	// Quota is only for sluice gateway, and nodes ignore it from other callers. It has the monthly limits that
 	// the gateway's key lookup has returned, as in "requests=150000,tokens=9000000".
@@ -208,6 +208,9 @@ func (c *Client) sendCheck(
 		return nil, e
 	}
 	*d = r.decision
+	if r.route != nil {
+		c.noteRoute(req.counted(), r.route)
+	}
 	if d.Reason == LookupPending && (r.streamed || limit.waitIfAlive(lookupWait)) {
 		lookingUp = r.node
 	}

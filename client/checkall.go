@@ -146,6 +146,7 @@ func (c *Client) sendCheckAll(ctx context.Context, r route, reqs []CheckRequest)
 	}
 	answer := AllGrant{Granted: res.GetAllowed(), RetryAfter: millis(res.GetRetryAfterMs()), Each: make([]Grant, len(reqs))}
 	for i := range reqs {
+		c.noteRoute(reqs[i].counted(), res.GetDecisions()[i].Partition)
 		answer.Each[i] = grantOf(readDecision(res.GetDecisions()[i]))
 		if e := reqs[i].Meters.checkAnswer(&answer.Each[i].Decision, answer.Granted); e != nil {
 			return AllGrant{}, e

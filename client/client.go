@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/keepalive"
 
+	"github.com/overten/sluice/client/internal/routes"
 	"github.com/overten/sluice/internal/address"
 )
 
@@ -24,7 +25,8 @@ import (
 // Each key is held by one node of the cluster. The client learns from the nodes which, and sends a request straight
 // there. Any other node would answer too, but more slowly. So the nodes must be reachable under the addresses that they
 // advertise, and with TLS their certificates must be valid for these. A node that is out of reach is passed over.
-// So is a node that the cluster has set aside because it is slow, unless no other node responds.
+// So is a node that the cluster has set aside because it is slow, unless no other node responds. For a key that has only
+// its organization's limits, the client learns the right node from the first response.
 //
 // Checks that are made at the same time for one node share messages on a long-lived stream, which is several times
 // cheaper than a call for each. A check whose context has outgoing gRPC metadata, such as a sampled traceparent, is sent
@@ -168,7 +170,7 @@ func (c *Client) connect(addresses []string) error {
 		c.known[address] = n
 		c.seeds = append(c.seeds, n)
 	}
-	c.topology.Store(&topology{nodes: c.seeds, members: len(c.seeds)})
+	c.topology.Store(&topology{nodes: c.seeds, members: len(c.seeds), routes: new(routes.Table)})
 	return nil
 }
 

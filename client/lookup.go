@@ -41,12 +41,13 @@ func (c *Client) awaitLookup(ctx context.Context, n *node, req *CheckRequest, id
 	sent := time.Now()
 	ctx, cancel := context.WithDeadline(ctx, limit.deadline(sent))
 	defer cancel()
-	answer, e := checkUnary(ctx, n, req.proto(id))
+	answer, route, e := checkUnary(ctx, n, req.proto(id))
 	if e != nil || req.Meters.checkAnswer(&answer, answer.Allowed) != nil {
 		c.denials.noteCounted(req.counted(), sent) // the node may have counted it
 		return
 	}
 	n.noteAnswer(time.Now())
+	c.noteRoute(req.counted(), route)
 	c.denials.noteDecision(req, &answer, sent)
 	*d = answer
 }

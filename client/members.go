@@ -11,6 +11,7 @@ import (
 
 	"github.com/dchest/siphash"
 
+	"github.com/overten/sluice/client/internal/routes"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -21,6 +22,8 @@ type topology struct {
 	members int     // how many of nodes are members; until the members are known, all
 	holders []*node // of each partition; nil: not known. Empty: partitions are not known
 	k0, k1  uint64  // the key of the hash that assigns keys to partitions
+
+	routes *routes.Table // overrides the hash; all topologies of a client share it
 }
 
 // partition returns the number of the key's partition, or anywhere if partitions are not known.
@@ -28,11 +31,30 @@ func (t *topology) partition(key countedKey) int {
 	if len(t.holders) == 0 {
 		return anywhere
 	}
+	hash := t.hash(key)
+	if partition, ok := t.routes.Get(hash); ok {
+		return partition
+	}
+	return int(hash % uint64(len(t.holders)))
+}
+
+func (t *topology) hash(key countedKey) uint64 {
 	k0, k1 := t.k0, t.k1
 	if key.isOrganization { // as in limiter.Hasher.Organization
 		k0, k1 = k1, k0
 	}
-	return int(siphash.Hash(k0, k1, []byte(key.name)) % uint64(len(t.holders)))
+	return siphash.Hash(k0, k1, []byte(key.name))
+}
+
+// noteRoute learns the partition that a node has named for a key. It is nil unless the node had to
+// forward the request.
+func (c *Client) noteRoute(key countedKey, partition *uint32) {
+	if partition == nil {
+		return
+	}
+	if t := c.topology.Load(); len(t.holders) > 0 && t.partition(key) != int(*partition) {
+		t.routes.Put(t.hash(key), *partition)
+	}
 }
 
 // holder returns the node that decides for a partition, or nil if that is not known, as for anywhere. The node may be

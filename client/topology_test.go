@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/overten/sluice/client/internal/routes"
 	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
@@ -23,7 +24,7 @@ func TestPartitionIsSipHash(t *testing.T) {
 		t.Fatal(err)
 	}
 	const hash uint64 = 0xa129ca6149be45e5
-	top := &topology{k0: k0, k1: k1, holders: make([]*node, 4093)}
+	top := &topology{k0: k0, k1: k1, holders: make([]*node, 4093), routes: new(routes.Table)}
 	if got := top.partition(countedKey{name: string(message)}); got != int(hash%4093) {
 		t.Errorf("partition %d, want %d", got, hash%4093)
 	}
@@ -39,7 +40,7 @@ func TestOrganizationHasTheNodesPartition(t *testing.T) {
 	}
 	hasher := limiter.NewHasher(secrets, 1021)
 	k0, k1, err := readTopology(&sluicev1.WatchResponse{Nodes: []*sluicev1.Node{{Name: "a", Address: "a:1"}}, RoutingKey: hasher.RoutingKey()})
-	top := &topology{k0: k0, k1: k1, holders: make([]*node, 1021)}
+	top := &topology{k0: k0, k1: k1, holders: make([]*node, 1021), routes: new(routes.Table)}
 	if got, want := top.partition(countedKeyOf("k", "", "acme")), hasher.Organization("acme").Partition; err != nil || got != int(want) {
 		t.Errorf("partition %d, want %d (%v)", got, want, err)
 	}

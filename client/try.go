@@ -44,6 +44,7 @@ type try struct {
 type report struct {
 	node     *node
 	decision Decision // of a check
+	route    *uint32  // the key's partition, if the node has forwarded the check
 	res      any      // what the method of the call returned
 	err      *Error
 	broken   bool // err comes from this side, as the connection failed, and not from the node
@@ -81,8 +82,8 @@ func (t *try) sendPointer(r *report) {
 }
 
 // sendDecision passes a copy of n's decision to the waiting caller, and allocates nothing. Call it once for each try.
-func (t *try) sendDecision(n *node, d *Decision) {
-	t.decided.node, t.decided.decision, t.decided.streamed = n, *d, true
+func (t *try) sendDecision(n *node, d *Decision, route *uint32) {
+	t.decided.node, t.decided.decision, t.decided.route, t.decided.streamed = n, *d, route, true
 	t.sendPointer(&t.decided)
 }
 
@@ -175,7 +176,7 @@ func (p *pendingCall) askUnary(t *try) {
 	if p.method != nil {
 		r.res, r.err = p.method(ctx, n)
 	} else {
-		r.decision, r.err = checkUnary(ctx, n, p.check.proto(p.check.idempotencyKey))
+		r.decision, r.route, r.err = checkUnary(ctx, n, p.check.proto(p.check.idempotencyKey))
 	}
 	if r.err == nil || r.err.overloaded || !undecided(r.err.GRPC) && !r.err.unsendable {
 		n.noteAnswer(time.Now())
@@ -222,15 +223,14 @@ func send[Req, Res any](ctx context.Context, n *node, method rpc[Req, Res], req 
 }
 
 // checkUnary asks n for one decision by a unary call, once, and tries no other node. It blocks until n has answered or
-// ctx ends: it has no timeout of its own.
-func checkUnary(ctx context.Context, n *node, req *sluicev1.CheckRequest) (Decision, *Error) {
+// ctx ends: it has no timeout of its own. route is as in a report.
+func checkUnary(ctx context.Context, n *node, req *sluicev1.CheckRequest) (d Decision, route *uint32, _ *Error) {
 	res, e := send(ctx, n, sluicev1.RateLimiterServiceClient.Check, req)
 	if e != nil {
-		return Decision{}, e
+		return Decision{}, nil, e
 	}
-	d := readDecision(res.GetDecision())
-	if !d.Decided() {
-		return Decision{}, errIncomplete("Check")
+	if d = readDecision(res.GetDecision()); !d.Decided() {
+		return Decision{}, nil, errIncomplete("Check")
 	}
-	return d, nil
+	return d, res.GetDecision().Partition, nil
 }

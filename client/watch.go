@@ -128,7 +128,7 @@ func (c *Client) applyTopology(res *sluicev1.WatchResponse) (sender *node, err e
 	if err != nil {
 		return nil, err
 	}
-	t := &topology{k0: k0, k1: k1}
+	t := &topology{k0: k0, k1: k1, routes: c.topology.Load().routes}
 	members := make([]*node, len(res.GetNodes())) // nil: there can be no connection
 	for i, member := range res.GetNodes() {
 		n := c.member(member.GetAddress())

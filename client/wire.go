@@ -151,6 +151,7 @@ type streamResponse struct {
 // undecided.
 type streamResult struct {
 	decision Decision
+	route    *uint32 // as in a report
 	err      *Error
 }
 
@@ -165,7 +166,7 @@ func (r *streamResult) sendTo(t *try, n *node) {
 		t.send(report{node: n, err: errIncomplete("Check")})
 	default:
 		r.decision.extendWaits()
-		t.sendDecision(n, &r.decision)
+		t.sendDecision(n, &r.decision, r.route)
 	}
 }
 
@@ -195,7 +196,7 @@ func (r *streamResult) parse(b []byte) bool {
 		switch {
 		case f.is(1, protowire.BytesType):
 			st = nil // they are a oneof: the last one counts
-			return r.decision.parse(f.bytes)
+			return r.parseDecision(f.bytes)
 		case f.is(2, protowire.BytesType):
 			if st == nil {
 				st, r.decision = new(statuspb.Status), Decision{}
@@ -210,10 +211,11 @@ func (r *streamResult) parse(b []byte) bool {
 	return ok
 }
 
-// parse sets the fields of d that the message b has, and leaves the others except ResetAt; windows and meters are added
-// to those of d. It returns false if b is not a Decision: d is then of no use. It keeps nothing of b. Decisions that do not come on a stream
-// are read by decisionFields: a new field must be added there too.
-func (d *Decision) parse(b []byte) bool {
+// parseDecision merges the message b into r.decision and r.route, as protobuf would. It returns false if
+// b is not a Decision, and keeps nothing of b. Decisions that don't come on a stream are read by
+// decisionFields, so a new field must be added there too.
+func (r *streamResult) parseDecision(b []byte) bool {
+	d := &r.decision
 	var resetUnix int64
 	var isCalendar bool
 	for len(b) > 0 { // not by eachField, as this is the part that takes the time
@@ -258,6 +260,8 @@ func (d *Decision) parse(b []byte) bool {
 			d.DeniedCalendar = Calendar(int32(v))
 		case 17:
 			d.Shadow = f.varint != 0
+		case 18:
+			r.route = new(v)
 		}
 	}
 	d.ResetAt = boundary(isCalendar, resetUnix)

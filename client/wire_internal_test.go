@@ -55,12 +55,13 @@ func TestCheckWithoutMetersAllocatesNothing(t *testing.T) {
 	}
 	check, b, cache := streamCheck{CheckRequest: CheckRequest{Key: "k", Organization: "acme", Limits: PerMinute(600).Runs(1)}}, make([]byte, 0, 100), newDenials()
 	allocs := testing.AllocsPerRun(10, func() {
-		var d Decision
+		var r streamResult
+		d := &r.decision
 		check.idempotencyKey = idempotencyKeyFor(&check.CheckRequest)
-		if check.validate() != nil || len(check.append(b)) != check.size() || !d.parse(answer) || check.Meters.checkAnswer(&d, true) != nil {
+		if check.validate() != nil || len(check.append(b)) != check.size() || !r.parseDecision(answer) || check.Meters.checkAnswer(d, true) != nil {
 			t.Errorf("%v is not sent or not read", check)
 		}
-		cache.noteDecision(&check.CheckRequest, &d, time.Now())
+		cache.noteDecision(&check.CheckRequest, d, time.Now())
 	})
 	if allocs != 0 {
 		t.Errorf("%v allocations", allocs)

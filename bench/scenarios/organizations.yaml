@@ -15,5 +15,5 @@ figures:
   - {what: "/v1/auth: CPU for a key with only its organization's limits, relative to a key without an organization", measure: cpu, of: auth-organization, to: auth, at_most: 1.1}
   - {what: the same through plain gRPC, measure: cpu, of: grpc-organization, to: grpc, at_most: 1.1}
   - {what: the same through sluice gateway, measure: cpu, of: gateway-organization, to: gateway, at_most: 1.1}
-  - {what: "the same through the Go client, which chooses the node by the API key", measure: cpu, of: go-client-organization, to: go-client}
+  - {what: the same through the Go client, measure: cpu, of: go-client-organization, to: go-client, at_most: 1.2}
   - {what: "/v1/auth: CPU for a key with its own limits in an organization, relative to a key without an organization", measure: cpu, of: auth-both, to: auth}
