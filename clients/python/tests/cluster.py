@@ -52,6 +52,11 @@ class Node:
         except OSError:
             return False
 
+    def count(self, metric: str) -> float:
+        """Returns the sum of the series whose names and labels begin like this."""
+        lines = urllib.request.urlopen(f"http://{self.admin}/metrics", timeout=30).read().decode().splitlines()
+        return sum(float(line.rpartition(" ")[2]) for line in lines if line.startswith(metric))
+
     def hang(self) -> None:
         """Freezes the node, and waits for that. Its threads can still serve calls just after the signal is sent."""
         self._signal(signal.SIGSTOP)

@@ -133,7 +133,7 @@ class Stub:
         self.clock = clock = Clock()
         self.tries: list[Try] = []
         self.pings: list[Try] = []
-        for module in ("call", "client", "deadline", "engine", "jobs", "nodes", "queues", "waiting"):
+        for module in ("batch", "call", "client", "deadline", "engine", "jobs", "node", "nodes", "queues", "waiting"):
             monkeypatch.setattr(f"sluice.{module}.time", clock)
         monkeypatch.setattr("sluice.engine._engines", [])
         monkeypatch.setattr("sluice.engine.Background", lambda: SimpleNamespace(loop=clock, call_at=clock.call_at))

@@ -35,6 +35,7 @@ def real(nodes):
 
 
 def begin_outage(monkeypatch):
+    monkeypatch.setattr("sluice.client.run_check", lambda check: check.begin().result())
     monkeypatch.setattr("sluice.call.Call._start", lambda call: call._end(undecided("told to fail")))
 
 

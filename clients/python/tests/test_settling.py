@@ -45,7 +45,7 @@ class Rig:
     ) -> None:
         self.loop = loop = VirtualLoop()
         clock = SimpleNamespace(monotonic=loop.time, process_time=lambda: 0.0)
-        for module in ("call", "deadline", "leases", "nodes", "releases"):
+        for module in ("call", "deadline", "leases", "node", "nodes", "releases"):
             monkeypatch.setattr(f"sluice.{module}.time", clock)
         monkeypatch.setattr("sluice.deadline.DelayMonitor._on_timer", lambda _: None)  # it would tick every 5 ms
         monkeypatch.setattr("sluice.deadline.DelayMonitor._total_locked", lambda *_: 0.0)

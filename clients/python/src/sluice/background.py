@@ -10,11 +10,15 @@ import threading
 import time
 from collections.abc import Callable, Coroutine
 from concurrent.futures import Future
-from typing import Any, TypeVar
+from typing import Any, Protocol, TypeVar
 
 T = TypeVar("T")
 
 _STOP_AFTER = 10.0
+
+
+class Task(Protocol):
+    def done(self) -> bool: ...
 
 
 class Background:
@@ -23,7 +27,7 @@ class Background:
     def __init__(self) -> None:
         self.loop = asyncio.new_event_loop()
         self._lock = threading.Lock()  # guards what follows
-        self._alarms: list[tuple[float, int, Callable[[], object], Future[Any] | None]] = []
+        self._alarms: list[tuple[float, int, Callable[[], object], Task | None]] = []
         self._numbers = itertools.count()
         self._rings_at = math.inf
         self._timer: asyncio.TimerHandle | None = None  # for the first alarm; only the thread uses it
@@ -36,7 +40,7 @@ class Background:
     def run(self, work: Coroutine[Any, Any, T]) -> Future[T]:
         return asyncio.run_coroutine_threadsafe(work, self.loop)
 
-    def call_at(self, when: float, function: Callable[[], object], unless_done: Future[Any] | None = None) -> None:
+    def call_at(self, when: float, function: Callable[[], object], unless_done: Task | None = None) -> None:
         """Calls the function in the thread, at a time of time.monotonic().
 
         Once `unless_done` is done the alarm may be dropped, which saves waking the thread for each call that has ended.

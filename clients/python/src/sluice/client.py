@@ -9,10 +9,11 @@ from contextlib import AbstractAsyncContextManager, AbstractContextManager, asyn
 from typing import Any, Literal
 
 from .background import wait_for
+from .blocking import run_check
 from .call import Call
 from .credentials import TLS, Credentials, Path
 from .deadline import Deadline
-from .decision import Decision, Key, Keys, Meters, check_requests, key_list
+from .decision import Decision, Key, Keys, Meters, key_list, requests_of_check
 from .engine import Engine, Engines
 from .errors import KeyBusy, LimitReached, Overloaded, Undecided
 from .held import Lease, SyncLease
@@ -20,6 +21,7 @@ from .jobs import Acquisition, Check, LimiterJob, Run
 from .leases import Slot
 from .organization import Organization
 from .organization_usage import UsageResult
+from .turns import LoopCheck
 from .usage_reader import USAGE_TIMEOUT, UsageReader
 from .v1 import rate_limiter_pb2 as pb
 
@@ -133,10 +135,10 @@ class Sluice(_Client):
 
         `meters`, as {"tokens": 2000}, are taken in the same step. Beside them a cost of 0 leaves the windows out.
         """
-        requests = check_requests([Key(key, tier), *key_list(also)], cost, meters, explain)
-        job = Check(self._engines.get(), requests, request_id, self._open)
+        requests = requests_of_check(key, tier, cost, meters, also, explain)
+        job = LoopCheck(self._engines.get(), requests, request_id, self._open)
         try:
-            return job.read(await wait_for(job.begin(), Future.cancel))
+            return job.read(await job.run())
         except Undecided as error:
             return self._pass(error, job)
 
@@ -274,10 +276,10 @@ class SyncSluice(_Client):
         request_id: str = "",
     ) -> Decision:
         """Asks whether a request may pass, and counts it if so: see Sluice.check."""
-        requests = check_requests([Key(key, tier), *key_list(also)], cost, meters, explain)
+        requests = requests_of_check(key, tier, cost, meters, also, explain)
         job = Check(self._engines.get(), requests, request_id, self._open)
         try:
-            return job.read(job.begin().result())
+            return job.read(run_check(job))
         except Undecided as error:
             return self._pass(error, job)
 

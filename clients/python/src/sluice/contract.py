@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import json
 import math
+import os
 import random
 import re
 import time
-import uuid
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Protocol
@@ -196,5 +196,5 @@ def request_id(shown: str | None, key: str) -> str:
     """Returns the id by which support finds a request: that of its client if it is valid and does not tell the key."""
     valid = shown and REQUEST_ID.fullmatch(shown)
     if not valid or shown == key or len(key) >= 16 and key in (shown or ""):
-        return uuid.uuid4().hex
+        return os.urandom(16).hex()
     return shown or ""

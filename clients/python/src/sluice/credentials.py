@@ -58,19 +58,20 @@ class Credentials:
         changed, self._pem = pem != self._pem, pem
         return changed
 
-    def channel(self, address: str, options: list[tuple[str, str | int]]) -> grpc.Channel:
+    def channel(self, address: str, options: list[tuple[str, str | int]], name: str = "") -> grpc.Channel:
+        """Opens a channel. The certificate must have the name of the TLS options, or else `name`, or else the host."""
         if self.tls is None:
             return grpc.insecure_channel(address, options)
         pem = dict(zip(self._files, self._pem))
         ca, cert, key = (pem[f] if f is not None else None for f in (self.tls.ca, self.tls.cert, self.tls.key))
-        if self.tls.name:
-            options = [*options, ("grpc.ssl_target_name_override", self.tls.name)]
+        if name := self.tls.name or name:
+            options = [*options, ("grpc.ssl_target_name_override", name)]
         return grpc.secure_channel(address, grpc.ssl_channel_credentials(ca, key, cert), options)
 
     def metadata(self, request_id: str) -> list[tuple[str, str]]:
         """Returns the metadata of a call, without a request id that nodes would replace: gRPC may fail on that."""
         metadata = [("authorization", f"Bearer {self._token}")] if self._token else []
-        if request_id and REQUEST_ID.fullmatch(str(request_id)):
+        if is_request_id(request_id):
             metadata.append(("x-request-id", str(request_id)))
         return metadata
 
@@ -85,6 +86,10 @@ class Credentials:
                     raise ValueError(f"{self._token_file}: the token has characters that are not printable ASCII")
                 return token
         raise ValueError(f"{self._token_file}: there is no token")
+
+
+def is_request_id(value: object) -> bool:
+    return bool(value and REQUEST_ID.fullmatch(str(value)))
 
 
 def _read(file: Path) -> bytes:

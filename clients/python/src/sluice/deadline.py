@@ -28,6 +28,11 @@ _LONG_DELAY = 0.015
 _LAGGING_FOR = 1.0
 
 
+def without_delay(elapsed: float, expected: float) -> float:
+    """Returns how much of a wait counts that should have ended after `expected` seconds: nothing if it ended late."""
+    return elapsed if elapsed <= expected + _TOLERANCE else 0.0
+
+
 class DelayMonitor:
     """Measures for how long this process is delayed, with a timer that ticks while calls are in flight.
 
@@ -133,6 +138,16 @@ class Deadline:
     def granted(self, now: float) -> float:
         """Returns the timeout with its extension so far."""
         return now - self.begun + self.left(now)
+
+    def is_near(self, other: Deadline, spread: float) -> bool:
+        """Reports whether two deadlines with the same timeout end at most `spread` seconds apart."""
+        return abs(self.limit - other.limit) <= spread and abs(self._stopwatch.begun - other._stopwatch.begun) <= spread
+
+    def backdate(self, begun: float, used: float) -> None:
+        """Accounts for a try that began earlier, and has used that many seconds of the timeout."""
+        self.limit -= self.begun - begun
+        self.begun = begun
+        self._timeout -= used
 
     def count_from(self, stopwatch: Stopwatch) -> None:
         """Treats all time before the start of the stopwatch as delay."""

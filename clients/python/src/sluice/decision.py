@@ -12,6 +12,7 @@ from .outcome import Decision as Decision
 from .outcome import Meter as Meter
 from .outcome import Window as Window
 from .outcome import WouldDeny as WouldDeny
+from .outcome import allowance
 from .v1 import rate_limiter_pb2 as pb
 
 MAX_COST = 1_000_000_000
@@ -20,6 +21,12 @@ MAX_METERS = 8  # of one key in one call
 
 # The longest wait that the API's fields in milliseconds can hold, 49 days. A calendar month can last up to 61.
 _LONGEST_WAIT = (2**32 - 1) / 1000
+
+_EXACTNESS: dict[int, str] = {
+    pb.EXACTNESS_EXACT: "exact",
+    pb.EXACTNESS_RECOVERING: "recovering",
+    pb.EXACTNESS_DEGRADED: "degraded",
+}
 
 #: Units by the names of meters, as {"tokens": 2000}.
 Meters = Mapping[str, int]
@@ -47,6 +54,20 @@ Keys = str | Key | Iterable[str | Key]
 def key_list(keys: Keys) -> list[Key]:
     several = [keys] if isinstance(keys, (str, Key)) else keys
     return [key if isinstance(key, Key) else Key(key or "") for key in several]
+
+
+def requests_of_check(
+    key: str, tier: str, cost: int, meters: Meters | None, also: Keys, explain: bool
+) -> list[pb.CheckRequest]:
+    """Is `check_requests` for the arguments of `check`, with a shortcut for those that are plainly valid."""
+    is_plain = type(key) is str and type(tier) is str and type(cost) is int and meters is None and also in ((), [])
+    if is_plain and 0 < len(key) <= 256 and key.isascii() and 0 <= cost <= MAX_COST and _is_plain_tier(tier):
+        return [pb.CheckRequest(key=key, tier=tier, cost=cost, explain=explain)]
+    return check_requests([Key(key, tier), *key_list(also)], cost, meters, explain)
+
+
+def _is_plain_tier(tier: str) -> bool:
+    return len(tier) <= 64 and tier.isascii() and "/calendar_" not in tier
 
 
 def check_requests(
@@ -126,6 +147,9 @@ def check_text(pointer: str, text: str, most: int) -> None:
 
 def read_decision(message: pb.Decision) -> Decision:
     now, reset_at = time.time(), message.reset_unix if message.calendar_reset else None
+    if message.allowed and not (message.windows or message.meters or message.HasField("would_deny")):
+        reset = _seconds(message.reset_after_ms, reset_at, now)
+        return allowance(message.limit, message.remaining, reset, reset_at, exactness_name(message.exactness), now)
     return Decision(
         allowed=message.allowed,
         limit=message.limit,
@@ -254,5 +278,4 @@ def calendar_name(number: int) -> str:
 
 
 def exactness_name(number: int) -> str:
-    known = {pb.EXACTNESS_EXACT: "exact", pb.EXACTNESS_RECOVERING: "recovering", pb.EXACTNESS_DEGRADED: "degraded"}
-    return known.get(number, "undecided")  # type: ignore[call-overload, no-any-return]
+    return _EXACTNESS.get(number, "undecided")

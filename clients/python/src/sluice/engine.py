@@ -12,9 +12,11 @@ from concurrent.futures import TimeoutError as NotInTime
 
 from .background import Background
 from .credentials import Credentials
+from .deadline import Deadline
 from .denials import MAX_DENIED_KEYS, Denials
 from .denied_keys import DeniedKeys
 from .errors import Overloaded, SluiceError
+from .idempotency import IdempotencyKeys
 from .leases import Leases
 from .nodes import Nodes
 from .queues import Queues
@@ -48,6 +50,7 @@ class Engine:
         self.denials = Denials(denied_keys)
         self.denied_keys = DeniedKeys(denied_keys, self.denials.hash)
         self.leases = Leases(self.nodes, self.background, self.denials, timeout, self.waiting_room)
+        self.idempotency_keys = IdempotencyKeys()
         self.ended = False
         self._undecided = 0  # since the last line of the log
         self._log_at = 0.0
@@ -66,6 +69,11 @@ class Engine:
         """Returns when a call that begins now must end, unless this process is delayed."""
         end = time.monotonic() + self.timeout
         return end if self.nodes.decided_at else max(end, self.born + _CONNECT_FOR)
+
+    def new_deadline(self) -> Deadline:
+        """Returns the deadline of a check or an acquisition that begins now."""
+        now = time.monotonic()
+        return Deadline(self.nodes.delays, now, self.deadline() - now)
 
     def end(self) -> None:
         """Ends connections and the thread, once the leases are closed."""

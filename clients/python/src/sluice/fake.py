@@ -37,7 +37,7 @@ class _Limiter(Credentials):
         self._numbers = itertools.count(1)
         self._lock = threading.Lock()
 
-    def channel(self, address: str, options: object) -> Any:
+    def channel(self, address: str, options: object, name: str = "") -> Any:
         return self
 
     def close(self) -> None:
@@ -48,8 +48,8 @@ class _Limiter(Credentials):
             return _Method(self, lambda request: b"\x08\x01")
         return _Method(self, getattr(self, "_" + path.rpartition("/")[2].lower()))
 
-    def unary_stream(self, path: str) -> Any:
-        return lambda request, wait_for_ready: _Answered(None)
+    def unary_stream(self, path: str, **_: object) -> Any:
+        return lambda request, **_: None  # there is no topology to follow
 
     def _decide(self, check: pb.CheckRequest) -> pb.Decision:
         key, cost = check.key, check.cost
@@ -98,7 +98,7 @@ class _Limiter(Credentials):
         return liveness_pb2.PingResponse()
 
     def _checkbatch(self, request: pb.CheckBatchRequest) -> pb.CheckBatchResponse:
-        return pb.CheckBatchResponse()
+        return pb.CheckBatchResponse(results=[{"decision": self._check(check).decision} for check in request.checks])
 
     def _acquire(self, request: pb.AcquireRequest) -> pb.AcquireResponse:
         return self._acquireall(pb.AcquireAllRequest(runs=[request])).results[0]
@@ -197,9 +197,6 @@ class _Answered:
 
     def add_done_callback(self, function: Callable[[_Answered], object]) -> None:
         function(self)
-
-    def add_callback(self, function: object) -> None:
-        pass  # the stream never ends
 
     def cancel(self) -> None:
         pass

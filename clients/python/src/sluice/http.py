@@ -132,7 +132,9 @@ def not_async(name: str, function: Callable[[R], T]) -> Callable[[R], T]:
 
 def _request_keys(keys: RequestKeys) -> list[Key]:
     """Returns the result of a `key` function as a list. A key that is missing has empty text."""
-    several = keys if isinstance(keys, Iterable) and not isinstance(keys, (str, bytes, bytearray)) else [keys]
+    if isinstance(keys, str):
+        return [Key(keys)]
+    several = keys if isinstance(keys, Iterable) and not isinstance(keys, (bytes, bytearray)) else [keys]
     return [replace(key, key=_key_text(key.key)) if isinstance(key, Key) else Key(_key_text(key)) for key in several]
 
 

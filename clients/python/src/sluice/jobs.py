@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
-import secrets
 import time
 import uuid
 from collections.abc import Hashable, Iterable, Sequence
-from concurrent.futures import Future
+from concurrent.futures import Future, InvalidStateError
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
+from .batch import Batchable, add_to_batch
+from .burst import Burst, current_burst
 from .call import Call
-from .deadline import Deadline
+from .credentials import is_request_id
 from .decision import (
     Decision,
     Key,
@@ -27,6 +29,8 @@ from .engine import Engine
 from .errors import SluiceError, incomplete
 from .leases import Slot, milliseconds
 from .queues import Job
+from .routes import Route
+from .tries import Try
 from .v1 import rate_limiter_pb2 as pb
 
 
@@ -45,23 +49,24 @@ class Run:
 
 
 class LimiterJob(Job):
-    """What checks and acquisitions have in common. The timeout runs from the moment that one is made."""
+    """What checks and acquisitions have in common. The timeout runs from `begin` on."""
 
     def __init__(self, engine: Engine, requests: list[pb.CheckRequest], request_id: str) -> None:
-        now = time.monotonic()
-        self.deadline = Deadline(engine.nodes.delays, now, engine.deadline() - now)
         self.engine = engine
         self.requests = requests
         self.request_id = request_id
+        self.begun = 0.0  # as time.monotonic() has it
+        # Calls share a queue only if all their keys are the same. Otherwise one busy customer would hold up all others
+        # through a key that they have in common, such as that of their organization.
+        self.keys = tuple([request.key for request in requests])
 
     def begin(self) -> Future[Any]:
         """Sends the call in its turn. Raises KeyBusy if its queue is full."""
-        # Calls share a queue only if all their keys are the same. Otherwise one busy customer would hold up all others
-        # through a key that they have in common, such as that of their organization.
-        return self.engine.queues.submit(tuple(request.key for request in self.requests), self)
+        self.begun, self.deadline = time.monotonic(), self.engine.new_deadline()
+        return self.engine.queues.submit(self.keys, self)
 
     def signature(self) -> Hashable:
-        return tuple(request.SerializeToString(deterministic=True) for request in self.requests)
+        return tuple((r.key, r.tier, r.cost, r.explain, *sorted(r.meters.items())) for r in self.requests)
 
     def remembered(self) -> Decision | None:
         """Returns the remembered denial that stands in if no node decides."""
@@ -75,8 +80,10 @@ class LimiterJob(Job):
         return min((d.remaining // max(request.cost, 1) for request, d in zip(self.requests, decisions)), default=0)
 
     def _note(self, decision: Decision) -> Decision:
-        self.engine.denials.note(self.requests, decision, self.deadline.begun, time.monotonic())
-        self.engine.denied_keys.note(self.requests, decision, time.monotonic())
+        now = time.monotonic()
+        self.engine.denials.note(self.requests, decision, self.begun, now)
+        if not decision.allowed:
+            self.engine.denied_keys.note(self.requests, decision, now)
         return decision
 
 
@@ -87,21 +94,60 @@ class Check(LimiterJob):
         self, engine: Engine, requests: list[pb.CheckRequest], request_id: str, fails_open: bool = False
     ) -> None:
         super().__init__(engine, requests, request_id)
+        self.route: Route | None = None  # of the first key, once the check is sent
         self._fails_open = fails_open
 
     def send(self) -> Future[Any]:
-        nodes, copy = self.engine.nodes, pb.CheckAllRequest(checks=self.requests)
-        _set_idempotency_key(copy.checks)  # not in self.requests, or no two calls would have the same signature
-        method, request = ("Check", copy.checks[0]) if len(copy.checks) == 1 else ("CheckAll", copy)
+        self.prepare()
+        burst = current_burst()
+        if burst is None or len(self.requests) > 1 or self.deadline.is_full:
+            return self.call(None)
+        queued = _QueuedCheck(self)
+        self.join_batch(burst, queued)
+        return queued.future
+
+    def join_batch(self, burst: Burst, member: Batchable) -> None:
+        if self.request_id and is_request_id(self.request_id):  # a batch can't have it in its metadata
+            self.requests[0].request_id = str(self.request_id)
+        add_to_batch(burst, self.engine.nodes, member)
+
+    def prepare(self) -> None:
+        """Finds the route, and makes the checks safe to retry unless they count nothing. It may be called again."""
+        first = self.requests[0]
+        if self.route is None:
+            self.route = self.engine.nodes.route(self.keys[0], first.tier)
+        if first.cost or any(check.cost or any(check.meters.values()) for check in self.requests):
+            key = self.engine.idempotency_keys.take()
+            for check in self.requests:
+                check.idempotency_key = key
+
+    def message(self) -> tuple[str, Any]:
+        """Returns the method and the request with which the check is sent alone."""
+        requests = self.requests
+        return ("Check", requests[0]) if len(requests) == 1 else ("CheckAll", pb.CheckAllRequest(checks=requests))
+
+    def call_into(self, future: Future[Any], first: Try | None) -> None:
+        """Is `call` with a given future. That gets even an unexpected exception, so that the caller doesn't hang."""
+        try:
+            self.call(first, future)
+        except Exception as error:
+            with suppress(InvalidStateError):
+                future.set_exception(error)
+
+    def call(self, first: Try | None, future: Future[Any] | None = None) -> Future[Any]:
+        """Starts a Call, which takes over the first try if one was sent."""
+        nodes = self.engine.nodes
         return Call(
             nodes,
-            method,
-            request,
+            *self.message(),
             self.deadline,
             self.request_id,
             budget=nodes.retry_budget,
             fails_closed=not self._fails_open,
             waiting_room=self.engine.waiting_room,
+            partition=None if self.route is None else self.route.partition,
+            first=first,
+            future=future,
         ).future
 
     def is_denial(self, result: Any) -> bool:
@@ -114,14 +160,36 @@ class Check(LimiterJob):
         """Returns the decision in a response."""
         requests = self.requests
         if len(requests) == 1:
-            if not answer.decision.exactness:
+            decision = answer.decision
+            if not decision.exactness:
                 raise incomplete("Check")
-            require_meters([requests[0].meters], [answer.decision])
-            return self._note(read_decision(answer.decision))
+            if requests[0].meters:
+                require_meters([requests[0].meters], [decision])
+            if self.route is not None:
+                self.route.learn(decision)
+            return self._note(read_decision(decision))
         if len(answer.decisions) != len(requests):
             raise incomplete("CheckAll")
+        if self.route is not None:
+            self.route.learn(answer.decisions[0])
         require_meters((request.meters for request in requests), answer.decisions)
         return self._note(together([read_decision(d) for d in answer.decisions], answer.allowed, _wait(answer)))
+
+
+class _QueuedCheck:
+    """A check that has left its key's queue, as a member of a batch."""
+
+    def __init__(self, check: Check) -> None:
+        self.deadline, self.requests, self.route = check.deadline, check.requests, check.route
+        self.future: Future[Any] = Future()
+        self._check = check
+
+    def succeed(self, result: Any) -> None:
+        with suppress(InvalidStateError):  # its caller has given up
+            self.future.set_result(result)
+
+    def continue_alone(self, first: Try | None) -> None:
+        self._check.call_into(self.future, first)
 
 
 class Acquisition(LimiterJob):
@@ -193,14 +261,6 @@ class Acquisition(LimiterJob):
         if isinstance(answer, pb.AcquireResponse):
             return self._note(read_grant(answer))
         return self._note(together([read_grant(r) for r in answer.results], answer.granted, _wait(answer)))
-
-
-def _set_idempotency_key(checks: Sequence[pb.CheckRequest]) -> None:
-    """Makes the checks of one request safe to retry, unless they count nothing."""
-    if any(check.cost or any(check.meters.values()) for check in checks):
-        key = secrets.token_urlsafe(12)  # from the operating system, so neither a fork nor random.seed() repeats it
-        for check in checks:
-            check.idempotency_key = key
 
 
 def _wait(answer: Any) -> float | None:

@@ -58,6 +58,7 @@ class Slot:
     reserved: tuple[str, ...] = ()  # the names of the meters that it has reserved
     paired_id: str = ""  # of an organization's lease: one ID for it and the first key's lease
     key_hash: bytes = b""  # as Denials has it; empty for an attached lease, whose key is not known
+    partition: int | None = None  # that counts it, if known
     expires: float = 0.0  # as time.monotonic() has it
     due: float = 0.0
     failures: int = 0
@@ -73,7 +74,7 @@ class Slot:
 
     def release(self) -> Release:
         request = pb.ReleaseRequest(lease_id=self.lease_id, cost=self.cost, meters=self.meters)
-        return Release(request, self.run_id, self.ttl, self.key_hash)
+        return Release(request, self.run_id, self.ttl, self.key_hash, self.partition)
 
     def set_unused(self) -> None:
         """Makes the release give back all that the lease has taken."""
@@ -122,6 +123,7 @@ class Leases:
         self._tasks: set[asyncio.Task[Any]] = set()  # that close waits for
         self._renewing: asyncio.Task[None] | None = None
         self._wake = asyncio.Event()
+        self._sleeps_until = 0.0  # when the renewing task looks at the slots again by itself
         self._closing = asyncio.Event()
 
     async def acquire(
@@ -141,6 +143,7 @@ class Leases:
         single = len(runs) == 1 and not runs[0].without_slot
         call = None
         resumed: _Orphan | None = None  # the call that this one takes over from, because its response was lost
+        route = self._nodes.route(runs[0].key, runs[0].tier)
         try:
             for run in runs:
                 resumed = resumed or self._orphans.get((run.key, run.run_id))
@@ -155,6 +158,7 @@ class Leases:
                 request_id,
                 budget=self._nodes.retry_budget,
                 waiting_room=self._waiting_room,
+                partition=None if route is None else route.partition,
             )
             answer = await asyncio.wrap_future(call.future)
             results = [answer] if single else list(answer.results)
@@ -175,8 +179,14 @@ class Leases:
             for run in runs:  # this request is denied, but the earlier one may have failed open
                 self._settle(run, resumed.may_run if resumed else lambda: False)
         slots = [_slot(*each, sent_at) for each in zip(runs, results, keys)] if answer.granted else []
-        for slot, run in zip(slots, runs):
+        if route is not None:
+            route.learn(results[0])
+        for slot, run, result in zip(slots, runs, results):
             slot.key_hash = self._denials.hash(run.key)
+            if result.HasField("partition"):
+                slot.partition = result.partition
+            elif route is not None:  # the node that was called leads them all
+                slot.partition = route.partition
         try:
             if answer.granted and any(result.joined for result in results):
                 raise AlreadyRunning("/run_id: the run is going on already", "conflict", "ALREADY_EXISTS")
@@ -251,7 +261,8 @@ class Leases:
         if self._closing.is_set():
             self._end(slot)
             return
-        self._wake.set()
+        if min(slot.due, slot.expires) < self._sleeps_until:  # waking it costs a look at all slots
+            self._wake.set()
         if self._renewing is None:
             self._renewing = self._background.loop.create_task(self._renew_all())
 
@@ -265,7 +276,7 @@ class Leases:
                 await asyncio.sleep(1)
 
     async def _renew_next(self) -> None:
-        """Waits until slots are due, or there is a new one, and renews those that are due."""
+        """Waits until slots are due, or a new one is due earlier, and renews those that are due."""
         now = time.monotonic()
         for slot in [s for s in self._slots if s.expires <= now]:
             reason = slot.error or "it was not renewed in time"
@@ -274,6 +285,7 @@ class Leases:
         next_at = min((min(s.due, s.expires) for s in self._slots), default=now + 3600)
         if next_at > now:
             self._wake.clear()
+            self._sleeps_until = next_at
             try:
                 await asyncio.wait_for(self._wake.wait(), next_at - now)
             except asyncio.TimeoutError:

@@ -116,6 +116,19 @@ class Decision:
         return rate_limit_headers(self)
 
 
+_ALLOWED = vars(Decision(allowed=True))
+
+
+def allowance(limit: int, remaining: int, reset: float, reset_at: int | None, exactness: str, at: float) -> Decision:
+    """Returns the most common decision. The constructor of a frozen class takes five times as long."""
+    decision = object.__new__(Decision)
+    fields = _ALLOWED.copy()
+    fields["limit"], fields["remaining"], fields["exactness"] = limit, remaining, exactness
+    fields["reset"], fields["reset_at"], fields["at"], fields["meters"] = reset, reset_at, at, {}
+    object.__setattr__(decision, "__dict__", fields)
+    return decision
+
+
 def rate_limit_headers(decision: Decision) -> dict[str, str]:
     """Returns X-RateLimit-*, also those of meters, and Retry-After after a denial that waiting helps."""
     headers = {}

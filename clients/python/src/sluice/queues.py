@@ -76,17 +76,25 @@ class _Waiter:
     future: Future[Any] = field(default_factory=Future)
 
 
-@dataclass(eq=False)
-class _Queue:
-    keys: Hashable
-    in_flight: int = 0
-    max_in_flight: int = MIN_IN_FLIGHT
-    waiting: deque[_Waiter] = field(default_factory=deque)
-    draining: bool = False  # a thread is taking calls from `waiting`
-    timed: bool = False  # a review is scheduled
-    answered: bool = False  # the call that ended last got a response
+class Queue:
+    """The calls of one key. Most queues live for a single call, so their state has defaults in the class."""
+
+    in_flight = 0
+    max_in_flight = MIN_IN_FLIGHT
+    waiting: deque[_Waiter] = deque(maxlen=0)  # is replaced when the first call has to wait
+    draining = False  # a thread is taking calls from `waiting`
+    timed = False  # a review is scheduled
+    answered = False  # the call that ended last got a response
     since_answer: Stopwatch | None = None  # started by the last response that came while calls waited
-    denials: dict[Hashable, tuple[float, Any]] = field(default_factory=dict)  # by signature: when it was sent, result
+    denials: dict[Hashable, tuple[float, Any]]  # by signature: when it was sent, result; comes with `waiting`
+
+    def __init__(self, keys: Hashable) -> None:
+        self.keys = keys
+
+    def append(self, waiter: _Waiter) -> None:
+        if self.waiting is Queue.waiting:
+            self.waiting, self.denials = deque(), {}
+        self.waiting.append(waiter)
 
 
 class Queues:
@@ -98,31 +106,50 @@ class Queues:
         self._room = waiting_room
         self._answered_at = 0.0  # the last time that a call of any key was decided
         self._lock = threading.Lock()  # guards the queues
-        self._queues: dict[Hashable, _Queue] = {}
+        self._queues: dict[Hashable, Queue] = {}
 
     def submit(self, keys: Hashable, job: Job) -> Future[Any]:
         """Sends the call now or in its turn, and returns its result. Raises KeyBusy if the queue is full."""
         with self._lock:
-            queue = self._queues.get(keys) or self._queues.setdefault(keys, _Queue(keys))
+            queue = self._queue_of(keys)
             if len(queue.waiting) >= MAX_WAITING:
                 raise KeyBusy(f"{MAX_WAITING} calls of this key are waiting already")
             if queue.waiting or queue.in_flight >= queue.max_in_flight:
                 waiter = _Waiter(job)
-                queue.waiting.append(waiter)
+                queue.append(waiter)
                 self._review_later(queue)
                 return waiter.future
             queue.in_flight += 1
         sent = _send(job)
-        sent.add_done_callback(lambda _: self._finish(queue, job, sent))
+        self.leave_after(queue, job, sent)
         return sent
 
-    def _review_later(self, queue: _Queue) -> None:
+    def enter(self, keys: Hashable) -> Queue | None:
+        """Takes a place for a call that the caller sends itself, unless it would have to wait.
+
+        The caller must then call `leave` or `leave_after`.
+        """
+        with self._lock:
+            queue = self._queue_of(keys)
+            if queue.waiting or queue.in_flight >= queue.max_in_flight:
+                return None
+            queue.in_flight += 1
+            return queue
+
+    def leave_after(self, queue: Queue, job: Job, sent: Future[Any]) -> None:
+        sent.add_done_callback(lambda _: self.leave(queue, job, _result_of(sent)))
+
+    def _queue_of(self, keys: Hashable) -> Queue:
+        """The lock must be held."""
+        return self._queues.get(keys) or self._queues.setdefault(keys, Queue(keys))
+
+    def _review_later(self, queue: Queue) -> None:
         """Schedules a review if the queue needs one. The lock must be held."""
         if (room := self._room) is not None and queue.waiting and not queue.timed:
             queue.timed = True
             self._background.call_at(time.monotonic() + _REVIEW_EVERY, lambda: self._review(queue, room))
 
-    def _review(self, queue: _Queue, room: WaitingRoom) -> None:
+    def _review(self, queue: Queue, room: WaitingRoom) -> None:
         """Pings for slow queued calls. Those whose time is over enter the waiting room, or fail."""
         now = time.monotonic()
         with self._lock:
@@ -145,17 +172,22 @@ class Queues:
             self._room.admit_queued(deadline, waiter.future)
         return deadline.left(now) <= 0
 
-    def _finish(self, queue: _Queue, job: Job, sent: Future[Any]) -> None:
-        """Gives the place of a call that has ended to those that wait."""
-        answered = queue.answered = _has_result(sent)
-        if answered:
+    def leave(self, queue: Queue, job: Job, result: Any) -> None:
+        """Gives the place of a call that has ended to those that wait. `result` is None if it got no response."""
+        queue.answered = result is not None
+        if result is not None:
             now = self._answered_at = time.monotonic()
-            queue.max_in_flight = _max_in_flight(job, sent.result())
+            if queue.in_flight > 1 or queue.waiting:  # or else the queue is about to be deleted
+                queue.max_in_flight = _max_in_flight(job, result)
             if queue.waiting:
                 queue.since_answer = Stopwatch(self._delays, now)
         with self._lock:
             queue.in_flight -= 1
             if queue.draining:  # also keeps calls that end at once from recursing
+                return
+            if not queue.waiting:
+                if not queue.in_flight:
+                    del self._queues[queue.keys]
                 return
             queue.draining = True
         while (waiter := self._next(queue)) is not None:
@@ -163,7 +195,7 @@ class Queues:
                 with self._lock:
                     queue.in_flight -= 1
 
-    def _next(self, queue: _Queue) -> _Waiter | None:
+    def _next(self, queue: Queue) -> _Waiter | None:
         """Reserves a place for the next call and returns it, or ends the draining."""
         with self._lock:
             if queue.waiting and queue.in_flight < queue.max_in_flight:
@@ -174,7 +206,7 @@ class Queues:
                 del self._queues[queue.keys]
             return None
 
-    def _serve(self, queue: _Queue, waiter: _Waiter) -> bool:
+    def _serve(self, queue: Queue, waiter: _Waiter) -> bool:
         """Sends a call whose turn has come, or ends it. Returns whether it was sent."""
         job, deadline, now = waiter.job, waiter.job.deadline, time.monotonic()
         if waiter.future.cancelled():
@@ -196,19 +228,19 @@ class Queues:
         sent.add_done_callback(lambda _: self._deliver(queue, waiter, sent, now))
         return True
 
-    def _deliver(self, queue: _Queue, waiter: _Waiter, sent: Future[Any], sent_at: float) -> None:
+    def _deliver(self, queue: Queue, waiter: _Waiter, sent: Future[Any], sent_at: float) -> None:
         """Passes on the result of a call that has waited."""
-        if _has_result(sent):
-            if waiter.job.is_denial(sent.result()):
+        if (result := _result_of(sent)) is not None:
+            if waiter.job.is_denial(result):
                 if len(queue.denials) >= _MAX_SHARED:
                     queue.denials.clear()
-                queue.denials[waiter.job.signature()] = sent_at, sent.result()
-            _resolve(waiter.future, sent.result())
+                queue.denials[waiter.job.signature()] = sent_at, result
+            _resolve(waiter.future, result)
         elif sent.cancelled():
             waiter.future.cancel()
         else:
             self._fail(waiter, sent.exception())
-        self._finish(queue, waiter.job, sent)
+        self.leave(queue, waiter.job, result)
 
     def _fail(self, waiter: _Waiter, error: BaseException | None) -> None:
         # Responses in the first half of the wait don't count: an outage may have begun since.
@@ -218,7 +250,7 @@ class Queues:
         _resolve(waiter.future, error)
 
 
-def _slow_waiters(queue: _Queue, now: float) -> list[_Waiter]:
+def _slow_waiters(queue: Queue, now: float) -> list[_Waiter]:
     """Returns the slow calls that aren't in the waiting room, oldest first. A queue that moves has none."""
     slow = []
     for waiter in queue.waiting:
@@ -249,8 +281,9 @@ def _send(job: Job) -> Future[Any]:
         return failed
 
 
-def _has_result(future: Future[Any]) -> bool:
-    return not future.cancelled() and future.exception() is None
+def _result_of(future: Future[Any]) -> Any:
+    """Returns the result of a future that is done, or None if it has none."""
+    return None if future.cancelled() or future.exception() is not None else future.result()
 
 
 def _resolve(future: Future[Any], outcome: Any) -> None:

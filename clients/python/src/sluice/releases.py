@@ -53,6 +53,7 @@ class Release:
     run_id: str
     ttl: float
     key_hash: bytes = b""  # as Denials has it; empty if the key is not known
+    partition: int | None = None  # that counts the lease, if known
 
     @property
     def settles(self) -> bool:
@@ -82,8 +83,9 @@ class Releases:
         """Returns None if the slot is free. With `once`, each node is asked once at most."""
         request = release.request
         deadline = Deadline(self._nodes.delays, time.monotonic(), timeout)
+        call = Call(self._nodes, "Release", request, deadline, once=once, partition=release.partition)
         try:
-            answer = await asyncio.wrap_future(Call(self._nodes, "Release", request, deadline, once=once).future)
+            answer = await asyncio.wrap_future(call.future)
         except SluiceError as error:
             if error.status == "INVALID_ARGUMENT" and request.meters:  # the slot must come free all the same
                 log.error("the meters of run %s are not settled, so its reservation counts: %s", release.run_id, error)

@@ -20,14 +20,14 @@ class RetryBudget:
         self._tokens: float = _RESERVE
         self._in_flight = 0
 
-    def begin_call(self) -> None:
+    def begin_call(self, calls: int = 1) -> None:
         with self._lock:
-            self._in_flight += 1
-            self._tokens += _TOKENS_PER_CALL
+            self._in_flight += calls
+            self._tokens += calls * _TOKENS_PER_CALL
 
-    def end_call(self) -> None:
+    def end_call(self, calls: int = 1) -> None:
         with self._lock:
-            self._in_flight -= 1
+            self._in_flight -= calls
             self._tokens = min(self._tokens, _RESERVE + self._in_flight)
 
     def take(self) -> bool:

@@ -18,7 +18,8 @@ import grpc
 from .call import never_sent
 from .engine import Engines
 from .errors import SluiceError, Undecided, from_call, from_status, incomplete, undecided
-from .nodes import Node, Nodes
+from .node import Node
+from .nodes import Nodes
 from .organization import Organization, id_of, to_message
 from .organization_usage import UsageResult, read_usage
 from .v1 import usage_pb2 as pb

@@ -17,7 +17,8 @@ from typing import Any
 import grpc
 
 from .deadline import Deadline
-from .nodes import Node, Nodes
+from .node import Node
+from .nodes import Nodes
 from .v1 import liveness_pb2
 
 #: A call is slow after this many seconds, not counting delays of this process.
@@ -40,15 +41,13 @@ class Liveness:
 
     def __init__(self, nodes: Nodes) -> None:
         self._nodes = nodes
-        self._confirmed_at = dict.fromkeys(nodes.all, -math.inf)
-        self._paused_until = dict.fromkeys(nodes.all, -math.inf)
         self._lock = threading.Lock()  # guards what follows
         self._in_flight: set[Node] = set()
         self._pinged_at = -math.inf
 
     def confirmed_by(self, since: float) -> list[Node]:
         """Returns the nodes that have confirmed since then that waiting is worthwhile."""
-        return [node for node, when in self._confirmed_at.items() if when > since]
+        return [node for node in self._nodes.all if node.confirmed_at > since]
 
     def is_unknown(self, since: float) -> bool:
         """Reports whether no node has confirmed since then, but one still may."""
@@ -60,7 +59,7 @@ class Liveness:
         with self._lock:
             if now < self._pinged_at + _PING_INTERVAL or self.confirmed_by(since):
                 return
-            idle = [node for node in self._nodes.all if node not in self._in_flight and now >= self._paused_until[node]]
+            idle = [node for node in self._nodes.all if node not in self._in_flight and now >= node.pings_paused_until]
             chosen = sorted(idle, key=lambda node: (node.avoided, random.random()))[:_PINGED_NODES]
             self._in_flight.update(chosen)
             self._pinged_at = now
@@ -73,9 +72,9 @@ class Liveness:
 
     def _ended(self, node: Node, call: Any) -> None:
         if call.code() is grpc.StatusCode.OK and call.result().worth_waiting:
-            self._confirmed_at[node] = time.monotonic()
+            node.confirmed_at = time.monotonic()
         elif call.code() in (grpc.StatusCode.OK, grpc.StatusCode.UNIMPLEMENTED):
-            self._paused_until[node] = time.monotonic() + _PAUSE_AFTER_NO
+            node.pings_paused_until = time.monotonic() + _PAUSE_AFTER_NO
         with self._lock:
             self._in_flight.remove(node)
 

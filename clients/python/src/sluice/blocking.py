@@ -1,0 +1,70 @@
+"""The check of a thread that waits for it. A blocking call of gRPC costs half as much as one in the background.
+
+Such a call can't be interrupted when a second try succeeds. So its deadline is the moment at which a Call would try
+another node, and a Call takes over if it fails. That gives up a try which might still have succeeded, so it is only
+for a node that has been quick lately, and that counts both tries once.
+"""
+
+from __future__ import annotations
+
+import time
+from functools import partial
+from typing import Any
+
+import grpc
+
+from .deadline import Deadline, Stopwatch, without_delay
+from .errors import from_call, undecided
+from .jobs import Check
+from .node import Node
+from .tries import Reply, Terms, Try, is_lookup_pending, silence_of
+from .waiting import SLOW_AFTER, WaitingRoom
+
+
+def run_check(check: Check) -> Any:
+    """Returns the response to a check, or raises SluiceError."""
+    nodes, queues = check.engine.nodes, check.engine.queues
+    check.prepare()
+    node = nodes.pick((), None if check.route is None else check.route.partition)
+    if node is None or not node.is_quick or not nodes.members.cluster.is_upgraded:
+        return check.begin().result()
+    if (queue := queues.enter(check.keys)) is None:
+        return check.begin().result()
+    response = None
+    nodes.calls.add(check)
+    try:
+        response = _try(check, node)
+        return response
+    finally:
+        nodes.calls.discard(check)
+        queues.leave(queue, check, response)
+
+
+def _try(check: Check, node: Node) -> Any:
+    engine, nodes = check.engine, check.engine.nodes
+    begun = check.begun = time.monotonic()
+    silence = silence_of(engine.timeout) if len(nodes.all) > 1 else None
+    timeout = silence or engine.timeout
+    if engine.waiting_room is not None:
+        nodes.background.call_at(begun + SLOW_AFTER, partial(_ping_if_in_flight, check, engine.waiting_room))
+    try:
+        reply = Reply(node.ask_and_wait(*check.message(), timeout, nodes.credentials.metadata(check.request_id)))
+    except grpc.RpcError as error:
+        reply = Reply(None, *from_call(error))
+    except ValueError:
+        reply = Reply(None, undecided("the client is closed", "CANCELLED"))
+    nodes.retry_budget.begin_call()
+    if reply.error is None and not is_lookup_pending(reply.response):
+        nodes.note_decision(node, begun)
+        nodes.retry_budget.end_call()
+        return reply.response
+    now = time.monotonic()
+    check.deadline = Deadline(nodes.delays, now, engine.timeout)
+    check.deadline.backdate(begun, without_delay(now - begun, timeout))
+    terms = Terms(Stopwatch(nodes.delays, now), now, silence)
+    return check.call(Try(node, terms, lambda on_reply: on_reply(reply), is_short=True)).result()
+
+
+def _ping_if_in_flight(check: Check, room: WaitingRoom) -> None:
+    if check in check.engine.nodes.calls:
+        room.liveness.ping(check.begun)

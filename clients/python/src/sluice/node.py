@@ -1,0 +1,115 @@
+"""One address of the limiter: its connection, and what the client knows about its health."""
+
+from __future__ import annotations
+
+import math
+import time
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from operator import methodcaller
+from typing import Any
+
+from .credentials import Credentials
+from .v1 import liveness_pb2, topology_pb2, usage_pb2
+from .v1 import rate_limiter_pb2 as pb
+
+Metadata = Sequence[tuple[str, str]]
+
+_PROBE_TIMEOUT = 1.0
+
+_OPTIONS: list[tuple[str, str | int]] = [
+    # Nodes end connections that ping more often.
+    ("grpc.keepalive_time_ms", 10_000),
+    ("grpc.keepalive_timeout_ms", 2_000),
+    ("grpc.keepalive_permit_without_calls", 1),
+    ("grpc.http2.max_pings_without_data", 0),
+    # A node that comes back is used within a second. By default gRPC may wait two minutes.
+    ("grpc.initial_reconnect_backoff_ms", 50),
+    ("grpc.min_reconnect_backoff_ms", 1_000),
+    ("grpc.max_reconnect_backoff_ms", 1_000),
+    ("grpc.dns_min_time_between_resolutions_ms", 1_000),
+    # Each connection to a name goes to one of its addresses at random, and stays open while nobody asks.
+    ("grpc.service_config", '{"loadBalancingConfig":[{"pick_first":{"shuffleAddressList":true}}]}'),
+    ("grpc.use_local_subchannel_pool", 1),
+    ("grpc.client_idle_timeout_ms", 2**31 - 1),
+    # Nodes are near, and a proxy for the internet would be a detour.
+    ("grpc.enable_http_proxy", 0),
+    # These cost CPU time in every call. The client retries by itself.
+    ("grpc.enable_retries", 0),
+    ("grpc.enable_channelz", 0),
+    ("grpc.http2.bdp_probe", 0),
+    ("grpc.http2.lookahead_bytes", 1 << 20),  # the window, which doesn't grow without the probes
+]
+
+_RESPONSES: dict[str, Any] = {
+    "Check": pb.CheckResponse,
+    "CheckAll": pb.CheckAllResponse,
+    "CheckBatch": pb.CheckBatchResponse,
+    "Acquire": pb.AcquireResponse,
+    "AcquireAll": pb.AcquireAllResponse,
+    "Renew": pb.RenewResponse,
+    "Release": pb.ReleaseResponse,
+    "Usage": usage_pb2.UsageResponse,
+    "Ping": liveness_pb2.PingResponse,
+}
+_SERVICES = {"Usage": "UsageService", "Ping": "LivenessService"}  # the other methods are in RateLimiterService
+
+
+class Node:
+    """One address of the limiter, with its connection. Times are those of time.monotonic().
+
+    `name` is the one that the node's certificate must have, if it is neither set by the user nor the address's host.
+    """
+
+    def __init__(self, address: str, credentials: Credentials, name: str = "") -> None:
+        self.address = address
+        self.answered_at = 0.0
+        self.misses = 0  # since the last answer
+        self.avoided = False  # it gets calls only if no other node is left
+        self.unreachable = False  # its last probe got no response
+        self.is_quick = False  # it responded to its last call long before the client would have tried another node
+        self.confirmed_at = -math.inf  # it said in response to a ping that slow calls should wait
+        self.pings_paused_until = -math.inf
+        self.is_closed = False
+        self._name = name
+        self.connect(credentials)
+
+    def connect(self, credentials: Credentials) -> None:
+        self.channel: Any = credentials.channel(self.address, _OPTIONS, self._name)
+        self._methods: dict[str, Any] = {
+            name: self.channel.unary_unary(
+                f"/sluice.v1.{_SERVICES.get(name, 'RateLimiterService')}/{name}",
+                request_serializer=methodcaller("SerializeToString"),
+                response_deserializer=response.FromString,
+            )
+            for name, response in _RESPONSES.items()
+        }
+
+    def close(self) -> None:
+        self.is_closed = True
+        self.channel.close()
+
+    def ask(self, method: str, request: Any, timeout: float, metadata: Metadata) -> Any:
+        """Begins a call and returns it as grpc has it: a future, a context and perhaps an error."""
+        return self._methods[method].future(request, timeout=timeout, metadata=metadata)
+
+    def ask_and_wait(self, method: str, request: Any, timeout: float, metadata: Metadata) -> Any:
+        """Makes a call in this thread, and returns the response. Raises grpc.RpcError."""
+        return self._methods[method](request, timeout=timeout, metadata=metadata)
+
+    def watch(self, metadata: Metadata) -> Any:
+        """Subscribes to the node's topology as soon as it is connected, and returns the stream."""
+        method = self.channel.unary_stream(
+            "/sluice.v1.TopologyService/Watch", response_deserializer=topology_pb2.WatchResponse.FromString
+        )
+        return method(b"", metadata=metadata, wait_for_ready=True)
+
+    def check_health(self, on_end: Callable[[Any], None]) -> None:
+        """Starts a health check, unless the channel is closed."""
+        with suppress(ValueError):
+            check = self.channel.unary_unary("/grpc.health.v1.Health/Check")
+            check.future(b"", timeout=_PROBE_TIMEOUT).add_done_callback(on_end)
+
+    def note_answer(self) -> None:
+        self.answered_at = time.monotonic()
+        self.misses = 0
