@@ -1,5 +1,5 @@
 // The ends of calendar windows' periods, as messages have them.
-import type { Decision, MeterState, WindowState } from './messages.js'
+import { hasKeys, type Decision, type MeterState, type WindowState } from './messages.js'
 
 /** The longest wait that the API's fields can hold, 49 days. A month can last up to 61 after its renewal day was changed. */
 const longestWaitMs = 2 ** 32 - 1
@@ -14,11 +14,17 @@ export function endOf({ endsUnix }: WindowState): Date | undefined {
   return Number(endsUnix) ? new Date(Number(endsUnix) * 1000) : undefined
 }
 
+function isCut(state: Partial<Decision | WindowState>): boolean {
+  return state.resetAfterMs === longestWaitMs
+}
+
+function hasCutWait(state: Partial<Decision | MeterState>): boolean {
+  return isCut(state) || (state.windows?.some(isCut) ?? false)
+}
+
 /** Returns a decision in which each wait that was too long for the API lasts until the end of its period. */
 export function withFullWaits<T extends Partial<Decision>>(decision: T): T {
-  const states = [decision, ...Object.values(decision.meters ?? {})]
-  const isCut = (state: Partial<Decision | WindowState>) => state.resetAfterMs === longestWaitMs
-  if (!states.some(state => isCut(state) || state.windows?.some(isCut))) return decision
+  if (!hasCutWait(decision) && !(hasKeys(decision.meters) && Object.values(decision.meters!).some(hasCutWait))) return decision
   const now = Date.now()
   const extend = <S extends Partial<Decision | WindowState>>(state: S, end: Date | undefined): S => {
     if (!end || !isCut(state)) return state

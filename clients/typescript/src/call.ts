@@ -9,11 +9,10 @@
 // A call that may wait (see waiting.ts) asks for the extended timeout before it tries again or gives up.
 //
 // Lag of this thread is never held against a node: it causes neither a miss nor a second try, which would only add load.
-import { status, type ServiceError } from '@grpc/grpc-js'
 import { minRetryMs, type Deadline } from './deadline.js'
 import { isUndecided, type Failure } from './errors.js'
-import type { Mark } from './lag.js'
-import type { Methods } from './messages.js'
+import type { Alarm, Mark } from './lag.js'
+import type { CheckRequest, Methods } from './messages.js'
 import type { Node } from './node.js'
 import { afterReading, type Nodes } from './nodes.js'
 import type { RetryBudget } from './retrybudget.js'
@@ -35,14 +34,14 @@ export interface CallOptions {
   once?: boolean
   /** Pays for each try that follows silence or a node's UNAVAILABLE. Without it, all tries are free. */
   budget?: RetryBudget
-  /** The tokens that such a try takes. The default is 1. */
-  retryCost?: number
   /** The call waits as long as it has told a node, which could otherwise count a request that was rejected. */
   failsClosed?: boolean
   /** Extends the deadline while the cluster is alive. */
   wait?: Wait
-  /** How an earlier try has failed. The first try of this call then needs a token too. */
-  retryOf?: Failure
+  /** The partition whose leader is tried first. */
+  partition?: number
+  /** Lets a check share messages with those of the same group. The node then doesn't wait for a key lookup. */
+  group?: string | number
   /** The node that is looking the key up. It is tried first, and silence causes no second try. */
   lookupNode?: Node
 }
@@ -55,6 +54,8 @@ export interface Outcome<T> {
   failure?: Failure
   /** Whether a node may have carried out a try whose answer did not arrive. */
   maybeDone: boolean
+  /** The node was told not to wait for a key lookup. */
+  skippedLookup?: boolean
 }
 
 interface Try {
@@ -62,7 +63,7 @@ interface Try {
   begun: Mark
   /** How long the node has before another one is asked too. */
   patienceMs: number
-  cancel: () => void
+  sending?: { cancel(): void }
   overdue: boolean
   /** The node was given the longest time to which the timeout can grow. */
   isLong: boolean
@@ -75,13 +76,13 @@ export function call<M extends keyof Methods>(
   request: Methods[M][0],
   options: CallOptions,
 ): Promise<Outcome<Methods[M][1]>> {
-  return options.deadline.lag.during(() => new PendingCall(nodes, method, request, options).run())
+  return new Promise(resolve => new PendingCall(nodes, method, request, options, resolve).start())
 }
 
 class PendingCall<M extends keyof Methods> {
-  private readonly tries = new Map<Node, Try>() // without an answer so far
+  private tries: Try[] = [] // without an answer so far
   private superseded: Try[] = [] // too short for the extended deadline, but their decisions still count
-  private readonly failed = new Set<Node>() // not asked again before a pause
+  private failed: Node[] = [] // not asked again before a pause
   private outcome: Outcome<Methods[M][1]> | undefined
   private lastFailure: Failure | undefined
   private rejection: Failure | undefined // from an overloaded node; no further try begins once it is set
@@ -90,40 +91,44 @@ class PendingCall<M extends keyof Methods> {
   private freeTries = 1 // that need no token: the first, one for each failed connection, and one for an extension
   private hasSentLongTry = false
   private pauseMs = 0
-  private wake: () => void = () => {}
+  private alarm: Alarm | undefined // is set while the call waits for an event
+  private forgetChanges: (() => void) | undefined
 
   constructor(
     private readonly nodes: Nodes,
     private readonly method: M,
     private readonly request: Methods[M][0],
     private readonly options: CallOptions,
-  ) {
-    this.lastFailure = options.retryOf
-    if (options.retryOf) this.freeTries = 0
+    private readonly resolve: (outcome: Outcome<Methods[M][1]>) => void,
+  ) {}
+
+  start(): void {
+    const { deadline, wait } = this.options
+    deadline.lag.hold()
+    deadline.onAbort = this.wake
+    if (wait) wait.onConfirmed = this.wake
+    this.step()
   }
 
-  async run(): Promise<Outcome<Methods[M][1]>> {
-    const { deadline, wait } = this.options
-    deadline.onAbort = () => this.wake()
-    if (wait) wait.onConfirmed = deadline.onAbort
-    while (!this.outcome) {
-      if (this.waitMs() <= 0) {
-        await this.giveUp()
-        continue
-      }
+  /** Does what is due, and then waits for the next event, or ends the call. */
+  private step(): void {
+    const { deadline } = this.options
+    if (!this.outcome) {
+      if (this.waitMs() <= 0) return void this.giveUp().then(() => this.step())
       if (deadline.leftMs() <= 0) this.extend() // so that a long try at a silent node is not the last
       const next = deadline.leftMs() > 0 ? this.proceed(performance.now()) : Infinity
-      if (!this.outcome) await this.event(Math.min(next, performance.now() + this.waitMs()))
+      if (!this.outcome) return this.awaitEvent(next)
     }
-    this.tries.forEach(t => t.cancel())
-    this.superseded.forEach(t => t.cancel())
-    return this.outcome
+    for (const t of this.tries) t.sending?.cancel()
+    for (const t of this.superseded) t.sending?.cancel()
+    deadline.lag.release()
+    this.resolve(this.outcome)
   }
 
   /** Returns how much longer the call waits for a response. */
   private waitMs(): number {
     const { deadline, failsClosed } = this.options
-    return failsClosed && this.hasSentLongTry && this.tries.size > 0 ? deadline.mostLeftMs() : deadline.leftMs()
+    return failsClosed && this.hasSentLongTry && this.tries.length > 0 ? deadline.mostLeftMs() : deadline.leftMs()
   }
 
   /** Ends the call without an answer, unless one has already arrived, or the deadline is extended. */
@@ -137,10 +142,10 @@ class PendingCall<M extends keyof Methods> {
   /** Extends the deadline if the call may wait, and clears the way for a try that states the new time. */
   private extend(): boolean {
     if (this.rejection || !this.options.wait?.extend()) return false
-    this.superseded = [...this.tries.values()].filter(t => !t.isLong)
+    this.superseded = this.tries.filter(t => !t.isLong)
     this.countMisses(this.superseded, performance.now())
-    for (const t of this.superseded) this.tries.delete(t.node)
-    this.failed.clear()
+    this.tries = this.tries.filter(t => t.isLong)
+    this.failed = []
     this.lastFailure = undefined
     this.notBefore = this.pauseMs = 0
     this.freeTries = 1 // one slow node of three delays more calls than the budget covers
@@ -149,7 +154,7 @@ class PendingCall<M extends keyof Methods> {
 
   /** Begins a try if one is due, and returns when to look again unless something happens before. */
   private proceed(now: number): number {
-    for (const t of this.tries.values()) {
+    for (const t of this.tries) {
       const due = this.dueOf(t, now)
       if (due > now) return due
       if (!t.overdue) {
@@ -158,7 +163,7 @@ class PendingCall<M extends keyof Methods> {
       }
     }
     if (this.rejection) {
-      if (this.tries.size === 0) this.outcome = { failure: this.rejection, maybeDone: this.sent > 0 }
+      if (this.tries.length === 0) this.outcome = { failure: this.rejection, maybeDone: this.sent > 0 }
       return Infinity
     }
     if (this.sent > 0 || this.lastFailure) this.extend()
@@ -168,42 +173,43 @@ class PendingCall<M extends keyof Methods> {
 
   /** Begins a try if there is a node and a token for it, and returns when to look again. */
   private tryNextNode(now: number): number {
-    const { budget, retryCost = 1, wait } = this.options
-    if (this.freeTries === 0 && budget && !budget.has(retryCost)) {
-      if (this.tries.size === 0 && !wait) this.outcome = { failure: this.lastFailure!, maybeDone: this.sent > 0 }
+    const { budget, wait } = this.options
+    if (this.freeTries === 0 && budget && !budget.hasToken) {
+      if (this.tries.length === 0 && !wait) this.outcome = { failure: this.lastFailure!, maybeDone: this.sent > 0 }
       return now + maxPauseMs // other calls may have added tokens by then
     }
-    const node = this.options.deadline.isExtended ? this.pickConfirmed(now) : this.nodes.pick(this.excluded, now)
+    const node = this.pick(now)
     if (node) {
       if (this.freeTries > 0) this.freeTries--
-      else budget?.take(retryCost)
+      else budget?.take()
       return this.dueOf(this.begin(node), now)
     }
-    if (this.failed.size > 0 && this.tries.size === 0) {
+    if (this.failed.length > 0 && this.tries.length === 0) {
       if (this.options.once) {
         this.outcome = { failure: this.lastFailure!, maybeDone: this.sent > 0 }
         return now
       }
-      this.failed.clear()
+      this.failed = []
       return this.pause(now)
     }
     return Infinity // until a node is connected, or answers
   }
 
-  /** Picks a node that has confirmed during this call, and if possible one that owes it no response. */
-  private pickConfirmed(now: number): Node | undefined {
-    const { deadline, lookupNode } = this.options
+  /** After an extension, it picks a node that has confirmed during this call, and if possible one that owes it no response. */
+  private pick(now: number): Node | undefined {
+    const { deadline, lookupNode, partition } = this.options
     if (lookupNode?.isConnected && !this.excluded(lookupNode)) return lookupNode
+    if (!deadline.isExtended) return this.nodes.pick(this.excluded, now, partition)
     const isUnfit = (node: Node) => this.excluded(node) || node.confirmedAt <= deadline.begun
-    const isSlow = (node: Node) => !node.isServing || this.superseded.some(t => t.node === node)
-    return this.nodes.pick(node => isUnfit(node) || isSlow(node), now) ?? this.nodes.pick(isUnfit, now)
+    const isSlow = (node: Node) => !this.nodes.isWanted(node) || this.superseded.some(t => t.node === node)
+    return this.nodes.pick(node => isUnfit(node) || isSlow(node), now, partition) ?? this.nodes.pick(isUnfit, now, partition)
   }
 
   private get mayHedge(): boolean {
     return !this.options.lookupNode && this.nodes.hasOther(this.excluded)
   }
 
-  private readonly excluded = (node: Node): boolean => this.tries.has(node) || this.failed.has(node)
+  private readonly excluded = (node: Node): boolean => this.tries.some(t => t.node === node) || this.failed.includes(node)
 
   /**
    * Returns when another node is asked although this try goes on. A node that answers others meanwhile has more time: it is
@@ -221,33 +227,42 @@ class PendingCall<M extends keyof Methods> {
   }
 
   private begin(node: Node): Try {
-    const { deadline, requestId = '' } = this.options
+    const { deadline } = this.options
     const leftMs = deadline.leftMs()
     const patienceMs = Math.min(maxTryMs, Math.max(minTryMs, leftMs / 3))
     // A node gives up when the time that it was told is over, which would undo an extension.
     const isLong = (this.hasSentLongTry ||= deadline.isExtended || deadline.lag.isLagging)
-    const t: Try = { node, begun: deadline.lag.mark(), patienceMs, overdue: false, isLong, cancel: () => {} }
-    this.tries.set(node, t)
+    const t: Try = { node, begun: deadline.lag.mark(), patienceMs, overdue: false, isLong, sending: undefined }
+    this.tries.push(t)
     this.sent++
-    const timeoutMs = isLong ? deadline.mostLeftMs() : leftMs
-    const times = { timeoutMs, patienceMs: this.mayHedge ? Math.min(patienceMs, leftMs) : leftMs }
-    t.cancel = node.send(this.method, this.request, times, requestId, (error, response) => {
-      if (this.outcome) return
-      if (this.tries.get(node) === t) this.tries.delete(node)
-      else this.superseded = this.superseded.filter(other => other !== t)
-      if (error) this.noteError(t, error)
-      else {
-        node.noteAnswer(performance.now())
-        this.outcome = { answer: response!, node, maybeDone: this.sent > 1 }
-      }
-      this.wake()
-    })
+    t.sending = this.send(t, isLong ? deadline.mostLeftMs() : leftMs, leftMs)
     return t
   }
 
-  private noteError({ node, isLong }: Try, error: ServiceError): void {
+  private send(t: Try, timeoutMs: number, leftMs: number): Try['sending'] {
+    const { group, requestId = '' } = this.options
+    const done = (failure: Failure | undefined, response?: object) => this.end(t, failure, response)
+    const streamed = group !== undefined && t.node.stream(this.request as CheckRequest, requestId, t.begun.at + timeoutMs, group, done)
+    if (streamed) return streamed
+    const times = { timeoutMs, patienceMs: this.mayHedge ? Math.min(t.patienceMs, leftMs) : leftMs }
+    return { cancel: t.node.send(this.method, this.request, times, requestId, (error, response) => done(error ? failureOf(error) : undefined, response)) }
+  }
+
+  private end(t: Try, failure: Failure | undefined, response?: object): void {
+    if (this.outcome) return
+    const isOther = (other: Try) => other !== t
+    this.tries = this.tries.filter(isOther)
+    if (this.superseded.length > 0) this.superseded = this.superseded.filter(isOther)
+    if (failure) this.noteFailure(t, failure)
+    else {
+      t.node.noteAnswer(performance.now())
+      this.outcome = { answer: response as Methods[M][1], node: t.node, maybeDone: this.sent > 1 }
+    }
+    this.wake()
+  }
+
+  private noteFailure({ node, isLong }: Try, failure: Failure): void {
     const now = performance.now()
-    const failure = failureOf(error)
     const byNode = failure.info !== '' // else the connection has failed
     if (byNode) node.noteAnswer(now)
     if (failure.isRejection) {
@@ -256,8 +271,8 @@ class PendingCall<M extends keyof Methods> {
       this.sent--
       return
     }
-    const another = error.code === status.UNAVAILABLE || (!byNode && isUndecided(failure) && error.code !== status.DEADLINE_EXCEEDED)
-    if (!isLong && (another || error.code === status.DEADLINE_EXCEEDED)) {
+    const another = failure.grpc === 'UNAVAILABLE' || (!byNode && isUndecided(failure) && failure.grpc !== 'DEADLINE_EXCEEDED')
+    if (!isLong && (another || failure.grpc === 'DEADLINE_EXCEEDED')) {
       if (this.options.deadline.isExtended || this.extend()) return // a long try takes over
     }
     if (!another) {
@@ -265,7 +280,7 @@ class PendingCall<M extends keyof Methods> {
       return
     }
     this.lastFailure = failure
-    this.failed.add(node)
+    this.failed.push(node)
     this.options.wait?.noteSlow()
     if (!byNode) this.freeTries++
     else if (!this.options.once) this.pause(now)
@@ -287,26 +302,30 @@ class PendingCall<M extends keyof Methods> {
 
   /** Returns the failure of a call that no node has answered in time. */
   private async noAnswer(now: number): Promise<Failure> {
-    if (!this.options.lookupNode) this.countMisses(this.tries.values(), now)
+    if (!this.options.lookupNode) this.countMisses(this.tries, now)
     const within = `within ${this.options.deadline.describe()}`
     const message = this.sent > 0 ? `no answer ${within}` : `no node was connected ${within}${await this.nodes.whyNotConnected()}`
     return { grpc: 'DEADLINE_EXCEEDED', message, info: '' }
   }
 
   /**
-   * Waits until something happens, or until the given time. If that has come, answers that have arrived are read first:
+   * Has `step` called when something happens, or at the given time. If that has come, answers that have arrived are read first:
    * after this thread stood still, as when its container had no processor time, timers fire before them.
    */
-  private event(until: number): Promise<void> {
-    return new Promise(resolve => {
-      const timer = setTimeout(() => void afterReading().then(done), Math.max(0, Math.ceil(until - performance.now())))
-      const forget = this.nodes.onChange(() => done())
-      const done = () => {
-        clearTimeout(timer)
-        forget()
-        resolve()
-      }
-      this.wake = done
-    })
+  private awaitEvent(next: number): void {
+    const ms = Math.min(next - performance.now(), this.waitMs())
+    const alarm: Alarm = this.options.deadline.lag.after(ms, () => void afterReading().then(() => this.alarm === alarm && this.wake()))
+    this.alarm = alarm
+    // Another node matters only to a call that has none to try.
+    if (next === Infinity || this.tries.length === 0) this.forgetChanges = this.nodes.onChange(this.wake)
+  }
+
+  private readonly wake = (): void => {
+    if (!this.alarm) return // a step is coming anyway, or the call has ended
+    this.alarm.cancel()
+    this.forgetChanges?.()
+    this.alarm = this.forgetChanges = undefined
+    if (this.outcome) this.step()
+    else queueMicrotask(() => this.step())
   }
 }

@@ -1,20 +1,19 @@
 // The way of a check or an acquisition through the client's thread: its key's queue, a node, and if that brings no decision,
 // a remembered denial.
-import { randomBytes } from 'node:crypto'
-import { Batches } from './batches.js'
 import { call, type CallOptions, type Outcome } from './call.js'
 import type { Denials } from './denials.js'
 import { DeniedKeys } from './deniedkeys.js'
 import { isUndecided, type Failure } from './errors.js'
 import type { Leases } from './leases.js'
 import { awaitLookup, isLookupPending } from './lookups.js'
-import type { AcquireAllResponse, AcquireRequest, AcquireResponse, CheckAllResponse, CheckRequest, Decision } from './messages.js'
+import type { AcquireAllResponse, AcquireRequest, AcquireResponse, CheckAllResponse, CheckRequest, Decision, Methods } from './messages.js'
 import type { Nodes } from './nodes.js'
 import { identityOf, type Key } from './options.js'
 import type { Result, Terms } from './protocol.js'
 import type { KeyQueues } from './queues.js'
+import { randomHex } from './random.js'
 import { RetryBudget } from './retrybudget.js'
-import { Liveness, type Wait } from './waiting.js'
+import { Liveness } from './waiting.js'
 import { incomplete, lacksMeters, olderNode } from './wire.js'
 
 /** What is known about a key without a remembered denial, next to one that has one. */
@@ -26,7 +25,6 @@ export class Decider {
   /** Whether any node has responded to a call so far. */
   hasResponded = false
   private readonly budget = new RetryBudget()
-  private readonly batches: Batches
   private readonly liveness: Liveness
   private readonly deniedKeys = new DeniedKeys(key => this.denials.hashOf(identityOf(key)))
 
@@ -36,19 +34,20 @@ export class Decider {
     private readonly queues: KeyQueues,
     private readonly denials: Denials,
   ) {
-    this.batches = new Batches(nodes, this.budget)
     this.liveness = new Liveness(nodes)
   }
 
   async check(checks: CheckRequest[], options: Options): Promise<Result<'check'>> {
-    const { budget } = this
-    const { answer, failure } = await this.withWait(options, wait => this.queues.run<CheckAllResponse>(queueOf(checks), {
-      deadline: options.deadline,
+    const { deadline, requestId, failsClosed: waitsForNode } = options
+    const wait = options.mayWait ? this.liveness.begin(deadline) : undefined
+    const { answer, failure } = await this.queues.run<CheckAllResponse>(queueOf(checks), {
+      deadline,
       wait,
-      send: hasWaited => budget.during(() => this.sendChecks(withIdempotencyKey(checks), { ...options, budget, wait }, hasWaited)),
+      send: () => this.sendChecks(withIdempotencyKey(checks), { deadline, requestId, failsClosed: waitsForNode, budget: this.budget, wait }),
       signature: () => JSON.stringify(checks),
       isDenial: response => !response.allowed,
-    }))
+    })
+    if (wait) this.liveness.end(wait)
     if (!failure) return { answer }
     const failsClosed = this.failsClosed(checks, failure)
     const decisions = this.recall(checks, failure)
@@ -59,13 +58,15 @@ export class Decider {
     const { budget } = this
     let passes = failsOpen
     const mayRun = () => passes && !options.deadline.isAborted
-    const { answer, failure } = await this.withWait(options, wait => this.queues.run<AcquireAllResponse>(queueOf(runs), {
+    const wait = options.mayWait ? this.liveness.begin(options.deadline) : undefined
+    const { answer, failure } = await this.queues.run<AcquireAllResponse>(queueOf(runs), {
       deadline: options.deadline,
       wait,
-      send: () => budget.during(() => this.sendRuns(runs, { ...options, budget, wait }, mayRun, letExpire)),
+      send: () => this.sendRuns(runs, { ...options, budget, wait }, mayRun, letExpire),
       signature: () => JSON.stringify(runs.map(run => [checkOf(run), run.withoutSlot])),
       isDenial: response => !response.granted && !response.results.some(r => r.joined),
-    }))
+    })
+    if (wait) this.liveness.end(wait)
     if (!failure) return { answer }
     const failsClosed = this.failsClosed(runs, failure)
     const decisions = this.recall(runs.map(checkOf), failure)
@@ -87,18 +88,33 @@ export class Decider {
     return answer ? { answer } : { failure: failure! }
   }
 
-  private withWait<T>({ deadline, mayWait }: Options, work: (wait?: Wait) => Promise<T>): Promise<T> {
-    return mayWait ? this.liveness.during(deadline, work) : work()
+  private async sendChecks(checks: CheckRequest[], options: CallOptions): Promise<Result<'check'>> {
+    const { cluster } = this.nodes
+    const { routes } = cluster
+    const first = checks[0]!
+    const route = routes?.find(first.key, first.tier)
+    const sentAt = performance.now()
+    options.partition = route?.partition
+    options.group = checks.length === 1 ? cluster.groupOf(route) || identityOf(first) : undefined
+    this.budget.begin()
+    let outcome = asAll(await this.send(checks, options))
+    if (outcome.answer && isLookupPending(outcome.answer.decisions)) {
+      outcome = await awaitLookup(outcome, options, async repeat => asAll(await this.send(checks, repeat)))
+    }
+    this.budget.end()
+    const decision = outcome.answer?.decisions[0]
+    if (route && decision) routes!.learn(route, decision)
+    return this.readChecks(checks, outcome, sentAt)
   }
 
-  private async sendChecks(checks: CheckRequest[], options: CallOptions, hasWaited: boolean): Promise<Result<'check'>> {
-    const sentAt = performance.now()
-    const send = (options: CallOptions, inBatch = false) =>
-      checks.length === 1 ? this.sendOne(checks[0]!, options, inBatch) : call(this.nodes, 'CheckAll', { checks }, options)
-    let outcome = await send(options, hasWaited)
-    if (outcome.answer && isLookupPending(outcome.answer.decisions)) outcome = await awaitLookup(outcome, options, send)
-    const decisions = outcome.answer?.decisions.filter(d => d.exactness !== 'EXACTNESS_UNSPECIFIED')
-    if (decisions && decisions.length !== checks.length) return { failure: incomplete('Check') }
+  /** A usual check costs a node less than one of several keys. */
+  private send(checks: CheckRequest[], options: CallOptions): Promise<CheckOutcome> {
+    return checks.length === 1 ? call(this.nodes, 'Check', checks[0]!, options) : call(this.nodes, 'CheckAll', { checks }, options)
+  }
+
+  private readChecks(checks: CheckRequest[], outcome: Outcome<CheckAllResponse>, sentAt: number): Result<'check'> {
+    const decisions = outcome.answer?.decisions
+    if (decisions && (decisions.length !== checks.length || decisions.some(d => d.exactness === 'EXACTNESS_UNSPECIFIED'))) return { failure: incomplete('Check') }
     const result = this.resultOf(outcome)
     if (decisions?.some((d, i) => lacksMeters(checks[i]!, d))) return { failure: olderNode }
     decisions?.forEach((d, i) => {
@@ -108,17 +124,14 @@ export class Decider {
     return result
   }
 
-  /** Makes a usual check, which costs a node less than one of several keys, and returns the same for it. */
-  private async sendOne(request: CheckRequest, options: CallOptions, hasWaited: boolean): Promise<Outcome<CheckAllResponse>> {
-    const { answer, ...rest } = await (hasWaited ? this.batches.check(request, options) : call(this.nodes, 'Check', request, options))
-    if (!answer) return rest
-    const decisions = answer.decision ? [answer.decision] : []
-    return { ...rest, answer: { allowed: decisions.every(d => d.allowed), decisions } }
-  }
-
   private async sendRuns(runs: AcquireRequest[], options: CallOptions, mayRun: () => boolean, letExpire?: boolean): Promise<Result<'acquire'>> {
+    const { routes } = this.nodes.cluster
+    const route = routes?.find(runs[0]!.key, runs[0]!.tier)
     const sentAt = performance.now()
-    const outcome = await this.leases.acquire(runs, options, letExpire, mayRun)
+    this.budget.begin()
+    const outcome = await this.leases.acquire(runs, { ...options, partition: route?.partition }, letExpire, mayRun)
+    this.budget.end()
+    if (route && outcome.answer) routes!.learn(route, outcome.answer.results[0]!)
     outcome.answer?.results.forEach(({ decision, joined, granted, reason }, i) => {
       if (!granted) this.deniedKeys.noteDenial(runs[i]!, reason)
       if (decision && !joined) this.denials.note(checkOf(runs[i]!), decision, sentAt)
@@ -139,11 +152,21 @@ export class Decider {
   }
 }
 
+type CheckOutcome = Outcome<Methods['Check'][1] | CheckAllResponse>
+
+/** Returns the outcome of a usual check in the form of one of several keys. */
+function asAll(outcome: CheckOutcome): Outcome<CheckAllResponse> {
+  const { answer, node, maybeDone } = outcome
+  if (!answer || 'decisions' in answer) return outcome as Outcome<CheckAllResponse>
+  const { decision, skippedLookup } = answer
+  return { answer: { allowed: decision?.allowed ?? false, decisions: decision ? [decision] : [] }, node, maybeDone, skippedLookup }
+}
+
 /** Makes the checks of one request safe to retry, unless they count nothing. It returns copies, so equal calls keep equal signatures. */
 function withIdempotencyKey(checks: CheckRequest[]): CheckRequest[] {
   if (!checks.some(({ cost, meters }) => cost !== 0 || Object.values(meters ?? {}).some(units => units > 0))) return checks
-  const idempotencyKey = randomBytes(12).toString('base64url')
-  return checks.map(check => ({ ...check, idempotencyKey }))
+  const idempotencyKey = randomHex(24)
+  return checks.map(({ key, tier, cost, explain, meters }) => ({ key, tier, cost, explain, meters, idempotencyKey }))
 }
 
 /** Calls share a queue if they have all keys in common. So a key that many customers share does not put them in one queue. */

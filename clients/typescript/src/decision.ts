@@ -1,5 +1,6 @@
 import { endOf, resetAtOf, withFullWaits } from './calendar.js'
 import { headersOf } from './headers.js'
+import { hasKeys } from './messages.js'
 import type * as message from './messages.js'
 
 /** Why a request or run was denied. Newer nodes may have other reasons. */
@@ -145,8 +146,8 @@ function windowsOf(windows: message.WindowState[] = []): Window[] {
 
 /** Returns the kind of a calendar window, and '' for a sliding one. */
 export function calendarOf(value: string | number = 0): string {
-  const kind = nameOf(value, 'CALENDAR_').replace('calendar_', '')
-  return kind && `calendar_${kind}`
+  const kind = nameOf(value, 'CALENDAR_')
+  return kind && `calendar_${kind.replace('calendar_', '')}`
 }
 
 function wouldDenyOf({ reason, subject, meters }: message.WouldDeny): WouldDeny {
@@ -154,6 +155,7 @@ function wouldDenyOf({ reason, subject, meters }: message.WouldDeny): WouldDeny 
 }
 
 function metersOf(states: Record<string, message.MeterState> = {}): Record<string, Meter> {
+  if (!hasKeys(states)) return {}
   return Object.fromEntries(Object.entries(states).map(([name, m]) => [name, meterOf(m)]))
 }
 
@@ -165,9 +167,14 @@ function meterOf(state: Partial<message.MeterState>): Meter {
 
 /** Returns the name of an enum's value in lower case, and '' for the value 0. */
 export function nameOf(value: string | number, prefix: string): string {
-  const name = typeof value === 'number' ? (value === 0 ? 'UNSPECIFIED' : `${prefix}${value}`) : value.replace(prefix, '')
-  return name === 'UNSPECIFIED' ? '' : name.toLowerCase()
+  if (typeof value === 'number') return value === 0 ? '' : `${prefix}${value}`.toLowerCase()
+  let name = names.get(value)
+  if (name === undefined) names.set(value, (name = value.replace(prefix, '').replace(/^UNSPECIFIED$/, '').toLowerCase()))
+  return name
 }
+
+/** The results of nameOf for the values that the protos have. Each begins with the prefix of its enum. */
+const names = new Map<string, string>()
 
 /** Returns what an answer says about a run: whether it has a slot and its units, and what the windows say. */
 export function decisionOfRun(r: message.AcquireResponse): Partial<message.Decision> {
@@ -178,8 +185,8 @@ export function decisionOfRun(r: message.AcquireResponse): Partial<message.Decis
 
 /** Returns the one of several decisions that the client of an API should see. Each meter is chosen by itself, among all keys. */
 export function tightest(received: Partial<message.Decision>[]): Decision {
+  if (received.length === 1) return new Decision(received[0]!)
   const all = received.map(withFullWaits)
-  if (all.length === 1) return new Decision(all[0]!)
   const chosen = all.reduce((a, b) => (isTighter(b, a) ? b : a))
   const wouldDeny = all.find(d => d.wouldDeny)?.wouldDeny
   return new Decision({ ...chosen, meters: tightestMeters(all), wouldDeny }, all.map(d => new Decision(d)))

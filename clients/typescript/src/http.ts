@@ -1,9 +1,9 @@
 // What the middleware of all frameworks does: it asks about a request, and says how to answer one that may not pass.
-import { randomBytes } from 'node:crypto'
 import type { IncomingHttpHeaders, ServerResponse } from 'node:http'
 import { ietfHeadersOf, refusalOfDenial, refusalOfError, refusalOfKey, type Refusal } from './contract.js'
 import { SluiceError, Undecided } from './errors.js'
 import { isRequestId, type Key } from './options.js'
+import { randomHex } from './random.js'
 import type { Sluice } from './sluice.js'
 
 export interface LimitOptions<Request, Response> {
@@ -98,9 +98,10 @@ export function isKey(key: unknown): key is string {
 /** Returns the client's own request id if it is a valid one without a key in it, as ids are logged. Otherwise a new one. */
 function requestIdOf(received: IncomingHttpHeaders, keys: Key[]): string {
   const id = String(received['x-request-id'] ?? '')
+  if (!isRequestId(id)) return randomHex(32)
   const tells = (key: string) => key !== '' && (id === key || (key.length >= 16 && id.includes(key)))
   const shown = [...String(received.authorization ?? '').split(/\s+/), String(received['x-api-key'] ?? ''), ...keys.map(k => k.key)]
-  return isRequestId(id) && !shown.some(tells) ? id : randomBytes(16).toString('hex')
+  return shown.some(tells) ? randomHex(32) : id
 }
 
 /** What a handler may have said about its own body before it threw. With a refusal's body, clients could not read the answer. */

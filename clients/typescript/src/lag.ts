@@ -21,16 +21,37 @@ export class LagMonitor {
   private lateAt = Infinity // when the next tick begins to be late
   private laggingUntil = 0
   private watchers = 0
+  private readonly unset: Alarm[] = []
 
   /** Measures lag until `work` has ended. No timer runs while there is no work. */
   async during<T>(work: () => Promise<T>): Promise<T> {
-    this.watchers++
-    if (this.lateAt === Infinity) this.schedule()
+    this.hold()
     try {
       return await work()
     } finally {
-      this.watchers--
+      this.release()
     }
+  }
+
+  /** Measures lag until the matching {@link release}. */
+  hold(): void {
+    this.watchers++
+    if (this.lateAt === Infinity) this.schedule()
+  }
+
+  release(): void {
+    this.watchers--
+  }
+
+  /**
+   * Calls back after `ms`, unless the result is canceled. Most calls end before the next tick, so a timer is only set then. The
+   * caller must hold the monitor until it cancels.
+   */
+  after(ms: number, callback: () => void): Alarm {
+    const alarm = new Alarm(performance.now() + ms, callback)
+    if (ms > tickMs + toleranceMs) this.unset.push(alarm)
+    else alarm.set()
+    return alarm
   }
 
   mark(): Mark {
@@ -61,5 +82,27 @@ export class LagMonitor {
     this.lagMs = lagMs
     this.lateAt = Infinity
     if (this.watchers > 0) this.schedule()
+    for (const alarm of this.unset.splice(0)) alarm.set()
+  }
+}
+
+export class Alarm {
+  private timer: NodeJS.Timeout | undefined
+
+  constructor(
+    private readonly at: number,
+    private callback: (() => void) | undefined,
+  ) {}
+
+  set(): void {
+    if (!this.callback) return
+    const ms = this.at - performance.now()
+    if (ms > 0) this.timer = setTimeout(this.callback, Math.ceil(ms))
+    else this.callback()
+  }
+
+  cancel(): void {
+    this.callback = undefined
+    clearTimeout(this.timer)
   }
 }

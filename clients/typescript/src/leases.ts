@@ -3,7 +3,6 @@
 //	T/3    after the last renewal a lease with time to live T is due; from T/4 on it goes along with others
 //	…      if that fails: again after T/60, then after pauses that double up to T/6, and shrink towards the end
 //	T      it is lost
-import { randomBytes } from 'node:crypto'
 import { call, type CallOptions, type Outcome } from './call.js'
 import { Deadline, extendedMs } from './deadline.js'
 import { closed, isUndecided, type Failure } from './errors.js'
@@ -12,6 +11,7 @@ import { awaitLookup, isLookupPending } from './lookups.js'
 import type { AcquireAllResponse, AcquireRequest, AcquireResponse, LeaseRenewal, ReleaseRequest } from './messages.js'
 import type { Nodes } from './nodes.js'
 import { identityOf, unused } from './options.js'
+import { randomHex } from './random.js'
 import { failoverMs, maxLeaseExtensionMs, Releases, retryTimeoutMs, settles, sleep, type LastCall } from './releases.js'
 import { failureOfStatus, incomplete, lacksMeters, olderNode } from './wire.js'
 
@@ -34,6 +34,8 @@ export function renewalPause(ttlMs: number, failures: number, leftMs: number): n
 
 interface Held {
   renewal: LeaseRenewal
+  /** That counts the lease, if known. */
+  partition?: number
   holders: number
   expires: number
   due: number
@@ -57,6 +59,7 @@ export class Leases {
   private readonly lastCalls = new Set<Promise<unknown>>()
   private readonly releases: Releases
   private timer: NodeJS.Timeout | undefined
+  private timerAt = Infinity
   private isRenewing = false
   private isClosing = false
 
@@ -119,7 +122,7 @@ export class Leases {
     answer.results.forEach((result, i) => {
       const run = runs[i]!
       const renewal = { leaseId: result.leaseId, ttlMs: run.ttlMs, limits: run.tier.startsWith('=') ? run.tier : '' }
-      this.hold(renewal, begun + result.expiresInMs)
+      this.hold(renewal, begun + result.expiresInMs, result.partition ?? options.partition)
     })
     return outcome
   }
@@ -161,7 +164,7 @@ export class Leases {
     return undefined
   }
 
-  private hold(renewal: LeaseRenewal, expires: number): void {
+  private hold(renewal: LeaseRenewal, expires: number, partition?: number): void {
     const known = this.held.get(renewal.leaseId)
     if (known) {
       known.holders++
@@ -169,8 +172,9 @@ export class Leases {
       return
     }
     const now = performance.now()
-    this.held.set(renewal.leaseId, { renewal, holders: 1, expires, due: now + (expires - now) / 3, failures: 0 })
-    this.schedule()
+    const due = now + (expires - now) / 3
+    this.held.set(renewal.leaseId, { renewal, partition, holders: 1, expires, due, failures: 0 })
+    if (Math.min(due, expires) < this.timerAt) this.schedule() // which looks at all leases
   }
 
   /**
@@ -184,15 +188,15 @@ export class Leases {
     if (!lease) return settles(release) ? this.release(release, timeoutMs) : undefined
     if (--lease.holders > 0) return undefined
     this.held.delete(release.leaseId)
-    if (!keep) return this.release(release, timeoutMs, lease.renewal.ttlMs)
+    if (!keep) return this.release(release, timeoutMs, lease.renewal.ttlMs, lease.partition)
     const renewal = this.releases.repeat(ms => this.renewOnce(lease.renewal, ms), timeoutMs, failoverMs)
     this.remember(renewal.last)
     return renewal
   }
 
   /** Releases a lease that is not held, and tries as {@link giveUp} does. */
-  release(request: ReleaseRequest, timeoutMs: number, ttlMs = maxTtlMs): LastCall {
-    const release = this.releases.send(request, timeoutMs, ttlMs)
+  release(request: ReleaseRequest, timeoutMs: number, ttlMs = maxTtlMs, partition?: number): LastCall {
+    const release = this.releases.send(request, timeoutMs, ttlMs, partition)
     this.remember(release.last)
     return release
   }
@@ -228,9 +232,11 @@ export class Leases {
   /** Has renewDue called when the next lease is due or has expired. */
   private schedule(): void {
     clearTimeout(this.timer)
+    this.timerAt = Infinity
     if (this.held.size === 0 || this.isRenewing || this.isClosing) return
     let next = Infinity
     for (const lease of this.held.values()) next = Math.min(next, lease.due, lease.expires)
+    this.timerAt = next
     this.timer = setTimeout(() => void this.renewDue(), Math.max(0, next - performance.now()))
   }
 
@@ -285,7 +291,7 @@ export class Leases {
     const orphan = this.orphans.get(nameOf(run))
     if (orphan) orphan.isTaken = true
     this.orphans.delete(nameOf(run))
-    return orphan?.attempt ?? randomBytes(8).readBigUInt64LE().toString()
+    return orphan?.attempt ?? BigInt(`0x${randomHex(16)}`).toString()
   }
 
   /** Finds out in the background whether a lost call has taken a slot, and releases it. */

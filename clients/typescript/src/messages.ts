@@ -8,7 +8,7 @@ export interface CheckRequest {
   tier: string
   cost?: number
   explain?: boolean
-  /** Only counts in a batch. */
+  /** Only counts on a stream. */
   requestId?: string
   meters?: Meters
   idempotencyKey?: string
@@ -60,6 +60,19 @@ export interface Decision {
   /** As CALENDAR_MONTH. */
   deniedCalendar?: string | number
   wouldDeny?: WouldDeny | null
+  /** Of the key, if the node has forwarded the check. */
+  partition?: number
+}
+
+/** Returns a decision that allows a request, and has no details. */
+export function allowance(limit: number, remaining: number, resetAfterMs: number, exactness: string | number): Decision {
+  return { allowed: true, limit, remaining, resetAfterMs, reason: 0, exactness, windows: [], meters: {}, deniedBy: '', resetUnix: 0, calendarReset: false, partition: undefined }
+}
+
+/** Reports whether a map, such as that of meters, has any entry. */
+export function hasKeys(map: object | undefined): boolean {
+  for (const _ in map) return true
+  return false
 }
 
 export interface WouldDeny {
@@ -93,6 +106,7 @@ export interface AcquireResponse {
   joined: boolean
   subject?: string | number
   pairedLeaseId?: string
+  partition?: number
   wouldDeny?: WouldDeny | null
 }
 
@@ -178,11 +192,22 @@ export interface UsageResult {
   error?: Status | null
 }
 
+/** A WatchResponse. */
+export interface Topology {
+  viewId: string
+  nodes: { name: string; address: string; draining: boolean; setAside: boolean }[]
+  holders: number[]
+  routingKey: Buffer
+  answeredBy: string
+  apiRevision: number
+}
+
 /** The calls of the services: what is sent, and what comes back. */
 export interface Methods {
-  Check: [CheckRequest, { decision?: Decision | null }]
+  /** `skippedLookup` is not on the wire. It says that the node was told not to wait for a key lookup. */
+  Check: [CheckRequest, { decision?: Decision | null; skippedLookup?: boolean }]
   CheckAll: [{ checks: CheckRequest[] }, CheckAllResponse]
-  CheckBatch: [{ checks: CheckRequest[] }, { results: { decision?: Decision | null; error?: Status | null }[] }]
+  CheckBatch: [{ checks: CheckRequest[] }, object]
   Acquire: [AcquireRequest, AcquireResponse]
   AcquireAll: [{ runs: AcquireRequest[] }, AcquireAllResponse]
   Renew: [{ leases: LeaseRenewal[] }, RenewResponse]

@@ -1,10 +1,14 @@
 // One address of the limiter: its connection and its health.
-import { connect } from 'node:net'
+import { connect, isIP } from 'node:net'
 import { Client, connectivityState, Metadata, type ServiceError } from '@grpc/grpc-js'
+import { CheckStreams, StreamedCheck, type Done } from './checkstream.js'
 import type { Credentials } from './credentials.js'
-import { HealthWatch } from './health.js'
-import type { Methods } from './messages.js'
-import { methodOf } from './wire.js'
+import type { CheckRequest, Methods, Topology } from './messages.js'
+import { maxPartitions } from './routes.js'
+import { Watch } from './watch.js'
+import { failureOf, healthType, methodOf, typeOf } from './wire.js'
+
+const notServing = 2
 
 /** A node that did not answer so many tries in a row is asked by one call a second only, until it answers. */
 const maxMisses = 3
@@ -28,7 +32,14 @@ export class Node {
   answeredAt = -Infinity
   /** When it last confirmed, in response to a ping, that slow calls should wait. */
   confirmedAt = -Infinity
-  private readonly health = new HealthWatch()
+  /** False while the node asks callers to go elsewhere, as when the cluster has set it aside. */
+  isServing = true
+  isConnected = false
+  /** What the node says about its cluster, and since when. Undefined while it has no subscription. */
+  topology: Topology | undefined
+  topologyAt = -Infinity
+  private readonly watches = [this.healthWatch(), this.topologyWatch()]
+  private readonly checks = new CheckStreams({ open: () => this.openStream(), sendAlone: (check, done) => this.sendAlone(check, done) })
   private misses = 0
   private avoidedUntil = 0
   private client: Client
@@ -38,9 +49,9 @@ export class Node {
   /**
    * Connects in the background, and again whenever the connection ends.
    *
-   * @param address IP address and port
+   * @param address host and port
    * @param name what the user has called it, for certificates
-   * @param changed is called whenever the connection begins or ends
+   * @param changed is called whenever the connection begins or ends, the topology changes, or the node becomes avoided
    */
   constructor(
     readonly address: string,
@@ -52,7 +63,8 @@ export class Node {
   }
 
   private connect(): Client {
-    const scheme = this.address.startsWith('[') ? 'ipv6' : 'ipv4'
+    const family = isIP(partsOf(this.address).host)
+    const scheme = family ? `ipv${family}` : 'dns'
     const client = new Client(`${scheme}:${this.address}`, this.credentials.channel(), {
       ...options,
       'grpc.default_authority': this.name,
@@ -63,11 +75,12 @@ export class Node {
       const channel = client.getChannel()
       const state = channel.getConnectivityState(true) // and connects if it was idle
       if (state === connectivityState.SHUTDOWN) return
-      if (state === connectivityState.READY) {
-        this.endAvoidance() // it may be a new process
-        this.health.start(client)
-      } else {
-        this.health.stop()
+      this.isConnected = state === connectivityState.READY
+      if (this.isConnected) this.endAvoidance() // it may be a new process
+      this.checks.reset() // after a GOAWAY, streams would keep the old connection open
+      for (const watch of this.watches) {
+        if (this.isConnected) watch.start(client)
+        else watch.stop()
       }
       channel.watchConnectivityState(state, Infinity, follow)
       this.changed()
@@ -80,6 +93,7 @@ export class Node {
   reconnect(): void {
     const old = this.client
     this.client = this.connect()
+    this.isConnected = false
     setTimeout(() => old.close(), 5000).unref()
   }
 
@@ -105,16 +119,36 @@ export class Node {
 
   close(): void {
     this.isClosed = true
-    this.health.stop()
+    this.isConnected = false
+    this.watches.forEach(watch => watch.stop())
+    this.checks.reset()
     this.client.close()
   }
 
-  get isConnected(): boolean {
-    return !this.isClosed && this.client.getChannel().getConnectivityState(false) === connectivityState.READY
+  private healthWatch(): Watch<{ status?: number }> {
+    return new Watch({
+      path: '/grpc.health.v1.Health/Watch',
+      deserialize: healthType.deserialize,
+      metadata: () => new Metadata(),
+      onMessage: ({ status }) => (this.isServing = status !== notServing),
+      onEnd: isUnimplemented => (this.isServing ||= isUnimplemented),
+    })
   }
 
-  get isServing(): boolean {
-    return this.health.isServing
+  private topologyWatch(): Watch<Topology> {
+    const set = (topology?: Topology) => {
+      if (!topology && !this.topology) return
+      this.topology = topology
+      this.topologyAt = performance.now()
+      this.changed()
+    }
+    return new Watch({
+      path: '/sluice.v1.TopologyService/Watch',
+      deserialize: typeOf<Topology>('sluice.v1.WatchResponse').deserialize,
+      metadata: () => this.metadata(),
+      onMessage: topology => set(isValid(topology) ? topology : undefined),
+      onEnd: () => set(),
+    })
   }
 
   get isAvoided(): boolean {
@@ -132,7 +166,9 @@ export class Node {
   /** Counts a try without an answer. */
   countMiss(now: number): void {
     this.misses++
-    if (this.misses >= maxMisses && !this.isAvoided) this.avoidedUntil = now + avoidForMs
+    if (this.misses < maxMisses || this.isAvoided) return
+    this.avoidedUntil = now + avoidForMs
+    this.changed()
   }
 
   noteAnswer(now: number): void {
@@ -162,16 +198,54 @@ export class Node {
     done: (error: ServiceError | null, response?: Methods[M][1]) => void,
   ): () => void {
     const { path, requestSerialize, responseDeserialize } = methodOf(method)
-    const metadata = new Metadata()
+    const metadata = this.metadata()
     metadata.set('grpc-timeout', `${Math.max(1, Math.ceil(timeoutMs))}m`)
     if (patienceMs < timeoutMs) metadata.set('x-sluice-patience-ms', String(Math.max(0, Math.floor(patienceMs))))
     if (requestId) metadata.set('x-request-id', requestId)
+    const call = withoutStacks(() => this.client.makeUnaryRequest(path, requestSerialize, responseDeserialize, request, metadata, done))
+    return () => call.cancel()
+  }
+
+  /**
+   * Is {@link send} for a check that may share a message with others of its group. Returns undefined if the node takes no streams.
+   *
+   * @param expiresAt when the node must give up
+   */
+  stream(request: CheckRequest, requestId: string, expiresAt: number, group: string | number, done: Done): { cancel(): void } | undefined {
+    if (!this.checks.isSupported) return undefined
+    const check = new StreamedCheck(request, requestId, expiresAt, done)
+    this.checks.add(check, group)
+    return check
+  }
+
+  private openStream() {
+    const same = (bytes: Buffer) => bytes
+    return this.client.makeBidiStreamRequest('/sluice.v1.RateLimiterService/CheckStream', same, same, this.metadata())
+  }
+
+  private sendAlone({ request, requestId, expiresAt }: StreamedCheck, done: Done): () => void {
+    const timeoutMs = expiresAt - performance.now()
+    return this.send('Check', request, { timeoutMs, patienceMs: 0 }, requestId, (error, response) =>
+      error ? done(failureOf(error)) : done(undefined, { ...response, skippedLookup: true }),
+    )
+  }
+
+  private metadata(): Metadata {
+    const metadata = new Metadata()
     const token = this.credentials.token()
     if (token) metadata.set('authorization', `Bearer ${token}`)
-    const call = this.client.makeUnaryRequest(path, requestSerialize, responseDeserialize, request, metadata, (error, response) =>
-      done(error, response),
-    )
-    return () => call.cancel()
+    return metadata
+  }
+}
+
+/** grpc captures a stack for each unary call, in case it fails. That is a tenth of the call's cost, and nobody reads it. */
+function withoutStacks<T>(work: () => T): T {
+  const { stackTraceLimit } = Error
+  Error.stackTraceLimit = 0
+  try {
+    return work()
+  } finally {
+    Error.stackTraceLimit = stackTraceLimit
   }
 }
 
@@ -179,4 +253,9 @@ export class Node {
 export function partsOf(address: string): { host: string; port: number } {
   const colon = address.lastIndexOf(':')
   return { host: address.slice(0, colon).replace(/^\[|\]$/g, ''), port: Number(address.slice(colon + 1)) }
+}
+
+function isValid({ routingKey, holders, nodes, answeredBy }: Topology): boolean {
+  const hasPartitions = routingKey.length === 16 && holders.length > 0 && holders.length <= maxPartitions
+  return hasPartitions && holders.every(n => n <= nodes.length) && nodes.every(n => /:\d+$/.test(n.address)) && nodes.some(n => n.name === answeredBy)
 }

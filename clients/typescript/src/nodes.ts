@@ -1,6 +1,7 @@
 // All nodes of the limiter: how they are found, and which of them is asked next.
 import { lookup } from 'node:dns/promises'
 import { isIP, isIPv6 } from 'node:net'
+import { Cluster } from './cluster.js'
 import type { Credentials } from './credentials.js'
 import { withHint } from './hints.js'
 import { Node, partsOf } from './node.js'
@@ -13,11 +14,20 @@ export function afterReading(): Promise<void> {
   return new Promise(resolve => setImmediate(() => setImmediate(resolve)))
 }
 
-/** All nodes that the target names. */
+/** How long the connection of a node that is gone stays open for its calls in flight. */
+const closeAfterMs = 5000
+
+/** The nodes that the target names (the seeds), and the members of their cluster. */
 export class Nodes {
   /** Resolves when each name of the target has been looked up once. */
   readonly firstLookUp: Promise<unknown>
+  readonly cluster = new Cluster()
+  /** Those that may be called: the seeds, and the members that the client can reach. */
   private all: Node[] = []
+  /** All that have a connection or try to get one, by address. */
+  private readonly known = new Map<string, Node>()
+  /** The addresses that each name of the target stands for. */
+  private readonly resolved = new Map<string, Set<string>>()
   private next = Math.floor(Math.random() * 1000)
   private waiting = new Set<() => void>()
   private readonly timer: NodeJS.Timeout
@@ -30,13 +40,13 @@ export class Nodes {
   ) {
     this.firstLookUp = Promise.all(target.map(name => this.lookUp(name)))
     this.timer = setInterval(() => this.lookForMissing(), lookUpEveryMs)
-    credentials.onChange(() => this.all.forEach(n => n.reconnect()))
+    credentials.onChange(() => this.known.forEach(n => n.reconnect()))
   }
 
   close(): void {
     this.isClosed = true
     clearInterval(this.timer)
-    this.all.forEach(n => n.close())
+    this.known.forEach(n => n.close())
   }
 
   /** Calls back once, when a node is connected or has lost its connection. Returns a function that ends the wait. */
@@ -46,16 +56,38 @@ export class Nodes {
   }
 
   private readonly changed = () => {
+    if (!this.isClosed) this.followMembers()
     const waiting = [...this.waiting]
     this.waiting.clear()
     waiting.forEach(callback => callback())
   }
 
+  private readonly isSeed = (node: Node): boolean => [...this.resolved.values()].some(addresses => addresses.has(node.address))
+
+  /** Connects to new members, and closes the nodes that are neither seeds nor members any more. */
+  private followMembers(): void {
+    const { cluster, known, target } = this
+    cluster.update([...known.values()], this.isSeed)
+    for (const node of known.values()) {
+      if (this.isSeed(node) || cluster.addresses.includes(node.address)) continue
+      known.delete(node.address)
+      setTimeout(() => node.close(), closeAfterMs).unref()
+    }
+    if (cluster.addresses.length > 1) { // or else the client reaches the only member already
+      for (const address of cluster.addresses.filter(a => !target.includes(a))) this.connect(address, nameOfMember(address, target[0]!))
+    }
+    this.all = [...known.values()].filter(node => cluster.members.has(node) || this.isSeed(node))
+  }
+
+  private connect(address: string, name: string): void {
+    if (!this.known.has(address)) this.known.set(address, new Node(address, name, this.credentials, this.changed))
+  }
+
   /** Looks up the names whose nodes may have moved, and whether the network has come back. */
   private lookForMissing(): void {
-    this.all.filter(n => !n.isConnected).forEach(n => n.probe())
+    this.known.forEach(n => n.isConnected || n.probe())
     for (const name of this.target) {
-      const nodes = this.all.filter(n => n.name === name)
+      const nodes = [...(this.resolved.get(name) ?? [])].map(address => this.known.get(address)!)
       if (nodes.length === 0 || nodes.some(n => !n.isConnected || n.isAvoided)) void this.lookUp(name)
     }
   }
@@ -73,33 +105,41 @@ export class Nodes {
     }
     if (this.isClosed) return
     const addresses = new Set(found.map(ip => (isIPv6(ip) ? `[${ip}]:${port}` : `${ip}:${port}`)))
-    for (const node of this.all.filter(n => n.name === name && !addresses.has(n.address))) {
-      this.all = this.all.filter(n => n !== node)
-      setTimeout(() => node.close(), 5000).unref() // calls under way can finish
-    }
-    for (const address of addresses) {
-      if (!this.all.some(n => n.address === address)) this.all.push(new Node(address, name, this.credentials, this.changed))
-    }
+    this.resolved.set(name, addresses)
+    for (const address of addresses) this.connect(address, name)
+    this.followMembers()
   }
 
   /**
-   * Returns the node to ask now, or undefined if none is connected that is not excluded. Nodes take turns. The caller must
+   * Returns the node to ask now, or undefined if none is connected that is not excluded. That is the partition's leader if
+   * possible. Otherwise the nodes take turns, and members come before a seed that may lead to any of them. The caller must
    * ask the node: if it is avoided, others rely on this call to find out whether it answers again.
-   * A node that reports NOT_SERVING still forwards calls, so it is the next best after a healthy one.
+   * A node that is not wanted still forwards calls, so it is the next best after a healthy one.
    */
-  pick(excluded: (node: Node) => boolean, now: number): Node | undefined {
+  pick(excluded: (node: Node) => boolean, now: number, partition?: number): Node | undefined {
+    const { cluster } = this
+    const leader = cluster.leaderOf(partition)
+    if (leader?.isConnected && this.isWanted(leader) && !excluded(leader) && leader.admit(now)) return leader
     const start = this.next++
-    let fallback: Node | undefined
+    let best: Node | undefined
+    let seed: Node | undefined
     for (let i = 0; i < this.all.length; i++) {
       const node = this.all[(start + i) % this.all.length]!
       if (!node.isConnected || excluded(node)) continue
-      if (node.isServing && node.admit(now)) {
+      if (cluster.members.size > 0 && !cluster.members.has(node)) {
+        if (this.isWanted(node) && !node.isAvoided) seed ??= node
+      } else if (this.isWanted(node) && node.admit(now)) {
         this.next += i // or else this node would also get the turns of those that were skipped
         return node
       }
-      if (!fallback || (fallback.isAvoided && !node.isAvoided)) fallback = node
+      if (!best || (best.isAvoided && !node.isAvoided)) best = node
     }
-    return fallback
+    return seed ?? best
+  }
+
+  /** Reports whether neither the node nor its cluster asks callers to go elsewhere. */
+  isWanted(node: Node): boolean {
+    return node.isServing && !this.cluster.unwanted.has(node)
   }
 
   /**
@@ -109,7 +149,7 @@ export class Nodes {
    */
   ranked(prefer?: string): Node[] {
     if (this.isClosed) return []
-    const penaltyOf = (node: Node) => (!node.isConnected ? 6 : node.isAvoided ? 4 : !node.isServing ? 2 : 0)
+    const penaltyOf = (node: Node) => (!node.isConnected ? 6 : node.isAvoided ? 4 : !this.isWanted(node) ? 2 : 0)
     const rankOf = (node: Node) => penaltyOf(node) + (node.address === prefer ? 0 : 1) + Math.random()
     const ranks = this.all.map(node => ({ node, rank: rankOf(node) }))
     return ranks.sort((a, b) => a.rank - b.rank).map(({ node }) => node)
@@ -131,4 +171,12 @@ export class Nodes {
   hasOther(excluded: (node: Node) => boolean): boolean {
     return this.all.some(n => n.isConnected && !n.isAvoided && !excluded(n))
   }
+}
+
+/**
+ * Returns the name that a member's certificate must have, with a port. Members usually advertise IP addresses that no certificate
+ * has, and share the name that the target has.
+ */
+function nameOfMember(address: string, seed: string): string {
+  return isIP(partsOf(address).host) && !isIP(partsOf(seed).host) ? seed : address
 }

@@ -90,14 +90,14 @@ export function checkText(field: string, text: unknown, min: number, max: number
 }
 
 function checkTier(field: string, tier: string): string {
+  if (tier === '') return tier
   if (/^=.*\/calendar_/.test(tier)) throw wrong(field, 'only the policy can have calendar windows: add a tier with them, and name it')
   return checkText(field, tier, 0, /^=.*=/.test(tier) ? 256 : 64)
 }
 
 export function checkNumber(field: string, n: unknown, min: number, max: number): number {
-  const given = typeof n === 'number' ? String(n) : `of type ${typeof n}`
-  if (!Number.isInteger(n) || (n as number) < min || (n as number) > max) throw wrong(field, `is ${given}, must be a whole number from ${min} to ${max}`)
-  return n as number
+  if (Number.isInteger(n) && (n as number) >= min && (n as number) <= max) return n as number
+  throw wrong(field, `is ${typeof n === 'number' ? n : `of type ${typeof n}`}, must be a whole number from ${min} to ${max}`)
 }
 
 /** Returns a key that may be given as text alone. */
@@ -112,24 +112,27 @@ export function identityOf({ key, tier }: Key): string {
 
 /** Returns the requests for a key and those that go with it. Throws an error that names the field that is wrong. */
 export function checksOf(key: string, o: CheckOptions): CheckRequest[] {
-  if (!Array.isArray(o.also ?? [])) throw wrong('also', 'must be a list')
-  const keys: Key[] = [{ key, tier: o.tier, cost: o.cost, meters: o.meters }, ...(o.also ?? []).map(keyOf)]
-  if (keys.length > 8) throw wrong('also', `has ${keys.length - 1} keys, may have 7`)
-  const seen = new Set<string>()
-  return keys.map((k, i) => {
-    const field = (name: string) => (i === 0 ? name : `also[${i - 1}].${name}`)
-    const name = identityOf(k)
-    if (seen.has(name)) throw wrong(field('key'), 'is there twice')
-    seen.add(name)
-    const meters = checkMeters(field('meters'), k.meters ?? o.meters)
-    return {
-      key: checkText(field('key'), k.key, 1, 256),
-      tier: checkTier(field('tier'), k.tier ?? ''),
-      cost: checkCost(field('cost'), k.cost ?? o.cost ?? 1),
-      explain: o.explain ?? false,
-      meters,
-    }
+  const { also } = o
+  if (also != null && !Array.isArray(also)) throw wrong('also', 'must be a list')
+  if (also && also.length > 7) throw wrong('also', `has ${also.length} keys, may have 7`)
+  const checks = [checkOf({ key, tier: o.tier }, o, '')]
+  also?.map(keyOf).forEach((k, i) => {
+    if (checks.some(other => identityOf(other) === identityOf(k))) throw wrong(`also[${i}].key`, 'is there twice')
+    checks.push(checkOf(k, o, `also[${i}].`))
   })
+  return checks
+}
+
+/** Returns the request for one key. Errors put `prefix` before the name of the field. */
+function checkOf(k: Key, o: CheckOptions, prefix: string): CheckRequest {
+  const meters = checkMeters(prefix + 'meters', k.meters ?? o.meters)
+  return {
+    key: checkText(prefix + 'key', k.key, 1, 256),
+    tier: checkTier(prefix + 'tier', k.tier ?? ''),
+    cost: checkCost(prefix + 'cost', k.cost ?? o.cost ?? 1),
+    explain: o.explain ?? false,
+    meters,
+  }
 }
 
 /** Returns the requests for the leases of a run, or of a reservation. */

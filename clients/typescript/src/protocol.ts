@@ -54,6 +54,9 @@ export interface Events {
   problem(message: string): void
 }
 
-export type ToThread = (Call & { number: number }) | { abort: number }
+/** Checks or their results, as packing.ts writes them. */
+export type Packed = (string | number)[]
 
-export type FromThread = { number: number; result: Result<keyof Calls> } | { lost: string[]; why: Failure } | { problem: string }
+export type ToThread = (Call & { number: number }) | { abort: number } | { checks: Packed; terms: Terms }
+
+export type FromThread = { allowed: Packed; others: [number: number, result: Result<keyof Calls>][] } | { lost: string[]; why: Failure } | { problem: string }

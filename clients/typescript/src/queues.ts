@@ -28,7 +28,7 @@ export interface Job<T> {
   deadline: Deadline
   wait?: Wait
   /** Makes the call. The promise is never rejected. */
-  send(hasWaited: boolean): Promise<Result<T>>
+  send(): Promise<Result<T>>
   /** Returns a text that is equal for calls that a node would deny alike. */
   signature(): string
   isDenial(answer: T): boolean
@@ -50,6 +50,9 @@ interface Queue {
   expiresAt: number
 }
 
+/** Stands in until a call has to wait, which is rare. */
+const nobody = new Set<Waiter>()
+
 export class KeyQueues {
   /** Only keys with calls that are in flight or waiting have a queue. */
   private readonly queues = new Map<string, Queue>()
@@ -61,14 +64,15 @@ export class KeyQueues {
 
   /** Sends a call when it is its turn, and returns its result. The promise is never rejected. */
   run<T>(key: string, job: Job<T>): Promise<Result<T>> {
-    const queue = this.queues.get(key) ?? { key, inFlight: 0, waiting: new Set(), expiresAt: Infinity }
+    const queue = this.queues.get(key) ?? { key, inFlight: 0, waiting: nobody, expiresAt: Infinity }
     this.queues.set(key, queue)
     if (queue.inFlight >= minInFlight) this.busy.add(queue)
     // In an outage this overtakes calls that have too little time left, and so finds out when the nodes are back.
-    if (this.hasRoom(queue)) return this.send(queue, job, false)
+    if (this.hasRoom(queue)) return this.send(queue, job)
     if (queue.waiting.size >= maxWaiting) return Promise.resolve({ failure: keyBusy })
     return new Promise<Result<unknown>>(resolve => {
       const waiter: Waiter = { job, signature: job.signature(), resolve }
+      if (queue.waiting === nobody) queue.waiting = new Set()
       queue.waiting.add(waiter)
       job.deadline.onAbort = () => {
         if (queue.waiting.delete(waiter)) resolve({ failure: aborted })
@@ -82,19 +86,20 @@ export class KeyQueues {
     return queue.inFlight < Math.max(minInFlight, sharedInFlight / Math.max(1, this.busy.size))
   }
 
-  private async send<T>(queue: Queue, job: Job<T>, hasWaited: boolean): Promise<Result<T>> {
+  private async send<T>(queue: Queue, job: Job<T>): Promise<Result<T>> {
     const sentAt = performance.now()
     queue.inFlight++
-    const result = await job.send(hasWaited)
+    const result = await job.send()
     queue.inFlight--
     if (!result.failure || !isUndecided(result.failure)) this.lastResponse = this.lag.mark()
     if (queue.waiting.size > 0 && result.answer && job.isDenial(result.answer)) share(queue, job.signature(), sentAt, result)
-    this.advance(queue)
+    if (queue.waiting !== nobody) this.advance(queue)
+    else this.tidy(queue)
     return result
   }
 
   private async sendAfterWait(queue: Queue, job: Job<unknown>): Promise<Result<unknown>> {
-    const result = await this.send(queue, job, true)
+    const result = await this.send(queue, job)
     return result.failure && isUndecided(result.failure) && isCrowdedOut(job.deadline) ? { failure: keyBusy } : result
   }
 
@@ -158,7 +163,7 @@ function share(queue: Queue, signature: string, sentAt: number, denial: Result<u
 }
 
 /** Reports whether a call has lost its time in the queue, and not to nodes that were silent for long enough to call it an outage. */
-export function isCrowdedOut(deadline: Deadline): boolean {
+function isCrowdedOut(deadline: Deadline): boolean {
   return deadline.mostLeftMs() < lastMomentsMs && deadline.usedMs() < Math.min(deadline.timeoutMs, extendedMs / 2)
 }
 

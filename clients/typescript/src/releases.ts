@@ -66,8 +66,8 @@ export class Releases {
   ) {}
 
   /** Releases a lease, and keeps trying for as long as one with this time to live can last. */
-  send(request: ReleaseRequest, timeoutMs: number, ttlMs: number): LastCall {
-    const { first, last } = this.repeat((ms, isRetry) => this.tryOnce(request, ms, isRetry), timeoutMs, ttlMs + maxLeaseExtensionMs)
+  send(request: ReleaseRequest, timeoutMs: number, ttlMs: number, partition?: number): LastCall {
+    const { first, last } = this.repeat((ms, isRetry) => this.tryOnce(request, ms, isRetry, partition), timeoutMs, ttlMs + maxLeaseExtensionMs)
     if (!settles(request)) return { first, last }
     this.pendingSettlements++
     const noted = Promise.all([first, last]).then(([firstFailure, failure]) => {
@@ -78,11 +78,11 @@ export class Releases {
     return { first, last: noted }
   }
 
-  async tryOnce(request: ReleaseRequest, timeoutMs: number, once = false): Promise<Failure | undefined> {
-    const { answer, failure } = await call(this.nodes, 'Release', request, { deadline: new Deadline(this.lag, timeoutMs), once })
+  async tryOnce(request: ReleaseRequest, timeoutMs: number, once = false, partition?: number): Promise<Failure | undefined> {
+    const { answer, failure } = await call(this.nodes, 'Release', request, { deadline: new Deadline(this.lag, timeoutMs), once, partition })
     if (failure?.grpc === 'INVALID_ARGUMENT' && request.meters) {
       // A meter that nobody knows must not keep the slot taken.
-      const without = await this.tryOnce({ ...request, meters: undefined }, timeoutMs, once)
+      const without = await this.tryOnce({ ...request, meters: undefined }, timeoutMs, once, partition)
       return isPending(without) ? without : failure
     }
     if (answer && ((request.cost !== undefined && !answer.settled) || (request.meters && !answer.metersSettled))) return notSettled

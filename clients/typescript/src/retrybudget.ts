@@ -11,26 +11,22 @@ export class RetryBudget {
   private tokens = reserve
   private inFlight = 0
 
-  /** Adds the share of one check or acquisition, which is in flight until `work` has ended. */
-  async during<T>(work: () => Promise<T>): Promise<T> {
+  /** Adds the share of one check or acquisition, which is in flight until {@link end}. */
+  begin(): void {
     this.inFlight++
     this.tokens += tokensPerCall
-    try {
-      return await work()
-    } finally {
-      this.inFlight--
-      this.tokens = Math.min(this.tokens, reserve + this.inFlight)
-    }
   }
 
-  has(tokens: number): boolean {
-    return this.tokens >= tokens
+  end(): void {
+    this.inFlight--
+    this.tokens = Math.min(this.tokens, reserve + this.inFlight)
   }
 
-  /** Takes the tokens if there are enough, and reports whether there were. */
-  take(tokens: number): boolean {
-    if (!this.has(tokens)) return false
-    this.tokens -= tokens
-    return true
+  get hasToken(): boolean {
+    return this.tokens >= 1
+  }
+
+  take(): void {
+    this.tokens--
   }
 }

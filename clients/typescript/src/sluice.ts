@@ -88,7 +88,8 @@ export class Sluice {
   async check(key: string, options: CheckOptions = {}): Promise<Decision> {
     const checks = checksOf(key, options)
     const requestId = checkRequestId(options.requestId)
-    const { answer, failure, inPlaceOf } = await this.ask({ call: 'check', checks, requestId, ...this.terms })
+    const { timeoutMs, failsOpen, mayWait } = this.terms
+    const { answer, failure, inPlaceOf } = await this.ask({ call: 'check', checks, requestId, timeoutMs, failsOpen, mayWait })
     if (failure) return this.pass(failure, checks.length)
     this.noteAnswer(inPlaceOf)
     return tightest(answer.decisions)

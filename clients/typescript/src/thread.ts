@@ -2,7 +2,8 @@
 import { join } from 'node:path'
 import { Worker } from 'node:worker_threads'
 import { closed, unsettledMessage } from './errors.js'
-import type { Call, Calls, Events, FromThread, Result } from './protocol.js'
+import { packCheck, unpackResults } from './packing.js'
+import type { Call, Calls, Events, FromThread, Packed, Result, Terms } from './protocol.js'
 import type { WorkerData } from './worker.js'
 
 /** How long the process waits at its end until slots are free. */
@@ -10,6 +11,9 @@ const exitWaitMs = 1000
 
 /** How much longer the thread may take to report what stays unsettled. */
 const exitReportMs = 250
+
+/** An application's tests may replace the global with a fake that never fires. */
+const nextTurn = setImmediate
 
 /** The threads that may hold leases. */
 const open = new Set<Thread>()
@@ -19,6 +23,10 @@ export class Thread {
   private readonly waiting = new Map<number, (result: Result<keyof Calls>) => void>()
   private last = 0
   private isClosed = false
+  /** The checks of this turn of the event loop, which go to the thread in one message. */
+  private unsent: { checks: Packed; terms: Terms } | undefined
+  /** Whether several calls were under way when the last results came, so that several new ones are likely to follow. */
+  private isBusy = false
 
   /** Starts nothing: the first call does. */
   constructor(
@@ -36,14 +44,42 @@ export class Thread {
     return new Promise(resolve => {
       if (this.waiting.size === 0) worker.ref()
       const number = ++this.last
-      const abort = () => worker.postMessage({ abort: number })
-      signal?.addEventListener('abort', abort)
-      this.waiting.set(number, result => {
-        signal?.removeEventListener('abort', abort)
-        resolve(result)
-      })
-      worker.postMessage({ ...(call as unknown as Call), number })
+      this.waiting.set(number, signal ? this.withSignal(number, signal, resolve) : resolve)
+      this.post(call as unknown as Call, number)
     })
+  }
+
+  /** A check waits for the end of the turn only if other calls are under way. */
+  private post(call: Call, number: number): void {
+    if (call.call === 'check') {
+      const unsent = this.unsent ?? { checks: [], terms: { timeoutMs: call.timeoutMs, failsOpen: call.failsOpen, mayWait: call.mayWait } }
+      if (packCheck(unsent.checks, number, call)) {
+        if (this.unsent) return
+        this.unsent = unsent
+        return this.waiting.size === 1 && !this.isBusy ? this.flush() : void nextTurn(this.flush)
+      }
+    }
+    this.flush() // so that calls stay in order
+    this.worker!.postMessage({ ...call, number })
+  }
+
+  private readonly flush = (): void => {
+    if (this.unsent) this.worker?.postMessage(this.unsent)
+    this.unsent = undefined
+  }
+
+  private withSignal<T>(number: number, signal: AbortSignal, resolve: (result: T) => void): (result: T) => void {
+    const abort = () => this.worker?.postMessage({ abort: number })
+    signal.addEventListener('abort', abort)
+    return result => {
+      signal.removeEventListener('abort', abort)
+      resolve(result)
+    }
+  }
+
+  private readonly settle = (number: number, result: Result<keyof Calls>): void => {
+    this.waiting.get(number)?.(result)
+    this.waiting.delete(number)
   }
 
   private start(): Worker {
@@ -54,15 +90,17 @@ export class Thread {
     worker.on('message', (message: FromThread) => {
       if ('lost' in message) return this.events.lost(message.why, message.lost)
       if ('problem' in message) return this.events.problem(message.problem)
-      const resolve = this.waiting.get(message.number)
-      this.waiting.delete(message.number)
+      const before = this.waiting.size
+      unpackResults(message.allowed, this.settle)
+      for (const [number, result] of message.others) this.settle(number, result)
+      this.isBusy = before > 1
       if (this.waiting.size === 0) worker.unref()
-      resolve?.(message.result)
     })
     let failure = closed
     worker.on('error', error => (failure = { ...closed, message: `the client's thread has failed: ${String(error)}` }))
     worker.on('exit', () => {
       if (this.worker === worker) this.worker = undefined // the next call starts another
+      this.unsent = undefined
       open.delete(this)
       this.events.lost(failure)
       const waiting = [...this.waiting.values()]

@@ -39,17 +39,17 @@ export class Liveness {
 
   constructor(private readonly nodes: Nodes) {}
 
-  /** Runs a call that may wait. */
-  async during<T>(deadline: Deadline, work: (wait: Wait) => Promise<T>): Promise<T> {
+  /** Looks after a call that may wait, until {@link end}. */
+  begin(deadline: Deadline): Wait {
     const wait = new Wait(this, deadline)
     this.unconfirmed.add(wait)
     this.timer ??= setTimeout(this.tick, slowMs)
-    try {
-      return await work(wait)
-    } finally {
-      this.unconfirmed.delete(wait)
-      this.waiting.delete(wait)
-    }
+    return wait
+  }
+
+  end(wait: Wait): void {
+    this.unconfirmed.delete(wait)
+    this.waiting.delete(wait)
   }
 
   /** Pings a few nodes, unless that has just been done. */

@@ -1,27 +1,35 @@
 // Translates between the messages and their bytes, and gRPC's errors into failures.
 import { join } from 'node:path'
-import { status, type ServiceError } from '@grpc/grpc-js'
+import { status, type StatusObject } from '@grpc/grpc-js'
 import { fromJSON, loadSync, type MessageTypeDefinition, type MethodDefinition, type ServiceDefinition } from '@grpc/proto-loader'
 import type { Failure } from './errors.js'
 import { withHint } from './hints.js'
 import type { Decision, Meters, Methods, Status } from './messages.js'
 
 const format = { longs: String, enums: String, defaults: true, arrays: true }
-const files = ['sluice/v1/rate_limiter.proto', 'sluice/v1/usage.proto', 'sluice/v1/liveness.proto']
+const files = ['sluice/v1/rate_limiter.proto', 'sluice/v1/usage.proto', 'sluice/v1/liveness.proto', 'sluice/v1/topology.proto']
 const protos = loadSync(files, { ...format, includeDirs: [join(__dirname, '..', 'proto')] })
 const methods = {
   ...(protos['sluice.v1.RateLimiterService'] as ServiceDefinition),
   ...(protos['sluice.v1.UsageService'] as ServiceDefinition),
   ...(protos['sluice.v1.LivenessService'] as ServiceDefinition),
 }
-const statusType = protos['google.rpc.Status'] as MessageTypeDefinition<object, Status>
+const statusType = typeOf<Status>('google.rpc.Status')
 const errorInfoFields = { reason: { type: 'string', id: 1 }, domain: { type: 'string', id: 2 }, metadata: { keyType: 'string', type: 'string', id: 3 } }
 const errorInfo = fromJSON({ nested: { ErrorInfo: { fields: errorInfoFields } } }, format)['ErrorInfo'] as MessageTypeDefinition<object, ErrorInfo>
+
+const healthFields = { status: { type: 'int32', id: 1 } }
+export const healthType = fromJSON({ nested: { Health: { fields: healthFields } } })['Health'] as MessageTypeDefinition<object, { status?: number }>
 
 interface ErrorInfo {
   reason: string
   domain: string
   metadata: Record<string, string>
+}
+
+/** Returns the functions between a message and its bytes. */
+export function typeOf<T>(name: string): MessageTypeDefinition<T, T> {
+  return protos[name] as unknown as MessageTypeDefinition<T, T>
 }
 
 /** Returns how a call is sent: its path, and the functions between messages and bytes. */
@@ -30,13 +38,13 @@ export function methodOf(name: keyof Methods): MethodDefinition<object, object> 
 }
 
 /** Returns the failure that a node, or grpc itself, has reported for a call. */
-export function failureOf(error: ServiceError): Failure {
+export function failureOf(error: StatusObject): Failure {
   const details = error.metadata?.get('grpc-status-details-bin')[0]
   const cause = Buffer.isBuffer(details) ? causeOf(statusType.deserialize(details)) : { info: '' }
   return { grpc: status[error.code] ?? 'UNKNOWN', message: cause.info ? error.details : withHint(error.details), ...cause }
 }
 
-/** Returns the failure in a status that a node has sent about one lease, or one check of a batch. */
+/** Returns the failure in a status that a node has sent about one lease, or one check of a stream. */
 export function failureOfStatus(st: Status): Failure {
   return { grpc: status[st.code] ?? 'UNKNOWN', message: st.message, ...causeOf(st) }
 }
@@ -53,7 +61,7 @@ function causeOf(st: Status): Pick<Failure, 'info' | 'isRejection'> {
 
 /** Reports whether a decision lacks the meters of its request. It is none then: an older node has made it, which counts no meters. */
 export function lacksMeters(request: { meters?: Meters }, decision: Decision | null | undefined): boolean {
-  return Object.keys(request.meters ?? {}).some(name => !Object.hasOwn(decision?.meters ?? {}, name))
+  return request.meters !== undefined && Object.keys(request.meters).some(name => !Object.hasOwn(decision?.meters ?? {}, name))
 }
 
 export const olderNode: Failure = { grpc: 'UNAVAILABLE', message: 'the node has an older version, which knows no meters: upgrade all nodes', info: '' }

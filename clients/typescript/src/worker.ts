@@ -11,7 +11,8 @@ import { LagMonitor } from './lag.js'
 import { Leases } from './leases.js'
 import { Nodes } from './nodes.js'
 import type { TLSFiles } from './options.js'
-import type { Call, Calls, FromThread, Result, ToThread } from './protocol.js'
+import { packResult, unpackChecks } from './packing.js'
+import type { Call, Calls, FromThread, Packed, Result, ToThread } from './protocol.js'
 import { KeyQueues } from './queues.js'
 import { requestUsage } from './usagereader.js'
 
@@ -47,10 +48,13 @@ function deadlineAfter(timeoutMs: number): Deadline {
 
 const done = { answer: {} }
 
-async function handle(c: Call, number: number): Promise<Result<keyof Calls>> {
+function handle(c: Call, number: number): Promise<Result<keyof Calls>> {
+  if (c.call !== 'check') return handleOther(c, number)
+  return decider.check(c.checks, { deadline: deadlineAfter(c.timeoutMs), requestId: c.requestId, failsClosed: !c.failsOpen, mayWait: c.mayWait })
+}
+
+async function handleOther(c: Exclude<Call, { call: 'check' }>, number: number): Promise<Result<keyof Calls>> {
   switch (c.call) {
-    case 'check':
-      return decider.check(c.checks, { deadline: deadlineAfter(c.timeoutMs), requestId: c.requestId, failsClosed: !c.failsOpen, mayWait: c.mayWait })
     case 'acquire': {
       const deadline = deadlineAfter(c.timeoutMs)
       abortable.set(number, deadline)
@@ -98,11 +102,43 @@ Object.assign(process, { noDeprecation: true })
 // All leases would be lost with this thread. A call that an error has interrupted ends at its deadline.
 process.on('uncaughtException', error => send({ problem: String(error.stack) }))
 
+/** The results of this turn of the event loop. They go to the application in one message, as waking it is expensive. */
+let results: Extract<FromThread, { allowed: Packed }> | undefined
+
+let inFlight = 0
+
+function reply(number: number, result: Result<keyof Calls>, isCheck: boolean): void {
+  const isFirst = !results
+  results ??= { allowed: [], others: [] }
+  if (!isCheck || !packResult(results.allowed, number, result as Result<'check'>)) results.others.push([number, result])
+  if (inFlight === 0) sendResults()
+  else if (isFirst) setImmediate(sendResults)
+}
+
+function sendResults(): void {
+  if (results) send(results)
+  results = undefined
+}
+
+async function serve(c: Call, number: number): Promise<void> {
+  lag.hold()
+  inFlight++
+  let result: Result<keyof Calls>
+  try {
+    result = await handle(c, number)
+  } finally {
+    lag.release()
+    inFlight--
+  }
+  reply(number, result, c.call === 'check')
+  if (c.call !== 'close') return
+  sendResults()
+  port.close()
+}
+
 port.on('message', (message: ToThread) => {
   if ('abort' in message) return abortable.get(message.abort)?.abort()
-  const { number } = message
-  void lag.during(async () => {
-    send({ number, result: await handle(message, number) })
-    if (message.call === 'close') port.close()
-  })
+  if ('call' in message) return void serve(message, message.number)
+  const { timeoutMs, failsOpen, mayWait } = message.terms
+  unpackChecks(message.checks, (number, check, requestId) => void serve({ call: 'check', checks: [check], requestId, timeoutMs, failsOpen, mayWait }, number))
 })

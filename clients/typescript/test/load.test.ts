@@ -238,32 +238,19 @@ test('a denial is not shared with a call that asks for something else', async t 
   assert.deepEqual(cheaper, { allowed: 1 })
 })
 
-test('checks that have waited go in one batch, and each gets its own result', async t => {
-  const rig = new Rig(t)
-  start(128, () => rig.limiter.check('key'))
-  const each = [0, 1, 2].map(i => outcomeOf(rig.limiter.check('key', { requestId: `id-${i}` })))
-  await rig.respond(allowed)
-  assert.equal(rig.pending.size, 1)
-  assert.deepEqual(rig.inFlight('key').map(check => check.requestId), ['id-0', 'id-1', 'id-2'])
-  const [invalid, unavailable] = [3, 14].map(code => ({ error: { code, message: '', details: [] } }))
-  for (const batch of [...rig.pending]) batch.respond({ results: [{ decision: allowed }, invalid, unavailable] })
-  await rig.clock.run()
-  await rig.respond(denied(1000))
-  assert.deepEqual(await Promise.all(each), ['allowed', 'SluiceError', 'denied'])
-})
-
-test('no check fails open because it was in a batch with one that had little time left', async t => {
+test('a check that leaves the queue has its own time, whatever the others have left', async t => {
   const rig = new Rig(t, { timeoutMs: 400 })
-  start(128 * 2 + 1, () => rig.limiter.check('key'))
+  const old = start(128 * 2 + 1, () => rig.limiter.check('key'))
   await rig.clock.run(300)
   await rig.respond(allowed)
   const young = start(1, () => rig.limiter.check('key'))
   await rig.clock.run(290)
   await rig.respond(allowed)
-  assert.deepEqual([rig.pending.size, rig.inFlight('key').length], [1, 2])
   rig.clock.stall(410)
   await rig.clock.run()
-  assert.deepEqual(young, { Undecided: 1 })
+  assert.deepEqual([old, young], [{ allowed: 256, Undecided: 1 }, {}])
+  await rig.respond(allowed)
+  assert.deepEqual(young, { allowed: 1 })
 })
 
 test('a remembered denial counts down, and applies only where a node would deny too', async t => {

@@ -116,6 +116,13 @@ export class Cluster {
     }
   }
 
+  /** Returns the sum of a counter over the nodes that run, or over some of them. */
+  async count(metric: RegExp, hosts = this.hosts.filter((_, i) => this.nodes[i])): Promise<number> {
+    const pages = await Promise.all(hosts.map(async host => (await fetch(`http://${host}:7090/metrics`)).text()))
+    const lines = pages.flatMap(page => page.split('\n')).filter(line => !line.startsWith('#') && metric.test(line))
+    return lines.reduce((sum, line) => sum + Number(line.split(' ').pop()), 0)
+  }
+
   /** Sends a signal. SIGSTOP makes a node hang until SIGCONT. */
   signal(i: number, signal: NodeJS.Signals): void {
     const node = this.nodes[i]!

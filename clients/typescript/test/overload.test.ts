@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { LimitReached, SluiceStore, Undecided, type Sluice } from '@overten/sluice'
-import { allowed, denied, rejection, Rig } from './virtual.js'
+import { allowed, denied, Rig } from './virtual.js'
 
 const kinds: Record<string, (limiter: Sluice, key: string) => Promise<unknown>> = {
   check: (limiter, key) => limiter.require(key),
@@ -60,11 +60,11 @@ for (const [kind, ask] of Object.entries(kinds)) {
   })
 }
 
-test('a rejected check of a batch is not retried', async t => {
+test('a check that is rejected after its wait in the queue is not retried', async t => {
   const rig = new Rig(t, { fail: 'closed' })
   const outcomes = Array.from({ length: 130 }, () => outcomeOf(rig.limiter.check('key')))
   await rig.respond(allowed)
-  for (const batch of [...rig.pending]) batch.respond({ results: batch.request.checks!.map(() => ({ error: rejection })) })
+  for (const call of [...rig.pending]) call.reject()
   await rig.clock.run()
   assert.equal(rig.pending.size, 0)
   assert.deepEqual(await Promise.all(outcomes.slice(-2)), ['overloaded', 'overloaded'])

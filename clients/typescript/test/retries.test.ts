@@ -19,7 +19,7 @@ test('all tries of a request have one key, and the denial of another request doe
   const rig = new Rig(t, { timeoutMs: 1000 }, 3)
   const checks = times(2, () => rig.limiter.check('key'))
   const [key] = keysOf(rig)
-  assert.match(key!, /^[\w-]{16}$/)
+  assert.match(key!, /^[0-9a-f]{24}$/)
   const [first, second] = rig.pending
   second!.respond({ decision: denied(60_000) })
   first!.fail('node')
@@ -37,21 +37,12 @@ test('every check has a key if any of them counts', t => {
   assert.deepEqual([keysOf(rig).map(Boolean), keysOf(rig, 'other').map(Boolean)], [[false, false, true, true], [false, true]])
 })
 
-test('each check of a batch has its own key, and takes a token when it is retried alone', async t => {
+test('checks that have waited in their queue have keys of their own', async t => {
   const rig = new Rig(t, {}, 3)
-  await emptyBudget(rig)
   void times(256, () => rig.limiter.check('key'))
   const keys = keysOf(rig)
   await rig.respond(allowed)
-  const batched = keysOf(rig)
-  assert.equal(new Set([...keys, ...batched]).size, 256)
-  await rig.clock.run(40) // the hedge of the batch takes all 128 tokens
-  assert.deepEqual(keysOf(rig), [...batched, ...batched])
-  const [batch] = rig.pending
-  void times(20, i => rig.limiter.check(`other-${i}`))
-  batch!.respond({ results: batched.map(() => ({ error: { code: 14, message: 'no leader', details: [] } })) })
-  await rig.clock.run()
-  assert.deepEqual(keysOf(rig), batched.slice(0, 10))
+  assert.equal(new Set([...keys, ...keysOf(rig)]).size, 256)
 })
 
 for (const method of ['check', 'acquire'] as const) {

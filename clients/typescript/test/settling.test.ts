@@ -42,7 +42,11 @@ class Rig {
     const node = { answeredAt: 0, countMiss() {}, noteAnswer() {}, send: this.send }
     const pick = (excluded: (node: object) => boolean) => (excluded(node) ? undefined : node)
     const nodes = { pick, hasOther: pick, onChange: () => () => {} }
-    const lag = { during: (work: () => object) => work(), mark: () => ({ at: this.now, lagMs: 0 }), elapsedSince: ({ at }: { at: number }) => this.now - at }
+    const after = (ms: number, callback: () => void) => {
+      const timer = setTimeout(callback, ms)
+      return { cancel: () => clearTimeout(timer) }
+    }
+    const lag = { hold() {}, release() {}, after, mark: () => ({ at: this.now, lagMs: 0 }), elapsedSince: ({ at }: { at: number }) => this.now - at }
     const lost = (id: string, why: object) => (this.limiter as unknown as { lose(why: object, ids: string[]): void }).lose(why, [id])
     this.leases = make('leases', 'Leases', nodes, lag, lost, (message: string) => this.warnings.push(message))
     const ask = async ({ call, runs, release, timeoutMs }: Message) => {

@@ -92,7 +92,7 @@ const errorInfo = {
   value: Buffer.concat([field(1, 'SERVICE_UNAVAILABLE'), field(2, 'sluice'), field(3, field(1, 'cause'), field(2, 'overloaded'))]),
 }
 
-/** The status with which an overloaded node rejects a check of a batch. */
+/** The status with which an overloaded node rejects a check of a stream. */
 export const rejection = { code: 14, message: 'the node is overloaded: nothing was decided', details: [errorInfo] }
 
 const rejectedCall = {
@@ -138,6 +138,11 @@ class PlayedNode {
     return () => this.pending.delete(call)
   }
 
+  /** Has each check arrive as a call of its own. */
+  stream(): undefined {
+    return undefined
+  }
+
   private ping(done: (error: object | null, response?: object) => void): () => void {
     const { pong } = this
     this.pings++
@@ -157,7 +162,6 @@ export function denied(retryAfterMs: number, more: object = {}): object {
 function responseOf({ method, request }: Received, decision: typeof allowed): object {
   const run = { ...decision, granted: decision.allowed, leaseId: decision.allowed ? 'lease' : '', expiresInMs: 30_000, decision }
   if (method === 'Check') return { decision }
-  if (method === 'CheckBatch') return { results: request.checks!.map(() => ({ decision })) }
   if (method === 'CheckAll') return { allowed: decision.allowed, decisions: request.checks!.map(() => decision) }
   return method === 'Acquire' ? run : { granted: run.granted, results: request.runs!.map(() => run) }
 }
@@ -187,7 +191,7 @@ export class Rig {
     this.clock = new Clock(t)
     this.nodes = Array.from({ length: size }, () => new PlayedNode(this.pending))
     const pick = (excluded: (node: PlayedNode) => boolean) => this.nodes.find(node => !excluded(node))
-    const nodes = { pick, hasOther: pick, ranked: () => this.nodes, onChange: () => () => {} }
+    const nodes = { cluster: make('cluster', 'Cluster'), isWanted: (node: PlayedNode) => node.isServing, pick, hasOther: pick, ranked: () => this.nodes, onChange: () => () => {} }
     const lag = make<{ during(work: () => Promise<object>): Promise<object> }>('lag', 'LagMonitor')
     const parts = [nodes, make('leases', 'Leases', nodes, lag, () => {}), make('queues', 'KeyQueues', lag), make('denials', 'Denials')]
     const decider = make<Record<string, (requests: object, ...options: unknown[]) => Promise<object>>>('decider', 'Decider', ...parts)

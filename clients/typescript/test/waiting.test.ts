@@ -212,14 +212,15 @@ test('queued calls do not wait after a rejection', async t => {
   assert.deepEqual(outcomes, { Undecided: 2 })
 })
 
-test('only the undecided checks of a batch get a long try', async t => {
+test('of the checks that leave the queue together, only the undecided ones get a long try', async t => {
   const rig = rigOf(t, ['yes'])
   const outcomes = start(131, () => rig.limiter.require('key'))
   await rig.respond(allowed)
   await rig.clock.run(48)
-  const [batch] = rig.pending
-  const error = { code: 14, message: 'no leader', details: [] }
-  batch!.respond({ results: [{ decision: allowed }, { error }, { decision: lookupPending }] })
+  const [decided, failed, unverified] = rig.pending
+  decided!.respond({ decision: allowed })
+  failed!.fail('node')
+  unverified!.respond({ decision: lookupPending })
   await rig.clock.run(500)
   assert.deepEqual(triesOf(rig), [[0, 952], [0, 952]])
   await rig.respond(allowed)

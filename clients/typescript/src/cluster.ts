@@ -1,0 +1,65 @@
+// The cluster as its nodes describe it: who the members are, and which of them leads which partition.
+//
+// A member gets calls only while its own topology shows that it is that member of this cluster. So an address that is
+// unreachable, leads elsewhere or rejects the client's credentials is never used, and a client that can reach only a load
+// balancer stays with that.
+import type { Topology } from './messages.js'
+import type { Node } from './node.js'
+import { Routes, type Route } from './routes.js'
+
+export class Cluster {
+  /** Undefined until a node has sent its topology. */
+  routes: Routes | undefined
+  /** The addresses of all members. They stay while no node sends a topology, as the target's nodes may never come back. */
+  addresses: string[] = []
+  /** The members that the client can reach. */
+  members = new Set<Node>()
+  /** Those that are draining or set aside. */
+  unwanted = new Set<Node>()
+  /** For each partition, its leader's number from 1 on, or 0 if it has no known leader. */
+  private leaderNumbers: number[] = []
+  private byNumber: (Node | undefined)[] = []
+  /** Whether all nodes that the client knows of run 0.4.0 or later. */
+  private isUpgraded = false
+
+  /** Takes in the topologies that the nodes have now. The target names the seeds. */
+  update(nodes: Node[], isSeed: (node: Node) => boolean): void {
+    // The address of a former member may lead to another cluster.
+    const trusted = nodes.filter(node => node.topology && (isSeed(node) || this.routes?.routingKey.equals(node.topology.routingKey)))
+    const fresh = trusted.filter(node => !node.isAvoided)
+    const topology = choose(fresh.length > 0 ? fresh : trusted)
+    const members = topology?.nodes ?? []
+    this.byNumber = members.map(member => nodes.find(node => isMember(node, member, topology!)))
+    this.members = new Set(this.byNumber.flatMap(node => node ?? []))
+    this.unwanted = new Set(members.flatMap((member, i) => (member.draining || member.setAside ? (this.byNumber[i] ?? []) : [])))
+    if (!topology) return
+    const { routingKey, holders } = topology
+    if (!this.routes?.routingKey.equals(routingKey) || this.routes.partitions !== holders.length) this.routes = new Routes(routingKey, holders.length)
+    this.addresses = members.map(member => member.address)
+    this.leaderNumbers = holders
+    this.isUpgraded = trusted.every(node => node.topology!.apiRevision >= 1)
+  }
+
+  /** Returns the leader of a partition if it is known and reachable. */
+  leaderOf(partition: number | undefined): Node | undefined {
+    const number = partition === undefined ? 0 : this.leaderNumbers[partition]
+    return number ? this.byNumber[number - 1] : undefined
+  }
+
+  /** Returns a number that is equal for keys which certainly have the same leader, or 0. Nodes before 0.4.0 correct no route. */
+  groupOf(route: Route | undefined): number {
+    return route?.isKnown && this.isUpgraded ? (this.leaderNumbers[route.partition] ?? 0) : 0
+  }
+}
+
+/** Returns the newest topology with the view that most nodes have. A node that is cut off from the others, or hangs, is outvoted. */
+function choose(nodes: Node[]): Topology | undefined {
+  const topologies = [...nodes].sort((a, b) => b.topologyAt - a.topologyAt).map(node => node.topology!)
+  const voters = new Map<string, Set<string>>()
+  for (const { viewId, answeredBy } of topologies) voters.set(viewId, (voters.get(viewId) ?? new Set()).add(answeredBy))
+  return topologies.sort((a, b) => voters.get(b.viewId)!.size - voters.get(a.viewId)!.size)[0]
+}
+
+function isMember({ address, name, topology: own }: Node, member: Topology['nodes'][number], { routingKey }: Topology): boolean {
+  return (address === member.address || name === member.address) && own?.answeredBy === member.name && own.routingKey.equals(routingKey)
+}

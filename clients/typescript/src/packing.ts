@@ -1,0 +1,37 @@
+// The common checks and results, as they cross between the threads. A flat list of numbers and strings is copied several times
+// faster than objects are.
+import { allowance, hasKeys, type CheckRequest } from './messages.js'
+import type { Calls, Packed, Result } from './protocol.js'
+
+type CheckCall = Omit<Calls['check'], 'answer'>
+
+/** Adds a call to the list, or returns false if it is no check of one key with nothing but a cost. */
+export function packCheck(list: Packed, number: number, { checks, requestId }: CheckCall): boolean {
+  const { key, tier, cost, explain, meters } = checks[0]!
+  if (checks.length > 1 || cost === undefined || explain || meters) return false
+  list.push(number, key, tier, cost, requestId)
+  return true
+}
+
+export function unpackChecks(list: Packed, each: (number: number, check: CheckRequest, requestId: string) => void): void {
+  for (let i = 0; i < list.length; i += 5) {
+    each(list[i] as number, { key: list[i + 1] as string, tier: list[i + 2] as string, cost: list[i + 3] as number }, list[i + 4] as string)
+  }
+}
+
+/** Adds the result of a check to the list, or returns false if it doesn't allow one key with nothing but numbers. */
+export function packResult(list: Packed, number: number, { answer }: Result<'check'>): boolean {
+  const d = answer?.decisions.length === 1 ? answer.decisions[0]! : undefined
+  if (!d?.allowed || d.windows.length > 0 || d.wouldDeny || hasKeys(d.meters)) return false
+  list.push(number, d.limit, d.remaining, d.resetAfterMs, d.exactness, d.calendarReset ? Number(d.resetUnix) : 0)
+  return true
+}
+
+export function unpackResults(list: Packed, each: (number: number, result: Result<'check'>) => void): void {
+  for (let i = 0; i < list.length; i += 6) {
+    const decision = allowance(list[i + 1] as number, list[i + 2] as number, list[i + 3] as number, list[i + 4]!)
+    decision.resetUnix = list[i + 5]
+    decision.calendarReset = decision.resetUnix !== 0
+    each(list[i] as number, { answer: { allowed: true, decisions: [decision] } })
+  }
+}
