@@ -1,9 +1,14 @@
 // The common checks and results, as they cross between the threads. A flat list of numbers and strings is copied several times
 // faster than objects are.
-import { allowance, hasKeys, type CheckRequest } from './messages.js'
-import type { Calls, Packed, Result } from './protocol.js'
+import { allowance, hasKeys } from './messages.js'
+import type { Call, Calls, Packed, Result, Terms } from './protocol.js'
 
 type CheckCall = Omit<Calls['check'], 'answer'>
+
+/** Returns a list for checks that all have these terms. */
+export function packTerms({ timeoutMs, failsOpen, mayWait }: Terms): Packed {
+  return [timeoutMs, Number(failsOpen), Number(mayWait)]
+}
 
 /** Adds a call to the list, or returns false if it is no check of one key with nothing but a cost. */
 export function packCheck(list: Packed, number: number, { checks, requestId }: CheckCall): boolean {
@@ -13,9 +18,11 @@ export function packCheck(list: Packed, number: number, { checks, requestId }: C
   return true
 }
 
-export function unpackChecks(list: Packed, each: (number: number, check: CheckRequest, requestId: string) => void): void {
-  for (let i = 0; i < list.length; i += 5) {
-    each(list[i] as number, { key: list[i + 1] as string, tier: list[i + 2] as string, cost: list[i + 3] as number }, list[i + 4] as string)
+export function unpackChecks(list: Packed, each: (call: Call, number: number) => unknown): void {
+  const timeoutMs = list[0] as number
+  for (let i = 3; i < list.length; i += 5) {
+    const check = { key: list[i + 1] as string, tier: list[i + 2] as string, cost: list[i + 3] as number }
+    each({ call: 'check', checks: [check], requestId: list[i + 4] as string, timeoutMs, failsOpen: !!list[1], mayWait: !!list[2] }, list[i] as number)
   }
 }
 

@@ -57,6 +57,6 @@ export interface Events {
 /** Checks or their results, as packing.ts writes them. */
 export type Packed = (string | number)[]
 
-export type ToThread = (Call & { number: number }) | { abort: number } | { checks: Packed; terms: Terms }
+export type ToThread = (Call & { number: number }) | { abort: number } | Packed
 
-export type FromThread = { allowed: Packed; others: [number: number, result: Result<keyof Calls>][] } | { lost: string[]; why: Failure } | { problem: string }
+export type FromThread = Packed | { results: [number: number, result: Result<keyof Calls>][] } | { lost: string[]; why: Failure } | { problem: string }

@@ -2,8 +2,8 @@
 import { join } from 'node:path'
 import { Worker } from 'node:worker_threads'
 import { closed, unsettledMessage } from './errors.js'
-import { packCheck, unpackResults } from './packing.js'
-import type { Call, Calls, Events, FromThread, Packed, Result, Terms } from './protocol.js'
+import { packCheck, packTerms, unpackResults } from './packing.js'
+import type { Call, Calls, Events, FromThread, Packed, Result } from './protocol.js'
 import type { WorkerData } from './worker.js'
 
 /** How long the process waits at its end until slots are free. */
@@ -24,7 +24,7 @@ export class Thread {
   private last = 0
   private isClosed = false
   /** The checks of this turn of the event loop, which go to the thread in one message. */
-  private unsent: { checks: Packed; terms: Terms } | undefined
+  private unsent: Packed | undefined
   /** Whether several calls were under way when the last results came, so that several new ones are likely to follow. */
   private isBusy = false
 
@@ -52,8 +52,8 @@ export class Thread {
   /** A check waits for the end of the turn only if other calls are under way. */
   private post(call: Call, number: number): void {
     if (call.call === 'check') {
-      const unsent = this.unsent ?? { checks: [], terms: { timeoutMs: call.timeoutMs, failsOpen: call.failsOpen, mayWait: call.mayWait } }
-      if (packCheck(unsent.checks, number, call)) {
+      const unsent = this.unsent ?? packTerms(call)
+      if (packCheck(unsent, number, call)) {
         if (this.unsent) return
         this.unsent = unsent
         return this.waiting.size === 1 && !this.isBusy ? this.flush() : void nextTurn(this.flush)
@@ -91,8 +91,8 @@ export class Thread {
       if ('lost' in message) return this.events.lost(message.why, message.lost)
       if ('problem' in message) return this.events.problem(message.problem)
       const before = this.waiting.size
-      unpackResults(message.allowed, this.settle)
-      for (const [number, result] of message.others) this.settle(number, result)
+      if (Array.isArray(message)) unpackResults(message, this.settle)
+      else for (const [number, result] of message.results) this.settle(number, result)
       this.isBusy = before > 1
       if (this.waiting.size === 0) worker.unref()
     })

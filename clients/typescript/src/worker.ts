@@ -102,22 +102,23 @@ Object.assign(process, { noDeprecation: true })
 // All leases would be lost with this thread. A call that an error has interrupted ends at its deadline.
 process.on('uncaughtException', error => send({ problem: String(error.stack) }))
 
-/** The results of this turn of the event loop. They go to the application in one message, as waking it is expensive. */
-let results: Extract<FromThread, { allowed: Packed }> | undefined
-
+/** The results of this turn of the event loop. They go to the application together, as waking it is expensive. */
+let packed: Packed = []
+let others: [number, Result<keyof Calls>][] = []
 let inFlight = 0
 
 function reply(number: number, result: Result<keyof Calls>, isCheck: boolean): void {
-  const isFirst = !results
-  results ??= { allowed: [], others: [] }
-  if (!isCheck || !packResult(results.allowed, number, result as Result<'check'>)) results.others.push([number, result])
+  const isFirst = packed.length + others.length === 0
+  if (!isCheck || !packResult(packed, number, result as Result<'check'>)) others.push([number, result])
   if (inFlight === 0) sendResults()
   else if (isFirst) setImmediate(sendResults)
 }
 
 function sendResults(): void {
-  if (results) send(results)
-  results = undefined
+  if (packed.length > 0) send(packed)
+  if (others.length > 0) send({ results: others })
+  packed = []
+  others = []
 }
 
 async function serve(c: Call, number: number): Promise<void> {
@@ -137,8 +138,7 @@ async function serve(c: Call, number: number): Promise<void> {
 }
 
 port.on('message', (message: ToThread) => {
-  if ('abort' in message) return abortable.get(message.abort)?.abort()
-  if ('call' in message) return void serve(message, message.number)
-  const { timeoutMs, failsOpen, mayWait } = message.terms
-  unpackChecks(message.checks, (number, check, requestId) => void serve({ call: 'check', checks: [check], requestId, timeoutMs, failsOpen, mayWait }, number))
+  if (Array.isArray(message)) unpackChecks(message, serve)
+  else if ('abort' in message) abortable.get(message.abort)?.abort()
+  else void serve(message, message.number)
 })

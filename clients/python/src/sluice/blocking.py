@@ -8,6 +8,7 @@ for a node that has been quick lately, and that counts both tries once.
 from __future__ import annotations
 
 import time
+from concurrent.futures import Future
 from functools import partial
 from typing import Any
 
@@ -43,26 +44,34 @@ def run_check(check: Check) -> Any:
 def _try(check: Check, node: Node) -> Any:
     engine, nodes = check.engine, check.engine.nodes
     begun = check.begun = time.monotonic()
-    silence = silence_of(engine.timeout) if len(nodes.all) > 1 else None
-    timeout = silence or engine.timeout
+    silence = silence_of(engine.timeout) if len(nodes.members.cluster.nodes) > 1 else None
     if engine.waiting_room is not None:
         nodes.background.call_at(begun + SLOW_AFTER, partial(_ping_if_in_flight, check, engine.waiting_room))
+    method, request = check.message()
+    metadata = nodes.credentials.metadata(check.request_id)
     try:
-        reply = Reply(node.ask_and_wait(*check.message(), timeout, nodes.credentials.metadata(check.request_id)))
+        response = node.ask_and_wait(method, request, silence or engine.timeout, metadata)
     except grpc.RpcError as error:
         reply = Reply(None, *from_call(error))
     except ValueError:
         reply = Reply(None, undecided("the client is closed", "CANCELLED"))
-    nodes.retry_budget.begin_call()
-    if reply.error is None and not is_lookup_pending(reply.response):
-        nodes.note_decision(node, begun)
-        nodes.retry_budget.end_call()
-        return reply.response
-    now = time.monotonic()
-    check.deadline = Deadline(nodes.delays, now, engine.timeout)
-    check.deadline.backdate(begun, without_delay(now - begun, timeout))
-    terms = Terms(Stopwatch(nodes.delays, now), now, silence)
-    return check.call(Try(node, terms, lambda on_reply: on_reply(reply), is_short=True)).result()
+    else:
+        if not is_lookup_pending(response):
+            nodes.note_decision(node, begun)
+            nodes.retry_budget.count_call()
+            return response
+        reply = Reply(response)
+    return _take_over(check, node, silence, reply).result()
+
+
+def _take_over(check: Check, node: Node, silence: float | None, reply: Reply) -> Future[Any]:
+    """Starts a Call whose first try has ended with this reply."""
+    engine, delays, now = check.engine, check.engine.nodes.delays, time.monotonic()
+    check.deadline = Deadline(delays, now, engine.timeout)
+    check.deadline.backdate(check.begun, without_delay(now - check.begun, silence or engine.timeout))
+    engine.nodes.retry_budget.begin_call()
+    terms = Terms(Stopwatch(delays, now), now, silence)
+    return check.call(Try(node, terms, lambda on_reply: on_reply(reply), is_short=True))
 
 
 def _ping_if_in_flight(check: Check, room: WaitingRoom) -> None:

@@ -46,8 +46,7 @@ class Credentials:
 
     def refresh(self) -> bool:
         """Reads the files again, once a second at most. Returns whether connections need the new certificates."""
-        now = time.monotonic()
-        if now < self._look_at or not (self._files or self._token_file):
+        if not (self._files or self._token_file) or (now := time.monotonic()) < self._look_at:
             return False
         self._look_at = now + _LOOK_EVERY
         try:
@@ -71,7 +70,7 @@ class Credentials:
     def metadata(self, request_id: str) -> list[tuple[str, str]]:
         """Returns the metadata of a call, without a request id that nodes would replace: gRPC may fail on that."""
         metadata = [("authorization", f"Bearer {self._token}")] if self._token else []
-        if is_request_id(request_id):
+        if request_id and is_request_id(request_id):
             metadata.append(("x-request-id", str(request_id)))
         return metadata
 

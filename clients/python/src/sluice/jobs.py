@@ -58,7 +58,7 @@ class LimiterJob(Job):
         self.begun = 0.0  # as time.monotonic() has it
         # Calls share a queue only if all their keys are the same. Otherwise one busy customer would hold up all others
         # through a key that they have in common, such as that of their organization.
-        self.keys = tuple([request.key for request in requests])
+        self.keys = (requests[0].key,) if len(requests) == 1 else tuple(request.key for request in requests)
 
     def begin(self) -> Future[Any]:
         """Sends the call in its turn. Raises KeyBusy if its queue is full."""

@@ -46,7 +46,7 @@ class Cluster:
     #: For each partition, its leader's number from 1 on, or 0 if it has no known leader.
     leader_numbers: Sequence[int] = ()
     #: By these numbers. None: the client can't reach that member.
-    by_number: Sequence[Node | None] = ()
+    by_number: Sequence[Node | None] = (None,)
     #: Whether all nodes that the client knows of run 0.4.0 or later.
     is_upgraded: bool = False
 
@@ -54,8 +54,7 @@ class Cluster:
         return 0 if partition is None or partition >= len(self.leader_numbers) else self.leader_numbers[partition]
 
     def leader(self, partition: int | None) -> Node | None:
-        number = self.leader_number(partition)
-        return self.by_number[number] if number else None
+        return self.by_number[self.leader_number(partition)]
 
 
 class Members:

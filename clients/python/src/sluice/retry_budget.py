@@ -30,6 +30,12 @@ class RetryBudget:
             self._in_flight -= calls
             self._tokens = min(self._tokens, _RESERVE + self._in_flight)
 
+    def count_call(self) -> None:
+        """Is `begin_call` and `end_call` for a call that has ended already."""
+        if self._tokens < _RESERVE + self._in_flight:
+            self.begin_call()
+            self.end_call()
+
     def take(self) -> bool:
         """Takes the token for one retry, and reports whether there was one."""
         with self._lock:
