@@ -235,6 +235,15 @@ test-flood: install-gateways bin/clients/sluice ## Flood each gateway and middle
 		$(MAKE) --assume-old=bin/clients/sluice test-client-python test-client-typescript ARGS=--prepare; \
 		cd bench && $(GO) run ./cmd/gateways flood -binary ../bin/clients/sluice -clients "$$TEST_DIR" $(ARGS)
 
+.PHONY: bench-clients
+bench-clients: ## Compare the Python and Node.js clients with Redis libraries
+	command -v redis-server >/dev/null || $(call install,redis-server)
+	set -e; TEST_DIR=$$(mktemp -d); export TEST_DIR; trap 'rm -rf "$$TEST_DIR"' EXIT; \
+		$(MAKE) test-client-python test-client-typescript ARGS=--prepare; \
+		"$$TEST_DIR/python/venv/bin/pip" install -q --disable-pip-version-check redis==7.4.1; \
+		npm install --silent --no-audit --no-fund --prefix "$$TEST_DIR/typescript" ioredis@6.2.0 rate-limiter-flexible@11.7.1; \
+		cd bench && $(GO) run ./cmd/clients -clients "$$TEST_DIR" $(ARGS)
+
 .PHONY: bench-gateways
 bench-gateways: install-gateways ## Measure Sluice's overhead in each of six gateways
 	cd bench && $(GO) run ./cmd/gateways speed $(ARGS)

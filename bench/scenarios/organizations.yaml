@@ -1,4 +1,4 @@
-about: Looked-up keys that have only their organization's limits, compared with looked-up keys that have no organization. An organization has four keys on average, and all lookups are cached. Calls are spread over three nodes. CPU is that of all nodes, plus the gateway if there is one.
+about: Looked-up keys that have only their organization's limits, compared with looked-up keys that have no organization. An organization has four keys on average, all lookups are cached, and the Go client has checked each key once. Calls are spread over three nodes. CPU is that of all nodes, plus the gateway if there is one.
 pairs: 12
 all: {nodes: 3, conns: 6, workers: 60, keys: 20_000}
 contenders:

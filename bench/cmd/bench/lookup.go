@@ -9,8 +9,8 @@ import (
 	"github.com/overten/sluice/bench/internal/ask"
 )
 
-// prepareLookups fills the lookup cache of every node and of the gateway, and then checks that
-// organizations are counted.
+// prepareLookups fills the lookup cache of every node and of the gateway, and lets a Go client learn
+// where each key is counted. Then it checks that organizations are counted.
 func (g *generator) prepareLookups() error {
 	for _, address := range g.Addrs {
 		node, err := ask.Connect(ask.Config{Via: "call", Addrs: []string{address}, Conns: 1})
@@ -24,6 +24,11 @@ func (g *generator) prepareLookups() error {
 	if g.Target == "gateway" {
 		const workers = 120 // Sluice may reject new keys while more than 128 requests wait for lookups
 		if err := g.fill(g.way, workers, 1); err != nil {
+			return err
+		}
+	}
+	if g.Via == "client" {
+		if err := g.fill(g.way, 1, 1000); err != nil {
 			return err
 		}
 	}

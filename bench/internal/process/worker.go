@@ -37,6 +37,9 @@ func (w *Worker) Call(request, answer any) error {
 	return nil
 }
 
+// PID returns the process's id.
+func (w *Worker) PID() int { return w.cmd.Process.Pid }
+
 // Stop kills the process, and waits until it has ended.
 func (w *Worker) Stop() {
 	_ = w.cmd.Process.Kill() // it may have ended
