@@ -142,23 +142,23 @@ func TestEnvoyReconnectsWhenItsConnectionIsOld(t *testing.T) {
 	})
 }
 
-// A service relays connections to a node.
-type service struct {
+// A clusterIP relays connections to a node.
+type clusterIP struct {
 	address     string
 	connections atomic.Int32 // so far
 	hangs       atomic.Int32
 }
 
 // hang makes the open connections silent.
-func (s *service) hang() { s.hangs.Add(1) }
+func (s *clusterIP) hang() { s.hangs.Add(1) }
 
-func startService(t *testing.T, node string) *service {
+func startService(t *testing.T, node string) *clusterIP {
 	lis, err := net.Listen("tcp", "127.0.0.4:0") // like a ClusterIP, it is no node's IP address
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { lis.Close() })
-	s := &service{address: lis.Addr().String()}
+	s := &clusterIP{address: lis.Addr().String()}
 	relay := func(caller net.Conn, hangsBefore int32) {
 		defer caller.Close()
 		conn, err := net.Dial("tcp", node)

@@ -216,3 +216,18 @@ def test_a_node_that_is_cut_off_is_outvoted_and_one_that_is_set_aside_gets_no_ca
     one, two = played.keys_of(1, 1), played.keys_of(2, 1)
     check_all(limiter, one + two)
     assert not played.nodes[1].calls and two[0] in played.nodes[2].keys()
+
+
+def test_closing_lets_a_check_in_flight_get_its_decision(played, connect, monkeypatch):
+    monkeypatch.setattr("sluice.engine.MAX_EXTENDED", 60)
+    limiter = connect(fail="open")
+    played.held.add("key")
+
+    async def main():
+        check, closing = asyncio.create_task(limiter.check("key")), asyncio.create_task(limiter.close())
+        await asyncio.to_thread(wait_until, lambda: played.requests or check.done(), "nothing was sent")
+        played.go.set()
+        await closing
+        return await check
+
+    assert asyncio.run(main()).decided

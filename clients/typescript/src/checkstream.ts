@@ -16,6 +16,9 @@ const maxChecks = 1000
 /** A proxy leaves a stream with one node, and a stream keeps its first token. So streams are replaced from time to time. */
 const maxAgeMs = 10_000
 
+/** By default, nginx ends a stream after 1 MiB. */
+const maxBytes = 512 * 1024
+
 export type Done = (failure: Failure | undefined, response?: Methods['Check'][1]) => void
 
 /** One try of a check. */
@@ -132,6 +135,7 @@ class Stream {
   isRetired = false
   private readonly messages = new Map<number, Message>()
   private sequence = 0
+  private bytes = 0
   private hasAbandoned = false
 
   constructor(
@@ -154,7 +158,9 @@ class Stream {
     const message: Message = { stream: this, sequence: ++this.sequence, checks, open: checks.length }
     for (const check of checks) check.message = message
     this.messages.set(message.sequence, message)
-    this.wire.write(encodeRequest(message.sequence, Math.max(1, Math.ceil(checks[0]!.expiresAt - now)), checks))
+    const bytes = encodeRequest(message.sequence, Math.max(1, Math.ceil(checks[0]!.expiresAt - now)), checks)
+    this.wire.write(bytes)
+    if ((this.bytes += bytes.length) > maxBytes) this.retire()
   }
 
   retire(): void {

@@ -160,8 +160,9 @@ export class Sluice {
   }
 
   /**
-   * Frees all slots and ends the connections. The end of the process does the same, unless it is killed. Later calls get no
-   * decision, as in an outage: the option `fail` counts, so that requests under way at a shutdown still pass if it is `open`.
+   * Frees all slots, waits up to a second for checks in flight, and ends the connections. The end of the process frees the slots
+   * too, unless it is killed. Later calls get no decision, as in an outage: the option `fail` counts, so that requests under way
+   * at a shutdown still pass if it is `open`.
    */
   async close(): Promise<void> {
     this.lose(closed)

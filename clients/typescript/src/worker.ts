@@ -3,7 +3,7 @@
 import { parentPort, workerData } from 'node:worker_threads'
 import { call } from './call.js'
 import { Credentials } from './credentials.js'
-import { Deadline } from './deadline.js'
+import { Deadline, extendedMs } from './deadline.js'
 import { Decider } from './decider.js'
 import { Denials } from './denials.js'
 import { unsettledMessage } from './errors.js'
@@ -14,6 +14,7 @@ import type { TLSFiles } from './options.js'
 import { packResult, unpackChecks } from './packing.js'
 import type { Call, Calls, FromThread, Packed, Result, ToThread } from './protocol.js'
 import { KeyQueues } from './queues.js'
+import { sleep } from './releases.js'
 import { requestUsage } from './usagereader.js'
 
 export interface WorkerData {
@@ -89,11 +90,17 @@ async function handleOther(c: Exclude<Call, { call: 'check' }>, number: number):
       } else if (unsettled > 0) {
         send({ problem: unsettledMessage(unsettled, 'the client was closed') })
       }
+      if (!c.exit) await otherCallsEnded()
       nodes.close()
       credentials.close()
       return done
     }
   }
+}
+
+/** Lets the checks in flight get their decisions. With `fail: 'open'` they would pass unchecked. */
+async function otherCallsEnded(): Promise<void> {
+  for (const until = performance.now() + extendedMs; inFlight > 1 && performance.now() < until; ) await sleep(5)
 }
 
 // grpc gives TLS an IP address as a name, which Node.js ignores and warns of.

@@ -143,3 +143,18 @@ test('a node that is cut off is outvoted, and one that is set aside gets no call
   await checkAll(limiter, keys)
   assert.ok(keys.every(key => played.nodes[2]!.keys.includes(key)))
 })
+
+test('closing lets a check in flight get its decision', async t => {
+  const played = await PlayedCluster.start(t)
+  const limiter = await played.connect(t, [0], { fail: 'open' })
+  const [decision] = await Promise.all([limiter.check(played.keysOf(0, 1, 'new')[0]!), limiter.close()])
+  assert.deepEqual([decision.decided, decision.allowed], [true, true])
+})
+
+test('no stream carries as much as a proxy allows by default', async t => {
+  const played = await PlayedCluster.start(t)
+  const limiter = await played.connect(t, [0])
+  const keys = played.keysOf(0, 100, 'k'.repeat(250))
+  for (let round = 0; round < 40; round++) await checkAll(limiter, keys)
+  assert.ok(played.nodes[0]!.streams.length >= 3)
+})

@@ -206,9 +206,9 @@ class Sluice(_Client):
         return reader.results
 
     async def close(self) -> None:
-        """Frees all slots and ends the connections. The end of the process does it too."""
+        """Frees all slots, waits up to a second for checks in flight, and ends the connections."""
         if (engine := self._engines.take()) is not None:
-            await wait_for(engine.background.run(engine.leases.close()))
+            await wait_for(engine.background.run(engine.wind_down()))
             engine.end()
 
     @asynccontextmanager
@@ -335,9 +335,9 @@ class SyncSluice(_Client):
         return reader.results
 
     def close(self) -> None:
-        """Frees all slots and ends the connections. The end of the process does it too."""
+        """Frees all slots, waits up to a second for checks in flight, and ends the connections."""
         if (engine := self._engines.take()) is not None:
-            engine.background.run(engine.leases.close()).result()
+            engine.background.run(engine.wind_down()).result()
             engine.end()
 
     @contextmanager

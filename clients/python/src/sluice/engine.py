@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import atexit
 import logging
 import os
@@ -12,7 +13,7 @@ from concurrent.futures import TimeoutError as NotInTime
 
 from .background import Background
 from .credentials import Credentials
-from .deadline import Deadline
+from .deadline import MAX_EXTENDED, Deadline
 from .denials import MAX_DENIED_KEYS, Denials
 from .denied_keys import DeniedKeys
 from .errors import Overloaded, SluiceError
@@ -74,6 +75,13 @@ class Engine:
         """Returns the deadline of a check or an acquisition that begins now."""
         now = time.monotonic()
         return Deadline(self.nodes.delays, now, self.deadline() - now)
+
+    async def wind_down(self) -> None:
+        """Frees all slots, and lets the calls in flight get their decisions. Run it in the background thread."""
+        await self.leases.close()
+        until = time.monotonic() + MAX_EXTENDED
+        while self.nodes.calls and time.monotonic() < until:
+            await asyncio.sleep(0.005)
 
     def end(self) -> None:
         """Ends connections and the thread, once the leases are closed."""
