@@ -27,7 +27,8 @@ class Traffic:
 
     async def send(self):
         requests = []
-        while not self.over.is_set():
+        # A busy machine sends fewer than fifty a second, so time alone doesn't take every key past its limit.
+        while not self.over.is_set() or len(requests) < KEYS * (LIMIT + 1):
             requests.append(asyncio.create_task(self.request(f"traffic-{len(requests) % KEYS}")))
             await asyncio.sleep(0.02)
         await asyncio.gather(*requests)
