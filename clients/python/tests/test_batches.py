@@ -8,6 +8,7 @@ from cluster import free_address, wait_until
 from played import PlayedCluster
 
 from sluice import Sluice, SluiceError, SyncSluice
+from sluice.turns import LoopCheck
 
 
 @pytest.fixture
@@ -231,3 +232,16 @@ def test_closing_lets_a_check_in_flight_get_its_decision(played, connect, monkey
         return await check
 
     assert asyncio.run(main()).decided
+
+
+def test_a_very_large_turn_does_not_use_up_the_time_of_its_last_checks(played, connect, monkeypatch):
+    limiter, begun = connect(), {}
+    start = LoopCheck.start
+
+    def record(check, burst, deadline):
+        begun[check.keys[0]] = deadline.begun
+        start(check, burst, deadline)
+
+    monkeypatch.setattr(LoopCheck, "start", record)
+    assert all(d.allowed for d in check_all(limiter, [f"key-{i}" for i in range(600)]))
+    assert begun["key-0"] < begun["key-300"] < begun["key-599"]

@@ -242,7 +242,7 @@ class PendingCall<M extends keyof Methods> {
   private send(t: Try, timeoutMs: number, leftMs: number): Try['sending'] {
     const { group, requestId = '' } = this.options
     const done = (failure: Failure | undefined, response?: object) => this.end(t, failure, response)
-    const streamed = group !== undefined && t.node.stream(this.request as CheckRequest, requestId, t.begun.at + timeoutMs, group, done)
+    const streamed = group !== undefined && t.node.stream(this.request as CheckRequest, requestId, timeoutMs, group, done)
     if (streamed) return streamed
     const times = { timeoutMs, patienceMs: this.mayHedge ? Math.min(t.patienceMs, leftMs) : leftMs }
     return { cancel: t.node.send(this.method, this.request, times, requestId, (error, response) => done(error ? failureOf(error) : undefined, response)) }

@@ -9,7 +9,7 @@ import { isUndecided, type Failure } from './errors.js'
 import type { CheckRequest, Methods } from './messages.js'
 import { failureOf, failureOfStatus, incomplete } from './wire.js'
 
-/** A message has one timeout, so the moments at which its checks give up may differ by this much at most. */
+/** A message has one timeout, so those of its checks may differ by this much at most. */
 const maxSpreadMs = 5
 const maxChecks = 1000
 
@@ -30,8 +30,8 @@ export class StreamedCheck {
   constructor(
     readonly request: CheckRequest,
     readonly requestId: string,
-    /** When the node must give up, by performance.now(). */
-    readonly expiresAt: number,
+    /** How long the node has. The wait for the message to be sent is lag of this thread, and doesn't count. */
+    readonly timeoutMs: number,
     /** Undefined once it is answered or canceled. */
     public done: Done | undefined,
   ) {}
@@ -72,7 +72,7 @@ export class CheckStreams {
 
   add(check: StreamedCheck, group: string | number): void {
     const checks = this.groups.get(group)
-    if (checks && checks.length < maxChecks && Math.abs(check.expiresAt - checks[0]!.expiresAt) <= maxSpreadMs) {
+    if (checks && checks.length < maxChecks && Math.abs(check.timeoutMs - checks[0]!.timeoutMs) <= maxSpreadMs) {
       checks.push(check)
       return
     }
@@ -94,21 +94,20 @@ export class CheckStreams {
     const { unsent } = this
     this.unsent = []
     this.groups.clear()
-    const now = performance.now()
-    if (this.stream && now - this.stream.openedAt > maxAgeMs) this.stream.retire()
+    if (this.stream && performance.now() - this.stream.openedAt > maxAgeMs) this.stream.retire()
     for (const all of unsent) {
       const checks = all.filter(check => check.done)
-      if (checks.length > 0) this.send(checks, now)
+      if (checks.length > 0) this.send(checks)
     }
   }
 
-  private send(checks: StreamedCheck[], now: number): void {
+  private send(checks: StreamedCheck[]): void {
     try {
       if (!this.stream || this.stream.isRetired) this.stream = new Stream(this.link.open(), this.onEnd)
     } catch (error) { // the node was closed in this turn
       return checks.forEach(check => end(check, { grpc: 'UNAVAILABLE', message: String(error), info: '' }))
     }
-    this.stream.send(checks, now)
+    this.stream.send(checks)
   }
 
   private readonly onEnd = (checks: StreamedCheck[], { code, details, metadata }: StatusObject): void => {
@@ -154,11 +153,11 @@ class Stream {
     return this.messages.size > 0
   }
 
-  send(checks: StreamedCheck[], now: number): void {
+  send(checks: StreamedCheck[]): void {
     const message: Message = { stream: this, sequence: ++this.sequence, checks, open: checks.length }
     for (const check of checks) check.message = message
     this.messages.set(message.sequence, message)
-    const bytes = encodeRequest(message.sequence, Math.max(1, Math.ceil(checks[0]!.expiresAt - now)), checks)
+    const bytes = encodeRequest(message.sequence, Math.max(1, Math.ceil(checks[0]!.timeoutMs)), checks)
     this.wire.write(bytes)
     if ((this.bytes += bytes.length) > maxBytes) this.retire()
   }

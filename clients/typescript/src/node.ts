@@ -206,14 +206,10 @@ export class Node {
     return () => call.cancel()
   }
 
-  /**
-   * Is {@link send} for a check that may share a message with others of its group. Returns undefined if the node takes no streams.
-   *
-   * @param expiresAt when the node must give up
-   */
-  stream(request: CheckRequest, requestId: string, expiresAt: number, group: string | number, done: Done): { cancel(): void } | undefined {
+  /** Is {@link send} for a check that may share a message with others of its group. Returns undefined if the node takes no streams. */
+  stream(request: CheckRequest, requestId: string, timeoutMs: number, group: string | number, done: Done): { cancel(): void } | undefined {
     if (!this.checks.isSupported) return undefined
-    const check = new StreamedCheck(request, requestId, expiresAt, done)
+    const check = new StreamedCheck(request, requestId, timeoutMs, done)
     this.checks.add(check, group)
     return check
   }
@@ -223,8 +219,7 @@ export class Node {
     return this.client.makeBidiStreamRequest('/sluice.v1.RateLimiterService/CheckStream', same, same, this.metadata())
   }
 
-  private sendAlone({ request, requestId, expiresAt }: StreamedCheck, done: Done): () => void {
-    const timeoutMs = expiresAt - performance.now()
+  private sendAlone({ request, requestId, timeoutMs }: StreamedCheck, done: Done): () => void {
     return this.send('Check', request, { timeoutMs, patienceMs: 0 }, requestId, (error, response) =>
       error ? done(failureOf(error)) : done(undefined, { ...response, skippedLookup: true }),
     )

@@ -67,18 +67,17 @@ test('decisions reach the caller as if proto-loader had read them', () => {
   assert.ok(packed > 500 && packed < 1000)
 })
 
-test('checks share a message only if their group and their deadline are alike, and they are still wanted', async () => {
+test('checks share a message only if their group and their timeout are alike, and they are still wanted', async () => {
   const written: Buffer[] = []
   const wire = Object.assign(new EventEmitter(), { write: (bytes: Buffer) => written.push(bytes) })
   const streams = make<{ add(check: object, group: number): void }>('checkstream', 'CheckStreams', { open: () => wire })
-  const now = performance.now()
   for (const [key, group, ms] of [['a', 1, 60_000], ['b', 2, 60_000], ['c', 1, 60_005], ['canceled', 1, 60_000], ['d', 1, 120_000]] as const) {
-    const check = make<{ cancel(): void }>('checkstream', 'StreamedCheck', { key, tier: '' }, '', Math.floor(now) + ms, () => {})
+    const check = make<{ cancel(): void }>('checkstream', 'StreamedCheck', { key, tier: '' }, '', ms, () => {})
     streams.add(check, group)
     if (key === 'canceled') check.cancel()
   }
   await nextTurn()
   const messages = written.map(bytes => requestType.deserialize(bytes))
   assert.deepEqual(messages.map(({ checks }) => checks.map(check => check.key)), [['a', 'c'], ['b'], ['d']])
-  assert.deepEqual(messages.map(({ timeoutMs }) => timeoutMs > 60_000), [false, false, true])
+  assert.deepEqual(messages.map(({ timeoutMs }) => timeoutMs), [60_000, 60_000, 120_000])
 })

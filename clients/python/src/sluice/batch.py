@@ -26,7 +26,6 @@ from .waiting import SLOW_AFTER
 
 # A batch has the deadline of its first check, so those of the others may differ by this many seconds at most.
 _MAX_SPREAD = 0.005
-_MAX_CHECKS = 256  # so that the first checks of a large burst don't wait for the last
 
 
 class Batchable(Protocol):
@@ -74,7 +73,7 @@ class _Batch:
 
     def fits(self, check: Batchable) -> bool:
         own, other = self.checks[0].deadline, check.deadline
-        return len(self.checks) < _MAX_CHECKS and (other is own or other.is_near(own, _MAX_SPREAD))
+        return other is own or other.is_near(own, _MAX_SPREAD)
 
     def send(self) -> None:
         if not self._send():

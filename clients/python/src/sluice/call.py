@@ -13,7 +13,7 @@ Most checks never become a Call: their first try is part of a batch or blocks it
 takes that try over.
 
 A call with a WaitingRoom asks to enter it whenever it is about to retry or give up. If it is admitted, its timeout
-grows to that latest time at once, and it sends a new try that tells the node so.
+grows to gRPC's deadline at once, and it sends a new try that tells the node so.
 """
 
 from __future__ import annotations

@@ -23,6 +23,8 @@ from .tries import Try
 # to resume then join the same batches, which saves a fifth of the CPU time with 64 tasks.
 _MAX_EXTRA_TURNS = 4
 _MAX_EXTRA_TIME = 0.002
+# The checks of a burst share a deadline, which starting very many of them would use up.
+_MAX_BURST = 200
 
 
 class LoopCheck(Check):
@@ -109,7 +111,8 @@ class _Starter:
             self._loop.call_soon(self._start_soon, turns_left - 1, until)
         else:
             checks, self._new = self._new, []
-            self._start(checks)
+            for first in range(0, len(checks), _MAX_BURST):
+                self._start(checks[first : first + _MAX_BURST])
 
     def _start(self, checks: list[LoopCheck]) -> None:
         deadline = self._engine.new_deadline()
