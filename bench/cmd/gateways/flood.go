@@ -185,6 +185,11 @@ func (c *floodCommand) flood(ctx context.Context, t trial, g *stack.Gateway) (o 
 		return o, err
 	}
 	defer quietPool.Close()
+	// Connections are accepted in order, so a response on a new one means that all of them are.
+	// A flooded Node.js would leave the quiet customer's in the kernel's queue for many seconds.
+	if err := g.Await(ctx, func(traffic.Response) bool { return true }); err != nil {
+		return o, err
+	}
 
 	began, period := time.Now(), t.variant.period
 	drain := patience
