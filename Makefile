@@ -54,11 +54,12 @@ IN_ONE_GOROUTINE := /cluster/(ownership|sim)$$
 
 # Two tests at a time, each of a package of its own: the detector's slow nodes need the processors, or they take each other for
 # dead. The package that takes longest is first. Vet is for make test and make lint. By default the detector sleeps for a
-# second at the end of each process, also of each that a test starts.
+# second at the end of each process, also of each that a test starts. The timeout is for all tests of a package together:
+# those of server need over nine minutes of CPU time here, and Go's default is ten.
 .PHONY: race
 race: ## Run the tests under the race detector
 	packages=$$($(GO) list ./server ./...) && \
-		GORACE=atexit_sleep_ms=0 $(GO) test -race -pgo=off -vet=off -p 2 -parallel 1 $$(echo "$$packages" | grep -vE '$(IN_ONE_GOROUTINE)')
+		GORACE=atexit_sleep_ms=0 $(GO) test -race -pgo=off -vet=off -p 2 -parallel 1 -timeout 25m $$(echo "$$packages" | grep -vE '$(IN_ONE_GOROUTINE)')
 
 .PHONY: fuzz
 fuzz: ## Run each fuzz target for FUZZ (default 30s)
