@@ -52,14 +52,19 @@ lint: ## Lint the Go code and the protos
 # cluster/sim. Tests of other packages run the same code in many goroutines.
 IN_ONE_GOROUTINE := /cluster/(ownership|sim)$$
 
-# Two tests at a time, each of a package of its own: the detector's slow nodes need the processors, or they take each other for
-# dead. The package that takes longest is first. Vet is for make test and make lint. By default the detector sleeps for a
-# second at the end of each process, also of each that a test starts. The timeout is for all tests of a package together:
-# those of server need over nine minutes of CPU time here, and Go's default is ten.
+# Vet is for make test and make lint. By default the detector sleeps for a second at the end of each process, also of each that
+# a test starts.
+RACE = GORACE=atexit_sleep_ms=0 $(GO) test -race -pgo=off -vet=off -parallel 1
+
+# The tests of server take too long for one process, so they run in two. These take half of the time.
+HALF_OF_SERVER := ^Test[A-D]
+
+# Only two tests run at a time, each in its own process. With less CPU time, the slowed nodes would take each other for dead.
 .PHONY: race
 race: ## Run the tests under the race detector
-	packages=$$($(GO) list ./server ./...) && \
-		GORACE=atexit_sleep_ms=0 $(GO) test -race -pgo=off -vet=off -p 2 -parallel 1 -timeout 25m $$(echo "$$packages" | grep -vE '$(IN_ONE_GOROUTINE)')
+	$(RACE) -run '$(HALF_OF_SERVER)' ./server & \
+		$(RACE) -skip '$(HALF_OF_SERVER)' ./server; other=$$?; wait $$! && exit $$other
+	packages=$$($(GO) list ./...) && $(RACE) -p 2 $$(echo "$$packages" | grep -vE '$(IN_ONE_GOROUTINE)|/sluice/server$$')
 
 .PHONY: fuzz
 fuzz: ## Run each fuzz target for FUZZ (default 30s)
