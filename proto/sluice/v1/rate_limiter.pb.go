@@ -1398,7 +1398,12 @@ type AcquireRequest struct {
 	// 0.3.0.
 	Organization string `protobuf:"bytes,10,opt,name=organization,proto3" json:"organization,omitempty"`
 	// Only for gateways that look up keys themselves. See `CheckRequest.quota`. Added in 0.3.0.
-	Quota         map[string]uint32 `protobuf:"bytes,11,rep,name=quota,proto3" json:"quota,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	Quota map[string]uint32 `protobuf:"bytes,11,rep,name=quota,proto3" json:"quota,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// Set this if you repeat an `Acquire` whose response was lost, only to get the lease ID and
+	// release it. While a key lookup has no result for the key, the node then doesn't start a new run
+	// in the fallback count. Also set `ttl_ms` to 1,000, which is how older nodes recognize such a
+	// call. If it is not set, the call is an ordinary acquisition. See docs/grpc.md. Added in 0.4.0.
+	SeekLostLease bool `protobuf:"varint,12,opt,name=seek_lost_lease,json=seekLostLease,proto3" json:"seek_lost_lease,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1508,6 +1513,13 @@ func (x *AcquireRequest) GetQuota() map[string]uint32 {
 		return x.Quota
 	}
 	return nil
+}
+
+func (x *AcquireRequest) GetSeekLostLease() bool {
+	if x != nil {
+		return x.SeekLostLease
+	}
+	return false
 }
 
 // The result of one acquisition. It is the response of `Acquire`, and an item in the response of
@@ -2424,7 +2436,7 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\x10skip_lookup_wait\x18\x04 \x01(\bR\x0eskipLookupWait\"c\n" +
 	"\x13CheckStreamResponse\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x120\n" +
-	"\aresults\x18\x02 \x03(\v2\x16.sluice.v1.CheckResultR\aresults\"\x87\x04\n" +
+	"\aresults\x18\x02 \x03(\v2\x16.sluice.v1.CheckResultR\aresults\"\xaf\x04\n" +
 	"\x0eAcquireRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\tR\x04tier\x12\x15\n" +
@@ -2437,7 +2449,8 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\x06meters\x18\t \x03(\v2%.sluice.v1.AcquireRequest.MetersEntryR\x06meters\x12\"\n" +
 	"\forganization\x18\n" +
 	" \x01(\tR\forganization\x12:\n" +
-	"\x05quota\x18\v \x03(\v2$.sluice.v1.AcquireRequest.QuotaEntryR\x05quota\x1a9\n" +
+	"\x05quota\x18\v \x03(\v2$.sluice.v1.AcquireRequest.QuotaEntryR\x05quota\x12&\n" +
+	"\x0fseek_lost_lease\x18\f \x01(\bR\rseekLostLease\x1a9\n" +
 	"\vMetersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a8\n" +
