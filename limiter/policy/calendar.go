@@ -8,6 +8,8 @@ import (
 	"github.com/overten/sluice/limiter"
 )
 
+var calendarPeriods = [...]time.Duration{limiter.CalendarDay, limiter.CalendarMonth}
+
 // HasCalendarWindows reports whether a tier, a key or a meter has a calendar window.
 func (p *Policy) HasCalendarWindows() bool {
 	for t := range p.limits {
@@ -20,7 +22,7 @@ func (p *Policy) HasCalendarWindows() bool {
 
 // calendarPeriod returns the [limiter.Window.Per] of the calendar window with this name, or 0.
 func calendarPeriod(name string) time.Duration {
-	for _, per := range [...]time.Duration{limiter.CalendarDay, limiter.CalendarMonth} {
+	for _, per := range calendarPeriods {
 		if name == limiter.FormatPeriod(per) {
 			return per
 		}
@@ -87,9 +89,12 @@ func (p *Policy) CalendarTier() *limiter.Tier {
 
 func (p *Policy) newCalendarTier() *limiter.Tier {
 	kinds := make(map[string][]limiter.Window) // by meter; "": the tiers' own
-	for _, per := range [...]time.Duration{limiter.CalendarDay, limiter.CalendarMonth} {
+	for _, per := range calendarPeriods {
 		kind := limiter.Window{Limit: limiter.MaxLimit, Per: per}
 		for t := range p.limits {
+			if t.MeterName() != "" && p.meters[t.MeterName()] == "" {
+				continue // only a removed tier has it, and one tier may have no room for all such meters
+			}
 			if known := kinds[t.MeterName()]; t.HasWindow(limiter.QuotaRequests, per) && !slices.Contains(known, kind) {
 				kinds[t.MeterName()] = append(known, kind)
 			}

@@ -19,10 +19,12 @@ const MaxMeters = limiter.MaxTierMeters
 // Meters returns the names of all meters that tiers, keys and call_limits have, sorted. The caller owns the slice.
 func (p *Policy) Meters() []string { return slices.Sorted(maps.Keys(p.meters)) }
 
-// Meter returns name in the policy's own memory, and false if [Policy.Meters] does not have it.
+// Meter returns name in the policy's own memory, and false if neither [Policy.Meters] nor a removed tier has it.
 func (p *Policy) Meter(name string) (string, bool) {
-	own, ok := p.meters[name]
-	return own, ok
+	if own, ok := p.meters[name]; ok {
+		return own, true
+	}
+	return p.meterOfRemoved(name)
 }
 
 // MeterBounds returns call_limits.meters: the largest window of each meter that calls may bring. It returns nil if the policy has no such

@@ -3,6 +3,8 @@ package policy
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"slices"
+	"time"
 
 	"github.com/overten/sluice/limiter"
 )
@@ -34,10 +36,28 @@ func (b *builder) addOverride(e *entry, h keyHash, m mapping) {
 		b.Report(m.Field, "%v", err)
 		return
 	}
+	b.noteDroppedQuotas(m, base, t)
 	e.tier = uint32(len(b.policy.tiers) + len(b.policy.overrides))
 	b.policy.overrides = append(b.policy.overrides, t)
 	b.policy.byRef[t.Ref()] = t
 }
+
+// noteDroppedQuotas remembers the fields of a key's entry m that take a calendar window of base away from own.
+func (b *builder) noteDroppedQuotas(m mapping, base, own *limiter.Tier) {
+	drops := func(name string) bool {
+		return slices.ContainsFunc(calendarPeriods[:], func(per time.Duration) bool { return base.HasWindow(name, per) && !own.HasWindow(name, per) })
+	}
+	if drops(limiter.QuotaRequests) {
+		b.policy.droppedQuotas = append(b.policy.droppedQuotas, m.Get("windows").Path)
+	}
+	if slices.ContainsFunc(base.Meters(), func(meter *limiter.Tier) bool { return drops(meter.MeterName()) }) {
+		b.policy.droppedQuotas = append(b.policy.droppedQuotas, m.Get("meters").Path)
+	}
+}
+
+// DroppedQuotas returns the paths of the fields windows and meters by which a key loses a calendar window
+// of its tier. The caller must not change the slice.
+func (p *Policy) DroppedQuotas() []string { return p.droppedQuotas }
 
 // variant returns what tells the tier of one key from others of its name, see limiter.TierSpec. It stays the
 // same when the limits change: a node that has not read the change yet finds its own tier by it. It reveals

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"slices"
@@ -84,6 +85,18 @@ type entry struct {
 
 // A Policy is a set of tiers and a directory of keys. What it says never changes, and it is safe for concurrent use.
 type Policy struct {
+	contents
+	removed map[string]*limiter.Tier // by name: see KeepingTiersOf
+
+	parsed   parsedLimits
+	calendar struct { // see CalendarTier
+		once sync.Once
+		tier *limiter.Tier
+	}
+}
+
+// contents is what a policy file says.
+type contents struct {
 	tiers               []*limiter.Tier // in file order, at most MaxTiers
 	byName              map[string]*limiter.Tier
 	overrides           []*limiter.Tier          // tiers of single keys
@@ -102,18 +115,15 @@ type Policy struct {
 	countOrganizations  bool
 	fingerprint         string
 	unusedRenewalDays   []string
-
-	parsed   parsedLimits
-	calendar struct { // see CalendarTier
-		once sync.Once
-		tier *limiter.Tier
-	}
+	droppedQuotas       []string
 }
+
+func newPolicy() *Policy { return &Policy{contents: contents{byName: make(map[string]*limiter.Tier)}} }
 
 // Default returns a new copy of the policy of a node without a policy file: the tiers free (the default), pro
 // and enterprise, and no directory.
 func Default() *Policy {
-	p := &Policy{byName: make(map[string]*limiter.Tier)}
+	p := newPolicy()
 	for _, b := range []struct {
 		name       string
 		perMinute  uint32
@@ -247,7 +257,7 @@ func (p *Policy) ByRef(ref string) (*limiter.Tier, bool) {
 	if t, ok := p.byName[ref]; ok {
 		return t, true
 	}
-	if t, ok := p.byRef[ref]; ok {
+	if t := cmp.Or(p.byRef[ref], p.removed[ref]); t != nil {
 		return t, true
 	}
 	if original, day := limiter.CutRenewalDay(ref); day > 0 {
@@ -258,7 +268,8 @@ func (p *Policy) ByRef(ref string) (*limiter.Tier, bool) {
 		return t.RenewingOn(day), true
 	}
 	name, _, _ := strings.Cut(ref, "~")
-	return p.Tier(name)
+	t := cmp.Or(p.byName[name], p.removed[name])
+	return t, t != nil
 }
 
 // tierOf returns the tier of a listed key, with its renewal day.
@@ -294,9 +305,9 @@ func (p *Policy) KeyTiers() (tiers []*limiter.Tier) {
 	return tiers
 }
 
-// limits yields all that has windows: the tiers, those of single keys, and the meters of both.
+// limits yields all that has windows: the tiers, those of single keys, the removed ones, and their meters.
 func (p *Policy) limits(yield func(*limiter.Tier) bool) {
-	for _, of := range [...][]*limiter.Tier{p.tiers, p.overrides} {
+	for _, of := range [...][]*limiter.Tier{p.tiers, p.overrides, p.RemovedTiers()} {
 		for _, t := range of {
 			if !yield(t) || slices.ContainsFunc(t.Meters(), func(m *limiter.Tier) bool { return !yield(m) }) {
 				return

@@ -28,7 +28,7 @@ type builder struct {
 // build reads the whole file, whose top value is root, into a new policy, and reports all problems to d. After one the result
 // must not be used, and may be nil. The caller looks at d.Count, and sets the fingerprint.
 func build(d *yamlfile.Decoder, root field) *Policy {
-	b := builder{Decoder: d, policy: &Policy{byName: make(map[string]*limiter.Tier)}}
+	b := builder{Decoder: d, policy: newPolicy()}
 	m, ok := b.Mapping(root, "tiers", "default_tier", "keys", "require_known_keys", "call_limits", "organizations", "envoy",
 		"key_lookup", "count_organizations")
 	if !ok {

@@ -1,6 +1,8 @@
 package reload
 
 import (
+	"strings"
+
 	"github.com/overten/sluice/server/envoy/rules"
 	"github.com/overten/sluice/server/metrics"
 )
@@ -33,6 +35,10 @@ func (r *Reloader) reportPolicy(o outcome) {
 		log.Info("policy reloaded", "policy", p.Fingerprint(), "before", o.before.Policy.Fingerprint(),
 			"tiers", len(p.Tiers()), "known_keys", p.Keys(), "overrides", p.Overrides())
 		counts.ReportLosses(log, p.Lost(o.before.Policy))
+		if restarted := p.RestartedCounts(o.before.Policy); len(restarted) > 0 {
+			log.Warn("a window has changed between sliding and calendar, so its count starts again: "+
+				"to carry customers' usage over to a calendar window, use sluice usage set", "windows", strings.Join(restarted, "; "))
+		}
 	}
 }
 

@@ -44,14 +44,14 @@ func resolve(current Snapshot, p policyCandidate, r rulesCandidate) (next Snapsh
 	switch {
 	case p.policy == nil || p.err != nil:
 	case p.forced:
-		next.Policy = p.policy
+		next.Policy = p.policy.KeepingTiersOf(current.Policy)
 	default:
 		found.policy = current.mismatch(p.policy, current.Rules)
 		if r.rules != nil && current.mismatch(p.policy, r.rules) == nil {
 			found.policy = nil
 		}
 		if found.policy == nil && p.policy.Fingerprint() != current.Policy.Fingerprint() {
-			next.Policy = p.policy
+			next.Policy = p.policy.KeepingTiersOf(current.Policy)
 		}
 	}
 
