@@ -235,7 +235,7 @@ func meteredRun(key string) *sluicev1.AcquireRequest {
 
 // searchFor returns the call with which clients look for the lease of a run whose response was lost.
 func searchFor(run *sluicev1.AcquireRequest) *sluicev1.AcquireRequest {
-	search := &sluicev1.AcquireRequest{Key: run.GetKey(), RunId: run.GetRunId(), Attempt: run.GetAttempt(), TtlMs: 1000}
+	search := &sluicev1.AcquireRequest{Key: run.GetKey(), RunId: run.GetRunId(), Attempt: run.GetAttempt(), TtlMs: 1000, SeekLostLease: true}
 	if search.WithoutSlot = run.GetWithoutSlot(); search.WithoutSlot {
 		search.RequestCost = new(uint32(1))
 	}
@@ -260,7 +260,10 @@ func TestAFallbackLeaseOutlivesTheOutage(t *testing.T) {
 		for i, run := range runs {
 			c.ways[0].wantUsed(run.GetKey(), 0, 0)
 			c.ways[1].wantUsed(run.GetKey(), 0, 0)
+			unmarked := searchFor(run)
+			unmarked.SeekLostLease = false
 			for name, got := range map[string]*sluicev1.AcquireResponse{
+				"a search by an older client": c.ways[1].run(unmarked),
 				"a retry":                     c.ways[0].run(run),
 				"a search on another node":    c.ways[1].run(searchFor(run)),
 				"a retry that needs a lookup": c.ways[2].run(run),
@@ -282,6 +285,14 @@ func TestAFallbackLeaseOutlivesTheOutage(t *testing.T) {
 			run.Attempt++ // a new run with the same ID
 			c.ways[0].run(run)
 			c.ways[0].wantUsed(run.GetKey(), 1, 20)
+		}
+	})
+}
+
+func TestTheFallbackGrantsALeaseWithTheShortestTTL(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		if got := newFallback(t, 1).ways[0].run(&sluicev1.AcquireRequest{Key: "sk_a", RunId: "job", TtlMs: 1000}); !got.GetGranted() {
+			t.Errorf("got %v", got)
 		}
 	})
 }

@@ -1,6 +1,8 @@
 package server
 
 import (
+	"slices"
+
 	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/lookup"
@@ -40,6 +42,12 @@ func lookupNotes(s *lookup.Status) []diagnosis.Message {
 	if s == nil {
 		return nil
 	}
-	invalid, full := lookup.Status{InvalidEntry: s.InvalidEntry}, lookup.Status{Full: s.Full}
-	return append(diagnosis.InvalidEntry.Messages(invalid.Notes()), diagnosis.LookupCacheFull.Messages(full.Notes())...)
+	note := func(kind diagnosis.Kind, only lookup.Status) []diagnosis.Message { return kind.Messages(only.Notes()) }
+	return slices.Concat(
+		note(diagnosis.InvalidEntry, lookup.Status{InvalidEntry: s.InvalidEntry}),
+		note(diagnosis.PartlyUsableEntry, lookup.Status{PartlyUsableEntry: s.PartlyUsableEntry}),
+		note(diagnosis.TierRemoved, lookup.Status{RemovedTiers: s.RemovedTiers}),
+		note(diagnosis.KeysOverridden, lookup.Status{Overrides: s.Overrides}),
+		note(diagnosis.LookupCacheFull, lookup.Status{Full: s.Full}),
+	)
 }

@@ -97,7 +97,7 @@ func TestAnOrganizationsQuotaAppliesInCallsOverSeveralKeys(t *testing.T) {
 				}
 			}
 		}
-		if got := c.ways[0].limitsOfAll("in-file", "listed"); !slices.Equal(got, []uint32{2}) {
+		if got := c.ways[0].limitsOfAll("in-file", "listed"); !slices.Equal(got, []uint32{90}) {
 			t.Errorf("with a key that the policy lists, the limits are %v", got)
 		}
 	})
@@ -116,8 +116,6 @@ func TestACallAboutAListedOrganizationAloneLearnsItsQuota(t *testing.T) {
 		c.app.Set("sk_a", `{"organization": {"id": "listed", "quota": {"requests": 40}}}`)
 		c.ways[0].check(keyRequest{key: "sk_a"})
 		expect(0, 40)
-		expect(1, 2)
-		time.Sleep(time.Second)
 		expect(1, 40)
 		c.app.Set("sk_a", `{"organization": {"id": "listed"}}`)
 		time.Sleep(4 * time.Second)

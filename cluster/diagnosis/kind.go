@@ -65,6 +65,10 @@ const (
 	// Later kinds follow Unknown, whose number has been released.
 	NodeSlow     // a member is much slower than the others, and still leads partitions
 	NodeSetAside // a member was much slower than the others, so they lead its partitions
+
+	PartlyUsableEntry // the application returns an entry with a field that doesn't apply as it is written
+	TierRemoved       // the node keeps a removed tier for looked-up customers, until it restarts
+	KeysOverridden    // the policy lists keys that the application has too
 )
 
 // codes are part of the protocols and of sluice status -o json. Never change or reuse one.
@@ -121,6 +125,9 @@ var codes = [...]string{
 	Unknown:             "unknown",
 	NodeSlow:            "node_slow",
 	NodeSetAside:        "node_set_aside",
+	PartlyUsableEntry:   "partly_usable_entry",
+	TierRemoved:         "tier_removed",
+	KeysOverridden:      "keys_overridden",
 }
 
 // Code returns the stable name of k, such as "key_table_full".

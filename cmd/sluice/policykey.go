@@ -1,16 +1,14 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"maps"
-	"slices"
 	"strings"
 	"time"
 
+	"github.com/overten/sluice/internal/account"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/admin/health"
@@ -95,13 +93,13 @@ func policyKeyToJSON(r checkedKey) *policyKeyJSON {
 	out.OrganizationOnly = r.OrganizationOnly
 	if r.Tier != nil {
 		out.Tier, out.RenewsOn = new(tierToJSON(r.Tier)), health.RenewalDay(r.Tier)
-		out.Quota = maps.Collect(r.Tier.Quota().All())
+		out.Quota = account.AppliedQuota(r.Tier)
 	}
 	if o := r.Organization; o != nil {
 		out.Organization, out.OrganizationName, out.OrganizationStatus = o.Name, o.DisplayName, o.Status.String()
 		if o.Tier != nil {
 			out.OrganizationTier, out.OrganizationRenewsOn = new(tierToJSON(o.Tier)), health.RenewalDay(o.Tier)
-			out.OrganizationQuota = maps.Collect(o.Tier.Quota().All())
+			out.OrganizationQuota = account.AppliedQuota(o.Tier)
 		}
 	}
 	return out
@@ -187,28 +185,35 @@ func printRenewal(w io.Writer, t *limiter.Tier) {
 
 // printQuota says which of the tier's monthly limits the application has replaced.
 func printQuota(w io.Writer, t *limiter.Tier) {
-	plain := t.WithQuota(limiter.Quota{})
-	for name, limit := range t.Quota().All() {
-		windows := cmp.Or(plain.Meter(name), plain).Windows()
-		i := slices.IndexFunc(windows, func(w limiter.Window) bool { return w.Per == limiter.CalendarMonth })
-		fmt.Fprintf(w, "quota   %d %s a month, from the application, instead of the tier's %d\n", limit, name, windows[i].Limit)
+	for _, l := range account.QuotaLimits(t) {
+		fmt.Fprintf(w, "quota   %d %s a month, from the application, instead of the tier's %d\n", l.Limit, l.Name, l.OfTier)
 	}
 }
 
 // renewalWarnings returns a warning if listed keys or organizations have a renews_on without an effect.
 func renewalWarnings(p *policy.Policy) []string {
+	return fieldWarnings(p.UnusedRenewalDays(),
+		"renews_on has no effect, because the limits have no calendar_month window. A key and its organization each need their own renews_on")
+}
+
+// droppedQuotaWarnings returns a warning if the windows of listed keys replace a daily or monthly quota.
+func droppedQuotaWarnings(p *policy.Policy) []string {
+	return fieldWarnings(p.DroppedQuotas(),
+		"a key's own windows replace all of the tier's, so it no longer has the tier's daily or monthly quota. To keep that, repeat it in the key's windows")
+}
+
+// fieldWarnings returns one warning about the fields with these paths, or none if there are none.
+func fieldWarnings(paths []string, text string) []string {
 	const maxShown = 3
-	unused := p.UnusedRenewalDays()
-	if len(unused) == 0 {
+	if len(paths) == 0 {
 		return nil
 	}
-	shown := strings.Join(unused[:min(maxShown, len(unused))], ", ")
-	return []string{shown + textUnless(len(unused) <= maxShown, fmt.Sprintf(" and %d more", len(unused)-maxShown)) +
-		": renews_on has no effect, because the limits have no calendar_month window. A key and its organization each need their own renews_on"}
+	shown := strings.Join(paths[:min(maxShown, len(paths))], ", ")
+	return []string{shown + textUnless(len(paths) <= maxShown, fmt.Sprintf(" and %d more", len(paths)-maxShown)) + ": " + text}
 }
 
 // policyWarnings returns a text for each thing that is valid in p and probably a mistake, or nil: a window that never denies a
-// request, a renews_on without an effect, a listed hash of an empty key, and a key_lookup with only one URL that uses
+// request, a renews_on without an effect, a key without its tier's quota, a listed hash of an empty key, and a key_lookup with only one URL that uses
 // TLS or with a file that can't be used here.
 func policyWarnings(p *policy.Policy) (all []string) {
 	for _, tier := range p.Tiers() {
@@ -222,6 +227,7 @@ func policyWarnings(p *policy.Policy) (all []string) {
 		}
 	}
 	all = append(all, renewalWarnings(p)...)
+	all = append(all, droppedQuotaWarnings(p)...)
 	all = append(all, keyLookupWarnings(p.KeyLookup())...)
 	for _, nothing := range []string{"", "\n", "\r\n"} {
 		if r, err := p.Resolve(nothing, ""); err == nil && r.Known {

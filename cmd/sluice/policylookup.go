@@ -89,10 +89,11 @@ const (
 
 // A keyLookupResult says how the lookup of `policy check --key` went.
 type keyLookupResult struct {
-	Outcome string   `json:"outcome"`
-	SHA256  string   `json:"sha256,omitempty"` // that the application was asked about
-	Error   string   `json:"error,omitempty"`
-	Ignored []string `json:"ignored_fields,omitempty"`
+	Outcome  string   `json:"outcome"`
+	SHA256   string   `json:"sha256,omitempty"` // that the application was asked about
+	Error    string   `json:"error,omitempty"`
+	Ignored  []string `json:"ignored_fields,omitempty"`
+	Warnings []string `json:"warnings,omitempty"` // about fields that don't apply as they are written
 
 	Feed *feedResult `json:"feed,omitempty"` // nil: the feed of changes was not polled
 }
@@ -124,6 +125,7 @@ func (k *checkedKey) ask(ctx context.Context, p *policy.Policy) {
 	}
 	r := reports[0]
 	k.Tier, k.Status, k.name, k.lookup.Ignored = r.Tier, r.Status, r.Name, r.Ignored
+	k.lookup.Warnings = r.Warnings
 	switch {
 	case r.Invalid != nil:
 		k.lookup.Outcome, k.lookup.Error = lookupInvalid, r.Invalid.Error()
@@ -155,6 +157,9 @@ func (r *keyLookupResult) print(w io.Writer) {
 	}[r.Outcome])
 	if len(r.Ignored) > 0 {
 		fmt.Fprintf(w, "ignored %s: unknown field, check the spelling\n", strings.Join(r.Ignored, ", "))
+	}
+	for _, warning := range r.Warnings {
+		fmt.Fprintf(w, "warning %s\n", warning)
 	}
 	if r.feedFailed() {
 		fmt.Fprintf(w, "feed    the poll failed: %s\n", r.Feed.Error)

@@ -3,10 +3,10 @@ package admin
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/internal/account"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
@@ -79,7 +79,7 @@ func describeTier(resp *adminv1.InspectResponse, tier *limiter.Tier) {
 		return
 	}
 	resp.Tier, resp.Concurrent, resp.Shadow = tier.Name(), tier.Concurrent(), tier.Shadow()
-	resp.RenewsOn, resp.Quota = health.RenewalDay(tier), maps.Collect(tier.Quota().All())
+	resp.RenewsOn, resp.Quota = health.RenewalDay(tier), account.AppliedQuota(tier)
 }
 
 // hasUsage reports whether anything is counted for key or for one of the policy's meters of it. It

@@ -126,9 +126,11 @@ func (in *inspection) describe(ctx context.Context) {
 		resp.DeniedEverywhere = in.deniedEverywhere(ctx, in.names, e)
 		if resolved.Status != policy.Active && in.names.listsKeysOf(of.organization) {
 			resp.DeniedEverywhere = false
-			resp.LookupNotes = append(resp.LookupNotes, "The status in your database doesn't apply to the keys that the policy lists for this organization.")
+			resp.LookupNotes = append(resp.LookupNotes, "The keys that the policy lists for this organization don't wait for a lookup, "+
+				"so a node that hasn't seen this status yet allows their first requests.")
 		}
 	}
+	resp.LookupNotes = append(resp.LookupNotes, in.planNotes()...)
 }
 
 // facts returns what the verdict is based on. in.resp must be complete.
@@ -166,6 +168,7 @@ func (s *service) standingOf(ctx context.Context, n *names, of *subject, req key
 		return s.listedOrganizationStanding(ctx, n, of, o), nil
 	}
 	r, assumed, err := n.resolve(*of, req, last)
+	r = s.withCachedOrganization(ctx, n, r)
 	if r.LookUp { // from the latest request: the application may have deleted the key since
 		of.lookedUp = true
 		return standing{Resolution: r, assumed: true, noStatus: true, problem: "no node has a cached lookup for this key. " + fromLastUse}, err

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/internal/account"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/admin/health"
@@ -31,10 +32,12 @@ type cachedAnswer struct {
 	hash lookup.Hash
 	age  time.Duration
 	node string // that has it; "": it doesn't matter, or the answer comes from the application
+
+	warnings []string // see lookup.Report; only an answer from the application has them
 }
 
 func (n *names) cachedAnswerOf(k peer.FoundKey, node string) *cachedAnswer {
-	return &cachedAnswer{keynames.AnswerOf(n.policy, k.Answer), k.SHA256, k.Answer.Age, node}
+	return &cachedAnswer{Answer: keynames.AnswerOf(n.policy, k.Answer), hash: k.SHA256, age: k.Answer.Age, node: node}
 }
 
 func (n *names) looksUp() bool { return n.policy.KeyLookup() != nil }
@@ -98,18 +101,15 @@ func (n *names) ofRanked(k peer.LimitedKey, cached map[lookup.Hash]*cachedAnswer
 	return n.of(limiter.Key{ID: k.ID}, k.SHA256)
 }
 
-// resolution returns the tier and status in s.cached, which must not be nil.
-func (s subject) resolution() policy.Resolution {
-	c := s.cached
+// plan returns the plan in s.cached, which must not be nil.
+func (s subject) plan() account.Plan {
 	if s.organization != "" {
-		return policy.Resolution{Tier: c.Organization.Tier, Status: c.Organization.Status}
+		return account.OfOrganization(s.cached.Organization, account.Application)
 	}
-	r := policy.Resolution{Tier: c.Tier, Status: c.Status, OrganizationOnly: c.OrganizationOnly}
-	if c.Organization.Name != "" {
-		r.Organization = &c.Organization
-	}
-	return r
+	return s.cached.Plan()
 }
+
+func (s subject) resolution() policy.Resolution { return s.plan().Resolution() }
 
 // cachedDetails returns what tells s apart from others of its name, as the end of a line.
 func (n *names) cachedDetails(s subject) (text string) {
@@ -161,19 +161,34 @@ func (s *service) lookedUpStanding(ctx context.Context, n *names, of *subject, r
 
 // listedOrganizationStanding is standingOf for an organization that is active in the policy. The
 // application can still suspend it, or give it a quota.
-func (s *service) listedOrganizationStanding(ctx context.Context, n *names, of *subject, o *policy.Organization) standing {
-	st := standing{Resolution: policy.Resolution{Tier: o.Tier, Status: o.Status}}
+func (s *service) listedOrganizationStanding(ctx context.Context, n *names, of *subject, listed *policy.Organization) standing {
 	e := s.enforcementOf(ctx, n, *of)
 	shown := e.shown()
 	if shown == nil {
-		return st
+		return standing{Resolution: account.OfOrganization(*listed, account.Policy).Resolution()}
 	}
 	of.lookedUp, of.cached = true, shown
-	st.Status, st.enforcement, st.problem = o.Status.Within(shown.Organization.Status), e, cachedProblem(e)
-	if tier := shown.Organization.Tier; tier != nil {
-		st.Tier = o.Tier.WithQuota(tier.Quota())
+	return standing{Resolution: account.OfOrganization(n.updated(listed, shown), account.Policy).Resolution(), enforcement: e, problem: cachedProblem(e)}
+}
+
+// withCachedOrganization returns r, which is about a listed key, with what the nodes have cached about its organization.
+func (s *service) withCachedOrganization(ctx context.Context, n *names, r policy.Resolution) policy.Resolution {
+	if r.Organization == nil || !n.looksUp() {
+		return r
 	}
-	return st
+	id := r.Organization.Name
+	cached := s.cachedAbout(ctx, n, subject{key: n.hasher.Organization(id), organization: id}).newest()
+	if cached != nil {
+		plan := account.OfKey(&r).In(n.updated(r.Organization, cached), r.OrganizationOnly)
+		r.Tier, r.Status, r.Organization = plan.Tier, plan.Status, &plan.Organization
+	}
+	return r
+}
+
+// updated returns a listed organization with the terms in an answer, which may be from a node with another policy.
+func (n *names) updated(listed *policy.Organization, c *cachedAnswer) policy.Organization {
+	o, _ := account.Organization(n.policy, listed.Name, account.TermsOf(c.Organization.Tier, c.Organization.Status, "")) // it has a tier
+	return o
 }
 
 // cachedProblem says why a cached answer is shown, or returns "" if the application has responded.
@@ -224,7 +239,7 @@ func (s *service) askAbout(ctx context.Context, of *subject) (*cachedAnswer, err
 	case of.organization != "" && reports[0].Organization.Name != of.organization:
 		return nil, errMemberLeft
 	}
-	return &cachedAnswer{Answer: reports[0].Answer, hash: hash}, nil
+	return &cachedAnswer{Answer: reports[0].Answer, hash: hash, warnings: reports[0].Warnings}, nil
 }
 
 // guessStanding returns the standing of a subject about which there is no answer at all, for the reason why.

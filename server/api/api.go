@@ -158,6 +158,7 @@ func RunItem(req *sluicev1.AcquireRequest) decide.Item {
 		Run: &decide.Run{
 			ID: req.GetRunId(), TaskID: req.GetTaskId(), TTL: duration(req.GetTtlMs()),
 			Attempt: req.GetAttempt(), MayOverlap: req.GetAttempt() != 0, WithoutSlot: req.GetWithoutSlot(),
+			SeeksLostLease: req.GetSeekLostLease(),
 		},
 	}
 }

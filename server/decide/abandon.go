@@ -21,7 +21,7 @@ func (s *Service) Abandon(ctx context.Context, requestID string, run Item, lease
 	for i := range run.Meters {
 		unused = append(unused, limiter.Meter{Name: run.Meters[i].Name})
 	}
-	join := Item{Key: run.Key, Scope: run.Scope, Tier: run.Tier, Run: &Run{ID: run.Run.ID, TTL: limiter.MinTTL}}
+	join := Item{Key: run.Key, Scope: run.Scope, Tier: run.Tier, Run: &Run{ID: run.Run.ID, TTL: limiter.MinTTL, SeeksLostLease: true}}
 	go func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abandonTime)
 		defer cancel()

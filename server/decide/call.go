@@ -42,10 +42,10 @@ type Call struct {
 	request  *admission.Request // nil: the call needs no admission
 	rejected bool
 
+	resolver resolver
 	deferred []deferred  // items that the cluster is to decide
 	pooled   *[]deferred // the memory of deferred; nil until it is needed
 	permits  permits     // of the decisions of this node
-	lookups  lookups
 
 	span     Span // nil: the call is not traced
 	stripe   metrics.Stripe
@@ -64,6 +64,7 @@ type Call struct {
 func (s *Service) Begin(ctx context.Context, method metrics.Method, requestID string) Call {
 	c := Call{service: s, ctx: ctx, method: method, rules: s.rules.Load(), stripe: metrics.AnyStripe(), permits: permits{until: math.MaxInt64}}
 	c.list, _, _ = listOf(method)
+	c.resolver = resolver{service: s, rules: c.rules, ctx: ctx, method: method, list: c.list}
 	c.began, c.wall = s.Clock()
 	c.now = c.began
 	if requestID != "" && contract.ValidRequestID(requestID) {

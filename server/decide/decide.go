@@ -9,6 +9,7 @@ import (
 
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/internal/account"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
@@ -108,8 +109,8 @@ func (c *Call) FinishEach(results []Result) error {
 	if !c.isPermitted(c.permits.until) && !c.confirm(results) {
 		return paused()
 	}
-	if c.hasPendingItems() || c.lookups.seeksLeases {
-		c.finishDeferredLookups(results)
+	if c.resolver.hasUnfinished {
+		c.finishDeferred(results)
 	}
 	c.ask(results, false)
 	return nil
@@ -142,11 +143,11 @@ func (c *Call) decideHere(it *resolved, item *Item, r *Result, now limiter.Insta
 	case r.Err != nil:
 		c.recordFailure(item, r.Err)
 		return
-	case it.refused != limiter.ReasonNone && it.pending == nil && !it.seeksFallbackLease:
-		it.refuse(r)
-	case it.lease != nil || it.pending != nil:
+	case it.unfinished != nil || it.lease != nil && it.refused == limiter.ReasonNone:
 		c.deferItem(it, item)
 		return
+	case it.refused != limiter.ReasonNone:
+		it.refuse(r)
 	case it.fingerprint.isSet() && len(it.meters) == 0 && !it.explain && c.service.idempotent != nil:
 		r.Decision = c.service.idempotent.CheckIdempotent(it.key, it.tier, it.cost, it.checkID(), now)
 	case it.fingerprint.isSet() || len(it.meters) > 0:
@@ -256,8 +257,8 @@ func (c *Call) record(it *resolved, item *Item, r *Result, by decidedBy) {
 	} else if r.Lease != nil && r.Lease.Granted {
 		r.Lease.Reason = limiter.ReasonNone // the holder's policy may have the tier as a shadow already
 	}
-	if it.inFallback {
-		c.finishFallback(it, r)
+	if it.plan.Counts != account.OwnCount {
+		c.resolver.amend(it, r, !by.overruled && !c.followUp)
 	}
 	if by.other && c.reportsRoutes && it.refused == limiter.ReasonNone {
 		r.HasRoute, r.Route = true, it.key.Partition
@@ -273,9 +274,6 @@ func (c *Call) record(it *resolved, item *Item, r *Result, by decidedBy) {
 	}
 	if by.overruled || c.followUp {
 		return
-	}
-	if it.skipsOrganization && passes {
-		c.warnOfSkippedOrganization(it)
 	}
 	if r.Lease != nil {
 		c.tally.Add(counters.counts.Acquisitions(c.stripe, why, r.Lease.Exactness))

@@ -2,11 +2,13 @@ package decide
 
 import (
 	"slices"
+	"strings"
 	"sync"
 
 	grpcpeer "google.golang.org/grpc/peer"
 
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/limiter"
 )
 
 // deferred is an item that the cluster is to decide.
@@ -49,6 +51,27 @@ func (c *Call) releaseDeferred() {
 	c.pooled, c.deferred = nil, nil
 }
 
+// finishDeferred finishes resolving the deferred items. It decides those that turn out to be rejected, and
+// leaves the others in c.deferred.
+func (c *Call) finishDeferred(results []Result) {
+	rest := c.deferred[:0]
+	for i := range c.deferred {
+		d := &c.deferred[i]
+		r, item := &results[d.place], &Item{RequestID: d.requestID}
+		switch err := c.finishResolving(&d.resolved); {
+		case err != nil:
+			*r = Result{Err: err}
+			c.recordFailure(item, err)
+		case d.refused != limiter.ReasonNone:
+			d.refuse(r)
+			c.record(&d.resolved, item, r, decidedBy{wall: c.wall})
+		default:
+			rest = append(rest, *d)
+		}
+	}
+	c.deferred = rest
+}
+
 // deferredCalls returns what the cluster is asked for the deferred items, in their order. It sends nothing.
 func (c *Call) deferredCalls(flow any) []*peer.Call {
 	calls := make([]*peer.Call, len(c.deferred))
@@ -64,6 +87,9 @@ func (c *Call) deferredCalls(flow any) []*peer.Call {
 			call = &checks[i]
 			call.Kind, call.Key, call.Tier, call.Of, call.Cost, call.Explain = peer.Check, d.key, d.tier.Ref(), d.tier, uint32(d.cost), d.explain
 			call.CheckID = d.checkID()
+		} else if call.Kind == peer.Acquire {
+			d.bind(call, &c.service.Hasher)
+			call.RequestID = strings.Clone(c.RequestID()) // the lease outlives the request's headers
 		}
 		call.Deadline, call.Trace, call.Peek, call.Flow = deadline, trace, d.peek, flow
 		call.ExpectsReport, call.MayBeReport = d.expectsReport, d.ofRule && d.cost > 1

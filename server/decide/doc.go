@@ -12,14 +12,17 @@
 // A call decides [Call.Each] item by itself, or all [Call.Together]; or it is to [Call.Renew] or [Call.Release] leases. Each of these takes
 // the same steps, which are in resolve.go and decide.go:
 //
-//	resolve     validates an item, and has the policy say its tier or refuse its key
+//	resolve     validates an item, and finds its plan and its count
 //	decideHere  has this node's table decide, or defers the item
 //	ask         has the cluster decide all deferred items at once, and puts the answers in their places
 //	record      counts, logs and traces a result
 //
 // Before that, admission.go makes checks and acquisitions wait on a busy node, or rejects them.
-// lookup.go adds keys that only the application knows. account.go turns a key that has no limits of its own into its
-// organization, and organization.go counts any other key together with its organization.
+//
+// That is all there is to a plain check. For other customers, the resolver leaves resolve.go for customer.go, and
+// package account works out the plan. lookup.go waits for the application, fallback.go serves keys that it can't
+// verify, and rejoin.go finds leases from before a change of plan. organization.go counts a key together with its
+// organization.
 //
 // A denial is a result. Errors are those of package rpcerror, and name fields as the messages of sluice.v1 do.
 //

@@ -13,7 +13,8 @@ import (
 // traces do not have it. It blocks until the deadline of its context at most.
 
 func (s *Service) beginFollowUp(ctx context.Context) Call {
-	c := Call{service: s, ctx: ctx, rules: s.rules.Load(), permits: permits{until: math.MaxInt64}, followUp: true, lookups: lookups{wait: SkipLookups}}
+	c := Call{service: s, ctx: ctx, rules: s.rules.Load(), permits: permits{until: math.MaxInt64}, followUp: true}
+	c.resolver = resolver{service: s, rules: c.rules, ctx: ctx, lookups: lookups{wait: SkipLookups}}
 	c.began, c.wall = s.Clock()
 	c.now = c.began
 	return c

@@ -25,9 +25,9 @@ type idempotentChecker interface {
 var _, _ idempotentChecker = (*cluster.Node)(nil), cluster.Alone{}
 
 // resolveIdempotencyKey sets the fingerprint of a check whose key, cost and meters are resolved.
-func (c *Call) resolveIdempotencyKey(it *resolved, item *Item) error {
+func (r *resolver) resolveIdempotencyKey(it *resolved, item *Item) error {
 	if n := len(item.IdempotencyKey); n > maxIdempotencyKey {
-		return c.field(it.place).Named("idempotency_key").OutOfRange("has %d bytes, must have at most %d", n, maxIdempotencyKey)
+		return r.field(it.place).Named("idempotency_key").OutOfRange("has %d bytes, must have at most %d", n, maxIdempotencyKey)
 	}
 	it.fingerprint = fingerprintOf(it, item)
 	return nil
@@ -41,7 +41,7 @@ func fingerprintOf(it *resolved, item *Item) fingerprint {
 	for i := range it.meters {
 		h = mix(mixText(h, it.meters[i].Name), uint64(it.meters[i].Cost))
 	}
-	hi, lo := it.namedKey().ID.Words()
+	hi, lo := it.named.ID.Words()
 	return fingerprint{mix(h, hi), mix(h, lo)}
 }
 
@@ -56,14 +56,6 @@ func mixText(h uint64, text string) uint64 {
 		return mix(h, 0)
 	}
 	return mix(h, xxhash.Sum64String(text))
-}
-
-// namedKey returns the key that the item names, even if it is counted under its organization.
-func (it *resolved) namedKey() limiter.Key {
-	if it.organizationOnly {
-		return it.member
-	}
-	return it.key
 }
 
 func (f fingerprint) isSet() bool { return f != fingerprint{} }
@@ -95,7 +87,7 @@ func bindOrganizations(all []resolved) {
 	for i := range all {
 		for j := range all {
 			if all[i].namesOrganization() && !all[j].namesOrganization() {
-				all[i].fingerprint = all[i].fingerprint.boundTo(all[j].namedKey())
+				all[i].fingerprint = all[i].fingerprint.boundTo(all[j].named)
 			}
 		}
 	}

@@ -64,6 +64,8 @@ type Run struct {
 
 	// MayOverlap says that the caller may have several tries with this Attempt in flight.
 	MayOverlap bool
+	// SeeksLostLease says that the caller only wants to find a lease whose response was lost, and release it.
+	SeeksLostLease bool
 }
 
 // A Rule is a key and its limits that a port has found by itself, and no client can name. The tier must be one of limits in a call, which

@@ -5,22 +5,21 @@ import (
 	"context"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/internal/account"
 	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter"
 )
 
-// resolveRun validates item.Run, which must not be nil, and sets it.cost and it.lease, the acquisition to ask the cluster for. It
-// asks nobody. The other fields of *it must be set already, as resolve does before it calls this. The error names the wrong
-// field.
-func (c *Call) resolveRun(it *resolved, item *Item) (err error) {
-	run, at := item.Run, c.field(it.place)
+// resolveRun validates item.Run, and sets it.cost and it.lease. The lease gets its key and tier when the
+// cluster is asked, because the item's plan may still change.
+func (r *resolver) resolveRun(it *resolved, item *Item) (err error) {
+	run, at := item.Run, r.field(it.place)
 	switch {
 	case run.ID == "":
 		return at.Named("run_id").Invalid("is required")
@@ -43,27 +42,24 @@ func (c *Call) resolveRun(it *resolved, item *Item) (err error) {
 		return at.Named("request_cost").OutOfRange("is 0, must be from 1 to %d with without_slot", limiter.MaxCost)
 	}
 	it.lease = &peer.Call{
-		Kind: peer.Acquire, Run: c.service.Hasher.Run(run.ID), RunID: run.ID, TaskID: run.TaskID,
+		Kind: peer.Acquire, RunID: run.ID, TaskID: run.TaskID,
 		Nonce: run.Attempt, TTL: run.TTL, NoSlot: run.WithoutSlot, HasCost: item.HasCost, Cost: item.Cost,
 		SharesNonce: run.MayOverlap,
 	}
 	if run.Attempt == 0 {
 		it.lease.Nonce = rand.Uint64()
 	}
-	if it.refused == limiter.ReasonNone {
-		c.bindLease(it)
-	}
+	it.seeksLostLease = run.SeeksLostLease
 	return nil
 }
 
-// bindLease gives the acquisition of an item the item's key and tier.
-func (c *Call) bindLease(it *resolved) {
-	it.lease.Key, it.lease.Of, it.lease.Tier = it.key, it.tier, it.tier.Ref()
-	if it.lease.AnyTier = it.ownTier; it.organizationOnly {
-		it.lease.Run = c.service.Hasher.RunOf(it.member, it.lease.RunID)
-	}
-	if it.lease.RequestID = strings.Clone(c.id); c.id == "" { // the lease outlives the request's headers
-		it.lease.RequestID = c.RequestID()
+// bind gives an acquisition the item's count and tier.
+func (it *resolved) bind(lease *peer.Call, hasher *limiter.Hasher) {
+	lease.Key, lease.Of, lease.Tier, lease.AnyTier = it.key, it.tier, it.tier.Ref(), it.plan.Source != account.Caller
+	if it.isMember() { // two keys of an organization may use the same run ID
+		lease.Run = hasher.RunOf(it.named, lease.RunID)
+	} else {
+		lease.Run = hasher.Run(lease.RunID)
 	}
 }
 
@@ -220,7 +216,7 @@ func (c *Call) Release(leaseID string, cost *uint32, used limiter.Meters) (*Leas
 		}
 		call.HasCost, call.Cost = true, *cost
 	}
-	if err := c.resolveUsed(used, ref); err != nil {
+	if err := c.resolver.resolveUsed(used, ref); err != nil {
 		return nil, err
 	}
 	if role := limiter.RoleOf(leaseID); role == limiter.Bystander || role == limiter.Twin && cost == nil && len(used) == 0 {

@@ -1,6 +1,8 @@
 package decide
 
 import (
+	"cmp"
+	"crypto/sha256"
 	"maps"
 	"slices"
 	"strconv"
@@ -8,17 +10,19 @@ import (
 
 	"google.golang.org/grpc/metadata"
 
+	"github.com/overten/sluice/internal/account"
 	"github.com/overten/sluice/internal/lookedup"
+	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/lookup"
 )
 
-// This file has what a call does about keys that only the application knows.
+// This file has what the resolver does about plans that only the application knows.
 //
-// resolve never blocks. It marks an item whose lookup is running as pending, and the call waits for
-// all its lookups at once, when it no longer holds a turn. A key without an answer by then is denied.
-// That is a decision and not an error, so that no caller takes it for an outage and fails open.
+// start leaves an item unfinished while its lookup is running, and the call waits for all its lookups at
+// once, when it no longer holds a turn. A key without an answer by then is denied. That is a decision and
+// not an error, so that no caller takes it for an outage and fails open.
 
 // A LookupWait says whether a call waits for the lookups of new keys.
 type LookupWait uint8
@@ -38,87 +42,167 @@ const (
 type lookups struct {
 	wait    LookupWait
 	longest time.Duration // 0: only the deadline limits the wait
-	pending map[lookup.Hash]*lookup.Pending
+	running map[lookup.Hash]*lookup.Pending
 
-	callerKnown, callerLooksUp bool
-
-	forProxy    bool // the call is a proxy's, about a customer's request
-	seeksLeases bool // an item has seeksFallbackLease
+	callerKnown, callerIsGateway bool
 }
 
 // SetLookupWait says whether the call waits for lookups. Call it before the call decides.
-func (c *Call) SetLookupWait(w LookupWait) { c.lookups.wait = w }
+func (c *Call) SetLookupWait(w LookupWait) { c.resolver.lookups.wait = w }
 
 // LimitLookupWait keeps the call from waiting longer than d for lookups, whatever its deadline.
-func (c *Call) LimitLookupWait(d time.Duration) { c.lookups.longest = d }
+func (c *Call) LimitLookupWait(d time.Duration) { c.resolver.lookups.longest = d }
 
-// callerLooksUp reports whether the caller has looked up its keys itself: see package lookedup.
-func (c *Call) callerLooksUp() bool {
-	if l := &c.lookups; !l.callerKnown {
-		l.callerKnown, l.callerLooksUp = true, len(metadata.ValueFromIncomingContext(c.ctx, lookedup.Metadata)) > 0
-	}
-	return c.lookups.callerLooksUp
+// unfinished is what start leaves for finish.
+type unfinished struct {
+	// plan returns the item's plan when the wait for lookups is over. It is nil if the item has its plan.
+	plan func() (account.Plan, error)
+	// fallback is the key's fallback count. It is zero unless the item is a looked-up key, and the policy
+	// has on_failure: default_tier.
+	fallback limiter.Key
+	// mayRejoin says that the item's run may have a lease under an earlier plan: see rejoin.go.
+	mayRejoin bool
 }
 
-// isLookedUpByCaller reports whether the item's tier is the result of the caller's own lookup.
-func (c *Call) isLookedUpByCaller(item *Item) bool { return item.Tier != "" && c.callerLooksUp() }
+// callerIsGateway reports whether the caller has looked up its keys itself: see package lookedup.
+func (r *resolver) callerIsGateway() bool {
+	l := &r.lookups
+	if !l.callerKnown {
+		l.callerKnown, l.callerIsGateway = true, len(metadata.ValueFromIncomingContext(r.ctx, lookedup.Metadata)) > 0
+	}
+	return l.callerIsGateway
+}
 
-// lookUp sets the tier and the refusal of an item by the application's answer, or makes it pending.
-// If organization is not nil, it gets that of the key.
-func (c *Call) lookUp(it *resolved, item *Item, organization *policy.Organization) {
-	it.lookedUp = true
-	if c.isLookedUpByCaller(item) {
-		c.useGatewayAccount(it, item)
-		c.noteGatewayKey(it, item)
+// isFromGateway reports whether the item's tier is the result of the caller's own lookup.
+func (r *resolver) isFromGateway(item *Item) bool { return item.Tier != "" && r.callerIsGateway() }
+
+// startLookup is the rest of start for a key that this node looks up.
+func (r *resolver) startLookup(it *resolved, item *Item) error {
+	p := r.rules.policy
+	var answer lookup.Answer
+	pending := r.lookups.running[it.listed] // so that the checks of a key stay in order if the answer arrives between them
+	if pending == nil {
+		answer, pending = r.service.Lookups.Get(p, item.Key, it.listed)
+	}
+	if pending != nil && r.lookups.wait == SkipLookups {
+		answer, pending = pending.Answer(p), nil
+	}
+	r.use(it, answer.Plan())
+	if err := r.resolveUnits(it, item); err != nil || pending != nil && r.lookups.wait == DeferLookups {
+		return err
+	}
+	mayRejoin := it.lease != nil && r.mayRejoin(it, pending != nil)
+	fallsBack := !answer.Answered && r.rules.hasFallback
+	if pending == nil && !mayRejoin && !fallsBack {
+		return nil
+	}
+	if it.unfinished = (&unfinished{mayRejoin: mayRejoin}); r.rules.hasFallback {
+		it.unfinished.fallback = r.service.Hasher.Key(lookedup.UnverifiedKey(item.countedKey()))
+	}
+	if pending != nil {
+		r.await(it, it.listed, pending, planAfter(pending, p))
+		return nil
+	}
+	if r.fallBackIfUnverified(it); mayRejoin && it.plan.Counts != account.FallbackCount {
+		r.hasUnfinished = true
+	} else {
+		it.unfinished = nil
+	}
+	return nil
+}
+
+func planAfter(pending *lookup.Pending, p *policy.Policy) func() (account.Plan, error) {
+	return func() (account.Plan, error) {
+		answer := pending.Answer(p)
+		return answer.Plan(), nil
+	}
+}
+
+// startListed gives an item the plan of an organization that the policy lists. The application can
+// suspend it or give it a quota. A gateway has applied those itself.
+func (r *resolver) startListed(it *resolved, listed *policy.Organization) {
+	p, cache := r.rules.policy, r.service.Lookups
+	if p.KeyLookup() == nil || r.callerIsGateway() {
+		r.use(it, account.OfOrganization(*listed, account.Policy))
 		return
 	}
-	var answer lookup.Answer
-	pending := c.lookups.pending[it.listed] // so that the checks of a key stay in order if the answer arrives between them
-	if pending == nil {
-		answer, pending = c.service.Lookups.Get(c.rules.policy, item.Key, it.listed)
+	o, pending := cache.Listed(p, listed)
+	r.use(it, account.OfOrganization(o, account.Policy))
+	if pending != nil && r.lookups.wait == WaitForLookups {
+		r.await(it, hashOfOrganization(listed.Name), pending, func() (account.Plan, error) {
+			o, _ := cache.Listed(p, listed)
+			return account.OfOrganization(o, account.Policy), nil
+		})
 	}
+}
+
+// startSearch gives an item the plan of an organization that the policy doesn't list. Some node must
+// have looked up one of its keys.
+func (r *resolver) startSearch(it *resolved, id string) error {
+	p, at := r.rules.policy, r.field(it.place)
+	answer, pending := r.service.Lookups.GetOrganization(p, id)
 	switch {
 	case pending == nil:
-		c.useAnswer(it, &answer, organization)
-	case !c.deferLookup(it, it.listed, pending):
-		answer = pending.Answer(c.rules.policy)
-		c.useAnswer(it, &answer, organization)
+	case r.lookups.wait == SkipLookups:
+		answer = pending.Answer(p)
+	case r.lookups.wait == WaitForLookups:
+		r.await(it, hashOfOrganization(id), pending, func() (account.Plan, error) { return planOfSearch(pending.Answer(p), at) })
 	}
+	plan, err := planOfSearch(answer, at)
+	r.use(it, plan)
+	return err
 }
 
-// noteGatewayKey tells the cache about a key that a gateway has looked up, so that operators can see
-// its name.
-func (c *Call) noteGatewayKey(it *resolved, item *Item) {
-	if lookedup.IsAddress(item.Key) || lookedup.IsUnverifiedKey(item.Key) {
-		return
+// planOfSearch returns the plan in a result of Cache.GetOrganization. at is the item's place.
+func planOfSearch(a lookup.Answer, at rpcerror.Field) (account.Plan, error) {
+	switch {
+	case !a.Answered:
+		return account.OfOrganization(policy.Organization{}, account.Nobody), nil
+	case a.Organization.Name == "":
+		return account.Plan{}, at.Named("key").Invalid("is the name of no organization in the policy, and no node has looked up one of its keys")
 	}
-	c.service.Lookups.Note(c.rules.policy, item.Key, it.listed, func(cached lookup.Answer) bool {
-		return cached.Status == policy.Active && cached.Tier.Ref() == it.tier.Ref() && cached.Tier.RenewsOn() == it.tier.RenewsOn() &&
-			isSameQuota(cached.Tier.Quota(), item.Quota) && (item.Organization == "" || item.Organization == cached.Organization.Name)
-	})
+	return account.OfOrganization(a.Organization, account.Application), nil
 }
 
-// deferLookup rejects an item for now, because its lookup is running. If the call waits for lookups, it
-// makes the item pending. It returns false, and does nothing, if the call skips lookups.
-func (c *Call) deferLookup(it *resolved, hash lookup.Hash, pending *lookup.Pending) bool {
-	if c.lookups.wait == SkipLookups {
-		return false
+func hashOfOrganization(id string) lookup.Hash {
+	return sha256.Sum256([]byte(lookedup.OrganizationKey(id)))
+}
+
+// await has finish wait for a lookup, and then give the item the result of plan.
+func (r *resolver) await(it *resolved, hash lookup.Hash, pending *lookup.Pending, plan func() (account.Plan, error)) {
+	if r.lookups.running == nil {
+		r.lookups.running = make(map[lookup.Hash]*lookup.Pending)
 	}
-	if it.refused = limiter.ReasonLookupPending; c.lookups.wait == WaitForLookups {
-		if c.lookups.pending == nil {
-			c.lookups.pending = make(map[lookup.Hash]*lookup.Pending)
+	if it.unfinished == nil {
+		it.unfinished = new(unfinished)
+	}
+	r.lookups.running[hash], it.unfinished.plan, r.hasUnfinished = pending, plan, true
+}
+
+// finish completes an item that start has left unfinished. For the first such item, it waits for all the
+// call's lookups. The error is for an organization that no node knows.
+func (r *resolver) finish(it *resolved, began, deadline limiter.Instant) error {
+	defer func() { it.unfinished = nil }()
+	if len(r.lookups.running) > 0 {
+		r.waitForLookups(began, deadline)
+	}
+	if it.unfinished.plan != nil {
+		plan, err := it.unfinished.plan()
+		if r.ctx.Err() != nil { // the caller has left, perhaps because another node has counted its request
+			r.use(it, account.Unverified())
+			return nil
 		}
-		it.pending, c.lookups.pending[hash] = pending, pending
+		if err != nil {
+			return err
+		}
+		r.use(it, plan)
+		r.fallBackIfUnverified(it)
 	}
-	return true
-}
-
-func (c *Call) useAnswer(it *resolved, a *lookup.Answer, organization *policy.Organization) {
-	if it.unanswered = !a.Answered; it.unanswered {
-		it.refused = limiter.ReasonLookupPending // unless fallBackIfUnverified lifts that
-		return
+	if it.unfinished.mayRejoin && it.plan.Counts != account.FallbackCount {
+		r.rejoin(it, deadline)
 	}
-	c.useAccount(it, new(answeredAccount(a)), organization)
+	it.explainIfNeeded()
+	return nil
 }
 
 // decisionReserve is how long before its Deadline a call stops waiting for lookups, or a third of its
@@ -129,97 +213,28 @@ const decisionReserve = 40 * time.Millisecond
 // another node, although its deadline is later. The Python and Node.js clients send it.
 const patienceMetadata = "x-sluice-patience-ms"
 
-// patience returns how long after the call's beginning its caller needs a decision.
-func (c *Call) patience() time.Duration {
-	if c.request != nil {
-		c.request.End(false) // a slow lookup is no sign of overload
-	}
-	total := c.Deadline().Sub(c.began)
-	for _, value := range metadata.ValueFromIncomingContext(c.ctx, patienceMetadata) {
+// waitForLookups blocks until the call's lookups are over, or the time for them is.
+func (r *resolver) waitForLookups(began, deadline limiter.Instant) {
+	patience := deadline.Sub(began)
+	for _, value := range metadata.ValueFromIncomingContext(r.ctx, patienceMetadata) {
 		if ms, err := strconv.ParseUint(value, 10, 32); err == nil {
-			total = min(total, time.Duration(ms)*time.Millisecond)
+			patience = min(patience, time.Duration(ms)*time.Millisecond)
 		}
 	}
-	return total
-}
-
-// awaitLookups blocks until the lookups of all pending items are over, or the time for them is.
-func (c *Call) awaitLookups() {
-	total := c.patience()
-	wait := total - min(total/3, decisionReserve)
-	if c.lookups.longest > 0 {
-		wait = min(wait, c.lookups.longest)
+	wait := patience - min(patience/3, decisionReserve)
+	if r.lookups.longest > 0 {
+		wait = min(wait, r.lookups.longest)
 	}
-	now, _ := c.service.Clock()
-	lookup.Wait(c.ctx, wait-now.Sub(c.began), slices.Collect(maps.Values(c.lookups.pending))...)
-	c.lookups.pending = nil
-	c.now, c.wall = c.service.Clock() // units count from when they are admitted
-}
-
-// finishLookup completes a pending item with what is known of its key now. The error is for an
-// organization that no node knows.
-func (c *Call) finishLookup(it *resolved, organization *policy.Organization) error {
-	answer := it.pending.Answer(c.rules.policy)
-	it.pending = nil
-	switch {
-	case c.ctx.Err() != nil: // the caller has left, perhaps because another node has counted its request
-	case !it.isOrganization:
-		c.useAnswer(it, &answer, organization)
-		c.fallBackIfUnverified(it)
-	default:
-		if err := c.useOrganizationAnswer(it, &answer); err != nil {
-			return err
-		}
-	}
-	if it.refused != limiter.ReasonNone {
-		return nil
-	}
-	it.explainIfNeeded()
-	if it.lease != nil {
-		c.bindLease(it)
-	}
-	return nil
-}
-
-// hasPendingItems reports whether a deferred item waits for its lookup. An item that started a lookup
-// may have turned out to be invalid.
-func (c *Call) hasPendingItems() bool {
-	return len(c.lookups.pending) > 0 && slices.ContainsFunc(c.deferred, func(d deferred) bool { return d.pending != nil })
-}
-
-// finishDeferredLookups waits for the deferred items that are pending or seek a fallback lease. It
-// decides those that turn out to be rejected, and leaves the others in c.deferred.
-func (c *Call) finishDeferredLookups(results []Result) {
-	c.awaitLookups()
-	rest := c.deferred[:0]
-	for i := range c.deferred {
-		d := &c.deferred[i]
-		if d.pending != nil {
-			if err := c.finishLookup(&d.resolved, nil); err != nil {
-				results[d.place] = Result{Err: err}
-				c.recordFailure(&Item{RequestID: d.requestID}, err)
-				continue
-			}
-		}
-		if c.rejoinFallbackLease(&d.resolved); d.refused == limiter.ReasonNone {
-			rest = append(rest, *d)
-			continue
-		}
-		d.refuse(&results[d.place])
-		c.record(&d.resolved, &Item{RequestID: d.requestID}, &results[d.place], decidedBy{wall: c.wall})
-	}
-	c.deferred = rest
+	now, _ := r.service.Clock()
+	lookup.Wait(r.ctx, wait-now.Sub(began), slices.Collect(maps.Values(r.lookups.running))...)
+	r.lookups.running = nil
 }
 
 // lookedUpName returns the name that the application gives an item's key or organization, or "".
-func (c *Call) lookedUpName(it *resolved) string {
-	a := c.service.Lookups.Peek(it.listed)
-	switch o := a.Organization; {
-	case !it.isOrganization:
+func lookedUpName(cache *lookup.Cache, it *resolved) string {
+	a := cache.Peek(it.listed)
+	if it.plan.Counts != account.OrganizationCount {
 		return a.Name
-	case o.DisplayName != "":
-		return o.DisplayName
-	default:
-		return o.Name
 	}
+	return cmp.Or(a.Organization.DisplayName, a.Organization.Name)
 }

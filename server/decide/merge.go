@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -23,20 +24,20 @@ type merger struct {
 
 // merge merges the items that share a count. It returns those that are left to decide, and how
 // the others get their results. It doesn't change all.
-func (c *Call) merge(all []resolved) (_ []resolved, mergers []merger, err error) {
-	if !slices.ContainsFunc(all, func(it resolved) bool { return it.organizationOnly }) {
+func (r *resolver) merge(all []resolved) (_ []resolved, mergers []merger, err error) {
+	if !slices.ContainsFunc(all, func(it resolved) bool { return it.isMember() }) {
 		return all, nil, nil
 	}
 	var rest, organizations []resolved
 	mergeInto := func(key, it *resolved) {
 		mergers = append(mergers, mergeItems(key, it))
-		err = cmp.Or(err, c.checkMerged(key))
+		err = cmp.Or(err, checkMerged(key, r.field(key.place)))
 	}
 	for _, it := range all {
 		switch key := keyWithCount(rest, it.key); {
 		case it.namesOrganization():
 			organizations = append(organizations, it) // they are compared with the sum of their keys
-		case key != nil && it.organizationOnly && it.lease == nil:
+		case key != nil && it.isMember() && it.lease == nil:
 			mergeInto(key, &it)
 		default:
 			rest = append(rest, it)
@@ -55,7 +56,7 @@ func (c *Call) merge(all []resolved) (_ []resolved, mergers []merger, err error)
 // keyWithCount returns the first item whose key has only the limits of this organization, or nil.
 func keyWithCount(all []resolved, organization limiter.Key) *resolved {
 	for i := range all {
-		if all[i].organizationOnly && all[i].key == organization {
+		if all[i].isMember() && all[i].key == organization {
 			return &all[i]
 		}
 	}
@@ -65,7 +66,7 @@ func keyWithCount(all []resolved, organization limiter.Key) *resolved {
 // mergeItems makes key stand for itself and for other, which is another key or their organization.
 func mergeItems(key, other *resolved) merger {
 	combine := func(a, b limiter.Cost) limiter.Cost { return max(a, b) }
-	if other.organizationOnly {
+	if other.isMember() {
 		combine = addCosts
 	}
 	role := limiter.Twin
@@ -112,8 +113,7 @@ func mergeMeters(a, b limiter.Meters, combine func(a, b limiter.Cost) limiter.Co
 }
 
 // checkMerged returns an error if an item that stands for several asks for more than one item may.
-func (c *Call) checkMerged(it *resolved) error {
-	at := c.field(it.place)
+func checkMerged(it *resolved, at rpcerror.Field) error {
 	if it.cost > limiter.MaxCost || slices.ContainsFunc(it.meters, func(m limiter.Meter) bool { return m.Cost > limiter.MaxCost }) {
 		return at.Named("key").OutOfRange("shares its organization's limits with other keys in the call, "+
 			"and their costs add up to more than %d", limiter.MaxCost)
@@ -122,13 +122,13 @@ func (c *Call) checkMerged(it *resolved) error {
 }
 
 // spread gives the merged items their results.
-func (c *Call) spread(mergers []merger, results []Result) {
+func spread(sealer *limiter.Sealer, mergers []merger, results []Result) {
 	for _, m := range mergers {
 		r := results[m.into]
 		r.Meters = slices.Clone(r.Meters)
 		if r.Lease != nil {
 			r.Lease = new(*r.Lease)
-			r.Lease.ID = c.service.Sealer.Share(r.Lease.ID, m.role)
+			r.Lease.ID = sealer.Share(r.Lease.ID, m.role)
 		}
 		results[m.place] = r
 	}
@@ -136,34 +136,54 @@ func (c *Call) spread(mergers []merger, results []Result) {
 
 // EachOfRequest is Each for the items of a single request, as Envoy sends them. If they name a key that
 // has no limits of its own and also its organization, the request is charged once.
-func (c *Call) EachOfRequest(items []Item, results []Result) error {
-	key, organization, ok := c.findKeyAndOrganization(items)
-	if !ok {
-		return c.eachOfOneRequest(items, results)
+func (c *Call) EachOfRequest(items []Item, results []Result) (err error) {
+	c.ofOneRequest = true
+	if len(items) < 2 || len(items) > limiter.MaxTogether || !slices.ContainsFunc(items, Item.namesOrganization) {
+		err = c.Each(items, results)
+	} else {
+		err = c.eachWithOrganizations(items, results)
 	}
-	rest := slices.Clone(items)
-	rest[key].Cost = max(items[key].Cost, items[organization].Cost)
-	rest[organization].Cost = 0 // keeps the places of the others
-	if err := c.eachOfOneRequest(rest, results); err != nil {
-		return err
+	if err == nil {
+		c.recordOfOneRequest(results)
 	}
-	results[organization] = results[key]
-	return nil
+	return err
 }
 
-// findKeyAndOrganization returns the places of a key without limits of its own and of its organization.
-func (c *Call) findKeyAndOrganization(items []Item) (key, organization int, ok bool) {
-	if len(items) < 2 || len(items) > limiter.MaxTogether || !slices.ContainsFunc(items, Item.namesOrganization) {
-		return 0, 0, false
+// eachWithOrganizations is Each for up to limiter.MaxTogether items, which it resolves together.
+func (c *Call) eachWithOrganizations(items []Item, results []Result) error {
+	if err := cmp.Or(c.setLength(len(items)), c.admit(items)); err != nil {
+		return err
+	}
+	if c.ctx.Err() != nil {
+		return c.expired(false)
 	}
 	all := make([]resolved, len(items))
-	if c.resolveTogether(all, items) != nil {
-		return 0, 0, false // Each reports the error
+	clear(results)
+	c.resolveTogether(all, items, func(place int, err error) bool {
+		all[place], results[place].Err = resolved{}, err
+		return true
+	})
+	key, organization := keyAndOrganization(all)
+	if key != nil {
+		key.cost, organization.cost = max(key.cost, organization.cost), 0
 	}
 	for i := range all {
+		c.decideHere(&all[i], &items[i], &results[i], c.now, c.wall)
+	}
+	defer c.noteDenials(items, results)
+	err := c.FinishEach(results)
+	if key != nil {
+		results[organization.place] = results[key.place]
+	}
+	return err
+}
+
+// keyAndOrganization returns a key without limits of its own and its organization, or nil twice.
+func keyAndOrganization(all []resolved) (key, organization *resolved) {
+	for i := range all {
 		if key := keyWithCount(all, all[i].key); key != nil && all[i].namesOrganization() {
-			return key.place, i, true
+			return key, &all[i]
 		}
 	}
-	return 0, 0, false
+	return nil, nil
 }

@@ -13,21 +13,21 @@ import (
 // resolveMeters validates the meters of an item, and sets it.meters to the same slice, which it sorts in place. it.place and
 // it.tier, which is nil for a key without a tier, must be set. The error names an unknown meter, a cost out of range, or too many
 // meters.
-func (c *Call) resolveMeters(it *resolved, item *Item) error {
+func (r *resolver) resolveMeters(it *resolved, item *Item) error {
 	it.meters = item.Meters
-	return c.checkMeters(it.meters, c.field(it.place), func(name string) (string, bool) {
+	return r.checkMeters(it.meters, r.field(it.place), func(name string) (string, bool) {
 		switch own, ok := meterOf(it.tier, name); {
 		case ok:
 			return own, true
-		case it.lookedUp && c.rules.limitsNameMeters: // other customers' limits may define it, which no node can know
-			if known, ok := c.rules.policy.Meter(name); ok {
+		case it.plan.IsLookedUp() && r.rules.limitsNameMeters: // other customers' limits may define it, which no node can know
+			if known, ok := r.rules.policy.Meter(name); ok {
 				return known, true
 			}
 			return strings.Clone(name), contract.CheckMeterName(name) == nil
 		case !policy.IsCallLimits(item.Tier):
 			return "", false
 		}
-		brought, _ := c.rules.policy.OfCall(item.Tier) // in whose place the directory has a tier
+		brought, _ := r.rules.policy.OfCall(item.Tier) // in whose place the directory has a tier
 		return meterOf(brought, name)
 	})
 }
@@ -44,10 +44,10 @@ func meterOf(tier *limiter.Tier, name string) (string, bool) {
 
 // resolveUsed validates the meters of a lease's release. Any name is accepted if the acquisition may have had limits that the release
 // doesn't show: those that it brought itself, or those that the application gave the key's organization.
-func (c *Call) resolveUsed(used limiter.Meters, of limiter.LeaseRef) error {
-	_, hasNamedTier := c.rules.tierNames[of.Tier]
-	anyName := !hasNamedTier || c.rules.limitsNameMeters && c.rules.policy.KeyLookup() != nil
-	return c.checkMeters(used, rpcerror.Field{}, func(name string) (string, bool) {
+func (r *resolver) resolveUsed(used limiter.Meters, of limiter.LeaseRef) error {
+	_, hasNamedTier := r.rules.tierNames[of.Tier]
+	anyName := !hasNamedTier || r.rules.limitsNameMeters && r.rules.policy.KeyLookup() != nil
+	return r.checkMeters(used, rpcerror.Field{}, func(name string) (string, bool) {
 		return name, anyName && contract.CheckMeterName(name) == nil
 	})
 }
@@ -64,7 +64,7 @@ func CheckMeterCount(at rpcerror.Field, meters int) error {
 // the request. A name is known if ofCall or the policy has it: ofCall returns the name as a string that may be kept, and true.
 // checkMeters sorts meters by name in place, and replaces each name, which may be in the memory of a message, by the one that was
 // found. It counts and logs an unknown name itself.
-func (c *Call) checkMeters(meters limiter.Meters, at rpcerror.Field, ofCall func(name string) (string, bool)) error {
+func (r *resolver) checkMeters(meters limiter.Meters, at rpcerror.Field, ofCall func(name string) (string, bool)) error {
 	if err := CheckMeterCount(at, len(meters)); err != nil {
 		return err
 	}
@@ -73,8 +73,8 @@ func (c *Call) checkMeters(meters limiter.Meters, at rpcerror.Field, ofCall func
 		m := &meters[i]
 		name, ok := ofCall(m.Name)
 		if !ok {
-			if name, ok = c.rules.policy.Meter(m.Name); !ok {
-				return c.unknownMeter(m.Name, at)
+			if name, ok = r.rules.policy.Meter(m.Name); !ok {
+				return r.unknownMeter(m.Name, at)
 			}
 		}
 		if m.Name = name; m.Cost > limiter.MaxCost {
@@ -89,12 +89,12 @@ func (c *Call) checkMeters(meters limiter.Meters, at rpcerror.Field, ofCall func
 
 // unknownMeter counts and logs that a call names a meter which nothing defines, and returns the error for the field at. A
 // malformed name only gets its error, and is not counted.
-func (c *Call) unknownMeter(name string, at rpcerror.Field) error {
+func (r *resolver) unknownMeter(name string, at rpcerror.Field) error {
 	if err := contract.CheckMeterName(name); err != nil {
 		return at.Invalid(err.Error())
 	}
-	c.recordUnknownMeter(name)
-	known := c.rules.policy.Meters()
+	r.recordUnknownMeter(name)
+	known := r.rules.policy.Meters()
 	if known = slices.DeleteFunc(known, func(name string) bool { return !policy.Showable(name) }); len(known) == 0 {
 		return at.Invalid(policy.ShowMeter(name) + " is not known: add it to the meters of a tier in the policy")
 	}

@@ -118,10 +118,10 @@ func (c *Call) meterCounts(of *metrics.Tier, name string) *metrics.Meter {
 }
 
 // nameOf returns the name of an item's key, for the log. If there is none it returns the zero Attr, which a log leaves out.
-func (c *Call) nameOf(it *resolved) slog.Attr {
-	name := cmp.Or(c.rules.policy.KeyName(it.listed), c.rules.names.Name(it.key.ID))
-	if it.lookedUp {
-		name = c.lookedUpName(it)
+func (r *resolver) nameOf(it *resolved) slog.Attr {
+	name := cmp.Or(r.rules.policy.KeyName(it.listed), r.rules.names.Name(it.key.ID))
+	if it.plan.IsLookedUp() {
+		name = cmp.Or(lookedUpName(r.service.Lookups, it), name)
 	}
 	if name != "" {
 		return slog.String("name", name)
@@ -133,7 +133,7 @@ func (c *Call) nameOf(it *resolved) slog.Attr {
 // names none ("") and there is no default. name is the item's Tier as the caller sent it. It logs once in unknownTierEvery at
 // most for each name. A gateway that lets requests pass when their checks fail would otherwise limit no key of a removed tier,
 // and nobody would notice.
-func (c *Call) recordUnknownTier(name string) {
+func (r *resolver) recordUnknownTier(name string) {
 	why, msg := metrics.UnknownTier, "calls are failing because their tier is not in the policy: add the tier to the policy, "+
 		"or fix the gateway's configuration"
 	switch {
@@ -144,27 +144,27 @@ func (c *Call) recordUnknownTier(name string) {
 		why, msg = metrics.RefusedLimits, "calls are failing because their per-request limits are invalid or not allowed by the policy's "+
 			"call_limits: see the error that the caller receives"
 	}
-	c.service.Metrics.TierFailed(why)
+	r.service.Metrics.TierFailed(why)
 	var lines *throttle.Throttle
 	if name = policy.TierLabel(name); why != metrics.UnknownTier {
-		lines = c.service.tierLines.Of(name, maxUnknownTiers+2) // these two names always have room
+		lines = r.service.tierLines.Of(name, maxUnknownTiers+2) // these two names always have room
 	} else if policy.Showable(name) {
-		lines = c.service.tierLines.Of(name, maxUnknownTiers)
+		lines = r.service.tierLines.Of(name, maxUnknownTiers)
 	}
 	if lines == nil {
-		name, lines = "(not shown)", &c.service.otherTierLines
+		name, lines = "(not shown)", &r.service.otherTierLines
 	}
-	if calls := lines.Count(c.wall, unknownTierEvery); calls > 0 {
-		c.service.Log.LogAttrs(c.ctx, slog.LevelWarn, msg, slog.String("tier", strings.Clone(name)), slog.String("call", c.method.String()), slog.Int64("calls", calls))
+	if calls := lines.Count(r.service.Now(), unknownTierEvery); calls > 0 {
+		r.service.Log.LogAttrs(r.ctx, slog.LevelWarn, msg, slog.String("tier", strings.Clone(name)), slog.String("call", r.method.String()), slog.Int64("calls", calls))
 	}
 }
 
 // recordUnknownMeter counts and logs an item that fails as nothing defines a meter that it names, for the reason of recordUnknownTier.
-func (c *Call) recordUnknownMeter(name string) {
-	c.service.Metrics.TierFailed(metrics.UnknownMeter)
-	if calls := c.service.meterLines.Count(c.wall, unknownTierEvery); calls > 0 {
-		c.service.Log.LogAttrs(c.ctx, slog.LevelWarn, "calls are failing because the policy does not define "+policy.ShowMeter(name)+": add the meter to a tier, or fix the caller",
-			slog.String("call", c.method.String()), slog.Int64("calls", calls))
+func (r *resolver) recordUnknownMeter(name string) {
+	r.service.Metrics.TierFailed(metrics.UnknownMeter)
+	if calls := r.service.meterLines.Count(r.service.Now(), unknownTierEvery); calls > 0 {
+		r.service.Log.LogAttrs(r.ctx, slog.LevelWarn, "calls are failing because the policy does not define "+policy.ShowMeter(name)+": add the meter to a tier, or fix the caller",
+			slog.String("call", r.method.String()), slog.Int64("calls", calls))
 	}
 }
 
@@ -207,7 +207,7 @@ func (c *Call) logDenial(it *resolved, item *Item, r *Result) {
 	if it.refused == limiter.ReasonNone {
 		attrs = append(attrs, slog.String("identity", it.key.ID.String()))
 	}
-	attrs = append(attrs, c.nameOf(it))
+	attrs = append(attrs, c.resolver.nameOf(it))
 	add := func(name, value string) {
 		if value != "" {
 			attrs = append(attrs, slog.String(name, value))

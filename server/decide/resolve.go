@@ -1,148 +1,148 @@
 package decide
 
 import (
+	"context"
 	"crypto/sha256"
 	"slices"
 
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/internal/account"
 	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
-	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/lookup"
+	"github.com/overten/sluice/server/metrics"
 )
 
-// resolved is an item that is valid, with what the policy says of it. It shares no text with the item.
+// resolved is a valid item with its plan. It shares no text with the item.
 type resolved struct {
-	place   int               // of the item in its call
-	key     limiter.Key       // the count that the item takes from; not valid if it is refused
-	member  limiter.Key       // the API key's own, if it is organizationOnly
-	listed  [sha256.Size]byte // the hash of a listed or looked-up key, or of a key of a looked-up organization; else zero
-	tier    *limiter.Tier     // nil if refused and without a tier
-	lease   *peer.Call        // what the cluster is asked for a run or its lease; nil for a check
-	pending *lookup.Pending   // the lookup that the call has yet to wait for; until then the key counts as refused
-	meters  limiter.Meters    // in the memory of the item's, with names of their own
-	cost    limiter.Cost
-	refused limiter.Reason // why the policy refuses the key; ReasonNone if it does not
-	explain bool           // the windows are needed
-	period  bool
-	ofRule  bool
+	place  int               // of the item in its call
+	named  limiter.Key       // the key or organization that the item names
+	listed [sha256.Size]byte // the hash of a listed or looked-up key, or of a key of a looked-up organization; else zero
 
-	expectsReport bool
-	fingerprint   fingerprint
-
-	lookedUp       bool // the key or organization is the application's
-	unanswered     bool // the application has said nothing about the key
-	isOrganization bool // the item names an organization that a key or the application has described
-	ownTier        bool // the policy or the application has chosen the tier, and not the caller
-
+	// resolver.use sets these together.
+	plan               account.Plan
+	key                limiter.Key   // the count that the item takes from; not valid if it is refused
+	tier               *limiter.Tier // may be nil if it is refused
+	refused            limiter.Reason
 	subject            contract.Subject // of a denial
-	organizationOnly   bool             // the API key has no limits of its own, so key is its organization's
 	listedOrganization bool             // key is that of an organization in the policy
 	skipsOrganization  bool             // the API key has an organization, which the call doesn't count
 
-	inFallback         bool         // key is fallbackKey
-	seeksFallbackLease bool         // the run may have a lease under fallbackKey
-	fallbackKey        *limiter.Key // see fallback.go; nil if the item can't need it
+	unfinished *unfinished // nil unless resolver.finish has work to do
+
+	lease          *peer.Call     // what the cluster is asked for a run or its lease; nil for a check
+	meters         limiter.Meters // in the memory of the item's, with names of their own
+	fingerprint    fingerprint
+	cost           limiter.Cost
+	explain        bool // the windows are needed
+	period         bool
+	ofRule         bool
+	expectsReport  bool
+	seeksLostLease bool
 }
 
-// resolve validates item, the one at the index place of the call, and overwrites *it with its key, tier and cost by the policy. A
-// key that the policy refuses is no error: it.refused says so. It takes no units. After an error *it must not be used. It changes
-// item only by resolving its Meters in place. If organization is not nil, it gets that of the key, if the key has one and is not
-// pending. The caller counts and logs the error.
-func (c *Call) resolve(it *resolved, item *Item, place int, organization *policy.Organization) error {
+// A resolver validates the items of one call, and finds the plan and the count of each. It has two
+// operations. start never blocks, and is all that most items need. finish waits for what start has left
+// open, such as a key lookup. Neither takes any units.
+type resolver struct {
+	service *Service
+	rules   *rules
+	ctx     context.Context
+	method  metrics.Method
+	list    string // see Call.list
+
+	forProxy      bool // the call is a proxy's, about a customer's request
+	hasUnfinished bool // start has left an item unfinished
+	lookups       lookups
+}
+
+// resolve is resolver.start. It also keeps the item's key out of the log.
+func (c *Call) resolve(it *resolved, item *Item, place int, keys []resolved) error {
+	if c.id != "" && contract.TellsKey(c.id, item.Key) {
+		c.id = "" // the call gets a request id of its own
+	}
+	return c.resolver.start(it, item, place, keys)
+}
+
+// finishResolving is resolver.finish, if the item needs that.
+func (c *Call) finishResolving(it *resolved) error {
+	if it.unfinished == nil {
+		return nil
+	}
+	if c.request != nil {
+		c.request.End(false) // this wait is no sign of overload, and other calls may start meanwhile
+	}
+	err := c.resolver.finish(it, c.began, c.Deadline())
+	c.now, c.wall = c.service.Clock() // units count from when they are admitted
+	return err
+}
+
+// start overwrites *it with the item at this place of the call. A key that may not be used is no error:
+// it.refused says so. keys has the API keys that are decided together with the item, if that names an
+// organization. start sorts the item's Meters. The caller counts and logs the error.
+func (r *resolver) start(it *resolved, item *Item, place int, keys []resolved) error {
 	*it = resolved{place: place, cost: 1, explain: item.Explain, period: item.Period, expectsReport: item.ExpectsReport}
 	if item.Rule != nil {
 		it.key, it.tier, it.cost, it.ofRule = item.Rule.Key, item.Rule.Tier, limiter.Cost(item.Cost), true
 		return nil
 	}
-	if err := checkKey(item.Key, c.field(place)); err != nil {
+	if err := checkKey(item, r.field(place)); err != nil {
 		return err
 	}
-	if c.id != "" && contract.TellsKey(c.id, item.Key) {
-		c.id = "" // the caller's request id must not be logged: the call gets one of our own
+	if r.isOrganization(item) {
+		return r.startOrganization(it, item, keys)
 	}
-	if len(item.Organization) > lookup.MaxOrganizationID {
-		return c.field(place).Named("organization").OutOfRange("has %d bytes, must have at most %d", len(item.Organization), lookup.MaxOrganizationID)
-	}
-	var err error
-	if id, ok := c.unlistedOrganization(item); ok {
-		err = c.resolveOrganization(it, item, id)
-	} else {
-		err = c.resolveKey(it, item, organization)
-	}
-	if err == nil && item.Quota != nil {
-		err = c.useGatewayQuota(it, item)
-	}
+	of, err := r.rules.policy.Resolve(item.Key, item.Tier)
 	if err != nil {
-		return err
+		if of, err = r.withoutTier(item, place, err); err != nil {
+			return err
+		}
 	}
-	if err = c.resolveUnits(it, item); err == nil && c.rules.hasFallback {
-		c.prepareFallback(it, item)
+	r.rules.names.Note(item.Key, &of)
+	it.named, it.listed = r.service.Hasher.Key(item.countedKey()), of.SHA256
+	if of.LookUp || of.Organization != nil || item.Organization != "" {
+		return r.startCustomer(it, item, &of)
 	}
-	return err
+	r.use(it, account.OfKey(&of))
+	return r.resolveUnits(it, item)
 }
 
-// resolveKey is the part of resolve for an API key, or for an organization that the policy lists.
-func (c *Call) resolveKey(it *resolved, item *Item, organization *policy.Organization) error {
-	of, err := c.rules.policy.Resolve(item.Key, item.Tier)
-	if err != nil {
-		c.recordUnknownTier(item.Tier)
-		return unresolved(err, c.field(it.place))
+// use gives an item a plan, and with it the count that it takes from.
+func (r *resolver) use(it *resolved, plan account.Plan) {
+	it.plan, it.key, it.tier, it.refused, it.subject = plan, it.named, plan.Tier, plan.Refusal(), plan.Subject()
+	it.listedOrganization, it.skipsOrganization = false, false
+	if plan.Counts != account.OwnCount && it.refused == limiter.ReasonNone {
+		r.chooseCount(it)
 	}
-	c.rules.names.Note(item.Key, &of)
-	if item.namesOrganization() {
-		it.tier, it.refused, it.ownTier = of.Tier, refusalOf(of.Status), true
-		c.countAs(it, item.Key)
-		c.useCachedQuota(it, item)
-		return nil
-	}
-	it.key, it.listed, it.ownTier = c.service.Hasher.Key(item.countedKey()), of.SHA256, of.Known || of.LookUp
-	switch {
-	case of.LookUp:
-		c.lookUp(it, item, organization)
-	case item.Organization != "" && of.Status == policy.Active && mayCountFor(&of, item.Organization) && c.isLookedUpByCaller(item):
-		c.useGatewayAccount(it, item)
-	case of.Status == policy.Active && of.Organization == nil && organization == nil: // the most common account
-		it.tier = of.Tier
-	default:
-		c.useAccount(it, new(listedAccount(&of)), organization)
-	}
-	return nil
 }
 
-// mayCountFor reports whether a gateway may say that a key has only the limits of this organization. The
-// policy may still list the key with a tier of its own, if the gateway got a changed policy first. The
-// gateway then doesn't name the organization in a second item, so nobody else would count it.
-func mayCountFor(key *policy.Resolution, organization string) bool {
-	return !key.Known || key.Organization != nil && key.Organization.Name == organization
-}
-
-// resolveUnits is the second half of resolve: it validates what the item takes, once its key and tier are set.
-func (c *Call) resolveUnits(it *resolved, item *Item) (err error) {
-	if it.period && it.refused == limiter.ReasonNone {
-		it.explainIfNeeded()
-	}
+// resolveUnits validates what the item takes. The item must have a plan.
+func (r *resolver) resolveUnits(it *resolved, item *Item) (err error) {
+	it.explainIfNeeded()
 	if len(item.Meters) > 0 {
-		if err := c.resolveMeters(it, item); err != nil {
+		if err := r.resolveMeters(it, item); err != nil {
 			return err
 		}
 	}
 	switch {
 	case item.Run != nil:
-		return c.resolveRun(it, item)
+		return r.resolveRun(it, item)
 	case item.HasCost:
-		it.cost, err = costOf(item.Cost, c.field(it.place), "cost")
+		it.cost, err = costOf(item.Cost, r.field(it.place), "cost")
 	}
 	if err == nil && item.IdempotencyKey != "" {
-		err = c.resolveIdempotencyKey(it, item)
+		err = r.resolveIdempotencyKey(it, item)
 	}
 	return err
 }
 
+// field returns the place of item i in the request, for errors.
+func (r *resolver) field(i int) rpcerror.Field { return rpcerror.Field{List: r.list, Index: i} }
+
 // explainIfNeeded asks for the windows if only they can tell which one the limit belongs to.
 func (it *resolved) explainIfNeeded() {
-	it.explain = it.explain || it.period && len(it.tier.Windows()) > 1
+	it.explain = it.explain || it.period && it.refused == limiter.ReasonNone && len(it.tier.Windows()) > 1
 }
 
 // readsUsage reports whether the item only asks for the state of its windows, as a usage page does. It stands for no request.
@@ -154,27 +154,30 @@ func (it *resolved) takesMeters() bool {
 	return slices.ContainsFunc(it.meters, func(m limiter.Meter) bool { return m.Cost > 0 })
 }
 
-// refusalOf returns why the policy refuses keys with this status, ReasonNone if it does not.
-func refusalOf(s policy.Status) limiter.Reason {
-	switch s {
-	case policy.Active:
-		return limiter.ReasonNone
-	case policy.Suspended:
-		return limiter.ReasonKeySuspended
-	case policy.Revoked:
-		return limiter.ReasonKeyRevoked
+// takesUnits reports whether an item stands for a request. A peek doesn't, nor does a search for a lost lease.
+func (it *resolved) takesUnits() bool {
+	if it.lease != nil {
+		return !it.maySeekLostLease()
 	}
-	return limiter.ReasonKeyUnknown
+	return it.cost > 0 || it.takesMeters()
 }
 
-// checkKey returns a gRPC error if the API key is empty or longer than limiter.MaxKeyLen, else nil. at is the item's place in the
-// request, which the error names.
-func checkKey(key string, at rpcerror.Field) error {
+// isPeek reports whether an item only reads a count. A proxy's item always stands for a customer's
+// request, even if that costs nothing.
+func (r *resolver) isPeek(it *resolved) bool {
+	return it.lease == nil && !it.takesUnits() && !it.period && !r.forProxy
+}
+
+// checkKey returns an error if the item's key is empty, or if that or its organization is too long. at is
+// the item's place in the request.
+func checkKey(item *Item, at rpcerror.Field) error {
 	switch {
-	case key == "":
+	case item.Key == "":
 		return at.Named("key").Invalid("is required")
-	case len(key) > limiter.MaxKeyLen:
-		return at.Named("key").OutOfRange("has %d bytes, must have 1 to %d", len(key), limiter.MaxKeyLen)
+	case len(item.Key) > limiter.MaxKeyLen:
+		return at.Named("key").OutOfRange("has %d bytes, must have 1 to %d", len(item.Key), limiter.MaxKeyLen)
+	case len(item.Organization) > lookup.MaxOrganizationID:
+		return at.Named("organization").OutOfRange("has %d bytes, must have at most %d", len(item.Organization), lookup.MaxOrganizationID)
 	}
 	return nil
 }

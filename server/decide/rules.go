@@ -53,6 +53,9 @@ func newRules(p *policy.Policy, names *keynames.Names, sealer *limiter.Sealer, c
 		r.tierNames[sealer.Tier(tier.Name())] = tier.Name()
 		r.tiers[tier] = countersFor(tier.Name())
 	}
+	for _, tier := range p.RemovedTiers() {
+		r.tiers[tier] = countersFor(tier.Name())
+	}
 	return r
 }
 
@@ -74,7 +77,7 @@ func (r *rules) countersOf(tier *limiter.Tier) tierCounters {
 	if of, ok := r.tiers[tier]; ok {
 		return of
 	}
-	named, _ := r.policy.Tier(tier.Name())
+	named, _ := r.policy.OfLookup(tier.Name())
 	return r.tiers[named]
 }
 

@@ -45,14 +45,14 @@ func (w *WouldDeny) SHA256() (hash [sha256.Size]byte, ok bool) {
 }
 
 // organizationID returns the ID of the organization that an item counts for, or "" if that is not known.
-func (c *Call) organizationID(it *resolved) string {
+func (r *resolver) organizationID(it *resolved) string {
 	switch {
 	case !it.countsForOrganization():
 		return ""
 	case it.listedOrganization:
-		return c.rules.names.Organization(it.key.ID)
+		return r.rules.names.Organization(it.key.ID)
 	}
-	if id := c.service.Lookups.Peek(it.listed).Organization.Name; c.service.Hasher.Organization(id) == it.key { // the key may have moved
+	if id := r.service.Lookups.Peek(it.listed).Organization.Name; r.service.Hasher.Organization(id) == it.key { // the key may have moved
 		return id
 	}
 	return ""
@@ -77,9 +77,9 @@ func (c *Call) liftShadow(it *resolved, r *Result, overruled bool) {
 	default:
 		return // there is no room for the lease
 	}
-	if why != limiter.ReasonNone && !overruled && !(it.explain && c.isPeek(it)) {
+	if why != limiter.ReasonNone && !overruled && !(it.explain && c.resolver.isPeek(it)) {
 		r.WouldDeny = &WouldDeny{Reason: why, Subject: cmp.Or(it.subject, contract.KeySubject), Meters: denyingMeters(r.Meters), item: *it}
-		r.WouldDeny.Organization = c.organizationID(it)
+		r.WouldDeny.Organization = c.resolver.organizationID(it)
 		if !c.ofOneRequest {
 			c.recordWouldDeny(r.WouldDeny)
 		}
@@ -98,12 +98,8 @@ func denyingMeters(all limiter.Meters) (denying limiter.Meters) {
 	return denying
 }
 
-// eachOfOneRequest is Each, but marks and counts no would-be denial unless all items pass.
-func (c *Call) eachOfOneRequest(items []Item, results []Result) error {
-	c.ofOneRequest = true
-	if err := c.Each(items, results); err != nil {
-		return err
-	}
+// recordOfOneRequest counts the would-be denials of a request's items if all of them pass, and otherwise removes them.
+func (c *Call) recordOfOneRequest(results []Result) {
 	for i := range results {
 		switch r := &results[i]; {
 		case r.WouldDeny == nil:
@@ -113,14 +109,13 @@ func (c *Call) eachOfOneRequest(items []Item, results []Result) error {
 			c.recordWouldDeny(r.WouldDeny)
 		}
 	}
-	return nil
 }
 
 // recordWouldDeny counts a would-be denial for metrics and sluice top, and logs a sample. A peek is
 // no request, and is left out.
 func (c *Call) recordWouldDeny(w *WouldDeny) {
 	it := &w.item
-	if c.followUp || c.isPeek(it) {
+	if c.followUp || c.resolver.isPeek(it) {
 		return
 	}
 	kind, call, meter := metrics.ShadowedCheck, "check", ""
@@ -135,6 +130,6 @@ func (c *Call) recordWouldDeny(w *WouldDeny) {
 	if events := c.service.shadowLines.Count(c.wall, shadowEvery); events > 0 {
 		c.service.Log.LogAttrs(c.ctx, slog.LevelInfo, "a shadow tier would have denied a request", slog.String("call", call),
 			slog.String("tier", it.tier.Name()), slog.String("reason", sluicev1.Reason(w.Reason).String()),
-			slog.String("identity", it.key.ID.String()), c.nameOf(it), slog.Int64("more", events-1))
+			slog.String("identity", it.key.ID.String()), c.resolver.nameOf(it), slog.Int64("more", events-1))
 	}
 }

@@ -1,11 +1,11 @@
 package decide
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
-	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/metrics"
 )
 
@@ -30,12 +30,17 @@ func (c *Call) Together(items []Item, results []Result) error {
 	}
 	var room [limiter.MaxTogether]resolved
 	all := room[:len(items)]
-	if err := c.resolveTogether(all, items); err != nil {
+	var err error
+	c.resolveTogether(all, items, func(_ int, first error) bool {
+		err = first
+		return false
+	})
+	if err = cmp.Or(err, c.resolver.checkOrganizationsDiffer(all)); err != nil {
 		return err
 	}
 	noteOrganizations(all)
 	bindOrganizations(all)
-	merged, mergers, err := c.merge(all)
+	merged, mergers, err := c.resolver.merge(all)
 	if err != nil {
 		return err
 	}
@@ -43,70 +48,43 @@ func (c *Call) Together(items []Item, results []Result) error {
 	if err := c.decideAndRecordTogether(merged, results); err != nil {
 		return err
 	}
-	c.spread(mergers, results)
-	c.pairLeases(all, results)
+	spread(c.service.Sealer, mergers, results)
+	pairLeases(c.service.Sealer, all, results)
 	return nil
 }
 
-// resolveTogether resolves each item into the same index of all, and waits for lookups.
-func (c *Call) resolveTogether(all []resolved, items []Item) error {
-	var organizations [limiter.MaxTogether]policy.Organization // of the keys
-	var ids [limiter.MaxTogether]string                        // of the items that are unlisted organizations
-	for i := range all {
-		if id, ok := c.unlistedOrganization(&items[i]); ok {
-			ids[i] = id
-		} else if err := c.resolve(&all[i], &items[i], i, &organizations[i]); err != nil {
-			return err
+// resolveTogether resolves each item into the same index of all, and waits for lookups. It passes each
+// error to failed, and stops unless that returns true.
+func (c *Call) resolveTogether(all []resolved, items []Item, failed func(place int, err error) bool) {
+	for _, organizations := range [...]bool{false, true} { // an organization may get its plan from one of the keys
+		for i := range all {
+			if c.resolver.isOrganization(&items[i]) != organizations {
+				continue
+			}
+			if err := c.resolve(&all[i], &items[i], i, all); err != nil && !failed(i, err) {
+				return
+			}
 		}
-	}
-	if err := c.finishLookups(all, organizations[:]); err != nil {
-		return err
-	}
-	for i, id := range ids {
-		if id == "" {
-			continue
+		for i := range all {
+			if err := c.finishResolving(&all[i]); err != nil && !failed(i, err) {
+				return
+			}
 		}
-		if err := c.resolveNamedOrganization(all, i, &items[i], id, organizations[:]); err != nil {
-			return err
-		}
-	}
-	if err := c.finishLookups(all, organizations[:]); err != nil {
-		return err
 	}
 	for i := range all {
-		if all[i].listedOrganization && items[i].namesOrganization() {
-			c.useQuotaOfMember(&all[i], items[i].Key, all, organizations[:])
-		}
-		if c.rejoinFallbackLease(&all[i]); all[i].skipsOrganization {
-			key := c.service.Hasher.Organization(organizations[i].Name)
-			all[i].skipsOrganization = !slices.ContainsFunc(all, func(it resolved) bool { return it.key == key })
+		if key := &all[i]; key.skipsOrganization {
+			organization := c.service.Hasher.Organization(key.plan.Organization.Name)
+			key.skipsOrganization = !slices.ContainsFunc(all, func(it resolved) bool { return it.key == organization })
 		}
 	}
-	return c.checkOrganizationsDiffer(all)
-}
-
-// finishLookups waits for the pending items of all, and completes them.
-func (c *Call) finishLookups(all []resolved, organizations []policy.Organization) error {
-	if len(c.lookups.pending) > 0 {
-		c.awaitLookups()
-	}
-	for i := range all {
-		if all[i].pending == nil {
-			continue
-		}
-		if err := c.finishLookup(&all[i], &organizations[i]); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // checkOrganizationsDiffer returns an error if two items name one organization, which a gateway can do in two ways.
-func (c *Call) checkOrganizationsDiffer(all []resolved) error {
+func (r *resolver) checkOrganizationsDiffer(all []resolved) error {
 	for i := range all {
 		isTwin := func(other resolved) bool { return other.namesOrganization() && other.key == all[i].key }
 		if twin := slices.IndexFunc(all[:i], isTwin); twin >= 0 && all[i].namesOrganization() {
-			return c.field(i).Named("key").OutOfRange("is also that of %s[%d]: each item must have another", c.list, twin)
+			return r.field(i).Named("key").OutOfRange("is also that of %s[%d]: each item must have another", r.list, twin)
 		}
 	}
 	return nil
@@ -119,14 +97,14 @@ func noteOrganizations(all []resolved) {
 		return
 	}
 	for i := range all {
-		if it := &all[i]; it.lookedUp && it.subject == contract.NoSubject && !it.isOrganization {
+		if it := &all[i]; it.plan.IsLookedUp() && it.subject == contract.NoSubject {
 			it.subject = contract.KeySubject
 		}
 	}
 }
 
 // pairLeases sets the PairedID of each organization's lease that is settled like that of the first run.
-func (c *Call) pairLeases(all []resolved, results []Result) {
+func pairLeases(sealer *limiter.Sealer, all []resolved, results []Result) {
 	first := results[0].Lease
 	if first == nil || first.ID == "" {
 		return
@@ -135,9 +113,9 @@ func (c *Call) pairLeases(all []resolved, results []Result) {
 		switch it, l := &all[i], results[i].Lease; {
 		case !it.namesOrganization() || it.lease.RunID != all[0].lease.RunID || !haveOneCost(it, &all[0]):
 		case it.key == all[0].key:
-			l.PairedID = c.service.Sealer.Share(first.ID, limiter.Owner)
-		case it.lease.Run == all[0].lease.Run && it.lease.NoSlot == all[0].lease.NoSlot:
-			l.PairedID = c.service.Sealer.Pair(first.ID, l.ID)
+			l.PairedID = sealer.Share(first.ID, limiter.Owner)
+		case !all[0].isMember() && it.lease.NoSlot == all[0].lease.NoSlot:
+			l.PairedID = sealer.Pair(first.ID, l.ID)
 		}
 	}
 }

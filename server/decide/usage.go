@@ -8,6 +8,7 @@ import (
 
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/internal/account"
 	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
@@ -48,10 +49,10 @@ func (c *Call) Usage(organizations [][]byte) ([]OrganizationUsage, error) {
 	err := c.forEachAdmitted(len(organizations), func(i int) {
 		var err error
 		if entries[i], err = lookup.DecodeOrganization(organizations[i]); err == nil {
-			results[i], err = c.describedPlan(&entries[i])
+			results[i], err = describedPlan(c.rules.policy, &entries[i])
 		}
 		if results[i].ID = entries[i].ID; err != nil {
-			results[i].Err = c.invalidOrganization(i, err)
+			results[i].Err = invalidOrganization(c.field(i), err)
 		}
 	})
 	if err != nil {
@@ -63,8 +64,8 @@ func (c *Call) Usage(organizations [][]byte) ([]OrganizationUsage, error) {
 	defer cancel()
 	lookups, cancelLookups := context.WithTimeout(ctx, wait/2)
 	defer cancelLookups()
-	c.preferKnownPlans(lookups, entries, results)
-	c.readUsage(ctx, results)
+	c.service.preferKnownPlans(lookups, c.rules.policy, entries, results)
+	c.service.readUsage(ctx, results)
 	for i := range results {
 		if err := results[i].Err; err != nil {
 			c.recordFailure(&Item{}, err)
@@ -96,22 +97,22 @@ func (c *Call) forEachAdmitted(n int, work func(i int)) error {
 
 // describedPlan returns the plan that the caller has sent. An invalid one is an error even if the
 // policy or the cache would win, so that a mistake doesn't stay hidden until the next restart.
-func (c *Call) describedPlan(o *lookup.OrganizationEntry) (OrganizationUsage, error) {
+func describedPlan(p *policy.Policy, o *lookup.OrganizationEntry) (OrganizationUsage, error) {
 	u := OrganizationUsage{Status: o.Status, Name: o.Name, guessesRenewalDay: o.RenewsOn == 0}
 	if o.Tier == "" {
-		if u.Tier = c.rules.policy.CalendarTier(); u.Tier != nil {
+		if u.Tier = p.CalendarTier(); u.Tier != nil {
 			u.Tier = u.Tier.RenewingOn(o.RenewsOn)
 		}
 		return u, nil
 	}
 	var err error
-	u.Tier, err = o.Plan(c.rules.policy)
+	u.Tier, err = o.Plan(p)
 	u.Source, u.Status = sluicev1.PlanSource_PLAN_SOURCE_REQUEST, o.Status.Within(policy.Active)
 	return u, err
 }
 
 // preferKnownPlans replaces the caller's plans with those of the lookup caches and the policy.
-func (c *Call) preferKnownPlans(ctx context.Context, entries []lookup.OrganizationEntry, results []OrganizationUsage) {
+func (s *Service) preferKnownPlans(ctx context.Context, p *policy.Policy, entries []lookup.OrganizationEntry, results []OrganizationUsage) {
 	var ids []string
 	var places []int
 	for i := range results {
@@ -120,33 +121,25 @@ func (c *Call) preferKnownPlans(ctx context.Context, entries []lookup.Organizati
 		}
 	}
 	// If another node's cache can't be read, the result's Source tells the caller whose plan was used.
-	answers, _ := c.service.Lookups.Organizations(ctx, c.rules.policy, ids, func(j int, cached *policy.Organization) bool {
+	answers, _ := s.Lookups.Organizations(ctx, p, ids, func(j int, cached *policy.Organization) bool {
 		return results[places[j]].describes(cached)
 	})
 	for j, i := range places {
 		u := &results[i]
-		switch listed, isListed := c.rules.policy.Organization(u.ID); {
+		switch _, isListed := p.Organization(u.ID); {
 		case answers[j].Answered && isListed:
 			u.usePlan(&answers[j].Organization, sluicev1.PlanSource_PLAN_SOURCE_POLICY)
 		case answers[j].Answered:
 			u.usePlan(&answers[j].Organization, sluicev1.PlanSource_PLAN_SOURCE_LOOKUP)
 		case isListed:
-			o, err := c.listedPlan(listed, &entries[i])
-			if u.usePlan(&o, sluicev1.PlanSource_PLAN_SOURCE_POLICY); err != nil {
-				u.Err = c.invalidOrganization(i, err)
+			var terms account.Terms
+			if p.KeyLookup() != nil { // no cache knows the application's entry, so the caller's description stands in for it
+				terms = account.Terms{Quota: entries[i].Quota, Status: entries[i].Status}
 			}
+			o, _ := account.Organization(p, u.ID, terms) // a listed organization always has a tier
+			u.usePlan(&o, sluicev1.PlanSource_PLAN_SOURCE_POLICY)
 		}
 	}
-}
-
-// listedPlan returns the plan of a listed organization that no cache knows. The application can add a
-// quota and a suspension to it, so the caller's description stands in for those.
-func (c *Call) listedPlan(listed *policy.Organization, described *lookup.OrganizationEntry) (o policy.Organization, err error) {
-	if o = *listed; c.rules.policy.KeyLookup() != nil {
-		o.Status = o.Status.Within(described.Status)
-		o.Tier, err = policy.ApplyQuota(o.Tier, described.Quota)
-	}
-	return o, err
 }
 
 // describes reports whether the caller has sent the plan and the status of o.
@@ -167,17 +160,17 @@ func (u *OrganizationUsage) usePlan(o *policy.Organization, source sluicev1.Plan
 var noWindows, _ = limiter.NewTier(limiter.TierSpec{Name: "(none)", Windows: []limiter.Window{{Limit: 1, Per: limiter.MinPer}}})
 
 // readUsage sets the usage or the error of each result that has no error yet.
-func (c *Call) readUsage(ctx context.Context, results []OrganizationUsage) {
+func (s *Service) readUsage(ctx context.Context, results []OrganizationUsage) {
 	var queries []limiter.UsageQuery
 	var places []int
 	for i := range results {
 		if u := &results[i]; u.Err == nil {
-			q := limiter.UsageQuery{Key: c.service.Hasher.Organization(u.ID), Tier: cmp.Or(u.Tier, noWindows), StoredRenewalDay: u.guessesRenewalDay}
+			q := limiter.UsageQuery{Key: s.Hasher.Organization(u.ID), Tier: cmp.Or(u.Tier, noWindows), StoredRenewalDay: u.guessesRenewalDay}
 			queries, places = append(queries, q), append(places, i)
 		}
 	}
-	all := c.service.UsageReader.Usage(ctx, queries)
-	readAt := c.service.Now()
+	all := s.UsageReader.Usage(ctx, queries)
+	readAt := s.Now()
 	for j, r := range all {
 		if u := &results[places[j]]; r.Err != nil {
 			u.Err = rpcerror.Unavailable("the usage could not be read: " + r.Err.Error())
@@ -187,6 +180,6 @@ func (c *Call) readUsage(ctx context.Context, results []OrganizationUsage) {
 	}
 }
 
-func (c *Call) invalidOrganization(place int, err error) error {
-	return rpcerror.BadRequest(contract.InvalidRequest, fmt.Sprintf("/%s/%d", c.list, place), fmt.Sprintf("%s[%d]", c.list, place), err.Error())
+func invalidOrganization(at rpcerror.Field, err error) error {
+	return rpcerror.BadRequest(contract.InvalidRequest, fmt.Sprintf("/%s/%d", at.List, at.Index), fmt.Sprintf("%s[%d]", at.List, at.Index), err.Error())
 }

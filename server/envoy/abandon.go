@@ -59,7 +59,8 @@ func (s *authz) abandonOwn(ctx context.Context, id string, run decide.Item, leas
 func (s *authz) findAndAbandon(ctx context.Context, id string, run decide.Item) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), findLeaseTime)
 	defer cancel()
-	again := decide.Item{Key: run.Key, Tier: run.Tier, Run: &decide.Run{ID: run.Run.ID, Attempt: run.Run.Attempt, TTL: limiter.MinTTL}}
+	search := &decide.Run{ID: run.Run.ID, Attempt: run.Run.Attempt, TTL: limiter.MinTTL, SeeksLostLease: true}
+	again := decide.Item{Key: run.Key, Tier: run.Tier, Run: search}
 	if run.IdempotencyKey != "" { // this may create the lease, and a retry must not join one that counted nothing
 		again.Cost, again.HasCost = run.Cost, run.HasCost
 	}

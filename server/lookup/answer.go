@@ -2,10 +2,9 @@ package lookup
 
 import (
 	"crypto/sha256"
-	"errors"
-	"fmt"
 	"strings"
 
+	"github.com/overten/sluice/internal/account"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 )
@@ -27,6 +26,18 @@ type Answer struct {
 	OrganizationOnly bool
 }
 
+// Plan returns the key's plan.
+func (a *Answer) Plan() account.Plan {
+	if !a.Answered {
+		return account.Unverified()
+	}
+	plan := account.Plan{Tier: a.Tier, Status: a.Status, Source: account.Application}
+	if a.Organization.Name != "" {
+		plan = plan.In(a.Organization, a.OrganizationOnly)
+	}
+	return plan
+}
+
 // unknownKey is the answer about a key that the application doesn't have.
 var unknownKey = Answer{Answered: true, Status: policy.Unknown}
 
@@ -42,8 +53,7 @@ const (
 	texts
 )
 
-// A record is an entry of a response, as the cache keeps it. It names tiers and doesn't point to
-// them, so it stays right when the policy changes. Its texts share one string to save memory.
+// A record is an account.Entry as the cache keeps it. Its texts share one string to save memory.
 type record struct {
 	packed                         string
 	ends                           [texts - 1]uint16 // the last text ends with packed
@@ -51,8 +61,16 @@ type record struct {
 	renewsOn, organizationRenewsOn uint8             // 0: the entry doesn't say
 }
 
-func newRecord(all [texts]string, status, organizationStatus policy.Status) record {
-	r := record{packed: strings.Join(all[:], ""), status: status, organizationStatus: organizationStatus}
+func newRecord(e *account.Entry) record {
+	key, o := &e.Key, &e.Organization
+	all := [texts]string{
+		tierText: key.Tier, nameText: key.Name, quotaText: key.Quota.String(),
+		organizationText: e.OrganizationID, organizationTierText: o.Tier, organizationNameText: o.Name, organizationQuotaText: o.Quota.String(),
+	}
+	r := record{
+		packed: strings.Join(all[:], ""), status: key.Status, organizationStatus: o.Status,
+		renewsOn: key.RenewsOn, organizationRenewsOn: o.RenewsOn,
+	}
 	end := 0
 	for i, text := range all[:len(r.ends)] {
 		end += len(text)
@@ -83,69 +101,33 @@ func (r *record) describedOrganization() string {
 	return r.text(organizationText)
 }
 
-// resolve returns what the record means under the policy p. It fails if an active key or its
-// organization has no tier that p allows. A key needs none if it may not be used, or if it has an
-// organization.
+// entry unpacks the record. It allocates nothing.
+func (r *record) entry() account.Entry {
+	quota, _ := limiter.ParseQuota(r.text(quotaText)) // Quota.String wrote it
+	return account.Entry{
+		Key:            account.Terms{Tier: r.text(tierText), Name: r.text(nameText), Quota: quota, Status: r.status, RenewsOn: r.renewsOn},
+		OrganizationID: r.text(organizationText),
+		Organization:   r.organizationTerms(),
+	}
+}
+
+func (r *record) organizationTerms() account.Terms {
+	quota, _ := limiter.ParseQuota(r.text(organizationQuotaText))
+	return account.Terms{
+		Tier: r.text(organizationTierText), Name: r.text(organizationNameText), Quota: quota,
+		Status: r.organizationStatus, RenewsOn: r.organizationRenewsOn,
+	}
+}
+
+// resolve returns what the record means under the policy p. It fails as [account.OfEntry] does.
 func (r *record) resolve(p *policy.Policy) (Answer, error) {
-	a := Answer{Answered: true, Status: r.status, Name: r.text(nameText)}
-	var err, organizationErr error
-	if a.Tier, err = tierOf(p, r.text(tierText), r.renewsOn); err == nil {
-		a.Tier, err = withQuota(a.Tier, r.text(quotaText))
-	}
-	if r.text(organizationText) != "" {
-		a.Organization, organizationErr = r.organization(p)
-		a.Status = a.Status.Within(a.Organization.Status)
-		if tier := r.text(tierText); tier == "" || tier == policy.OrganizationTier {
-			a.Tier, a.OrganizationOnly, err = a.Organization.Tier, true, nil
-			if r.text(quotaText) != "" {
-				err = errQuotaOnMember
-			}
-		}
-	}
-	switch {
-	case a.Status != policy.Active:
-	case err != nil:
+	e := r.entry()
+	plan, err := account.OfEntry(p, &e)
+	if err != nil {
 		return Answer{}, err
-	case organizationErr != nil:
-		return Answer{}, fmt.Errorf("organization: %w", organizationErr)
 	}
-	return a, nil
-}
-
-// organization returns the key's organization, also with an error. If the policy lists it, the
-// policy's tier, name and renewal day win, but both sides can suspend it, and the record's quota applies.
-func (r *record) organization(p *policy.Policy) (o policy.Organization, err error) {
-	if listed, ok := p.Organization(r.text(organizationText)); ok {
-		o = *listed
-		o.Status = o.Status.Within(r.organizationStatus)
-	} else {
-		o = policy.Organization{Name: r.text(organizationText), DisplayName: r.text(organizationNameText), Status: r.organizationStatus}
-		o.Tier, err = tierOf(p, r.text(organizationTierText), r.organizationRenewsOn)
-	}
-	if err == nil {
-		o.Tier, err = withQuota(o.Tier, r.text(organizationQuotaText))
-	}
-	return o, err
-}
-
-var errNoTier = errors.New("has neither tier nor limits: return one of the two")
-
-// tierOf returns the tier that text names or describes.
-func tierOf(p *policy.Policy, text string, renewsOn uint8) (*limiter.Tier, error) {
-	if text == "" {
-		return nil, errNoTier
-	}
-	if text == policy.OrganizationTier {
-		return nil, errors.New("tier: " + text + " is only valid for a key that has an organization")
-	}
-	tier, err := p.OfCall(text)
-	switch {
-	case err == nil:
-		return tier.RenewingOn(int(renewsOn)), nil
-	case policy.IsCallLimits(text):
-		return nil, fmt.Errorf("limits: %w", err)
-	case policy.Showable(text):
-		return nil, fmt.Errorf("tier: the policy has no tier %s: add the tier, or fix the application", text)
-	}
-	return nil, errors.New("tier: the policy has no tier with this name: add the tier, or fix the application")
+	return Answer{
+		Answered: true, Status: plan.Status, Tier: plan.Tier, Name: e.Key.Name,
+		Organization: plan.Organization, OrganizationOnly: plan.Counts == account.SharedCount,
+	}, nil
 }

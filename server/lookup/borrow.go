@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/internal/account"
 	"github.com/overten/sluice/limiter/policy"
 )
 
@@ -102,29 +102,16 @@ func (w *worker) keepBorrowed(hash Hash, r record, asked instant) {
 
 // recordOf returns the record for another cache's answer, and false if it is not valid under p.
 func recordOf(p *policy.Policy, a *Answer) (record, bool) {
-	name := func(t *limiter.Tier) string {
-		if t == nil {
-			return ""
-		}
-		return policy.NameWithRenewalDay(t)
-	}
-	quota := func(t *limiter.Tier) string {
-		if t == nil {
-			return ""
-		}
-		return t.Quota().String()
-	}
 	o, own := &a.Organization, a.Tier
 	if a.OrganizationOnly {
 		own = nil
 	} else if own == nil && a.Status == policy.Active {
 		return record{}, false // p lacks the key's tier, and a record without one would have only the organization's limits
 	}
-	r := newRecord([texts]string{
-		tierText: name(own), nameText: a.Name,
-		organizationText: o.Name, organizationTierText: name(o.Tier), organizationNameText: o.DisplayName,
-		quotaText: quota(own), organizationQuotaText: quota(o.Tier),
-	}, a.Status, o.Status)
+	r := newRecord(&account.Entry{
+		Key:            account.TermsOf(own, a.Status, a.Name),
+		OrganizationID: o.Name, Organization: account.TermsOf(o.Tier, o.Status, o.DisplayName),
+	})
 	_, err := r.resolve(p)
 	return r, err == nil && r.exists()
 }

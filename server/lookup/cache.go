@@ -29,6 +29,8 @@ type Config struct {
 	// Members is asked about organizations of which the cache has no key.
 	Members MemberSource
 	Dial    DialFunc // replaces TCP in tests
+	// FindOverrides has the cache find out which of the policy's keys the application has too.
+	FindOverrides bool
 }
 
 // A Cache looks up keys, and keeps the answers fresh. It takes no memory and runs no goroutine while
@@ -265,5 +267,6 @@ func (c *Cache) Status() *Status {
 		s.Feed = f.status(now)
 	}
 	s.Full = s.Keys >= c.config.MaxKeys
+	s.RemovedTiers, s.Overrides = removedTiers(w.policy.Load()), w.overrides.current().text
 	return s
 }

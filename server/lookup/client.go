@@ -221,6 +221,8 @@ type Report struct {
 	Answer           // zero if the entry is Invalid
 	Invalid error    // what is wrong with the entry
 	Ignored []string // the entry's fields that Sluice doesn't know
+	// Warnings has the fields of a valid entry that don't apply as they are written, each with the reason.
+	Warnings []string
 }
 
 // Ask sends one request about up to MaxBatch keys, past any cache, and returns a report for each.

@@ -104,13 +104,13 @@ func TestEntries(t *testing.T) {
 			`{"tier": "@organization"}`:                  "invalid: tier: @organization is only valid for a key that has an organization",
 			`{"tier": "=5/1m"}`:                          "invalid: tier: must be the name",
 			`{"tier": true}`:                             "invalid: tier: must be a string",
-			`{"tier": "pro", "limits": "=5/1m"}`:         "invalid: tier: cannot be combined with limits",
+			`{"tier": "pro", "limits": "=5/1m"}`:         "pro without limits",
 			`{"limits": "5/1m"}`:                         "invalid: limits: must begin with",
 			`{"limits": "=1001/1m"}`:                     "invalid: limits: a limit is 1001",
-			`{"tier": "pro", "status": "off"}`:           "invalid: status: must be",
-			`{"tier": "pro", "renews_on": -1}`:           "invalid: renews_on: must be a day",
-			`{"tier": "pro", "renews_on": 1.5}`:          "invalid: renews_on: must be a day",
-			`{"tier": "pro", "renews_on": "2027-01-17"}`: "invalid: renews_on: must be a day",
+			`{"tier": "pro", "status": "off"}`:           "pro without status",
+			`{"tier": "pro", "renews_on": -1}`:           "pro without renews_on",
+			`{"tier": "pro", "renews_on": 1.5}`:          "pro without renews_on",
+			`{"tier": "pro", "renews_on": "2027-01-17"}`: "pro without renews_on",
 			`{"limits": "=5/calendar_month"}`:            "invalid: limits: window 1 is a calendar window",
 			`{"tier": "pro", "organization": "org"}`:     "invalid: organization must be a JSON object",
 
@@ -121,6 +121,10 @@ func TestEntries(t *testing.T) {
 			r.app.Set(secretKey, entry)
 			rep, err := r.report(secretKey)
 			got := summary(rep)
+			for _, warning := range rep.Warnings {
+				field, _, _ := strings.Cut(warning, ":")
+				got += " without " + field
+			}
 			if err != nil || got != want && (rep.Invalid == nil || !strings.HasPrefix(got, want)) || strings.Contains(got, secretKey) {
 				t.Errorf("%s: got %q, %v, want %q", entry, got, err, want)
 			}

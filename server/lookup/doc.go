@@ -13,13 +13,14 @@
 // A key in use is answered from memory. An idle key waits like a new one, unless its answer is
 // younger than the TTL, and keeps its last answer in case the application is down. Keys from the
 // feed of changes and from [Cache.Note] start as idle. An invalid entry counts as a failure for that
-// key only, and so does a key that makes whole requests fail.
+// key only, and so does a key that makes whole requests fail. entry.go says what is used of such an entry.
 //
 // # Parts
 //
 // Callers put jobs into the queue, and the sweep makes one for each key in use in every round. One
 // goroutine, the dispatcher, turns jobs into requests, and decides what follows a failure (retry.go).
-// The feed polls in a goroutine of its own (feed.go). freshness.go decides which answers may be used.
+// The feed polls in a goroutine of its own (feed.go). freshness.go decides which answers may be used,
+// and package account what they mean.
 //
 // # Invariants
 //
@@ -27,7 +28,7 @@
 //   - No answer is used after MaxStale, and an answer never replaces one that was asked for later.
 //   - An idle key gets an answer older than the TTL only if lookups keep failing or hang, if its own
 //     entry is invalid, or if it would otherwise get the default tier.
-//   - At most maxInFlight lookups run at a time, and they start minGap apart on average.
+//   - The dispatcher runs at most maxInFlight lookups at a time, and starts them minGap apart on average.
 //   - Keys that callers wait for never share a request with refreshes, and neither kind can starve
 //     the other.
 //   - Unknown keys live in a table of fixed size. Only a known key can evict a known key, and a key

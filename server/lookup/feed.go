@@ -200,7 +200,7 @@ func (w *worker) recheckAnswersUntil(start instant) {
 func (w *worker) applyChanges(keys map[Hash]outcome) {
 	now := w.now()
 	for hash, o := range keys {
-		w.health.noteEntry(hash, o.invalid, now)
+		w.health.noteEntry(hash, &o, now)
 		w.applyChange(hash, &o, now)
 	}
 }
@@ -223,10 +223,11 @@ func (w *worker) applyChange(hash Hash, o *outcome, now instant) {
 	case e == nil:
 		return
 	case o.invalid != nil: // it may name a tier that the next policy has
+		w.storeLocked(s, e, o, now)
 		e.doubtful = true
 		return
 	case o.record.exists():
-		w.table.setLocked(s, e, o.record, now)
+		w.storeLocked(s, e, o, now)
 	default:
 		w.rejectLocked(s, e, noSuchKey, now)
 	}

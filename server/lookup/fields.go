@@ -11,6 +11,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/overten/sluice/internal/account"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 )
@@ -18,70 +19,19 @@ import (
 // MaxOrganizationID is the length of the longest id of an organization, in bytes.
 const MaxOrganizationID = 200
 
-// decodeEntry reads the entry about a key. The record doesn't exist if there is no such key, or if
-// the entry is invalid under the policy p.
-//
-// An entry that suspends or revokes its key is never invalid, whatever else is wrong with it.
-func decodeEntry(entry value, key Hash, p *policy.Policy) (record, error) {
-	if entry.isNoKey() {
-		return record{}, nil
-	}
-	var all [texts]string
-	own := readFields(entry, keyPath)
-	own.requireObject()
-	status, organizationStatus := own.readStatus(), policy.Active
-	all[tierText], all[nameText] = own.readTier(), own.readName(key)
-	all[quotaText] = own.readQuota().String()
-	renewsOn, organizationRenewsOn := own.readRenewalDay(), uint8(0)
-	shared := readFields(own.organization, organizationPath)
-	if !shared.isNoOrganization(p) {
-		shared.requireObject()
-		organizationStatus, organizationRenewsOn = shared.readStatus(), shared.readRenewalDay()
-		all[organizationText] = shared.readID(key)
-		all[organizationTierText], all[organizationNameText] = shared.readTier(), shared.readName(key)
-		all[organizationQuotaText] = shared.readQuota().String()
-	}
-	status = status.Within(organizationStatus)
-	if status == policy.Active {
-		if err := cmp.Or(own.err, shared.err); err != nil {
-			return record{}, err
-		}
-	} else if shared.err != nil || !hasValidOrganizationTier(p, all) {
-		all[organizationTierText] = "" // so that calls about the organization don't rely on this entry
-	}
-	r := newRecord(all, status, organizationStatus)
-	r.renewsOn, r.organizationRenewsOn = renewsOn, organizationRenewsOn
-	if _, err := r.resolve(p); err != nil {
-		return record{}, err
-	}
-	return r, nil
-}
-
-// hasValidOrganizationTier reports whether the organization's tier and quota are valid under p.
-func hasValidOrganizationTier(p *policy.Policy, all [texts]string) bool {
-	tier, err := tierOf(p, strings.Clone(all[organizationTierText]), 0) // p may keep the text
-	if listed, ok := p.Organization(all[organizationText]); ok {
-		tier = listed.Tier
-	}
-	if err == nil {
-		_, err = withQuota(tier, all[organizationQuotaText])
-	}
-	return err == nil
-}
-
 // What precedes the name of a field in an error.
 const (
 	keyPath          = ""
 	organizationPath = "organization."
 )
 
-// A fields is a key's entry or its organization. Its read methods keep the first problem in err.
+// A fields is a key's entry or its organization. Its read methods note what is wrong with it.
 type fields struct {
 	status, tier, limits, name, renewsOn, quota, id, organization value
 
 	object value
 	path   string
-	err    error
+	faults []fault
 }
 
 func readFields(object value, path string) fields {
@@ -136,23 +86,26 @@ func (f *fields) unknown(object value) (paths []string) {
 	return slices.Compact(paths)
 }
 
-func (f *fields) fail(name, problem string) {
-	if f.err == nil {
-		f.err = fmt.Errorf("%s%s: %s", f.path, name, problem)
-	}
+func (f *fields) fail(kind faultKind, name, problem string) {
+	f.faults = append(f.faults, fault{kind, fmt.Errorf("%s%s: %s", f.path, name, problem)})
 }
 
 func (f *fields) requireObject() {
 	if !f.object.isObject() && !f.object.isEmptyCollection() {
-		f.err = fmt.Errorf("%s must be a JSON object", cmp.Or(strings.TrimSuffix(f.path, "."), "it"))
+		f.faults = append(f.faults, fault{badShape, fmt.Errorf("%s must be a JSON object", cmp.Or(strings.TrimSuffix(f.path, "."), "it"))})
 	}
 }
 
+// readTerms returns the fields that keys and organizations have in common.
+func (f *fields) readTerms(key Hash) account.Terms {
+	return account.Terms{Status: f.readStatus(), Tier: f.readTier(), Name: f.readName(key), Quota: f.readQuota(), RenewsOn: f.readRenewalDay()}
+}
+
 // readText returns a field that is a string or, as ids often are, a number; "" if it is empty.
-func (f *fields) readText(name string, v value) string {
+func (f *fields) readText(kind faultKind, name string, v value) string {
 	text := v.text()
 	if text == "" && !v.isEmpty() {
-		f.fail(name, "must be a string")
+		f.fail(kind, name, "must be a string")
 	}
 	return text
 }
@@ -160,36 +113,64 @@ func (f *fields) readText(name string, v value) string {
 // hasStatus accepts fewer empty values than the other fields, because false or 0 may mean "not active".
 func (f *fields) hasStatus() bool { return !f.status.isNull() && f.status != `""` }
 
+// statuses has Sluice's own statuses, and those that billing systems commonly use. docs/customers.md lists them.
+var statuses = map[string]policy.Status{
+	"active": policy.Active, "trialing": policy.Active, "past_due": policy.Active,
+	"revoked": policy.Revoked,
+
+	"suspended": policy.Suspended, "canceled": policy.Suspended, "cancelled": policy.Suspended, "disabled": policy.Suspended,
+	"inactive": policy.Suspended, "expired": policy.Suspended, "incomplete_expired": policy.Suspended, "unpaid": policy.Suspended,
+	"deleted": policy.Suspended, "banned": policy.Suspended, "blocked": policy.Suspended,
+}
+
+// readStatus returns the field status, or Active if that is absent or unusable.
 func (f *fields) readStatus() policy.Status {
 	if !f.hasStatus() {
 		return policy.Active
 	}
-	text := f.status.text()
-	for _, s := range []policy.Status{policy.Active, policy.Suspended, policy.Revoked} {
-		if strings.EqualFold(text, s.String()) {
-			return s
-		}
+	word := strings.ToLower(strings.TrimSpace(f.status.text()))
+	status, known := statuses[word]
+	switch {
+	case known:
+		return status
+	case strings.ContainsFunc(word, unicode.IsLetter):
+		f.fail(unknownStatus, "status", "must be active, suspended or revoked")
+	default:
+		f.fail(badStatus, "status", "must be active, suspended or revoked")
 	}
-	f.fail("status", "must be active, suspended or revoked")
 	return policy.Active
 }
 
-// readTier returns the field tier or the field limits.
+// readTier returns the field tier or else the field limits, or "" if that is unusable.
 func (f *fields) readTier() string {
-	tier, limits := f.readText("tier", f.tier), f.readText("limits", f.limits)
+	tier := f.readText(badTier, "tier", f.tier)
 	switch {
-	case tier != "" && limits != "":
-		f.fail("tier", "cannot be combined with limits: return only one of the two")
-	case f.tier == "false" && limits == "": // the query for the tier may have failed, and the key would lose its own limits
-		f.fail("tier", "must be a string")
 	case len(tier) > limiter.MaxTierName || policy.IsCallLimits(tier):
-		f.fail("tier", "must be the name of a tier in the policy: put limits in the limits field")
-	case limits != "" && !policy.IsCallLimits(limits):
-		f.fail("limits", "must begin with an equals sign, as in =600/1m;20")
-	case len(limits) > limiter.MaxLimitsName:
-		f.fail("limits", fmt.Sprintf("has %d bytes, must have at most %d", len(limits), limiter.MaxLimitsName))
+		f.fail(badTier, "tier", "must be the name of a tier in the policy: put limits in the limits field")
+		return ""
+	case tier == "":
+		return f.readLimits()
+	case f.limits.isEmpty():
+	case tier == policy.OrganizationTier: // the limits would restrict the key further
+		f.fail(badTier, "tier", "cannot be combined with limits: return only one of the two")
+		return ""
 	default:
-		return tier + limits
+		f.fail(adjusted, "limits", "cannot be combined with a tier, so only the tier applies: return only one of the two")
+	}
+	return tier
+}
+
+func (f *fields) readLimits() string {
+	limits := f.readText(badTier, "limits", f.limits)
+	switch {
+	case f.tier == "false" && limits == "": // the query for the tier may have failed, and the key would lose its own limits
+		f.fail(badTier, "tier", "must be a string")
+	case limits != "" && !policy.IsCallLimits(limits):
+		f.fail(badTier, "limits", "must begin with an equals sign, as in =600/1m;20")
+	case len(limits) > limiter.MaxLimitsName:
+		f.fail(badTier, "limits", fmt.Sprintf("has %d bytes, must have at most %d", len(limits), limiter.MaxLimitsName))
+	case !f.has(badTier):
+		return limits
 	}
 	return ""
 }
@@ -202,7 +183,7 @@ func (f *fields) readRenewalDay() uint8 {
 	}
 	day, err := strconv.ParseFloat(f.renewsOn.text(), 64)
 	if err != nil || day != math.Trunc(day) || day < 0 || day > limiter.MaxRenewalDay {
-		f.fail("renews_on", "must be a day of the month, from 1 to 31")
+		f.fail(badRenewalDay, "renews_on", "must be a day of the month, from 1 to 31")
 		return 0
 	}
 	return uint8(day)
@@ -211,7 +192,7 @@ func (f *fields) readRenewalDay() uint8 {
 // readName returns the field name in a form that logs and pages can show. Customers choose their
 // names, so no name makes an entry invalid: that would let a customer keep an outdated entry.
 func (f *fields) readName(key Hash) string {
-	name := cleanName(f.readText("name", f.name))
+	name := cleanName(f.readText(malformed, "name", f.name))
 	if hasKey(name, key) {
 		return ""
 	}
@@ -248,16 +229,16 @@ func isPlain(name string) bool {
 
 // readID returns an organization's id.
 func (f *fields) readID(key Hash) string {
-	id := f.readText("id", f.id)
+	id := f.readText(badShape, "id", f.id)
 	switch {
 	case id == "":
-		f.fail("id", "is required")
+		f.fail(badShape, "id", "is required")
 	case len(id) > MaxOrganizationID:
-		f.fail("id", fmt.Sprintf("has %d bytes, must have at most %d", len(id), MaxOrganizationID))
+		f.fail(badShape, "id", fmt.Sprintf("has %d bytes, must have at most %d", len(id), MaxOrganizationID))
 	case strings.ContainsFunc(id, isControl):
-		f.fail("id", "contains a control character")
+		f.fail(badShape, "id", "contains a control character")
 	case hasKey(id, key) && sha256.Sum256([]byte(id)) == key:
-		f.fail("id", "must not be the API key, because it appears in logs: use the organization's own ID")
+		f.fail(badShape, "id", "must not be the API key, because it appears in logs: use the organization's own ID")
 	default:
 		return id
 	}

@@ -19,14 +19,17 @@ func FuzzEntry(f *testing.F) {
 	f.Add(`{"tier": "pro", "quota": {"requests": 1.5e5, "tokens": null}, "organization": {"id": 1, "tier": "pro", "quota": {"requests": "7"}}}`)
 	f.Add(`{"status": "revoked", "tier": "` + strings.Repeat("x", 70_000) + `"}`)
 	f.Add(`{"tier": "pro", "limits": [], "renews_on": 0, "organization": {"id": 0, "name": false}}`)
+	f.Add(`{"status": 3, "renews_on": 40, "organization": {"id": 1, "tier": "gold"}}`)
+	last := decodeEntry(`{"tier": "pro", "organization": {"id": 1, "tier": "pro"}}`, Hash{}, p).record
 	f.Fuzz(func(t *testing.T, entry string) {
-		r, err := decodeEntry(parseJSON([]byte(entry)), Hash{}, p)
+		o := decodeEntry(parseJSON([]byte(entry)), Hash{}, p)
+		r, err := o.after(&last, p), o.invalid
 		if !r.exists() {
 			return
 		}
 		a, resolveErr := r.resolve(p)
 		lacksTier := a.Tier == nil || a.Organization.Name != "" && a.Organization.Tier == nil
-		if err != nil || resolveErr != nil || a.Status == policy.Active && lacksTier || a.Name != policy.CleanName(a.Name) ||
+		if err != nil && o.record.exists() || resolveErr != nil || a.Status == policy.Active && lacksTier || a.Name != policy.CleanName(a.Name) ||
 			strings.ContainsFunc(a.Name+a.Organization.Name+a.Organization.DisplayName, isControl) || len(r.packed) > math.MaxUint16 {
 			t.Errorf("%+v, %v, %v", a, err, resolveErr)
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -31,8 +32,8 @@ const (
 
 // health tracks how the application responds to lookups, and logs what goes wrong.
 type health struct {
-	log                        *slog.Logger
-	failureLines, invalidLines throttle.Throttle
+	log          *slog.Logger
+	failureLines throttle.Throttle
 
 	mu       sync.Mutex // guards the rest
 	status   Status     // its counters and texts
@@ -45,9 +46,9 @@ type health struct {
 	checkFailed               bool    // one of them was a request with only a known key
 	warned                    bool    // of them
 
-	invalidKey                        Hash // that status.InvalidEntry is about
-	invalidAt, unverifiedAt, missedAt instant
-	unknownShare                      float64 // moving average of the keys that callers waited for
+	invalid, partlyUsable  entryReport
+	unverifiedAt, missedAt instant
+	unknownShare           float64 // moving average of the keys that callers waited for
 }
 
 // A condition is the application's health at one moment.
@@ -168,24 +169,50 @@ func (h *health) failed(r *request) {
 	}
 }
 
-// noteEntry notes what is wrong with a key's entry. If err is nil, it ends the report about that key.
-func (h *health) noteEntry(key Hash, err error, now instant) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if err == nil {
-		if key == h.invalidKey {
-			h.status.InvalidEntry = ""
+// An entryReport is the latest problem of one kind with an entry.
+type entryReport struct {
+	key   Hash
+	text  string
+	at    instant
+	lines throttle.Throttle
+}
+
+// note replaces the report, and logs a sample. If problem is "", it ends the report about that key.
+func (r *entryReport) note(log *slog.Logger, message string, key Hash, problem string, now instant) {
+	if problem == "" {
+		if key == r.key {
+			r.text = ""
 		}
 		return
 	}
-	h.invalidKey = key
-	digits := hex.EncodeToString(key[:8])
-	h.status.Invalid++
-	h.status.InvalidEntry, h.invalidAt = fmt.Sprintf("the key with hash %s: %v", digits, err), now
-	if entries := h.invalidLines.Count(time.Now(), warnEvery); entries > 0 {
-		h.log.Warn("the application returned an invalid entry for a key: a known key keeps its cached result, and a new key can't be verified",
-			"sha256", digits, "error", err.Error(), "entries", entries)
+	r.key, r.text, r.at = key, fmt.Sprintf("the key with hash %s: %s", shortHash(&key), problem), now
+	if entries := r.lines.Count(time.Now(), warnEvery); entries > 0 {
+		log.Warn(message, "sha256", shortHash(&key), "error", problem, "entries", entries)
 	}
+}
+
+// recent returns the text, unless a key in use would have been reported again by now.
+func (r *entryReport) recent(now instant, ttl time.Duration) string {
+	if now-r.at > max(2*ttl, time.Minute) {
+		return ""
+	}
+	return r.text
+}
+
+func shortHash(key *Hash) string { return hex.EncodeToString(key[:8]) }
+
+// noteEntry notes what is wrong with a key's entry, if anything is.
+func (h *health) noteEntry(key Hash, o *outcome, now instant) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	invalid := ""
+	if o.invalid != nil {
+		invalid = o.invalid.Error()
+		h.status.Invalid++
+	}
+	h.invalid.note(h.log, "the application returned an invalid entry for a key: a known key keeps its plan, and a new key can't be verified",
+		key, invalid, now)
+	h.partlyUsable.note(h.log, "the application returned an entry that applies only in part", key, strings.Join(o.warnings, "; "), now)
 }
 
 func (h *health) dropped(now instant) {
@@ -213,7 +240,7 @@ func (h *health) unverified(why string, now instant) {
 func (h *health) unverifiedAsInvalid(now instant) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.status.Unverified, h.unverifiedAt = "the application returns an invalid entry for "+cmp.Or(h.status.InvalidEntry, "a key"), now
+	h.status.Unverified, h.unverifiedAt = "the application returns an invalid entry for "+cmp.Or(h.invalid.text, "a key"), now
 }
 
 func (h *health) snapshot(now instant, ttl time.Duration) *Status {
@@ -229,9 +256,7 @@ func (h *health) snapshot(now instant, ttl time.Duration) *Status {
 	case missed && h.failures == 0 && now >= c.hangsAt:
 		s.Failure, s.FailingFor = "the application is not responding", now-since
 	}
-	if now-h.invalidAt > max(2*ttl, time.Minute) { // by then a key in use would have been reported again
-		s.InvalidEntry = ""
-	}
+	s.InvalidEntry, s.PartlyUsableEntry = h.invalid.recent(now, ttl), h.partlyUsable.recent(now, ttl)
 	if now-h.unverifiedAt > unverifiedFor {
 		s.Unverified = ""
 	}

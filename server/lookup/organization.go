@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/overten/sluice/internal/account"
 	"github.com/overten/sluice/limiter/policy"
 )
 
@@ -83,7 +84,8 @@ func (w *worker) useOrganization(p *policy.Policy, organization *Hash, now insta
 
 func (w *worker) organizationState(e *entry, p *policy.Policy, now instant) organizationState {
 	state, age := organizationState{hasMember: true}, now-e.asked
-	if o, err := e.record.organization(p); age <= p.KeyLookup().MaxStale && (err == nil || o.Status != policy.Active) {
+	o, err := account.Organization(p, e.record.text(organizationText), e.record.organizationTerms())
+	if age <= p.KeyLookup().MaxStale && (err == nil || o.Status != policy.Active) {
 		state.last = Answer{Answered: true, Status: o.Status, Tier: o.Tier, Organization: o, OrganizationOnly: true}
 		state.current = w.isCurrent(e, now)
 	}

@@ -2,8 +2,10 @@ package lookup
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
+	"github.com/overten/sluice/internal/account"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 )
@@ -19,7 +21,8 @@ type OrganizationEntry struct {
 }
 
 // DecodeOrganization reads an organization object, and accepts the same forms as a lookup does. Only
-// id is required. The error begins with the name of the invalid field, if there is one. With an error,
+// id is required. A malformed field is an error, although a lookup would go on without it, because this
+// caller can be told. The error begins with the name of the invalid field, if there is one. With an error,
 // the result has only the ID, and only if that is valid.
 func DecodeOrganization(raw []byte) (OrganizationEntry, error) {
 	object := parseJSON(raw)
@@ -28,15 +31,13 @@ func DecodeOrganization(raw []byte) (OrganizationEntry, error) {
 	}
 	f := readFields(object, organizationPath)
 	f.path = "" // the caller knows where the object is
-	o := OrganizationEntry{
-		ID: strings.Clone(f.readID(Hash{})), Tier: strings.Clone(f.readTier()), Name: strings.Clone(f.readName(Hash{})),
-		RenewsOn: int(f.readRenewalDay()), Quota: f.readQuota(),
+	id, t := strings.Clone(f.readID(Hash{})), f.readTerms(Hash{})
+	if i := slices.IndexFunc(f.faults, func(f fault) bool { return f.kind != adjusted }); i >= 0 {
+		return OrganizationEntry{ID: id}, f.faults[i].err
 	}
+	o := OrganizationEntry{ID: id, Tier: strings.Clone(t.Tier), Name: strings.Clone(t.Name), RenewsOn: int(t.RenewsOn), Quota: t.Quota}
 	if f.hasStatus() {
-		o.Status = f.readStatus()
-	}
-	if f.err != nil {
-		return OrganizationEntry{ID: o.ID}, f.err
+		o.Status = t.Status
 	}
 	return o, nil
 }
@@ -44,9 +45,6 @@ func DecodeOrganization(raw []byte) (OrganizationEntry, error) {
 // Plan returns the tier that the entry describes, with its billing day and quota. The error begins with
 // the name of the invalid field.
 func (o *OrganizationEntry) Plan(p *policy.Policy) (*limiter.Tier, error) {
-	tier, err := tierOf(p, o.Tier, uint8(o.RenewsOn))
-	if err != nil {
-		return nil, err
-	}
-	return policy.ApplyQuota(tier, o.Quota)
+	terms := account.Terms{Tier: o.Tier, Quota: o.Quota, RenewsOn: uint8(o.RenewsOn)}
+	return terms.Resolve(p)
 }

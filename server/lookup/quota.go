@@ -12,51 +12,51 @@ import (
 	"github.com/overten/sluice/limiter/policy"
 )
 
-var errQuotaOnMember = errors.New("quota: this key has only its organization's limits: put the quota on the organization")
-
-// readQuota returns the field quota. Whether the tier has its windows depends on the policy, so
-// record.resolve checks that.
-func (f *fields) readQuota() limiter.Quota {
+// readQuota returns the usable limits of the field quota. Whether the tier has their windows depends on
+// the policy, which may change.
+func (f *fields) readQuota() (quota limiter.Quota) {
 	if f.quota.isEmpty() {
-		return limiter.Quota{}
+		return quota
 	}
 	if !f.quota.isObject() {
-		f.fail("quota", `must be a JSON object such as {"requests": 150000}`)
-		return limiter.Quota{}
+		f.fail(malformed, "quota", `must be a JSON object such as {"requests": 150000}`)
+		return quota
 	}
 	values, limits := maps.Collect(f.quota.members()), make(map[string]uint32)
+	maps.DeleteFunc(values, func(_ string, v value) bool { return v.isEmpty() })
+	if most := limiter.MaxTierMeters + 1; len(values) > most {
+		f.fail(malformed, "quota", fmt.Sprintf("has %d limits, must have at most %d", len(values), most))
+		return quota
+	}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		if values[name].isEmpty() {
+		limit, ok := f.readQuotaLimit(name, values[name])
+		if !ok {
 			continue
 		}
-		limit, err := strconv.ParseFloat(values[name].text(), 64)
-		if err != nil || limit != math.Trunc(limit) || limit < 1 || limit > limiter.MaxLimit {
-			f.fail(policy.QuotaField(name), fmt.Sprintf("must be a whole number from 1 to %d, or null for the tier's limit", limiter.MaxLimit))
-			return limiter.Quota{}
+		limits[name] = limit
+		if more, err := limiter.NewQuota(limits); err == nil {
+			quota = more
+		} else {
+			f.fail(malformed, "quota", err.Error())
+			delete(limits, name)
 		}
-		limits[name] = uint32(limit)
-	}
-	quota, err := limiter.NewQuota(limits)
-	switch {
-	case err != nil:
-		f.fail("quota", err.Error())
-	case len(limits) > 0 && !f.limits.isEmpty():
-		f.fail("quota", "cannot be combined with limits: use a tier that has a calendar_month window")
-		return limiter.Quota{}
 	}
 	return quota
 }
 
-// withQuota applies the quota that a record has as text. With an error it returns the tier as it is,
-// which operators still see for a suspended customer.
-func withQuota(tier *limiter.Tier, text string) (*limiter.Tier, error) {
-	if text == "" {
-		return tier, nil
+var validQuotaLimit = fmt.Sprintf("must be a whole number from 1 to %d, or null for the tier's limit", limiter.MaxLimit)
+
+// readQuotaLimit returns the limit that is nearest to v. A negative number is unusable, because it may
+// mean "unlimited" as well as "overdrawn".
+func (f *fields) readQuotaLimit(name string, v value) (uint32, bool) {
+	number, err := strconv.ParseFloat(v.text(), 64)
+	if err != nil && !errors.Is(err, strconv.ErrRange) || math.IsNaN(number) || number < 0 {
+		f.fail(malformed, policy.QuotaField(name), validQuotaLimit)
+		return 0, false
 	}
-	quota, _ := limiter.ParseQuota(text) // Quota.String wrote it
-	applied, err := policy.ApplyQuota(tier, quota)
-	if err != nil {
-		return tier, err
+	limit := min(max(math.Trunc(number), 1), limiter.MaxLimit)
+	if limit != number {
+		f.fail(adjusted, policy.QuotaField(name), fmt.Sprintf("counts as %.0f, because it %s", limit, validQuotaLimit))
 	}
-	return applied, nil
+	return uint32(limit), true
 }

@@ -38,7 +38,7 @@ func TestValidQuotas(t *testing.T) {
 		`{"organization": {"id": "listed", "quota": {"tokens": 7}}}`:                               "active ai@9(tokens=7) ai@9(tokens=7)",
 		`{"tier": "pro", "organization": {"id": null, "quota": {"requests": null}}}`:               "active pro()",
 		`{"limits": "=5/1m", "quota": {"requests": null}}`:                                         "active =5/1m()",
-		`{"status": "suspended", "tier": "pro", "quota": {"requests": 0}}`:                         "suspended pro()",
+		`{"status": "suspended", "tier": "pro", "quota": {"requests": 0}}`:                         "suspended pro(requests=1)",
 		`{"status": "revoked", "tier": "flat", "quota": {"requests": 5}}`:                          "revoked flat()",
 		`{"quota": 5, "organization": {"id": 1, "status": "suspended", "quota": {"x": 1}}}`:        "suspended",
 		`{"organization": {"id": 1, "tier": "ai", "status": "suspended", "quota": {"tokens": 1}}}`: "suspended ai(tokens=1) ai(tokens=1)",
@@ -50,9 +50,10 @@ func TestValidQuotas(t *testing.T) {
 		cases[`{"tier": "pro", "quota": {"tokens": null, "requests": `+number+`}}`] = "active pro(requests=150000)"
 	}
 	for entry, want := range cases {
-		r, err := decodeEntry(value(entry), Hash{}, p)
+		o := decodeEntry(value(entry), Hash{}, p)
+		r, err := o.record, o.invalid
 		a, _ := r.resolve(p)
-		if got := describeQuotas(a); err != nil || got != want || len(ignoredFields(value(entry))) > 0 {
+		if got := describeQuotas(a); err != nil || o.warnings != nil || got != want || len(ignoredFields(value(entry))) > 0 {
 			t.Errorf("%s: got %q, %v, want %q", entry, got, err, want)
 		}
 		copied, _ := recordOf(p, &a)
@@ -65,38 +66,50 @@ func TestValidQuotas(t *testing.T) {
 	}
 }
 
-func TestInvalidQuotas(t *testing.T) {
+func TestQuotasThatApplyOnlyInPart(t *testing.T) {
 	p := decodingPolicy(t, quotaTiers)
 	const secret = "sk_live_4eC39HqLyjWDarjtT1zdp7dc"
-	cases := map[string]string{
-		`{"tier": "pro", "quota": 150000}`:                                           "quota: must be a JSON object",
-		`{"tier": "pro", "quota": "{\"requests\": 5}"}`:                              "quota: must be a JSON object",
-		`{"tier": "pro", "quota": {"a=1,b": 5}}`:                                     "quota: each name must be",
-		`{"tier": "pro", "quota": {"` + secret + `": 5}}`:                            "has no meter with this name",
-		`{"tier": "pro", "quota": {"` + secret + `": 0}}`:                            "must be a whole number",
-		`{"tier": "flat", "quota": {"requests": 5}}`:                                 "quota.requests: the tier flat has no calendar_month window",
-		`{"tier": "pro", "quota": {"tokens": 5}}`:                                    "quota.tokens: the tier pro has no meter",
-		`{"tier": "ai", "quota": {"images": 5}}`:                                     "quota.images: this meter has no calendar_month window",
-		`{"limits": "=5/1m", "quota": {"requests": 5}}`:                              "quota: cannot be combined with limits",
-		`{"quota": {"requests": 5}, "organization": {"id": 1, "tier": "pro"}}`:       "put the quota on the organization",
-		`{"organization": {"id": 1, "tier": "pro", "quota": {"requests": 0}}}`:       "organization.quota.requests: must be",
-		`{"organization": {"id": "small", "tier": "pro", "quota": {"requests": 5}}}`: "organization: quota.requests: the tier flat",
+	type result struct {
+		limit   uint32 // of the last window
+		warning string
 	}
-	for _, limit := range []string{`0`, `"0"`, `-1`, `1.5`, `1000000001`, `1e999`, `"NaN"`, `"many"`, `true`, `[5]`} {
-		cases[`{"tier": "pro", "quota": {"requests": `+limit+`}}`] = "quota.requests: must be a whole number from 1 to 1000000000"
+	cases := map[string]result{
+		`{"tier": "pro", "quota": 150000}`:                                           {1000, "quota: must be a JSON object"},
+		`{"tier": "pro", "quota": "{\"requests\": 5}"}`:                              {1000, "quota: must be a JSON object"},
+		`{"tier": "pro", "quota": {"a=1,b": 5, "requests": 7}}`:                      {7, "quota: each name must be"},
+		`{"tier": "pro", "quota": {"` + secret + `": 5}}`:                            {1000, "has no meter with this name"},
+		`{"tier": "pro", "quota": {"` + secret + `": -1}}`:                           {1000, "must be a whole number"},
+		`{"tier": "flat", "quota": {"requests": 5}}`:                                 {60, "quota.requests: the tier flat has no calendar_month window"},
+		`{"tier": "pro", "quota": {"tokens": 5, "requests": 7}}`:                     {7, "quota.tokens: the tier pro has no meter"},
+		`{"tier": "ai", "quota": {"images": 5}}`:                                     {1000, "quota.images: this meter has no calendar_month window"},
+		`{"tier": "ai", "quota": {"requests": 7, "tokens": "many"}}`:                 {7, "quota.tokens: must be a whole number"},
+		`{"limits": "=5/1m", "quota": {"requests": 7}}`:                              {5, "quota: cannot be combined with limits"},
+		`{"quota": {"requests": 5}, "organization": {"id": 1, "tier": "pro"}}`:       {1000, "put the quota on the organization"},
+		`{"organization": {"id": 1, "tier": "pro", "quota": {"requests": 0}}}`:       {1, "organization.quota.requests: counts as 1,"},
+		`{"organization": {"id": "small", "tier": "pro", "quota": {"requests": 5}}}`: {60, "organization.quota.requests: the tier flat"},
+	}
+	for text, limit := range map[string]uint32{
+		`0`: 1, `"0"`: 1, `2.5`: 2, `1000000001`: 1e9, `1e999`: 1e9, `-1`: 1000, `"NaN"`: 1000, `"many"`: 1000, `true`: 1000, `[5]`: 1000,
+	} {
+		cases[`{"tier": "pro", "quota": {"requests": `+text+`}}`] = result{limit, "must be a whole number from 1 to 1000000000"}
 	}
 	for entry, want := range cases {
-		r, err := decodeEntry(value(entry), Hash{}, p)
-		if r.exists() || err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), secret) {
-			t.Errorf("%s: got %v, want %q", entry, err, want)
+		o := decodeEntry(value(entry), Hash{}, p)
+		a, err := o.record.resolve(p)
+		if o.invalid != nil || err != nil {
+			t.Fatalf("%s: %v, %v", entry, o.invalid, err)
+		}
+		windows, warnings := a.Tier.Windows(), strings.Join(o.warnings, "; ")
+		if got := windows[len(windows)-1].Limit; got != want.limit || !strings.Contains(warnings, want.warning) || strings.Contains(warnings, secret) {
+			t.Errorf("%s: got %d and %q, want %v", entry, got, warnings, want)
 		}
 	}
 }
 
-func TestARevokedKeyWithAnInvalidQuotaDoesNotDescribeItsOrganization(t *testing.T) {
-	entry := `{"status": "revoked", "organization": {"id": 1, "tier": "flat", "quota": {"requests": 5}}}`
-	if r, err := decodeEntry(value(entry), Hash{}, decodingPolicy(t, quotaTiers)); err != nil || r.describedOrganization() != "" {
-		t.Errorf("got %q, %v", r.describedOrganization(), err)
+func TestARevokedKeyWithAnInvalidTierDoesNotDescribeItsOrganization(t *testing.T) {
+	o := decodeEntry(`{"status": "revoked", "organization": {"id": 1, "tier": "gold"}}`, Hash{}, decodingPolicy(t, quotaTiers))
+	if o.invalid != nil || o.record.describedOrganization() != "" {
+		t.Errorf("got %q, %v", o.record.describedOrganization(), o.invalid)
 	}
 }
 
@@ -112,7 +125,8 @@ func TestDecodeOrganization(t *testing.T) {
 		` {"id": 17, "tier": null, "status": "", "other": 1} `:                                                             "{17   unknown 0 } <nil>",
 		`{"id": "o", "tier": "pro", "name": "A  B", "status": "Suspended", "renews_on": "07", "quota": {"requests": "5"}}`: "{o pro A B suspended 7 requests=5} <nil>",
 		`{"id": "o", "limits": "=5/1m"}`:                                                                                   "{o =5/1m  unknown 0 } <nil>",
-		`{"id": "o", "quota": {"requests": 0}}`:                                                                            "{o   unknown 0 } quota.requests: must be",
+		`{"id": "o", "status": "canceled", "quota": {"requests": 2e9}}`:                                                    "{o   suspended 0 requests=1000000000} <nil>",
+		`{"id": "o", "quota": {"requests": -1}}`:                                                                           "{o   unknown 0 } quota.requests: must be",
 		`{"tier": "pro"}`:                                                                                                  "} id: is required",
 		`"o"`:                                                                                                              "} must be a JSON object",
 		`{"id": `:                                                                                                          "} must be a JSON object",

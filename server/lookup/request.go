@@ -89,16 +89,17 @@ func tallyOf(jobs []*job, outcomes map[Hash]outcome) tally {
 // invalid, the key is rejected for the reason ifInvalid.
 func (w *worker) complete(j *job, o outcome, asked instant, ifInvalid rejectReason) {
 	e, now := j.entry, w.now()
-	w.health.noteEntry(e.hash, o.invalid, now)
+	w.health.noteEntry(e.hash, &o, now)
 	s := w.table.lock(&e.hash)
 	defer s.mu.Unlock()
 	switch {
 	case e.removed:
 	case e.record.exists() && asked <= e.asked: // the feed or a later request was quicker
 	case o.invalid != nil:
+		w.storeLocked(s, e, &o, asked)
 		w.rejectLocked(s, e, ifInvalid, now)
 	case o.record.exists():
-		w.table.setLocked(s, e, o.record, asked)
+		w.storeLocked(s, e, &o, asked)
 	default:
 		w.rejectLocked(s, e, noSuchKey, now)
 		if asked <= instant(w.feedStart.Load()) { // the feed wouldn't report a sign-up right after it
@@ -112,6 +113,14 @@ func (w *worker) complete(j *job, o outcome, asked instant, ifInvalid rejectReas
 	w.endLocked(s, j)
 	if e.inUse && w.mayHaveMissedChange(e) {
 		w.refreshSoonLocked(s, e, now)
+	}
+}
+
+// storeLocked gives e what is usable of o, if anything is.
+func (w *worker) storeLocked(s *shard, e *entry, o *outcome, asked instant) {
+	if r := o.after(&e.record, w.policy.Load()); r.exists() {
+		w.table.setLocked(s, e, r, asked)
+		e.doubtful = o.invalid != nil && w.feed.Load() != nil // it may name a tier that the next policy has
 	}
 }
 

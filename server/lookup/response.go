@@ -22,12 +22,6 @@ var (
 	errCursorType = errors.New("the response's cursor field must be a string or a number")
 )
 
-// An outcome is what a response says about one key. The zero outcome means that there is no such key.
-type outcome struct {
-	record  record
-	invalid error // what is wrong with the entry; the record doesn't exist then
-}
-
 // decodeKeys reads the response to a lookup, and adds its entries to outcomes.
 func decodeKeys(body []byte, p *policy.Policy, outcomes map[Hash]outcome) error {
 	keys, _, _ := splitResponse(body)
@@ -49,11 +43,11 @@ func decodeReports(body []byte, p *policy.Policy, hashes []Hash) ([]Report, erro
 	}
 	reports := make([]Report, len(hashes))
 	for i, hash := range hashes {
-		r, invalid := decodeEntry(entries[hash], hash, p)
-		reports[i] = Report{Invalid: invalid, Ignored: ignoredFields(entries[hash])}
-		if r.exists() {
-			reports[i].Answer, _ = r.resolve(p) // decodeEntry has tried it
-		} else if invalid == nil {
+		o := decodeEntry(entries[hash], hash, p)
+		reports[i] = Report{Invalid: o.invalid, Warnings: o.warnings, Ignored: ignoredFields(entries[hash])}
+		if o.record.exists() {
+			reports[i].Answer, _ = o.record.resolve(p) // decodeEntry has tried it
+		} else if o.invalid == nil {
 			reports[i].Answer = unknownKey
 		}
 	}
@@ -103,10 +97,7 @@ func splitResponse(body []byte) (keys, cursor value, hasOtherData bool) {
 }
 
 func decodeEntries(keys value, p *policy.Policy, outcomes map[Hash]outcome) error {
-	return eachEntry(keys, func(hash Hash, entry value) {
-		r, invalid := decodeEntry(entry, hash, p)
-		outcomes[hash] = outcome{r, invalid}
-	})
+	return eachEntry(keys, func(hash Hash, entry value) { outcomes[hash] = decodeEntry(entry, hash, p) })
 }
 
 // eachEntry calls visit for each member of a response's keys field whose name is a hash.

@@ -66,7 +66,7 @@ func TestAPageHasAnOutcomeForEachEntry(t *testing.T) {
 	}
 	for i, want := range []string{"deleted", "deleted", "invalid", "invalid", "found"} {
 		o := got.keys[Hash{byte(i)}]
-		if is := map[string]bool{"deleted": o == outcome{}, "invalid": o.invalid != nil, "found": o.record.exists()}; !is[want] {
+		if is := map[string]bool{"deleted": o.invalid == nil && !o.record.exists(), "invalid": o.invalid != nil, "found": o.record.exists()}; !is[want] {
 			t.Errorf("%s: got %v, want %s", entries[i], o, want)
 		}
 	}
@@ -79,7 +79,8 @@ func TestZeroIsARealNameIfThePolicyHasIt(t *testing.T) {
 		{"  '0': {windows: [{limit: 1}]}", `{"id": "", "tier": 0}`, ""},
 		{"organizations: {'0': {tier: pro}}", `{"id": 0, "tier": ""}`, "0"},
 	} {
-		r, err := decodeEntry(value(`{"tier": "pro", "organization": `+c.organization+`}`), Hash{}, decodingPolicy(t, c.policy))
+		o := decodeEntry(value(`{"tier": "pro", "organization": `+c.organization+`}`), Hash{}, decodingPolicy(t, c.policy))
+		r, err := o.record, o.invalid
 		if got := r.text(organizationText); err != nil || got != c.want {
 			t.Errorf("%s with %q: got the organization %q, %v, want %q", c.organization, c.policy, got, err, c.want)
 		}

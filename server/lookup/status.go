@@ -2,6 +2,7 @@ package lookup
 
 import (
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -24,6 +25,10 @@ type Status struct {
 	// Unverified says why a customer's request has had no answer about its key in the last few
 	// seconds. It is "" if there was no such request.
 	Unverified string
+
+	PartlyUsableEntry string   // which fields of a recent entry don't apply as they are written; "" if there was none
+	RemovedTiers      []string // see policy.Policy.KeepingTiersOf
+	Overrides         string   // which keys of the application the policy overrides; "" if it overrides none
 
 	Feed *FeedStatus // nil if the policy has no changes_url
 }
@@ -95,6 +100,9 @@ func (s *Status) Problems() (texts []string) {
 	return texts
 }
 
+const removedTiersWarning = "the policy no longer has some tiers, and looked-up customers keep their last definition only until a restart. " +
+	"After that they get 503, so move them to other tiers first, or restore the tiers"
+
 // Notes returns a sentence for each thing that affects single keys. s may be nil.
 func (s *Status) Notes() (notes []string) {
 	if s == nil {
@@ -102,6 +110,15 @@ func (s *Status) Notes() (notes []string) {
 	}
 	if s.InvalidEntry != "" {
 		notes = append(notes, "the application returns an invalid entry for "+s.InvalidEntry)
+	}
+	if s.PartlyUsableEntry != "" {
+		notes = append(notes, "the application returns an entry that applies only in part for "+s.PartlyUsableEntry)
+	}
+	if len(s.RemovedTiers) > 0 {
+		notes = append(notes, removedTiersWarning+": "+strings.Join(s.RemovedTiers, ", "))
+	}
+	if s.Overrides != "" {
+		notes = append(notes, s.Overrides)
 	}
 	if s.Full {
 		notes = append(notes, "the cache of key lookups is full, so the least recently used keys are evicted and have to wait for a new lookup: "+

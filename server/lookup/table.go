@@ -140,6 +140,7 @@ func (s *shard) forgetRejection(hash *Hash) {
 type table struct {
 	shards  [shards]shard
 	members memberIndex
+	moves   moves
 	known   atomic.Int64 // entries with a record
 	maxKeys int64
 }
@@ -165,6 +166,9 @@ func (t *table) setLocked(s *shard, e *entry, r record, asked instant) {
 		if victim := s.idlest(evictionSample); victim != nil {
 			t.removeLocked(s, victim)
 		}
+	}
+	if e.record.exists() && e.record.text(organizationText) != r.text(organizationText) {
+		t.moves.add(e, asked)
 	}
 	t.members.set(e, r, asked)
 	e.doubtful = false

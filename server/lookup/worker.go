@@ -2,6 +2,7 @@ package lookup
 
 import (
 	"context"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -22,6 +23,8 @@ type worker struct {
 	feedStart   atomic.Int64         // the instant after which the feed has reported every change
 	wantRecheck atomic.Bool          // see sweep.recheck
 	lateSince   atomic.Int64         // the instant from which the next refresh counts as late
+
+	overrides overrides
 
 	listed sync.Map // by ID, a *listedOrganization for each of the policy's organizations that a call has named
 
@@ -46,6 +49,10 @@ func startWorker(c *Config, p *policy.Policy) *worker {
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	w.tasks.Go(newDispatcher(w).run)
 	w.followFeed(p.KeyLookup().ChangesURL)
+	if c.FindOverrides {
+		w.overrides.wake = make(chan struct{}, 1)
+		w.tasks.Go(func() { w.overrides.watch(w) })
+	}
 	if c.Members != nil {
 		w.wantCopies = make(chan *search, 2*maxSearches)
 		w.tasks.Go(w.copyMembers)
@@ -54,14 +61,26 @@ func startWorker(c *Config, p *policy.Policy) *worker {
 }
 
 func (w *worker) setPolicy(p *policy.Policy) {
-	if old := w.policy.Swap(p); !SameConnection(old.KeyLookup(), p.KeyLookup()) {
+	old := w.policy.Swap(p)
+	if !SameConnection(old.KeyLookup(), p.KeyLookup()) {
 		w.setClient(nil)
 	}
+	if removed := removedTiers(p); len(removed) > 0 && p != old {
+		w.config.Log.Warn(removedTiersWarning, "tiers", strings.Join(removed, ", "))
+	}
+	w.overrides.policyChanged()
 	w.followFeed(p.KeyLookup().ChangesURL)
 	if w.feed.Load() != nil { // entries of the feed may have been invalid only under the old policy
 		w.wantRecheck.Store(true)
 	}
 	w.signal()
+}
+
+func removedTiers(p *policy.Policy) (names []string) {
+	for _, t := range p.RemovedTiers() {
+		names = append(names, t.Name())
+	}
+	return names
 }
 
 func (w *worker) stop() {

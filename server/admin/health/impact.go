@@ -141,6 +141,15 @@ func noteFindings(answered []*adminv1.Member) (all findings) {
 	if anyNote(answered, diagnosis.InvalidEntry) { // the key keeps an outdated entry, or can't be verified
 		all.add(maybeAffected, "The application returns invalid entries")
 	}
+	if anyNote(answered, diagnosis.PartlyUsableEntry) {
+		all.add(maybeAffected, "Some of the application's entries apply only in part")
+	}
+	if anyNote(answered, diagnosis.TierRemoved) {
+		all.add(maybeAffected, "A removed tier is kept only until the nodes restart")
+	}
+	if anyNote(answered, diagnosis.KeysOverridden) {
+		all.add(maybeAffected, "The policy overrides some of the application's keys")
+	}
 	if slices.ContainsFunc(answered, hasUnclassifiedNote) {
 		all.add(maybeAffected, "See the notes below")
 	}

@@ -122,7 +122,7 @@ func (x *exchange) describeCaller(e *accessEntry) {
 	}
 	hash := sha256.Sum256([]byte(c.key))
 	e.KeySHA256, e.Customer = hex.EncodeToString(hash[:]), cmp.Or(x.lookedUpName, x.rules.Policy.KeyName(hash))
-	e.Organization = c.organization
+	e.Organization = c.Organization.Name
 }
 
 func (x *exchange) describeCharge(e *accessEntry) {

@@ -29,14 +29,14 @@ type upload struct {
 }
 
 // newUpload returns an upload of the request's body. The upload's Read calls cancel with errUploadTooLarge once the body
-// exceeds the tier's max_body. x.caller.tier must not be nil. It does not change x: the caller stores the upload in x.out.upload,
+// exceeds the tier's max_body. x.caller.Tier must not be nil. It does not change x: the caller stores the upload in x.out.upload,
 // and makes it the body for the upstream.
 func (x *exchange) newUpload(cancel context.CancelCauseFunc) *upload {
 	body := x.request.Body
 	if x.inspector != nil { // it has read the beginning of the body
 		body = x.inspector.rewind(body)
 	}
-	if most := x.caller.tier.MaxBody(); most > 0 {
+	if most := x.caller.Tier.MaxBody(); most > 0 {
 		// MaxBytesReader would change the header of a writer, which belongs to another goroutine.
 		body = http.MaxBytesReader(nil, body, most)
 	}

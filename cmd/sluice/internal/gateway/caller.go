@@ -6,7 +6,9 @@ import (
 	"strings"
 
 	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/internal/account"
 	"github.com/overten/sluice/internal/admit"
+	"github.com/overten/sluice/internal/lookedup"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/policy"
@@ -15,20 +17,14 @@ import (
 
 // A caller is the API key that a request counts for, or the client's address if the request has no key.
 type caller struct {
-	key     string        // the API key, or the result of addressKey
-	address bool          // the request has no API key
-	named   string        // tier to send to the limiter; empty: the node's default
-	tier    *limiter.Tier // nil: the policy requires keys to be listed, and does not list this one
-	status  policy.Status
+	key     string // the API key, or the result of addressKey
+	address bool   // the request has no API key
+	named   string // tier to send to the limiter; empty: the node's default
+	// Plan has no Tier if the policy requires keys to be listed, and does not list this one.
+	account.Plan
+	shared sharedLimit // zero unless the key has an organization and limits of its own
 
-	organization     string         // its ID, also if the key may not be used; "": none
-	organizationOnly bool           // the key has no limits of its own, and tier is the organization's
-	suspended        client.Subject // who is suspended, if that is the status
-	shared           sharedLimit    // zero unless the key has an organization and limits of its own
-
-	lookedUp   bool        // only the application knows the key; the fields above come from exchange.lookUp
-	unverified bool        // the application has said nothing about it
-	hash       lookup.Hash // of a looked-up key
+	hash lookup.Hash // of a listed key, or of a looked-up one, whose Plan comes from exchange.lookUp
 }
 
 // A sharedLimit is an organization whose limits a request must fit in addition to those of its key.
@@ -52,47 +48,61 @@ func quotaOf(tier *limiter.Tier) string {
 
 // tiers returns the tiers that limit c: its own, and then that of c.shared.
 func (c caller) tiers() []*limiter.Tier {
-	return slices.DeleteFunc([]*limiter.Tier{c.tier, c.shared.tier}, func(t *limiter.Tier) bool { return t == nil })
+	return slices.DeleteFunc([]*limiter.Tier{c.Tier, c.shared.tier}, func(t *limiter.Tier) bool { return t == nil })
 }
 
-// setOrganization notes the key's organization. o is nil or has no name if there is none. c.status
-// must be set, and includes the organization's.
-func (c *caller) setOrganization(o *policy.Organization, only bool) {
-	if c.status == policy.Suspended {
-		c.suspended = client.KeySubject
-	}
-	if o == nil {
+// usePlan gives the caller a plan, and the names by which the limiter knows its tiers.
+func (c *caller) usePlan(p *policy.Policy, plan account.Plan) {
+	c.Plan = plan
+	switch {
+	case plan.Source == account.Policy:
+		c.named = plan.Tier.Name()
+	case plan.IsLookedUp() && plan.Status == policy.Active:
+		c.named = policy.NameWithRenewalDay(plan.Tier)
+	default:
 		return
 	}
-	c.organization, c.organizationOnly = o.Name, only
-	if c.status == policy.Suspended && o.Status == policy.Suspended {
-		c.suspended = client.OrganizationSubject
+	if o := &plan.Organization; plan.Counts == account.BothCounts {
+		c.shared = sharedLimit{o.Name, policy.OrganizationTier, o.Tier}
+		if _, listed := p.Organization(o.Name); !listed {
+			c.shared = sharedLimit{lookedup.OrganizationKey(o.Name), policy.NameWithRenewalDay(o.Tier), o.Tier}
+		}
 	}
 }
+
+// isUnverified reports whether the key has to be looked up, and the application has said nothing about it.
+func (c *caller) isUnverified() bool { return c.Source == account.Nobody }
+
+// sharesLimits reports whether the key has no limits of its own, so that its Tier is the organization's.
+func (c *caller) sharesLimits() bool { return c.Counts == account.SharedCount }
 
 // countedOrganization returns the organization that the caller's requests count for in place of its
 // key, or "". A key that may not be used has none, so that it never gets a remembered denial of
 // the organization instead of its own error.
 func (c *caller) countedOrganization() string {
-	if c.organizationOnly && c.status == policy.Active {
-		return c.organization
+	if c.sharesLimits() && c.Status == policy.Active {
+		return c.Organization.Name
 	}
 	return ""
 }
 
 // peek returns a check of the caller's key that takes nothing.
 func (c *caller) peek() client.CheckRequest {
-	return client.CheckRequest{Key: c.countedKey(), Tier: c.named, Organization: c.countedOrganization(), Quota: quotaOf(c.tier), Cost: client.Cost(0)}
+	return client.CheckRequest{Key: c.countedKey(), Tier: c.named, Organization: c.countedOrganization(), Quota: quotaOf(c.Tier), Cost: client.Cost(0)}
 }
 
 // suspension returns the error for a suspended caller.
 func (c *caller) suspension() *contract.Error {
-	return new(contract.Explain(contract.Cause{Reason: client.KeySuspended.String(), Subject: c.suspended}))
+	cause := contract.Cause{Reason: client.KeySuspended.String()}
+	if !c.address {
+		cause.Subject = c.Subject()
+	}
+	return new(contract.Explain(cause))
 }
 
 // tierOwner returns whose tier decides what the caller may use, for a message.
 func (c *caller) tierOwner() string {
-	if c.organizationOnly {
+	if c.sharesLimits() {
 		return "this API key's organization"
 	}
 	return "this API key"
@@ -107,24 +117,17 @@ func (r *rules) callerOf(req *http.Request) caller {
 	if key == "" {
 		key = addressKey(clientAddress(req, r.TrustedProxies))
 		tier := r.addresses.tier
-		c := caller{key: key, address: true, named: tier.Name(), tier: tier, status: policy.Active}
+		c := caller{key: key, address: true, named: tier.Name(), Plan: account.Plan{Tier: tier, Status: policy.Active}}
 		// The policy requires no address to be known, but may block one.
 		if res, _ := p.Resolve(key, c.named); res.Known { // no error: the tier was found in it
-			c.status = res.Status
+			c.Status = res.Status
 		}
 		return c
 	}
 	res, _ := p.Resolve(key, "") // no error: without a default tier, an unlisted key is rejected or looked up
-	if res.LookUp {
-		return caller{key: key, status: policy.Unknown, lookedUp: true, hash: res.SHA256}
-	}
-	c := caller{key: key, tier: res.Tier, status: res.Status}
-	if res.Known {
-		c.named = res.Tier.Name()
-	}
-	c.setOrganization(res.Organization, res.OrganizationOnly)
-	if o := res.Organization; o != nil && !c.organizationOnly {
-		c.shared = sharedLimit{o.Name, policy.OrganizationTier, o.Tier}
+	c := caller{key: key, hash: res.SHA256, Plan: account.Unverified()}
+	if !res.LookUp {
+		c.usePlan(p, account.OfKey(&res))
 	}
 	return c
 }
@@ -136,14 +139,14 @@ func (x *exchange) staticRefusal(route *Route) *contract.Error {
 	r, c := x.request, x.caller
 	clear := unambiguous(r.URL) && plainMethod(r.Method) && x.rules.routes.alike(r)
 	switch {
-	case c.status == policy.Suspended:
+	case c.Status == policy.Suspended:
 		return c.suspension()
 	case c.lookupDenial() != client.NotDenied:
 		e, _ := admit.Denial(c.lookupDenial(), 0)
 		return &e
 	case c.address && !(route.Public && clear):
 		return &contract.Error{Code: contract.InvalidAPIKey}
-	case c.status != policy.Active:
+	case c.Status != policy.Active:
 		return &contract.Error{Code: contract.InvalidAPIKey}
 	case !clear:
 		return &contract.Error{
@@ -152,9 +155,9 @@ func (x *exchange) staticRefusal(route *Route) *contract.Error {
 		}
 	case strings.ContainsFunc(r.Header.Get("Upgrade"), unprintable):
 		return &contract.Error{Code: contract.InvalidRequest, Message: "The Upgrade header names no protocol."}
-	case len(route.Tiers) > 0 && !slices.Contains(route.Tiers, c.tier.Name()):
+	case len(route.Tiers) > 0 && !slices.Contains(route.Tiers, c.Tier.Name()):
 		return &contract.Error{Code: contract.Forbidden, Message: "The tier of " + c.tierOwner() + " may not use this endpoint."}
-	case c.tier.MaxBody() > 0 && r.ContentLength > c.tier.MaxBody():
+	case c.Tier.MaxBody() > 0 && r.ContentLength > c.Tier.MaxBody():
 		return &contract.Error{Code: contract.PayloadTooLarge}
 	}
 	return nil

@@ -114,8 +114,10 @@ func (x *exchange) classify() (denial *client.Decision) {
 		return nil
 	}
 	x.setRoute(x.rules.routes.match(x.request))
-	if x.caller.lookedUp {
+	if x.caller.IsLookedUp() {
 		x.lookUp()
+	} else if x.caller.Organization.Name != "" {
+		x.updateOrganization()
 	}
 	if x.static = x.staticRefusal(x.route); x.static == nil {
 		x.static, denial = x.inspect()
@@ -147,7 +149,7 @@ func (x *exchange) beginResponse(verdict *admit.Verdict) {
 // route with API, x.api may replace wait, also 0. refuse lifts the ceiling, and sets x.status and x.refusal. It returns
 // normally, and the caller must write nothing more.
 func (x *exchange) refuse(e contract.Error, wait time.Duration) {
-	if x.caller.unverified {
+	if x.caller.isUnverified() {
 		e, wait = x.fallbackRefusal(e, wait)
 	}
 	x.refusal = e.Code

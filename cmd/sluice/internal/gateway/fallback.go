@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/internal/account"
 	"github.com/overten/sluice/internal/admit"
 	"github.com/overten/sluice/internal/lookedup"
 	"github.com/overten/sluice/limiter/contract"
@@ -19,7 +20,7 @@ import (
 
 // countedKey returns the key that the caller's requests have in calls to the limiter.
 func (c *caller) countedKey() string {
-	if c.unverified && c.status == policy.Active {
+	if c.Counts == account.FallbackCount {
 		return lookedup.UnverifiedKey(c.key)
 	}
 	return c.key
@@ -30,17 +31,16 @@ func (x *exchange) fallbackVerdict(req *admit.Request, v admit.Verdict) admit.Ve
 	d := &v.Decision
 	switch v.Reason {
 	case client.RateLimited, client.ConcurrencyLimited, client.CostExceedsLimit:
-		if v.RetryAfter == 0 || max(v.RetryAfter, d.FullRetryAfter) > lookedup.MaxUnverifiedWait || d.DeniedCalendar != client.Sliding {
+		if account.HidesDenial(v.RetryAfter, d.FullRetryAfter, d.DeniedCalendar != client.Sliding) {
 			x.caller.endFallback()
 			return admit.Local(req, client.Decision{Reason: client.LookupPending, Exactness: client.Exact})
 		}
 	}
-	// The request that takes the last unit must not announce a long wait either.
-	if d.Remaining == 0 && d.Reset > lookedup.MaxUnverifiedWait {
+	if account.HidesReset(d.Remaining, d.Reset) {
 		d.Reset, d.ResetAt = contract.LookupRetryAfter, time.Time{}
 	}
 	for name, m := range d.Meters {
-		if m.Remaining == 0 && m.Reset > lookedup.MaxUnverifiedWait {
+		if account.HidesReset(m.Remaining, m.Reset) {
 			m.Reset, m.ResetAt = contract.LookupRetryAfter, time.Time{}
 			d.Meters[name] = m
 		}
@@ -60,4 +60,4 @@ func (x *exchange) fallbackRefusal(e contract.Error, wait time.Duration) (contra
 }
 
 // endFallback makes an unverified caller one that is rejected until its key has been looked up.
-func (c *caller) endFallback() { c.status = policy.Unknown }
+func (c *caller) endFallback() { c.Status, c.Counts = policy.Unknown, account.OwnCount }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/internal/account"
 	"github.com/overten/sluice/internal/admit"
 	"github.com/overten/sluice/internal/failopen"
 	"github.com/overten/sluice/limiter"
@@ -29,10 +30,10 @@ func shownLimits(p *policy.Policy, addresses *limiter.Tier) map[string]uint32 {
 func (x *exchange) limits(verdict *admit.Verdict, now time.Time) admit.Limits {
 	c, known := &x.caller, x.rules.known
 	limit := x.rules.limits[c.named]
-	if c.lookedUp && c.tier != nil { // it may have limits instead of one of the policy's tiers
-		limit = c.tier.Limit()
+	if c.IsLookedUp() && c.Tier != nil { // it may have limits instead of one of the policy's tiers
+		limit = c.Tier.Limit()
 	}
-	if c.unverified { // a flood of invented keys must not push out the numbers of customers
+	if c.isUnverified() { // a flood of invented keys must not push out the numbers of customers
 		known = nil
 	}
 	return known.Limits(x.key(), c.countedOrganization(), limit, verdict, now)
@@ -65,7 +66,7 @@ func (x *exchange) key() string {
 // limiterRequest returns what the request takes from its limits. One that is rejected anyway takes
 // one unit and no slot.
 func (x *exchange) limiterRequest() admit.Request {
-	req := admit.Request{Key: x.key(), Tier: x.caller.named, Organization: x.caller.countedOrganization(), Quota: quotaOf(x.caller.tier), Cost: 1}
+	req := admit.Request{Key: x.key(), Tier: x.caller.named, Organization: x.caller.countedOrganization(), Quota: quotaOf(x.caller.Tier), Cost: 1}
 	if s := &x.caller.shared; s.tier != nil {
 		req.Also = []client.CheckRequest{s.check()}
 	}
@@ -116,10 +117,10 @@ func (x *exchange) admit(earlyDenial *client.Decision) admit.Verdict {
 	now := time.Now()
 	x.gateway.metrics.Decided(now.Sub(asked))
 	x.comparePolicies(verdict.Decision, now)
-	if x.caller.unverified {
+	if x.caller.isUnverified() {
 		verdict = x.fallbackVerdict(&req, verdict)
 	}
-	if x.caller.lookedUp && verdict.Reason == client.KeyUnknown {
+	if x.caller.IsLookedUp() && verdict.Reason == client.KeyUnknown {
 		x.gateway.warn("the nodes rejected a key that this gateway looked up successfully: give the nodes a policy with the same key_lookup settings", "request_id", x.id)
 	}
 	x.receipt.wouldDeny = verdict.WouldDeny
@@ -136,7 +137,7 @@ func (x *exchange) refusalOf(verdict *admit.Verdict) (*contract.Error, time.Dura
 	switch {
 	case !refused:
 		return x.static, 0
-	case verdict.Reason == client.KeySuspended && x.caller.status == policy.Suspended:
+	case verdict.Reason == client.KeySuspended && x.caller.Status == policy.Suspended:
 		return x.caller.suspension(), 0
 	case e.Code == contract.InternalError && verdict.Err != nil:
 		x.gateway.warn("the limiter rejected the call with an error", "request_id", x.id, "tier", x.caller.named, "error", x.errorText(verdict.Err))
@@ -201,9 +202,12 @@ func (x *exchange) nodesCannotCount(reason client.Reason, err error) bool {
 // slightly different times. comparePolicies itself does not wait. It warns once a minute at most, and never for a key that
 // has both limits of its own and an organization.
 func (x *exchange) comparePolicies(d client.Decision, now time.Time) {
-	t, g, rules := x.caller.tier, x.gateway, x.rules
+	t, g, rules := x.caller.Tier, x.gateway, x.rules
 	if t == nil || x.caller.shared.tier != nil || !d.Decided() || d.Limit == 0 || now.Before(rules.settled) {
 		return
+	}
+	if x.caller.Source == account.Policy && x.caller.sharesLimits() && rules.Policy.QuotasPossible() {
+		return // the nodes may have cached a quota for the organization
 	}
 	if hasLimitOf(t, &d) || !g.warnedPolicy.Due(now, time.Minute) {
 		return

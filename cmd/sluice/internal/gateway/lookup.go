@@ -6,8 +6,6 @@ import (
 	"strings"
 
 	"github.com/overten/sluice/client"
-	"github.com/overten/sluice/internal/lookedup"
-	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/lookup"
 )
 
@@ -30,45 +28,30 @@ func (x *exchange) lookUp() {
 		lookup.Wait(x.request.Context(), x.rules.LookupTimeout, pending)
 		answer = pending.Answer(p)
 	}
-	x.caller.useAnswer(p, &answer)
+	plan := answer.Plan()
+	if !answer.Answered && p.KeyLookup().UseDefaultTier { // see fallback.go
+		plan = plan.Fallback(p)
+	}
+	x.caller.usePlan(p, plan)
 	x.lookedUpName = answer.Name
 }
 
-func (c *caller) useAnswer(p *policy.Policy, a *lookup.Answer) {
-	c.unverified = !a.Answered
-	switch {
-	case a.Answered:
-		c.tier, c.status = a.Tier, a.Status
-	case p.KeyLookup().UseDefaultTier: // see fallback.go
-		c.tier, c.status = p.DefaultTier(), policy.Active
-	}
-	c.setOrganization(&a.Organization, a.OrganizationOnly)
-	if c.status != policy.Active {
-		return
-	}
-	c.named = policy.NameWithRenewalDay(c.tier)
-	if o := &a.Organization; o.Name != "" && !c.organizationOnly {
-		c.shared = sharedLimit{o.Name, policy.OrganizationTier, o.Tier}
-		if _, listed := p.Organization(o.Name); !listed {
-			c.shared = sharedLimit{lookedup.OrganizationKey(o.Name), policy.NameWithRenewalDay(o.Tier), o.Tier}
-		}
-	}
+// updateOrganization gives a listed key the quota and the status that the application has for its
+// organization, as far as they are cached. It never blocks.
+func (x *exchange) updateOrganization() {
+	c, p := &x.caller, x.rules.Policy
+	listed, _ := p.Organization(c.Organization.Name)
+	o, _ := x.gateway.lookups.Listed(p, listed)
+	c.usePlan(p, c.In(o, c.sharesLimits()))
 }
 
 // lookupDenial returns why the lookup rejects the caller, or NotDenied. The nodes must not be
 // called about such a key: they would wait for a lookup, and the call might fail open.
 func (c *caller) lookupDenial() client.Reason {
-	switch {
-	case !c.lookedUp || c.status == policy.Active:
+	if !c.IsLookedUp() {
 		return client.NotDenied
-	case c.unverified:
-		return client.LookupPending
-	case c.status == policy.Suspended:
-		return client.KeySuspended
-	case c.status == policy.Revoked:
-		return client.KeyRevoked
 	}
-	return client.KeyUnknown
+	return client.Reason(c.Refusal())
 }
 
 // awaitsLookup reports whether the caller is rejected only because its key has no answer yet.

@@ -78,7 +78,7 @@ func newModelCall(x *exchange) *modelCall {
 		Key: x.caller.key, MemoryOwner: x.caller.key, Tiers: x.caller.tiers(), TierOwner: x.caller.tierOwner(),
 		RequestID: x.id, Redact: x.redact,
 	}
-	if x.caller.named == "" || x.caller.unverified {
+	if x.caller.named == "" || x.caller.isUnverified() {
 		// Neither the policy nor the application knows the key, and a client can invent any number of those.
 		caller.MemoryOwner = addressKey(clientAddress(x.request, x.rules.TrustedProxies))
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/server/lookup/lookuptest"
 )
 
 // followed is a gateway that follows its files.
@@ -226,5 +227,22 @@ func TestReloadKeepsTheLastKnownNumbers(t *testing.T) {
 		if res.wantError(t, contract.ServiceUnavailable); res.number(t, contract.HeaderRemaining) != 59 {
 			t.Error(res.header)
 		}
+	})
+}
+
+func TestCustomersOutliveTheirTier(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
+		app, s := new(lookuptest.App), setup{network: newMemoryNetwork(t)}
+		app.Set(customer, `{"organization": {"id": "o", "tier": "legacy"}}`)
+		without := "key_lookup: {url: '" + app.Serve(t, listen(t, s.network)) + "'}\n" + strings.TrimSuffix(followedPolicy, "keys:\n")
+		with := strings.Replace(without, "tiers:\n", "tiers:\n  legacy: {windows: [{limit: 7}]}\n", 1)
+		s.node = mustParse(t, without).KeepingTiersOf(mustParse(t, with))
+		f := follow(t, s)
+		for i, file := range []string{with, without} {
+			f.write(t, "policy.yaml", file)
+			f.hangUp()
+			f.request(t, "GET", "/", customer, nil).wantPassed(t, 7, int64(6-i))
+		}
+		f.logs.want(t, "keep their last definition only until a restart", 1)
 	})
 }

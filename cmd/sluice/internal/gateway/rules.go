@@ -32,6 +32,9 @@ func (g *Gateway) newRules(cfg Config, old *rules) (*rules, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
+	if old.Policy != nil {
+		cfg.Policy = cfg.Policy.KeepingTiersOf(old.Policy)
+	}
 	r := &rules{Config: cfg, keys: newKeyForm(cfg.KeyPrefixes), prices: tokens.NewPriceList(cfg.Models)}
 	r.routes, _ = newRouteTable(cfg.Routes)          // validate found no problems
 	tier, _ := cfg.Policy.OfCall(cfg.Anonymous.Tier) // validate found it

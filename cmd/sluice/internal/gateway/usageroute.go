@@ -153,7 +153,7 @@ func (x *exchange) readUsage() (usageReport, *rejection) {
 	if x.rules.LimitingOff {
 		return usageReport{}, reject(admit.Unavailable())
 	}
-	if x.caller.unverified { // the default tier's numbers are not the customer's
+	if x.caller.isUnverified() { // the default tier's numbers are not the customer's
 		x.caller.endFallback()
 		return usageReport{}, reject(admit.Denial(client.LookupPending, 0))
 	}
@@ -172,7 +172,7 @@ func (x *exchange) readUsage() (usageReport, *rejection) {
 		}
 		report.add(all, time.Now())
 	}
-	if x.caller.organizationOnly {
+	if x.caller.sharesLimits() {
 		report.Organization = new(report.keyUsage)
 	}
 	return report, nil
@@ -190,7 +190,7 @@ func (x *exchange) peek(first int) (client.AllDecision, error) {
 		return req
 	}
 	c, ctx := &x.caller, x.request.Context()
-	own := explain(c.peek(), c.tier)
+	own := explain(c.peek(), c.Tier)
 	if s := &c.shared; s.tier != nil { // nodes of 0.2.0 know a looked-up organization only in a call with one of its keys
 		shared := s.check()
 		shared.Cost = client.Cost(0)

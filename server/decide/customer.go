@@ -1,0 +1,218 @@
+package decide
+
+import (
+	"crypto/sha256"
+	"errors"
+	"slices"
+
+	"github.com/overten/sluice/internal/account"
+	"github.com/overten/sluice/internal/lookedup"
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/server/lookup"
+)
+
+// This file finds the plans that take more than the policy's entry for a key: those of looked-up keys,
+// of organizations, and of their keys. It fetches the entries, and package account combines them.
+
+// MaxQuotaLimits is how many limits an Item.Quota may have.
+const MaxQuotaLimits = limiter.MaxTierMeters + 1
+
+// withoutTier is for an item for which Policy.Resolve has returned cause. That is the item's error, unless
+// a gateway has looked up a customer whose tier the policy has removed.
+func (r *resolver) withoutTier(item *Item, place int, cause error) (policy.Resolution, error) {
+	p := r.rules.policy
+	if errors.Is(cause, policy.ErrUnknownTier) && r.isFromGateway(item) {
+		_, err := p.OfLookup(item.Tier)
+		if of, _ := p.Resolve(item.Key, ""); err == nil && (of.LookUp || of.Known) {
+			return of, nil
+		}
+	}
+	return policy.Resolution{}, r.unknownTier(item, place, cause)
+}
+
+// unknownTier counts and logs that an item has no tier, and returns its error.
+func (r *resolver) unknownTier(item *Item, place int, cause error) error {
+	r.recordUnknownTier(item.Tier)
+	return unresolved(cause, r.field(place))
+}
+
+// startCustomer is the rest of start for a key that is looked up or has an organization. of is what the
+// policy says about it.
+func (r *resolver) startCustomer(it *resolved, item *Item, of *policy.Resolution) error {
+	switch fromGateway := r.isFromGateway(item); {
+	case of.LookUp && !fromGateway:
+		return r.startLookup(it, item)
+	case of.LookUp, fromGateway && item.Organization != "" && !of.Known && of.Status == policy.Active:
+		if err := r.usePlanFor(it, item, r.planOfGateway(item)); err != nil {
+			return err
+		}
+		if of.LookUp {
+			r.noteGatewayKey(it, item)
+		}
+		return nil
+	case of.Organization == nil:
+		return r.usePlanFor(it, item, account.OfKey(of))
+	default:
+		// A gateway may have got a changed policy first, in which the key has no tier of its own. It then
+		// doesn't name the organization in a second item, so nobody else would count that.
+		shared := of.OrganizationOnly || fromGateway && item.Organization == of.Organization.Name
+		o, _ := r.service.Lookups.Listed(r.rules.policy, of.Organization) // a listed key never waits for the application
+		return r.usePlanFor(it, item, account.OfKey(of).In(o, shared))
+	}
+}
+
+// usePlanFor is the end of start: it uses the plan, with the quota that a gateway has sent, and validates the units.
+func (r *resolver) usePlanFor(it *resolved, item *Item, plan account.Plan) error {
+	takesQuota := plan.Source == account.Gateway || plan.Counts == account.SharedCount || plan.Counts == account.OrganizationCount
+	if item.Quota != nil && takesQuota && plan.Tier != nil && r.isFromGateway(item) {
+		quota, err := limiter.NewQuota(item.Quota)
+		if err != nil {
+			return r.field(it.place).Named("quota").OutOfRange("%v", err)
+		}
+		plan = plan.WithQuota(quota)
+	}
+	r.use(it, plan)
+	if plan.Source == account.Gateway { // the ID may be in the item's memory, which will hold other requests
+		it.plan.Organization = policy.Organization{}
+	}
+	return r.resolveUnits(it, item)
+}
+
+// planOfGateway returns the plan of a key that a gateway has looked up itself. The item's tier must be valid.
+func (r *resolver) planOfGateway(item *Item) account.Plan {
+	e := account.Entry{Key: account.Terms{Tier: item.Tier, Status: policy.Active}}
+	if item.Organization != "" {
+		e.Key.Tier, e.OrganizationID, e.Organization = "", item.Organization, e.Key
+	}
+	plan, _ := account.OfEntry(r.rules.policy, &e)
+	plan.Source = account.Gateway
+	return plan
+}
+
+// noteGatewayKey tells the cache about a key that a gateway has looked up, so that operators can see
+// its name.
+func (r *resolver) noteGatewayKey(it *resolved, item *Item) {
+	if lookedup.IsAddress(item.Key) || lookedup.IsUnverifiedKey(item.Key) {
+		return
+	}
+	r.service.Lookups.Note(r.rules.policy, item.Key, it.listed, func(cached lookup.Answer) bool {
+		return cached.Status == policy.Active && cached.Tier.Ref() == it.tier.Ref() && cached.Tier.RenewsOn() == it.tier.RenewsOn() &&
+			cached.Tier.Quota() == it.tier.Quota() && (item.Organization == "" || item.Organization == cached.Organization.Name)
+	})
+}
+
+// isOrganization reports whether an item names an organization, in the usual form or in a gateway's.
+func (r *resolver) isOrganization(item *Item) bool {
+	id, ok := lookedup.OrganizationID(item.Key)
+	return item.namesOrganization() || ok && id != "" && r.isFromGateway(item)
+}
+
+// startOrganization is the rest of start for an item that names an organization. If one of the keys
+// belongs to that, its plan is used, so that the call has the same limits as a proxy's request with that key.
+func (r *resolver) startOrganization(it *resolved, item *Item, keys []resolved) error {
+	if !item.namesOrganization() {
+		return r.startOrganizationOfGateway(it, item, keys)
+	}
+	p := r.rules.policy
+	it.named = r.service.Hasher.Organization(item.Key)
+	listed, isListed := p.Organization(item.Key)
+	if !isListed && p.KeyLookup() == nil {
+		return r.unknownTier(item, it.place, policy.ErrUnknownOrganization)
+	}
+	switch member, rejected := memberOf(item.Key, keys), withoutOrganization(keys); {
+	case member != nil:
+		if !isListed {
+			it.listed = member.listed
+		}
+		return r.usePlanFor(it, item, member.plan.OfItsOrganization(p))
+	case isListed:
+		r.startListed(it, listed)
+	case rejected != nil: // it may be this key's organization
+		r.use(it, account.Plan{Status: rejected.Status, Source: rejected.Source})
+	default:
+		if err := r.startSearch(it, item.Key); err != nil {
+			return err
+		}
+	}
+	return r.usePlanFor(it, item, it.plan)
+}
+
+// startOrganizationOfGateway is for an organization that the policy doesn't list, and whose tier a gateway names.
+func (r *resolver) startOrganizationOfGateway(it *resolved, item *Item, keys []resolved) error {
+	id, _ := lookedup.OrganizationID(item.Key)
+	tier, err := r.rules.policy.OfLookup(item.Tier)
+	if err != nil {
+		return r.unknownTier(item, it.place, err)
+	}
+	if it.named = r.service.Hasher.Organization(id); it.place > 0 && len(keys) > 0 {
+		it.listed = keys[0].listed // a gateway names the key first
+	}
+	return r.usePlanFor(it, item, account.OfOrganization(policy.Organization{Name: id, Tier: tier, Status: policy.Active}, account.Gateway))
+}
+
+// memberOf returns one of the keys that belongs to the organization with this ID, or nil. It prefers a
+// looked-up key, whose answer is current.
+func memberOf(id string, keys []resolved) (member *resolved) {
+	for i := range keys {
+		plan := &keys[i].plan
+		if plan.Organization.Name == id && plan.Counts != account.OrganizationCount && (member == nil || plan.IsLookedUp() && !member.plan.IsLookedUp()) {
+			member = &keys[i]
+		}
+	}
+	return member
+}
+
+// withoutOrganization returns the rejection of a looked-up key whose organization may not be known, or nil.
+func withoutOrganization(keys []resolved) *account.Plan {
+	i := slices.IndexFunc(keys, func(it resolved) bool {
+		return it.plan.Counts != account.OrganizationCount && (it.plan.Source == account.Nobody || it.plan.IsLookedUp() && it.refused != limiter.ReasonNone)
+	})
+	switch {
+	case i < 0:
+		return nil
+	case keys[i].plan.Source == account.Nobody:
+		return new(account.Unverified())
+	}
+	return &keys[i].plan
+}
+
+// chooseCount is the part of use for an active plan that has more than the key's own count.
+//
+// This is where a key without limits of its own becomes its organization, and is an ordinary item for a
+// single count from then on. For a key with both, it is left to the caller to count the organization too.
+func (r *resolver) chooseCount(it *resolved) {
+	switch id := it.plan.Organization.Name; it.plan.Counts {
+	case account.SharedCount:
+		it.key = r.service.Hasher.Organization(id)
+		_, it.listedOrganization = r.rules.policy.Organization(id)
+	case account.OrganizationCount:
+		_, it.listedOrganization = r.rules.policy.Organization(id)
+	case account.BothCounts:
+		it.skipsOrganization = true
+	case account.FallbackCount:
+		it.key = it.unfinished.fallback
+	}
+}
+
+// isMember reports whether the item's key counts only for its organization.
+func (it *resolved) isMember() bool {
+	return it.plan.Counts == account.SharedCount && it.refused == limiter.ReasonNone
+}
+
+// namesOrganization reports whether the item names an active organization, rather than one of its keys.
+func (it *resolved) namesOrganization() bool {
+	return it.plan.Counts == account.OrganizationCount && it.refused == limiter.ReasonNone
+}
+
+// countsForOrganization reports whether it.key is an organization's.
+func (it *resolved) countsForOrganization() bool { return it.isMember() || it.namesOrganization() }
+
+// hashOfCount returns the SHA-256 by which operators' tools find the name of it.key. A looked-up
+// organization is found by that of one of its keys.
+func (it *resolved) hashOfCount() [sha256.Size]byte {
+	if it.listedOrganization {
+		return [sha256.Size]byte{}
+	}
+	return it.listed
+}

@@ -1,0 +1,139 @@
+package lookup
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/overten/sluice/limiter/policy"
+)
+
+// A key that the policy lists is never looked up for a request, so the application can no longer revoke
+// it. That is easy to do by accident, for example to raise one customer's limit. overrides finds such
+// keys in the background, so that the operator can be told.
+type overrides struct {
+	wake chan struct{} // nil if nothing watches
+	last atomic.Pointer[overriddenKeys]
+}
+
+// overriddenKeys is the result of a round.
+type overriddenKeys struct {
+	statuses map[Hash]policy.Status // in the application
+	text     string
+}
+
+const (
+	overridesAtOnce = 100
+	overridesGap    = 100 * time.Millisecond // between the requests of a round
+	// overridesDelay comes before each round. A node that starts has more urgent lookups.
+	overridesDelay = time.Second
+)
+
+func (o *overrides) policyChanged() {
+	select {
+	case o.wake <- struct{}{}:
+	default:
+	}
+}
+
+// watch asks the application about the policy's active keys until w stops: after each change of the
+// policy, and otherwise in each TTL or minute. It averages at most one request a second.
+func (o *overrides) watch(w *worker) {
+	for sleep(w, overridesDelay) {
+		began := w.now()
+		o.update(w)
+		select {
+		case <-o.wake:
+		case <-w.ctx.Done():
+		case <-time.After(min(w.settings().TTL, time.Minute) + 10*(w.now()-began)):
+		}
+	}
+}
+
+// sleep returns false if w has stopped.
+func sleep(w *worker, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-w.ctx.Done():
+		return false
+	}
+}
+
+// update makes one round. Keys that can't be looked up keep their last result.
+func (o *overrides) update(w *worker) {
+	p, before, found := w.policy.Load(), o.current().statuses, make(map[Hash]policy.Status)
+	var listed []Hash
+	for hash := range p.AllKeys() {
+		if p.Listed(hash).Status != policy.Active {
+			continue
+		}
+		listed = append(listed, hash)
+		if status, ok := before[hash]; ok {
+			found[hash] = status
+		}
+	}
+	for some := range slices.Chunk(listed, overridesAtOnce) {
+		if w.health.condition(w.now()).seemsDown || !askAbout(w, p, some, found) || len(listed) > overridesAtOnce && !sleep(w, overridesGap) {
+			break
+		}
+	}
+	result := &overriddenKeys{found, describeOverrides(found)}
+	if result.text != "" && result.text != o.current().text {
+		w.config.Log.Warn(result.text)
+	}
+	o.last.Store(result)
+}
+
+// askAbout updates found with what the application says about the hashes, and reports whether it has responded.
+func askAbout(w *worker, p *policy.Policy, hashes []Hash, found map[Hash]policy.Status) bool {
+	c, err := w.openClient()
+	if err != nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(w.ctx, requestTimeout)
+	defer cancel()
+	reports, err := c.report(ctx, p, hashes)
+	for i, r := range reports {
+		if r.Invalid == nil && r.Status == policy.Unknown {
+			delete(found, hashes[i])
+		} else {
+			found[hashes[i]] = max(r.Status, policy.Active)
+		}
+	}
+	return err == nil
+}
+
+func (o *overrides) current() *overriddenKeys { return cmp.Or(o.last.Load(), new(overriddenKeys)) }
+
+// describeOverrides returns a sentence about the keys, or "" if there are none. It names the one with the
+// most severe status.
+func describeOverrides(found map[Hash]policy.Status) string {
+	if len(found) == 0 {
+		return ""
+	}
+	example := slices.MinFunc(slices.Collect(maps.Keys(found)), func(a, b Hash) int {
+		return cmp.Or(cmp.Compare(found[b], found[a]), bytes.Compare(a[:], b[:]))
+	})
+	more := ""
+	if len(found) > 1 {
+		more = fmt.Sprintf(" and %d more", len(found)-1)
+	}
+	return fmt.Sprintf("the policy lists keys that the application has too, so the application can't revoke them, "+
+		"and their plans and organizations there don't apply: the key with hash %s (%v in the application)%s. "+
+		"Remove them from the policy's keys, or from the application", shortHash(&example), found[example], more)
+}
+
+// Overridden returns the status that the application has for a key that the policy lists, and false if the
+// application isn't known to have that key.
+func (c *Cache) Overridden(hash Hash) (status policy.Status, ok bool) {
+	if w := c.worker.Load(); w != nil {
+		status, ok = w.overrides.current().statuses[hash]
+	}
+	return status, ok
+}

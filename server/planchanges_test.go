@@ -1,0 +1,252 @@
+package server_test
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/overten/sluice/limiter/policy"
+	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
+	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
+	"github.com/overten/sluice/server"
+	"github.com/overten/sluice/server/lookup/lookuptest"
+)
+
+const (
+	legacyTier = "  legacy: {windows: [{limit: 500, per: calendar_month}], concurrent: 9, meters: {images: [{limit: 50, per: calendar_month}]}}\n"
+	planTiers  = `
+default_tier: free
+organizations: {listed: {tier: pro}}
+tiers:
+  free: {windows: [{limit: 1, per: calendar_month}]}
+  pro: {windows: [{limit: 200, per: calendar_month}], concurrent: 9}
+  unlimited: {windows: [{limit: 600, per: 1m}], concurrent: 9}
+`
+)
+
+// A shop is a cluster of three nodes whose customers and policy change.
+type shop struct {
+	*customers
+	t         *testing.T
+	file, url string
+	admin     adminv1.AdminServiceClient
+}
+
+func inShop(t *testing.T, text string, story func(s *shop)) {
+	inBubble(t, func(t *testing.T) {
+		s := &shop{customers: &customers{nodes: newNodes(t)}, t: t, file: filepath.Join(t.TempDir(), "policy.yaml")}
+		s.url = s.app.Serve(t, listen(t))
+		s.deploy(text)
+		for i := range 3 {
+			s.ways = append(s.ways, waysOf(t, s.launch(fmt.Sprint("n", i), withProbes, func(c *server.Config) {
+				c.PolicyFile, c.Log = s.file, s.log.Logger(0)
+				c.HTTP, c.EnvoyRateLimit, c.EnvoyAuthz = "127.0.0.1:0", true, true
+			})))
+		}
+		s.settle()
+		s.admin = adminv1.NewAdminServiceClient(dialGRPC(t, s.by["n0"].AdminAddr()))
+		story(s)
+	})
+}
+
+func (s *shop) deploy(text string) {
+	write(s.t, s.file, text+"key_lookup: {url: '"+s.url+"', prefixes: [sk_], ttl: 1s, max_stale: 4s}")
+	for _, m := range s.by {
+		m.ReloadPolicy()
+	}
+}
+
+// bill changes the organization of keys in the database, and waits until the nodes must have the change.
+func (s *shop) bill(fields string, keys ...string) {
+	for _, key := range keys {
+		s.app.Set(key, `{"organization": {`+fields+`}}`)
+	}
+	time.Sleep(3 * time.Second)
+}
+
+// want checks the status of a request on every port of every node, and the limit unless that is 0.
+func (s *shop) want(key string, status int, limit uint32) {
+	s.t.Helper()
+	for i, w := range s.ways {
+		for _, way := range w.all {
+			got := way.ask(keyRequest{key: key, cost: 1})
+			if got.status != status && !(way.only429 && status != 200 && got.status == 429) || limit > 0 && got.limit != limit {
+				s.t.Fatalf("%s, %s of node %d: got %+v, want %d with the limit %d", key, way.name, i, got, status, limit)
+			}
+		}
+	}
+}
+
+// wantNote checks whether the status has a note with this code and text.
+func (s *shop) wantNote(want bool, code, text string) {
+	s.t.Helper()
+	members, err := s.admin.Members(s.t.Context(), new(adminv1.MembersRequest))
+	if got := fmt.Sprint(members); err != nil || (strings.Contains(got, code) && strings.Contains(got, text)) != want {
+		s.t.Errorf("a note %s with %q: want %t, got %s, %v", code, text, want, got, err)
+	}
+}
+
+func (s *shop) wantInspection(key, note string) {
+	s.t.Helper()
+	k, err := s.admin.Inspect(s.t.Context(), &adminv1.InspectRequest{Key: key})
+	if !strings.Contains(fmt.Sprint(k.GetLookupNotes()), note) {
+		s.t.Errorf("inspect: got %q, %v, want %q", k.GetLookupNotes(), err, note)
+	}
+}
+
+func TestALeftoverQuotaDoesNotBlockAChangeOfPlan(t *testing.T) {
+	inShop(t, planTiers, func(s *shop) {
+		s.bill(`"id": "o", "tier": "pro", "quota": {"requests": 1}`, "sk_old")
+		s.ways[0].check(keyRequest{key: "sk_old", cost: 1})
+		s.want("sk_old", 429, 1)
+		s.wantInspection("sk_old", "The quota of 1 requests in your database is below the 200 of the tier pro.")
+
+		s.bill(`"id": "o", "tier": "unlimited", "quota": {"requests": 1}`, "sk_old", "sk_new")
+		s.want("sk_old", 200, 600)
+		s.want("sk_new", 200, 600)
+		s.wantNote(true, "partly_usable_entry", "organization.quota.requests: the tier unlimited has no calendar_month window")
+		s.wantInspection("sk_old", "the tier unlimited has no calendar_month window")
+
+		s.bill(`"id": "o", "tier": "pro", "quota": {"requests": 5000000000}`, "sk_old", "sk_new")
+		s.want("sk_new", 200, 1_000_000_000)
+		s.bill(`"id": "o", "tier": "pro"`, "sk_old", "sk_new")
+		s.want("sk_old", 200, 200)
+		s.wantNote(false, "partly_usable_entry", "")
+	})
+}
+
+func TestACanceledCustomerLosesAccess(t *testing.T) {
+	inShop(t, planTiers, func(s *shop) {
+		for i, step := range []struct {
+			status string
+			want   int
+		}{{"trialing", 200}, {"past_due", 200}, {"Canceled", 403}, {"active", 200}, {"grace", 200}, {"unpaid", 403}} {
+			fresh := fmt.Sprint("sk_", i)
+			s.bill(`"id": "o", "tier": "unlimited", "quota": 7, "status": "`+step.status+`"`, "sk_old", fresh)
+			s.want("sk_old", step.want, 0)
+			s.want(fresh, step.want, 0)
+		}
+	})
+}
+
+// The customer is in use for much longer than max_stale.
+func TestACustomerKeepsItsTierWhileTheNewOneIsMissing(t *testing.T) {
+	inShop(t, planTiers, func(s *shop) {
+		s.bill(`"id": "o", "tier": "pro"`, "sk_a")
+		s.want("sk_a", 200, 200)
+		for range 3 {
+			s.bill(`"id": "o", "tier": "legacy", "quota": {"requests": 300}`, "sk_a")
+			s.want("sk_a", 200, 300)
+		}
+		s.wantNote(true, "invalid_entry", "the policy has no tier legacy")
+		s.deploy(planTiers + legacyTier)
+		s.bill(`"id": "o", "tier": "legacy"`, "sk_a")
+		s.want("sk_a", 200, 500)
+	})
+}
+
+func TestCustomersOutliveTheirTier(t *testing.T) {
+	inShop(t, planTiers+legacyTier, func(s *shop) {
+		s.bill(`"id": "o", "tier": "legacy", "renews_on": 17`, "sk_old", "sk_new")
+		s.want("sk_old", 200, 500)
+		s.deploy(planTiers + strings.NewReplacer("legacy", "renamed", "images", "pictures").Replace(legacyTier))
+		s.deploy(planTiers)
+		time.Sleep(6 * time.Second)
+		s.want("sk_old", 200, 500)
+		for i, w := range s.ways {
+			run := w.run(&sluicev1.AcquireRequest{Key: "sk_new", RunId: fmt.Sprint(i), TtlMs: 9000, Meters: map[string]uint32{"images": 1}})
+			released, err := w.rpc.Release(s.t.Context(), &sluicev1.ReleaseRequest{LeaseId: run.GetLeaseId(), Meters: map[string]uint32{"images": 2}})
+			if !released.GetMetersSettled() {
+				s.t.Errorf("node %d: %v, and then %v, %v", i, run, released, err)
+			}
+		}
+		s.wantNote(true, "tier_removed", "legacy, renamed")
+		s.wantInspection("sk_old", "The policy no longer has the tier legacy.")
+		s.deploy(planTiers + legacyTier)
+		s.wantNote(false, "tier_removed", "legacy")
+	})
+}
+
+func TestTheOperatorIsToldOfAListedKeyThatTheApplicationHas(t *testing.T) {
+	listing := func(key, fields string) string {
+		return planTiers + "keys: [{sha256: '" + policy.HashKey(key) + "', tier: unlimited" + fields + "}]\n"
+	}
+	inShop(t, listing("sk_a", ""), func(s *shop) {
+		time.Sleep(3 * time.Second)
+		s.wantNote(false, "keys_overridden", "")
+		s.bill(`"id": "o", "tier": "pro", "status": "revoked"`, "sk_a")
+		s.want("sk_a", 200, 600)
+		s.wantNote(true, "keys_overridden", policy.HashKey("sk_a")[:16]+" (revoked in the application)")
+		s.wantInspection("sk_a", "Your database has this key too, as revoked.")
+		if lines := s.log.Lines("WARN", "can't revoke them"); len(lines) != 3 {
+			s.t.Errorf("want a warning from each node, got %q", lines)
+		}
+		s.app.Override(lookuptest.Fail)
+		time.Sleep(3 * time.Second)
+		s.wantNote(true, "keys_overridden", "")
+		s.deploy(listing("sk_a", ", status: revoked")) // as in an emergency
+		time.Sleep(3 * time.Second)
+		s.wantNote(false, "keys_overridden", "")
+	})
+}
+
+func TestTheApplicationCanSuspendAListedOrganization(t *testing.T) {
+	inShop(t, planTiers+"keys: [{sha256: '"+policy.HashKey("in-file")+"', tier: '@organization', organization: listed}]\n", func(s *shop) {
+		s.bill(`"id": "listed", "status": "suspended"`, "sk_a")
+		s.ways[0].check(keyRequest{key: "sk_a"})
+		for i, w := range s.ways { // two of them have cached nothing
+			byID := w.check(keyRequest{key: "listed", tier: policy.OrganizationTier, cost: 1})
+			run := w.run(&sluicev1.AcquireRequest{Key: "listed", Tier: policy.OrganizationTier, RunId: "job", TtlMs: 9000})
+			if byID.status != 403 || run.GetReason() != sluicev1.Reason_REASON_KEY_SUSPENDED {
+				s.t.Errorf("node %d: %+v, %v", i, byID, run)
+			}
+		}
+		s.want("in-file", 403, 0)
+		if k, err := s.admin.Inspect(s.t.Context(), &adminv1.InspectRequest{Key: "in-file"}); k.GetStatus() != adminv1.KeyStatus_KEY_STATUS_SUSPENDED {
+			s.t.Errorf("inspect: %v, %v", k, err)
+		}
+		s.bill(`"id": "listed", "quota": {"requests": 900}`, "sk_a")
+		s.want("in-file", 200, 900)
+	})
+}
+
+func TestAListedOrganizationWorksWhileTheApplicationHangs(t *testing.T) {
+	inShop(t, planTiers, func(s *shop) {
+		s.bill(`"id": "listed", "quota": {"requests": 900}`, "sk_a")
+		s.ways[0].check(keyRequest{key: "sk_a"})
+		s.app.Override(lookuptest.Hang)
+		time.Sleep(time.Minute)
+		for range 3 {
+			if got := s.ways[0].check(keyRequest{key: "listed", tier: policy.OrganizationTier, cost: 1}); got.status != 200 {
+				s.t.Errorf("got %+v", got)
+			}
+		}
+	})
+}
+
+func TestARunKeepsItsLeaseWhenItsKeyMoves(t *testing.T) {
+	inShop(t, planTiers, func(s *shop) {
+		s.bill(`"id": "old", "tier": "pro"`, "sk_a")
+		run := &sluicev1.AcquireRequest{Key: "sk_a", RunId: "job", Attempt: 7, TtlMs: 60_000, RequestCost: new(uint32(5))}
+		lease := s.ways[0].run(run).GetLeaseId()
+		s.bill(`"id": "new", "tier": "pro"`, "sk_a")
+		if retried := s.ways[0].run(run); retried.GetLeaseId() != lease {
+			s.t.Errorf("the retry got %v", retried)
+		}
+		run.RunId = "next"
+		if next := s.ways[0].run(run); next.GetInUse() != 1 || next.GetDecision().GetRemaining() != 195 {
+			s.t.Errorf("the first run in the new organization got %v", next)
+		}
+	})
+}
+
+func TestANodeWarnsWhenAWindowStartsAgain(t *testing.T) {
+	inShop(t, planTiers+legacyTier, func(s *shop) {
+		s.deploy(planTiers + strings.Replace(legacyTier, "calendar_month", "30d", 1))
+		if lines := s.log.Lines("WARN", "tier legacy: calendar_month became 30d"); len(lines) != 3 {
+			s.t.Errorf("want a warning from each node, got %q", lines)
+		}
+	})
+}
