@@ -23,10 +23,10 @@ type Organization struct {
 	Limits string `json:"limits,omitempty"`
 	// RenewsOn is the billing day, from 1 to 31, or 0 if it is not known.
 	RenewsOn int `json:"renews_on,omitempty"`
-	// Quota has monthly limits that replace the tier's, each from 1 to 1,000,000,000. Its keys are
-	// "requests" and the names of meters.
+	// Quota has monthly limits that replace the tier's, for "requests" and for meters. As in a key
+	// lookup, a limit above 1,000,000,000 counts as that maximum, and 0 counts as 1.
 	Quota map[string]int64 `json:"quota,omitempty"`
-	// Status is "active", "suspended" or "revoked". Empty means active.
+	// Status is "active", "suspended", "revoked", or another status that a key lookup may return. Empty means active.
 	Status string `json:"status,omitempty"`
 	// Name is a name for people. Only its first 200 characters are sent.
 	Name string `json:"name,omitempty"`
@@ -66,7 +66,7 @@ func checkQuota(quota map[string]int64) *Error {
 		if name != contract.Requests && contract.CheckMeterName(name) != nil {
 			return errField(contract.ValidationError, "/quota", "each name must be requests or the name of a meter")
 		}
-		if limit < 1 || limit > maxUnits {
+		if limit < 0 {
 			return errField(contract.ValidationError, "/quota/"+name, fmt.Sprintf("is %d, must be from 1 to %d", limit, maxUnits))
 		}
 	}
@@ -84,7 +84,7 @@ func (o *Organization) proto() *sluicev1.Organization {
 	if len(o.Quota) > 0 {
 		out.Quota = make(map[string]uint32, len(o.Quota))
 		for name, limit := range o.Quota {
-			out.Quota[name] = uint32(limit)
+			out.Quota[name] = uint32(min(max(limit, 1), maxUnits))
 		}
 	}
 	return out

@@ -99,7 +99,7 @@ func TestUsageConvertsEveryField(t *testing.T) {
 			return nil
 		})
 		results, err := c.Usage(t.Context(), client.Organization{
-			ID: "org_17", Tier: "pro", Limits: "=1/1m", RenewsOn: 17, Quota: map[string]int64{"requests": 5}, Status: "active", Name: strings.Repeat("é", 5000),
+			ID: "org_17", Tier: "pro", Limits: "=1/1m", RenewsOn: 17, Quota: map[string]int64{"requests": 5, "a": 1<<40 + 5, "b": 0}, Status: "active", Name: strings.Repeat("é", 5000),
 		})
 		month := client.WindowUsage{Calendar: client.CalendarMonth, Limit: new(uint32(5)), Used: 7, Remaining: new(uint32(0)), ResetAt: end}
 		want := []client.UsageResult{{ID: "org_17", Usage: &client.OrganizationUsage{
@@ -117,7 +117,7 @@ func TestUsageConvertsEveryField(t *testing.T) {
 			t.Errorf("months: requests %+v, tokens %+v, search %t", requests, tokens, ok)
 		}
 		sent := &sluicev1.UsageRequest{Organizations: []*sluicev1.Organization{{
-			Id: "org_17", Tier: "pro", Limits: "=1/1m", RenewsOn: 17, Quota: map[string]uint32{"requests": 5}, Status: "active", Name: strings.Repeat("é", 200),
+			Id: "org_17", Tier: "pro", Limits: "=1/1m", RenewsOn: 17, Quota: map[string]uint32{"requests": 5, "a": 1e9, "b": 1}, Status: "active", Name: strings.Repeat("é", 200),
 		}}}
 		if got := cluster.Calls("Usage")[0].Request; !proto.Equal(got, sent) {
 			t.Errorf("sent %v", got)
@@ -154,7 +154,6 @@ func TestUsageOfAWrongOrganizationFailsAlone(t *testing.T) {
 			{"renews_on", client.Organization{ID: "a", RenewsOn: -1}},
 			{"renews_on", client.Organization{ID: "a", RenewsOn: 300}},
 			{"quota", client.Organization{ID: "a", Quota: map[string]int64{"\xff": 1}}},
-			{"quota/requests", client.Organization{ID: "a", Quota: map[string]int64{"requests": 1<<40 + 5}}},
 			{"quota/tokens", client.Organization{ID: "a", Quota: map[string]int64{"tokens": -1}}},
 		} {
 			results, err := c.Usage(t.Context(), client.Organization{ID: "before"}, wrong.Organization, client.Organization{ID: "after"})

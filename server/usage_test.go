@@ -161,8 +161,7 @@ func TestAnInvalidOrganizationFailsAlone(t *testing.T) {
 			`{"tier": "pro"}`, ": InvalidArgument /organizations/0: id: is required",
 			`{"id": "a", "tier": "gold"}`, "a: InvalidArgument /organizations/1: tier: the policy has no tier gold: add the tier, or fix the application",
 			`{"id": "a", "renews_on": 32}`, "a: InvalidArgument /organizations/2: renews_on: must be a day of the month, from 1 to 31",
-			`{"id": "a", "tier": "free", "quota": {"requests": 5}}`, "a: InvalidArgument /organizations/3: quota.requests: "+
-				"the tier free has no calendar_month window: add one to the tier, or remove this limit from the quota",
+			`{"id": "a", "tier": "free", "quota": {"requests": 5}}`, "a: free@0 request active; 0/5; tokens; runs 0/0",
 			`"org_17"`, `: InvalidArgument /organizations/4: must be a JSON object such as {"id": "org_17"}`,
 			`{"id": "a", "tier": "free"}`, "a: free@0 request active; 0/5; tokens; runs 0/0",
 		)

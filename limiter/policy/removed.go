@@ -7,11 +7,11 @@ import (
 	"github.com/overten/sluice/limiter"
 )
 
-// KeepingTiersOf returns the policy to use when p replaces before in a running process. If p has a
+// KeepingTiersOf returns the policy to use when p replaces before in a running process. If both have a
 // key_lookup, the result also has the last definition of each tier that p has removed, because the
 // application may still give it to customers. Calls can't name such a tier, and the fingerprint is that of p.
 func (p *Policy) KeepingTiersOf(before *Policy) *Policy {
-	if p.keyLookup == nil {
+	if p.keyLookup == nil || before.keyLookup == nil {
 		return p
 	}
 	removed := make(map[string]*limiter.Tier)

@@ -209,6 +209,8 @@ func (h *health) noteEntry(key Hash, o *outcome, now instant) {
 	if o.invalid != nil {
 		invalid = o.invalid.Error()
 		h.status.Invalid++
+	} else if len(o.warnings) > 0 {
+		h.status.PartlyUsable++
 	}
 	h.invalid.note(h.log, "the application returned an invalid entry for a key: a known key keeps its plan, and a new key can't be verified",
 		key, invalid, now)

@@ -16,6 +16,7 @@ type Status struct {
 
 	Succeeded, Failed       uint64 // requests
 	Found, Unknown, Invalid uint64 // keys in successful requests, including refreshes
+	PartlyUsable            uint64 // entries among those found with a field that doesn't apply as it is written
 	Dropped                 uint64 // times that a new key was not looked up, because too many waited
 
 	Failure      string        // why requests are failing; "" if they aren't

@@ -10,13 +10,14 @@ var (
 	lookupRequestsDesc = desc("sluice_key_lookup_requests_total", "Key lookup requests to your application, by result: ok or failed.", "result")
 	lookupKeysDesc     = desc("sluice_key_lookup_keys_total",
 		"Keys that were looked up or refreshed, by result: found, unknown, invalid, or dropped (too many new keys were waiting).", "result")
-	lookupCachedDesc  = desc("sluice_key_lookup_cached_keys", "Known keys in the key lookup cache.")
-	lookupFailingDesc = desc("sluice_key_lookup_failing_seconds", "How long key lookup requests have been failing. 0 if the last request succeeded.")
-	lookupLagDesc     = desc("sluice_key_lookup_refresh_lag_seconds", "How long the most overdue cached key has been waiting for a refresh.")
-	feedLagDesc       = desc("sluice_key_lookup_feed_lag_seconds", "Time since the feed of key changes was last read to its end.")
+	lookupPartlyUsableDesc = desc("sluice_key_lookup_partly_usable_total", "Entries that were used, although a field was ignored or adjusted.")
+	lookupCachedDesc       = desc("sluice_key_lookup_cached_keys", "Known keys in the key lookup cache.")
+	lookupFailingDesc      = desc("sluice_key_lookup_failing_seconds", "How long key lookup requests have been failing. 0 if the last request succeeded.")
+	lookupLagDesc          = desc("sluice_key_lookup_refresh_lag_seconds", "How long the most overdue cached key has been waiting for a refresh.")
+	feedLagDesc            = desc("sluice_key_lookup_feed_lag_seconds", "Time since the feed of key changes was last read to its end.")
 )
 
-var lookupDescs = []*prometheus.Desc{lookupRequestsDesc, lookupKeysDesc, lookupCachedDesc, lookupFailingDesc, lookupLagDesc, feedLagDesc}
+var lookupDescs = []*prometheus.Desc{lookupRequestsDesc, lookupKeysDesc, lookupPartlyUsableDesc, lookupCachedDesc, lookupFailingDesc, lookupLagDesc, feedLagDesc}
 
 // collectLookups sends the metrics of key lookups, or none if s is nil.
 func collectLookups(to chan<- prometheus.Metric, s *lookup.Status) {
@@ -29,6 +30,7 @@ func collectLookups(to chan<- prometheus.Metric, s *lookup.Status) {
 	to <- counter(lookupKeysDesc, s.Unknown, "unknown")
 	to <- counter(lookupKeysDesc, s.Invalid, "invalid")
 	to <- counter(lookupKeysDesc, s.Dropped, "dropped")
+	to <- counter(lookupPartlyUsableDesc, s.PartlyUsable)
 	to <- prometheus.MustNewConstMetric(lookupCachedDesc, prometheus.GaugeValue, float64(s.Keys))
 	to <- prometheus.MustNewConstMetric(lookupFailingDesc, prometheus.GaugeValue, s.FailingFor.Seconds())
 	to <- prometheus.MustNewConstMetric(lookupLagDesc, prometheus.GaugeValue, s.RefreshLag.Seconds())

@@ -89,6 +89,7 @@ def test_takes_what_a_lookup_endpoint_returns(stub: Scripted) -> None:
         [
             {"id": 17, "tier": "pro", "limits": None, "renews_on": "07", "status": None, "name": "é" * 5000, "x": 1},
             {"id": 0, "renews_on": Decimal(7), "quota": {"requests": "150000", "tokens": None}, "status": "suspended"},
+            {"id": 1, "quota": {"requests": 2**40, "tokens": 0}},
             {"id": UUID(int=1), "tier": "", "limits": "=1/1m", "renews_on": False, "quota": [], "name": {}},
             "org_17",
         ]
@@ -96,10 +97,11 @@ def test_takes_what_a_lookup_endpoint_returns(stub: Scripted) -> None:
     assert list(stub.tries[0].request.organizations) == [
         pb.Organization(id="17", tier="pro", renews_on=7, name="é" * 200),
         pb.Organization(id="0", renews_on=7, quota={"requests": 150000}, status="suspended"),
+        pb.Organization(id="1", quota={"requests": 10**9, "tokens": 1}),
         pb.Organization(id=str(UUID(int=1)), limits="=1/1m"),
         pb.Organization(id="org_17"),
     ]
-    assert [result.id for result in results] == ["17", "0", str(UUID(int=1)), "org_17"]
+    assert [result.id for result in results] == ["17", "0", "1", str(UUID(int=1)), "org_17"]
 
 
 def test_a_quota_can_cover_every_meter_of_a_tier(stub: Scripted) -> None:
@@ -134,7 +136,7 @@ def test_converts_every_field(stub: Scripted) -> None:
     [
         *(("id", value) for value in (None, True, 1.5, "a" * 201, "\ud800", b"a")),
         *(("renews_on", value) for value in (-1, 300, 7.5, "seventh", True, float("nan"), 10**400, Decimal("sNaN"))),
-        *(("quota", {"requests": value}) for value in (2**40, -1, "many")),
+        *(("quota", {"requests": value}) for value in (-1, "many")),
         *(("quota", value) for value in (5, {7: 1}, {"\ud800": 1}, {f"m{i}": 1 for i in range(66)})),
         ("tier", ["pro"]),
         ("limits", "=" * 257),

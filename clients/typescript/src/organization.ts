@@ -19,7 +19,7 @@ export interface Organization {
   renews_on?: number | string | null
   /** The same as `renews_on`, and used if that is absent. */
   renewsOn?: number | string | null
-  /** Monthly limits that replace the tier's, for `requests` and for meters. Each is from 1 to 1,000,000,000. */
+  /** Monthly limits that replace the tier's, for `requests` and for meters. Above 1,000,000,000 counts as that, and 0 as 1. */
   quota?: Readonly<Record<string, number | string | bigint | null | undefined>> | null
   /** `active` (the default), `suspended` or `revoked`. */
   status?: string | null
@@ -97,9 +97,9 @@ function quotaOf(pointer: string, value: unknown): Record<string, number> {
   if (given.length > maxQuotaLimits) throw wrong(pointer, `has ${given.length} limits, may have ${maxQuotaLimits}`)
   const limits = given.map(([name, units]) => {
     if (!/^[a-z][a-z0-9-]{0,31}$/.test(name)) throw wrong(pointer, 'each name must be requests or the name of a meter')
-    const limit = wholeNumberOf(units, 1, maxCost)
+    const limit = wholeNumberOf(units, 0, Infinity)
     if (limit === undefined) throw wrong(`${pointer}/${name}`, `must be a whole number from 1 to ${maxCost}`)
-    return [name, limit] as const
+    return [name, Math.min(Math.max(limit, 1), maxCost)] as const
   })
   return Object.fromEntries(limits)
 }

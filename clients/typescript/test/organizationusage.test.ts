@@ -49,11 +49,11 @@ const ids = (length: number) => Array.from({ length }, (_, i) => i)
 test('usage takes what a lookup endpoint returns', async t => {
   const { limiter, requests } = await scripted(t)
   const row = { id: 17, tier: 'pro', limits: null, renews_on: '07', status: null, name: '😀'.repeat(5000), created: new Date() }
-  const results = await limiter.usage([row, { id: 2n ** 60n, renewsOn: 7, limits: '=1/1m', quota: { requests: '150000', tokens: null }, status: 'suspended' }, 0])
+  const results = await limiter.usage([row, { id: 2n ** 60n, renewsOn: 7, limits: '=1/1m', quota: { requests: '150000', tokens: null, a: 2 ** 40, b: 0 }, status: 'suspended' }, 0])
   const blank = { tier: '', limits: '', renewsOn: 0, quota: {}, status: '', name: '' }
   assert.deepEqual(requests[0]!.organizations, [
     { ...blank, id: '17', tier: 'pro', renewsOn: 7, name: '😀'.repeat(200) },
-    { ...blank, id: '1152921504606846976', limits: '=1/1m', renewsOn: 7, quota: { requests: 150000 }, status: 'suspended' },
+    { ...blank, id: '1152921504606846976', limits: '=1/1m', renewsOn: 7, quota: { requests: 150000, a: 1e9, b: 1 }, status: 'suspended' },
     { ...blank, id: '0' },
   ])
   assert.deepEqual(results.map(r => r.id), ['17', '1152921504606846976', '0'])
@@ -89,7 +89,7 @@ test('a wrong organization fails alone', async t => {
   const wrong = {
     id: [undefined, null, true, 1.5, 2 ** 53, 'a'.repeat(201), '\ud800'],
     renews_on: [-1, 300, 7.5, 'seventh', true, NaN, new Date()],
-    quota: [{ requests: 2 ** 40 }, { requests: -1 }, { requests: 'many' }, { '\ud800': 1 }, 5, new Map([['requests', 1]])],
+    quota: [{ requests: -1 }, { requests: 'many' }, { '\ud800': 1 }, 5, new Map([['requests', 1]])],
     tier: [['pro'], () => 'pro'],
     limits: ['='.repeat(257)],
     status: [false],

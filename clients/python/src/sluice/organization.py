@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Mapping
 from decimal import Decimal
@@ -101,16 +102,16 @@ def _quota(pointer: str, value: object) -> dict[str, int]:
             continue
         if not isinstance(name, str) or not re.fullmatch("[a-z][a-z0-9-]{0,31}", name):
             raise SluiceError(f"{pointer}: each name must be requests or the name of a meter", "validation_error")
-        limit = _whole_number(given, 1, MAX_COST)
+        limit = _whole_number(given, 0, math.inf)
         if limit is None:
             raise SluiceError(f"{pointer}/{name}: must be a whole number from 1 to {MAX_COST:,}", "validation_error")
-        quota[name] = limit
+        quota[name] = min(max(limit, 1), MAX_COST)
     if len(quota) > _MAX_QUOTA_LIMITS:
         raise SluiceError(f"{pointer}: has {len(quota)} limits, may have {_MAX_QUOTA_LIMITS}", "validation_error")
     return quota
 
 
-def _whole_number(value: object, least: int, most: int) -> int | None:
+def _whole_number(value: object, least: int, most: float) -> int | None:
     """Database drivers return a number as 7, 7.0, Decimal(7) or "07". Returns None for anything else."""
     if value is True or not isinstance(value, (int, float, Decimal, str)):
         return None

@@ -2,6 +2,7 @@ package gateway_test
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -243,6 +244,8 @@ func TestCustomersOutliveTheirTier(t *testing.T) {
 			f.hangUp()
 			f.request(t, "GET", "/", customer, nil).wantPassed(t, 7, int64(6-i))
 		}
-		f.logs.want(t, "keep their last definition only until a restart", 1)
+		if log := fmt.Sprint(f.logs); !strings.Contains(log, "keep their last definition only until a restart") {
+			t.Errorf("the log has no warning:\n%s", log)
+		}
 	})
 }
