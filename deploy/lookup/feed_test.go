@@ -38,6 +38,7 @@ func testExample(t *testing.T, start func(*testing.T) example) {
 		"foreign cursors":    testForeignCursors,
 		"cache":              testCache,
 		"quotas":             testQuotas,
+		"change of tier":     testChangeOfTier,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, start) })
 	}

@@ -38,6 +38,16 @@ func TestPostgreSQL(t *testing.T) {
 	}
 	t.Run("random transactions", func(t *testing.T) { testRandomTransactions(t, c) })
 	t.Run("upgrade", func(t *testing.T) { testUpgrade(t, c.create(t, firstTables(schema)), schema) })
+	t.Run("migration", func(t *testing.T) { testMigration(t, c.create(t, releasedSchema(t, postgreSQLSchema)), schema) })
+	t.Run("tier and quota in one statement", func(t *testing.T) {
+		db := c.create(t, schema)
+		expectAfter(t, db, map[string]string{
+			setQuota(db, "tier = 'pro', "+extraQuota):                            withoutExtra,
+			setQuota(db, "tier = 'pro', temporary_quota_ends_at = '2999-02-17'"): withExtra,
+			setQuota(db, `tier = 'pro', temporary_quota = '{"requests": 7}'`):    "map[requests:7 tokens:6]",
+			setQuota(db, `tier = 'pro', quota = '{"requests": 1}'`):              "map[requests:1]",
+		})
+	})
 	t.Run("invalid quotas", func(t *testing.T) {
 		db := c.create(t, schema+addOrganizations)
 		for _, assignment := range invalidQuotas {

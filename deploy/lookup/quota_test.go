@@ -4,6 +4,7 @@ package lookup_test
 
 import (
 	"fmt"
+	"os/exec"
 	"strings"
 	"testing"
 )
@@ -49,10 +50,76 @@ func testQuotas(t *testing.T, start func(*testing.T) example) {
 	}
 }
 
+const (
+	extraQuota = `temporary_quota = '{"requests": 9, "tokens": 8}', temporary_quota_ends_at = '2999-01-17 00:00Z'`
+	// The results of a lookup with and without extraQuota, for an organization with a permanent quota of tokens.
+	withExtra, withoutExtra = "map[requests:9 tokens:8]", "map[tokens:6]"
+)
+
+// expectAfter runs each statement on an organization that has the tier basic and extraQuota. It
+// compares the quota that a lookup then returns with the statement's value in the map.
+func expectAfter(t *testing.T, app example, statements map[string]string) {
+	t.Helper()
+	for sql, want := range statements {
+		t.Log(sql)
+		app.exec("DELETE FROM api_keys; DELETE FROM organizations;" + addOrganizations + ";" + addKeys("acme", 1, 1) +
+			"; UPDATE organizations SET tier = 'basic';" + setQuota(app, `quota = '{"tokens": 6}', `+extraQuota))
+		feed := newReader(t, app)
+		app.exec(sql)
+		expectQuota(t, app, want)
+		if e := feed.drain()[hash(1)]; e == nil && want != withExtra || e != nil && fmt.Sprint(e.Organization.Quota) != want {
+			t.Errorf("the feed has %+v, want the quota %s", e, want)
+		}
+	}
+}
+
+func testChangeOfTier(t *testing.T, start func(*testing.T) example) {
+	const upsert = "INSERT INTO organizations (id, tier) VALUES ('acme', 'pro') ON CONFLICT (id) DO "
+	const rename = "UPDATE organizations SET id = 'new', tier = 'pro' WHERE id = 'acme';"
+	app := start(t)
+	expectAfter(t, app, map[string]string{
+		upgradeAcme:                                      withoutExtra,
+		"UPDATE organizations SET tier = 'free'":         withoutExtra,
+		upsert + "UPDATE SET tier = excluded.tier":       withoutExtra,
+		rename + updateKey(1, "organization_id = 'new'"): withoutExtra,
+
+		upgradeAcme + ";" + setQuota(app, extraQuota):              withExtra,
+		"UPDATE organizations SET tier = 'basic', name = 'Acme'":   withExtra,
+		"UPDATE organizations SET tier = 'pro' WHERE id = 'other'": withExtra,
+		upsert + "NOTHING":           withExtra,
+		updateKey(1, "tier = 'pro'"): withExtra,
+	})
+}
+
 // firstTables returns the part of a schema that makes only the tables for keys and organizations.
 func firstTables(schema string) string {
 	tables, _, _ := strings.Cut(schema, "-- Monthly limits")
 	return strings.Replace(tables, "BEGIN;", "", 1)
+}
+
+// releasedSchema returns a schema file as it was in release 0.3.0.
+func releasedSchema(t *testing.T, file string) string {
+	t.Helper()
+	text, err := exec.CommandContext(t.Context(), "git", "show", "df4ad5c7:./"+file).Output()
+	if err != nil {
+		t.Fatalf("git show: %v", err)
+	}
+	return string(text)
+}
+
+// testMigration takes an example with the releasedSchema. Its data and cursors must survive.
+func testMigration(t *testing.T, app example, schema string) {
+	app.exec(addOrganizations + ";" + addKeys("acme", 1, 2) + ";" + setQuota(app, `quota = '{"tokens": 6}', `+extraQuota))
+	app.exec("DELETE FROM key_changes")
+	feed := newReader(t, app)
+	app.exec(updateKey(2, revoked))
+	app.exec(schema)
+	app.exec(schema)
+	expectQuota(t, app, withExtra)
+	feed.expect("2 revoked acme/free")
+	app.exec(upgradeAcme)
+	expectQuota(t, app, withoutExtra)
+	feed.expect("1 active acme/pro", "2 revoked acme/pro")
 }
 
 // testUpgrade takes an example with only the firstTables.

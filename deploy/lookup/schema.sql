@@ -45,6 +45,25 @@ END;
 CREATE TRIGGER IF NOT EXISTS delete_quota AFTER DELETE ON organizations BEGIN
   DELETE FROM quotas WHERE organization_id = old.id;
 END;
+
+-- A temporary quota is a total for the plan that it was granted on, and could cap a larger plan. So a
+-- change of tier ends it. The column quota stays.
+CREATE TRIGGER IF NOT EXISTS end_temporary_quota AFTER UPDATE ON organizations WHEN new.tier <> old.tier BEGIN
+  UPDATE quotas SET temporary_quota = NULL, temporary_quota_ends_at = NULL
+  WHERE organization_id IN (old.id, new.id);  -- move_quota may run before or after this trigger
+END;
+-- INSERT OR REPLACE changes a tier without running UPDATE or DELETE triggers. A BEFORE trigger sees the
+-- old tier, but also runs for an insert that is then ignored, so it only notes that tier.
+CREATE TABLE IF NOT EXISTS replaced_tier (tier TEXT);
+CREATE TRIGGER IF NOT EXISTS note_replaced_tier BEFORE INSERT ON organizations BEGIN
+  DELETE FROM replaced_tier;
+  INSERT INTO replaced_tier SELECT tier FROM organizations WHERE id = new.id;
+END;
+CREATE TRIGGER IF NOT EXISTS end_replaced_temporary_quota AFTER INSERT ON organizations
+WHEN new.tier <> (SELECT tier FROM replaced_tier) BEGIN
+  UPDATE quotas SET temporary_quota = NULL, temporary_quota_ends_at = NULL WHERE organization_id = new.id;
+END;
+
 -- What Sluice is told.
 CREATE VIEW IF NOT EXISTS current_quotas AS
 SELECT organization_id AS id, json_patch(coalesce(quota, '{}'),

@@ -133,6 +133,19 @@ func TestSQLiteUpgrade(t *testing.T) {
 	testUpgrade(t, app, schema)
 }
 
+func TestSQLiteMigration(t *testing.T) {
+	testMigration(t, startSQLite(t, releasedSchema(t, "schema.sql")), read(t, "schema.sql"))
+}
+
+func TestSQLiteReplacesAnOrganization(t *testing.T) {
+	const into = " INTO organizations (id, tier) VALUES "
+	expectAfter(t, startSQLite(t, read(t, "schema.sql")), map[string]string{
+		"REPLACE" + into + "('other', 'pro'), ('acme', 'pro')":   withoutExtra,
+		"REPLACE" + into + "('other', 'pro'), ('acme', 'basic')": withExtra,
+		"INSERT OR IGNORE" + into + "('acme', 'pro')":            withExtra,
+	})
+}
+
 func TestSQLiteRejectsInvalidQuotas(t *testing.T) {
 	app := startSQLite(t, read(t, "schema.sql")+addOrganizations)
 	for _, assignment := range invalidQuotas {

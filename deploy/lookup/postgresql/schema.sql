@@ -36,6 +36,20 @@ ALTER TABLE organizations
   ADD COLUMN IF NOT EXISTS temporary_quota_ends_at timestamptz
     CONSTRAINT temporary_quota_needs_an_end CHECK (temporary_quota IS NULL OR temporary_quota_ends_at IS NOT NULL);
 
+-- A temporary quota is a total for the plan that it was granted on, and could cap a larger plan. So a
+-- change of tier ends it, unless the same statement changes the temporary quota or its end too. Writing
+-- the same values again doesn't keep it, because many ORMs write every column. The column quota stays.
+CREATE OR REPLACE FUNCTION end_temporary_quota() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+  new.temporary_quota := NULL;
+  new.temporary_quota_ends_at := NULL;
+  RETURN new;
+END $$;
+CREATE OR REPLACE TRIGGER end_temporary_quota BEFORE UPDATE ON organizations FOR EACH ROW
+WHEN (new.tier <> old.tier
+  AND new.temporary_quota = old.temporary_quota AND new.temporary_quota_ends_at = old.temporary_quota_ends_at)
+EXECUTE FUNCTION end_temporary_quota();
+
 -- What Sluice is told about each organization, both with its keys and in calls to /v1/usage.
 CREATE OR REPLACE VIEW organization_entries AS
 SELECT id, json_strip_nulls(json_build_object(
