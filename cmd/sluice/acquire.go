@@ -55,6 +55,10 @@ command reports nothing, the whole reservation stays counted. For a meter, reser
 Without a command, acquire prints the lease ID and exits. The lease lasts until you release it or
 --ttl has passed.
 
+If the key already has a run with the name in --run, acquire doesn't start the command, and exits
+with an error. Without a command, it prints a warning and the ID of that run's lease. Releasing
+that lease ends the other run, so check the field joined of -o json first.
+
 The exit code is that of the command. It is 1 if the run is denied, and 2 on an error.
 
 On SIGTERM, SIGINT, SIGQUIT or SIGHUP, acquire sends SIGTERM to the command, and SIGKILL 10 seconds
@@ -107,13 +111,10 @@ func (a *acquisition) run(cmd *cobra.Command, args []string) error {
 	defer ignoreBrokenOutput()() // else a closed output would end this program, and the job would lose its slot
 	messages := logwriter.New(cmd.ErrOrStderr(), nil)
 	defer messages.Close()
+	a.req.NoJoin = len(args) > 0 // a script without a command may repeat the call to get the lease's ID
 	g, err := c.Acquire(cmd.Context(), a.req)
 	if err != nil {
-		err = a.tier.rename(explainTier(a.req.Tier, a.flags.explainClient(err)))
-		if e := invalidField(err, "request_cost"); e != nil && a.req.WithoutSlot {
-			e.flag = "--reserve"
-		}
-		return err
+		return a.explain(err)
 	}
 	if !g.Granted {
 		// The text goes to the standard error, as the standard output belongs to the command.
@@ -124,6 +125,9 @@ func (a *acquisition) run(cmd *cobra.Command, args []string) error {
 		if err := g.Lease.Detach(cmd.Context()); err != nil {
 			return a.flags.explainClient(err)
 		}
+		if g.Joined {
+			fmt.Fprintf(messages, "sluice: the run %q is already in progress, so this is its lease and not a new one\n", a.req.RunID)
+		}
 		return a.flags.output.printLine(cmd.OutOrStdout(), grantOf(g), g.Lease.ID())
 	}
 	granted.Store(true)
@@ -133,6 +137,18 @@ func (a *acquisition) run(cmd *cobra.Command, args []string) error {
 		}
 	}()
 	return hold(cmd, messages, g.Lease, args, a.killOnLoss)
+}
+
+// explain returns the error of the call to Acquire in terms of the command line.
+func (a *acquisition) explain(err error) error {
+	if a.req.NoJoin && errors.Is(err, client.ErrRunning) {
+		return fmt.Errorf("--run: the run %q is already in progress, so the command was not started", a.req.RunID)
+	}
+	err = a.tier.rename(explainTier(a.req.Tier, a.flags.explainClient(err)))
+	if e := invalidField(err, "request_cost"); e != nil && a.req.WithoutSlot {
+		e.flag = "--reserve"
+	}
+	return err
 }
 
 // complete sets the tier, run id, meters and cost of a.req from the parsed flags of cmd. Without --run the id is random. An error
@@ -249,6 +265,7 @@ func exitCode(exit *exec.ExitError) int {
 // grantJSON is a run as `acquire -o json` prints it: one that was denied, or that has no command.
 type grantJSON struct {
 	Granted      bool          `json:"granted"`
+	Joined       bool          `json:"joined,omitempty"` // the lease is that of a run that was already in progress
 	LeaseID      string        `json:"lease_id,omitempty"`
 	InUse        uint32        `json:"in_use"`
 	Limit        uint32        `json:"limit"`
@@ -264,7 +281,7 @@ type grantJSON struct {
 func grantOf(g client.Grant) grantJSON {
 	out := grantJSON{
 		Granted: g.Granted, LeaseID: g.Lease.ID(), InUse: g.InUse, Limit: g.Limit, RetryAfterMS: g.RetryAfter.Milliseconds(), Exactness: g.Exactness.String(),
-		dryRunJSON: dryRunOf(g.WouldDeny),
+		Joined: g.Joined, dryRunJSON: dryRunOf(g.WouldDeny),
 	}
 	if !g.Granted {
 		out.Reason, out.Subject = g.Reason.String(), subjectName(g.Subject)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
 
@@ -55,6 +56,37 @@ func TestReserveAndRelease(t *testing.T) {
 	release("--lease-id: this cluster didn't issue that lease", "--lease-id", "x")
 	t.Setenv(leaseVariable, "")
 	release("--lease-id: is missing: pass the ID that sluice acquire printed")
+}
+
+// The key has a free slot, so only the name can keep the second command from running.
+func TestACommandNeverRunsUnderAnotherRunsLease(t *testing.T) {
+	addr := startNode(t, sharedPolicy)
+	for key, flags := range map[string][]string{"run": nil, "reservation": {"--reserve", "2"}} {
+		acquire := func(args ...string) (int, string, string) {
+			return command(t, "", slices.Concat([]string{"acquire", "--addr", addr, "--key", key, "--run", "nightly", "--ttl", "10m"}, flags, args)...)
+		}
+		code, id, stderr := acquire()
+		if code != 0 || stderr != "" {
+			t.Fatalf("%s: %d %s", key, code, stderr)
+		}
+		if code, out, stderr := acquire("echo", "ran"); code != exitFailed || out != "" || !strings.Contains(stderr, "already in progress") {
+			t.Errorf("%s: the second command: %d %q %s", key, code, out, stderr)
+		}
+
+		var again grantJSON
+		code, out, stderr := acquire("-o", "json")
+		if err := json.Unmarshal([]byte(out), &again); err != nil || code != 0 || !again.Joined || again.LeaseID+"\n" != id {
+			t.Errorf("%s: without a command, got %d %s, want the first lease %s", key, code, out, id)
+		}
+		if !strings.Contains(stderr, "already in progress") {
+			t.Errorf("%s: without a command, the warning is %q", key, stderr)
+		}
+
+		command(t, "", "release", "--addr", addr, "--lease-id", again.LeaseID)
+		if code, out, stderr := acquire("echo", "ran"); code != 0 || out != "ran\n" {
+			t.Errorf("%s: after the first run has ended: %d %q %s", key, code, out, stderr)
+		}
+	}
 }
 
 // An error about a field of the request names the flag that has set it.
