@@ -284,11 +284,12 @@ captures:
 test-python:
 	$(GO) test -pgo=off -tags python -run Python ./internal/manual ./limiter/contract ./client/httplimit ./cmd/sluice/internal/gateway
 
-# Test the examples of deploy/lookup with SQLite and with a PostgreSQL server, which it installs.
+# Test the examples of deploy/lookup with SQLite and with PostgreSQL and PgBouncer, which it installs.
 .PHONY: install-postgresql test-databases
 install-postgresql:
 	command -v initdb >/dev/null || ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1 || $(call install,postgresql)
-test-databases: install-postgresql
+	PATH=$$PATH:/usr/sbin command -v pgbouncer >/dev/null || $(call install,pgbouncer)
+test-databases: install-postgresql bin/lookup/installed
 	$(GO) test -pgo=off -count 1 -tags databases ./deploy/lookup -skip TestPaidAPIGuide $(ARGS)
 
 # Follow docs/plans.md with PostgreSQL, nginx and a node. It needs spare CPU time, because a starved node rejects calls.

@@ -33,6 +33,18 @@ type cluster struct {
 
 func newCluster(t *testing.T) *cluster {
 	t.Helper()
+	return startCluster(t, "initdb", "--pgdata=data", "--username=postgres", "--auth=trust", "--encoding=UTF8", "--no-locale", "--no-sync")
+}
+
+// newStandby returns a read replica of c.
+func (c *cluster) newStandby(t *testing.T) *cluster {
+	t.Helper()
+	return startCluster(t, "pg_basebackup", "--host="+c.dir, "--pgdata=data", "--write-recovery-conf", "--checkpoint=fast", "--no-sync")
+}
+
+// startCluster starts a server after program has created its data directory.
+func startCluster(t *testing.T, program string, args ...string) *cluster {
+	t.Helper()
 	c := &cluster{bin: findPostgreSQL(t)}
 	var err error
 	// The path of t.TempDir can be too long for a socket, and other users can't enter it.
@@ -52,7 +64,7 @@ func newCluster(t *testing.T) *cluster {
 			t.Fatal(err)
 		}
 	}
-	c.run(t, "initdb", "--pgdata=data", "--username=postgres", "--auth=trust", "--encoding=UTF8", "--no-locale", "--no-sync")
+	c.run(t, program, args...)
 	c.start(t)
 	t.Cleanup(func() { c.stop() })
 	return c
@@ -90,7 +102,8 @@ func (c *cluster) run(t *testing.T, program string, args ...string) string {
 func (c *cluster) start(t *testing.T) {
 	t.Helper()
 	server := c.command(context.Background(), "postgres", "-D", "data", "-k", c.dir, "-c", "listen_addresses=", "-c", "fsync=off",
-		"-c", "max_prepared_transactions=500", "-c", "statement_timeout=10min", "-c", "autovacuum=off", "-c", "log_min_messages=panic")
+		"-c", "max_prepared_transactions=500", "-c", "statement_timeout=10min", "-c", "autovacuum=off", "-c", "log_min_messages=panic",
+		"-c", "wal_level=logical", "-c", "wal_retrieve_retry_interval=100ms")
 	server.Stderr = os.Stderr
 	if err := server.Start(); err != nil {
 		t.Fatal(err)
@@ -186,6 +199,12 @@ func (s *session) query(sql string) string {
 func (s *session) exec(sql string) {
 	s.t.Helper()
 	s.query(sql)
+}
+
+// waitFor waits until a query has the wanted output.
+func (s *session) waitFor(query, want string) {
+	s.t.Helper()
+	testwait.Until(s.t, query+" returns "+want, func() bool { return s.query(query) == want })
 }
 
 // prepared returns statements that run a query file unchanged, with its parameter.

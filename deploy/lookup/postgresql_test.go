@@ -25,6 +25,8 @@ func TestPostgreSQL(t *testing.T) {
 		"commit between pages":              testCommitBetweenPages,
 		"many open transactions":            testManyOpenTransactions,
 		"pruning with an open transaction":  testPruningWithOpenTransaction,
+		"concurrent pruning":                testConcurrentPruning,
+		"session_replication_role":          testReplicationRole,
 		"truncate":                          testTruncate,
 		"dump from another server":          testDumpFromAnotherServer,
 		"schema runs again":                 testSchemaRunsAgain,
@@ -167,6 +169,25 @@ func testPruningWithOpenTransaction(t *testing.T, db *session) {
 	newReader(t, db).expect()
 }
 
+// The deletion that commits last must not forget the newer change that the other one has deleted.
+func testConcurrentPruning(t *testing.T, db *session) {
+	db.exec("UPDATE key_changes SET changed_at = '2001-01-01'")
+	first := db.begin("SELECT FROM key_changes_pruned FOR UPDATE")
+	second, done := db.begin("SET application_name = second"), make(chan error)
+	go func() {
+		_, err := second.try("DELETE FROM key_changes WHERE changed_at = '2001-01-01'; COMMIT")
+		done <- err
+	}()
+	db.waitFor("SELECT wait_event_type FROM pg_stat_activity WHERE application_name = 'second'", "Lock")
+	feed := newReader(t, db)
+	db.exec(deleteKey(1))
+	first.exec("DELETE FROM key_changes WHERE changed_at > '2001-01-01'; COMMIT")
+	if err := <-done; err != nil {
+		t.Fatal(err)
+	}
+	feed.expectExpired()
+}
+
 func testTruncate(t *testing.T, db *session) {
 	for _, tables := range []string{"key_changes", "api_keys", "organizations CASCADE"} {
 		feed := newReader(t, db)
@@ -178,8 +199,10 @@ func testTruncate(t *testing.T, db *session) {
 // Such a dump has transaction IDs from the future. They must neither stop the feed nor hide pruning.
 func testDumpFromAnotherServer(t *testing.T, db *session) {
 	db.exec("INSERT INTO key_changes (xid, organization_id) VALUES ('9000000001', 'acme'); UPDATE key_changes_pruned SET xid = '9000000000'")
+	slow := db.begin(deleteKey(1))
+	db.exec(addKeys("other", 3, 3))
 	feed := newReader(t, db)
-	db.exec(deleteKey(1))
+	slow.exec("COMMIT")
 	feed.expect("1 deleted")
 	db.exec(deleteKey(2) + "; DELETE FROM key_changes")
 	feed.expectExpired()

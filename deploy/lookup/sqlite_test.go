@@ -19,27 +19,33 @@ import (
 
 const token = "0123456789abcdef"
 
-// A sqliteApp is a running app.py.
-type sqliteApp struct {
+// A sampleApp is a running app.py. Its database is a file for SQLite, and a connection string for PostgreSQL.
+type sampleApp struct {
 	t                        *testing.T
 	database, tokenFile, url string
 }
 
+type sqliteApp struct{ *sampleApp }
+
 func startSQLite(t *testing.T, schema string) *sqliteApp {
-	dir := t.TempDir()
+	app := &sqliteApp{startApp(t, "python3", "app.py", filepath.Join(t.TempDir(), "customers.db"))}
+	app.exec(schema)
+	return app
+}
+
+func startApp(t *testing.T, python, program, database string) *sampleApp {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	address := listener.Addr().String()
 	listener.Close()
-	app := &sqliteApp{t, filepath.Join(dir, "customers.db"), filepath.Join(dir, "token"), "http://" + address}
+	app := &sampleApp{t, database, filepath.Join(t.TempDir(), "token"), "http://" + address}
 	if err := os.WriteFile(app.tokenFile, []byte(token), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	app.exec(schema)
 	_, port, _ := net.SplitHostPort(address)
-	server := exec.CommandContext(t.Context(), "python3", "app.py", app.database, app.tokenFile, port)
+	server := exec.CommandContext(t.Context(), python, program, app.database, app.tokenFile, port)
 	if err := server.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +77,7 @@ func (a *sqliteApp) try(sql string) error {
 	return nil
 }
 
-func (a *sqliteApp) post(path, bearer string, request map[string]any) (int, string) {
+func (a *sampleApp) post(path, bearer string, request map[string]any) (int, string) {
 	a.t.Helper()
 	encoded, _ := json.Marshal(request)
 	req, _ := http.NewRequestWithContext(a.t.Context(), http.MethodPost, a.url+path, strings.NewReader(string(encoded)))
@@ -85,16 +91,16 @@ func (a *sqliteApp) post(path, bearer string, request map[string]any) (int, stri
 	return resp.StatusCode, string(body)
 }
 
-func (a *sqliteApp) lookUp(hashes ...string) string {
+func (a *sampleApp) lookUp(hashes ...string) string {
 	_, body := a.post("/sluice/keys", token, map[string]any{"sha256": hashes})
 	return body
 }
 
-func (a *sqliteApp) poll(since string) (int, string) {
+func (a *sampleApp) poll(since string) (int, string) {
 	return a.post("/sluice/changes", token, map[string]any{"since": since})
 }
 
-func (a *sqliteApp) keyLookup() string {
+func (a *sampleApp) keyLookup() string {
 	return fmt.Sprintf("url: '%s/sluice/keys', changes_url: '%[1]s/sluice/changes?v=1', token_file: %q", a.url, a.tokenFile)
 }
 

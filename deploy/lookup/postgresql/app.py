@@ -53,7 +53,8 @@ class Handler(BaseHTTPRequestHandler):
 
     def query(self, sql: bytes, parameter: object) -> tuple[Any, ...]:
         if self.db is None:
-            self.db = psycopg.connect(database_url, autocommit=True, connect_timeout=5)
+            # Prepared statements don't work through PgBouncer in transaction mode, unless it tracks them.
+            self.db = psycopg.connect(database_url, autocommit=True, connect_timeout=5, prepare_threshold=None)
         with psycopg.RawCursor(self.db) as cursor:  # accepts PostgreSQL's own placeholders, such as $1
             return cursor.execute(sql, [parameter]).fetchall()[0]
 

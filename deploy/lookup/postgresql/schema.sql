@@ -105,28 +105,53 @@ END $$;
 CREATE OR REPLACE TRIGGER record_change AFTER INSERT OR UPDATE OR DELETE ON organizations
 FOR EACH ROW EXECUTE FUNCTION record_organization_change();
 
--- One row, with the highest transaction ID whose changes have been deleted.
+-- The highest transaction ID whose changes have been deleted. The table has no primary key, so that
+-- its row can't conflict with a row that is copied from another server.
 CREATE TABLE IF NOT EXISTS key_changes_pruned (xid xid8);
+ALTER TABLE key_changes_pruned REPLICA IDENTITY FULL;  -- or a publication would make updates fail
 INSERT INTO key_changes_pruned SELECT NULL WHERE NOT EXISTS (SELECT FROM key_changes_pruned);
 
 CREATE OR REPLACE FUNCTION record_pruning() RETURNS trigger
 LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 BEGIN
+  -- Wait for a concurrent deletion first, so that the snapshot below includes what it has deleted.
+  PERFORM FROM key_changes_pruned FOR UPDATE;
+  IF NOT FOUND THEN  -- the schema was copied without its data
+    INSERT INTO key_changes_pruned VALUES (NULL);
+  END IF;
   UPDATE key_changes_pruned p SET xid = (
     SELECT xid FROM (SELECT xid FROM deleted UNION ALL SELECT p.xid) AS pruned
     -- A dump from another server can contain IDs that this server hasn't reached.
-    WHERE xid <= greatest(pg_snapshot_xmax(pg_current_snapshot()), pg_current_xact_id())
+    WHERE xid < pg_snapshot_xmax(pg_current_snapshot()) OR xid = pg_current_xact_id()
     ORDER BY xid DESC LIMIT 1);
   RETURN NULL;
 END $$;
 CREATE OR REPLACE TRIGGER record_pruning AFTER DELETE ON key_changes REFERENCING OLD TABLE AS deleted
 FOR EACH STATEMENT EXECUTE FUNCTION record_pruning();
 
--- Whether a change that isn't visible in the snapshot may have been deleted.
+-- Transaction IDs mean nothing on another server. So a subscriber of logical replication records the
+-- changes that it applies, and ignores the publisher's records. Delete old changes on both servers.
+ALTER TABLE api_keys ENABLE ALWAYS TRIGGER record_change;
+ALTER TABLE organizations ENABLE ALWAYS TRIGGER record_change;
+
+CREATE OR REPLACE FUNCTION skip_replicated_row() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+  RETURN NULL;
+END $$;
+CREATE OR REPLACE TRIGGER skip_replicated_row BEFORE INSERT OR UPDATE OR DELETE ON key_changes
+FOR EACH ROW WHEN (pg_trigger_depth() = 0) EXECUTE FUNCTION skip_replicated_row();  -- not the rows from record_change
+CREATE OR REPLACE TRIGGER skip_replicated_row BEFORE INSERT OR UPDATE OR DELETE ON key_changes_pruned
+FOR EACH ROW EXECUTE FUNCTION skip_replicated_row();
+ALTER TABLE key_changes ENABLE REPLICA TRIGGER skip_replicated_row;
+ALTER TABLE key_changes_pruned ENABLE REPLICA TRIGGER skip_replicated_row;
+
+-- Whether a change that isn't visible in the snapshot may have been deleted. An ID that this server
+-- hasn't reached comes from another server's dump, and is ignored. If the server reaches that ID before
+-- the next deletion, cursors expire at that point, which only makes Sluice refresh its cache.
 CREATE OR REPLACE FUNCTION key_changes_lost(seen pg_snapshot) RETURNS boolean LANGUAGE sql STABLE AS $$
   SELECT EXISTS (
     SELECT FROM key_changes_pruned p, LATERAL (SELECT p.xid UNION ALL SELECT pg_snapshot_xip(seen)) AS t (xid)
-    WHERE t.xid <= p.xid
+    WHERE t.xid <= p.xid AND p.xid < pg_snapshot_xmax(pg_current_snapshot())
       AND pg_visible_in_snapshot(t.xid, pg_current_snapshot()) AND NOT pg_visible_in_snapshot(t.xid, seen))
 $$;
 
@@ -181,7 +206,7 @@ DECLARE
 BEGIN
   hashes := '{}';
   FOR change IN SELECT * FROM key_changes_between(seen, target, at_xid, at_id, max_rows) LOOP
-    IF change.id <> at_id THEN
+    IF (change.xid, change.id) <> (at_xid, at_id) THEN  -- rows from another server can repeat an id
       at_xid := change.xid;
       at_id := change.id;
       at_hash := '';
@@ -220,6 +245,12 @@ DECLARE
   at_id bigint;
   page record;
 BEGIN
+  -- A standby's snapshots don't list the open transactions, so a cursor would skip their changes.
+  IF pg_is_in_recovery() THEN
+    RAISE 'the feed of key changes can''t be read from a read replica'
+      USING HINT = 'Serve both the feed and the lookups from the primary.';
+  END IF;
+
   status := 410;
   body := '{"error": "the cursor has expired"}';
   BEGIN
