@@ -6,6 +6,13 @@
 --   DELETE FROM key_changes WHERE changed_at < now() - interval '1 day';
 BEGIN;
 
+-- An upgrade takes its locks in the same order as polls and lookups, to avoid deadlocks with them.
+DO $$ BEGIN
+  IF to_regclass('key_changes_pruned') IS NOT NULL AND to_regclass('key_entries') IS NOT NULL THEN
+    LOCK key_changes_pruned, key_entries;
+  END IF;
+END $$;
+
 CREATE TABLE IF NOT EXISTS organizations (
   id         text PRIMARY KEY,
   name       text,
