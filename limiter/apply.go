@@ -50,6 +50,7 @@ type change struct {
 	doubt    doubt
 	timeline timeline
 	note     note
+	mark     markedCount
 }
 
 // A hitChange is the change that one admitted request made: most changes are hits.
@@ -174,7 +175,9 @@ func (r *reader) change(c *change) bool {
 	case changeDoubt:
 		c.doubt = r.doubt()
 	case changeSkippable:
-		r.skipField()
+		if mark, ok := r.skippable(); ok {
+			c.kind, c.mark = changeMark, mark
+		}
 	default:
 		r.fail("a change of kind %d is not known", c.kind)
 	}
@@ -220,6 +223,8 @@ func (s *state) apply(c *change, now Instant) {
 		s.addDoubt(c.doubt)
 	case changeNote:
 		s.applyNote(&c.note)
+	case changeMark:
+		s.marks.put(c.mark)
 	}
 }
 

@@ -62,6 +62,8 @@ const (
 // A period is the days from start up to, but not including, end. The zero value means none.
 type period struct{ start, end Date }
 
+func (p period) overlaps(other period) bool { return p.start < other.end && other.start < p.end }
+
 // periodAt returns the day or month that contains d. Months begin on the day renewsOn.
 func periodAt(d Date, unit calendarUnit, renewsOn uint8) period {
 	if unit == days {

@@ -14,17 +14,24 @@ var calendarSteps = flags.Int("calendar-steps", 100_000, "the number of steps of
 // A naiveSpan is a period, as midnights in UTC.
 type naiveSpan struct{ from, to time.Time }
 
+func (s naiveSpan) overlaps(other naiveSpan) bool {
+	return s.from.Before(other.to) && other.from.Before(s.to)
+}
+
 // naiveUnits are the units of one request in one period.
 type naiveUnits struct {
 	naiveSpan
-	n     int
-	setIn *naiveCalendar // the calendar whose count was set since; nil if it wasn't
+	n        int
+	setIn    *naiveCalendar // the calendar whose count was set since; nil if it wasn't
+	reserved bool           // n was above 0 before the count was set
 }
 
 // A naiveCalendar has all units that a key or meter has ever taken in days, or in months.
 type naiveCalendar struct {
 	monthly bool
 	taken   []*naiveUnits
+	set     naiveSpan // the period whose count was set last
+	setAt   Instant
 }
 
 func (c *naiveCalendar) renews(day time.Time, renewsOn int) bool {
@@ -71,8 +78,15 @@ func (c *naiveCalendar) unitsIn(s naiveSpan) (units int) {
 // joinLatest moves u, which a lease is about to settle, into the latest period if that overlaps its own,
 // and its own has no units. It does nothing if u is of another calendar.
 func (c *naiveCalendar) joinLatest(u *naiveUnits) {
-	if latest := c.latest(); slices.Contains(c.taken, u) && c.unitsIn(u.naiveSpan) == 0 && latest.from.Before(u.to) && u.from.Before(latest.to) {
+	if latest := c.latest(); slices.Contains(c.taken, u) && c.unitsIn(u.naiveSpan) == 0 && latest.overlaps(u.naiveSpan) {
 		u.naiveSpan = latest
+	}
+}
+
+// joinSet is joinLatest for the period whose count was set after the lease was acquired.
+func (c *naiveCalendar) joinSet(u *naiveUnits, acquired Instant) {
+	if slices.Contains(c.taken, u) && acquired <= c.setAt && u.overlaps(c.set) {
+		u.naiveSpan = c.set
 	}
 }
 
@@ -130,7 +144,7 @@ func TestCalendarWindowsEqualTheNaiveCalendar(t *testing.T) {
 	for _, what := range []string{
 		"allowed", "denied", "leap day", "the 31st counts the 1st", "billing day", "short month", "tier changed", "extended",
 		"clock behind", "less", "more", "settled after the boundary", "not named", "expired", "reset", "taken over", "restarted", "merged",
-		"set", "set to 0", "less after a set", "more after a set",
+		"set", "set to 0", "less after a set", "more after a set", "more after a set to 0",
 	} {
 		if seen[what] < *calendarSteps/10_000 {
 			t.Errorf("%s: only %d times", what, seen[what])
@@ -276,6 +290,11 @@ func (w *calendarWorld) moveOrMerge() {
 		w.holder = w.newTable()
 		w.must(w.holder.MergePieces(0, []Piece{{Bytes: snapshot}}, 0, w.now))
 		w.seen["merged"]++
+		for _, count := range w.counts {
+			for _, c := range count.calendars {
+				c.set = naiveSpan{} // such a merge takes no marks
+			}
+		}
 	default:
 		w.holder = w.newTable()
 		w.must(w.holder.Install(0, snapshot, 0, w.now))
@@ -306,6 +325,7 @@ func (w *calendarWorld) setUsage(meter string, per time.Duration) {
 	c := w.counts[meter].calendars[per]
 	span, before, _ := c.current(w.wall(), w.renewsOn)
 	for _, u := range c.taken {
+		u.reserved = u.reserved || u.n > 0
 		u.n, u.setIn = 0, c
 	}
 	if update.Realign = w.r.IntN(3) == 0; update.Realign {
@@ -313,7 +333,16 @@ func (w *calendarWorld) setUsage(meter string, per time.Duration) {
 		span, _, _ = c.current(w.wall(), w.renewsOn)
 		w.note("realigned", stored != span)
 	}
+	if update.Used == 0 {
+		span, _, _ = c.current(w.wall(), w.renewsOn)
+	}
+	for _, u := range c.taken {
+		if u.reserved && u.to.After(span.from) {
+			u.naiveSpan = span
+		}
+	}
 	c.taken = append(c.taken, &naiveUnits{naiveSpan: span, n: int(update.Used)})
+	c.set, c.setAt = span, w.now
 	_, _, renewal := c.current(w.wall(), w.renewsOn)
 	for i := range 2 + w.r.IntN(2) { // repeating it changes nothing
 		update.DryRun = i == 0
@@ -330,11 +359,15 @@ func (w *calendarWorld) setUsage(meter string, per time.Duration) {
 	w.compareStates()
 }
 
-// settleAfterSet counts what a run has used beyond its reservation in the running period of c, if there is one.
-func (w *calendarWorld) settleAfterSet(c *naiveCalendar, more int) {
-	if latest := c.latest(); more > 0 && latest.to.After(w.wall()) {
-		c.taken = append(c.taken, &naiveUnits{naiveSpan: latest, n: more})
+// settleAfterSet counts what a run has used beyond its reservation u, whose count was set since. The
+// excess of an earlier period counts only if that has begun again, as after a jump of the clock.
+func (w *calendarWorld) settleAfterSet(u *naiveUnits, more int) {
+	c, earlier := u.setIn, u.naiveSpan != u.setIn.set
+	if c.joinLatest(u); more > 0 && (!earlier || c.unitsIn(u.naiveSpan) > 0) {
+		u.n = more
 	}
+	w.note("more after a set to 0", more > 0 && c.unitsIn(c.set) == more)
+	w.note("more after a set in the next period", more > 0 && earlier)
 	w.note("more after a set", more > 0)
 	w.note("less after a set", more < 0)
 }
@@ -534,16 +567,26 @@ func (w *calendarWorld) settle() {
 	for meter, units := range used {
 		reserved, named := l.costs[meter]
 		if !named {
-			w.take(l.tier, meter, units)
+			for _, u := range w.take(l.tier, meter, 0) {
+				for _, calendar := range w.counts[meter].calendars {
+					calendar.joinSet(u, l.acquired)
+					calendar.joinLatest(u)
+				}
+				u.n = units
+			}
+			w.settleHits(w.counts[meter], l.acquired, units)
 			w.seen["not named"]++
 			continue
 		}
 		for _, u := range l.taken[meter] {
 			if u.setIn != nil && reserved > 0 {
-				w.settleAfterSet(u.setIn, units-reserved)
+				w.settleAfterSet(u, units-reserved)
 				continue
 			}
 			for _, calendar := range w.counts[meter].calendars {
+				if reserved == 0 {
+					calendar.joinSet(u, l.acquired)
+				}
 				calendar.joinLatest(u)
 			}
 			u.n = units

@@ -17,6 +17,7 @@ type Capture struct {
 	records []record      // in the order of their hashes; nil for CaptureOf
 	chunks  chunkCopy     // of the records
 	sets    []capturedSet // by the numbers that the records have
+	marks   []markedCount // in no order
 	size    int
 }
 
@@ -66,10 +67,11 @@ func (s *state) capture(scope Scope, base Instant) *Capture {
 	c := &Capture{
 		scope: scope, base: base, head: s.encodeHead(base),
 		records: make([]record, 0, s.records.n), chunks: s.chunks.copy(), sets: make([]capturedSet, len(s.sets.sets)),
+		marks: s.marks.list(),
 	}
 	s.forEach(func(r *record) { c.records = append(c.records, *r) })
 	const perKey, perChunk = 80, 96
-	c.size = len(c.head) + len(c.records)*perKey + int(s.chunks.used)*perChunk + 1
+	c.size = len(c.head) + len(c.records)*perKey + int(s.chunks.used)*perChunk + len(c.marks)*maxMarkSize + 1
 	for i, set := range s.sets.sets {
 		if set == nil {
 			continue
@@ -104,6 +106,11 @@ func (c *Capture) AppendTo(b []byte) []byte {
 	b = append(slices.Grow(b, c.size), c.head...)
 	if c.records == nil {
 		return b
+	}
+	marks := slices.Clone(c.marks)
+	sortMarks(marks)
+	for i := range marks {
+		b = marks[i].appendField(append(b, snapSkippable), c.base)
 	}
 	chunks := c.chunks.pool()
 	var hits timeline

@@ -88,6 +88,7 @@ func NewTable(c Config) (*Table, error) {
 	for i := range t.partitions {
 		t.partitions[i].state = t.newState()
 		t.partitions[i].sets.countIn(&t.leaseMemory)
+		t.partitions[i].marks.countIn(&t.marks)
 		t.partitions[i].records.published = &t.recordPages[i]
 		t.partitions[i].records.publish()
 		if !c.Shared {

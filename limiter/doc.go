@@ -126,5 +126,6 @@
 //	encoding, leasetext        all of this as bytes
 //	extension                  what later releases may add to those bytes
 //	readusage, setusage        the usage of a key, and how operators replace it
+//	usagemark, mergemarks      what keeps a late disk from undoing that
 //	inspect, occupancy         what else operators ask
 package limiter

@@ -33,6 +33,7 @@ const (
 
 	changeSkippable // a field of an extension: see extension.go
 
+	changeMark = 0xfe // only in memory: a changeSkippable with a usage mark
 	changeNote = 0xff // only in memory: a changeLease of notesKey
 )
 

@@ -143,6 +143,7 @@ func (t *Table) Reset(k Key, now Instant) (found bool, err error) {
 		return false, ErrUndecided
 	}
 	p.rememberReset(k.ID, now) // even if there are no hits here: a node that is missing may have some on its disk
+	p.clearMarkedPeriods(k.ID, now)
 	for _, id := range append(p.periodRecords(k.ID), k.ID) {
 		found = p.resetRecord(id, now) || found
 	}

@@ -31,10 +31,12 @@ func (p *partition) prepareStored(other *Decoded, now Instant) {
 		return
 	}
 	other.prepared = true
-	if p.sections.Fit(other.state.sections) != Missing {
+	plan := planMerge(p.sections, other.state.sections)
+	if plan.fit != Missing {
 		other.leases = nil
 		return
 	}
+	p.detachFromNewMarks(plan, other.state.marks, now)
 	for _, l := range other.leases {
 		other.state.returnSettled(l, p.sets.get(p.find(l.id)), now)
 	}
@@ -57,8 +59,8 @@ func (s *state) returnSettled(stored keyLeases, living *leaseSet, now Instant) {
 	}
 }
 
-// mergeStored is mergeHistories for a stored state. The sections change with the last batch. If the merge is given up before,
-// the next one does all keys again, which leaves those of the earlier batches as they are.
+// mergeStored is mergeHistories for a stored state. The sections and usage marks change with the last batch. If the merge is
+// given up before, the next one does all keys again, which leaves those of the earlier batches as they are.
 func (p *partition) mergeStored(other *Decoded, budget int, now Instant) (work int, done bool) {
 	if len(other.leases) > 0 {
 		return 0, false
@@ -87,27 +89,37 @@ func (p *partition) mergeStored(other *Decoded, budget int, now Instant) (work i
 		work += keyWork + len(own.entries) + len(theirs.entries)
 		own.dropExpired(now)
 		theirs.dropExpired(now)
-		kept, taken := plan.choose(r.id, &own, &theirs, lastReset[r.id.family()])
+		mark := plan.chooseMark(countOfRecord(r.id), p.marks, other.state.marks, now)
+		kept, taken := plan.choose(r.id, &own, &theirs, lastReset[r.id.family()], mark)
 		p.replaceHits(r.id, &own, kept, taken, now)
+	}
+	for _, mark := range plan.newMarks(p.marks, other.state.marks, now) {
+		p.putMark(mark, now)
+		work++
 	}
 	p.setSections(noteSections, plan.result.folded(), now)
 	return work, true
 }
 
 // choose returns what stays of own, the living history of a key, and what it takes of theirs, the stored one. lastReset is the
-// last section of the result in which the key was reset, counted from 1, or 0.
-func (plan *mergePlan) choose(key Identity, own, theirs *timeline, lastReset int) (kept, taken *timeline) {
+// last section of the result in which the key was reset, counted from 1, or 0. mark is the usage mark that applies to the record.
+func (plan *mergePlan) choose(key Identity, own, theirs *timeline, lastReset int, mark markChoice) (kept, taken *timeline) {
+	first := max(lastReset, mark.section) // the sections before it no longer count
 	kept, taken = &timeline{own.retention, own.lastHit, slices.Clone(own.entries)}, &timeline{theirs.retention, theirs.lastHit, nil}
-	kept.drop(math.MinInt64, plan.result.boundary(lastReset-2))
+	kept.drop(math.MinInt64, plan.result.boundary(first-2))
 	for _, t := range plan.taken {
 		i := plan.result.index(t.id)
-		if i+1 < lastReset {
+		if i+1 < first {
 			continue
 		}
 		// Both sides' boundaries apply: a state may have hits in a gap, from a merge that was given up.
 		after, until := plan.result.boundary(i-1), plan.result.boundary(i)
 		part := theirs.between(max(after, plan.stored.boundary(t.stored-1)), min(max(until, t.end.ceilMillis()), plan.stored.boundary(t.stored)))
-		if t.had != nil && !t.supersedes(key, i+1 == lastReset, own, part) {
+		var markHere markChoice
+		if i+1 == mark.section {
+			markHere = mark
+		}
+		if t.had != nil && !t.supersedes(key, i+1 == lastReset, markHere, own, part) {
 			continue
 		}
 		if t.had != nil { // In a split a section may go on after the next one has started. That part can only be continued.
@@ -122,10 +134,14 @@ func (plan *mergePlan) choose(key Identity, own, theirs *timeline, lastReset int
 }
 
 // supersedes reports whether part, the hits that t has of a key, may replace those of t.had in own. If their generations differ,
-// t may come from the other side of a split. wasReset says that either version has reset the key.
-func (t *takenSection) supersedes(key Identity, wasReset bool, own, part *timeline) bool {
+// t may come from the other side of a split. wasReset says that either version has reset the key. mark is zero unless it is
+// in this section.
+func (t *takenSection) supersedes(key Identity, wasReset bool, mark markChoice, own, part *timeline) bool {
 	if t.version.Generation == t.had.version.Generation || t.id == 0 { // release 0.1.0 remembers no resets
 		return true
+	}
+	if useStored, decided := mark.overrules(part); decided {
+		return useStored
 	}
 	if wasReset {
 		if at := t.resetAt(key); at == 0 || t.had.end.Sub(at) < clockSlack {

@@ -38,7 +38,7 @@ func newStoredWorld(t *testing.T, r *rand.Rand, limit uint32) *storedWorld {
 func storedKey(n int) Key { return Key{ID: IdentityOf(uint64(n)+1, uint64(n)*0x9e3779b97f4a7c15)} }
 
 func (w *storedWorld) newTable() *Table {
-	table, err := NewTable(Config{Partitions: 1, MaxKeys: 100})
+	table, err := NewTable(Config{Partitions: 1, MaxKeys: 20_000})
 	if err != nil {
 		w.t.Fatal(err)
 	}

@@ -203,7 +203,7 @@ func (t *Table) settleMeter(p *partition, k Key, l *Lease, tier *Tier, m *Meter,
 	if _, dated := l.periods(); !dated || listed.name == "" {
 		listed.periods = t.periodsNow(p, meter.ID, limits, dated, now)
 	}
-	t.countInPeriods(p, meter.ID, listed.periods, listed.Units, cost-listed.Units, now)
+	t.countInPeriods(p, meter.ID, listed.periods, excess{cost - listed.Units, listed.Units, l.Acquired}, now)
 	return true
 }
 

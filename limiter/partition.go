@@ -15,7 +15,7 @@ type partition struct {
 	recorder *recorder // nil: changes are not recorded
 	state              // most decisions need only its first fields, which share a cache line with those above
 	paused   *recorder // the recorder during a Pause, when the field recorder is nil
-	_        [16]byte
+	_        [8]byte
 }
 
 // A state is what a partition knows of its keys. Leaving expired data in it changes no decision.
@@ -33,6 +33,7 @@ type state struct {
 	doubts    *doubts  // nil: the histories are complete
 	periods   *periods // of the table
 	sections  Sections // nil unless the partition has begun in a cluster with disks
+	marks     *usageMarks
 	// replayed is the latest instant at which changes of another holder were made that this state has: entries may have
 	// been dropped that had expired then.
 	replayed Instant
@@ -50,7 +51,7 @@ type state struct {
 func (t *Table) newState() state {
 	return state{
 		records: newRecords(t.records, nil), lastDoubt: noDoubt, largest: t.largest, chunks: chunkPool{arena: t.chunks}, periods: t.periods,
-		sets: leaseSets{memory: new(atomic.Int64)}, counted: t.repeats.forNewState(),
+		sets: leaseSets{memory: new(atomic.Int64)}, counted: t.repeats.forNewState(), marks: new(usageMarks),
 	}
 }
 
@@ -59,11 +60,12 @@ func (t *Table) newState() state {
 func (s *state) release() {
 	s.records.release()
 	s.sets.release()
+	s.marks.release()
 	s.chunks.arena.freePages(s.chunks.pages)
 	*s = state{
 		records:   newRecords(s.records.arena, s.records.published),
 		lastDoubt: noDoubt, largest: s.largest, chunks: chunkPool{arena: s.chunks.arena}, periods: s.periods, sets: s.sets,
-		counted: s.counted.memory.forNewState(),
+		counted: s.counted.memory.forNewState(), marks: s.marks,
 	}
 }
 

@@ -21,10 +21,11 @@ import (
 //   - A stored section replaces a closed one with the same id and a lower version, or fills a gap. So the newest version wins in
 //     any order of arrival, and a second merge of the same state changes nothing.
 //   - A higher version may come from the other side of a split, and lack hits of the living one. So it is not taken if it ended
-//     clearly earlier, and it lowers a key's count only if it has reset that key.
+//     clearly earlier, and it lowers a key's count only if it has reset that key or set its count.
 //   - The open section is never replaced. A disk that has it belongs to a node that left, or was cut off, while the partition
 //     lived on.
-//   - A section remembers which keys were reset in it. Their hits from earlier sections stay forgotten.
+//   - A section remembers which keys were reset in it. Their hits from earlier sections stay forgotten. Counts that were set
+//     have marks with the same effect: see usagemark.go.
 //   - Sections are part of the state, so copies and disks have them. Release 0.1.0 drops them. A state that has passed through it
 //     has one section with the id 0, which may contain any hit, and so is never added to a section that it overlaps.
 
@@ -125,6 +126,14 @@ func (s Sections) boundary(i int) int64 {
 	return (next - max(next-s[i].end, 0)/2).floorMillis()
 }
 
+// indexAt returns the index of the section that has a hit at the given instant.
+func (s Sections) indexAt(at Instant) (i int) {
+	for i < len(s)-1 && s.boundary(i) < at.ceilMillis() {
+		i++
+	}
+	return i
+}
+
 // boundaryAfter returns the first boundary at or after the tick, and math.MaxInt64 if there is none.
 func (s Sections) boundaryAfter(tick int64) int64 {
 	for i := range s {
@@ -214,8 +223,9 @@ func (s *state) lastAcquired() (last Instant) {
 }
 
 // endHitsAt moves the ticks that end after the given instant back to it. No hit may be later than that instant, so none expires
-// early.
+// early. Usage marks move with the hits.
 func (s *state) endHitsAt(end Instant) {
+	s.marks.endAt(end)
 	var hits timeline
 	last := end.ceilMillis()
 	s.forEach(func(r *record) {

@@ -9,16 +9,17 @@ import (
 
 // This file replaces the count of a key's current day or month.
 //
-// It needs no kind of change of its own. Copies and files get a noteRewrite for each period record,
-// which empties it, and then one hit with the new count. All of that is recorded under one lock, so it
-// travels in one batch.
+// Copies and files get a usage mark, a noteRewrite for each period record, which empties it, and then
+// one hit with the new count. All of that is recorded under one lock, so it travels in one batch.
 //
 // What holds:
 //   - Right after the call, the period's count is the given one, whatever came before. So repeating
 //     the call is harmless.
 //   - Sliding windows, the other calendar unit, leases and their slots stay as they are.
 //   - A lease from before the call never lowers the new count, because its reserved units are no
-//     longer there. It still adds what it uses beyond its reservation.
+//     longer there. It still adds what it uses beyond its reservation, unless it belongs to an
+//     earlier period.
+//   - No stored state that is merged later brings the old count back: see usagemark.go.
 //   - A holder that yields doesn't pass the new count on as admitted requests. Its operator
 //     got an error if the copy lacks the count, and repeats the call, so a merge would double the count.
 
@@ -65,8 +66,8 @@ func (u *UsageUpdate) unit() (calendarUnit, error) {
 // SetUsage replaces the count of the period in which the key counts at now, and records that for the
 // copies. The error is ErrUndecided, ErrTableFull, or names an invalid field. Nothing has changed then.
 //
-// A stored state that is merged later adds its units to the new count. So nodes don't call SetUsage
-// while a disk is awaited.
+// The table remembers for 63 days that the count was set. It does so for up to Config.MaxKeys counts,
+// beyond which the error is ErrTableFull too.
 func (t *Table) SetUsage(u UsageUpdate, now Instant) (UsageChange, error) {
 	unit, err := u.unit()
 	if err != nil {
@@ -81,13 +82,14 @@ func (t *Table) SetUsage(u UsageUpdate, now Instant) (UsageChange, error) {
 	}
 	of, change := p.planUpdate(&u, unit, t.wallClock().date(now), now)
 	target := u.Key.ID.ofPeriod(unit, of)
-	if u.Used > 0 && p.find(target) == nil && !t.hasRoomFor(p, u.Key.ID) {
+	if u.Used > 0 && p.find(target) == nil && !t.hasRoomFor(p, u.Key.ID) || !t.hasRoomForMark(p, u.Key.ID.count(unit)) {
 		return UsageChange{}, ErrTableFull
 	}
 	if u.DryRun {
 		return change, nil
 	}
-	p.detachLeases(u.Key.ID, unit, now)
+	p.detachLeases(u.Key.ID, unit, of, forEver, now)
+	p.markUsage(u.Key.ID.count(unit), of, now)
 	for _, id := range p.periodRecords(u.Key.ID) {
 		if of, _ := id.period(); of == unit && (id != target || u.Used == 0) {
 			p.recordRewrite(id, now)
@@ -149,19 +151,32 @@ func (c *change) rewrittenRecord() Identity {
 }
 
 // detachLeases makes the live leases of the key or meter id forget their period of this unit, so that
-// they return nothing to it. It records them for the copies.
-func (p *partition) detachLeases(id Identity, unit calendarUnit, now Instant) {
+// they return nothing to the count that is set for the period target. It leaves out leases that were
+// acquired after until. Call it before the new mark is stored. It records the leases for the copies.
+//
+// A lease of an earlier period keeps that period, or its excess would count in the new one. For the same
+// reason it gets its period back if an earlier SetUsage has detached it.
+func (p *partition) detachLeases(id Identity, unit calendarUnit, target period, until, now Instant) {
 	set := p.sets.get(p.find(id))
 	if set == nil {
 		return
 	}
+	previous, _ := p.marks.get(id.count(unit), now)
 	for _, list := range set.lists() {
 		for _, l := range slices.Collect(list.liveAt(now)) {
-			if periods, _ := l.granted.periods(); periods[unit] == (period{}) {
+			periods, dated := l.granted.periods()
+			own := periods[unit]
+			if dated && own == (period{}) && l.granted.Acquired <= previous.at {
+				own = previous.period
+			}
+			if own.end > target.start {
+				own = period{}
+			}
+			if own == periods[unit] || l.granted.Acquired > until {
 				continue
 			}
 			granted, details := list.current(l), *l.granted.details
-			details.periods[unit], granted.details = period{}, &details
+			details.periods[unit], granted.details = own, &details
 			list.replaceGranted(l, granted)
 			if p.recorder != nil {
 				p.recorder.renewed(id, granted, now)

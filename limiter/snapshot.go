@@ -65,6 +65,7 @@ func (t *Table) Replace(p PartitionID, d *Decoded, now Instant) (began Instant) 
 	s := *d.state
 	d.state, s.read = nil, false
 	s.sets.countIn(&t.leaseMemory)
+	s.marks.countIn(&t.marks)
 	if s.doubts != nil && s.doubts[0].exactness == Degraded {
 		began = max(s.doubts[0].since, 1)
 	}
@@ -98,7 +99,7 @@ func (r *reader) snapshot(s *state) {
 		}
 	}
 	var p timeline
-	for r.nextKey() {
+	for r.nextKey(s) {
 		id := r.identity()
 		r.timeline(&p)
 		if id == notesKey {
@@ -122,14 +123,17 @@ func (r *reader) snapshot(s *state) {
 	}
 }
 
-// nextKey reads up to the next key of a snapshot, and reports whether there is one.
-func (r *reader) nextKey() bool {
+// nextKey reads up to the next key of a snapshot, and reports whether there is one. It adds the usage
+// marks on the way to s.
+func (r *reader) nextKey(s *state) bool {
 	for {
 		switch kind := r.byte(); kind {
 		case snapKey, noMoreKeys:
 			return kind == snapKey
 		case snapSkippable:
-			r.skipField()
+			if mark, ok := r.skippable(); ok {
+				s.marks.put(mark)
+			}
 		default:
 			r.fail("the kind of a record is %d, must be at most %d", kind, snapSkippable)
 		}

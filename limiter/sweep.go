@@ -73,6 +73,7 @@ func (p *partition) sweep(now Instant, from uint32, maxSlots int) (next uint32, 
 	}
 	if i >= p.records.slots() {
 		p.records.shrink()
+		p.marks.sweep(now)
 		return 0, looked, removed, true
 	}
 	return i, looked, removed, false

@@ -24,6 +24,7 @@ type Table struct {
 	unixEpoch   atomic.Int64           // see SetWallClock
 	dirty       dirtyPartitions
 	keys        atomic.Int64
+	marks       atomic.Int64 // how many usage marks the partitions have
 	lastFull    atomic.Int64 // Instant at which there was last no room for a new key; 0: never
 	displaced   atomic.Uint64
 	smallest    atomic.Uint32 // with Displace: the smallest limit that a new key has had
