@@ -175,8 +175,11 @@ func (r *reader) change(c *change) bool {
 	case changeDoubt:
 		c.doubt = r.doubt()
 	case changeSkippable:
-		if mark, ok := r.skippable(); ok {
-			c.kind, c.mark = changeMark, mark
+		switch tag, mark := r.skippable(); tag {
+		case tagUsageMark:
+			c.kind, c.mark = changeUsageMark, mark
+		case tagUsageSet:
+			c.kind, c.mark = changeUsageSet, mark
 		}
 	default:
 		r.fail("a change of kind %d is not known", c.kind)
@@ -223,8 +226,11 @@ func (s *state) apply(c *change, now Instant) {
 		s.addDoubt(c.doubt)
 	case changeNote:
 		s.applyNote(&c.note)
-	case changeMark:
+	case changeUsageMark:
 		s.marks.put(c.mark)
+	case changeUsageSet:
+		s.marks.put(c.mark)
+		s.emptyCount(c.mark.count)
 	}
 }
 

@@ -110,7 +110,7 @@ func (c *Capture) AppendTo(b []byte) []byte {
 	marks := slices.Clone(c.marks)
 	sortMarks(marks)
 	for i := range marks {
-		b = marks[i].appendField(append(b, snapSkippable), c.base)
+		b = marks[i].appendField(append(b, snapSkippable), tagUsageMark, c.base)
 	}
 	chunks := c.chunks.pool()
 	var hits timeline

@@ -33,8 +33,9 @@ const (
 
 	changeSkippable // a field of an extension: see extension.go
 
-	changeMark = 0xfe // only in memory: a changeSkippable with a usage mark
-	changeNote = 0xff // only in memory: a changeLease of notesKey
+	changeUsageMark = 0xfd // only in memory: a changeSkippable with tagUsageMark
+	changeUsageSet  = 0xfe // only in memory: a changeSkippable with tagUsageSet
+	changeNote      = 0xff // only in memory: a changeLease of notesKey
 )
 
 // What a snapshot has after its doubts: any number of keys and skippable records, and then noMoreKeys.

@@ -12,17 +12,22 @@ package limiter
 //
 // This release defines no tags for attachments, and so writes only those that it has read.
 
-// tagUsageMark is the tag of a skippable record with a usage mark: see usagemark.go.
-const tagUsageMark = 1
+// The tags of skippable records. Both have a usage mark: see usagemark.go.
+const (
+	tagUsageMark = iota + 1
+	tagUsageSet  // only in changes: the count is being set, so the reader also empties it
+)
 
-// skippable reads a skippable record. ok is false unless it is a valid usage mark.
-func (r *reader) skippable() (mark markedCount, ok bool) {
+// skippable reads a skippable record. tag is 0 if the record is invalid or unknown.
+func (r *reader) skippable() (tag uint64, mark markedCount) {
 	tag, field := r.number(0, 1<<64-1, "tag"), r.bytes()
-	if tag != tagUsageMark || r.err != nil {
-		return mark, false
+	if tag != tagUsageMark && tag != tagUsageSet {
+		return 0, mark
 	}
-	mark = r.usageMark(field)
-	return mark, r.err == nil
+	if mark = r.usageMark(field); r.err != nil {
+		return 0, mark
+	}
+	return tag, mark
 }
 
 // skipField reads a field of an extension.

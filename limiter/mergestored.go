@@ -94,7 +94,7 @@ func (p *partition) mergeStored(other *Decoded, budget int, now Instant) (work i
 		p.replaceHits(r.id, &own, kept, taken, now)
 	}
 	for _, mark := range plan.newMarks(p.marks, other.state.marks, now) {
-		p.putMark(mark, now)
+		p.putMark(mark, tagUsageMark, now)
 		work++
 	}
 	p.setSections(noteSections, plan.result.folded(), now)

@@ -131,7 +131,7 @@ func (r *reader) nextKey(s *state) bool {
 		case snapKey, noMoreKeys:
 			return kind == snapKey
 		case snapSkippable:
-			if mark, ok := r.skippable(); ok {
+			if tag, mark := r.skippable(); tag == tagUsageMark {
 				s.marks.put(mark)
 			}
 		default:

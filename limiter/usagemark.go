@@ -151,7 +151,18 @@ func (t *Table) hasRoomForMark(p *partition, count countID) bool {
 func (p *partition) markUsage(count countID, of period, now Instant) {
 	// The id differs from the previous one, and almost certainly from any that another node chooses.
 	id := p.marks.byCount[count].id + 1 + uint32(now)>>1
-	p.putMark(markedCount{count, usageMark{at: now, id: id, period: of}}, now)
+	p.putMark(markedCount{count, usageMark{at: now, id: id, period: of}}, tagUsageSet, now)
+}
+
+// emptyCount empties all period records of a count. The holder names those that it has, but a copy may
+// have another: that of an earlier period, which the holder has already swept.
+func (s *state) emptyCount(count countID) {
+	s.records.eachOfFamily(Identity(count), func(r *record) {
+		if countOfRecord(r.id) == count {
+			h := s.history(r)
+			h.clear()
+		}
+	})
 }
 
 // clearMarkedPeriods makes the marks of the key or meter id forget their periods, so that no settlement
@@ -160,17 +171,17 @@ func (p *partition) clearMarkedPeriods(id Identity, now Instant) {
 	for unit := range calendarUnits {
 		if mark, _ := p.marks.get(id.count(unit), now); mark.period != (period{}) {
 			mark.period = period{}
-			p.putMark(markedCount{id.count(unit), mark}, now)
+			p.putMark(markedCount{id.count(unit), mark}, tagUsageMark, now)
 		}
 	}
 }
 
 // putMark stores a mark, and records that for the copies.
-func (p *partition) putMark(mark markedCount, now Instant) {
+func (p *partition) putMark(mark markedCount, tag byte, now Instant) {
 	p.marks.put(mark)
 	if r := p.recorder; r != nil {
 		r.begin(changeSkippable, now)
-		r.buf = mark.appendField(r.buf, now)
+		r.buf = mark.appendField(r.buf, tag, now)
 	}
 }
 
@@ -179,12 +190,12 @@ const maxMarkSize = 3 + 16 + binary.MaxVarintLen64 + 8
 
 // appendField appends the mark as the field of a skippable record. base must be that of the snapshot
 // or, in a change, the time of the change.
-func (m *markedCount) appendField(b []byte, base Instant) []byte {
+func (m *markedCount) appendField(b []byte, tag byte, base Instant) []byte {
 	var room [maxMarkSize]byte
 	content := appendIdentity(room[:0], Identity(m.count))
 	content = binary.AppendVarint(content, int64(m.at-base))
 	content = binary.BigEndian.AppendUint64(content, uint64(m.id)<<32|uint64(m.period.start)<<16|uint64(m.period.end))
-	return append(append(b, tagUsageMark, byte(len(content))), content...)
+	return append(append(b, tag, byte(len(content))), content...)
 }
 
 // usageMark decodes the content of a field that appendField has written. It ignores bytes that a later

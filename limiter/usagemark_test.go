@@ -360,3 +360,21 @@ func TestTheFormatOfMarks(t *testing.T) {
 		}
 	}
 }
+
+func TestASetEmptiesAMonthThatOnlyTheCopyStillHas(t *testing.T) {
+	r, replica := newCalendarRig(t, Config{}, "2027-03-10"), newCalendarRig(t, Config{}, "2027-03-10").table
+	r.table.Record(0, true)
+	r.take(6)
+	r.until("2027-04-01")
+	r.take(1)
+	r.table.Sweep(r.now, 1000)
+	r.tier = r.tier.RenewingOn(17)
+	if _, err := r.table.SetUsage(UsageUpdate{Key: r.key, Per: CalendarMonth, RenewsOn: 17, Used: 2, Realign: true}, r.now); err != nil {
+		t.Fatal(err)
+	}
+	if err := replica.Apply(0, r.table.Take(0).Bytes, 0, r.now); err != nil {
+		t.Fatal(err)
+	}
+	r.table = replica
+	r.want(2, "2027-04-17")
+}
