@@ -110,7 +110,7 @@ func (n *Node) missingCounts() (all []diagnosis.Message) {
 	n.do(func(m *ownership.Machine, now limiter.Instant) {
 		if count, missing := m.IncompletePartitions(); len(missing) > 0 {
 			add(diagnosis.CountsMissing, "%d partitions started without the counts in the --data-dir of %s, %s. "+
-				"Start those nodes to merge their counts", count, strings.Join(missing, ", "), diagnosis.MayExceedLimits)
+				"Start those nodes to merge their counts. If one is gone for good, run sluice forget with its name", count, strings.Join(missing, ", "), diagnosis.MayExceedLimits)
 		}
 		if count := m.LostPartitions(); count > 0 && now.Sub(n.losses.lastLost) < m.LongestWindow {
 			kind, effect := lossEffect(n.Lost)
@@ -122,7 +122,7 @@ func (n *Node) missingCounts() (all []diagnosis.Message) {
 		}
 		if count := n.losses.late.Missed; count > 0 {
 			add(diagnosis.CountsMissing, "%d partitions may have lost counts, %s. "+
-				"A node came back without its --data-dir, or runs a version that discards the stored counts", count, diagnosis.MayExceedLimits)
+				"A node was forgotten, came back without its --data-dir, or runs a version that discards the stored counts", count, diagnosis.MayExceedLimits)
 		}
 		if count := n.losses.late.Dropped; count > 0 {
 			add(diagnosis.CountsMissing, "the node discarded the stored counts of %d partitions, %s. "+

@@ -69,7 +69,7 @@ func lateDisksError(late map[string]peer.LateDisks, errs map[string]error) (fina
 	case len(missing) > 0:
 		isAbsent := func(name string) bool { _, ok := late[name]; return !ok }
 		return slices.ContainsFunc(missing, isAbsent), fmt.Errorf("%w. The cluster is waiting for the disk of %s: start each such node, "+
-			"with an empty data directory if its files are gone", peer.ErrAwaitsDisk, strings.Join(missing, ", "))
+			"or run sluice forget for it if it is gone for good", peer.ErrAwaitsDisk, strings.Join(missing, ", "))
 	case len(offering) > 0:
 		return false, fmt.Errorf("%w. The disk of %s is still being merged: try again in a moment", peer.ErrAwaitsDisk, strings.Join(offering, ", "))
 	case len(late) == 0 && err == nil:

@@ -92,7 +92,7 @@ var (
 	Lost         = warning("partitions lost their counts, because both nodes that had the counts are down or unreachable")
 	DiskAwaited  = warning("partitions started without the --data-dir of a missing node. Counts may be incomplete until that node starts. Run sluice status to see its name")
 	DiskMerged   = info("counts from the --data-dir of a node that started late were merged")
-	DiskMissed   = warning("stored counts may be lost, because a node came back without its files or runs a release that drops them")
+	DiskMissed   = warning("stored counts may be lost, because a node was forgotten, came back without its files, or runs a release that drops them")
 	Bypassed     = warning("dropped the counts on this node's disk, because other nodes started without them and can't merge them")
 	DataRejected = warning("could not apply partition data from another node, which will send the data again")
 )

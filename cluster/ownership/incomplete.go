@@ -77,12 +77,45 @@ func (m *Machine) awaited(pt *partition) []string {
 	return slices.Compact(nodes)
 }
 
-// reviewAwaited notes, once a second, which of the missing nodes have come back.
-func (m *Machine) reviewAwaited() {
-	if m.now.Sub(m.disk.awaitedReviewed) < time.Second {
-		return
+// ForgetDisk ends the wait for the disk of a node that is gone for good, as if that node had come back
+// without its files. If it brings them after all, they are still merged. Every member must be told,
+// because each ends the wait only for the partitions that it holds, now or later.
+//
+// ForgetDisk reports whether this node knows the name from its files or its partitions.
+func (m *Machine) ForgetDisk(now limiter.Instant, name string) (known bool) {
+	m.advanceClock(now)
+	known = slices.Contains(m.disk.forgotten, name)
+	if !known && m.mayAwait(name) {
+		known, m.disk.forgotten = true, append(m.disk.forgotten, name)
 	}
-	m.disk.awaitedReviewed = m.now
+	m.endWaits()
+	return known
+}
+
+// mayAwait reports whether a partition that this node has, or may yet begin, lacks the named node's disk.
+func (m *Machine) mayAwait(name string) bool {
+	for i := range m.parts {
+		if slices.Contains(m.Store.Sections(m.parts[i].id).Awaited(0), name) {
+			return true
+		}
+	}
+	return slices.Contains(m.disk.lastRun.Members, name)
+}
+
+// reviewAwaited calls endWaits once a second.
+func (m *Machine) reviewAwaited() {
+	if m.now.Sub(m.disk.awaitedReviewed) >= time.Second {
+		m.disk.awaitedReviewed = m.now
+		m.endWaits()
+	}
+}
+
+// endWaits notes which of the missing nodes have come back or were forgotten.
+func (m *Machine) endWaits() {
+	m.disk.forgotten = slices.DeleteFunc(m.disk.forgotten, func(name string) bool {
+		_, back := m.isBack(name)
+		return back
+	})
 	for i := range m.parts {
 		pt := &m.parts[i]
 		if pt.role() != roleHolder {
@@ -90,10 +123,10 @@ func (m *Machine) reviewAwaited() {
 		}
 		for _, name := range m.awaited(pt) {
 			offers, back := m.isBack(name)
-			if !back {
+			if !back && !slices.Contains(m.disk.forgotten, name) {
 				continue
 			}
-			if m.Store.StopAwaiting(pt.id, name, m.now); !offers {
+			if m.Store.StopAwaiting(pt.id, name, m.now); !offers || !back {
 				m.noteMissed(pt, 1)
 			}
 		}
@@ -114,7 +147,7 @@ func (m *Machine) isBack(name string) (offers, back bool) {
 
 // IncompletePartitions returns how many partitions may lack counts that would still matter, because they began without the disk of
 // a node. These are the ones that this node holds while that node is missing, and those that it held when the node came back without
-// the disk. missing names the nodes that have not come back.
+// the disk or was forgotten. missing names the nodes that have not come back.
 func (m *Machine) IncompletePartitions() (n int, missing []string) {
 	for i := range m.parts {
 		var awaited []string

@@ -201,3 +201,33 @@ func TestCountsThatCannotBeMergedAreReported(t *testing.T) {
 		t.Errorf("%d partitions are reported as dropped, and the answer is %+v", dropped, d)
 	}
 }
+
+func TestAForgottenDiskIsNotAwaitedButStillMerged(t *testing.T) {
+	c, tier := lateCluster(t, "a")
+	c.start("a")
+	c.run(5 * time.Second)
+	a := c.up["a"]
+	if a.ForgetDisk(c.now, "d") || !a.ForgetDisk(c.now, "b") || !a.ForgetDisk(c.now, "b") {
+		t.Error("ForgetDisk must know b, even twice, and must not know d")
+	}
+	if _, missing := a.IncompletePartitions(); !slices.Equal(missing, []string{"c"}) || a.LateCounts().Missed != 1 || a.LateCounts().Lost != 0 {
+		t.Errorf("the disks of %v are awaited, want only c's; the counts are %+v", missing, a.LateCounts())
+	}
+	c.start("b")
+	c.run(5 * time.Second)
+	c.wantRemaining(tier, 20-6)
+}
+
+func TestADiskCanBeForgottenBeforeAPartitionBegins(t *testing.T) {
+	c, _ := lateCluster(t, "a")
+	c.start("a")
+	for _, name := range []string{"b", "c"} {
+		if !c.up["a"].ForgetDisk(c.now, name) {
+			t.Errorf("%s is not known", name)
+		}
+	}
+	c.run(5 * time.Second)
+	if n, missing := c.up["a"].IncompletePartitions(); n != 1 || len(missing) > 0 {
+		t.Errorf("%d partitions are incomplete, want 1, and the disks of %v are awaited", n, missing)
+	}
+}

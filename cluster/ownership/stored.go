@@ -29,6 +29,7 @@ type disk struct {
 	parts           []diskState
 	offers          map[limiter.PartitionID]*offer
 	awaitedReviewed limiter.Instant // see reviewAwaited
+	forgotten       []string        // see ForgetDisk; a node leaves the list when it comes back
 	lastRun         LastRun         // zero without Files
 	awaitsHolders   bool            // some partition may not have begun since this process started
 	anyBegun        bool            // some partition has

@@ -19,6 +19,9 @@ func newForget() *cobra.Command {
 		Long: `Tell the cluster that a node is permanently gone, so that sluice status stops reporting it as down.
 NAME is the node's name in sluice status.
 
+If the node hasn't come back after a restart of all nodes, the cluster also stops waiting for the
+counts on its disk, so that sluice usage set works again.
+
 You can't forget a node that is still in the cluster. Forgetting a node changes neither the counts
 nor --min-members. The command is safe to repeat, and a forgotten node can join again later.
 

@@ -27,19 +27,33 @@ func (s *service) Forget(ctx context.Context, req *adminv1.ForgetRequest) (*admi
 	if name == "" {
 		return nil, field("name").Invalid("is required")
 	}
+	var awaited []string
+	var asking sync.WaitGroup
+	asking.Go(func() { awaited = s.missingDisks(ctx) }) // so that a silent member is waited for only once
 	members, err := s.members(ctx)
-	if err != nil {
+	if asking.Wait(); err != nil {
 		return nil, err
 	}
 	if i := slices.IndexFunc(members, func(m member) bool { return m.Name == name }); i >= 0 {
 		return nil, stillMember(&members[i])
 	}
 	known, failed := s.forgetAt(ctx, members, name)
-	found := slices.ContainsFunc(members, func(m member) bool { return m.remembers(name) })
+	found := slices.Contains(awaited, name) || slices.ContainsFunc(members, func(m member) bool { return m.remembers(name) })
 	if !found && !known {
-		return nil, unknownMember(name, members)
+		return nil, unknownMember(name, members, awaited)
 	}
 	return &adminv1.ForgetResponse{Found: found, Failed: failed}, nil
+}
+
+// missingDisks returns the nodes whose disks the cluster is waiting for. After a restart of all nodes,
+// no member lists them as former members.
+func (s *service) missingDisks(ctx context.Context) []string {
+	if s.awaitedDisks == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeoutFor(ctx))
+	defer cancel()
+	return s.awaitedDisks(ctx)
 }
 
 // forgetAt asks each of members, all at once, to forget the former member name. It reports whether any
@@ -78,7 +92,7 @@ func stillMember(m *member) error {
 
 // unknownMember returns the gRPC error NotFound for a name that no node has had. It names the nearest one, of equally near ones
 // that of a former member. It does not repeat name, which may be an API key in the wrong place.
-func unknownMember(name string, members []member) error {
+func unknownMember(name string, members []member, awaited []string) error {
 	why, minDistance := "the cluster knows no node with this name", math.MaxInt
 	consider := func(other, state string) {
 		if d := editDistance(strings.ToLower(name), strings.ToLower(other)); d < minDistance {
@@ -87,6 +101,9 @@ func unknownMember(name string, members []member) error {
 	}
 	for _, f := range formerMembers(members) {
 		consider(f.GetName(), "which is no longer in the cluster")
+	}
+	for _, other := range awaited {
+		consider(other, "whose disk the cluster is waiting for")
 	}
 	for _, m := range members {
 		consider(m.Name, "which is in the cluster")

@@ -53,6 +53,8 @@ type Config struct {
 	Replicas   bool                    // nodes are replaced under new names, so one that vanished is missed only until another starts
 
 	ReadUsage UsageReader // nil: Inspect shows no usage for a customer whose tier is not known
+	// AwaitedDisks returns the nodes whose disks the cluster is waiting for, which Forget also accepts. It may be nil.
+	AwaitedDisks func(ctx context.Context) []string
 }
 
 // A Server serves operators on one port: gRPC, with health and reflection, and HTTP. Its methods are safe for concurrent use.
@@ -72,6 +74,7 @@ func NewServer(c Config) *Server {
 	guard := guard{log: c.Log}
 	s.grpc = grpc.NewServer(grpc.MaxRecvMsgSize(maxMessage), grpc.UnaryInterceptor(guard.unary), grpc.StreamInterceptor(s.endStreamOnShutdown))
 	s.service = &service{node: c.Node, partitions: c.Partitions, cluster: c.Cluster, hasher: c.Hasher, log: c.Log, forget: c.Forget, replicas: c.Replicas, lookups: c.Lookups}
+	s.service.awaitedDisks = c.AwaitedDisks
 	if s.service.notReady = c.NotReady; c.NotReady == nil {
 		s.service.notReady = func() string { return "" }
 	}
@@ -153,4 +156,6 @@ type service struct {
 	replicas   bool          // see Config
 	lookups    *lookup.Cache // see Config
 	readUsage  UsageReader   // see Config
+
+	awaitedDisks func(ctx context.Context) []string // see Config
 }

@@ -519,7 +519,8 @@ func (x *ForgetRequest) GetName() string {
 // The response of `Forget`.
 type ForgetResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Whether any member still listed the node. It is false if the node had already been removed.
+	// Whether any member still listed the node or was waiting for its disk. It is false if the node had
+	// already been removed.
 	Found bool `protobuf:"varint,1,opt,name=found,proto3" json:"found,omitempty"`
 	// The members that may still list the node, sorted by name. Each entry has the member's name, a
 	// colon, and the cause and fix. The list is empty if all members have removed the node.

@@ -49,7 +49,8 @@ type AdminServiceClient interface {
 	Members(ctx context.Context, in *MembersRequest, opts ...grpc.CallOption) (*MembersResponse, error)
 	// Removes a node that is permanently gone from every member's list of former members. `Members`
 	// then stops listing the node, and the other nodes stop connecting to its last address. It is
-	// safe to repeat the call, and the node can still join again later.
+	// safe to repeat the call, and the node can still join again later. If the cluster is waiting for
+	// the counts on the node's disk, that wait ends too.
 	//
 	// Command: `sluice forget`
 	//
@@ -193,7 +194,8 @@ type AdminServiceServer interface {
 	Members(context.Context, *MembersRequest) (*MembersResponse, error)
 	// Removes a node that is permanently gone from every member's list of former members. `Members`
 	// then stops listing the node, and the other nodes stop connecting to its last address. It is
-	// safe to repeat the call, and the node can still join again later.
+	// safe to repeat the call, and the node can still join again later. If the cluster is waiting for
+	// the counts on the node's disk, that wait ends too.
 	//
 	// Command: `sluice forget`
 	//
