@@ -21,6 +21,7 @@
 //   - A meter has the same guarantees as a key's window. Its units are reserved only while their
 //     lease may be live.
 //   - While wall clocks disagree and jump, a calendar window counts each unit in one period, and grants no period twice.
+//   - A count that an operator has set is neither undone nor added to the old one, in whichever order the disks come back.
 //   - A table reports that it is full only if it is, and no settlement takes it beyond its limit on keys.
 //
 // During a split, and for a while after it, some of this need not hold: see ledger.allowErrors.
@@ -49,7 +50,8 @@
 // files of BASE offer, a folder in testdata/base that is named after the commit has replacements.
 //
 // Both versions must keep the same promises. Only today's nodes get calls for calendar windows, but the
-// old side must carry those counts exactly.
+// old side must carry those counts exactly. A count that was set is checked only until a node
+// starts again, because the old side drops the marks that protect it from outdated disks.
 //
 // # Files
 //
@@ -69,6 +71,7 @@
 //	slow, aside            slow nodes, their requests to be set aside, and what is checked of those
 //	restart, disk, forks   nodes with disks, which all end at once and start again
 //	late                   what a node that starts late must bring
+//	setusage               an operator who sets counts, and what is checked of them after restarts
 //	trace                  the last lines of what happened
 //
 // The stories in testdata are scripts of single clusters, with what happens in them: see TestStories.

@@ -140,6 +140,7 @@ func (w *world) allowLoss() {
 	w.ledger.allowErrors(5 * time.Second)
 	w.leases.lastLoss = w.now
 	w.calendar.noteCrash()
+	w.operator.noteLoss()
 }
 
 // unreplicatedFor returns how old a change of node n may be that its copies lack.

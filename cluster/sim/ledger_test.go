@@ -189,14 +189,16 @@ func (l *ledger) allowLoss(n *node, within time.Duration) {
 	}
 }
 
-// allEntries yields the units of each key, and those of the calendar.
+// allEntries yields the units of each key, those of the calendar, and the changes of the operator.
 func (l *ledger) allEntries(yield func([]*entry) bool) {
 	for _, es := range l.byKey {
 		if !yield(es) {
 			return
 		}
 	}
-	yield(l.w.calendar.entries(-1))
+	if yield(l.w.calendar.entries(-1)) {
+		yield(l.w.operator.entries())
+	}
 }
 
 // forgetReturned allows that all units count again which reservations did not need.

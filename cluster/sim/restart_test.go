@@ -71,11 +71,18 @@ func RunRestarts(seed uint64, o Options) Result {
 	}
 	// Calls take most of the time of a run. These are enough to fill the windows of most keys.
 	w.scheduleChecks(w.between(12*time.Millisecond, 48*time.Millisecond), diskKeys, 1<<60)
-	w.scheduleReservations(w.between(20*time.Millisecond, 200*time.Millisecond), diskKeys, 1<<60)
+	// Runs with an operator have outdated disks. A reservation on such a disk can outweigh later hits, and
+	// the merge then keeps the older version of its key: see docs/design.md.
+	if !o.SetUsage {
+		w.scheduleReservations(w.between(20*time.Millisecond, 200*time.Millisecond), diskKeys, 1<<60)
+	}
 	w.scheduleRuns(w.between(80*time.Millisecond, 400*time.Millisecond), diskKeys/4, 1<<60)
 	w.hangingClients, w.repeatedRuns = w.chance(0.5), w.chance(0.5)
 	if o.Calendar {
 		w.scheduleCalendar(1<<60, 1<<60)
+	}
+	if o.SetUsage {
+		w.scheduleOperator(seed%largeImportEvery == 0)
 	}
 	w.scheduleCalmCheck()
 	w.run(moment(5 * time.Second))
@@ -88,6 +95,7 @@ func RunRestarts(seed uint64, o Options) Result {
 		if w.chance(0.3) {
 			w.restartApart(w.anyNode())
 		}
+		w.operator.outdateADisk()
 		clean := w.chance(0.5)
 		if clean && slices.ContainsFunc(w.nodes, (*node).missesDrains) {
 			w.run(w.now.add(2 * time.Second))
@@ -114,7 +122,7 @@ func RunRestarts(seed uint64, o Options) Result {
 	res := Result{
 		Seed: seed, Err: w.failed, Kind: "restarting", Nodes: len(w.nodes), Engine: true, BothWays: w.upgrades > 0 && w.waysBack > 0,
 		Answered: w.ledger.answered, Denied: w.ledger.denied, Undecided: w.ledger.undecided, Leases: w.leases.granted, Settled: w.ledger.settled,
-		Periods: w.calendar.periodCount(), Coverage: w.coverage,
+		Periods: w.calendar.periodCount(), SetCounts: w.operator.checkedCounts(), Coverage: w.coverage,
 	}
 	if t != nil {
 		res.Trace = t.String()
@@ -222,6 +230,13 @@ func (n *node) stopCleanly() {
 	finish()
 }
 
+// What may happen to a disk while all nodes are down.
+const (
+	diskIsLost = iota
+	diskIsOld
+	diskIsLate
+)
+
 // startAll starts all nodes again. clean says that they stopped cleanly. Some may have lost their disk, have an old one,
 // or be late.
 func (r *restarts) startAll(clean bool) {
@@ -246,17 +261,24 @@ func (r *restarts) startAll(clean bool) {
 		delay := w.between(0, 1200*time.Millisecond)
 		if n.disk == nil {
 			without = append(without, n)
+			w.operator.noteLoss()
 		} else {
 			r.returned[n] = true
 		}
 		if trouble && n.disk != nil {
-			switch w.rand.IntN(8) {
-			case 0:
+			fault := w.rand.IntN(8)
+			if w.operator != nil && w.chance(0.5) {
+				fault = diskIsLate
+			}
+			switch fault {
+			case diskIsLost:
+				w.operator.noteLoss()
 				w.logf("%s has lost its disk", n.name)
 				n.disk = newDisk()
 				without = append(without, n)
-			case 1:
+			case diskIsOld:
 				if n.backup != nil {
+					w.operator.noteLoss()
 					w.logf("%s has an old disk", n.name)
 					n.disk = n.backup.clone()
 					n.disk.isBackup = true
@@ -265,7 +287,7 @@ func (r *restarts) startAll(clean bool) {
 						clear(r.want)
 					}
 				}
-			case 2:
+			case diskIsLate:
 				w.logf("%s is late", n.name)
 				delay = w.between(4*time.Second, 8*time.Second)
 				delete(r.returned, n)
@@ -293,6 +315,7 @@ func (r *restarts) startAll(clean bool) {
 			}
 		})
 	}
+	w.operator.noteRestart(r.had)
 	for _, n := range without {
 		r.exact = false
 		for p := range r.want {

@@ -14,6 +14,7 @@ type Options struct {
 	Partial     bool // one part of the network fails for long, instead of the usual trouble
 	Meters      bool // if state is kept in limiter.Tables, clients also settle meters, the policy changes, and tables may be full
 	Calendar    bool // clients also use calendar windows, and wall clocks disagree; it needs Engine
+	SetUsage    bool // an operator sets counts, and more disks are late or outdated; only for RunRestarts
 	Slow        bool // nodes become slow, are set aside, and return
 	TwoVersions bool // nodes of the release before run beside today's, and change their version when they start again
 }
@@ -34,6 +35,7 @@ type Result struct {
 	Metered   int  // how many settlements of meters counted, as clients know
 	Full      int  // how many calls were denied because a table was full
 	Periods   int  // how many days or months had units
+	SetCounts int  // how often a count that was set before a restart was checked
 	BothWays  bool // a node was upgraded, and one went back
 	Coverage  coverage
 }

@@ -57,7 +57,7 @@ func runSeeds(t *testing.T, seeds uint64, run func(seed uint64, lines int) Resul
 	interrupted, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	var next, done, failed, bothWays atomic.Uint64
-	var answered, denied, undecided, leases, settled, metered, full, periods atomic.Int64
+	var answered, denied, undecided, leases, settled, metered, full, periods, setCounts atomic.Int64
 	var covered [situations]atomic.Int64
 	next.Store(*first - 1)
 	var mu sync.Mutex
@@ -83,6 +83,7 @@ func runSeeds(t *testing.T, seeds uint64, run func(seed uint64, lines int) Resul
 				metered.Add(int64(r.Metered))
 				full.Add(int64(r.Full))
 				periods.Add(int64(r.Periods))
+				setCounts.Add(int64(r.SetCounts))
 				for s, reached := range r.Coverage {
 					if reached {
 						covered[s].Add(1)
@@ -108,8 +109,9 @@ func runSeeds(t *testing.T, seeds uint64, run func(seed uint64, lines int) Resul
 		t.Errorf("interrupted: continue with -first %d -seeds %d", *first+done.Load(), left)
 	}
 	t.Logf("%s: %d units admitted, %d denied, %d waits, %d leases, %d reservations settled, %d settlements of meters, "+
-		"%d denials by a full table, %d calendar periods, %d seeds with an upgrade and a way back",
-		progress(), answered.Load(), denied.Load(), undecided.Load(), leases.Load(), settled.Load(), metered.Load(), full.Load(), periods.Load(), bothWays.Load())
+		"%d denials by a full table, %d calendar periods, %d set counts checked after a restart, %d seeds with an upgrade and a way back",
+		progress(), answered.Load(), denied.Load(), undecided.Load(), leases.Load(), settled.Load(), metered.Load(), full.Load(), periods.Load(),
+		setCounts.Load(), bothWays.Load())
 	for s, name := range situationNames {
 		t.Logf("%d seeds in which %s", covered[s].Load(), name)
 	}

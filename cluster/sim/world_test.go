@@ -36,6 +36,7 @@ type world struct {
 	leases   leases
 	meters   metering
 	calendar *calendar // nil: no client has calendar windows
+	operator *operator // nil: nobody sets counts
 	calm     calmCheck
 	coverage coverage
 	faults   faultInjector

@@ -138,3 +138,38 @@ func TestTheReleaseReadsFilesWithCalendarWindows(t *testing.T) {
 		}
 	})
 }
+
+// The released version skips the marks of counts that were set, in states and in changes.
+func TestTheReleaseReadsFilesWithCountsThatWereSet(t *testing.T) {
+	const keys = 20
+	dir := t.TempDir()
+	keyOf := func(i int) limiter.Key { return limiter.Key{ID: limiter.IdentityOf(uint64(i+1)<<40, uint64(i)<<56)} }
+	plan := must(limiter.NewTier(limiter.TierSpec{Name: "plan", Windows: []limiter.Window{{Limit: 1000, Per: limiter.CalendarMonth}}}))
+	for run := range 2 { // the second run writes the state that it has loaded, and then its own changes
+		runToday(t, dir, time.Duration(run+1)*time.Hour, func(table *limiter.Table, now limiter.Instant) {
+			for i := run; i < keys; i += 2 {
+				table.Check(keyOf(i), plan, 900, now)
+				must(table.SetUsage(limiter.UsageUpdate{Key: keyOf(i), Per: limiter.CalendarMonth, RenewsOn: 1, Used: uint32(i)}, now))
+			}
+		})
+	}
+
+	runReleased(t, dir, 3*time.Hour, func(table *oldlimiter.Table, now oldlimiter.Instant) {
+		tier := must(oldlimiter.NewTier(oldlimiter.TierSpec{Name: "plan", Windows: []oldlimiter.Window{{Limit: 1000, Per: oldlimiter.CalendarMonth}}}))
+		for i := range keys {
+			key := oldlimiter.Key{ID: oldlimiter.IdentityOf(keyOf(i).ID.Words())}
+			before := must(table.SetUsage(oldlimiter.UsageUpdate{Key: key, Per: oldlimiter.CalendarMonth, RenewsOn: 1, Used: uint32(2 * i)}, now)).Before
+			if table.Check(key, tier, 1, now); before != uint32(i) {
+				t.Errorf("after the rollback, key %d has used %d", i, before)
+			}
+		}
+	})
+
+	runToday(t, dir, 4*time.Hour, func(table *limiter.Table, now limiter.Instant) {
+		for i := range keys {
+			if d := table.Check(keyOf(i), plan, 0, now); d.Remaining != uint32(1000-2*i-1) {
+				t.Errorf("after the second upgrade, key %d has %d left", i, d.Remaining)
+			}
+		}
+	})
+}
