@@ -2,7 +2,6 @@ package lookup
 
 import (
 	"fmt"
-	"strings"
 	"time"
 )
 
@@ -27,9 +26,9 @@ type Status struct {
 	// seconds. It is "" if there was no such request.
 	Unverified string
 
-	PartlyUsableEntry string   // which fields of a recent entry don't apply as they are written; "" if there was none
-	RemovedTiers      []string // see policy.Policy.KeepingTiersOf
-	Overrides         string   // which keys of the application the policy overrides; "" if it overrides none
+	PartlyUsableEntry string // which fields of a recent entry don't apply as they are written; "" if there was none
+	RemovedTiers      string // their names, separated by commas: see policy.Policy.KeepingTiersOf
+	Overrides         string // which keys of the application the policy overrides; "" if it overrides none
 
 	Feed *FeedStatus // nil if the policy has no changes_url
 }
@@ -115,8 +114,8 @@ func (s *Status) Notes() (notes []string) {
 	if s.PartlyUsableEntry != "" {
 		notes = append(notes, "the application returns an entry that applies only in part for "+s.PartlyUsableEntry)
 	}
-	if len(s.RemovedTiers) > 0 {
-		notes = append(notes, removedTiersWarning+": "+strings.Join(s.RemovedTiers, ", "))
+	if s.RemovedTiers != "" {
+		notes = append(notes, removedTiersWarning+": "+s.RemovedTiers)
 	}
 	if s.Overrides != "" {
 		notes = append(notes, s.Overrides)

@@ -65,8 +65,8 @@ func (w *worker) setPolicy(p *policy.Policy) {
 	if !SameConnection(old.KeyLookup(), p.KeyLookup()) {
 		w.setClient(nil)
 	}
-	if removed := removedTiers(p); len(removed) > 0 && p != old {
-		w.config.Log.Warn(removedTiersWarning, "tiers", strings.Join(removed, ", "))
+	if removed := removedTiers(p); removed != "" && p != old {
+		w.config.Log.Warn(removedTiersWarning, "tiers", removed)
 	}
 	w.overrides.policyChanged()
 	w.followFeed(p.KeyLookup().ChangesURL)
@@ -76,11 +76,12 @@ func (w *worker) setPolicy(p *policy.Policy) {
 	w.signal()
 }
 
-func removedTiers(p *policy.Policy) (names []string) {
+func removedTiers(p *policy.Policy) string {
+	var names []string
 	for _, t := range p.RemovedTiers() {
 		names = append(names, t.Name())
 	}
-	return names
+	return strings.Join(names, ", ")
 }
 
 func (w *worker) stop() {
