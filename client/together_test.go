@@ -3,6 +3,7 @@ package client_test
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -201,6 +202,31 @@ func TestLostAnswerOfAcquireAllTakesNothing(t *testing.T) {
 		pass(5 * time.Second)
 		if len(limiter.Held()) != 0 || limiter.Used() != 0 {
 			t.Errorf("5 s later: held %v, used %d", limiter.Held(), limiter.Used())
+		}
+	})
+}
+
+func TestOnlyTheSearchForALostLeaseIsMarked(t *testing.T) {
+	bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
+		limiter.Units = 100
+		c := newClient(t, limiter)
+		limiter.After("AcquireAll", fakelimiter.Lose)
+		_, _ = c.AcquireAll(t.Context(),
+			client.AcquireRequest{Key: "a", RequestCost: client.Cost(30), WithoutSlot: true}, client.AcquireRequest{Key: "b"})
+		pass(5 * time.Second)
+		if _, err := c.Acquire(t.Context(), client.AcquireRequest{Key: "short", TTL: time.Second}); err != nil {
+			t.Fatal(err)
+		}
+		marked := map[string]bool{}
+		for _, call := range limiter.Calls("Acquire") {
+			req := call.Request.(*sluicev1.AcquireRequest)
+			marked[req.GetKey()] = req.GetSeekLostLease()
+			if req.GetTtlMs() != 1000 {
+				t.Errorf("the TTL for %s is %d ms", req.GetKey(), req.GetTtlMs())
+			}
+		}
+		if want := map[string]bool{"a": true, "b": true, "short": false}; !maps.Equal(marked, want) {
+			t.Errorf("seek_lost_lease is %v, want %v", marked, want)
 		}
 	})
 }

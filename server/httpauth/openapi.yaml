@@ -265,6 +265,7 @@ components:
         meters: {type: object, maxProperties: 8, additionalProperties: {type: integer, minimum: 0, maximum: 1000000000}, description: "How many units to reserve on each meter, by meter name."}
         organization: {type: string, maxLength: 200, description: "Used only by sluice gateway, over gRPC. Nodes find a key's organization themselves."}
         quota: {type: object, additionalProperties: {type: integer, minimum: 1, maximum: 1000000000}, description: "Used only by sluice gateway, over gRPC. Nodes get a customer's quota from the key lookup."}
+        seek_lost_lease: {type: boolean, description: "Set to true if you repeat a call whose response was lost, only to get the lease ID and release it. Also set ttl_ms to 1000. Nodes of 0.3.0 reject this field."}
     AcquireAllRequest:
       type: object
       additionalProperties: false

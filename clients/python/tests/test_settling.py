@@ -12,6 +12,7 @@ import pytest
 from sluice.deadline import Deadline
 from sluice.decision import Key
 from sluice.denials import Denials
+from sluice.errors import Undecided
 from sluice.fake import _Limiter
 from sluice.leases import Leases
 from sluice.nodes import Nodes
@@ -54,12 +55,15 @@ class Rig:
         self.nodes = Nodes(list(addresses), self.node, background)
         self.leases = Leases(self.nodes, background, Denials(0), TIMEOUT)
         self.releases: list[str] = []
+        self.acquisitions: list[pb.AcquireRequest] = []
         self._caplog = caplog
         ask = self.nodes.all[0].ask
 
         def record(method, request, *more):
             if method == "Release":
                 self.releases.append(request.lease_id)
+            elif method.startswith("Acquire"):
+                self.acquisitions += request.runs if method == "AcquireAll" else [request]
             return ask(method, request, *more)
 
         monkeypatch.setattr(self.nodes.all[0], "ask", record)
@@ -110,6 +114,15 @@ def test_all_keys_are_settled_soon_after_an_outage(rig, outage):
     rig.wait(outage)
     assert rig.tokens_after_outage() == {KEY: 130, "organization": 130}
     assert rig.unsettled() == []
+
+
+def test_only_the_search_for_a_lost_lease_is_marked(rig: Rig) -> None:
+    rig.node.down = True
+    with pytest.raises(Undecided):
+        rig.reserve(KEY, "organization")
+    rig.tokens_after_outage()
+    sent = {(run.key, run.seek_lost_lease, run.ttl_ms) for run in rig.acquisitions}
+    assert sent == {(key, *call) for key in (KEY, "organization") for call in ((False, 30_000), (True, 1000))}
 
 
 def test_retries_end_when_the_lease_must_have_expired(rig):

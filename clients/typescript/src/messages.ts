@@ -90,6 +90,7 @@ export interface AcquireRequest {
   requestCost?: number
   attempt?: string
   withoutSlot?: boolean
+  seekLostLease?: boolean
   meters?: Meters
 }
 

@@ -25,6 +25,12 @@ interface Leases {
   close(): Promise<number>
 }
 
+interface Run {
+  key: string
+  ttlMs: number
+  seekLostLease?: boolean
+}
+
 /** A client in front of one node whose leases never expire, as if each outage extended them. Its clock jumps from timer to timer. */
 class Rig {
   now = 0
@@ -32,6 +38,7 @@ class Rig {
   /** The tokens that count, by lease. */
   readonly tokens = new Map<string, number>()
   readonly releases: string[] = []
+  readonly acquisitions: Run[] = []
   readonly warnings: string[] = []
   readonly leases: Leases
   readonly limiter: Sluice
@@ -73,6 +80,7 @@ class Rig {
 
   private readonly send = (method: string, request: Request, _ms: number, _id: string, done: (error: object | null, response?: object) => void) => {
     if (method === 'Release') this.releases.push(request.leaseId)
+    if (method === 'AcquireAll') this.acquisitions.push(...(request.runs as Run[]))
     const down = { code: 14, details: 'not ready', metadata: { get: () => [] } }
     queueMicrotask(() => (this.isDown ? done(down) : done(null, this.respond(method, request))))
     return () => {}
@@ -131,6 +139,17 @@ for (const seconds of [6, 29, 620]) {
     assert.deepEqual(rig.warnings, [])
   })
 }
+
+test('only the search for a lost lease is marked', async t => {
+  const rig = new Rig(t)
+  rig.isDown = true
+  const failed = assert.rejects(rig.reserve(1, ['organization']))
+  await rig.wait(60)
+  await failed
+  await rig.tokensAfterOutage()
+  const sent = new Set(rig.acquisitions.map(run => `${run.key} ${run.seekLostLease ?? false} ${run.ttlMs}`))
+  assert.deepEqual(sent, new Set(['key false 30000', 'organization false 30000', 'key true 1000', 'organization true 1000']))
+})
 
 test('retries end when the lease must have expired', async t => {
   const rig = new Rig(t)

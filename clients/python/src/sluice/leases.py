@@ -368,7 +368,8 @@ class Leases:
         """Frees the slot that the run may have taken, unless a new call takes it over."""
         again = pb.AcquireRequest()
         again.CopyFrom(run)
-        again.ttl_ms = 1000  # in case there is no slot yet
+        again.seek_lost_lease = True
+        again.ttl_ms = 1000  # in case there is no slot yet; nodes of 0.3.0 also recognize the call by it
         again.ClearField("request_cost")
         again.ClearField("meters")
         if run.without_slot:
