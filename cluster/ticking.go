@@ -14,6 +14,7 @@ func (n *Node) tick(ctx context.Context) {
 	ticker := time.NewTicker(ownership.TickInterval)
 	defer ticker.Stop()
 	asleep := newSuspension()
+	copies := copyExpiry{table: n.table, decided: make([]limiter.Instant, n.Partitions)}
 	for {
 		select {
 		case <-ctx.Done():
@@ -28,7 +29,10 @@ func (n *Node) tick(ctx context.Context) {
 				n.do((*ownership.Machine).Suspended)
 			}
 			n.readWallClock()
-			n.do(n.tickLocked)
+			n.do(func(m *ownership.Machine, now limiter.Instant) {
+				n.tickLocked(m, now)
+				copies.tick(m, now)
+			})
 		}
 	}
 }

@@ -37,7 +37,7 @@ type state struct {
 	// replayed is the latest instant at which changes of another holder were made that this state has: entries may have
 	// been dropped that had expired then.
 	replayed Instant
-	// holderDecided is when the holder last admitted a request or granted a lease, as far as this copy
+	// holderDecided is when the holder last decided or could have, as far as this copy
 	// knows, and holderEpoch is the epoch of its last lease. Only sweep needs them.
 	holderDecided Instant
 	holderEpoch   Epoch

@@ -83,7 +83,7 @@ func (p *partition) sweep(now Instant, from uint32, maxSlots int) (next uint32, 
 //
 // Without a permit that is earlier than now: the holder may have prolonged a lease by a change that is
 // still on its way, or the next holder may prolong it. But nobody prolongs what had expired when the
-// holder last decided. So the copy of a busy partition needs no more memory than its holder.
+// holder last decided. So a copy needs little more memory than its holder.
 func (p *partition) sweepAsOf(now Instant) (expired Instant, lost lostLeases) {
 	if lost = p.lostLeases(); now < p.permit {
 		return now, lost
@@ -92,6 +92,16 @@ func (p *partition) sweepAsOf(now Instant) (expired Instant, lost lostLeases) {
 		lost.epoch = p.holderEpoch
 	}
 	return max(now-Instant(copyGrace), p.holderDecided-Instant(shiftError)), lost
+}
+
+// NoteHolderDecided tells a copy of p that its holder could still decide at the given instant, even if it
+// has sent no changes. Sweep then forgets what had expired by that time, because no holder will prolong
+// it. Only nodes call it.
+func (t *Table) NoteHolderDecided(p PartitionID, at Instant) {
+	part := &t.partitions[p]
+	part.mu.Lock()
+	defer part.mu.Unlock()
+	part.holderDecided = max(part.holderDecided, at)
 }
 
 const (

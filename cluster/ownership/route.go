@@ -39,6 +39,15 @@ func (m *Machine) Route(p limiter.PartitionID) Route {
 	return r
 }
 
+// HolderDecided returns when the holder that this node's copy of p follows may have decided last, or 0 if
+// this node has no copy. If the copy becomes the holder, it prolongs no lease that had expired by then.
+func (m *Machine) HolderDecided(p limiter.PartitionID) limiter.Instant {
+	if pt := &m.parts[p]; pt.role() == roleCopy {
+		return pt.lastDecided
+	}
+	return 0
+}
+
 // replicated returns the number of the last change that every registered copy has. Without a registered copy
 // that is the highest number there is.
 func (h *holding) replicated() uint64 {
