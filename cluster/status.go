@@ -179,10 +179,10 @@ func (n *Node) problems() (all []diagnosis.Message) {
 		all = append(all, kind.Message(fmt.Sprintf(
 			diagnosis.KeyTableFull+"%s (%d keys including replicas, --max-keys is %d)", effect, n.table.Keys(), n.MaxKeys)))
 	}
-	if n.isLeaseMemoryFull() {
+	if effect := n.leaseMemoryEffect(); effect != "" {
 		all = append(all, diagnosis.LeaseMemoryFull.Message(fmt.Sprintf(
-			diagnosis.LeaseMemoryUsedUp+", so new runs are denied (%d MiB including replicas, --max-lease-mib is %d)",
-			n.table.LeaseMemory()>>20, n.table.MaxLeaseMemory()>>20)))
+			diagnosis.LeaseMemoryUsedUp+"%s (%d MiB including replicas, --max-lease-mib is %d)",
+			effect, n.table.LeaseMemory()>>20, n.table.MaxLeaseMemory()>>20)))
 	}
 	all = append(all, diagnosis.DiskBehind.Messages(n.diskProblems())...)
 	if n.hasJoined() { // else it is refused: see Refusal
@@ -194,12 +194,21 @@ func (n *Node) problems() (all []diagnosis.Message) {
 	return all
 }
 
-// isLeaseMemoryFull reports whether new runs are being denied. Under load the memory keeps dropping
-// just below the limit, so it also counts as full if it nearly is and has recently denied a run.
-func (n *Node) isLeaseMemoryFull() bool {
+// leaseMemoryEffect says whose new runs are being denied for lack of memory, or returns "". Under load
+// the memory keeps dropping just below the point at which denials begin, so it also counts as full if
+// it nearly is and has recently denied a run. For keys with many leases that point is at three quarters.
+func (n *Node) leaseMemoryEffect() string {
 	used, limit := n.table.LeaseMemory(), n.table.MaxLeaseMemory()
 	at, ever := n.table.LastLeaseMemoryFull()
-	return limit > 0 && (used >= limit || used >= limit-limit/10 && ever && n.Clock().Sub(at) < fullFor)
+	denies := ever && n.Clock().Sub(at) < fullFor
+	switch {
+	case limit <= 0:
+	case used >= limit || denies && used >= limit-limit/10:
+		return ", so new runs are denied"
+	case denies && used >= limit-limit/3:
+		return " for keys with many leases, so their new runs are denied"
+	}
+	return ""
 }
 
 // diskLate is for how long counts may wait to be written before that is a problem.

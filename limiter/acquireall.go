@@ -67,6 +67,8 @@ type acquiredKey struct {
 	meters    []meterTally
 	answer    KeyGrant
 	free      bool // a lease may be granted
+	unstored  bool // it is granted without a lease: see unstored.go
+	noted     bool // there is room to note that
 }
 
 // decide decides the acquisition for its key and meters alone, and takes nothing. The caller has locked the key's partition,
@@ -85,14 +87,19 @@ func (r *acquiredKey) decide(t *Table, now Instant) {
 	}
 	r.begin(t, r.Key, r.Tier, now)
 	r.answer.Grant, r.free, r.answer.Err = r.partition.decideLocked(&r.Acquisition, &r.ev, r.mayRetake)
+	if r.free && r.Tier.Shadow() {
+		r.checkShadowMemory(t)
+	}
 }
 
 // takesUnits reports whether the costs are counted if the lease is granted: of a shadow tier not if a limit is against the call.
-func (r *acquiredKey) takesUnits() bool { return r.free && r.counts(r.answer.Reason) }
+func (r *acquiredKey) takesUnits() bool { return r.free && !r.unstored && r.counts(r.answer.Reason) }
 
 // makeRoom makes the records that are missing to grant the leases. If the table has no room for one, or for the lease, makeRoom denies that
-// acquisition, removes the records that it has made, and returns false. Call it after decide has allowed all runs, with the
-// partitions locked. It updates Table.keys itself. With Displace it may remove other keys, which stay removed after false.
+// acquisition, removes the records that it has made, and returns false. A run of a shadow tier becomes unstored instead.
+// Call it after decide has allowed all runs, with the partitions locked.
+//
+// It updates Table.keys itself. With Displace it may remove other keys, which stay removed after false.
 // Pointers to records are void afterwards: the caller goes on with conclude, also after false, which finds them again.
 func (t *Table) makeRoom(runs []acquiredKey) bool {
 	var kept []Identity
@@ -104,7 +111,11 @@ func (t *Table) makeRoom(runs []acquiredKey) bool {
 	}
 	for i := range runs {
 		r := &runs[i]
-		if !r.free || t.hasLeaseMemory(r.ev.now) && r.partition.sets.room() >= sets && r.insertAll(t, kept) {
+		if !r.free || r.hasMemory(t) && r.partition.sets.room() >= sets && r.insertAll(t, kept) {
+			continue
+		}
+		if r.Tier.Shadow() {
+			r.makeUnstored(t, sets, kept)
 			continue
 		}
 		r.answer.Grant, r.free = r.tableFull(r.answer.InUse), false
@@ -115,6 +126,14 @@ func (t *Table) makeRoom(runs []acquiredKey) bool {
 		return false
 	}
 	return true
+}
+
+// hasMemory reports whether Config.MaxLeaseMemory allows the run's lease.
+func (r *acquiredKey) hasMemory(t *Table) bool {
+	if r.Tier.Shadow() {
+		return !r.unstored
+	}
+	return t.hasLeaseMemory(r.partition, r.id, r.ev.now)
 }
 
 // insertAll makes the missing records of the key and of the meters that the lease takes units of. It displaces no key in kept. It
@@ -144,6 +163,8 @@ func (r *acquiredKey) conclude(t *Table, granted bool) {
 		r.concludeMeters(granted)
 	}
 	switch g := &r.answer.Grant; {
+	case granted && r.unstored:
+		r.grantUnstored()
 	case granted && r.free:
 		t.grant(r.partition, &r.Acquisition, &r.ev, r.meters, g)
 		return

@@ -90,6 +90,7 @@ func (m *leaseModel) acquire(key int, a *Acquisition, now Instant) (g Grant, aga
 func (m *leaseModel) acquireAll(keys []int, all []Acquisition, now Instant) (grants []KeyGrant, granted bool) {
 	grants, granted = make([]KeyGrant, len(all)), true
 	again := make([]*oracleLease, len(all))
+	unstored := make([]bool, len(all))
 	records, wouldDeny := m.records(now), false
 	for i := range all {
 		grants[i].Grant, again[i], grants[i].Err = m.acquire(keys[i], &all[i], now)
@@ -101,7 +102,12 @@ func (m *leaseModel) acquireAll(keys []int, all []Acquisition, now Instant) (gra
 		if !granted || a.takesNothing() || m.known(keys[i], now) {
 			continue
 		}
-		if records++; records > m.maxKeys {
+		switch {
+		case records < m.maxKeys:
+			records++
+		case a.Tier.Shadow():
+			unstored[i] = true
+		default:
 			grants[i].Grant, granted = a.tableFull(grants[i].InUse), false
 			grants[i].Permit = forEver
 		}
@@ -112,7 +118,11 @@ func (m *leaseModel) acquireAll(keys []int, all []Acquisition, now Instant) (gra
 			g.Decision.Permit = forEver
 			continue
 		}
-		if granted && again[i] == nil && !a.takesNothing() {
+		if granted && unstored[i] {
+			if !a.NoSlot {
+				g.InUse++
+			}
+		} else if granted && again[i] == nil && !a.takesNothing() {
 			l := &oracleLease{ref: LeaseRef{Key: a.Key, Run: a.Run, Nonce: a.Nonce, NoSlot: a.NoSlot}, tier: a.Tier.Name(), acquired: now, expiry: now.Add(a.TTL)}
 			if l.uncounted = wouldDeny && a.Tier.Shadow(); a.Cost != nil && *a.Cost > 0 && !l.uncounted {
 				l.units, l.quantum, l.kept = int(*a.Cost), quantumOf(a.Tier), o.retention

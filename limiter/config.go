@@ -27,8 +27,9 @@ type Config struct {
 	MaxKeys    int // 1 to [MaxKeys]: how many keys may have a history or leases at a time
 	WhenFull   WhenFull
 	// MaxLeaseMemory limits [Table.LeaseMemory], in bytes; 0 means no limit. At the limit, runs that
-	// need a new lease are denied with ReasonTableFull, whatever WhenFull says. Leases and tombstones
-	// from other nodes or from a disk are still accepted.
+	// need a new lease are denied with ReasonTableFull, whatever WhenFull says. A key with many leases is
+	// denied from three quarters of the limit. Runs of a shadow tier are never denied, but get no lease
+	// above half of it. Leases and tombstones from other nodes or from a disk are still accepted.
 	MaxLeaseMemory int64
 	// LargestLimit is the largest limit of all tiers that will be asked for: histories keep so many units.
 	// If a tier with a larger limit is asked for later, longer histories are kept from then on only.

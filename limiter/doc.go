@@ -115,7 +115,7 @@
 //	lease, leasedetails, seal  a lease, its meters and periods, and its id
 //	leaseset, leaselist        the leases of a key
 //	expiry, tombstone          their order, and what is left of those that have ended
-//	leasememory                how much memory they take, and its limit
+//	leasememory, unstored      how much memory they take, its limit, and dry runs beyond that
 //	settle, giveback, remove   the real cost of a run, and how units leave a history before their time
 //	permit, doubt, epoch       whether a partition may be decided for, and what it may lack
 //	recorder, dirty            what changes, for the copies

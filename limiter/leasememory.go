@@ -5,6 +5,15 @@ import "sync/atomic"
 // Leases and tombstones are in Go's heap. The table estimates how much of it they take, and grants no
 // new leases above Config.MaxLeaseMemory. Nothing else is refused for that: a release, a renewal or
 // another node's state is about leases that exist already.
+//
+// So that no key or dry run can take the memory that other customers need, it is handed out like this:
+//
+//	in use     a new lease of a shadow tier     a new lease of an enforced tier
+//	to 1/2     stored if the key has few        granted
+//	to 3/4     not stored: see unstored.go      granted
+//	to 1       not stored                       granted if the key has few
+//
+// What counts as few shrinks as the memory fills up: see hasFewLeases.
 
 // What the parts of a leaseSet take, in bytes. They include the allocator's rounding, and the spare
 // room that slices and maps have on average.
@@ -33,13 +42,36 @@ func (t *Table) LastLeaseMemoryFull() (at Instant, ever bool) {
 	return at, at != 0
 }
 
-// hasLeaseMemory reports whether a new lease may be granted, and notes now if not.
-func (t *Table) hasLeaseMemory(now Instant) bool {
-	if limit := t.MaxLeaseMemory(); limit <= 0 || t.LeaseMemory() < limit {
+// hasLeaseMemory reports whether the key id may have another lease of an enforced tier, and notes now
+// if not.
+func (t *Table) hasLeaseMemory(p *partition, id Identity, now Instant) bool {
+	limit, used := t.MaxLeaseMemory(), t.LeaseMemory()
+	if limit <= 0 || used < limit-limit/4 || hasFewLeases(p.sets.get(p.records.find(id)).countLive(now), limit-used) {
 		return true
 	}
 	t.lastLeaseMemoryFull.Store(int64(now))
 	return false
+}
+
+// hasShadowMemory reports whether another lease of a shadow tier may be stored in set, which may be nil.
+func (t *Table) hasShadowMemory(set *leaseSet, now Instant) bool {
+	limit, leases := t.MaxLeaseMemory(), set.countLive(now)
+	return leases < MaxConcurrent && (limit <= 0 || hasFewLeases(leases, limit/2-t.LeaseMemory()))
+}
+
+// freeBytesPerLease is several times what a lease takes, so a key that stops there leaves most of the
+// free memory to others.
+const freeBytesPerLease = 4096
+
+// hasFewLeases reports whether a key with so many leases may take more of the free bytes.
+func hasFewLeases(leases uint32, free int64) bool { return int64(leases)*freeBytesPerLease < free }
+
+// countLive returns the number of live leases, with or without a slot. s may be nil.
+func (s *leaseSet) countLive(now Instant) uint32 {
+	if s == nil {
+		return 0
+	}
+	return s.live.countLive(now) + s.reservations.countLive(now)
 }
 
 // countIn has the sets count in the table's memory from now on. A Decoded state doesn't count: after a

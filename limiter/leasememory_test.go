@@ -127,12 +127,12 @@ func TestAtTheLimitOfLeaseMemoryOnlyNewRunsAreDenied(t *testing.T) {
 		b.table, _ = NewTable(Config{Partitions: 7, MaxKeys: 1000, WhenFull: whenFull, MaxLeaseMemory: 10_000})
 		var refs []LeaseRef
 		for b.table.LeaseMemory() < 10_000 {
-			refs = append(refs, b.granted("k", fmt.Sprint(len(refs)), time.Minute))
+			refs = append(refs, b.granted(fmt.Sprint("k", len(refs)), "run", time.Minute))
 		}
 		if _, ever := b.table.LastLeaseMemoryFull(); ever {
 			t.Error("the limit is reported before it has denied a run")
 		}
-		for key, inUse := range map[string]uint32{"k": uint32(len(refs)), "new key": 0} {
+		for key, inUse := range map[string]uint32{"k0": 1, "new key": 0} {
 			a := b.acquisition(key, "new run", time.Minute)
 			a.Cost = new(Cost(1))
 			if g, _ := b.acquire(a); g.Granted || g.Reason != ReasonTableFull || g.InUse != inUse || b.table.Check(a.Key, b.tier, 1, b.now).Remaining != 99 {
@@ -144,7 +144,7 @@ func TestAtTheLimitOfLeaseMemoryOnlyNewRunsAreDenied(t *testing.T) {
 			t.Errorf("the limit was reached at %v, and that of keys: %t", at, keysWereFull)
 		}
 
-		b.granted("k", "0", time.Minute) // joins its lease
+		b.granted("k0", "run", time.Minute) // joins its lease
 		if _, err := b.table.Renew(refs[0], time.Minute, nil, b.now); err != nil {
 			t.Errorf("a renewal: %v", err)
 		}
@@ -159,6 +159,36 @@ func TestAtTheLimitOfLeaseMemoryOnlyNewRunsAreDenied(t *testing.T) {
 			}
 		}
 		b.granted("k", "new run", time.Minute)
+	}
+}
+
+func TestOneKeyLeavesLeaseMemoryForOthers(t *testing.T) {
+	const limit = 1 << 20
+	for name, change := range map[string]func(*Acquisition){
+		"runs":         func(*Acquisition) {},
+		"reservations": func(a *Acquisition) { a.NoSlot, a.Cost = true, new(Cost(1)) },
+		"meters":       func(a *Acquisition) { a.NoSlot, a.Meters = true, new(tokens(1)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			plenty := []Window{{1_000_000, time.Minute}}
+			b := newLeaseTest(t, TierSpec{Windows: plenty, Concurrent: MaxConcurrent, Meters: []MeterSpec{{Name: "tokens", Windows: plenty}}})
+			b.table.SetMaxLeaseMemory(limit)
+			for run := 0; ; run++ {
+				a := b.acquisition("greedy", fmt.Sprint(run), time.Minute)
+				change(a)
+				if g, _ := b.acquire(a); g.Reason == ReasonTableFull {
+					break
+				} else if !g.Granted {
+					t.Fatalf("run %d: %+v", run, g)
+				}
+			}
+			if used := b.table.LeaseMemory(); used < limit*3/4 || used > limit*4/5 {
+				t.Errorf("the key was stopped at %d of %d bytes", used, limit)
+			}
+			for run := range 300 {
+				b.granted(fmt.Sprint("customer", run/10), fmt.Sprint(run), time.Minute)
+			}
+		})
 	}
 }
 
@@ -223,5 +253,26 @@ func TestACopyOfABusyPartitionNeedsNoMoreMemoryThanItsHolder(t *testing.T) {
 	replica.Permit(0, forEver)
 	if _, err := replica.Renew(ref, MinTTL, nil, now); err != nil || replica.CountLeases(0, now) != 50 {
 		t.Errorf("%d of 50 leases have survived the outage: %v", replica.CountLeases(0, now), err)
+	}
+}
+
+func TestACopyForgetsWhatHadExpiredWhileItsIdleHolderWasAlive(t *testing.T) {
+	holder, replica := sharedTable(t, Config{}), sharedTable(t, Config{})
+	tier := goldenTier(t, TierSpec{Name: "tier", Windows: []Window{{10, time.Second}}, Concurrent: 1})
+	holder.Permit(0, forEver)
+	holder.Record(0, true)
+	for i, ttl := range []time.Duration{10 * time.Second, 30 * time.Second} {
+		_, _ = holder.Acquire(&Acquisition{Key: Key{0, Identity{uint64(i), 1}}, Tier: tier, TTL: ttl}, sampledAt)
+	}
+	if err := replica.Apply(0, holder.Take(0).Bytes, 0, sampledAt); err != nil {
+		t.Fatal(err)
+	}
+	const alive, outage = 20 * time.Second, time.Minute
+	both, now := replica.LeaseMemory(), sampledAt.Add(alive+outage)
+	replica.NoteHolderDecided(0, sampledAt.Add(alive))
+	replica.Sweep(now, 1000)
+	replica.Prolong(0, outage, now)
+	if replica.LeaseMemory() != both/2 || replica.CountLeases(0, now) != 1 {
+		t.Errorf("%d of %d bytes and %d leases are left, want half", replica.LeaseMemory(), both, replica.CountLeases(0, now))
 	}
 }

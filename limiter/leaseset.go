@@ -17,6 +17,8 @@ type leaseSet struct {
 	// resetAt is not before any acquisition whose units were forgotten when the key's history was reset.
 	resetAt Instant
 	pending []RunHash // of the latest pending leases, the oldest first: see pending.go
+	// unstoredUntil is when the last of the key's unstored runs expires, or 0: see unstored.go.
+	unstoredUntil Instant
 
 	memory  *atomic.Int64 // that of its leaseSets
 	counted int64         // how much of that is this set's: see tidy
@@ -35,6 +37,9 @@ const expireBatch = 32
 func (s *leaseSet) expire(now Instant, lost lostLeases) (forgotten int) {
 	if now >= lost.until {
 		s.ended = nil
+	}
+	if now >= s.unstoredUntil {
+		s.unstoredUntil = 0
 	}
 	for _, list := range s.lists() {
 		for l := list.ordered().first(); l != nil && list.expiry(l) <= now && forgotten < expireBatch; l = list.byExpiry.first() {
@@ -68,7 +73,7 @@ func (s *leaseSet) forget(list *leases, l *lease, now Instant, lost lostLeases) 
 }
 
 // isEmpty reports whether s holds nothing at all, not even what has expired: then leaseSets.expire drops it.
-func (s *leaseSet) isEmpty() bool { return s.len() == 0 && len(s.ended) == 0 }
+func (s *leaseSet) isEmpty() bool { return s.len() == 0 && len(s.ended) == 0 && s.unstoredUntil == 0 }
 
 // len returns the number of leases and tombstones.
 func (s *leaseSet) len() int { return s.live.len() + s.reservations.len() + len(s.tombstones.all) }
@@ -122,6 +127,9 @@ func (s *leaseSet) extendAll(by Instant) {
 		}
 	}
 	s.tombstones.extendAll(by)
+	if s.unstoredUntil != 0 {
+		s.unstoredUntil = expiryOf(s.unstoredUntil, by)
+	}
 }
 
 // inUse returns how many slots are taken at now. Expired leases do not count, whether they are forgotten yet or

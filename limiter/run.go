@@ -132,7 +132,7 @@ func (p *partition) decideLocked(a *Acquisition, ev *evaluation, mayRetake bool)
 			return Grant{}, false, ErrGone
 		}
 	}
-	held := a.findRoom(set, ev.now, &g)
+	a.findRoom(set, ev.now, &g)
 	if g.Decision = ev.decideAcquisition(a.Cost, g.Reason != ReasonNone); g.Decision.RetryAfter > PendingWait {
 		set.shortenWait(ev, *a.Cost, &g.Decision)
 	}
@@ -145,7 +145,7 @@ func (p *partition) decideLocked(a *Acquisition, ev *evaluation, mayRetake bool)
 	case g.Decision.Reason != ReasonNone:
 		g.Reason = g.Decision.Reason
 	}
-	free = a.Tier.grantsDespite(g.Reason, held)
+	free = g.Reason == ReasonNone || a.Tier.Shadow()
 	if free && a.takesNothing() {
 		g.Granted = true
 		a.Tier.Shade(&g.Decision)
@@ -191,9 +191,8 @@ func (t *Table) grant(p *partition, a *Acquisition, ev *evaluation, meters []met
 }
 
 // findRoom sets Reason and FreesIn of g if the key has no slot left or, for a reservation, as many of those as a key may have. It
-// takes nothing, and returns how many leases of that kind are live. set is the key's, and may be nil; g.InUse and g.Limit must be
-// set. The partition must be locked.
-func (a *Acquisition) findRoom(set *leaseSet, now Instant, g *Grant) (held uint32) {
+// takes nothing. set is the key's, and may be nil; g.InUse and g.Limit must be set. The partition must be locked.
+func (a *Acquisition) findRoom(set *leaseSet, now Instant, g *Grant) {
 	held, limit := g.InUse, g.Limit
 	if a.NoSlot {
 		held, limit = 0, MaxConcurrent
@@ -202,7 +201,7 @@ func (a *Acquisition) findRoom(set *leaseSet, now Instant, g *Grant) (held uint3
 		}
 	}
 	if held < limit || a.Tier.Shadow() && !a.NoSlot && held-set.uncountedSlots(now) < limit {
-		return held
+		return
 	}
 	g.Reason = ReasonConcurrencyLimited
 	if set != nil {
@@ -213,7 +212,6 @@ func (a *Acquisition) findRoom(set *leaseSet, now Instant, g *Grant) (held uint3
 			g.FreesIn = PendingWait
 		}
 	}
-	return held
 }
 
 // again sets g to the answer for a run that has a live lease already: held, as leases.current returns it. The run keeps that
@@ -283,6 +281,8 @@ func (p *partition) addLease(id Identity, set *leaseSet, l Lease, now Instant) {
 // beyond that tier's limit. The caller finds that tier by ref.Tier. If adopt is nil, no lease is adopted. A lease that was
 // released is adopted too if it would have expired before the crash: to remember each release for MaxTTL longer would take
 // more memory than the live leases of short runs do, and what comes back is one slot for one ttl.
+//
+// A run of a shadow tier may have been granted without a lease, for lack of room. Its renewal succeeds too.
 func (t *Table) Renew(ref LeaseRef, ttl time.Duration, adopt *Tier, now Instant) (time.Duration, error) {
 	p := &t.partitions[ref.Key.Partition]
 	p.mu.Lock()
@@ -293,6 +293,9 @@ func (t *Table) Renew(ref LeaseRef, ttl time.Duration, adopt *Tier, now Instant)
 	}
 	set, of, l := p.findLease(ref, now)
 	if l == nil {
+		if t.renewUnstored(set, ref, ttl, adopt, now) {
+			return ttl, nil
+		}
 		return t.adopt(p, set, ref, ttl, adopt, now)
 	}
 	t.renewMeters(p, ref.Key, &l.granted, now.Add(ttl), now)

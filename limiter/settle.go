@@ -40,7 +40,8 @@ func (t *Table) Settle(ref LeaseRef, cost *Cost, now Instant) (released, settled
 // what it took: cost for the tier's windows, and the Cost of each meter in used, whether it was
 // reserved or not. If cost is nil, or used lacks a meter, what was taken stays counted.
 //
-// Nothing is counted for a run that a shadow tier would have denied, and settled is true all the same.
+// Nothing is counted for a run that a shadow tier would have denied or had no room for, and
+// settled is true all the same.
 //
 // released is false if the lease had already ended or is unknown. settled says that cost and all of
 // used count, by this call or by an earlier release; see Settle. A meter that the acquisition named
@@ -64,6 +65,9 @@ func (t *Table) SettleMeters(ref LeaseRef, cost *Cost, used Meters, now Instant)
 	}
 	set, of, l := p.findLease(ref, now)
 	if l == nil {
+		if set.mayBeUnstored(ref, now) {
+			return true, cost != nil || len(used) > 0, nil
+		}
 		settled = set.hasSettled(ref) && p.settledMetersBefore(ref, used)
 		t.releaseUnknown(p, set, ref, now)
 		return false, settled, nil

@@ -7,6 +7,8 @@ package limiter
 // Such a run still gets a lease, so that it is renewed, joined and released like any other. The lease
 // is marked as uncounted: it fills none of the shadow tier's slots, and its settlement is ignored.
 // The mark is only in the holder's memory. If the partition moves, the run counts from then on.
+//
+// If there is no room for the lease, the run is granted without one: see unstored.go.
 
 // Shadow reports whether the tier only observes. Its limits are decided and counted as usual, but Shade turns
 // each denial into an approval.
@@ -32,13 +34,6 @@ func (t *Tier) Shade(d *Decision) (denied Reason) {
 		d.Reset, d.ResetDate = 0, 0
 	}
 	return denied
-}
-
-// grantsDespite reports whether a run is granted although r is a reason against it: if r is ReasonNone, or
-// the tier is a shadow and the key has fewer than MaxConcurrent live leases, which bounds memory. inUse is
-// the number of these.
-func (t *Tier) grantsDespite(r Reason, inUse uint32) bool {
-	return r == ReasonNone || t.spec.Shadow && inUse < MaxConcurrent
 }
 
 // counts reports whether a granted run takes its units and its slot. wouldDeny is the Reason of its Grant.

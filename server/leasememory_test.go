@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
@@ -97,5 +98,41 @@ func TestTheMemoryForLeasesFollowsKeyLookups(t *testing.T) {
 		wantLimit("5000")
 		node.SetPolicy(withLookups)
 		wantLimit("1000")
+	})
+}
+
+func TestOneKeyAndItsExpiredLeasesDenyNobodyElse(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newNodes(t)
+		for _, name := range []string{"a", "b", "c"} {
+			c.start(name, withProbes, func(c *server.Config) {
+				c.Policy, c.MaxLeaseMemory = parsed(t, "tiers: {ten: {windows: [{limit: 10}], concurrent: 10000}}"), 100_000
+			})
+		}
+		for i := 0; ; i++ {
+			run, err := c.any(i).rpc.Acquire(t.Context(), &sluicev1.AcquireRequest{Key: "greedy", Tier: "ten", RunId: fmt.Sprint(i), TtlMs: 30_000})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if !run.GetGranted() {
+				break
+			}
+		}
+		if report := fmt.Sprint(c.any(0).healthReport(t)); !strings.Contains(report, "for keys with many leases") {
+			t.Errorf("the status is %s", report)
+		}
+		for i := range 20 {
+			run, err := c.any(i).rpc.Acquire(t.Context(), &sluicev1.AcquireRequest{Key: key(i), Tier: "ten", RunId: "r", TtlMs: 1000})
+			if !run.GetGranted() {
+				t.Errorf("the run of another key: %v, %v", run, err)
+			}
+		}
+
+		time.Sleep(45 * time.Second)
+		for name, m := range c.by {
+			if _, page := m.page("/metrics"); !strings.Contains(page, "\nsluice_lease_bytes 0\n") {
+				t.Errorf("node %s still has leases 15 s after the last one expired", name)
+			}
+		}
 	})
 }

@@ -45,7 +45,7 @@ func (n *Node) sweep(ctx context.Context, maxKeys int) {
 			n.requests.Tick(wall)
 			n.watchOverload(now)
 			step := sweepStep(n.table.Keys(), maxKeys)
-			if limit := n.table.MaxLeaseMemory(); limit > 0 && n.table.LeaseMemory() > limit-limit/10 {
+			if limit := n.table.MaxLeaseMemory(); limit > 0 && n.table.LeaseMemory() > limit-limit/3 {
 				step = sweepKeys
 			}
 			n.table.Sweep(now, step)
