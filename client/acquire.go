@@ -37,6 +37,9 @@ type AcquireRequest struct {
 	// Meters are the units that the run reserves of the key's meters, in the same step. Lease.SettleMeters says later
 	// what it really used.
 	Meters Meters `json:",omitzero"`
+	// MinMeters are the smallest reservations that will do, for meters in Meters. The node may then reserve less than
+	// Meters asks for, to suit the key's limit and what is left of it. MeterState.Fitted has the amount.
+	MinMeters Meters `json:",omitzero"`
 	// WithoutSlot asks for a reservation: for RequestCost units or Meters, one of which is required, and no slot, so
 	// that the tier may have no runs. Without Meters, Cost(0) is refused. Lease.Settle says later what the work really
 	// cost. Older nodes refuse it.
@@ -95,7 +98,7 @@ func (g Grant) Final() bool { return g.Decided() && !g.Granted && g.RetryAfter <
 func (r *AcquireRequest) validate() *Error {
 	return cmp.Or(
 		checkText("/key", r.Key, maxText), checkText("/run_id", r.RunID, maxText), checkText("/task_id", r.TaskID, maxText),
-		checkTier(r.Tier, r.Limits), r.Meters.validate(), checkTTL(cmp.Or(r.TTL, DefaultTTL)),
+		checkTier(r.Tier, r.Limits), r.Meters.validate(), r.MinMeters.validate(), checkTTL(cmp.Or(r.TTL, DefaultTTL)),
 		checkText("/organization", r.Organization, maxOrganization), checkText("/quota", r.Quota, maxQuota),
 	)
 }
@@ -109,7 +112,7 @@ func (r *AcquireRequest) proto() *sluicev1.AcquireRequest {
 	return &sluicev1.AcquireRequest{
 		Key: r.Key, Tier: tierText(r.Tier, r.Limits), RunId: runID, TaskId: r.TaskID, TtlMs: uint32(cmp.Or(r.TTL, DefaultTTL).Milliseconds()),
 		RequestCost: copyOf(r.RequestCost), Meters: r.Meters.proto(), WithoutSlot: r.WithoutSlot, Organization: r.Organization,
-		Quota: quotaProto(r.Quota),
+		Quota: quotaProto(r.Quota), MinMeters: r.MinMeters.proto(),
 	}
 }
 

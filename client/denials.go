@@ -221,6 +221,7 @@ func (d *Decision) age(passed time.Duration) {
 	for name, m := range d.Meters {
 		m.Reset, m.RetryAfter, m.Windows = left(m.Reset), left(m.RetryAfter), aged(m.Windows)
 		m.FullRetryAfter = left(m.FullRetryAfter)
+		m.Fitted = 0                                      // it was chosen for another request
 		if m.Reason == RateLimited && m.RetryAfter == 0 { // another limit makes the request wait for longer
 			m.Reason = NotDenied
 		}

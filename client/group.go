@@ -87,7 +87,9 @@ func (c *Client) askInTurn(ctx context.Context, g *group, r route, ask func(rout
 			c.denials.noteDeniedKey(&g.checks[i], answer.Each[i].Reason)
 		}
 		if g.takes[i] != slotOnly && e == nil {
-			c.denials.updateLasting(&g.checks[i], &answer.Each[i].Decision, sent)
+			decided, d := g.checks[i], &answer.Each[i].Decision
+			decided.Meters = decided.Meters.fitted(d)
+			c.denials.updateLasting(&decided, d, sent)
 		}
 	}
 	if e == nil {

@@ -147,6 +147,16 @@ func unused(reserved map[string]uint32) (m Meters) {
 	return m
 }
 
+// fitted returns m with the amounts that d, the decision about m, is really about.
+func (m Meters) fitted(d *Decision) Meters {
+	for name, state := range d.Meters {
+		if state.Fitted > 0 {
+			m = m.merge(Meter(name, state.Fitted), func(a, b uint32) uint32 { return min(a, b) })
+		}
+	}
+	return m
+}
+
 // checkAnswer returns an error if a request named m, and d, the decision about it, has no meters: an older node has ignored
 // them. The error is ErrUndecided (errors.Is). counted says whether that node has taken units or a slot. It becomes the
 // error's field sent. In all other cases the result is nil.
@@ -175,6 +185,9 @@ type MeterState struct {
 	ResetAt time.Time `json:",omitzero"`
 	// FullRetryAfter is set if RetryAfter is provisional, as in [Decision].
 	FullRetryAfter time.Duration `json:",omitzero"`
+	// Fitted is the amount that the node chose for a meter in AcquireRequest.MinMeters. A grant has reserved it, and a
+	// denial is about it. 0: the decision is about the full amount, as always with nodes of 0.3.0.
+	Fitted uint32 `json:",omitzero"`
 }
 
 // readMeters returns the meters of a decision, or nil if it has none. Those that come on a stream are read by
@@ -189,6 +202,7 @@ func readMeters(meters map[string]*sluicev1.MeterState) map[string]MeterState {
 			Limit: m.GetLimit(), Remaining: m.GetRemaining(), Reset: millis(m.GetResetAfterMs()), RetryAfter: millis(m.GetRetryAfterMs()),
 			Reason: Reason(m.GetReason()), Reserved: m.GetReserved(), Windows: readWindows(m.GetWindows()),
 			ResetAt: boundary(m.GetCalendarReset(), m.GetResetUnix()), FullRetryAfter: millis(m.GetFullRetryAfterMs()),
+			Fitted: m.GetFitted(),
 		}
 	}
 	return out

@@ -347,6 +347,8 @@ func (m *MeterState) parse(b []byte) bool {
 			isCalendar = f.varint != 0
 		case 10:
 			m.FullRetryAfter = millis(v)
+		case 11:
+			m.Fitted = v
 		}
 		return true
 	})

@@ -32,7 +32,11 @@ func withMeters(a peer.Answer, c *peer.Call) peer.Answer {
 	switch {
 	case len(a.Meters) == len(c.Meters):
 		for i := range a.Meters {
-			a.Meters[i].Name, a.Meters[i].Cost = c.Meters[i].Name, c.Meters[i].Cost
+			m, asked := &a.Meters[i], &c.Meters[i]
+			m.Name, m.MinCost, m.HasMinCost = asked.Name, asked.MinCost, asked.HasMinCost
+			if !m.Fitted {
+				m.Cost = asked.Cost
+			}
 		}
 	case !a.Undecided && a.Err == nil && c.Kind != peer.Release:
 		return peer.Answer{Unknown: true}

@@ -1,5 +1,7 @@
 package limiter
 
+import "cmp"
+
 // A KeyGrant is the answer to one acquisition of a call over several keys.
 type KeyGrant struct {
 	Grant
@@ -190,6 +192,9 @@ func (r *acquiredKey) concludeMeters(granted bool) {
 		switch {
 		case g.Granted: // the run has its lease already, and takes nothing more
 			m.Decision, m.Reserved = Decision{Allowed: true, Exactness: m.Exactness}, 0
+			if m.Fitted {
+				m.Cost = cmp.Or(r.reservedBefore(m.Name), m.Cost)
+			}
 		case takes && m.Cost > 0:
 			m.reserve(&r.Acquisition)
 		}
@@ -201,4 +206,10 @@ func (r *acquiredKey) concludeMeters(granted bool) {
 	if limited && r.Windows != nil {
 		*r.Windows = r.ev.windowStates(&r.partition.state, *r.Cost, r.ev.unasked)
 	}
+}
+
+// reservedBefore returns what the live lease of r's run has reserved of a meter. There must be such a lease.
+func (r *acquiredKey) reservedBefore(meter string) Cost {
+	_, l := r.partition.sets.get(r.ev.h.record).liveOf(r.run())
+	return Cost(l.granted.meter(meter).Units)
 }

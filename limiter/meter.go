@@ -25,16 +25,22 @@ type MeterSpec struct {
 	Windows []Window // one to MaxWindows
 }
 
-// A Meter is one meter in a call. The caller sets Name and Cost, and the table sets the rest.
+// A Meter is one meter in a call. The caller sets Name and Cost, and perhaps MinCost with
+// HasMinCost. The table sets the rest.
 type Meter struct {
 	Name string
 	Cost Cost // 0: the meter must have room for one unit, and nothing is taken
+	// With HasMinCost, an acquisition may lower Cost as far as MinCost, but not below 1, to suit the
+	// meter's limit and what is left of it. MinCost must not be above Cost. A check must not set it.
+	MinCost Cost
 
 	// Decision is what this meter says by itself, also of a shadow tier. Its cost was counted only if the call as a whole was allowed. A meter
 	// that the tier lacks allows all, counts nothing, and has a Limit of 0.
 	Decision
-	Reserved uint32        // with ReasonRateLimited: the units that leases may give back to the window with the longest wait
-	Windows  []WindowState // if the call asked for them, or a window or meter denied it
+	Reserved   uint32        // with ReasonRateLimited: the units that leases may give back to the window with the longest wait
+	HasMinCost bool          // see MinCost
+	Fitted     bool          // the table has applied MinCost, and Cost is the result
+	Windows    []WindowState // if the call asked for them, or a window or meter denied it
 }
 
 // Meters are the meters that a call names, each once. The call takes its cost and those of all meters, or nothing. Beside meters a cost of 0
@@ -155,7 +161,7 @@ type meterTally struct {
 func (t *Table) decideMeters(tallies []meterTally, k Key, tier *Tier, meters Meters, now Instant) []meterTally {
 	for i := range meters {
 		m := &meters[i]
-		m.Decision, m.Reserved, m.Windows = Decision{}, 0, nil
+		m.Decision, m.Reserved, m.Fitted, m.Windows = Decision{}, 0, false, nil
 		of := tier.Meter(m.Name)
 		if of == nil {
 			m.Allowed = true
@@ -165,13 +171,42 @@ func (t *Table) decideMeters(tallies []meterTally, k Key, tier *Tier, meters Met
 		s := &tallies[len(tallies)-1]
 		s.begin(t, k.shifted(of.shift), of, now)
 		s.ev.measure()
-		s.ev.decide(m.Cost, &m.Decision)
-		if m.Reason == ReasonRateLimited {
-			s.ev.setReset(&m.Decision, m.RetryAfter) // an acquisition joins the meters before it concludes them
-			s.noteReserved()
+		if m.HasMinCost && m.Cost > 0 {
+			s.decideFitted()
+		} else {
+			s.decideCost()
 		}
 	}
 	return tallies
+}
+
+// decideCost sets the meter's answer for its Cost. s.ev must have measured.
+func (s *meterTally) decideCost() {
+	s.ev.decide(s.Cost, &s.Decision)
+	if s.Reason == ReasonRateLimited {
+		s.ev.setReset(&s.Decision, s.RetryAfter) // an acquisition joins the meters before it concludes them
+		s.noteReserved()
+	}
+}
+
+// decideFitted is decideCost for a meter with a MinCost, and may lower its Cost.
+//
+// What exceeds the minimum gets at most half of the limit, because a larger reservation would starve
+// while smaller ones keep the window from emptying. A key without other reservations gets what is left,
+// so that it can use all of its limit. Its next call finds that reservation, so only one can overshoot.
+//
+// Clients apply the same rule with further calls if an older node decides: see modelapi.Need.Refit.
+func (s *meterTally) decideFitted() {
+	limit := Cost(s.ev.tier.minLimit)
+	s.Cost, s.Fitted = max(min(s.Cost, s.MinCost+limit/2, limit), s.MinCost, 1), true
+	s.decideCost()
+	if s.Reason != ReasonRateLimited || s.Reserved > 0 {
+		return
+	}
+	var state Decision
+	s.ev.report(&state)
+	s.Cost, s.Decision = max(Cost(state.Remaining), s.MinCost, 1), Decision{}
+	s.decideCost()
 }
 
 // allowMeters lifts the denials of meters that an earlier try of the check has already counted in.

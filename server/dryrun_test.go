@@ -252,3 +252,32 @@ key_lookup: {url: %q, prefixes: [sk_]}`, policy.HashKey("listed"), app.Serve(t, 
 		}
 	})
 }
+
+// Each request asks for more tokens than the limit, and uses 30. The fourth gets the last 10 of the key's tokens.
+func TestTopCountsFittedReservationsOnlyIfTheyAreDenied(t *testing.T) {
+	customers := []dryRunCustomer{{"dry", "key-dry", "company-dry"}, {"real", "key", "company"}}
+	inDryRuns(t, customers, func(t *testing.T, r *dryRun) {
+		for _, c := range customers {
+			var fitted []string
+			for i := range 5 {
+				w := r.ways[i%len(r.ways)]
+				runs := []*sluicev1.AcquireRequest{jobOf(c.name+"-a", 1, 500), jobOf(c.name, 1, 500)}
+				runs[1].Tier = policy.OrganizationTier
+				for _, run := range runs {
+					run.RunId, run.MinMeters = fmt.Sprint(i), map[string]uint32{"tokens": 5}
+				}
+				resp := w.acquireTogether(runs...)
+				for _, g := range resp.GetResults() {
+					fitted = append(fitted, fmt.Sprint(g.GetDecision().GetMeters()["tokens"].GetFitted()))
+					if resp.GetGranted() {
+						w.settle(g.GetLeaseId(), nil, new(uint32(30)))
+					}
+				}
+			}
+			if got, want := strings.Join(fitted, " "), "55 70 55 70 40 70 10 40 5 10"; got != want {
+				t.Errorf("%s: the key and its organization get %s, want %s", c.name, got, want)
+			}
+		}
+		r.expectTop("real-a 1/0", "dry-a 0/1")
+	})
+}

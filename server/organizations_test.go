@@ -129,6 +129,17 @@ func TestChecksOfOneOrganizationInOneCall(t *testing.T) {
 	})
 }
 
+func TestAMinimumDoesNotShrinkAnotherRunOfTheSameCount(t *testing.T) {
+	onOneAndThree(t, func(t *testing.T, c *customers) {
+		flexible, fixed := jobOf("sk_a", 1, 500), jobOf("acme", 1, 140)
+		flexible.MinMeters = map[string]uint32{"tokens": 10}
+		if resp := c.ways[0].acquireTogether(flexible, fixed); !resp.GetGranted() {
+			t.Fatal(resp)
+		}
+		c.expectAcme(t, 1, 150) // all of the limit; by the key's minimum alone it would be 85
+	})
+}
+
 // Clients release the two lease IDs in any order, and with or without the real cost.
 func TestARunOfAKeyAndItsOrganizationIsSettledOnce(t *testing.T) {
 	type release struct {

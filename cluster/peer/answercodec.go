@@ -34,6 +34,9 @@ func appendAnswer(b []byte, call callID, a *Answer) []byte {
 		}
 		m.Meters = toMessages(nil, a.Meters, func(m *peerv1.MeterAnswer, meter *limiter.Meter) {
 			m.Decision, m.Reserved, m.Windows = decisionToProto(&meter.Decision), meter.Reserved, windowsToProto(meter.Windows)
+			if meter.Fitted {
+				m.Fitted = uint32(meter.Cost)
+			}
 		})
 	}
 	response := peerv1.ForwardResponse{Answers: []*peerv1.Answer{&m}}
@@ -93,6 +96,7 @@ func (a *receivedAnswer) set(m *peerv1.Answer) {
 		}
 		a.Meters = fromMessages(nil, m.Meters, func(meter *limiter.Meter, m *peerv1.MeterAnswer) {
 			meter.Decision, meter.Reserved, meter.Windows = decisionOf(m.Decision), m.Reserved, windowsOf(m.Windows)
+			meter.Fitted, meter.Cost = m.Fitted > 0, limiter.Cost(m.Fitted)
 		})
 	case peerv1.Outcome_OUTCOME_UNDECIDED:
 		a.Undecided, a.Holder = true, strings.Clone(m.Holder)

@@ -106,7 +106,7 @@ type Answer struct {
 	// Decision and Grant.Decision have no Permit if another node has answered: it has checked its permit itself.
 	Decision limiter.Decision      // Check
 	Windows  []limiter.WindowState // Check, if Call.Explain; Check and Acquire with meters, if a limit denies them
-	Meters   limiter.Meters        // one for each of the call's. Names and costs are not sent
+	Meters   limiter.Meters        // one for each of the call's. Names are not sent, and costs only if they are Fitted
 	Grant    limiter.Grant         // Acquire
 	Left     time.Duration         // Renew: until the lease expires
 	Released bool                  // Release: there was a lease

@@ -43,7 +43,11 @@ func appendCall(b []byte, id uint64, c *Call, remaining time.Duration) []byte {
 		m.Trace = c.Trace[:]
 	}
 	for _, meter := range c.Meters {
-		m.Meters = append(m.Meters, &peerv1.Meter{Name: meter.Name, Cost: uint32(meter.Cost)})
+		sent := &peerv1.Meter{Name: meter.Name, Cost: uint32(meter.Cost)}
+		if meter.HasMinCost {
+			sent.MinCost = new(uint32(meter.MinCost))
+		}
+		m.Meters = append(m.Meters, sent)
 	}
 	if c.Kind != Check {
 		m.RunHi, m.RunLo = run.Words()
@@ -59,7 +63,7 @@ func appendCall(b []byte, id uint64, c *Call, remaining time.Duration) []byte {
 // maxCallSize returns an upper bound of the encoded size of c, in bytes.
 func maxCallSize(c *Call) int {
 	return 208 + len(c.Tier) + len(c.TierQuota().String()) + len(c.RunID) + len(c.TaskID) + len(c.RequestID) +
-		len(c.Meters)*(16+contract.MaxMeterName)
+		len(c.Meters)*(22+contract.MaxMeterName)
 }
 
 // maxForwardMessage is how many bytes of calls or answers a node reads in one message. Nodes send about half as many at most.
@@ -167,7 +171,10 @@ func (c *receivedCall) set(m *peerv1.Call, likelyTier string) error {
 		if len(c.Meters) == contract.MaxMeters || slices.ContainsFunc(c.Meters, func(o limiter.Meter) bool { return o.Name == meter.Name }) {
 			return errCallMeters
 		}
-		c.Meters = append(c.Meters, limiter.Meter{Name: strings.Clone(meter.Name), Cost: min(limiter.Cost(meter.Cost), limiter.MaxCost)})
+		cost := min(limiter.Cost(meter.Cost), limiter.MaxCost)
+		c.Meters = append(c.Meters, limiter.Meter{
+			Name: strings.Clone(meter.Name), Cost: cost, MinCost: min(limiter.Cost(meter.GetMinCost()), cost), HasMinCost: meter.MinCost != nil,
+		})
 	}
 	return nil
 }

@@ -58,6 +58,12 @@ var (
 	meteredAnswer = Answer{Grant: limiter.Grant{Decision: goldenDecision}, Windows: []limiter.WindowState{{Used: 1}}, Meters: limiter.Meters{
 		{}, {Decision: goldenDecision, Reserved: 5, Windows: []limiter.WindowState{{Used: 2}, {Used: 3}}},
 	}}
+	// fittedCalls and fittedAnswer have a reservation with a minimum.
+	fittedCalls = []Call{{
+		Kind: Acquire, Key: goldenKey, Tier: "std", Run: limiter.RunHashOf(1, 2), RunID: "r", Nonce: 6, TTL: time.Second, Hops: 1,
+		Meters: limiter.Meters{{Name: "images", Cost: 3, HasMinCost: true}, {Name: "tokens", Cost: 2000, MinCost: 100, HasMinCost: true}},
+	}}
+	fittedAnswer   = Answer{Meters: limiter.Meters{{Cost: 600, Fitted: true}}}
 	costedAnswers  = []Answer{{Released: true, Settled: true}, {Settled: true}}
 	reservedRef    = limiter.LeaseRef{Key: goldenKey, Tier: 0x55, Run: limiter.RunHashOf(1, 2), Nonce: 6, NoSlot: true}
 	goldenDecision = limiter.Decision{
@@ -155,7 +161,7 @@ func TestCallsSurviveEncoding(t *testing.T) {
 			t.Errorf("%s: %v\n%+v, want\n%+v", name, err, calls, goldenCall)
 		}
 	}
-	for with, want := range map[string][]Call{"traces": tracedCalls(), "costs": costedCalls, "groups": groupedCalls, "meters": meteredCalls} {
+	for with, want := range map[string][]Call{"traces": tracedCalls(), "costs": costedCalls, "groups": groupedCalls, "minimums": fittedCalls, "meters": meteredCalls} {
 		sent := requestOf(want)
 		for name, b := range map[string][]byte{"as sent": sent, "by protobuf-go": canonical(t, sent, new(peerv1.ForwardRequest))} {
 			if calls, _, err := decodeCalls(b); err != nil || !reflect.DeepEqual(calls, want) {

@@ -80,6 +80,8 @@ func goldenFiles(t *testing.T) map[string]goldenFile {
 		"forward_costs":       {requestOf(costedCalls), new(peerv1.ForwardRequest)},
 		"forward_meters":      {requestOf(meteredCalls), new(peerv1.ForwardRequest)},
 		"forward_metered":     {appendAnswer(nil, callID{id: 1, kind: Acquire}, &meteredAnswer), new(peerv1.ForwardResponse)},
+		"forward_minimums":    {requestOf(fittedCalls), new(peerv1.ForwardRequest)},
+		"forward_fitted":      {appendAnswer(nil, callID{id: 1, kind: Acquire}, &fittedAnswer), new(peerv1.ForwardResponse)},
 		"forward_overload":    {appendAnswer(nil, callID{id: 1, kind: Check}, &Answer{Err: ErrOverloaded}), new(peerv1.ForwardResponse)},
 		"forward_kept":        {appendKept(requestOf(lastCalls), goldenKept), new(peerv1.ForwardRequest)},
 		"forward_provisional": {appendAnswer(nil, callID{1, Check}, &provisionalAnswer), new(peerv1.ForwardResponse)},

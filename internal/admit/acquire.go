@@ -44,18 +44,19 @@ type ask struct {
 	key    int // index in the request's checks
 	tokens *Tokens
 	units  uint32
+	fixed  uint32 // what the request's own Meters take of the same meter, in addition to units
 }
 
-// maxAsks limits the calls for one reservation. It takes one call to learn the limit, one to learn
-// what is left, and one to reserve that. Another request may settle in between.
+// maxAsks limits the calls for one reservation. With a node of 0.3.0 it takes one call to learn the
+// limit, one to learn what is left, and one to reserve that. Another request may settle in between.
 const maxAsks = 4
 
 // acquire asks for the leases of a request. Each key reserves the tokens that suit its own limit
-// and balance, which the decisions reveal.
+// and balance. Its leader chooses that amount in one call. A node of 0.3.0 doesn't, and is called
+// again with the amounts that its decisions show to fit.
 func acquire(ctx context.Context, l Limiter, req Request) (Verdict, *Ticket) {
 	id, amounts := runID(ctx, req.RunID, req.Key), req.firstAmounts()
-	checks := req.withTokens(amounts)
-	all, err := acquireAll(ctx, l, &req, checks, id)
+	checks, all, err := reserve(ctx, l, &req, amounts, id)
 	returning := false
 	for asks := 1; asks < maxAsks && err == nil && refit(amounts, all); asks++ {
 		if waitsForRenewal(amounts, all) {
@@ -67,8 +68,7 @@ func acquire(ctx context.Context, l Limiter, req Request) (Verdict, *Ticket) {
 		if all.Granted && giveBack(ctx, all.Each, checks) != nil {
 			id, returning = runID(ctx, "", req.Key), true // the client keeps trying, and until then the run goes on
 		}
-		refitted := req.withTokens(amounts)
-		next, nextErr := acquireAll(ctx, l, &req, refitted, id)
+		refitted, next, nextErr := reserve(ctx, l, &req, amounts, id)
 		if !next.Decided() && deniesToo(amounts, all) {
 			break // a client that fails open must not override what the nodes have just said
 		}
@@ -95,7 +95,20 @@ func acquire(ctx context.Context, l Limiter, req Request) (Verdict, *Ticket) {
 	return v, nil
 }
 
-func acquireAll(ctx context.Context, l Limiter, req *Request, checks []client.CheckRequest, id string) (client.AllGrant, error) {
+// reserve calls the limiter once, and lowers amounts to those that the nodes have chosen. It returns
+// the request's checks with these amounts.
+func reserve(ctx context.Context, l Limiter, req *Request, amounts []ask, id string) ([]client.CheckRequest, client.AllGrant, error) {
+	all, err := acquireAll(ctx, l, req, amounts, id)
+	for i, a := range amounts {
+		if fitted := a.stateIn(all).Fitted; fitted > 0 {
+			amounts[i].units = min(a.units, fitted-min(fitted, a.fixed))
+		}
+	}
+	return req.withTokens(amounts), all, err
+}
+
+func acquireAll(ctx context.Context, l Limiter, req *Request, amounts []ask, id string) (client.AllGrant, error) {
+	checks := req.withTokens(amounts)
 	runs := make([]client.AcquireRequest, len(checks))
 	for i, c := range checks {
 		runs[i] = client.AcquireRequest{
@@ -104,6 +117,9 @@ func acquireAll(ctx context.Context, l Limiter, req *Request, checks []client.Ch
 			// A worker's settlement counts for both leases of a pair, so both must have the same units.
 			PairLease: i > 0 && req.Also[i-1].Cost == nil && req.hasRequestMeters(i),
 		}
+	}
+	for _, a := range amounts {
+		runs[a.key].MinMeters = runs[a.key].MinMeters.And(client.Meter(a.tokens.Meter, a.fixed+a.tokens.Need.Prompt))
 	}
 	if len(runs) == 1 {
 		g, err := l.Acquire(ctx, runs[0])
@@ -132,7 +148,8 @@ func (r *Request) firstAmounts() []ask {
 			if key < len(t.Limits) {
 				limit = t.Limits[key]
 			}
-			amounts = append(amounts, ask{key, t, t.Need.Under(limit)})
+			fixed, _ := unitsOf(r.own().Meters, t.Meter)
+			amounts = append(amounts, ask{key, t, t.Need.Under(limit), fixed})
 		}
 	}
 	return amounts
@@ -164,6 +181,9 @@ func (a ask) stateIn(all client.AllGrant) client.MeterState {
 func refit(amounts []ask, all client.AllGrant) (changed bool) {
 	for i, a := range amounts {
 		state := a.stateIn(all)
+		if state.Fitted > 0 {
+			continue
+		}
 		amounts[i].units = a.tokens.Need.Refit(a.units, modelapi.Balance{
 			Limit:     smallestWindow(state).Limit,
 			Remaining: state.Remaining,

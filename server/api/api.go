@@ -76,11 +76,15 @@ func meterState(r *decide.Result, m *limiter.Meter) *sluicev1.MeterState {
 	if m.Limit == 0 {
 		return new(sluicev1.MeterState)
 	}
-	return &sluicev1.MeterState{
+	state := &sluicev1.MeterState{
 		Limit: m.Limit, Remaining: m.Remaining, ResetUnix: r.ResetUnixOf(m), ResetAfterMs: millis(m.Reset), RetryAfterMs: wait(m.RetryAfter),
 		Reason: sluicev1.Reason(m.Reason), Reserved: m.Reserved, Windows: windows(m.Windows), CalendarReset: m.ResetDate != 0,
 		FullRetryAfterMs: wait(m.FullRetryAfter),
 	}
+	if m.Fitted {
+		state.Fitted = new(uint32(m.Cost))
+	}
+	return state
 }
 
 // windows returns states as messages, in their order; nil if there are none.
@@ -153,7 +157,7 @@ func CheckAll(c *decide.Call, req *sluicev1.CheckAllRequest) (*sluicev1.CheckAll
 // RunItem returns an acquisition as an item.
 func RunItem(req *sluicev1.AcquireRequest) decide.Item {
 	return decide.Item{
-		Key: req.GetKey(), Tier: req.GetTier(), Cost: req.GetRequestCost(), HasCost: req != nil && req.RequestCost != nil, Meters: Meters(req.GetMeters()),
+		Key: req.GetKey(), Tier: req.GetTier(), Cost: req.GetRequestCost(), HasCost: req != nil && req.RequestCost != nil, Meters: runMeters(req),
 		Organization: req.GetOrganization(), Quota: req.GetQuota(),
 		Run: &decide.Run{
 			ID: req.GetRunId(), TaskID: req.GetTaskId(), TTL: duration(req.GetTtlMs()),
@@ -161,6 +165,17 @@ func RunItem(req *sluicev1.AcquireRequest) decide.Item {
 			SeeksLostLease: req.GetSeekLostLease(),
 		},
 	}
+}
+
+// runMeters returns the meters of an acquisition, with their minimums.
+func runMeters(req *sluicev1.AcquireRequest) limiter.Meters {
+	meters := Meters(req.GetMeters())
+	for i := range meters {
+		if least, ok := req.GetMinMeters()[meters[i].Name]; ok {
+			meters[i].MinCost, meters[i].HasMinCost = min(limiter.Cost(least), meters[i].Cost), true
+		}
+	}
+	return meters
 }
 
 // Grant returns the answer to req, whose result is r. r must have a Lease and no error. The answer has a Decision only if req has

@@ -104,12 +104,20 @@ func mergeMeters(a, b limiter.Meters, combine func(a, b limiter.Cost) limiter.Co
 	for _, m := range b {
 		i, found := slices.BinarySearchFunc(all, m.Name, func(m limiter.Meter, name string) int { return strings.Compare(m.Name, name) })
 		if found {
+			all[i].MinCost, all[i].HasMinCost = combine(minCost(&all[i]), minCost(&m)), all[i].HasMinCost || m.HasMinCost
 			all[i].Cost = combine(all[i].Cost, m.Cost)
 		} else {
 			all = slices.Insert(all, i, m)
 		}
 	}
 	return all
+}
+
+func minCost(m *limiter.Meter) limiter.Cost {
+	if m.HasMinCost {
+		return m.MinCost
+	}
+	return m.Cost
 }
 
 // checkMerged returns an error if an item that stands for several asks for more than one item may.

@@ -266,6 +266,7 @@ components:
         organization: {type: string, maxLength: 200, description: "Used only by sluice gateway, over gRPC. Nodes find a key's organization themselves."}
         quota: {type: object, additionalProperties: {type: integer, minimum: 1, maximum: 1000000000}, description: "Used only by sluice gateway, over gRPC. Nodes get a customer's quota from the key lookup."}
         seek_lost_lease: {type: boolean, description: "Set to true if you repeat a call whose response was lost, only to get the lease ID and release it. Also set ttl_ms to 1000. Nodes of 0.3.0 reject this field."}
+        min_meters: {type: object, additionalProperties: {type: integer, minimum: 0}, description: "The smallest reservation that will do, by meter name. The node may then reserve less than meters asks for, and reports the amount in the meter's field fitted. Nodes of 0.3.0 reject this field."}
     AcquireAllRequest:
       type: object
       additionalProperties: false
@@ -356,6 +357,7 @@ components:
         windows: {type: array, items: {$ref: "#/components/schemas/WindowState"}}
         calendar_reset: {type: boolean}
         full_retry_after_ms: {type: integer, description: "Present if retry_after_ms is provisional, as in Decision."}
+        fitted: {type: integer, description: "The amount that the node chose for a meter in min_meters. If it is absent, the decision is about the full amount."}
     WindowState:
       type: object
       required: [limit, per_ms, used, remaining, reset_after_ms, calendar, ends_unix]

@@ -275,6 +275,9 @@ func appendMeter(b []byte, r *decide.Result, m *limiter.Meter) []byte {
 	if m.ResetDate != 0 {
 		b = append(b, 9<<3, 1)
 	}
+	if m.Fitted {
+		b = appendUint32(b, 11, uint32(m.Cost))
+	}
 	return appendUint32(b, 10, inMillis(m.FullRetryAfter))
 }
 

@@ -68,3 +68,17 @@ def test_a_reservation_shrinks_to_what_is_left(target: str) -> None:
         return marks
 
     assert asyncio.run(play()) == [False, False, False, True, True]
+
+
+def test_an_estimate_above_the_limit_is_fitted_and_not_marked(target: str) -> None:
+    async def play() -> list[tuple[int, bool]]:
+        limiter, key, found = Sluice(target, timeout=10), Key(new_key()), []
+        for _ in range(4):
+            reservation = Reservation(limiter, [key], "tokens", False, 1, {}, "")
+            decision = await reservation.take(Need(10, 400))
+            found.append((reservation.amounts[0], decision.would_deny is not None))
+            await reservation.settle(lambda _: 35)
+        await limiter.close()
+        return found
+
+    assert asyncio.run(play()) == [(60, False), (60, False), (30, False), (10, True)]

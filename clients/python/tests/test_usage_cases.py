@@ -4,13 +4,15 @@ import asyncio
 import contextlib
 import json
 import re
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 from cluster import new_key
 
-from sluice import FakeSluice, LimitReached, Sluice, SluiceError, Usage, refusal, reserve_usage
+from sluice import FakeSluice, Lease, LimitReached, Sluice, SluiceError, Usage, refusal, reserve_usage
 from sluice.estimate import ModelRequest, Need
+from sluice.jobs import Run
 
 TEXT = (Path(__file__).parents[2] / "usage-cases.json").read_text(encoding="utf-8")
 CASES = json.loads(re.sub(r"<(\d+)>", lambda match: "x" * int(match[1]), TEXT))
@@ -63,30 +65,35 @@ def test_responses(case):
 
 
 @cases("reservations")
-def test_reservations(case, nodes):
-    key, tier, asks = new_key(), f"=100/1h;tokens={case['limit']}/1h", []
+@pytest.mark.parametrize("older_node", [False, True])
+def test_reservations(case, nodes, older_node: bool):
+    key, tier = new_key(), f"=100/1h;tokens={case['limit']}/1h"
+    asks: list[int] = []
+    fitted: list[int] = []
     request = {"prompt": "1234" * case["prompt"], "max_tokens": case["answers"]}
     path = "/v1/completions" if case["answers"] else "/v1/embeddings"
 
     class Spy(Sluice):
-        def reserve(self, key, **arguments):
-            asks.append(arguments["meters"]["tokens"])
-            return super().reserve(key, **arguments)
+        def _hold(self, run: Run) -> contextlib.AbstractAsyncContextManager[Lease]:
+            if run.min_meters:
+                asks.append(run.meters["tokens"])
+            return super()._hold(replace(run, min_meters={}) if older_node else run)  # such a node ignores them
 
     async def play():
         limiter = Spy(nodes.target, timeout=5)
         await limiter.require(key, tier=tier, cost=0, meters={"tokens": case["used"] - case["reserved"]})
-        other = Sluice.reserve(limiter, key, 0, tier=tier, meters={"tokens": case["reserved"]})
+        other = limiter.reserve(key, 0, tier=tier, meters={"tokens": case["reserved"]})
         async with other if case["reserved"] else contextlib.nullcontext():
             try:
-                async with reserve_usage(limiter, key, request, tier=tier, path=path):
-                    pass
+                async with reserve_usage(limiter, key, request, tier=tier, path=path) as usage:
+                    decision = usage.decision
                 granted = True
-            except LimitReached:
-                granted = False
+            except LimitReached as denial:
+                decision, granted = denial.decision, False
+        fitted.append(decision.meters["tokens"].fitted)
         requests = 100 - (await limiter.check(key, tier=tier, cost=0)).remaining
         await limiter.close()
         return granted, requests
 
     assert asyncio.run(play()) == (case["granted"], int(case["granted"]))
-    assert asks == case["asks"]
+    assert (asks, fitted) == ((case["asks"], [0]) if older_node else (case["asks"][:1], case["asks"][-1:]))

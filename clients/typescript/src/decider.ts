@@ -63,7 +63,7 @@ export class Decider {
       deadline: options.deadline,
       wait,
       send: () => this.sendRuns(runs, { ...options, budget, wait }, mayRun, letExpire),
-      signature: () => JSON.stringify(runs.map(run => [checkOf(run), run.withoutSlot])),
+      signature: () => JSON.stringify(runs.map(run => [checkOf(run), run.withoutSlot, run.minMeters])),
       isDenial: response => !response.granted && !response.results.some(r => r.joined),
     })
     if (wait) this.liveness.end(wait)

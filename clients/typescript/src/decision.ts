@@ -47,6 +47,8 @@ export interface Meter {
   reason: Reason | ''
   /** If `reason` is rate_limited: the units that leases have reserved and not settled. They may come back early. */
   reserved: number
+  /** The amount that the node chose for a reservation of a model's tokens. Without it, the decision is about the full amount. */
+  fitted?: number
   windows: Window[]
 }
 
@@ -160,9 +162,9 @@ function metersOf(states: Record<string, message.MeterState> = {}): Record<strin
 }
 
 function meterOf(state: Partial<message.MeterState>): Meter {
-  const { limit = 0, remaining = 0, resetAfterMs = 0, retryAfterMs, fullRetryAfterMs, reason = 0, reserved = 0, windows } = state
+  const { limit = 0, remaining = 0, resetAfterMs = 0, retryAfterMs, fullRetryAfterMs, reason = 0, reserved = 0, fitted, windows } = state
   const wait = { ...(retryAfterMs && { retryAfterMs }), ...(fullRetryAfterMs && { fullRetryAfterMs }), ...(state.calendarReset && { resetAt: resetAtOf(state) }) }
-  return { limit, remaining, resetMs: resetAfterMs, ...wait, reason: nameOf(reason, 'REASON_'), reserved, windows: windowsOf(windows) }
+  return { limit, remaining, resetMs: resetAfterMs, ...wait, reason: nameOf(reason, 'REASON_'), reserved, ...(fitted && { fitted }), windows: windowsOf(windows) }
 }
 
 /** Returns the name of an enum's value in lower case, and '' for the value 0. */

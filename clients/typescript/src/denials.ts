@@ -61,7 +61,8 @@ export class Denials {
     const hash = this.hashOf(identityOf(request))
     const receivedAt = performance.now()
     let denials = this.live(hash)
-    for (const [limit, units] of needsOf(request)) {
+    for (const [limit, asked] of needsOf(request)) {
+      const units = (limit !== requests && decision.meters[limit]?.fitted) || asked
       const room = roomOf(decision, limit, units)
       // Responses can overtake each other, so only a call that was sent later proves that there is room again.
       denials = denials.filter(d => d.tier !== tier || d.limit !== limit || d.units > room || d.receivedAt > sentAt)

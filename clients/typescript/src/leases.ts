@@ -319,7 +319,7 @@ export class Leases {
 
   /** Asks for the lost call's lease again and releases it. Returns false if another try may help. */
   private async free(run: AcquireRequest, orphan: Orphan): Promise<boolean> {
-    const { requestCost: _, meters: __, ...rest } = run
+    const { requestCost: _, meters: __, minMeters: ___, ...rest } = run
     // If the lost call took no slot, this one takes it only briefly. Nodes of 0.3.0 also recognize the call by this TTL.
     const again: AcquireRequest = { ...rest, seekLostLease: true, ttlMs: 1000 }
     if (run.withoutSlot) again.requestCost = 1 // required; it is given back

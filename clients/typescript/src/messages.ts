@@ -37,6 +37,7 @@ export interface MeterState {
   resetUnix?: string | number
   calendarReset?: boolean
   fullRetryAfterMs?: number
+  fitted?: number
 }
 
 export interface Decision {
@@ -92,6 +93,7 @@ export interface AcquireRequest {
   withoutSlot?: boolean
   seekLostLease?: boolean
   meters?: Meters
+  minMeters?: Meters
 }
 
 export interface AcquireResponse {

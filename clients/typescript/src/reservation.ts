@@ -41,7 +41,7 @@ function amountUnder({ prompt, answers }: Need, limit: number): number {
  * fits, asking for the prompt alone gets a denial with the right wait.
  */
 function refit(need: Need, asked: number, state: Meter | undefined): number {
-  if (!state) return asked
+  if (!state || state.fitted) return asked
   const amount = Math.min(asked, amountUnder(need, smallestLimit(state)))
   const isIdle = state.reason === 'rate_limited' && state.reserved === 0
   return isIdle ? Math.min(amount, Math.max(state.remaining, need.prompt, 1)) : amount
@@ -66,16 +66,20 @@ export interface Reservation {
 /** The tokens to reserve for each key. Undefined for a key of `also` that has meters of its own. */
 type Amounts = [number, ...(number | undefined)[]]
 
-/** Reserves tokens, and asks again while the decision shows that another amount fits better. Throws {@link LimitReached}. */
+/**
+ * Reserves tokens, or throws {@link LimitReached}. Each key's leader chooses the amount that suits its limit and
+ * balance. A node of 0.3.0 doesn't, and is called again while its decision shows that another amount fits better.
+ */
 export async function reserve(limiter: Sluice, options: ReserveOptions, need: Need): Promise<Reservation> {
   const { meter } = options
   const first = amountUnder(need, 0)
   let amounts: Amounts = [first, ...(options.also ?? []).map(other => (keyOf(other).meters ? undefined : first))]
   let exhausted: Decision | undefined
   for (let attempt = 1; ; attempt++) {
-    const { lease, decision } = await take(limiter, options, amounts, exhausted)
+    const { lease, decision } = await take(limiter, options, need, amounts, exhausted)
     // A dry run makes the reservations that an enforced tier would get.
     const states = decision.each.map(each => stateOf(each.wouldDeny, meter) ?? stateOf(each, meter))
+    amounts = amounts.map((amount, i) => amount && Math.min(amount, states[i]?.fitted ?? amount)) as Amounts
     const next = amounts.map((amount, i) => amount && refit(need, amount, states[i])) as Amounts
     const tooLittle = states.some((state, i) => state?.reason && state.remaining < (next[i] ?? 0))
     // If a dry run would deny the next call too, that call would only count the request twice.
@@ -93,15 +97,16 @@ export async function reserve(limiter: Sluice, options: ReserveOptions, need: Ne
  * Calls the limiter once. `exhausted` is an earlier denial which shows that these amounts don't
  * fit either. It stands if no node decides, so that an outage doesn't let the request pass.
  */
-async function take(limiter: Sluice, options: ReserveOptions, amounts: Amounts, exhausted?: Decision): Promise<{ lease?: Lease; decision: Decision }> {
+async function take(limiter: Sluice, options: ReserveOptions, need: Need, amounts: Amounts, exhausted?: Decision): Promise<{ lease?: Lease; decision: Decision }> {
   const metersOf = (amount: number) => ({ ...options.meters, [options.meter]: amount })
   const differs = (amount: number | undefined): amount is number => amount !== undefined && amount !== amounts[0]
   const also = options.also?.map((other, i) => {
     const amount = amounts[i + 1]
     return differs(amount) ? { ...keyOf(other), meters: metersOf(amount) } : other
   })
+  const minMeters = amounts.map(amount => (amount === undefined ? undefined : { [options.meter]: need.prompt }))
   try {
-    const lease = await limiter.take(options.key, { ...options, meters: metersOf(amounts[0]), also }, !options.run)
+    const lease = await limiter.take(options.key, { ...options, meters: metersOf(amounts[0]), also }, !options.run, minMeters)
     if (exhausted && !lease.decision!.decided) return { decision: exhausted }
     for (const [i, amount] of amounts.entries()) if (differs(amount)) lease.shareMeters(i)
     return { lease, decision: lease.decision! }

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto'
 import { Decision, decisionOfRun, tightest } from './decision.js'
 import { AlreadyRunning, closed, errorOf, isUndecided, LimitReached, SluiceError, type Failure } from './errors.js'
 import { Lease, type Ending } from './lease.js'
-import type { ReleaseRequest } from './messages.js'
+import type { Meters, ReleaseRequest } from './messages.js'
 import {
   checkOptions,
   checkRequestId,
@@ -199,9 +199,13 @@ export class Sluice {
     return answer?.denial && new Decision(answer.denial)
   }
 
-  /** @internal */
-  async take(key: string, options: RunOptions, withoutSlot: boolean): Promise<Lease> {
+  /**
+   * `minMeters` has the smallest reservations that will do, by the index of the key.
+   * @internal
+   */
+  async take(key: string, options: RunOptions, withoutSlot: boolean, minMeters?: (Meters | undefined)[]): Promise<Lease> {
     const runs = runsOf(key, options, withoutSlot, randomUUID)
+    for (const [i, run] of runs.entries()) if (minMeters?.[i]) run.minMeters = minMeters[i]
     const requestId = checkRequestId(options.requestId)
     const runId = runs[0]!.runId
     const own = [undefined, ...(options.also ?? []).map(keyOf)].map(k => ({ keepsCost: typeof k?.cost === 'number', keepsMeters: !!k?.meters }))

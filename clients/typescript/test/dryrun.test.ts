@@ -40,4 +40,15 @@ test('a dry run', async t => {
     const { meters } = await limiter.check('e', { cost: 0, meters: { tokens: 0 }, explain: true })
     assert.equal(meters.tokens?.windows[0]?.used, 3 * 35)
   })
+
+  await t.test('fits an estimate that is above the limit', async () => {
+    const used: (number | undefined)[] = []
+    for (let i = 0; i < 3; i++) {
+      const stream = await limitUsage(limiter, responseTo('/'), { key: 'f', body: requestOf(10, 400) }, () => streamOf({ usage: { total_tokens: 35 } }))
+      const { meters } = await limiter.check('f', { cost: 0, meters: { tokens: 0 }, explain: true })
+      used.push(meters.tokens?.windows[0]?.used)
+      await readAll(stream)
+    }
+    assert.deepEqual(used, [60, 35 + 60, 70 + 30])
+  })
 })

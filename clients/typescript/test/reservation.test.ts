@@ -117,8 +117,13 @@ for (const kind of ['a node', 'the fake']) {
         if (c.reserved > 0) await limiter.acquire(key, { cost: 0, meters: { tokens: c.reserved } })
         asks.length = 0
         const call = begin(limiter, { key, body: requestOf(c.prompt, c.answers) }, 0, c.answers > 0 ? '/' : '/embeddings')
-        const granted = await call.then(() => true, (error: unknown) => (error instanceof LimitReached ? false : assert.fail(String(error))))
-        assert.deepEqual([asks, granted], [c.asks, c.granted], c.name)
+        const denial = await call.then(() => undefined, (error: unknown) => (error instanceof LimitReached ? error : assert.fail(String(error))))
+        const granted = !denial
+        // A node chooses the amount itself. The fake doesn't, like a node of 0.3.0.
+        assert.deepEqual([asks, granted], [node ? c.asks.slice(0, 1) : c.asks, c.granted], c.name)
+        const { meters } = denial?.decision ?? (await limiter.check(key, { cost: 0, meters: { tokens: 0 } }))
+        if (granted) assert.equal(meters.tokens?.remaining, limit - c.used - c.asks.at(-1)!, c.name)
+        else assert.equal(meters.tokens?.fitted, node && c.asks.at(-1), c.name)
         assert.equal(await requestsLeft(key), granted ? 99 : 100, c.name)
       }
     })

@@ -801,8 +801,12 @@ type MeterState struct {
 	CalendarReset bool `protobuf:"varint,9,opt,name=calendar_reset,json=calendarReset,proto3" json:"calendar_reset,omitempty"`
 	// Set if the denial is provisional, as in `Decision.full_retry_after_ms`. Added in 0.3.0.
 	FullRetryAfterMs *uint32 `protobuf:"varint,10,opt,name=full_retry_after_ms,json=fullRetryAfterMs,proto3,oneof" json:"full_retry_after_ms,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The amount that the node chose for a meter in `AcquireRequest.min_meters`, from that minimum to
+	// the amount in `meters`. A grant has reserved it, and a denial is about it. If it is not set, the
+	// decision is about the full amount, as always when a node of 0.3.0 takes part. Added in 0.4.0.
+	Fitted        *uint32 `protobuf:"varint,11,opt,name=fitted,proto3,oneof" json:"fitted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MeterState) Reset() {
@@ -901,6 +905,13 @@ func (x *MeterState) GetCalendarReset() bool {
 func (x *MeterState) GetFullRetryAfterMs() uint32 {
 	if x != nil && x.FullRetryAfterMs != nil {
 		return *x.FullRetryAfterMs
+	}
+	return 0
+}
+
+func (x *MeterState) GetFitted() uint32 {
+	if x != nil && x.Fitted != nil {
+		return *x.Fitted
 	}
 	return 0
 }
@@ -1404,6 +1415,18 @@ type AcquireRequest struct {
 	// in the fallback count. Also set `ttl_ms` to 1,000, which is how older nodes recognize such a
 	// call. If it is not set, the call is an ordinary acquisition. See docs/grpc.md. Added in 0.4.0.
 	SeekLostLease bool `protobuf:"varint,12,opt,name=seek_lost_lease,json=seekLostLease,proto3" json:"seek_lost_lease,omitempty"`
+	// The smallest reservation that will do, for meters in `meters`. The node may then reserve less
+	// than `meters` asks for, and reports the amount in `MeterState.fitted`:
+	//
+	//   - It reserves at most this minimum plus half of the meter's smallest limit, and not more than
+	//     that limit.
+	//   - If that doesn't fit and the key has no other reservations in the meter, it reserves what is
+	//     left. If even the minimum doesn't fit, the denial has the wait for the minimum.
+	//
+	// The node never lowers an amount to 0. A minimum above the amount in `meters` counts as that
+	// amount, and other names are ignored. A meter without a minimum is reserved in full. Added in
+	// 0.4.0.
+	MinMeters     map[string]uint32 `protobuf:"bytes,13,rep,name=min_meters,json=minMeters,proto3" json:"min_meters,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1520,6 +1543,13 @@ func (x *AcquireRequest) GetSeekLostLease() bool {
 		return x.SeekLostLease
 	}
 	return false
+}
+
+func (x *AcquireRequest) GetMinMeters() map[string]uint32 {
+	if x != nil {
+		return x.MinMeters
+	}
+	return nil
 }
 
 // The result of one acquisition. It is the response of `Acquire`, and an item in the response of
@@ -2389,7 +2419,7 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\x06meters\x18\x03 \x03(\v2 .sluice.v1.WouldDeny.MetersEntryR\x06meters\x1aP\n" +
 	"\vMetersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12+\n" +
-	"\x05value\x18\x02 \x01(\v2\x15.sluice.v1.MeterStateR\x05value:\x028\x01\"\xaf\x03\n" +
+	"\x05value\x18\x02 \x01(\v2\x15.sluice.v1.MeterStateR\x05value:\x028\x01\"\xd7\x03\n" +
 	"\n" +
 	"MeterState\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\rR\x05limit\x12\x1c\n" +
@@ -2403,9 +2433,11 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\awindows\x18\b \x03(\v2\x16.sluice.v1.WindowStateR\awindows\x12%\n" +
 	"\x0ecalendar_reset\x18\t \x01(\bR\rcalendarReset\x122\n" +
 	"\x13full_retry_after_ms\x18\n" +
-	" \x01(\rH\x01R\x10fullRetryAfterMs\x88\x01\x01B\x11\n" +
+	" \x01(\rH\x01R\x10fullRetryAfterMs\x88\x01\x01\x12\x1b\n" +
+	"\x06fitted\x18\v \x01(\rH\x02R\x06fitted\x88\x01\x01B\x11\n" +
 	"\x0f_retry_after_msB\x16\n" +
-	"\x14_full_retry_after_ms\"\xd0\x02\n" +
+	"\x14_full_retry_after_msB\t\n" +
+	"\a_fitted\"\xd0\x02\n" +
 	"\vWindowState\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\rR\x05limit\x12\x15\n" +
 	"\x06per_ms\x18\x02 \x01(\rR\x05perMs\x12\x12\n" +
@@ -2436,7 +2468,7 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\x10skip_lookup_wait\x18\x04 \x01(\bR\x0eskipLookupWait\"c\n" +
 	"\x13CheckStreamResponse\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x120\n" +
-	"\aresults\x18\x02 \x03(\v2\x16.sluice.v1.CheckResultR\aresults\"\xaf\x04\n" +
+	"\aresults\x18\x02 \x03(\v2\x16.sluice.v1.CheckResultR\aresults\"\xb6\x05\n" +
 	"\x0eAcquireRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\tR\x04tier\x12\x15\n" +
@@ -2450,12 +2482,17 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\forganization\x18\n" +
 	" \x01(\tR\forganization\x12:\n" +
 	"\x05quota\x18\v \x03(\v2$.sluice.v1.AcquireRequest.QuotaEntryR\x05quota\x12&\n" +
-	"\x0fseek_lost_lease\x18\f \x01(\bR\rseekLostLease\x1a9\n" +
+	"\x0fseek_lost_lease\x18\f \x01(\bR\rseekLostLease\x12G\n" +
+	"\n" +
+	"min_meters\x18\r \x03(\v2(.sluice.v1.AcquireRequest.MinMetersEntryR\tminMeters\x1a9\n" +
 	"\vMetersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a8\n" +
 	"\n" +
 	"QuotaEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a<\n" +
+	"\x0eMinMetersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01B\x0f\n" +
 	"\r_request_cost\"\xdf\x04\n" +
@@ -2567,7 +2604,7 @@ func file_sluice_v1_rate_limiter_proto_rawDescGZIP() []byte {
 }
 
 var file_sluice_v1_rate_limiter_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_sluice_v1_rate_limiter_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
+var file_sluice_v1_rate_limiter_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
 var file_sluice_v1_rate_limiter_proto_goTypes = []any{
 	(Subject)(0),                // 0: sluice.v1.Subject
 	(Calendar)(0),               // 1: sluice.v1.Calendar
@@ -2602,8 +2639,9 @@ var file_sluice_v1_rate_limiter_proto_goTypes = []any{
 	nil,                         // 30: sluice.v1.WouldDeny.MetersEntry
 	nil,                         // 31: sluice.v1.AcquireRequest.MetersEntry
 	nil,                         // 32: sluice.v1.AcquireRequest.QuotaEntry
-	nil,                         // 33: sluice.v1.ReleaseRequest.MetersEntry
-	(*status.Status)(nil),       // 34: google.rpc.Status
+	nil,                         // 33: sluice.v1.AcquireRequest.MinMetersEntry
+	nil,                         // 34: sluice.v1.ReleaseRequest.MetersEntry
+	(*status.Status)(nil),       // 35: google.rpc.Status
 }
 var file_sluice_v1_rate_limiter_proto_depIdxs = []int32{
 	27, // 0: sluice.v1.CheckRequest.meters:type_name -> sluice.v1.CheckRequest.MetersEntry
@@ -2625,47 +2663,48 @@ var file_sluice_v1_rate_limiter_proto_depIdxs = []int32{
 	4,  // 16: sluice.v1.CheckBatchRequest.checks:type_name -> sluice.v1.CheckRequest
 	12, // 17: sluice.v1.CheckBatchResponse.results:type_name -> sluice.v1.CheckResult
 	6,  // 18: sluice.v1.CheckResult.decision:type_name -> sluice.v1.Decision
-	34, // 19: sluice.v1.CheckResult.error:type_name -> google.rpc.Status
+	35, // 19: sluice.v1.CheckResult.error:type_name -> google.rpc.Status
 	4,  // 20: sluice.v1.CheckStreamRequest.checks:type_name -> sluice.v1.CheckRequest
 	12, // 21: sluice.v1.CheckStreamResponse.results:type_name -> sluice.v1.CheckResult
 	31, // 22: sluice.v1.AcquireRequest.meters:type_name -> sluice.v1.AcquireRequest.MetersEntry
 	32, // 23: sluice.v1.AcquireRequest.quota:type_name -> sluice.v1.AcquireRequest.QuotaEntry
-	2,  // 24: sluice.v1.AcquireResponse.reason:type_name -> sluice.v1.Reason
-	3,  // 25: sluice.v1.AcquireResponse.exactness:type_name -> sluice.v1.Exactness
-	6,  // 26: sluice.v1.AcquireResponse.decision:type_name -> sluice.v1.Decision
-	0,  // 27: sluice.v1.AcquireResponse.subject:type_name -> sluice.v1.Subject
-	7,  // 28: sluice.v1.AcquireResponse.would_deny:type_name -> sluice.v1.WouldDeny
-	18, // 29: sluice.v1.RenewRequest.leases:type_name -> sluice.v1.LeaseRenewal
-	20, // 30: sluice.v1.RenewResponse.results:type_name -> sluice.v1.LeaseRenewalResult
-	34, // 31: sluice.v1.LeaseRenewalResult.error:type_name -> google.rpc.Status
-	33, // 32: sluice.v1.ReleaseRequest.meters:type_name -> sluice.v1.ReleaseRequest.MetersEntry
-	4,  // 33: sluice.v1.CheckAllRequest.checks:type_name -> sluice.v1.CheckRequest
-	6,  // 34: sluice.v1.CheckAllResponse.decisions:type_name -> sluice.v1.Decision
-	15, // 35: sluice.v1.AcquireAllRequest.runs:type_name -> sluice.v1.AcquireRequest
-	16, // 36: sluice.v1.AcquireAllResponse.results:type_name -> sluice.v1.AcquireResponse
-	8,  // 37: sluice.v1.Decision.MetersEntry.value:type_name -> sluice.v1.MeterState
-	8,  // 38: sluice.v1.WouldDeny.MetersEntry.value:type_name -> sluice.v1.MeterState
-	4,  // 39: sluice.v1.RateLimiterService.Check:input_type -> sluice.v1.CheckRequest
-	10, // 40: sluice.v1.RateLimiterService.CheckBatch:input_type -> sluice.v1.CheckBatchRequest
-	13, // 41: sluice.v1.RateLimiterService.CheckStream:input_type -> sluice.v1.CheckStreamRequest
-	15, // 42: sluice.v1.RateLimiterService.Acquire:input_type -> sluice.v1.AcquireRequest
-	17, // 43: sluice.v1.RateLimiterService.Renew:input_type -> sluice.v1.RenewRequest
-	21, // 44: sluice.v1.RateLimiterService.Release:input_type -> sluice.v1.ReleaseRequest
-	23, // 45: sluice.v1.RateLimiterService.CheckAll:input_type -> sluice.v1.CheckAllRequest
-	25, // 46: sluice.v1.RateLimiterService.AcquireAll:input_type -> sluice.v1.AcquireAllRequest
-	5,  // 47: sluice.v1.RateLimiterService.Check:output_type -> sluice.v1.CheckResponse
-	11, // 48: sluice.v1.RateLimiterService.CheckBatch:output_type -> sluice.v1.CheckBatchResponse
-	14, // 49: sluice.v1.RateLimiterService.CheckStream:output_type -> sluice.v1.CheckStreamResponse
-	16, // 50: sluice.v1.RateLimiterService.Acquire:output_type -> sluice.v1.AcquireResponse
-	19, // 51: sluice.v1.RateLimiterService.Renew:output_type -> sluice.v1.RenewResponse
-	22, // 52: sluice.v1.RateLimiterService.Release:output_type -> sluice.v1.ReleaseResponse
-	24, // 53: sluice.v1.RateLimiterService.CheckAll:output_type -> sluice.v1.CheckAllResponse
-	26, // 54: sluice.v1.RateLimiterService.AcquireAll:output_type -> sluice.v1.AcquireAllResponse
-	47, // [47:55] is the sub-list for method output_type
-	39, // [39:47] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	33, // 24: sluice.v1.AcquireRequest.min_meters:type_name -> sluice.v1.AcquireRequest.MinMetersEntry
+	2,  // 25: sluice.v1.AcquireResponse.reason:type_name -> sluice.v1.Reason
+	3,  // 26: sluice.v1.AcquireResponse.exactness:type_name -> sluice.v1.Exactness
+	6,  // 27: sluice.v1.AcquireResponse.decision:type_name -> sluice.v1.Decision
+	0,  // 28: sluice.v1.AcquireResponse.subject:type_name -> sluice.v1.Subject
+	7,  // 29: sluice.v1.AcquireResponse.would_deny:type_name -> sluice.v1.WouldDeny
+	18, // 30: sluice.v1.RenewRequest.leases:type_name -> sluice.v1.LeaseRenewal
+	20, // 31: sluice.v1.RenewResponse.results:type_name -> sluice.v1.LeaseRenewalResult
+	35, // 32: sluice.v1.LeaseRenewalResult.error:type_name -> google.rpc.Status
+	34, // 33: sluice.v1.ReleaseRequest.meters:type_name -> sluice.v1.ReleaseRequest.MetersEntry
+	4,  // 34: sluice.v1.CheckAllRequest.checks:type_name -> sluice.v1.CheckRequest
+	6,  // 35: sluice.v1.CheckAllResponse.decisions:type_name -> sluice.v1.Decision
+	15, // 36: sluice.v1.AcquireAllRequest.runs:type_name -> sluice.v1.AcquireRequest
+	16, // 37: sluice.v1.AcquireAllResponse.results:type_name -> sluice.v1.AcquireResponse
+	8,  // 38: sluice.v1.Decision.MetersEntry.value:type_name -> sluice.v1.MeterState
+	8,  // 39: sluice.v1.WouldDeny.MetersEntry.value:type_name -> sluice.v1.MeterState
+	4,  // 40: sluice.v1.RateLimiterService.Check:input_type -> sluice.v1.CheckRequest
+	10, // 41: sluice.v1.RateLimiterService.CheckBatch:input_type -> sluice.v1.CheckBatchRequest
+	13, // 42: sluice.v1.RateLimiterService.CheckStream:input_type -> sluice.v1.CheckStreamRequest
+	15, // 43: sluice.v1.RateLimiterService.Acquire:input_type -> sluice.v1.AcquireRequest
+	17, // 44: sluice.v1.RateLimiterService.Renew:input_type -> sluice.v1.RenewRequest
+	21, // 45: sluice.v1.RateLimiterService.Release:input_type -> sluice.v1.ReleaseRequest
+	23, // 46: sluice.v1.RateLimiterService.CheckAll:input_type -> sluice.v1.CheckAllRequest
+	25, // 47: sluice.v1.RateLimiterService.AcquireAll:input_type -> sluice.v1.AcquireAllRequest
+	5,  // 48: sluice.v1.RateLimiterService.Check:output_type -> sluice.v1.CheckResponse
+	11, // 49: sluice.v1.RateLimiterService.CheckBatch:output_type -> sluice.v1.CheckBatchResponse
+	14, // 50: sluice.v1.RateLimiterService.CheckStream:output_type -> sluice.v1.CheckStreamResponse
+	16, // 51: sluice.v1.RateLimiterService.Acquire:output_type -> sluice.v1.AcquireResponse
+	19, // 52: sluice.v1.RateLimiterService.Renew:output_type -> sluice.v1.RenewResponse
+	22, // 53: sluice.v1.RateLimiterService.Release:output_type -> sluice.v1.ReleaseResponse
+	24, // 54: sluice.v1.RateLimiterService.CheckAll:output_type -> sluice.v1.CheckAllResponse
+	26, // 55: sluice.v1.RateLimiterService.AcquireAll:output_type -> sluice.v1.AcquireAllResponse
+	48, // [48:56] is the sub-list for method output_type
+	40, // [40:48] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_sluice_v1_rate_limiter_proto_init() }
@@ -2696,7 +2735,7 @@ func file_sluice_v1_rate_limiter_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_sluice_v1_rate_limiter_proto_rawDesc), len(file_sluice_v1_rate_limiter_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   30,
+			NumMessages:   31,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -147,10 +147,11 @@ type Organization struct {
 	// ends, or else the 1st.
 	RenewsOn uint32 `protobuf:"varint,4,opt,name=renews_on,json=renewsOn,proto3" json:"renews_on,omitempty"`
 	// Monthly limits that replace those of the tier, each from 1 to 1,000,000,000. Each map key is
-	// `requests` or the name of a meter. The tier must have a `calendar_month` window for each of
-	// them.
+	// `requests` or the name of a meter. A limit for which the tier has no `calendar_month` window
+	// is ignored.
 	Quota map[string]uint32 `protobuf:"bytes,5,rep,name=quota,proto3" json:"quota,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	// `active`, `suspended` or `revoked`. The default is `active`.
+	// `active`, `suspended`, `revoked`, or another status that a key lookup may return. The default
+	// is `active`.
 	Status string `protobuf:"bytes,6,opt,name=status,proto3" json:"status,omitempty"`
 	// Optional. A display name.
 	Name          string `protobuf:"bytes,7,opt,name=name,proto3" json:"name,omitempty"`

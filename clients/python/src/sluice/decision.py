@@ -186,6 +186,7 @@ def _read_meter(message: pb.MeterState, now: float) -> Meter:
         retry_after=_retry_after(message, reset_at, now),
         reason=_reason(message.reason),
         reserved=message.reserved,
+        fitted=message.fitted,
         windows=tuple(_read_window(window, now) for window in message.windows),
         reset_at=reset_at,
         full_retry_after=message.full_retry_after_ms / 1000 or None,

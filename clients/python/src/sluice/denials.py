@@ -100,8 +100,9 @@ class Denials:
             return
         for request, own in zip(requests, decision.each or (decision,)):
             key, tier = self.hash(request.key), request.tier
-            for name, units in _needs(request).items():
+            for name, asked in _needs(request).items():
                 state = own if name == REQUESTS else own.meters.get(name, Meter())
+                units = state.fitted if isinstance(state, Meter) and state.fitted else asked
                 room = max(state.remaining, units if own.allowed else 0) if state.limit else math.inf
                 self._drop(key, tier, name, room, asked_at)
                 for shortage in _shortages(own, state, units):

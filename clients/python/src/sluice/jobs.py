@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import time
 import uuid
-from collections.abc import Hashable, Iterable, Sequence
+from collections.abc import Hashable, Iterable, Mapping, Sequence
 from concurrent.futures import Future, InvalidStateError
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from .batch import Batchable, add_to_batch
@@ -46,6 +46,8 @@ class Run:
     task_id: str
     request_id: str
     meters: Meters | None = None
+    #: The smallest reservations that will do, by the index of the key.
+    min_meters: Mapping[int, Meters] = field(default_factory=dict)
 
 
 class LimiterJob(Job):
@@ -237,9 +239,10 @@ class Acquisition(LimiterJob):
                 ttl_ms=self._ttl_ms,
                 request_cost=request.cost,
                 meters=request.meters,
+                min_meters=self._run.min_meters.get(i),
                 without_slot=not self._run.slot,
             )
-            for request in self.requests
+            for i, request in enumerate(self.requests)
         ]
         engine = self.engine
         call = engine.leases.acquire(runs, self._run.keys, self.deadline, self.request_id, lambda: self._may_run)
@@ -247,7 +250,8 @@ class Acquisition(LimiterJob):
 
     def signature(self) -> Hashable:
         # A run that the caller has named may be going on already, and then it is not denied.
-        return super().signature(), self._run.slot, self._run.run_id
+        minimums = tuple((i, *sorted(meters.items())) for i, meters in self._run.min_meters.items())
+        return super().signature(), self._run.slot, self._run.run_id, minimums
 
     def is_denial(self, result: Any) -> bool:
         return not result[0].granted

@@ -372,6 +372,7 @@ class Leases:
         again.ttl_ms = 1000  # in case there is no slot yet; nodes of 0.3.0 also recognize the call by it
         again.ClearField("request_cost")
         again.ClearField("meters")
+        again.ClearField("min_meters")
         if run.without_slot:
             again.request_cost = 1  # required; it is given back
         expires = time.monotonic() + run.ttl_ms / 1000

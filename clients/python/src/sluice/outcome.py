@@ -45,6 +45,8 @@ class Meter:
     windows: tuple[Window, ...] = ()
     reset_at: int | None = None
     full_retry_after: float | None = None
+    #: The amount that the node chose for a reservation of a model's tokens. 0: the decision is about the full amount.
+    fitted: int = 0
 
 
 @dataclass(frozen=True)

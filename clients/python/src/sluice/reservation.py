@@ -13,10 +13,12 @@ from .decision import Decision, Key, Meter, Meters
 from .errors import LimitReached, PromptTooLarge, SluiceError, Undecided
 from .estimate import Need
 from .held import Lease
+from .jobs import Run
 
 log = logging.getLogger("sluice")
 
 _MAX_ASKS = 4
+_TTL = 30.0  # seconds
 
 
 class Reservation:
@@ -43,13 +45,18 @@ class Reservation:
         return self._lease is None
 
     async def take(self, need: Need) -> Decision:
-        """Reserves tokens, or raises LimitReached. Only a decision tells the limits, so it may ask several times."""
+        """Reserves tokens, or raises LimitReached.
+
+        Each key's leader chooses the amount that suits its limit and balance. A node of 0.3.0 doesn't, and is called
+        again with the amounts that its decision shows to fit.
+        """
         self.amounts = {i: need.under(0) for i, key in enumerate(self._keys) if key.meters is None}
         asks, exhausted = 0, None
         while True:
-            decision, asks = await self._ask(exhausted), asks + 1
+            decision, asks = await self._ask(need, exhausted), asks + 1
             each = decision.each or (decision,) * len(self._keys)
             states = {i: _enforced_state(each[i], self._meter) for i in self.amounts}
+            self.amounts = {i: min(asked, states[i].fitted or asked) for i, asked in self.amounts.items()}
             fitted = {i: _refit(need, asked, states[i]) for i, asked in self.amounts.items()}
             too_little = any(s.reason and s.remaining < fitted[i] for i, s in states.items())
             # If a dry run would deny the next call too, that call would only count the request twice.
@@ -85,10 +92,10 @@ class Reservation:
             else:
                 self._counted[i] = counted
 
-    async def _ask(self, exhausted: Decision | None) -> Decision:
+    async def _ask(self, need: Need, exhausted: Decision | None) -> Decision:
         """`exhausted` is an earlier denial which shows that the amounts don't fit. It stands if no node decides."""
         try:
-            self._lease = await self._stack.enter_async_context(self._hold())
+            self._lease = await self._stack.enter_async_context(self._hold(need))
         except LimitReached as denial:
             return denial.decision
         except Undecided:
@@ -100,15 +107,15 @@ class Reservation:
             return exhausted
         return self._lease.decision
 
-    def _hold(self) -> AbstractAsyncContextManager[Lease]:
+    def _hold(self, need: Need) -> AbstractAsyncContextManager[Lease]:
         first, *also = (
             replace(key, meters={**self._meters, self._meter: self.amounts[i]}) if i in self.amounts else key
             for i, key in enumerate(self._keys)
         )
-        hold = self._limiter.run if self._run else self._limiter.reserve
-        return hold(
-            first.key, tier=first.tier, cost=self._cost, meters=first.meters, also=also, request_id=self._request_id
-        )
+        keys = [Key(first.key, first.tier), *also]
+        minimums = {i: {self._meter: need.prompt} for i in self.amounts}
+        run = Run(keys, self._cost, self._run, _TTL, "", "", self._request_id, first.meters, minimums)
+        return self._limiter._hold(run)
 
     async def _give_back(self) -> None:
         if (lease := self._lease) is not None:
@@ -175,6 +182,8 @@ def _refit(need: Need, asked: int, state: Meter) -> int:
     then finds a live reservation, so the key overshoots by one request at most. If not even the prompt fits, asking
     for the prompt alone gets a denial with the right wait.
     """
+    if state.fitted:  # the node has done this
+        return asked
     tokens = min(asked, need.under(_smallest_limit(state)))
     if state.reason == "rate_limited" and not state.reserved:
         return min(tokens, max(state.remaining, need.prompt, 1))

@@ -150,8 +150,8 @@ func TestAMonthOfTokensIsUsedUp(t *testing.T) {
 		for _, path := range []string{chatPath, "/v1/messages"} {
 			res = r.post(t, path, customer, chat)
 			res.wantRenewal(t, tooFewTokens, end)
-			// A second call, which would ask for the prompt's 10 tokens, can't help.
-			if !strings.Contains(string(res.body), "Limit of 1000 tokens a month: 995 used, 110 requested.") || res.header.Get("X-Should-Retry") != "false" {
+			// The denial is about the smallest reservation, which is the prompt's 10 tokens.
+			if !strings.Contains(string(res.body), "Limit of 1000 tokens a month: 995 used, 10 requested.") || res.header.Get("X-Should-Retry") != "false" {
 				t.Errorf("%s, %v", res.body, res.header)
 			}
 		}

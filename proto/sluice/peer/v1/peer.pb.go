@@ -3161,7 +3161,9 @@ type Meter struct {
 	// Up to 32 bytes.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// In units.
-	Cost          uint32 `protobuf:"varint,2,opt,name=cost,proto3" json:"cost,omitempty"`
+	Cost uint32 `protobuf:"varint,2,opt,name=cost,proto3" json:"cost,omitempty"`
+	// For an acquisition: the holder may lower the cost to this many units. Nodes of 0.3.0 ignore it.
+	MinCost       *uint32 `protobuf:"varint,3,opt,name=min_cost,json=minCost,proto3,oneof" json:"min_cost,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3206,6 +3208,13 @@ func (x *Meter) GetName() string {
 func (x *Meter) GetCost() uint32 {
 	if x != nil {
 		return x.Cost
+	}
+	return 0
+}
+
+func (x *Meter) GetMinCost() uint32 {
+	if x != nil && x.MinCost != nil {
+		return *x.MinCost
 	}
 	return 0
 }
@@ -3438,7 +3447,9 @@ type MeterAnswer struct {
 	// If it denies until a wait has passed: the units that leases hold of it.
 	Reserved uint32 `protobuf:"varint,2,opt,name=reserved,proto3" json:"reserved,omitempty"`
 	// With explain, and if the call was denied.
-	Windows       []*WindowState `protobuf:"bytes,4,rep,name=windows,proto3" json:"windows,omitempty"`
+	Windows []*WindowState `protobuf:"bytes,4,rep,name=windows,proto3" json:"windows,omitempty"`
+	// With min_cost: the cost that was decided. 0: the call's cost was.
+	Fitted        uint32 `protobuf:"varint,5,opt,name=fitted,proto3" json:"fitted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3492,6 +3503,13 @@ func (x *MeterAnswer) GetWindows() []*WindowState {
 		return x.Windows
 	}
 	return nil
+}
+
+func (x *MeterAnswer) GetFitted() uint32 {
+	if x != nil {
+		return x.Fitted
+	}
+	return 0
 }
 
 // Decision says whether a request may pass.
@@ -6492,10 +6510,12 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\tuncounted\x18\x1e \x01(\bR\tuncounted\x12\x1e\n" +
 	"\vcheck_id_hi\x18\x1f \x01(\x06R\tcheckIdHi\x12\x1e\n" +
 	"\vcheck_id_lo\x18  \x01(\x06R\tcheckIdLoB\a\n" +
-	"\x05_cost\"/\n" +
+	"\x05_cost\"\\\n" +
 	"\x05Meter\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04cost\x18\x02 \x01(\rR\x04cost\"p\n" +
+	"\x04cost\x18\x02 \x01(\rR\x04cost\x12\x1e\n" +
+	"\bmin_cost\x18\x03 \x01(\rH\x00R\aminCost\x88\x01\x01B\v\n" +
+	"\t_min_cost\"p\n" +
 	"\x0fForwardResponse\x12+\n" +
 	"\x05hello\x18\x01 \x01(\v2\x15.sluice.peer.v1.HelloR\x05hello\x120\n" +
 	"\aanswers\x18\x02 \x03(\v2\x16.sluice.peer.v1.AnswerR\aanswers\"\x87\x04\n" +
@@ -6516,11 +6536,12 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"overloaded\x18\f \x01(\bR\n" +
 	"overloaded\x12'\n" +
 	"\x0freport_expected\x18\r \x01(\bR\x0ereportExpected\x12%\n" +
-	"\x0ereport_tracked\x18\x0e \x01(\bR\rreportTracked\"\x96\x01\n" +
+	"\x0ereport_tracked\x18\x0e \x01(\bR\rreportTracked\"\xae\x01\n" +
 	"\vMeterAnswer\x124\n" +
 	"\bdecision\x18\x01 \x01(\v2\x18.sluice.peer.v1.DecisionR\bdecision\x12\x1a\n" +
 	"\breserved\x18\x02 \x01(\rR\breserved\x125\n" +
-	"\awindows\x18\x04 \x03(\v2\x1b.sluice.peer.v1.WindowStateR\awindows\"\xb5\x02\n" +
+	"\awindows\x18\x04 \x03(\v2\x1b.sluice.peer.v1.WindowStateR\awindows\x12\x16\n" +
+	"\x06fitted\x18\x05 \x01(\rR\x06fitted\"\xb5\x02\n" +
 	"\bDecision\x12\x18\n" +
 	"\aallowed\x18\x01 \x01(\bR\aallowed\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\rR\x06reason\x12\x1c\n" +
@@ -7011,6 +7032,7 @@ func file_sluice_peer_v1_peer_proto_init() {
 	}
 	file_sluice_peer_v1_peer_proto_msgTypes[22].OneofWrappers = []any{}
 	file_sluice_peer_v1_peer_proto_msgTypes[33].OneofWrappers = []any{}
+	file_sluice_peer_v1_peer_proto_msgTypes[34].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -2448,6 +2448,11 @@ func (m *Meter) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.MinCost != nil {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(*m.MinCost))
+		i--
+		dAtA[i] = 0x18
+	}
 	if m.Cost != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Cost))
 		i--
@@ -2703,6 +2708,11 @@ func (m *MeterAnswer) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.Fitted != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Fitted))
+		i--
+		dAtA[i] = 0x28
 	}
 	if len(m.Windows) > 0 {
 		for iNdEx := len(m.Windows) - 1; iNdEx >= 0; iNdEx-- {
@@ -4403,6 +4413,9 @@ func (m *Meter) SizeVT() (n int) {
 	if m.Cost != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Cost))
 	}
+	if m.MinCost != nil {
+		n += 1 + protohelpers.SizeOfVarint(uint64(*m.MinCost))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -4507,6 +4520,9 @@ func (m *MeterAnswer) SizeVT() (n int) {
 			l = e.SizeVT()
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
+	}
+	if m.Fitted != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Fitted))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -10682,6 +10698,26 @@ func (m *Meter) UnmarshalVTUnsafe(dAtA []byte) error {
 					break
 				}
 			}
+		case 3:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field MinCost", wireType)
+			}
+			var v uint32
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.MinCost = &v
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -11384,6 +11420,25 @@ func (m *MeterAnswer) UnmarshalVTUnsafe(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 5:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Fitted", wireType)
+			}
+			m.Fitted = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Fitted |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -164,7 +164,7 @@ class WouldDeny(_message.Message):
     def __init__(self, reason: _Optional[_Union[Reason, str]] = ..., subject: _Optional[_Union[Subject, str]] = ..., meters: _Optional[_Mapping[str, MeterState]] = ...) -> None: ...
 
 class MeterState(_message.Message):
-    __slots__ = ("limit", "remaining", "reset_unix", "reset_after_ms", "retry_after_ms", "reason", "reserved", "windows", "calendar_reset", "full_retry_after_ms")
+    __slots__ = ("limit", "remaining", "reset_unix", "reset_after_ms", "retry_after_ms", "reason", "reserved", "windows", "calendar_reset", "full_retry_after_ms", "fitted")
     LIMIT_FIELD_NUMBER: _ClassVar[int]
     REMAINING_FIELD_NUMBER: _ClassVar[int]
     RESET_UNIX_FIELD_NUMBER: _ClassVar[int]
@@ -175,6 +175,7 @@ class MeterState(_message.Message):
     WINDOWS_FIELD_NUMBER: _ClassVar[int]
     CALENDAR_RESET_FIELD_NUMBER: _ClassVar[int]
     FULL_RETRY_AFTER_MS_FIELD_NUMBER: _ClassVar[int]
+    FITTED_FIELD_NUMBER: _ClassVar[int]
     limit: int
     remaining: int
     reset_unix: int
@@ -185,7 +186,8 @@ class MeterState(_message.Message):
     windows: _containers.RepeatedCompositeFieldContainer[WindowState]
     calendar_reset: bool
     full_retry_after_ms: int
-    def __init__(self, limit: _Optional[int] = ..., remaining: _Optional[int] = ..., reset_unix: _Optional[int] = ..., reset_after_ms: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., reason: _Optional[_Union[Reason, str]] = ..., reserved: _Optional[int] = ..., windows: _Optional[_Iterable[_Union[WindowState, _Mapping]]] = ..., calendar_reset: bool = ..., full_retry_after_ms: _Optional[int] = ...) -> None: ...
+    fitted: int
+    def __init__(self, limit: _Optional[int] = ..., remaining: _Optional[int] = ..., reset_unix: _Optional[int] = ..., reset_after_ms: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., reason: _Optional[_Union[Reason, str]] = ..., reserved: _Optional[int] = ..., windows: _Optional[_Iterable[_Union[WindowState, _Mapping]]] = ..., calendar_reset: bool = ..., full_retry_after_ms: _Optional[int] = ..., fitted: _Optional[int] = ...) -> None: ...
 
 class WindowState(_message.Message):
     __slots__ = ("limit", "per_ms", "used", "remaining", "reset_after_ms", "retry_after_ms", "calendar", "ends_unix", "warm_up_ms")
@@ -252,7 +254,7 @@ class CheckStreamResponse(_message.Message):
     def __init__(self, sequence: _Optional[int] = ..., results: _Optional[_Iterable[_Union[CheckResult, _Mapping]]] = ...) -> None: ...
 
 class AcquireRequest(_message.Message):
-    __slots__ = ("key", "tier", "run_id", "task_id", "ttl_ms", "request_cost", "attempt", "without_slot", "meters", "organization", "quota", "seek_lost_lease")
+    __slots__ = ("key", "tier", "run_id", "task_id", "ttl_ms", "request_cost", "attempt", "without_slot", "meters", "organization", "quota", "seek_lost_lease", "min_meters")
     class MetersEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -261,6 +263,13 @@ class AcquireRequest(_message.Message):
         value: int
         def __init__(self, key: _Optional[str] = ..., value: _Optional[int] = ...) -> None: ...
     class QuotaEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: int
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[int] = ...) -> None: ...
+    class MinMetersEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
         VALUE_FIELD_NUMBER: _ClassVar[int]
@@ -279,6 +288,7 @@ class AcquireRequest(_message.Message):
     ORGANIZATION_FIELD_NUMBER: _ClassVar[int]
     QUOTA_FIELD_NUMBER: _ClassVar[int]
     SEEK_LOST_LEASE_FIELD_NUMBER: _ClassVar[int]
+    MIN_METERS_FIELD_NUMBER: _ClassVar[int]
     key: str
     tier: str
     run_id: str
@@ -291,7 +301,8 @@ class AcquireRequest(_message.Message):
     organization: str
     quota: _containers.ScalarMap[str, int]
     seek_lost_lease: bool
-    def __init__(self, key: _Optional[str] = ..., tier: _Optional[str] = ..., run_id: _Optional[str] = ..., task_id: _Optional[str] = ..., ttl_ms: _Optional[int] = ..., request_cost: _Optional[int] = ..., attempt: _Optional[int] = ..., without_slot: bool = ..., meters: _Optional[_Mapping[str, int]] = ..., organization: _Optional[str] = ..., quota: _Optional[_Mapping[str, int]] = ..., seek_lost_lease: bool = ...) -> None: ...
+    min_meters: _containers.ScalarMap[str, int]
+    def __init__(self, key: _Optional[str] = ..., tier: _Optional[str] = ..., run_id: _Optional[str] = ..., task_id: _Optional[str] = ..., ttl_ms: _Optional[int] = ..., request_cost: _Optional[int] = ..., attempt: _Optional[int] = ..., without_slot: bool = ..., meters: _Optional[_Mapping[str, int]] = ..., organization: _Optional[str] = ..., quota: _Optional[_Mapping[str, int]] = ..., seek_lost_lease: bool = ..., min_meters: _Optional[_Mapping[str, int]] = ...) -> None: ...
 
 class AcquireResponse(_message.Message):
     __slots__ = ("granted", "lease_id", "expires_in_ms", "in_use", "limit", "retry_after_ms", "reason", "exactness", "decision", "joined", "subject", "paired_lease_id", "would_deny", "partition")
