@@ -14,7 +14,7 @@ import (
 // with a key_lookup.
 func (n *Node) newLookups(c *Config, secrets limiter.Secrets) *lookup.Cache {
 	hasher := limiter.NewHasher(secrets, c.partitions)
-	of := lookup.Config{Log: c.Log, MaxKeys: c.cacheCapacity(), Identify: hasher.Key, FindOverrides: true}
+	of := lookup.Config{Log: c.Log, MaxKeys: c.cacheCapacity(), Identify: hasher.Key, WatchPolicy: true}
 	if c.Cluster != nil {
 		of.Fallback, of.Members = n.answersOfPeers, n.membersAtPeers
 	}

@@ -2,11 +2,15 @@ package server_test
 
 import (
 	"fmt"
+	"log/slog"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"google.golang.org/grpc/metadata"
+
+	"github.com/overten/sluice/internal/lookedup"
 	"github.com/overten/sluice/limiter/policy"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
@@ -39,11 +43,12 @@ func inShop(t *testing.T, text string, story func(s *shop)) {
 		s := &shop{customers: &customers{nodes: newNodes(t)}, t: t, file: filepath.Join(t.TempDir(), "policy.yaml")}
 		s.url = s.app.Serve(t, listen(t))
 		s.deploy(text)
+		s.config = func(c *server.Config) {
+			c.PolicyFile, c.Log = s.file, s.log.Logger(slog.LevelInfo)
+			c.HTTP, c.EnvoyRateLimit, c.EnvoyAuthz = "127.0.0.1:0", true, true
+		}
 		for i := range 3 {
-			s.ways = append(s.ways, waysOf(t, s.launch(fmt.Sprint("n", i), withProbes, func(c *server.Config) {
-				c.PolicyFile, c.Log = s.file, s.log.Logger(0)
-				c.HTTP, c.EnvoyRateLimit, c.EnvoyAuthz = "127.0.0.1:0", true, true
-			})))
+			s.ways = append(s.ways, waysOf(t, s.launch(fmt.Sprint("n", i), withProbes, s.config)))
 		}
 		s.settle()
 		s.admin = adminv1.NewAdminServiceClient(dialGRPC(t, s.by["n0"].AdminAddr()))
@@ -209,6 +214,58 @@ func TestTheApplicationCanSuspendAListedOrganization(t *testing.T) {
 		}
 		s.bill(`"id": "listed", "quota": {"requests": 900}`, "sk_a")
 		s.want("in-file", 200, 900)
+	})
+}
+
+// Nobody calls for much longer than max_stale.
+func TestTheSuspensionOfAListedOrganizationSurvivesARollingRestart(t *testing.T) {
+	inShop(t, planTiers, func(s *shop) {
+		s.bill(`"id": "listed", "status": "canceled"`, "sk_a")
+		s.ways[0].check(keyRequest{key: "sk_a"})
+		for i := range s.ways {
+			time.Sleep(10 * time.Second)
+			name := fmt.Sprint("n", i)
+			s.by[name].kill()
+			s.ways[i] = waysOf(s.t, s.launch(name, withProbes, s.config))
+			s.settle()
+		}
+		if got := s.ways[0].check(keyRequest{key: "listed", tier: policy.OrganizationTier, cost: 1}); got.status != 403 {
+			s.t.Errorf("got %+v", got)
+		}
+	})
+}
+
+// The gateway has kept a removed tier and the node has restarted, or the gateway has got a new tier first.
+func TestAGatewaysTierThatANodeLacksIsNoError(t *testing.T) {
+	inShop(t, planTiers, func(s *shop) {
+		gateway := metadata.AppendToOutgoingContext(s.t.Context(), lookedup.Metadata, "1")
+		s.bill(`"id": "o", "tier": "pro"`, "sk_cached")
+		s.want("sk_cached", 200, 200)
+		s.bill(`"id": "o", "tier": "legacy"`, "sk_cached", "sk_new")
+		for key, want := range map[string]sluicev1.Reason{
+			"sk_cached":                   sluicev1.Reason_REASON_UNSPECIFIED,
+			"sk_new":                      sluicev1.Reason_REASON_LOOKUP_PENDING,
+			lookedup.OrganizationKey("o"): sluicev1.Reason_REASON_LOOKUP_PENDING,
+		} {
+			resp, err := s.ways[0].rpc.Check(gateway, &sluicev1.CheckRequest{Key: key, Tier: "legacy", Organization: "o"})
+			if err != nil || resp.GetDecision().GetReason() != want {
+				s.t.Errorf("%s: %v, %v", key, resp, err)
+			}
+		}
+		s.wantNote(true, "invalid_entry", "the policy has no tier legacy")
+	})
+}
+
+func TestInspectPromisesNoChangeForAnIgnoredStatus(t *testing.T) {
+	inShop(t, planTiers, func(s *shop) {
+		for _, status := range []string{"canceled", "grace"} {
+			s.bill(`"id": "o", "tier": "pro", "status": "`+status+`"`, "sk_a")
+			s.want("sk_a", 403, 0)
+		}
+		s.wantInspection("sk_a", "organization.status: grace is ignored")
+		if k, err := s.admin.Inspect(s.t.Context(), &adminv1.InspectRequest{Key: "sk_a"}); err != nil || k.GetDatabase() != nil {
+			s.t.Errorf("%v, %v", k, err)
+		}
 	})
 }
 

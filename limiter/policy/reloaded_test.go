@@ -62,6 +62,17 @@ func TestRestartedCounts(t *testing.T) {
 	}
 }
 
+func TestAKeysOwnWindowsRestartNoCountOfItsTier(t *testing.T) {
+	const tiers = "tiers: {pro: {windows: [{limit: 5, per: calendar_month}]}}\n"
+	with := func(per string) *Policy {
+		return mustParse(t, tiers+"keys: [{sha256: '"+HashKey("a")+"', tier: pro, windows: [{limit: 9, per: "+per+"}]}]")
+	}
+	listed, changed := with("1m").RestartedCounts(mustParse(t, tiers)), with("calendar_month").RestartedCounts(with("30d"))
+	if listed != nil || !slices.Equal(changed, []string{"a key of tier pro: 30d became calendar_month"}) {
+		t.Errorf("after listing the key %q, and after changing it %q", listed, changed)
+	}
+}
+
 func TestDroppedQuotas(t *testing.T) {
 	for fields, want := range map[string][]string{
 		"windows: [{limit: 9}]":                                  {"keys[0].windows"},

@@ -3,6 +3,7 @@ package policy
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/overten/sluice/limiter"
@@ -14,7 +15,7 @@ import (
 func (p *Policy) RestartedCounts(before *Policy) (all []string) {
 	for t := range p.limits {
 		old, ok := before.ByRef(t.Ref())
-		if !ok {
+		if !ok || old.Ref() != t.Ref() { // a key's new limits are compared with nothing
 			continue
 		}
 		from, to := replacedKind(old.Windows(), t.Windows())
@@ -22,13 +23,16 @@ func (p *Policy) RestartedCounts(before *Policy) (all []string) {
 			continue
 		}
 		what := "tier " + t.Name()
+		if strings.Contains(t.Ref(), "~") {
+			what = "a key of " + what
+		}
 		if t.MeterName() != "" {
 			what += ", meter " + t.MeterName()
 		}
 		all = append(all, fmt.Sprintf("%s: %s became %s", what, limiter.FormatPeriod(from), limiter.FormatPeriod(to)))
 	}
 	slices.Sort(all)
-	return slices.Compact(all) // keys with limits of their own have the name of their tier
+	return slices.Compact(all)
 }
 
 // replacedKind returns the periods of the longest window that is gone and of the longest new one, if only one of

@@ -154,6 +154,7 @@ type standing struct {
 	problem  string // why the application's current answer is missing
 
 	unverified bool // it is a key whose lookup fails, and no node has a cached result
+	policyOnly bool // it is a listed organization, and no node has cached one of its keys
 
 	enforcement *enforcement // nil unless there is an answer of the application
 }

@@ -165,7 +165,7 @@ func (s *service) listedOrganizationStanding(ctx context.Context, n *names, of *
 	e := s.enforcementOf(ctx, n, *of)
 	shown := e.shown()
 	if shown == nil {
-		return standing{Resolution: account.OfOrganization(*listed, account.Policy).Resolution()}
+		return standing{Resolution: account.OfOrganization(*listed, account.Policy).Resolution(), policyOnly: true}
 	}
 	of.lookedUp, of.cached = true, shown
 	return standing{Resolution: account.OfOrganization(n.updated(listed, shown), account.Policy).Resolution(), enforcement: e, problem: cachedProblem(e)}

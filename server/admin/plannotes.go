@@ -16,6 +16,9 @@ func (in *inspection) planNotes() (notes []string) {
 			notes = append(notes, "The entry in your database applies only in part: "+warning+".")
 		}
 	}
+	if in.standing.policyOnly {
+		notes = append(notes, "No node has cached a looked-up key of this organization, so a suspension or a quota in your database would not apply.")
+	}
 	notes = append(notes, tierNotes(in.names.policy, in.standing.Tier)...)
 	if o := in.standing.Organization; o != nil && !in.standing.OrganizationOnly {
 		notes = append(notes, tierNotes(in.names.policy, o.Tier)...)

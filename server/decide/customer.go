@@ -18,18 +18,25 @@ import (
 // MaxQuotaLimits is how many limits an Item.Quota may have.
 const MaxQuotaLimits = limiter.MaxTierMeters + 1
 
-// withoutTier is for an item for which Policy.Resolve has returned cause. That is the item's error, unless
-// a gateway has looked up a customer whose tier the policy has removed.
-func (r *resolver) withoutTier(item *Item, place int, cause error) (policy.Resolution, error) {
-	p := r.rules.policy
-	if errors.Is(cause, policy.ErrUnknownTier) && r.isFromGateway(item) {
-		_, err := p.OfLookup(item.Tier)
-		if of, _ := p.Resolve(item.Key, ""); err == nil && (of.LookUp || of.Known) {
-			return of, nil
-		}
+// startWithoutTier is the rest of start if Policy.Resolve has returned cause. That is the item's error, unless
+// a gateway has sent a customer's tier that this node's policy has removed, or doesn't have yet.
+func (r *resolver) startWithoutTier(it *resolved, item *Item, cause error) error {
+	if !errors.Is(cause, policy.ErrUnknownTier) || !r.isFromGateway(item) {
+		return r.unknownTier(item, it.place, cause)
 	}
-	return policy.Resolution{}, r.unknownTier(item, place, cause)
+	of, _ := r.rules.policy.Resolve(item.Key, "") // after an error the key is neither listed nor looked up
+	r.identify(it, item, &of)
+	switch _, err := r.rules.policy.OfLookup(item.Tier); {
+	case err == nil && (of.LookUp || of.Known):
+		return r.startCustomer(it, item, &of)
+	case of.LookUp && isAPIKey(item.Key): // the cache may have the customer's last tier, and reports the missing one
+		return r.startLookup(it, item)
+	}
+	return r.unknownTier(item, it.place, cause)
 }
+
+// isAPIKey reports whether the application can know a key that a gateway has sent.
+func isAPIKey(key string) bool { return !lookedup.IsAddress(key) && !lookedup.IsUnverifiedKey(key) }
 
 // unknownTier counts and logs that an item has no tier, and returns its error.
 func (r *resolver) unknownTier(item *Item, place int, cause error) error {
@@ -93,7 +100,7 @@ func (r *resolver) planOfGateway(item *Item) account.Plan {
 // noteGatewayKey tells the cache about a key that a gateway has looked up, so that operators can see
 // its name.
 func (r *resolver) noteGatewayKey(it *resolved, item *Item) {
-	if lookedup.IsAddress(item.Key) || lookedup.IsUnverifiedKey(item.Key) {
+	if !isAPIKey(item.Key) {
 		return
 	}
 	r.service.Lookups.Note(r.rules.policy, item.Key, it.listed, func(cached lookup.Answer) bool {
@@ -142,6 +149,10 @@ func (r *resolver) startOrganization(it *resolved, item *Item, keys []resolved) 
 func (r *resolver) startOrganizationOfGateway(it *resolved, item *Item, keys []resolved) error {
 	id, _ := lookedup.OrganizationID(item.Key)
 	tier, err := r.rules.policy.OfLookup(item.Tier)
+	if errors.Is(err, policy.ErrUnknownTier) && r.rules.policy.KeyLookup() != nil { // as for an entry with this tier
+		r.recordUnknownTier(item.Tier)
+		return r.usePlanFor(it, item, account.OfOrganization(policy.Organization{}, account.Nobody))
+	}
 	if err != nil {
 		return r.unknownTier(item, it.place, err)
 	}

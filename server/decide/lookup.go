@@ -88,27 +88,37 @@ func (r *resolver) startLookup(it *resolved, item *Item) error {
 		answer, pending = pending.Answer(p), nil
 	}
 	r.use(it, answer.Plan())
-	if err := r.resolveUnits(it, item); err != nil || pending != nil && r.lookups.wait == DeferLookups {
+	if err := r.resolveUnits(it, item); err != nil {
 		return err
 	}
-	mayRejoin := it.lease != nil && r.mayRejoin(it, pending != nil)
-	fallsBack := !answer.Answered && r.rules.hasFallback
-	if pending == nil && !mayRejoin && !fallsBack {
-		return nil
+	if pending == nil || r.lookups.wait == WaitForLookups {
+		r.prepareFinish(it, item, pending)
 	}
-	if it.unfinished = (&unfinished{mayRejoin: mayRejoin}); r.rules.hasFallback {
+	return nil
+}
+
+// prepareFinish leaves a looked-up key unfinished if its lookup is running, or if its run may have a lease
+// under an earlier plan. If the lookup has failed, the key falls back at once. pending may be nil.
+func (r *resolver) prepareFinish(it *resolved, item *Item, pending *lookup.Pending) {
+	mayRejoin := it.lease != nil && r.mayRejoin(it, pending != nil)
+	mayFallBack := it.plan.Source == account.Nobody && r.rules.hasFallback
+	if pending == nil && !mayRejoin && !mayFallBack {
+		return
+	}
+	it.unfinished = &unfinished{mayRejoin: mayRejoin}
+	if r.rules.hasFallback {
 		it.unfinished.fallback = r.service.Hasher.Key(lookedup.UnverifiedKey(item.countedKey()))
 	}
 	if pending != nil {
-		r.await(it, it.listed, pending, planAfter(pending, p))
-		return nil
+		r.await(it, it.listed, pending, planAfter(pending, r.rules.policy))
+		return
 	}
-	if r.fallBackIfUnverified(it); mayRejoin && it.plan.Counts != account.FallbackCount {
+	r.fallBackIfUnverified(it)
+	if mayRejoin && it.plan.Counts != account.FallbackCount {
 		r.hasUnfinished = true
 	} else {
 		it.unfinished = nil
 	}
-	return nil
 }
 
 func planAfter(pending *lookup.Pending, p *policy.Policy) func() (account.Plan, error) {

@@ -10,6 +10,7 @@ import (
 	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/lookup"
 	"github.com/overten/sluice/server/metrics"
 )
@@ -95,17 +96,20 @@ func (r *resolver) start(it *resolved, item *Item, place int, keys []resolved) e
 	}
 	of, err := r.rules.policy.Resolve(item.Key, item.Tier)
 	if err != nil {
-		if of, err = r.withoutTier(item, place, err); err != nil {
-			return err
-		}
+		return r.startWithoutTier(it, item, err)
 	}
-	r.rules.names.Note(item.Key, &of)
-	it.named, it.listed = r.service.Hasher.Key(item.countedKey()), of.SHA256
+	r.identify(it, item, &of)
 	if of.LookUp || of.Organization != nil || item.Organization != "" {
 		return r.startCustomer(it, item, &of)
 	}
 	r.use(it, account.OfKey(&of))
 	return r.resolveUnits(it, item)
+}
+
+// identify sets the hashes of the item's API key. of is what the policy says about it.
+func (r *resolver) identify(it *resolved, item *Item, of *policy.Resolution) {
+	r.rules.names.Note(item.Key, of)
+	it.named, it.listed = r.service.Hasher.Key(item.countedKey()), of.SHA256
 }
 
 // use gives an item a plan, and with it the count that it takes from.

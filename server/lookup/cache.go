@@ -29,8 +29,8 @@ type Config struct {
 	// Members is asked about organizations of which the cache has no key.
 	Members MemberSource
 	Dial    DialFunc // replaces TCP in tests
-	// FindOverrides has the cache find out which of the policy's keys the application has too.
-	FindOverrides bool
+	// WatchPolicy has the cache keep asking about the keys and organizations that the policy lists.
+	WatchPolicy bool
 }
 
 // A Cache looks up keys, and keeps the answers fresh. It takes no memory and runs no goroutine while
@@ -241,7 +241,7 @@ func (c *Cache) All() iter.Seq[KnownKey] {
 }
 
 // Ask is the package's Ask with the cache's policy and connections. It is for operators' calls, and
-// changes nothing in the cache.
+// changes nothing in the cache. An unusable field has the value that the cache keeps for it.
 func (c *Cache) Ask(ctx context.Context, hashes ...Hash) ([]Report, error) {
 	w := c.worker.Load()
 	if w == nil {
@@ -251,7 +251,7 @@ func (c *Cache) Ask(ctx context.Context, hashes ...Hash) ([]Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	return client.report(ctx, w.policy.Load(), hashes)
+	return client.report(ctx, w.policy.Load(), hashes, w.table.lastRecord)
 }
 
 // Status returns how lookups are going, or nil if the policy has no key_lookup.

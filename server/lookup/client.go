@@ -233,13 +233,16 @@ func Ask(ctx context.Context, p *policy.Policy, hashes ...Hash) ([]Report, error
 		return nil, err
 	}
 	defer c.transport.CloseIdleConnections()
-	return c.report(ctx, p, hashes)
+	return c.report(ctx, p, hashes, noRecord)
 }
 
-func (c *client) report(ctx context.Context, p *policy.Policy, hashes []Hash) ([]Report, error) {
+func noRecord(*Hash) record { return record{} }
+
+// report looks up the hashes. last returns the record that fills in unusable fields.
+func (c *client) report(ctx context.Context, p *policy.Policy, hashes []Hash, last func(*Hash) record) ([]Report, error) {
 	body, err := c.lookUp(ctx, hashes, nil)
 	if err != nil {
 		return nil, err
 	}
-	return decodeReports(body, p, hashes)
+	return decodeReports(body, p, hashes, last)
 }

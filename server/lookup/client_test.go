@@ -115,6 +115,7 @@ func TestEntries(t *testing.T) {
 			`{"tier": "pro", "organization": "org"}`:     "invalid: organization must be a JSON object",
 
 			`{"tier": "pro", "organization": {"tier": "pro"}}`:                            "invalid: organization.id: is required",
+			`{"organization": {"id": null, "tier": "pro"}}`:                               "invalid: organization.id: is required",
 			`{"tier": "pro", "organization": {"id": "o"}}`:                                "invalid: organization: has neither",
 			`{"tier": "pro", "organization": {"id": "` + secretKey + `", "tier": "pro"}}`: "invalid: organization.id: must not be the API key",
 		} {

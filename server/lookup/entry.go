@@ -102,7 +102,7 @@ func decodeEntry(v value, key Hash, p *policy.Policy) outcome {
 	if e.OrganizationID == "" { // an organization's suspension counts even if its id is unusable
 		e.Key.Status = e.Key.Status.Within(e.Organization.Status)
 	}
-	if !e.SharesLimits() {
+	if !e.SharesLimits() && !shared.has(badShape) { // else the key may need no tier
 		own.checkTier(&e.Key, p)
 	}
 	if _, listed := p.Organization(e.OrganizationID); listed { // the policy's tier and billing day win

@@ -120,7 +120,7 @@ var statuses = map[string]policy.Status{
 
 	"suspended": policy.Suspended, "canceled": policy.Suspended, "cancelled": policy.Suspended, "disabled": policy.Suspended,
 	"inactive": policy.Suspended, "expired": policy.Suspended, "incomplete_expired": policy.Suspended, "unpaid": policy.Suspended,
-	"deleted": policy.Suspended, "banned": policy.Suspended, "blocked": policy.Suspended,
+	"paused": policy.Suspended, "incomplete": policy.Suspended, "deleted": policy.Suspended, "banned": policy.Suspended, "blocked": policy.Suspended,
 }
 
 // readStatus returns the field status, or Active if that is absent or unusable.
@@ -134,7 +134,10 @@ func (f *fields) readStatus() policy.Status {
 	case known:
 		return status
 	case strings.ContainsFunc(word, unicode.IsLetter):
-		f.fail(unknownStatus, "status", "must be active, suspended or revoked")
+		if !policy.Showable(f.status.text()) {
+			word = "this word"
+		}
+		f.fail(unknownStatus, "status", word+" is ignored, because Sluice doesn't know it: return active, suspended or revoked instead")
 	default:
 		f.fail(badStatus, "status", "must be active, suspended or revoked")
 	}

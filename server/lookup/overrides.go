@@ -17,7 +17,6 @@ import (
 // it. That is easy to do by accident, for example to raise one customer's limit. overrides finds such
 // keys in the background, so that the operator can be told.
 type overrides struct {
-	wake chan struct{} // nil if nothing watches
 	last atomic.Pointer[overriddenKeys]
 }
 
@@ -30,40 +29,7 @@ type overriddenKeys struct {
 const (
 	overridesAtOnce = 100
 	overridesGap    = 100 * time.Millisecond // between the requests of a round
-	// overridesDelay comes before each round. A node that starts has more urgent lookups.
-	overridesDelay = time.Second
 )
-
-func (o *overrides) policyChanged() {
-	select {
-	case o.wake <- struct{}{}:
-	default:
-	}
-}
-
-// watch asks the application about the policy's active keys until w stops: after each change of the
-// policy, and otherwise in each TTL or minute. It averages at most one request a second.
-func (o *overrides) watch(w *worker) {
-	for sleep(w, overridesDelay) {
-		began := w.now()
-		o.update(w)
-		select {
-		case <-o.wake:
-		case <-w.ctx.Done():
-		case <-time.After(min(w.settings().TTL, time.Minute) + 10*(w.now()-began)):
-		}
-	}
-}
-
-// sleep returns false if w has stopped.
-func sleep(w *worker, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-w.ctx.Done():
-		return false
-	}
-}
 
 // update makes one round. Keys that can't be looked up keep their last result.
 func (o *overrides) update(w *worker) {
@@ -79,7 +45,7 @@ func (o *overrides) update(w *worker) {
 		}
 	}
 	for some := range slices.Chunk(listed, overridesAtOnce) {
-		if w.health.condition(w.now()).seemsDown || !askAbout(w, p, some, found) || len(listed) > overridesAtOnce && !sleep(w, overridesGap) {
+		if w.health.condition(w.now()).seemsDown || !askAbout(w, p, some, found) || len(listed) > overridesAtOnce && !w.sleep(overridesGap) {
 			break
 		}
 	}
@@ -98,7 +64,7 @@ func askAbout(w *worker, p *policy.Policy, hashes []Hash, found map[Hash]policy.
 	}
 	ctx, cancel := context.WithTimeout(w.ctx, requestTimeout)
 	defer cancel()
-	reports, err := c.report(ctx, p, hashes)
+	reports, err := c.report(ctx, p, hashes, noRecord)
 	for i, r := range reports {
 		if r.Invalid == nil && r.Status == policy.Unknown {
 			delete(found, hashes[i])

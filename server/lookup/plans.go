@@ -31,11 +31,15 @@ var errIncomplete = errors.New("a node that may have the organization in its loo
 // The error says that another cache hasn't responded. The answers are still valid then, but an
 // organization without one may be cached there.
 func (c *Cache) Organizations(ctx context.Context, p *policy.Policy, ids []string, agrees func(i int, cached *policy.Organization) bool) ([]Answer, error) {
-	answers, w := make([]Answer, len(ids)), c.worker.Load()
+	w := c.worker.Load()
 	if w == nil || p.KeyLookup() == nil {
-		return answers, nil
+		return make([]Answer, len(ids)), nil
 	}
-	hashes := make([]Hash, len(ids))
+	return w.organizations(ctx, p, ids, agrees)
+}
+
+func (w *worker) organizations(ctx context.Context, p *policy.Policy, ids []string, agrees func(int, *policy.Organization) bool) ([]Answer, error) {
+	answers, hashes := make([]Answer, len(ids)), make([]Hash, len(ids))
 	for i, id := range ids {
 		hashes[i] = organizationHash(id)
 	}

@@ -32,7 +32,7 @@ func decodeKeys(body []byte, p *policy.Policy, outcomes map[Hash]outcome) error 
 }
 
 // decodeReports is decodeKeys for operators. It returns a report for each of the hashes.
-func decodeReports(body []byte, p *policy.Policy, hashes []Hash) ([]Report, error) {
+func decodeReports(body []byte, p *policy.Policy, hashes []Hash, last func(*Hash) record) ([]Report, error) {
 	keys, _, _ := splitResponse(body)
 	if keys == "" {
 		return nil, errNoKeys
@@ -46,7 +46,8 @@ func decodeReports(body []byte, p *policy.Policy, hashes []Hash) ([]Report, erro
 		o := decodeEntry(entries[hash], hash, p)
 		reports[i] = Report{Invalid: o.invalid, Warnings: o.warnings, Ignored: ignoredFields(entries[hash])}
 		if o.record.exists() {
-			reports[i].Answer, _ = o.record.resolve(p) // decodeEntry has tried it
+			r := o.after(new(last(&hash)), p)
+			reports[i].Answer, _ = r.resolve(p) // it has been tried
 		} else if o.invalid == nil {
 			reports[i].Answer = unknownKey
 		}

@@ -160,6 +160,16 @@ func (t *table) lock(hash *Hash) *shard {
 	return s
 }
 
+// lastRecord returns the record of a key, which doesn't exist if the key isn't known.
+func (t *table) lastRecord(hash *Hash) record {
+	s := t.lock(hash)
+	defer s.mu.Unlock()
+	if e, _ := s.find(hash); e != nil {
+		return e.record
+	}
+	return record{}
+}
+
 // setLocked gives e, an entry of s, a record. If that makes too many known keys, it evicts another.
 func (t *table) setLocked(s *shard, e *entry, r record, asked instant) {
 	if !e.record.exists() && t.known.Add(1) > t.maxKeys {

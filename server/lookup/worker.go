@@ -24,7 +24,8 @@ type worker struct {
 	wantRecheck atomic.Bool          // see sweep.recheck
 	lateSince   atomic.Int64         // the instant from which the next refresh counts as late
 
-	overrides overrides
+	overrides     overrides
+	policyChanged chan struct{} // wakes watchPolicy; nil if that doesn't run
 
 	listed sync.Map // by ID, a *listedOrganization for each of the policy's organizations that a call has named
 
@@ -49,13 +50,13 @@ func startWorker(c *Config, p *policy.Policy) *worker {
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	w.tasks.Go(newDispatcher(w).run)
 	w.followFeed(p.KeyLookup().ChangesURL)
-	if c.FindOverrides {
-		w.overrides.wake = make(chan struct{}, 1)
-		w.tasks.Go(func() { w.overrides.watch(w) })
-	}
 	if c.Members != nil {
 		w.wantCopies = make(chan *search, 2*maxSearches)
 		w.tasks.Go(w.copyMembers)
+	}
+	if c.WatchPolicy {
+		w.policyChanged = make(chan struct{}, 1)
+		w.tasks.Go(w.watchPolicy)
 	}
 	return w
 }
@@ -68,7 +69,10 @@ func (w *worker) setPolicy(p *policy.Policy) {
 	if removed := removedTiers(p); removed != "" && p != old {
 		w.config.Log.Warn(removedTiersWarning, "tiers", removed)
 	}
-	w.overrides.policyChanged()
+	select {
+	case w.policyChanged <- struct{}{}:
+	default:
+	}
 	w.followFeed(p.KeyLookup().ChangesURL)
 	if w.feed.Load() != nil { // entries of the feed may have been invalid only under the old policy
 		w.wantRecheck.Store(true)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/internal/account"
 	"github.com/overten/sluice/server/lookup"
 )
 
@@ -42,7 +43,11 @@ func (x *exchange) updateOrganization() {
 	c, p := &x.caller, x.rules.Policy
 	listed, _ := p.Organization(c.Organization.Name)
 	o, _ := x.gateway.lookups.Listed(p, listed)
-	c.usePlan(p, c.In(o, c.sharesLimits()))
+	plan := c.In(o, c.sharesLimits())
+	if plan.Status != c.Status { // the nodes may not know that, and would count the rejected request
+		plan.Source = account.Application
+	}
+	c.usePlan(p, plan)
 }
 
 // lookupDenial returns why the lookup rejects the caller, or NotDenied. The nodes must not be

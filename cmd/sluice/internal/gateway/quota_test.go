@@ -7,6 +7,8 @@ import (
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
 	"github.com/overten/sluice/internal/modelapi"
+	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/lookup/lookuptest"
 )
 
@@ -57,4 +59,29 @@ organizations: {listed: {tier: month}}
 			r.logs.want(t, "the nodes use a different policy", 0)
 		})
 	}
+}
+
+// The node's application never responds, so only the gateway knows of the suspension.
+func TestAListedKeyIsSuspendedWithItsOrganizationAndNotCounted(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
+		file := "tiers: {pro: {windows: [{limit: 9, per: 1h}]}, anonymous: {windows: [{limit: 5}]}}\norganizations: {listed: {tier: pro}}\n" +
+			"keys: [{sha256: " + policy.HashKey(colleague) + ", tier: '@organization', organization: listed}]\n"
+		app, nodeApp := new(lookuptest.App), new(lookuptest.App)
+		nodeApp.Override(lookuptest.Hang)
+		s := setup{network: newMemoryNetwork(t)}
+		s.node = mustParse(t, file+"key_lookup: {url: '"+nodeApp.Serve(t, listen(t, s.network))+"'}")
+		s.config = func(c *gateway.Config) {
+			c.Policy, c.Routes = mustParse(t, file+"key_lookup: {ttl: 1s, url: '"+app.Serve(t, listen(t, s.network))+"'}"), nil
+		}
+		r := newRig(t, s)
+		app.Set(customer, `{"organization": {"id": "listed", "status": "canceled"}}`)
+		for _, key := range []string{customer, colleague, colleague} {
+			if got := r.request(t, "GET", "/", key, nil); got.status != 403 {
+				t.Errorf("status %d", got.status)
+			}
+		}
+		app.Set(customer, `{"organization": {"id": "listed"}}`)
+		time.Sleep(3 * time.Second)
+		r.request(t, "GET", "/", colleague, nil).wantPassed(t, 9, 8)
+	})
 }
