@@ -39,6 +39,7 @@ type Config struct {
 	GossipKeyMode  gossip.Mode    // for the time in which encryption is turned on or off; "": all is encrypted
 	DataDir        string         // where counts and leases are kept for the time after a stop of all nodes; "": nowhere
 	NeverSetAside  bool           // while any member has this set, slow nodes keep their partitions
+	Zone           string         // replicas are kept in another zone than their leaders, once all members have one; "": none
 
 	Secrets  uint64                 // fingerprint of the secrets that all members share
 	Rules    Rules                  // until Node.SetRules
@@ -84,8 +85,8 @@ type Config struct {
 // DefaultBootstrapAfter is how long a node with seeds tries to reach one before it starts alone.
 const DefaultBootstrapAfter = 10 * time.Second
 
-// complete sets the defaults of c. It checks only Name, MinMembers, BootstrapAfter and Lost, and leaves c unchanged if one is
-// wrong. Call it once: it adds PeerCredentials to PeerServer.
+// complete sets the defaults of c. It checks only Name, Zone, MinMembers, BootstrapAfter and Lost, and leaves c unchanged if one
+// is wrong. Call it once: it adds PeerCredentials to PeerServer.
 func (c *Config) complete() error {
 	switch {
 	case c.Name == "":
@@ -96,6 +97,9 @@ func (c *Config) complete() error {
 		return fmt.Errorf("--bootstrap-after: must not be negative, got %v", c.BootstrapAfter)
 	case c.Lost > ownership.LostClosed:
 		return fmt.Errorf("lost is %d, must be open, half or closed", c.Lost)
+	}
+	if err := gossip.CheckZone(c.Zone); err != nil {
+		return fmt.Errorf("--zone: %w", err)
 	}
 	c.MinMembers = max(c.MinMembers, 1)
 	if c.BootstrapAfter == 0 {

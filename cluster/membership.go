@@ -99,7 +99,7 @@ func (n *Node) updateView() {
 	aside := n.prober.setMembers(members)
 	list := make([]ring.Member, len(members))
 	for i, m := range members {
-		list[i] = ring.Member{Name: m.Name, Boot: m.Boot, Draining: m.Draining, Aside: m.Name == aside}
+		list[i] = ring.Member{Name: m.Name, Boot: m.Boot, Draining: m.Draining, Aside: m.Name == aside, Zone: m.Zone}
 	}
 	view, err := n.views.Build(list)
 	if err != nil {

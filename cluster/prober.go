@@ -94,7 +94,7 @@ func (p *prober) status() Sickness {
 func (p *prober) setMembers(metas []gossip.Meta) (aside string) {
 	members := make([]sickness.Member, len(metas))
 	for i, m := range metas {
-		members[i] = sickness.Member{Name: m.Name, Draining: m.Draining, Allows: m.AllowsAside, WantsAside: m.WantsAside}
+		members[i] = sickness.Member{Name: m.Name, Zone: m.Zone, Draining: m.Draining, Allows: m.AllowsAside, WantsAside: m.WantsAside}
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()

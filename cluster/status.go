@@ -24,7 +24,7 @@ func (n *Node) Status() peer.NodeStatus {
 		Uptime: time.Since(n.started), Policy: n.rules.Load().Policy, Keys: n.table.Keys(), Former: former,
 		PlainPeers: n.transport.PlainPeers(), PolicyAge: n.rules.Load().policyAge(),
 		LookupsFailing:  n.LookupsFailing != nil && n.LookupsFailing(),
-		CalendarWindows: n.rules.Load().CalendarWindows, Wall: n.Wall(), AppliesQuotas: true,
+		CalendarWindows: n.rules.Load().CalendarWindows, Wall: n.Wall(), AppliesQuotas: true, Zone: n.Zone,
 	}
 	if n.XDS != nil {
 		s.XDS = n.XDS()
@@ -83,7 +83,7 @@ func (n *Node) notes(former []peer.Former) (all []diagnosis.Message) {
 	if !n.hasJoined() {
 		return all
 	}
-	all = append(all, n.missingCounts()...)
+	all = slices.Concat(all, n.missingCounts(), n.zoneNotes())
 	if silent := n.absences.silent(former, n.hears); len(silent) > 0 {
 		if n.MinMembers > 1 {
 			return append(all, diagnosis.SilentPeers.Messages(diagnosis.Silent.Status(silent))...)
@@ -251,11 +251,11 @@ func (n *Node) former() (all []peer.Former) {
 	living := n.ended.without(members)
 	for _, m := range members {
 		if !slices.ContainsFunc(living, func(l gossip.Meta) bool { return l.Name == m.Name }) && !g.IsForgotten(m.Name) {
-			all = append(all, peer.Former{Name: m.Name, GRPC: m.GRPC, Left: m.Draining})
+			all = append(all, peer.Former{Name: m.Name, GRPC: m.GRPC, Left: m.Draining, Zone: m.Zone})
 		}
 	}
 	for _, f := range g.Former() {
-		all = append(all, peer.Former{Name: f.Name, GRPC: f.GRPC, Gone: time.Since(f.At), Left: f.Left})
+		all = append(all, peer.Former{Name: f.Name, GRPC: f.GRPC, Gone: time.Since(f.At), Left: f.Left, Zone: f.Zone})
 	}
 	return all
 }
@@ -264,13 +264,13 @@ func (n *Node) former() (all []peer.Former) {
 func (h *handler) Status() peer.NodeStatus { return (*Node)(h).Status() }
 
 // members returns the members, this node included, and the nodes that gossip has lost though they are still heard: they go on
-// deciding for a while. Of the latter only Name and GRPC are set. The result is sorted by name, and belongs to the caller.
+// deciding for a while. Of the latter only Name, GRPC and Zone are set. The result is sorted by name, and belongs to the caller.
 func (n *Node) members() []gossip.Meta {
 	top, _ := n.Topology()
 	members := slices.Clone(top.Members)
 	for _, f := range n.gossip.Former() {
 		if !f.Left && n.hears(f.Name) {
-			members = append(members, gossip.Meta{Name: f.Name, GRPC: f.GRPC})
+			members = append(members, gossip.Meta{Name: f.Name, GRPC: f.GRPC, Zone: f.Zone})
 		}
 	}
 	slices.SortFunc(members, func(a, b gossip.Meta) int { return strings.Compare(a.Name, b.Name) })
@@ -278,7 +278,7 @@ func (n *Node) members() []gossip.Meta {
 }
 
 // Members asks all members at once how they are, this node included, and yields their answers by name. It blocks until all have
-// answered or ctx ends. With an error only the member's name, boot number and addresses are known, and whether it is slow.
+// answered or ctx ends. With an error only the member's name, boot number, zone and addresses are known, and whether it is slow.
 // A node that has not joined yields its own status.
 func (n *Node) Members(ctx context.Context) iter.Seq2[peer.NodeStatus, error] {
 	return func(yield func(peer.NodeStatus, error) bool) {
@@ -306,6 +306,7 @@ func (n *Node) Members(ctx context.Context) iter.Seq2[peer.NodeStatus, error] {
 					s.ProblemDetails = n.peerSlowness(m.Name)
 					s.Problems = diagnosis.Texts(s.ProblemDetails)
 				}
+				s.Zone = m.Zone
 				answers[i] = answer{s, err}
 			})
 		}

@@ -69,6 +69,11 @@ const (
 	PartlyUsableEntry // the application returns an entry with a field that doesn't apply as it is written
 	TierRemoved       // the node keeps a removed tier for looked-up customers, until it restarts
 	KeysOverridden    // the policy lists keys that the application has too
+
+	ZoneMissing       // only some members have a zone, so zones are not in effect
+	OneZone           // all members that serve are in the same zone
+	ReplicasInOneZone // some replicas are in their leader's zone, although there are other zones
+	ZoneHasQuorum     // without one zone, fewer members than --min-members would be left
 )
 
 // codes are part of the protocols and of sluice status -o json. Never change or reuse one.
@@ -128,6 +133,10 @@ var codes = [...]string{
 	PartlyUsableEntry:   "partly_usable_entry",
 	TierRemoved:         "tier_removed",
 	KeysOverridden:      "keys_overridden",
+	ZoneMissing:         "zone_missing",
+	OneZone:             "one_zone",
+	ReplicasInOneZone:   "replicas_in_one_zone",
+	ZoneHasQuorum:       "zone_has_quorum",
 }
 
 // Code returns the stable name of k, such as "key_table_full".

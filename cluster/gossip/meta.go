@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"unicode/utf8"
 )
@@ -13,6 +14,11 @@ const MaxName = 128
 
 // maxMeta is how much metadata a gossip message has room for, in bytes.
 const maxMeta = 512
+
+// maxZone is the longest name of a zone, in bytes.
+const maxZone = 63
+
+var zoneName = regexp.MustCompile(`^[A-Za-z0-9._-]*$`)
 
 // A Meta describes a member to all others.
 type Meta struct {
@@ -32,6 +38,8 @@ type Meta struct {
 
 	AllowsAside bool // it lets the cluster set a slow node aside; false for 0.3.0
 	WantsAside  bool // it is such a node
+
+	Zone string // see CheckZone; "" if it has none, as in 0.3.0
 }
 
 // metaFormat is the first byte of encoded metadata. New fields are added at the end, where older nodes ignore them. Any
@@ -43,6 +51,7 @@ const (
 	flagDraining = 1 << iota
 	flagAllowsAside
 	flagWantsAside
+	flagZone // the zone follows the addresses
 )
 
 // encode returns the metadata as it is sent, without Gossip. It returns an error that names the field if the name is not valid,
@@ -61,12 +70,17 @@ func (m Meta) encode() ([]byte, error) {
 	if m.WantsAside {
 		flags |= flagWantsAside
 	}
+	texts := []string{m.Name, m.Peer, m.GRPC, m.Admin}
+	if m.Zone != "" {
+		flags |= flagZone
+		texts = append(texts, m.Zone)
+	}
 	b := []byte{metaFormat, flags}
 	b = binary.BigEndian.AppendUint16(b, m.Protocol)
 	for _, n := range []uint64{m.Boot, m.Ring, m.Keys, m.Policy} {
 		b = binary.BigEndian.AppendUint64(b, n)
 	}
-	for _, s := range []string{m.Name, m.Peer, m.GRPC, m.Admin} {
+	for _, s := range texts {
 		b = binary.AppendUvarint(b, uint64(len(s)))
 		b = append(b, s...)
 	}
@@ -97,8 +111,12 @@ func decodeMeta(b []byte) (Meta, error) {
 		AllowsAside: b[1]&flagAllowsAside != 0,
 		WantsAside:  b[1]&flagWantsAside != 0,
 	}
+	texts := []*string{&m.Name, &m.Peer, &m.GRPC, &m.Admin}
+	if b[1]&flagZone != 0 {
+		texts = append(texts, &m.Zone)
+	}
 	b = b[fixed:]
-	for _, s := range []*string{&m.Name, &m.Peer, &m.GRPC, &m.Admin} {
+	for _, s := range texts {
 		n, used := binary.Uvarint(b)
 		if used <= 0 || n > uint64(len(b)-used) {
 			return Meta{}, errors.New("the gossip metadata is truncated")
@@ -109,7 +127,21 @@ func decodeMeta(b []byte) (Meta, error) {
 	if err := checkName(m.Name); err != nil {
 		return Meta{}, err
 	}
+	if err := CheckZone(m.Zone); err != nil {
+		return Meta{}, fmt.Errorf("zone: %w", err)
+	}
 	return m, nil
+}
+
+// CheckZone returns an error unless zone is empty or a valid name. It accepts every value of a Kubernetes label.
+func CheckZone(zone string) error {
+	if len(zone) > maxZone {
+		return fmt.Errorf("has %d bytes, at most %d are allowed", len(zone), maxZone)
+	}
+	if !zoneName.MatchString(zone) {
+		return fmt.Errorf("is %q, must have only letters, digits, hyphens, underscores and dots, as in eu-west-1a", zone)
+	}
+	return nil
 }
 
 // checkName returns an error unless name is 1 to MaxName bytes of valid UTF-8.

@@ -23,7 +23,7 @@ func encoded(t testing.TB, m Meta) []byte {
 }
 
 func TestMetaSurvivesTheTrip(t *testing.T) {
-	for _, m := range []Meta{fullMeta, {Name: "a"}, {Name: strings.Repeat("ö", MaxName/2), Peer: "x:1"}} {
+	for _, m := range []Meta{fullMeta, {Name: "a"}, {Name: "a", Zone: "eu-west-1a"}, {Name: strings.Repeat("ö", MaxName/2), Peer: "x:1"}} {
 		got, err := decodeMeta(encoded(t, m))
 		if err != nil || got != m {
 			t.Errorf("sent %+v, received %+v, %v", m, got, err)
@@ -42,6 +42,22 @@ func TestMetaFlags(t *testing.T) {
 		b[1] |= 0x80 // a flag of a later release
 		if got, err := decodeMeta(b); err != nil || got != m {
 			t.Errorf("sent %+v, received %+v, %v", m, got, err)
+		}
+	}
+}
+
+// 0.3.0 ignores both the flag and what follows the addresses.
+func TestTheZoneComesLast(t *testing.T) {
+	m := fullMeta
+	m.Zone = "eu-west-1a"
+	want := append(encoded(t, fullMeta), "\x0aeu-west-1a"...)
+	want[1] |= 8
+	if got := encoded(t, m); string(got) != string(want) {
+		t.Errorf("got %x, want %x", got, want)
+	}
+	for _, b := range [][]byte{want[:len(want)-1], append(want[:len(want)-1:len(want)-1], '\n')} {
+		if got, err := decodeMeta(b); err == nil {
+			t.Errorf("%x is read as %+v", b, got)
 		}
 	}
 }
@@ -163,7 +179,7 @@ func TestFormerMembersAreRemembered(t *testing.T) {
 	if _, missing := r.addresses(); len(missing) != 1 {
 		t.Errorf("%d members are looked for, want the one that vanished", len(missing))
 	}
-	if got := r.former(now.Add(time.Minute)); len(got) != 2 || got[0] != (Former{"b", "b:1", "10.0.0.2:7946", now, false}) || got[1] != (Former{"c", "", "10.0.0.3:7946", now, true}) {
+	if got := r.former(now.Add(time.Minute)); len(got) != 2 || got[0] != (Former{"b", "b:1", "10.0.0.2:7946", now, false, ""}) || got[1] != (Former{"c", "", "10.0.0.3:7946", now, true, ""}) {
 		t.Errorf("after a minute: %+v", got)
 	}
 	if got := r.former(now.Add(2 * time.Hour)); len(got) != 1 || got[0].Name != "b" {

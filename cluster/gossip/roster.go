@@ -49,6 +49,7 @@ type life struct {
 type lost struct {
 	addr netip.AddrPort
 	grpc string
+	zone string
 	at   time.Time
 }
 
@@ -133,7 +134,7 @@ func (r *roster) goneLocked(id string, now time.Time) {
 	if l == nil || l.forgotten || l.meta.Name == r.name || r.aliveLocked(l.meta.Name) {
 		return
 	}
-	e := lost{addr: l.addr, grpc: l.meta.GRPC, at: now}
+	e := lost{addr: l.addr, grpc: l.meta.GRPC, zone: l.meta.Zone, at: now}
 	if l.meta.Draining {
 		remember(r.left, l.meta.Name, e)
 		return
@@ -163,6 +164,7 @@ type Former struct {
 	Gossip string    // and for gossip
 	At     time.Time // when it was taken for dead
 	Left   bool      // it drained first; otherwise it vanished
+	Zone   string
 }
 
 // former returns the members that left in the last hour, or vanished in the last day, in any order. It locks r.mu.
@@ -171,12 +173,12 @@ func (r *roster) former(now time.Time) (all []Former) {
 	defer r.mu.Unlock()
 	for name, e := range r.lost {
 		if now.Sub(e.at) < lostFor {
-			all = append(all, Former{Name: name, GRPC: e.grpc, Gossip: e.addr.String(), At: e.at})
+			all = append(all, Former{Name: name, GRPC: e.grpc, Gossip: e.addr.String(), At: e.at, Zone: e.zone})
 		}
 	}
 	for name, e := range r.left {
 		if _, vanished := r.lost[name]; !vanished && now.Sub(e.at) < leftFor {
-			all = append(all, Former{Name: name, GRPC: e.grpc, Gossip: e.addr.String(), At: e.at, Left: true})
+			all = append(all, Former{Name: name, GRPC: e.grpc, Gossip: e.addr.String(), At: e.at, Left: true, Zone: e.zone})
 		}
 	}
 	return all

@@ -19,6 +19,8 @@ const clusterStep = 10 * time.Millisecond
 // A cluster has nodes on several sides of a split. Only those on the same side reach each other. At first all
 // are on side 0.
 type cluster struct {
+	zone func(name string) string // nil: the nodes have none
+
 	t          *testing.T
 	partitions int
 	minMembers int
@@ -129,7 +131,11 @@ func (c *cluster) updateViews() {
 		var members []ring.Member
 		for _, other := range c.names() {
 			if c.side[other] == c.side[name] {
-				members = append(members, ring.Member{Name: other, Boot: 1, Draining: c.draining[other]})
+				m := ring.Member{Name: other, Boot: 1, Draining: c.draining[other]}
+				if c.zone != nil {
+					m.Zone = c.zone(other)
+				}
+				members = append(members, m)
 			}
 		}
 		c.setView(name, members)

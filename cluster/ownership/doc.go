@@ -36,6 +36,7 @@
 //   - A permit ends before the pledge behind it, if clocks run at most a tenth apart.
 //   - The [Position] of a copy is true: it has every change up to there. Changes that do not follow are refused.
 //   - The holder's log has all changes that a registered copy may lack, or that copy gets a snapshot.
+//   - A holder keeps a copy in another zone until it has the next one, unless that copy is lost, drains or is set aside.
 //   - A commit ends a holding for good, and only a copy with exactly the last change accepts it.
 //   - A node that receives nothing from this one counts as silent, so that nobody waits for an answer that cannot come.
 //   - Messages may be lost, duplicated, late and out of order. They then cost time, and nothing else.

@@ -69,7 +69,7 @@ func (m *core) maintainHolding(pt *partition) {
 }
 
 // chooseCopy returns the node that should have the copy of a partition that this node holds. That is the first that it
-// can reach of: the owner, the successor, a node with a copy, any member that serves, the member
+// can reach of: the owner, the successor, a member that serves in another zone, any member that serves, the member
 // that is set aside. It is "" if there is none, or all others drain.
 func (m *core) chooseCopy(pt *partition) string {
 	for _, name := range [...]string{m.hooks.nextHolder(pt), m.view.Owner(int(pt.id)), m.view.Successor(int(pt.id))} {
@@ -80,22 +80,31 @@ func (m *core) chooseCopy(pt *partition) string {
 	if m.allOthersDraining(pt) {
 		return ""
 	}
+	serves := func(name string) bool { return !m.sheds(name) }
+	servesElsewhere := func(name string) bool { return serves(name) && !m.view.SameZone(m.Name, name) }
+	for _, fits := range [...]func(string) bool{servesElsewhere, serves, m.isAside} {
+		if name := m.findReachable(pt, fits); name != "" {
+			return name
+		}
+	}
+	return ""
+}
+
+// findReachable returns a reachable node that fits, or "". It prefers one that already has a copy of pt, and otherwise
+// spreads the partitions over the members.
+func (m *core) findReachable(pt *partition, fits func(name string) bool) string {
 	for _, c := range pt.holding.copies {
-		if m.reachable(c.name) && !m.sheds(c.name) {
+		if m.reachable(c.name) && fits(c.name) {
 			return c.name
 		}
 	}
-	members, aside := m.view.Members(), ""
+	members := m.view.Members()
 	for i := range members {
-		switch o := members[(i+int(pt.id))%len(members)]; {
-		case o.Draining || !m.reachable(o.Name):
-		case o.Aside:
-			aside = o.Name
-		default:
-			return o.Name
+		if name := members[(i+int(pt.id))%len(members)].Name; m.reachable(name) && fits(name) {
+			return name
 		}
 	}
-	return aside
+	return ""
 }
 
 // allOthersDraining reports whether this node is the only member that does not drain. Then it needs no copy.
@@ -122,7 +131,7 @@ func (m *core) reviewCopies(pt *partition, wanted string) {
 		case lost:
 			m.removeCopy(pt, c)
 			i--
-		case c.name == wanted:
+		case c.name == wanted || m.guardsZone(pt, c, wanted):
 			c.leaving = false
 		case h.handoff == nil && (covered || m.isDraining(c.name) && m.allOthersDraining(pt)):
 			c.leaving = true
@@ -131,6 +140,16 @@ func (m *core) reviewCopies(pt *partition, wanted string) {
 			m.send(c.name, CopyRemoval{pt.id, pt.gen.Number})
 		}
 	}
+}
+
+// guardsZone reports whether c must stay because it is in another zone and the wanted copy isn't, as when pt moves to an owner
+// in this node's zone. The handoff passes c on to the owner, which lets it go once the successor has its copy. A node that
+// drains waits only for such a move, and a slow one would delay it.
+func (m *core) guardsZone(pt *partition, c *copyProgress, wanted string) bool {
+	if !c.registered || !m.view.SameZone(m.Name, wanted) || m.view.SameZone(m.Name, c.name) {
+		return false
+	}
+	return !m.sheds(c.name) || m.isDraining(c.name) && wanted == m.view.Owner(int(pt.id))
 }
 
 // isLost reports whether the process with copy c has ended, or was not heard for FailoverTimeout.

@@ -1,6 +1,9 @@
 package ownership
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Status summarizes, for operators, what a node holds and copies.
 type Status struct {
@@ -11,6 +14,7 @@ type Status struct {
 	Held          int           // partitions that it holds,
 	Waiting       int           // of these, those that it may not decide for at the moment,
 	Uncopied      int           // and those without a registered copy
+	InOneZone     int           // or with copies only in this node's zone, although another zone serves
 	Copies        int           // complete copies of partitions that others hold
 	Unmerged      int           // partitions with writes that the present holder may lack
 	CopyLag       time.Duration // age of the oldest change that a registered copy has not acknowledged; 0: there is none
@@ -33,7 +37,7 @@ func (m *Machine) Status() Status {
 		}
 		switch {
 		case pt.holding != nil:
-			m.addHolding(&s, pt.holding)
+			m.addHolding(&s, pt)
 		case pt.hasCopy:
 			s.Copies++
 		}
@@ -42,13 +46,18 @@ func (m *Machine) Status() Status {
 }
 
 // addHolding adds one partition that this node holds to a summary.
-func (m *Machine) addHolding(s *Status, h *holding) {
+func (m *Machine) addHolding(s *Status, pt *partition) {
+	h := pt.holding
 	s.Held++
 	if h.permittedUntil <= m.now {
 		s.Waiting++
 	}
-	if !h.hasRegisteredCopy() {
+	elsewhere := func(c *copyProgress) bool { return c.registered && !m.view.SameZone(m.Name, c.name) }
+	switch p := int(pt.id); {
+	case !h.hasRegisteredCopy():
 		s.Uncopied++
+	case !slices.ContainsFunc(h.copies, elsewhere) && !m.view.SameZone(m.view.Owner(p), m.view.Successor(p)):
+		s.InOneZone++
 	}
 	for _, c := range h.copies {
 		if since, ok := h.log.oldestAfter(c.acked); ok && c.registered {

@@ -50,6 +50,9 @@ type NodeStatus struct {
 	// ClockOffset compares Wall with the clock of the node that asked, which sets it. It is not sent. nil: it is not known.
 	ClockOffset *ClockOffset
 
+	// Zone is "" if it has none. It is not sent: the node that asked knows it through gossip.
+	Zone string
+
 	// RejectsCalendars is never set.
 	//
 	// Deprecated: every release that can be a member supports calendar windows.
@@ -65,6 +68,7 @@ type Former struct {
 	GRPC string        // address for gateways
 	Gone time.Duration // since it was last known as a member
 	Left bool          // in good order; otherwise it vanished
+	Zone string        // known only to the node that asks, like NodeStatus.Zone
 }
 
 // A NodeState says in a word what a node does.

@@ -42,13 +42,12 @@ func (b *Builder) Build(members []Member) (*View, error) {
 	return newView(sorted, t), nil
 }
 
-// table returns the table of names, from the cache or newly computed. A new table replaces the least recently used
-// one if the cache is full. names must be distinct and ascending; the table keeps the slice. The error is that of newTable. table
-// takes b.mu, and holds it while it computes.
-func (b *Builder) table(names []string) (*table, error) {
+// table returns the table of the active members, from the cache or newly computed. A new table replaces the least recently
+// used one if the cache is full.
+func (b *Builder) table(members []Member) (*table, error) {
 	var key []byte
-	for _, name := range names {
-		key = appendName(key, name)
+	for _, m := range members {
+		key = appendName(appendName(key, m.Name), m.Zone)
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -57,7 +56,7 @@ func (b *Builder) table(names []string) (*table, error) {
 		b.recent = append(slices.Delete(b.recent, i, i+1), string(key))
 		return t, nil
 	}
-	t, err := newTable(names, b.partitions)
+	t, err := newTable(members, b.partitions)
 	if err != nil {
 		return nil, err
 	}

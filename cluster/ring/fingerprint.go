@@ -37,6 +37,9 @@ func viewID(members []Member, t *table) uint64 {
 		default:
 			b = append(b, 0)
 		}
+		if m.Zone != "" { // without zones in effect, the ID is that of 0.3.0
+			b = appendName(b, m.Zone)
+		}
 	}
 	if t.given {
 		for p := range t.owners {

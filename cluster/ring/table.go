@@ -39,9 +39,10 @@ func (t *table) name(of []int32, p int) string {
 	return t.names[of[p]]
 }
 
-// newTable computes the table of these names, which must be distinct and ascending. The table keeps the slice.
-// Without names no partition has an owner. newTable returns an error only if package consistent panics.
-func newTable(names []string, partitions int) (t *table, err error) {
+// newTable computes the table of these members, whose names must be distinct and ascending. Without members no
+// partition has an owner. newTable returns an error only if package consistent panics.
+func newTable(members []Member, partitions int) (t *table, err error) {
+	names := namesOf(members)
 	// Package consistent panics if no member has room for a partition. A load above 1 always leaves room, so
 	// that is not expected here. If it happens all the same, a list of members must not crash the node.
 	defer func() {
@@ -71,28 +72,45 @@ func newTable(names []string, partitions int) (t *table, err error) {
 		t.owners[p] = ownerOf(circle, p)
 	}
 	if len(names) > 1 {
-		t.fillSuccessors(circle, points)
+		t.fillSuccessors(circle, failureDomains(members))
 	}
 	return t, nil
 }
 
-// fillSuccessors sets t.successors. t.owners must be complete, points must be in the order of t.names, and there must
-// be at least two of them. It removes each owner from circle, looks up who gets the partitions, and adds the owner
-// again. That leaves circle as it was, because its state depends only on the set of members.
-func (t *table) fillSuccessors(circle *consistent.Consistent, points []consistent.Member) {
+// failureDomains groups the members that may fail together: by zone, or one by one if they don't span several zones.
+func failureDomains(members []Member) map[string][]point {
+	byZone := spanZones(members)
+	domains := make(map[string][]point)
+	for i, m := range members {
+		domain := m.Name
+		if byZone {
+			domain = m.Zone
+		}
+		domains[domain] = append(domains[domain], point{name: m.Name, index: int32(i)})
+	}
+	return domains
+}
+
+// fillSuccessors sets t.successors from t.owners, given at least two failure domains. It removes each domain from circle,
+// looks up who gets its partitions, and adds it again. That leaves circle as it was, because its state depends only on
+// the set of members.
+func (t *table) fillSuccessors(circle *consistent.Consistent, domains map[string][]point) {
 	owned := make([][]int, len(t.names))
 	for p, o := range t.owners {
 		owned[o] = append(owned[o], p)
 	}
-	for i, partitions := range owned {
-		if len(partitions) == 0 {
-			continue
+	for _, domain := range domains {
+		for _, member := range domain {
+			circle.Remove(member.name)
 		}
-		circle.Remove(t.names[i])
-		for _, p := range partitions {
-			t.successors[p] = ownerOf(circle, p)
+		for _, member := range domain {
+			for _, p := range owned[member.index] {
+				t.successors[p] = ownerOf(circle, p)
+			}
 		}
-		circle.Add(points[i])
+		for _, member := range domain {
+			circle.Add(member)
+		}
 	}
 }
 

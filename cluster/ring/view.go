@@ -16,6 +16,7 @@ type Member struct {
 	Boot     uint64 // differs after a restart of the node; has no influence on owners
 	Draining bool   // about to leave: neither owner nor successor of any partition
 	Aside    bool   // too slow: neither owner nor successor, but it stays and may serve again
+	Zone     string // members of one zone may fail together; "" if it has none. It has no influence on owners
 }
 
 // A View has the members of the cluster and, for every partition, its owner and its successor. It is immutable and
@@ -50,7 +51,7 @@ func Of(members []Member, owners, successors []string) (*View, error) {
 	if err != nil {
 		return nil, err
 	}
-	t, err := givenTable(active(sorted), owners, successors)
+	t, err := givenTable(namesOf(active(sorted)), owners, successors)
 	if err != nil {
 		return nil, err
 	}
@@ -62,11 +63,12 @@ func newView(sorted []Member, t *table) *View {
 	return &View{id: viewID(sorted, t), members: sorted, table: t}
 }
 
-// ID returns a hash of the members (names, boots, which of them drain or are aside) and of the ring's configuration. Views with
-// the same ID are equal. It is never 0.
+// ID returns a hash of the members (names, boots, zones, which of them drain or are aside) and of the ring's configuration. Views
+// with the same ID are equal. It is never 0.
 func (v *View) ID() uint64 { return v.id }
 
-// Members returns all members, draining ones included, sorted by name. The caller must not change the slice.
+// Members returns all members, draining ones included, sorted by name. They have zones only while zones are in effect. The
+// caller must not change the slice.
 func (v *View) Members() []Member { return v.members }
 
 // Member returns the member of that name, and false if there is none.
@@ -87,12 +89,22 @@ func (v *View) Partitions() int { return len(v.table.owners) }
 // no such partition.
 func (v *View) Owner(p int) string { return v.table.name(v.table.owners, p) }
 
-// Successor returns the name of the member that would own partition p if its owner were gone. It returns "" if no
-// other member could, or if there is no such partition.
+// Successor returns the name of the member that would own partition p if its owner were gone, along with the owner's zone
+// if any other zone can own partitions. It returns "" if no other member could, or if there is no such partition.
 func (v *View) Successor(p int) string { return v.table.name(v.table.successors, p) }
 
-// sortMembers returns a copy of members, sorted by name. It returns an error if there is no member, or if a name is
-// empty or occurs twice.
+// SameZone reports whether zones are in effect, and two members are in the same one.
+func (v *View) SameZone(a, b string) bool {
+	first, _ := v.Member(a)
+	if first.Zone == "" {
+		return false
+	}
+	second, _ := v.Member(b)
+	return first.Zone == second.Zone
+}
+
+// sortMembers returns a copy of members, sorted by name, and without their zones unless those are in effect. It returns an
+// error if there is no member, or if a name is empty or occurs twice.
 func sortMembers(members []Member) ([]Member, error) {
 	if len(members) == 0 {
 		return nil, errors.New("members: there is none")
@@ -108,16 +120,29 @@ func sortMembers(members []Member) ([]Member, error) {
 			return nil, fmt.Errorf("members: %q is there twice", sorted[i].Name)
 		}
 	}
+	if !spanZones(sorted) {
+		for i := range sorted {
+			sorted[i].Zone = ""
+		}
+	}
 	return sorted, nil
 }
 
-// active returns the names of the members that neither drain nor are aside, in the order of members.
-func active(members []Member) []string {
-	names := make([]string, 0, len(members))
-	for _, m := range members {
-		if !m.Draining && !m.Aside {
-			names = append(names, m.Name)
-		}
+// spanZones reports whether every member has a zone, and they don't all have the same.
+func spanZones(members []Member) bool {
+	return !slices.ContainsFunc(members, func(m Member) bool { return m.Zone == "" }) &&
+		slices.ContainsFunc(members, func(m Member) bool { return m.Zone != members[0].Zone })
+}
+
+// active returns the members that neither drain nor are aside, in their order.
+func active(members []Member) []Member {
+	return slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return m.Draining || m.Aside })
+}
+
+func namesOf(members []Member) []string {
+	names := make([]string, len(members))
+	for i, m := range members {
+		names[i] = m.Name
 	}
 	return names
 }

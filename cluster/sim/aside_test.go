@@ -57,7 +57,7 @@ func (n *node) markAside(members []ring.Member) {
 	for _, m := range members {
 		o := n.w.nodeNamed(m.Name)
 		list = append(list, sickness.Member{
-			Name: m.Name, Draining: m.Draining,
+			Name: m.Name, Zone: m.Zone, Draining: m.Draining,
 			Allows: o.allowsAside(), WantsAside: o.request.known[n.index],
 		})
 	}
@@ -83,7 +83,7 @@ func (w *world) expectedAside() (first *node) {
 		if n.up && !n.allowsAside() || w.upCount() < 3 {
 			return nil
 		}
-		if n.up && n.request.wanted && (first == nil || n.name < first.name) {
+		if n.up && n.request.wanted && (first == nil || n.name < first.name) && (w.servingZones(nil) < 2 || w.servingZones(n) >= 2) {
 			first = n
 		}
 	}
@@ -142,7 +142,7 @@ func (w *world) await(when string, check func() error) {
 	}
 }
 
-// A situation is something that runs with slow nodes should reach.
+// A situation is something that runs with slow nodes or zones should reach.
 type situation int
 
 const (
@@ -152,6 +152,9 @@ const (
 	oldNodeStarted
 	stayedAside
 	relieved
+	lostZoneInTrouble
+	lostZoneAtRest
+	lostZoneInMove
 	situations
 )
 
@@ -162,6 +165,10 @@ var situationNames = [situations]string{
 	oldNodeStarted: "a node of the release before started while another was aside",
 	stayedAside:    "a node stayed aside until the cluster had settled, and then returned",
 	relieved:       "a node had to hand everything over while it stayed slow",
+
+	lostZoneInTrouble: "a zone was lost during the trouble, and no loss of counts was excused",
+	lostZoneAtRest:    "a settled cluster lost a zone",
+	lostZoneInMove:    "a zone was lost while a node joined or left",
 }
 
 // coverage says which situations a run has reached.

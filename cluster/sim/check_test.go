@@ -87,6 +87,9 @@ func (w *world) settledError() error {
 		if copies := h.machine.RegisteredCopies(limiter.PartitionID(p)); !slices.Equal(copies, want) {
 			return fmt.Errorf("partition %d of %s has copies at %v, not at its successor %s", p, h.name, copies, v.Successor(p))
 		}
+		if s := v.Successor(p); w.servingZones(w.expectedAside()) > 1 && w.byName[s].zone == h.zone {
+			return fmt.Errorf("partition %d of %s has its copy at %s, in the same zone", p, h.name, s)
+		}
 	}
 	return w.asideError()
 }

@@ -39,6 +39,13 @@
 // with sickness.Aside. A symptom excuses what any pause or poor network does. Being set aside
 // excuses nothing, and some runs have requests without symptoms to check that.
 //
+// # Zones
+//
+// TestZones runs the same trouble with two to four zones, often uneven. In some seeds nodes get their zone
+// only when they restart, and nodes of the release before have none. Whole zones crash during the trouble.
+// Afterwards one more zone is lost, often while a node joins or leaves, and that must cost no more than the
+// last moments of its nodes.
+//
 // # Two versions
 //
 // With make sim-versions, nodes of the commit BASE run beside today's, and a node that starts again may come back as the other
@@ -69,6 +76,7 @@
 //	scenario, faults       what happens in a run, and to its nodes
 //	partial                faults that concern only a part of the network
 //	slow, aside            slow nodes, their requests to be set aside, and what is checked of those
+//	zones                  nodes' zones, and the loss of one
 //	restart, disk, forks   nodes with disks, which all end at once and start again
 //	late                   what a node that starts late must bring
 //	setusage               an operator who sets counts, and what is checked of them after restarts

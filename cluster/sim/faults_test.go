@@ -25,18 +25,23 @@ func (n *node) vanish() {
 // stop ends the present life of the node. It allows the loss of what was not replicated, and of much more if
 // the node had the only copy of a partition.
 func (n *node) stop() {
+	covered := n.w.allCopied()
+	n.stopCovered()
+	if !covered {
+		n.w.allowLoss()
+	}
+}
+
+// stopCovered is stop for a node whose state survives elsewhere.
+func (n *node) stopCovered() {
 	w := n.w
 	w.disturb(0)
 	w.ledger.allowLoss(n, w.unreplicatedFor(n))
 	w.leases.allowLoss(w.unreplicatedFor(n))
 	w.coverage.note(crashedAside, n.isAside())
-	covered := w.allCopied()
 	n.up = false
 	n.life++
 	n.inbox = nil
-	if !covered {
-		w.allowLoss()
-	}
 }
 
 // pause stops the process for the time d. The machine goes on, and what arrives waits. It does nothing unless
@@ -164,14 +169,17 @@ func (w *world) allCopied() bool {
 
 // hasCopied reports whether the node may decide for partition p, and has a registered copy of it at a node that runs
 // and will keep it.
-func (n *node) hasCopied(p int) bool {
+func (n *node) hasCopied(p int) bool { return n.hasCopiedTo(p, func(*node) bool { return true }) }
+
+// hasCopiedTo is hasCopied for the nodes that fit.
+func (n *node) hasCopiedTo(p int, fits func(*node) bool) bool {
 	if !n.mayDecide(p) {
 		return false
 	}
 	id := limiter.PartitionID(p)
 	return slices.ContainsFunc(n.machine.RegisteredCopies(id), func(name string) bool {
 		c := n.w.byName[name]
-		return c.up && !c.paused && !c.restartedEmpty() && !n.machine.CopyIsLeaving(id, name)
+		return fits(c) && c.up && !c.paused && !c.restartedEmpty() && !n.machine.CopyIsLeaving(id, name)
 	})
 }
 

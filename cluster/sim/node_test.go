@@ -32,6 +32,7 @@ type node struct {
 	policy       policy
 	inbox        []event // what arrived while it was paused
 	request      asideRequest
+	placement
 	storage
 
 	// What gossip knows of the other nodes, by their index.
@@ -62,6 +63,7 @@ func (n *node) start(alone bool) {
 	n.stopping, n.policy = false, w.meters.deployed
 	n.chooseVersion()
 	n.boot++
+	n.chooseZone()
 	n.request = asideRequest{known: make([]bool, len(w.nodes)), arrives: make([]moment, len(w.nodes))}
 	w.coverage.note(oldNodeStarted, n.isBase() && slices.ContainsFunc(w.nodes, (*node).isAside))
 	n.clock = clock{origin: limiter.Instant(w.between(time.Hour, 1000*time.Hour)), ppm: w.rand.Int64N(101) - 50}
@@ -268,7 +270,7 @@ func (n *node) updateView() {
 	members := make([]ring.Member, 0, 12) // on the stack
 	for _, o := range w.nodes {
 		if o == n {
-			members = append(members, ring.Member{Name: n.name, Boot: n.boot, Draining: n.draining})
+			members = append(members, ring.Member{Name: n.name, Boot: n.boot, Draining: n.draining, Zone: n.zone})
 			continue
 		}
 		if o.up && !o.paused && w.net.gossips(n, o) {
@@ -276,7 +278,7 @@ func (n *node) updateView() {
 			o.request.gossipTo(n)
 		}
 		if w.now.since(n.lastGossip[o.index]) < n.gossipTimeout[o.index] && w.now >= n.suspectedUntil[o.index] && !o.hasLeft() {
-			members = append(members, ring.Member{Name: o.name, Boot: o.boot, Draining: o.draining})
+			members = append(members, ring.Member{Name: o.name, Boot: o.boot, Draining: o.draining, Zone: o.zone})
 		}
 	}
 	n.markAside(members)

@@ -59,6 +59,9 @@ func RunRestarts(seed uint64, o Options) Result {
 		w.useTwoVersions(o.Slow)
 		least = 2
 	}
+	if o.Zones {
+		w.useZones()
+	}
 	const skew = 5 * 24 * 60 * wallMinute
 	for _, n := range w.nodes {
 		n.disk, n.wallSkew = newDisk(), w.between(0, skew)

@@ -16,6 +16,7 @@ type Options struct {
 	Calendar    bool // clients also use calendar windows, and wall clocks disagree; it needs Engine
 	SetUsage    bool // an operator sets counts, and more disks are late or outdated; only for RunRestarts
 	Slow        bool // nodes become slow, are set aside, and return
+	Zones       bool // nodes have zones, or get them when they restart, and whole zones fail
 	TwoVersions bool // nodes of the release before run beside today's, and change their version when they start again
 }
 
@@ -92,6 +93,9 @@ func Run(seed uint64, o Options) Result {
 	if o.Partial {
 		kind, nodes = partial, 3+w.rand.IntN(3)
 	}
+	if o.Zones && !o.Partial {
+		nodes++
+	}
 	partitions := 1 + w.rand.IntN(2)
 	if seed%manyPartitionsEvery == 0 {
 		partitions = manyPartitions
@@ -109,6 +113,9 @@ func Run(seed uint64, o Options) Result {
 	}
 	if o.TwoVersions {
 		w.useTwoVersions(o.Slow)
+	}
+	if o.Zones {
+		w.useZones()
 	}
 	if nodes > 2 && (w.chance(0.15) || kind == partial && w.chance(0.4)) {
 		w.minMembers = 2
@@ -157,6 +164,11 @@ func Run(seed uint64, o Options) Result {
 	}
 	if o.Slow {
 		w.checkReturn()
+	}
+	if o.Zones {
+		w.checkZoneLoss()
+	}
+	if o.Slow {
 		w.checkRelief()
 	}
 	r := Result{
@@ -310,6 +322,10 @@ func (w *world) suspectWrongly(n *node) {
 // crashNodes ends n, and sometimes a second node with it. Each starts again soon, later, or only when the
 // trouble is over.
 func (w *world) crashNodes(n *node) {
+	if n.home != "" && w.chance(0.5) {
+		w.crashZone(n.home)
+		return
+	}
 	victims := []*node{n}
 	if w.chance(0.2) {
 		victims = append(victims, w.anyNode())

@@ -62,7 +62,7 @@ type todayMachine struct {
 func (m *todayMachine) SetView(now instant, v *view) {
 	var members []ring.Member
 	for _, o := range v.Members() {
-		members = append(members, ring.Member{Name: o.Name, Boot: o.Boot, Draining: o.Draining, Aside: o.Aside})
+		members = append(members, ring.Member{Name: o.Name, Boot: o.Boot, Draining: o.Draining, Aside: o.Aside, Zone: o.Zone})
 	}
 	var owners, successors []string
 	for p := range v.Partitions() {

@@ -8,13 +8,15 @@ import (
 )
 
 // viewOf returns a view with these members. The owner of a partition is the member with the highest hash for
-// it, and the successor has the next highest. So the same members always give the same view, and few
-// partitions move when one comes or goes. Members that drain or are aside get none.
+// it, and the successor has the next highest, in another zone if all have one. So the same members always give the
+// same view, and few partitions move when one comes or goes. Members that drain or are aside get none.
 func (w *world) viewOf(members []ring.Member) *ring.View {
 	owners, successors := make([]string, w.partitions), make([]string, w.partitions)
+	allHaveZones := !slices.ContainsFunc(members, func(m ring.Member) bool { return m.Zone == "" })
 	for p := range w.partitions {
 		type score struct {
 			name string
+			zone string
 			of   uint64
 		}
 		var scores []score
@@ -25,7 +27,7 @@ func (w *world) viewOf(members []ring.Member) *ring.View {
 					h = (h ^ uint64(c)) * 0x100000001b3
 					h ^= h >> 29
 				}
-				scores = append(scores, score{m.Name, h})
+				scores = append(scores, score{m.Name, m.Zone, h})
 			}
 		}
 		slices.SortFunc(scores, func(a, b score) int {
@@ -39,6 +41,9 @@ func (w *world) viewOf(members []ring.Member) *ring.View {
 		}
 		if len(scores) > 1 {
 			successors[p] = scores[1].name
+		}
+		if i := slices.IndexFunc(scores, func(s score) bool { return s.zone != scores[0].zone }); i > 0 && allHaveZones {
+			successors[p] = scores[i].name
 		}
 	}
 	v, err := ring.Of(members, owners, successors)
@@ -54,6 +59,9 @@ func describe(v *ring.View) string {
 	s := fmt.Sprintf("view %x:", v.ID()&0xffff)
 	for _, m := range v.Members() {
 		s += " " + m.Name
+		if m.Zone != "" {
+			s += "@" + m.Zone
+		}
 		if m.Draining {
 			s += "(draining)"
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"syscall"
 
+	"github.com/overten/sluice/cluster/gossip"
 	"github.com/overten/sluice/internal/address"
 	"github.com/overten/sluice/server/trace"
 )
@@ -17,12 +18,13 @@ const (
 	anyPort    = "127.0.0.1:0"
 )
 
-// checkAddresses returns an error that names each flag with an invalid address, or nil. It opens no port.
+// checkAddresses returns an error that names each flag with an invalid address or zone, or nil. It opens no port.
 func (f *serveFlags) checkAddresses() error {
 	errs := []error{
 		checkListen("grpc", f.grpc, "7070"), checkListen("peer", f.peer, "7071"), checkListen("gossip", f.gossip, "7946"),
 		checkOptional("http", f.http, "7080"), checkOptional("admin", f.admin, "7090"),
 		checkOptional("healthcheck", f.healthcheck, "8080"), checkOptional("metrics", f.metrics, "9090"),
+		forFlag("zone", gossip.CheckZone(f.zone)),
 	}
 	if f.advertise != "" {
 		errs = append(errs, forFlag("advertise", address.Host(f.advertise)))

@@ -22,6 +22,8 @@ func TestAddressesAreChecked(t *testing.T) {
 		{"serve --gossip 127.0.0.1", "write 127.0.0.1:7946"},
 		{"serve --admin *:7090", "write :7090"},
 		{"serve --advertise 10.0.0.1:7946", "--advertise: \"10.0.0.1:7946\" is not a valid host: write 10.0.0.1"},
+		{"serve --zone eu/west", "--zone: is \"eu/west\", must have only letters"},
+		{"serve --zone " + strings.Repeat("z", 64), "--zone: has 64 bytes, at most 63"},
 		{"serve --join seed:7946,tcp://seed", "--join: \"tcp://seed\" is a URL: write seed:7946"},
 		{"serve --trace-endpoint http://me:secret@collector:4317", "--trace-endpoint: \"...@collector:4317\" contains a user name: write collector:4317"},
 		{"gateway --upstream http://127.0.0.1:9 --listen 127.0.0.1", "--listen: \"127.0.0.1\" has no port"},

@@ -50,6 +50,7 @@ type formerJSON struct {
 	State  string `json:"state"` // left, or vanished
 	GRPC   string `json:"grpc_address"`
 	GoneMS uint64 `json:"gone_ms"`
+	Zone   string `json:"zone,omitempty"`
 }
 
 // memberJSON is a member. If error is set the member did not answer, and most other fields are empty.
@@ -74,6 +75,7 @@ type memberJSON struct {
 	Uncopied    uint32 `json:"uncopied"`
 	Unsent      uint32 `json:"unsent"`
 	CopyLagMS   uint32 `json:"copy_lag_ms"`
+	Zone        string `json:"zone,omitempty"`
 
 	Problems   []string `json:"problems,omitempty"`    // of this member alone
 	PlainPeers []string `json:"plain_peers,omitempty"` // that dial it in plain text though it has a certificate
@@ -139,7 +141,7 @@ func statusOf(resp *adminv1.MembersResponse, expected int) statusJSON {
 			Owned: m.GetOwned(), Held: m.GetHeld(), Waiting: m.GetWaiting(), Copies: m.GetCopies(), Uncopied: m.GetUncopied(),
 			Unsent: m.GetUnsent(), CopyLagMS: m.GetCopyLagMs(), Problems: diagnosis.Texts(problems), PlainPeers: m.GetPlainPeers(),
 			XDS: xdsOf(m.GetXds()), ClockOffset: clockOffsetOf(m.GetClockOffset()), ProblemDetails: messagesJSON(problems),
-			Stored: storedCountsOf(m.GetStoredCounts()), stateInWords: health.StateInWords(m),
+			Stored: storedCountsOf(m.GetStoredCounts()), Zone: m.GetZone(), stateInWords: health.StateInWords(m),
 		})
 	}
 	for _, f := range resp.GetFormer() {
@@ -147,7 +149,7 @@ func statusOf(resp *adminv1.MembersResponse, expected int) statusJSON {
 		if f.GetLeft() {
 			state = "left"
 		}
-		s.Former = append(s.Former, formerJSON{Name: f.GetName(), State: state, GRPC: f.GetGrpcAddress(), GoneMS: f.GetGoneMs()})
+		s.Former = append(s.Former, formerJSON{Name: f.GetName(), State: state, GRPC: f.GetGrpcAddress(), GoneMS: f.GetGoneMs(), Zone: f.GetZone()})
 	}
 	return s
 }

@@ -40,7 +40,7 @@ type serveFlags struct {
 	xds                                 xdsFlags
 
 	name, peer, gossip, admin, advertise string
-	dataDir                              string
+	dataDir, zone                        string
 	join                                 []string
 	whenLost, gossipKeyFile, label       string
 	gossipKeyMode                        gossip.Mode
@@ -168,6 +168,7 @@ func (f *serveFlags) add(to *pflag.FlagSet) {
 	to.StringVar(&f.traceEndpoint, "trace-endpoint", "", "`address` of an OpenTelemetry collector (OTLP over gRPC): host:port, or https://host:port for TLS. Only calls with a sampled traceparent are traced (default $OTEL_EXPORTER_OTLP_ENDPOINT)")
 
 	to.StringVar(&f.name, "name", "", "`name` of this node, which must be unique in the cluster and stay the same across restarts (default the hostname)")
+	to.StringVar(&f.zone, "zone", "", "`name` of this node's availability zone or data center. Once all nodes have a zone, each replica is kept in another zone than its leader (default none)")
 	to.StringVar(&f.peer, "peer", "127.0.0.1:7071", "listen `address` for calls and replication from other nodes")
 	to.StringVar(&f.gossip, "gossip", "127.0.0.1:7946", "listen `address` for gossip between nodes (TCP and UDP)")
 	to.StringVar(&f.admin, "admin", usualAdmin, "listen `address` of the admin port, which serves /statusz, /metrics and commands such as sluice status; empty turns it off")
@@ -263,7 +264,7 @@ func (f *serveFlags) cluster() (*cluster.Config, error) {
 	c := &cluster.Config{
 		Name: f.name, Peer: f.peer, Gossip: f.gossip, Advertise: f.advertise, Join: f.join, BootstrapAfter: f.bootstrapAfter,
 		MinMembers: f.minMembers, Label: f.label, Version: programVersion(), DataDir: f.dataDir, GossipKeyMode: f.gossipKeyMode,
-		NeverSetAside: !f.setAside,
+		NeverSetAside: !f.setAside, Zone: f.zone,
 	}
 	if c.Name == "" {
 		host, err := os.Hostname()

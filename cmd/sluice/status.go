@@ -3,7 +3,9 @@ package main
 import (
 	"fmt"
 	"io"
+	"maps"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -40,6 +42,9 @@ its decisions. The table has these columns:
   unreplicated  partitions that the node leads and that have no replica on another node
   lag           how far the replicas of the node's partitions are behind
   keys          how many keys the node has in memory, including replicas
+
+If the nodes have a --zone, the zones follow the table. A note says when they don't protect the
+counts.
 
 For a day after the cluster has started from its data directories, a second table shows when each
 node's stored counts were written. Use it to check that a backup was restored.
@@ -151,6 +156,7 @@ func (s statusJSON) print(w io.Writer) {
 	}
 	fmt.Fprint(w, table("", rows, 0, 2))
 	fmt.Fprintln(w)
+	s.printZones(w)
 	printWrapped(w, "", s.details)
 	gap := "\n"
 	for _, m := range s.Members {
@@ -160,6 +166,30 @@ func (s statusJSON) print(w io.Writer) {
 		}
 	}
 	printStoredCounts(w, s.Members)
+}
+
+// printZones writes a line for each zone with its nodes, if any node has a zone.
+func (s statusJSON) printZones(w io.Writer) {
+	nodes := make(map[string][]string) // by zone
+	for _, m := range s.Members {
+		nodes[m.Zone] = append(nodes[m.Zone], m.Name)
+	}
+	for _, f := range s.Former {
+		if f.Zone != "" && f.State == vanished {
+			nodes[f.Zone] = append(nodes[f.Zone], f.Name+" (down)")
+		}
+	}
+	without := nodes[""]
+	if delete(nodes, ""); len(nodes) == 0 {
+		return
+	}
+	for _, zone := range slices.Sorted(maps.Keys(nodes)) {
+		printWrapped(w, "Zone "+zone+": ", strings.Join(nodes[zone], ", "))
+	}
+	if without != nil {
+		printWrapped(w, "No zone: ", strings.Join(without, ", "))
+	}
+	fmt.Fprintln(w)
 }
 
 // unbroken matches what people copy from a problem, or search for.

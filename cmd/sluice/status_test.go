@@ -46,6 +46,25 @@ func TestStatusHealthy(t *testing.T) {
 	golden(t, "status_healthy.json", out)
 }
 
+func TestStatusShowsZones(t *testing.T) {
+	o := three()
+	o.members[0].Zone, o.members[1].Zone = "west", "east"
+	o.members[0].Former = []peer.Former{{Name: "node-d", Zone: "west"}}
+	addr := o.serve(t)
+	code, out, _ := command(t, "", "status", "--admin", addr, "--members", "3")
+	for _, want := range []string{
+		"\n  note: zones don't protect the counts until every node has one. Set --zone on node-b\n",
+		"\n\nZone east: node-a\nZone west: node-c, node-d (down)\nNo zone: node-b\n\n",
+	} {
+		if code != 0 || !strings.Contains(out, want) {
+			t.Errorf("exit code %d, want %q in\n%s", code, want, out)
+		}
+	}
+	if _, out, _ = command(t, "", "status", "--admin", addr, "-o", "json"); strings.Count(out, `"zone": "west"`) != 2 {
+		t.Errorf("got %s", out)
+	}
+}
+
 // A single node is healthy without copies, as no other node could have them.
 func TestStatusAlone(t *testing.T) {
 	alone := node(0)

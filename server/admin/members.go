@@ -74,6 +74,7 @@ func formerMembers(members []member) (all []*adminv1.FormerMember) {
 		for _, f := range m.Former {
 			before, known := gone[f.Name]
 			f.Left = f.Left || before.Left // some members miss the message that a node leaves
+			f.Zone = cmp.Or(f.Zone, before.Zone)
 			if known {
 				f.Gone = max(f.Gone, before.Gone)
 			}
@@ -85,7 +86,7 @@ func formerMembers(members []member) (all []*adminv1.FormerMember) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(gone)) {
 		f := gone[name]
-		all = append(all, &adminv1.FormerMember{Name: f.Name, GrpcAddress: f.GRPC, GoneMs: floorMillis64(f.Gone), Left: f.Left})
+		all = append(all, &adminv1.FormerMember{Name: f.Name, GrpcAddress: f.GRPC, GoneMs: floorMillis64(f.Gone), Left: f.Left, Zone: f.Zone})
 	}
 	return all
 }
@@ -142,7 +143,7 @@ func agree(members []member) bool {
 func (m *member) toProto() *adminv1.Member {
 	out := &adminv1.Member{
 		Name: m.Name, State: nodeStates[m.State], Version: m.Version, Boot: m.Boot, UptimeMs: floorMillis64(m.Uptime),
-		GrpcAddress: m.GRPC, PeerAddress: m.Peer, AdminAddress: m.Admin,
+		GrpcAddress: m.GRPC, PeerAddress: m.Peer, AdminAddress: m.Admin, Zone: m.Zone,
 		ViewId: m.View, ViewMembers: clampUint32(m.Members), Policy: m.Policy, Keys: uint64(max(0, m.Keys)),
 		Owned: clampUint32(m.Owned), Held: clampUint32(m.Held), Waiting: clampUint32(m.Waiting),
 		Copies: clampUint32(m.Copies), Uncopied: clampUint32(m.Uncopied), Unsent: clampUint32(m.Unsent), CopyLagMs: ceilMillis(m.CopyLag),

@@ -26,6 +26,7 @@
 // # Invariants
 //
 //   - A view has at most one node aside, and then at least two other nodes that serve.
+//   - No node is aside if that would put all replicas into their leaders' zone.
 //   - No node is aside in a view that has a member that doesn't allow it.
 //   - Permits and votes don't depend on this package. A wrong verdict costs handoffs, but no counts.
 //

@@ -12,6 +12,8 @@ type Obstacle string
 
 const tooFewServing Obstacle = "fewer than two other nodes are serving"
 
+const lastElsewhere Obstacle = "all other serving nodes are in one zone"
+
 const shortOfMemory = "close to --max-keys or --max-lease-mib"
 
 // A situation is what a node knows about itself and the other members at one tick.
@@ -120,10 +122,20 @@ func (s *situation) unfitState(m Member) string {
 	if other.Overloaded || other.CPU+share > fullCPU*other.Capacity {
 		return "short of CPU"
 	}
-	if other.Memory+s.load.Memory/float64(len(s.others)) > fullMemory {
+	if s.memoryWithoutSelf(m) > fullMemory {
 		return shortOfMemory
 	}
 	return ""
+}
+
+// memoryWithoutSelf estimates how full another member would be if this node were aside. With zones,
+// this node's keys are not spread evenly: the last node of a zone may get all of them.
+func (s *situation) memoryWithoutSelf(m Member) float64 {
+	memory := s.peers[m.Name].probe.Load.Memory
+	if before := keyShare(append(slices.Clip(s.others), s.self), m); before > 0 {
+		return memory * keyShare(s.others, m) / before
+	}
+	return memory + s.load.Memory/float64(len(s.others))
 }
 
 // refusal returns why this node can neither be set aside nor stay aside, whatever the load is.
@@ -137,6 +149,8 @@ func (s *situation) refusal() Obstacle {
 	switch aside := Aside(members); {
 	case self.Draining:
 		return "it is shutting down"
+	case len(s.others) >= minServing && isLastElsewhere(members, self):
+		return lastElsewhere
 	case aside == "" || s.othersAreIsolated():
 		return tooFewServing
 	case aside != self.Name:

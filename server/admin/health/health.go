@@ -43,7 +43,7 @@ func Of(resp *adminv1.MembersResponse, expected int) Report {
 		r.holdingProblems(resp, len(answered) < len(resp.GetMembers())), copyProblems(answered, len(resp.GetMembers()) > 1),
 	)
 	r.NoteDetails = append(diagnosis.PlainText.Messages(plainTextNotes(answered)), reports(answered, notesOf)...)
-	r.NoteDetails = append(r.NoteDetails, quotaNotes(resp, answered)...)
+	r.NoteDetails = slices.Concat(r.NoteDetails, quotaNotes(resp, answered), zoneNotes(resp.GetMembers()))
 	r.checkClocks(answered)
 	r.Problems, r.Notes = diagnosis.Texts(r.ProblemDetails), diagnosis.Texts(r.NoteDetails)
 	r.Headline, r.Details = r.headline(resp, answered, expected), r.details(resp, answered)

@@ -226,10 +226,10 @@ func missingFindings(resp *adminv1.MembersResponse, answered []*adminv1.Member, 
 	case anyNote(answered, diagnosis.PossibleSplit), len(down) > 1 && anyNote(answered, diagnosis.SilentPeers):
 		// --min-members stops a single node that is cut off, but perhaps not several.
 		all = append(all, finding{maybeAffected, "%s [is|are] down, or the network is split", down})
-	case len(down) > 1: // a partition survives the loss of only one node
+	case len(down) > 1 && !downInOneZone(awaited(resp, expected), resp.GetMembers()): // a partition has only one replica
 		all = append(all, finding{maybeAffected, "%s are down, so counts may be lost", down})
 	default:
-		all = append(all, finding{notAffected, "%s is down", down})
+		all = append(all, finding{notAffected, "%s [is|are] down", down})
 	}
 	known := len(resp.GetMembers()) + len(down)
 	for _, f := range resp.GetFormer() {
@@ -298,6 +298,7 @@ func hasUnclassifiedProblem(m *adminv1.Member) bool {
 // harmless, because each note of 0.2.0 that concerns customers is recognized or comes with a problem.
 func hasUnclassifiedNote(m *adminv1.Member) bool {
 	harmless := hasKind(diagnosis.Other, diagnosis.SilentPeers, diagnosis.DiskDamaged, diagnosis.NoDataDir,
-		diagnosis.PlainText, diagnosis.CountsAlone, diagnosis.LookupCacheFull)
+		diagnosis.PlainText, diagnosis.CountsAlone, diagnosis.LookupCacheFull,
+		diagnosis.ReplicasInOneZone, diagnosis.ZoneHasQuorum)
 	return len(slices.DeleteFunc(notesOf(m), harmless)) > 0
 }

@@ -53,6 +53,12 @@ func TestHeadlineSaysWhetherCustomersAreAffected(t *testing.T) {
 		addProblem(s.c, "node_set_aside", "aside", "")
 		s.c.State, s.c.Held, s.c.Owned, s.a.Held, s.a.Owned = adminv1.NodeState_NODE_STATE_SET_ASIDE, 0, 0, 200, 200
 	}
+	loseZones := func(b, c string) func(*scene) {
+		return func(s *scene) {
+			s.lose(2)
+			s.a.Zone, s.Former[0].Zone, s.Former[1].Zone = "x", b, c
+		}
+	}
 	skew := func(s *scene) {
 		s.a.ClockOffset, s.b.ClockOffset = new(adminv1.ClockOffset), &adminv1.ClockOffset{MinMs: 5000, MaxMs: 5001}
 	}
@@ -63,6 +69,10 @@ func TestHeadlineSaysWhetherCustomersAreAffected(t *testing.T) {
 		"all is well":       {func(*scene) {}, healthy + "3 nodes are serving."},
 		"a single new node": {func(s *scene) { s.Members, s.a.Held, s.a.Uncopied = s.Members[:1], 300, 300 }, healthy + "1 node is serving."},
 		"a node left":       {func(s *scene) { s.lose(1); s.Former[0].Left = true }, healthy + "2 nodes are serving."},
+		"one zone":          {func(s *scene) { s.a.Zone, s.b.Zone, s.c.Zone = "x", "x", "x" }, healthy + "3 nodes are serving."},
+		"a zone is down":    {loseZones("y", "y"), no + "b and c are down."},
+		"two zones down":    {loseZones("y", "z"), maybe + "b and c are down, so counts may be lost."},
+		"part of one zone":  {loseZones("x", "x"), maybe + "b and c are down, so counts may be lost."},
 		"clocks differ":     {skew, healthy + "3 nodes are serving."},
 
 		"lost counts":     {note("3 partitions, " + diagnosis.MayExceedLimits), "healthy: the nodes work, but customers may be affected. Some counts were lost in a failure."},

@@ -407,7 +407,9 @@ type FormerMember struct {
 	GoneMs uint64 `protobuf:"varint,3,opt,name=gone_ms,json=goneMs,proto3" json:"gone_ms,omitempty"`
 	// Whether the node shut down cleanly and handed over its keys. If not, it disappeared, and the
 	// cluster expects it to come back.
-	Left          bool `protobuf:"varint,4,opt,name=left,proto3" json:"left,omitempty"`
+	Left bool `protobuf:"varint,4,opt,name=left,proto3" json:"left,omitempty"`
+	// The node's `--zone`, like `Member.zone`. It is also empty if the responding node never met it.
+	Zone          string `protobuf:"bytes,5,opt,name=zone,proto3" json:"zone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -468,6 +470,13 @@ func (x *FormerMember) GetLeft() bool {
 		return x.Left
 	}
 	return false
+}
+
+func (x *FormerMember) GetZone() string {
+	if x != nil {
+		return x.Zone
+	}
+	return ""
 }
 
 // The request of `Forget`.
@@ -661,7 +670,10 @@ type Member struct {
 	AppliesQuotas bool `protobuf:"varint,32,opt,name=applies_quotas,json=appliesQuotas,proto3" json:"applies_quotas,omitempty"`
 	// The counts that the node loaded from its data directory when it started. Added in 0.3.0. It is
 	// not set if the node loaded none, or if this node or the responding node is older.
-	StoredCounts  *StoredCounts `protobuf:"bytes,33,opt,name=stored_counts,json=storedCounts,proto3" json:"stored_counts,omitempty"`
+	StoredCounts *StoredCounts `protobuf:"bytes,33,opt,name=stored_counts,json=storedCounts,proto3" json:"stored_counts,omitempty"`
+	// The node's `--zone`. Added in 0.4.0. It is empty if the node has none, or if the responding
+	// node is older.
+	Zone          string `protobuf:"bytes,34,opt,name=zone,proto3" json:"zone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -925,6 +937,13 @@ func (x *Member) GetStoredCounts() *StoredCounts {
 		return x.StoredCounts
 	}
 	return nil
+}
+
+func (x *Member) GetZone() string {
+	if x != nil {
+		return x.Zone
+	}
+	return ""
 }
 
 // The counts that a node loaded from its data directory.
@@ -3141,17 +3160,18 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\x05agree\x18\x03 \x01(\bR\x05agree\x121\n" +
 	"\amembers\x18\x04 \x03(\v2\x17.sluice.admin.v1.MemberR\amembers\x125\n" +
 	"\x06former\x18\x05 \x03(\v2\x1d.sluice.admin.v1.FormerMemberR\x06former\x12'\n" +
-	"\x0fquotas_possible\x18\x06 \x01(\bR\x0equotasPossible\"r\n" +
+	"\x0fquotas_possible\x18\x06 \x01(\bR\x0equotasPossible\"\x86\x01\n" +
 	"\fFormerMember\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12!\n" +
 	"\fgrpc_address\x18\x02 \x01(\tR\vgrpcAddress\x12\x17\n" +
 	"\agone_ms\x18\x03 \x01(\x04R\x06goneMs\x12\x12\n" +
-	"\x04left\x18\x04 \x01(\bR\x04left\"#\n" +
+	"\x04left\x18\x04 \x01(\bR\x04left\x12\x12\n" +
+	"\x04zone\x18\x05 \x01(\tR\x04zone\"#\n" +
 	"\rForgetRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\">\n" +
 	"\x0eForgetResponse\x12\x14\n" +
 	"\x05found\x18\x01 \x01(\bR\x05found\x12\x16\n" +
-	"\x06failed\x18\x02 \x03(\tR\x06failed\"\x90\t\n" +
+	"\x06failed\x18\x02 \x03(\tR\x06failed\"\xa4\t\n" +
 	"\x06Member\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x120\n" +
@@ -3187,7 +3207,8 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\x0fproblem_details\x18\x1e \x03(\v2\x1e.sluice.admin.v1.StatusMessageR\x0eproblemDetails\x12A\n" +
 	"\fnote_details\x18\x1f \x03(\v2\x1e.sluice.admin.v1.StatusMessageR\vnoteDetails\x12%\n" +
 	"\x0eapplies_quotas\x18  \x01(\bR\rappliesQuotas\x12B\n" +
-	"\rstored_counts\x18! \x01(\v2\x1d.sluice.admin.v1.StoredCountsR\fstoredCounts\"Q\n" +
+	"\rstored_counts\x18! \x01(\v2\x1d.sluice.admin.v1.StoredCountsR\fstoredCounts\x12\x12\n" +
+	"\x04zone\x18\" \x01(\tR\x04zone\"Q\n" +
 	"\fStoredCounts\x12!\n" +
 	"\ras_of_unix_ms\x18\x01 \x01(\x03R\n" +
 	"asOfUnixMs\x12\x1e\n" +
