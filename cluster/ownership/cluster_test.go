@@ -19,8 +19,6 @@ const clusterStep = 10 * time.Millisecond
 // A cluster has nodes on several sides of a split. Only those on the same side reach each other. At first all
 // are on side 0.
 type cluster struct {
-	zone func(name string) string // nil: the nodes have none
-
 	t          *testing.T
 	partitions int
 	minMembers int
@@ -30,6 +28,7 @@ type cluster struct {
 	side       map[string]int            // by node
 	draining   map[string]bool           // by node; updateViews tells the others
 	files      map[string]*memoryFiles   // by node; those of others are nil
+	zone       func(name string) string  // nil: the nodes have none
 
 	deaf          string                                 // a node that nothing reaches, though the others hear it; "": none
 	noReplication bool                                   // replication batches are lost

@@ -5,12 +5,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/limiter"
 )
 
 // newZonedCluster returns a cluster whose nodes are in the zone that their name starts with.
 func newZonedCluster(t *testing.T, names ...string) *cluster {
-	c := newCluster(t, 60, 1, names...)
+	c := newCluster(t, 200, 1, names...)
 	c.zone = func(name string) string { return name[:1] }
 	c.updateViews()
 	c.run(2 * time.Second)
@@ -31,7 +32,8 @@ func (c *cluster) wantCopiesElsewhere(names ...string) {
 }
 
 func TestACopyStaysInAnotherZoneWhilePartitionsMove(t *testing.T) {
-	c := newZonedCluster(t, "a1", "a2", "b1", "b2", "c1")
+	c := newZonedCluster(t, "a1", "b1", "b2")
+	c.delay = func(*ownership.Frame) time.Duration { return 4 * clusterStep } // so partitions wait for their handoff
 	watch := func() {
 		t.Helper()
 		for range 3 * time.Second / clusterStep {
@@ -39,13 +41,12 @@ func TestACopyStaysInAnotherZoneWhilePartitionsMove(t *testing.T) {
 			c.wantCopiesElsewhere(c.names()...)
 		}
 	}
-	c.start("a3")
+	c.start("a2")
 	watch()
-	c.draining["b1"], c.draining["c1"] = true, true
+	c.draining["b1"] = true
 	c.updateViews()
 	watch()
 	c.wantShare("b1", 0, 0)
-	c.wantShare("c1", 0, 0)
 }
 
 func TestTheCopyOfAnUnreachableSuccessorGoesToAnotherZone(t *testing.T) {
