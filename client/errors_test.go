@@ -42,7 +42,7 @@ func TestErrorsOfWrongAddressesSayWhatToDo(t *testing.T) {
 	defer older.Stop()
 	for address, want := range map[string]string{
 		web.Listener.Addr().String():       "not gRPC",
-		encrypted.Listener.Addr().String(): "may want TLS",
+		encrypted.Listener.Addr().String(): "may require TLS",
 		lis.Addr().String():                "port for gateways, which is 7070",
 		lis2.Addr().String():               "upgrade all nodes",
 	} {

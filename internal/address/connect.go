@@ -44,7 +44,7 @@ var (
 	// ErrPlainText is certain: only the client speaks TLS.
 	ErrPlainText = errors.New("the port speaks plain text: leave out the TLS options, or use the port that has TLS")
 	// ErrClosedAtOnce is a guess: a server that speaks TLS closes connections in plain text, but so does a proxy without a server.
-	ErrClosedAtOnce = errors.New("the server closed the connection at once: it may want TLS, or another client certificate, or be another port")
+	ErrClosedAtOnce = errors.New("the server closed the connection immediately: it may require TLS or a different client certificate, or this may be the wrong port")
 	// ErrNeedsTLS is certain: only the server speaks TLS. It takes a handshake to find that out, so Diagnose never returns it.
 	ErrNeedsTLS = errors.New("the port speaks TLS and this client does not")
 	// ErrUnknownMethod means that the server has the service and lacks the method. Diagnose never returns it.

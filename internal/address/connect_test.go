@@ -76,7 +76,7 @@ func TestExplainConnect(t *testing.T) {
 		"HTTP/2 without gRPC":                {encrypted.Listener.Addr().String(), trusting, "not gRPC"},
 		"plain text to a port with HTTP/1.1": {plainHTTP.Listener.Addr().String(), insecure.NewCredentials(), "not gRPC"},
 		"TLS to a port without it":           {plainHTTP.Listener.Addr().String(), withTLS, "leave out the TLS options"},
-		"a server that closes at once":       {closing.Addr().String(), insecure.NewCredentials(), "may want TLS"},
+		"a server that closes at once":       {closing.Addr().String(), insecure.NewCredentials(), "may require TLS"},
 	} {
 		conn, err := grpc.NewClient(c.addr, grpc.WithTransportCredentials(c.credentials))
 		if err != nil {

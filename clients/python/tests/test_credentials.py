@@ -1,10 +1,16 @@
 """Certificates and tokens from files, which are replaced while the program runs."""
 
+from datetime import datetime, timedelta, timezone
+from unittest.mock import MagicMock
+
+import grpc
 import pytest
 import trustme
 from cluster import Cluster, free_address, wait_until
 
 from sluice import TLS, SluiceError, SyncSluice, Undecided
+from sluice.members import Members
+from sluice.v1.topology_pb2 import WatchResponse
 
 
 @pytest.fixture(scope="module")
@@ -83,7 +89,7 @@ def test_errors_name_the_right_port_and_what_is_wrong_with_tls(secured, nodes, t
         (plain.peer, None, "not a node's gRPC port.*7070"),
         (free_address(), None, "nothing is listening"),
         (plain.grpc, tls, "speaks plain text"),
-        (node.grpc, None, "may want TLS"),
+        (node.grpc, None, "may require TLS"),
         (node.grpc, TLS(folder / "clients-ca.pem", name="sluice.internal"), "the CA that signed"),
         (node.grpc, TLS(folder / "nodes-ca.pem"), "a host name that is in"),
     ]:
@@ -91,3 +97,24 @@ def test_errors_name_the_right_port_and_what_is_wrong_with_tls(secured, nodes, t
         with pytest.raises(SluiceError, match=hint):
             limiter.check("k")
         limiter.close()
+
+
+def test_the_error_for_an_expired_client_certificate_names_the_certificate(secured, tmp_path):
+    node, folder, clients_ca = secured
+    own, now = tmp_path / "client.pem", datetime.now(timezone.utc)
+    expired = clients_ca.issue_cert("a.test", not_before=now - timedelta(days=2), not_after=now - timedelta(days=1))
+    expired.private_key_and_cert_chain_pem.write_to_path(own)
+    limiter = SyncSluice(node.grpc, timeout=1, tls=TLS(folder / "nodes-ca.pem", own, own, "sluice.internal"))
+    with pytest.raises(Undecided, match="client('s)? certificate"):
+        limiter.check("k")
+    limiter.close()
+
+
+@pytest.mark.parametrize("was_accepted", [True, False])
+def test_a_watch_is_reopened_at_once_only_if_its_token_was_removed(was_accepted):
+    node, stream, background = MagicMock(is_closed=False), MagicMock(), MagicMock()
+    node.watch.return_value = None
+    stream.__iter__.return_value = [WatchResponse()] if was_accepted else []
+    stream.code.return_value = grpc.StatusCode.UNAUTHENTICATED
+    Members([node], MagicMock(), background, MagicMock())._follow(node, stream)
+    assert (node.watch.called, background.call_at.called) == (was_accepted, not was_accepted)

@@ -12,9 +12,9 @@ const hints: [RegExp, string][] = [
   [/wrong version number|packet length too long/, 'the port speaks plain text: leave out the option tls, or use the port that has TLS'],
   [/self.signed certificate|unable to (verify|get local issuer)/, "set tls.ca to the CA that signed the node's certificate"],
   [/altnames/, 'connect with a host name that is in the certificate, or set that name in tls.name'],
-  [/SSL alert number/, "the node does not accept this client's certificate, or wants one: see tls.cert and tls.key"],
-  [/before secure TLS connection/, `the server closed the connection in the TLS handshake: it may speak no TLS, or be another port; ${rightPort}`],
-  [/Failed to connect/, `the server closed the connection at once: it may want TLS or another client certificate, or be another port; ${rightPort}`],
+  [/SSL alert number/, "the node requires a client certificate, or rejected this client's: check tls.cert and tls.key, and the certificate's expiry date"],
+  [/before secure TLS connection/, `the server closed the connection during the TLS handshake: the port may not use TLS, or may be the wrong port; ${rightPort}`],
+  [/Failed to connect/, `the server closed the connection immediately: it may require TLS or a different client certificate, or this may be the wrong port; ${rightPort}`],
 ]
 
 /** Returns a message of grpc with its likely cause and remedy in brackets behind it, if they are known. */

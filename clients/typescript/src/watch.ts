@@ -25,11 +25,17 @@ export class Watch<T> {
     const { path, deserialize, metadata, onMessage, onEnd } = this.subject
     const stream = client.makeServerStreamRequest(path, () => Buffer.alloc(0), deserialize, {}, metadata())
     this.stream = stream
-    stream.on('data', (message: T) => this.stream === stream && onMessage(message))
+    let wasAccepted = false
+    stream.on('data', (message: T) => {
+      wasAccepted = true
+      if (this.stream === stream) onMessage(message)
+    })
     stream.on('error', () => {}) // a status follows
     stream.on('status', ({ code }) => {
       if (this.stream !== stream) return
       this.stream = undefined
+      // The stream's token was removed, but the file may have a newer one.
+      if (wasAccepted && code === status.UNAUTHENTICATED) return this.start(client)
       onEnd(code === status.UNIMPLEMENTED)
       if (code !== status.UNIMPLEMENTED) this.timer = setTimeout(() => this.start(client), restartMs)
     })

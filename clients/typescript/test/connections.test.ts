@@ -32,7 +32,7 @@ test('certificates and tokens come from files', async t => {
   await assert.rejects(ask({ tls, tokenFile: file('wrong'), fail: 'open' }), { grpc: 'UNAUTHENTICATED' })
   await assert.rejects(ask({ tls: { ca: file('cert.pem') }, tokenFile: file('tokens') }), /altnames.*set that name in tls.name/s)
   await assert.rejects(ask({ tls: {} }), /set tls.ca to the CA/)
-  await assert.rejects(ask({}), /it may want TLS/)
+  await assert.rejects(ask({}), /it may require TLS/)
   await assert.rejects(ask({ tls }, '7080'), /speaks HTTP and not gRPC.*7070/)
   assert.throws(() => new Sluice(target, { tls: { ca: file('none') } }), /tls.ca: ENOENT/)
   writeFileSync(file('utf16'), token, 'utf16le')

@@ -1,10 +1,12 @@
 // Which checks share a message, and where they go, with nodes that the test plays.
 import assert from 'node:assert/strict'
+import { EventEmitter } from 'node:events'
 import { test } from 'node:test'
 import * as grpc from '@grpc/grpc-js'
 import { Undecided, type Sluice } from '@overten/sluice'
 import { freePort, until } from './nodes.js'
 import { PlayedCluster } from './played.js'
+import { make } from './virtual.js'
 
 function checkAll(limiter: Sluice, keys: string[]): Promise<unknown[]> {
   return Promise.all(keys.map((key, i) => limiter.check(key, { requestId: `id-${i}` }).then(d => d.allowed, (error: unknown) => error)))
@@ -91,6 +93,20 @@ for (const [refusal, streams] of [[grpc.status.UNIMPLEMENTED, 1], [grpc.status.U
     assert.deepEqual([node.calls, node.streams.length], [['one', 'two'], streams])
   })
 }
+
+test('a watch whose token was removed is reopened at once, and one that is rejected is not', () => {
+  const streams: EventEmitter[] = []
+  let ends = 0
+  const subject = { path: '/watch', metadata: () => new grpc.Metadata(), onMessage() {}, onEnd: () => ends++ }
+  const watch = make<{ start(client: object): void; stop(): void }>('watch', 'Watch', subject)
+  watch.start({ makeServerStreamRequest: () => streams[streams.push(new EventEmitter()) - 1] })
+  streams[0]!.emit('data', {})
+  streams[0]!.emit('status', { code: grpc.status.UNAUTHENTICATED })
+  assert.deepEqual([streams.length, ends], [2, 0])
+  streams[1]!.emit('status', { code: grpc.status.UNAUTHENTICATED })
+  assert.deepEqual([streams.length, ends], [2, 1])
+  watch.stop()
+})
 
 test('the checks of a stream that breaks are sent again, with the same idempotency keys', async t => {
   const played = await PlayedCluster.start(t)

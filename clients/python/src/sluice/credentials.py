@@ -36,7 +36,7 @@ class Credentials:
 
     def __init__(self, tls: TLS | None, token_file: Path | None) -> None:
         if tls is not None and (tls.cert is None) != (tls.key is None):
-            raise ValueError("TLS: cert and key belong together, and one of them is missing")
+            raise ValueError("TLS: cert or key is missing: set both or neither")
         self.tls = tls
         self._token_file = token_file
         self._files = [f for f in (tls.ca, tls.cert, tls.key) if f is not None] if tls else []

@@ -111,6 +111,10 @@ _CODES = {
 _NOT_GRPC = "the port speaks HTTP and not gRPC: use the node's gRPC port, which is 7070 by default"
 
 # What to do about gRPC's usual errors. The first whose text is in the message applies.
+_CERTIFICATE_REJECTED = (
+    "the node probably rejected this client's certificate: check that TLS(cert=...) is set, has not expired, "
+    "and comes from a CA that the node trusts. The node's log has the cause"
+)
 _HINTS = {
     "Connection refused": "nothing is listening at this address: start the node, or fix the address",
     "Trying to connect an http1.x server": _NOT_GRPC,
@@ -121,10 +125,15 @@ _HINTS = {
     "WRONG_VERSION_NUMBER": "the port speaks plain text: leave out tls=, or use the port that has TLS",
     "CERTIFICATE_VERIFY_FAILED": "pass the CA that signed the node's certificate as TLS(ca=...)",
     "Hostname Verification Check failed": "connect with a host name that is in the certificate, or set TLS(name=...)",
-    "Handshake read failed": "the server ended the TLS handshake: it may speak no TLS, or be another port",
+    "Handshake read failed": "the server ended the TLS handshake: the port may not use TLS, or may be the wrong port",
+    # With TLS 1.3, a node rejects a client certificate after the handshake, and gRPC drops the reason.
+    "TSI_DATA_CORRUPTED": _CERTIFICATE_REJECTED,
 }
 # A guess, for a connection that ended before its first call.
-_CLOSED = "the server closed the connection at once: it may want TLS or another client certificate, or be another port"
+_CLOSED = (
+    "the server closed the connection immediately: it may require TLS or a different client certificate, "
+    "or this may be the wrong port"
+)
 
 
 def _explain(message: str) -> str:

@@ -176,10 +176,15 @@ class Members:
             threading.Thread(target=self._follow, args=(node, stream), name="sluice-topology", daemon=True).start()
 
     def _follow(self, node: Node, stream: Any) -> None:
+        was_accepted = False
         with suppress(grpc.RpcError):
             for topology in stream:
+                was_accepted = True
                 self._set_topology(node, topology if is_valid(topology) else None)
         if node.is_closed:
+            return
+        if was_accepted and stream.code() is grpc.StatusCode.UNAUTHENTICATED:
+            self._watch(node)  # the stream's token was removed, but the file may have a newer one
             return
         self._set_topology(node, None)
         if stream.code() is grpc.StatusCode.UNAVAILABLE:
