@@ -36,7 +36,8 @@ func exported(t *testing.T) map[string][]string {
 	m.SetReader(func() metrics.Readings {
 		return metrics.Readings{
 			Partitions: []metrics.State{{}}, Rounds: []metrics.Rounds{{}}, Forwards: []metrics.Result{{}}, Expiry: []metrics.Expiry{{}},
-			Refusals: []metrics.Refusals{{}}, XDS: new(metrics.XDS), Lookups: &lookup.Status{Feed: new(lookup.FeedStatus)},
+			CredentialFiles: []metrics.CredentialFiles{{}},
+			Refusals:        []metrics.Refusals{{}}, XDS: new(metrics.XDS), Lookups: &lookup.Status{Feed: new(lookup.FeedStatus)},
 		}
 	})
 	gateway := metrics.NewGateway()

@@ -33,6 +33,12 @@ var reportedKinds = map[gatewayv1.ProblemKind]lookup.ProblemKind{
 	gatewayv1.ProblemKind_PROBLEM_KIND_FEED_STOPPED:    lookup.FeedStopped,
 }
 
+var reportedFaults = map[gatewayv1.CredentialFault]diagnosis.Kind{
+	gatewayv1.CredentialFault_CREDENTIAL_FAULT_FILE_REJECTED:        diagnosis.CredentialsRejected,
+	gatewayv1.CredentialFault_CREDENTIAL_FAULT_CERTIFICATE_INVALID:  diagnosis.CertificateInvalid,
+	gatewayv1.CredentialFault_CREDENTIAL_FAULT_CERTIFICATE_EXPIRING: diagnosis.CertificateExpiring,
+}
+
 // notInName matches what doesn't belong in a gateway's name, which appears in the first line of sluice status.
 var notInName = regexp.MustCompile(`[^\w.:-]`)
 
@@ -53,15 +59,32 @@ type gatewayReport struct {
 
 // ReportProblem implements gatewayv1.GatewayServiceServer.
 func (g *gatewayReports) ReportProblem(_ context.Context, req *gatewayv1.ReportProblemRequest) (*gatewayv1.ReportProblemResponse, error) {
-	name := notInName.ReplaceAllString(truncate(req.GetGateway(), maxGatewayName), "_")
+	kind := lookupKind(reportedKinds[req.GetKind()], req.GetUseDefaultTier())
+	if err := g.report(req.GetGateway(), kind, req.GetText()); err != nil {
+		return nil, err
+	}
+	return new(gatewayv1.ReportProblemResponse), nil
+}
+
+// ReportCredentials implements gatewayv1.GatewayServiceServer.
+func (g *gatewayReports) ReportCredentials(_ context.Context, req *gatewayv1.ReportCredentialsRequest) (*gatewayv1.ReportCredentialsResponse, error) {
+	if kind, known := reportedFaults[req.GetFault()]; known {
+		if err := g.report(req.GetGateway(), kind, req.GetText()); err != nil {
+			return nil, err
+		}
+	}
+	return new(gatewayv1.ReportCredentialsResponse), nil
+}
+
+func (g *gatewayReports) report(gateway string, kind diagnosis.Kind, text string) error {
+	name := notInName.ReplaceAllString(truncate(gateway, maxGatewayName), "_")
 	if name == "" {
-		return nil, status.Error(codes.InvalidArgument, "gateway: is empty: send the gateway's host name and port")
+		return status.Error(codes.InvalidArgument, "gateway: is empty: send the gateway's host name and port")
 	}
 	// Commands of 0.2.0 classify a problem by how its text begins, so the caller must not choose that.
-	text := "gateway " + name + ": " + oneLine(truncate(req.GetText(), maxReportText))
-	kind := lookupKind(reportedKinds[req.GetKind()], req.GetUseDefaultTier())
+	text = "gateway " + name + ": " + oneLine(truncate(text, maxReportText))
 	g.add(diagnosis.Message{Code: kind.Code(), Text: text, Gateway: name})
-	return new(gatewayv1.ReportProblemResponse), nil
+	return nil
 }
 
 // truncate returns at most limit bytes of text, without splitting a character.
@@ -82,7 +105,18 @@ func (g *gatewayReports) add(m diagnosis.Message) {
 	}
 }
 
-func (g *gatewayReports) problems() (all []diagnosis.Message) {
+func (g *gatewayReports) problems() []diagnosis.Message {
+	return slices.DeleteFunc(g.current(), isNote)
+}
+
+func (g *gatewayReports) notes() []diagnosis.Message {
+	return slices.DeleteFunc(g.current(), func(m diagnosis.Message) bool { return !isNote(m) })
+}
+
+// isNote reports whether a message about credentials, or from a gateway, leaves the cluster healthy.
+func isNote(m diagnosis.Message) bool { return m.Kind() == diagnosis.CertificateExpiring }
+
+func (g *gatewayReports) current() (all []diagnosis.Message) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.expireLocked()

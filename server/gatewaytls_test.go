@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/internal/testwait"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
@@ -67,7 +68,7 @@ func TestAPortTakesTLSAndPlainText(t *testing.T) {
 			return code == http.StatusOK
 		})
 		ask(encrypted)
-		if notes() != "" {
+		if all := n.Cluster().Status().NoteDetails; len(all) != 1 || all[0].Kind() != diagnosis.CallersRejected { // for the wrong tokens
 			t.Errorf("nobody speaks plain text, and the notes are %s", notes())
 		}
 		ask(nil)

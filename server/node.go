@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	mathrand "math/rand/v2"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -31,6 +32,7 @@ import (
 	"github.com/overten/sluice/server/metrics"
 	"github.com/overten/sluice/server/reload"
 	"github.com/overten/sluice/server/rpc"
+	"github.com/overten/sluice/server/secure"
 	"github.com/overten/sluice/server/topkeys"
 	"github.com/overten/sluice/server/trace"
 )
@@ -97,6 +99,7 @@ type Node struct {
 	clock    rpc.Clock
 	decider  *decide.Service
 	lookups  *lookup.Cache
+	xdsTLS   *secure.Credentials // nil: there is no TLS connection to an xDS server
 	rpc      *rpc.Server
 	grpcLis  net.Listener
 	cluster  *cluster.Node    // nil: the node has no cluster
@@ -271,7 +274,8 @@ func (n *Node) join(c *Config, secrets limiter.Secrets) (err error) {
 		if !started.Load() {
 			return nil, nil
 		}
-		return append(n.problems(), n.gateways.problems()...), n.notes()
+		credentialProblems, credentialNotes := n.diagnoseCredentials()
+		return slices.Concat(n.problems(), credentialProblems, n.gateways.problems()), slices.Concat(n.notes(), credentialNotes, n.gateways.notes())
 	}
 	of.WouldDeny = n.wouldBeLimited
 	of.Limited, of.Requests, of.Find = n.limited, n.busiest, n.finder(limiter.NewHasher(secrets, c.partitions))
@@ -352,6 +356,9 @@ func (n *Node) serveHTTP(c *Config) {
 	})
 	n.workers.Go(func() { n.reportFailure(n.http.Serve(n.rpc.Turns().Listen(n.httpLis))) })
 	n.guards.http.WarnIfOpen("HTTP", n.httpLis.Addr())
+	if warning := n.allowListWarning(); warning != "" {
+		n.log.Warn(warning)
+	}
 }
 
 // serveAdmin starts the server for operators. Its status page samples counters until ctx ends. It does not block, and the server

@@ -100,16 +100,6 @@ func (g *guards) reloads() (all []metrics.Reloads) {
 	return all
 }
 
-// expiry returns when the certificates expire, without ports that have none.
-func (g *guards) expiry() (all []metrics.Expiry) {
-	for _, guard := range g.all() {
-		if e := guard.Expiry(); !e.At.IsZero() {
-			all = append(all, metrics.Expiry{Port: guard.Name, At: e.At, RenewBy: e.RenewBy})
-		}
-	}
-	return all
-}
-
 // refusals returns how many connections and callers each port has refused, by reason.
 func (g *guards) refusals() (all []metrics.Refusals) {
 	for _, guard := range g.all() {

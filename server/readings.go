@@ -11,7 +11,8 @@ import (
 // readings returns the values that metrics read at each collection. It asks no other node, and is safe for concurrent use once
 // n.table is set.
 func (n *Node) readings() metrics.Readings {
-	r := metrics.Readings{Keys: n.table.Keys(), Reloads: n.guards.reloads(), Expiry: n.guards.expiry(), Refusals: n.guards.refusals()}
+	r := metrics.Readings{Keys: n.table.Keys(), Reloads: n.guards.reloads(), Refusals: n.guards.refusals()}
+	r.Expiry, r.CredentialFiles = metrics.OfCredentials(n.credentialConditions())
 	r.TableTaken, r.TableUsed = n.table.Memory()
 	r.LeaseMemory, r.MaxLeaseMemory = n.table.LeaseMemory(), n.table.MaxLeaseMemory()
 	now, _ := n.clock()

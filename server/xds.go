@@ -51,6 +51,7 @@ func (n *Node) initXDS(c *Config) error {
 		options = append(options, grpc.WithContextDialer(n.network.Dial))
 	}
 	n.xds = newXDSRules(c.XDS, c.Log, n.wallTime)
+	n.xdsTLS = credentials
 	n.xds.client = xds.Client{
 		Server: c.XDS.Server, NodeID: cmp.Or(c.XDS.NodeID, DefaultXDSNodeID), Options: options,
 		Connected: n.xds.connected, Lost: n.xds.lost, Take: func(r *xds.Response) error { return n.takeRules(r, "") },

@@ -74,6 +74,13 @@ const (
 	OneZone           // all members that serve are in the same zone
 	ReplicasInOneZone // some replicas are in their leader's zone, although there are other zones
 	ZoneHasQuorum     // without one zone, fewer members than --min-members would be left
+
+	CertificateInvalid  // a certificate or CA in use has expired, or can't be used for another reason
+	CertificateExpiring // a certificate or CA in use is due for renewal
+	CredentialsRejected // a certificate, key, CA or token file is invalid, and its previous contents stay in use
+	AllowListMissing    // only one of the two client ports has an allow list
+	CallersRejected     // a port has recently rejected callers
+	CallersLockedOut    // a client port keeps rejecting the same caller, which may be a gateway
 )
 
 // codes are part of the protocols and of sluice status -o json. Never change or reuse one.
@@ -137,6 +144,13 @@ var codes = [...]string{
 	OneZone:             "one_zone",
 	ReplicasInOneZone:   "replicas_in_one_zone",
 	ZoneHasQuorum:       "zone_has_quorum",
+
+	CertificateInvalid:  "certificate_invalid",
+	CertificateExpiring: "certificate_expiring",
+	CredentialsRejected: "credentials_rejected",
+	AllowListMissing:    "allow_list_missing",
+	CallersRejected:     "callers_rejected",
+	CallersLockedOut:    "callers_locked_out",
 }
 
 // Code returns the stable name of k, such as "key_table_full".

@@ -64,6 +64,11 @@ func withOrigin(flags *pflag.FlagSet, err error) string {
 			lines[i] = "--" + f.Name + ":" + rest
 		case len(f.Annotations[setByVariable]) > 0:
 			lines[i] += fmt.Sprintf(" (%s sets --%s)", f.Annotations[setByVariable][0], f.Name)
+		case strings.HasPrefix(rest, " is missing: --"): // the flag that needs it may come from a variable
+			needing, _, _ := strings.Cut(strings.TrimPrefix(rest, " is missing: --"), " ")
+			if other := flags.Lookup(needing); other != nil && len(other.Annotations[setByVariable]) > 0 {
+				lines[i] += fmt.Sprintf(" (%s sets --%s)", other.Annotations[setByVariable][0], other.Name)
+			}
 		case !f.Changed && strings.Contains(f.DefValue, ":") && strings.Contains(line, f.DefValue): // an address
 			lines[i] += fmt.Sprintf(" (%s is the default of --%s)", f.DefValue, f.Name)
 		}

@@ -9,10 +9,12 @@ import (
 	"net/url"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
 	"github.com/overten/sluice/internal/address"
@@ -61,6 +63,7 @@ connections from your API's clients.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			stdout := cmd.OutOrStdout() // runService replaces it with a writer that drops lines without counting them
 			return runService(cmd, &flags.logs, func(log *slog.Logger, hangups <-chan os.Signal) error {
+				flags.ignoreClientVariables(cmd.Flags(), log)
 				return flags.serve(cmd.Context(), stdout, log, hangups)
 			})
 		},
@@ -108,7 +111,7 @@ func (f *gatewayFlags) serve(ctx context.Context, stdout io.Writer, log *slog.Lo
 	if run.options, err = f.dial.clientOptions(log); err != nil {
 		return err
 	}
-	run.credentials = f.dial.opened
+	run.credentials, run.tokenFile = f.dial.opened, f.dial.TokenFile
 	if _, err := address.Targets(run.config.Limiter, f.dial.target("7070")); err != nil {
 		return fmt.Errorf("%s: limiter: %w", f.configFile, err)
 	}
@@ -117,6 +120,22 @@ func (f *gatewayFlags) serve(ctx context.Context, stdout io.Writer, log *slog.Lo
 	}
 	run.background = append(run.background, func(ctx context.Context, gw *gateway.Gateway) { gw.Follow(ctx, file, hangups) })
 	return run.serve(ctx)
+}
+
+// ignoreClientVariables undoes the variables that an operator has exported for commands such as sluice status. There,
+// SLUICE_ADMIN_TLS_CA verifies a node, and SLUICE_ADMIN is the node's address. Without a certificate of its own, the
+// gateway's admin port can't use a CA, so these variables are not meant for it.
+func (f *gatewayFlags) ignoreClientVariables(flags *pflag.FlagSet, log *slog.Logger) {
+	variables := flags.Lookup("admin-tls-ca").Annotations[setByVariable]
+	if variables == nil || f.adminPort.Cert != "" || f.adminPort.Key != "" || len(f.adminPort.Allow) > 0 {
+		return
+	}
+	f.adminPort.CA = ""
+	if address := flags.Lookup("admin").Annotations[setByVariable]; address != nil {
+		f.admin, variables = "", slices.Concat(variables, address)
+	}
+	log.Warn("ignoring environment variables that seem to be meant for sluice status. To require client certificates "+
+		"on this gateway's admin port, also set --admin-tls-cert and --admin-tls-key", "variables", variables)
 }
 
 // check returns an error that names each flag with an invalid value, or nil. It does not check --upstream, the

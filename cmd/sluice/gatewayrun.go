@@ -32,6 +32,7 @@ type gatewayRun struct {
 	upstream     *url.URL
 	options      []client.Option     // of the client that asks the nodes
 	credentials  *secure.Credentials // certificates of that client; nil: it speaks plain text
+	tokenFile    string              // of that client; "": none
 	log          *slog.Logger
 	drainTimeout time.Duration
 	accessLog    string // its path, or - for stdout; "": none
@@ -40,6 +41,7 @@ type gatewayRun struct {
 	clients *secure.Limited // the port for the API's clients
 	admin   string          // the address for operators; "": none
 	guard   *secure.Guard   // of the clients' port; nil in the demo: the port speaks plain text
+	watched []*secure.Guard // of the ports that are open
 	// background has functions that run in goroutines of their own while the gateway serves. Their context ends after
 	// the last request, and each must return then.
 	background []func(context.Context, *gateway.Gateway)
@@ -111,7 +113,19 @@ const maxOperators = 256
 
 // follow adds a task to run that reads the files of g again when they change.
 func (run *gatewayRun) follow(g *secure.Guard) {
+	run.watched = append(run.watched, g)
 	run.background = append(run.background, func(ctx context.Context, _ *gateway.Gateway) { g.Watch(ctx) })
+}
+
+// credentialConditions returns the state of every credential file that the gateway follows.
+func (run *gatewayRun) credentialConditions(gw *gateway.Gateway) []secure.Condition {
+	limiter := run.credentials.Condition("limiter")
+	limiter.Faults = append(limiter.Faults, secure.Dialer{TokenFile: run.tokenFile}.Inspect(limiter.Name).Faults...)
+	all := append(gw.LookupFiles(), limiter)
+	for _, g := range run.watched {
+		all = append(all, g.Condition())
+	}
+	return all
 }
 
 // serveOperators serves health, readiness and metrics of gw on lis until ctx ends. It blocks meanwhile. lis must come from
@@ -122,18 +136,11 @@ func (run *gatewayRun) serveOperators(ctx context.Context, gw *gateway.Gateway, 
 		for _, guard := range []*secure.Guard{run.guard, g} {
 			applied, refused := guard.Reloads()
 			r.Reloads = append(r.Reloads, metrics.Reloads{Port: guard.Name, Applied: applied, Refused: refused})
-			if e := guard.Expiry(); !e.At.IsZero() {
-				r.Expiry = append(r.Expiry, metrics.Expiry{Port: guard.Name, At: e.At, RenewBy: e.RenewBy})
-			}
 			for cause, n := range guard.Refusals() {
 				r.Refusals = append(r.Refusals, metrics.Refusals{Port: guard.Name, Reason: string(cause), Count: n})
 			}
 		}
-		if run.credentials != nil {
-			if e := run.credentials.Expiry(); !e.At.IsZero() {
-				r.Expiry = append(r.Expiry, metrics.Expiry{Port: "limiter", At: e.At, RenewBy: e.RenewBy})
-			}
-		}
+		r.Expiry, r.CredentialFiles = metrics.OfCredentials(run.credentialConditions(gw))
 		return r
 	})
 	g.WarnIfOpen("admin", lis.Addr())
@@ -183,6 +190,9 @@ func (run *gatewayRun) serve(ctx context.Context) error {
 	run.logReady()
 	tasks.Go(func() { run.warnWithoutNode(served, limiter) })
 	tasks.Go(func() { reporter.Run(served, gw) })
+	tasks.Go(func() {
+		reporter.RunCredentials(served, func() []secure.Condition { return run.credentialConditions(gw) })
+	})
 	stopping := make(chan time.Time, 1)
 	defer context.AfterFunc(ctx, func() { stopping <- time.Now() })()
 	err = gw.Serve(ctx, run.clients)

@@ -25,9 +25,9 @@ const statusHelp = `Show whether the cluster is healthy and whether customers ar
 
 The first line starts with "healthy" or "not healthy". Customers count as affected when requests
 get no decision, or when limits are not applied correctly. Each problem is listed below that line.
-A problem can appear for a few seconds while a node joins or leaves. This command also shows key
-lookup problems that sluice gateway reports to the nodes. It can't detect a gateway that is unable
-to reach the nodes.
+A problem can appear for a few seconds while a node joins or leaves. This command also shows the
+problems with key lookups and certificates that sluice gateway reports to the nodes, and notes the
+callers that the nodes reject. It can't detect a gateway that is unable to reach the nodes.
 
 Sluice divides keys into partitions, and each partition has a leader, which is the node that makes
 its decisions. The table has these columns:

@@ -23,6 +23,63 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// CredentialFault says what is wrong with a credential file.
+type CredentialFault int32
+
+const (
+	// Not set.
+	CredentialFault_CREDENTIAL_FAULT_UNSPECIFIED CredentialFault = 0
+	// A file can't be read or used, and its previous contents stay in use.
+	CredentialFault_CREDENTIAL_FAULT_FILE_REJECTED CredentialFault = 1
+	// A certificate has expired or isn't valid yet.
+	CredentialFault_CREDENTIAL_FAULT_CERTIFICATE_INVALID CredentialFault = 2
+	// A certificate is due for renewal.
+	CredentialFault_CREDENTIAL_FAULT_CERTIFICATE_EXPIRING CredentialFault = 3
+)
+
+// Enum value maps for CredentialFault.
+var (
+	CredentialFault_name = map[int32]string{
+		0: "CREDENTIAL_FAULT_UNSPECIFIED",
+		1: "CREDENTIAL_FAULT_FILE_REJECTED",
+		2: "CREDENTIAL_FAULT_CERTIFICATE_INVALID",
+		3: "CREDENTIAL_FAULT_CERTIFICATE_EXPIRING",
+	}
+	CredentialFault_value = map[string]int32{
+		"CREDENTIAL_FAULT_UNSPECIFIED":          0,
+		"CREDENTIAL_FAULT_FILE_REJECTED":        1,
+		"CREDENTIAL_FAULT_CERTIFICATE_INVALID":  2,
+		"CREDENTIAL_FAULT_CERTIFICATE_EXPIRING": 3,
+	}
+)
+
+func (x CredentialFault) Enum() *CredentialFault {
+	p := new(CredentialFault)
+	*p = x
+	return p
+}
+
+func (x CredentialFault) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (CredentialFault) Descriptor() protoreflect.EnumDescriptor {
+	return file_sluice_gateway_v1_gateway_proto_enumTypes[0].Descriptor()
+}
+
+func (CredentialFault) Type() protoreflect.EnumType {
+	return &file_sluice_gateway_v1_gateway_proto_enumTypes[0]
+}
+
+func (x CredentialFault) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use CredentialFault.Descriptor instead.
+func (CredentialFault) EnumDescriptor() ([]byte, []int) {
+	return file_sluice_gateway_v1_gateway_proto_rawDescGZIP(), []int{0}
+}
+
 // ProblemKind says how a problem affects customers.
 type ProblemKind int32
 
@@ -68,11 +125,11 @@ func (x ProblemKind) String() string {
 }
 
 func (ProblemKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_sluice_gateway_v1_gateway_proto_enumTypes[0].Descriptor()
+	return file_sluice_gateway_v1_gateway_proto_enumTypes[1].Descriptor()
 }
 
 func (ProblemKind) Type() protoreflect.EnumType {
-	return &file_sluice_gateway_v1_gateway_proto_enumTypes[0]
+	return &file_sluice_gateway_v1_gateway_proto_enumTypes[1]
 }
 
 func (x ProblemKind) Number() protoreflect.EnumNumber {
@@ -81,7 +138,7 @@ func (x ProblemKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ProblemKind.Descriptor instead.
 func (ProblemKind) EnumDescriptor() ([]byte, []int) {
-	return file_sluice_gateway_v1_gateway_proto_rawDescGZIP(), []int{0}
+	return file_sluice_gateway_v1_gateway_proto_rawDescGZIP(), []int{1}
 }
 
 // ReportProblemRequest describes one problem of a gateway's key lookups. It replaces the gateway's
@@ -195,6 +252,108 @@ func (*ReportProblemResponse) Descriptor() ([]byte, []int) {
 	return file_sluice_gateway_v1_gateway_proto_rawDescGZIP(), []int{1}
 }
 
+// ReportCredentialsRequest describes a fault of a gateway's credential files. It replaces the
+// gateway's previous report of the same fault.
+type ReportCredentialsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The gateway's host name and port. Required. The node keeps 80 bytes.
+	Gateway string `protobuf:"bytes,1,opt,name=gateway,proto3" json:"gateway,omitempty"`
+	// What is wrong. The node ignores a fault that it doesn't know.
+	Fault CredentialFault `protobuf:"varint,2,opt,name=fault,proto3,enum=sluice.gateway.v1.CredentialFault" json:"fault,omitempty"`
+	// A sentence for operators. The node keeps 500 bytes.
+	Text          string `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportCredentialsRequest) Reset() {
+	*x = ReportCredentialsRequest{}
+	mi := &file_sluice_gateway_v1_gateway_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportCredentialsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportCredentialsRequest) ProtoMessage() {}
+
+func (x *ReportCredentialsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_sluice_gateway_v1_gateway_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportCredentialsRequest.ProtoReflect.Descriptor instead.
+func (*ReportCredentialsRequest) Descriptor() ([]byte, []int) {
+	return file_sluice_gateway_v1_gateway_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ReportCredentialsRequest) GetGateway() string {
+	if x != nil {
+		return x.Gateway
+	}
+	return ""
+}
+
+func (x *ReportCredentialsRequest) GetFault() CredentialFault {
+	if x != nil {
+		return x.Fault
+	}
+	return CredentialFault_CREDENTIAL_FAULT_UNSPECIFIED
+}
+
+func (x *ReportCredentialsRequest) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+// ReportCredentialsResponse is empty.
+type ReportCredentialsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportCredentialsResponse) Reset() {
+	*x = ReportCredentialsResponse{}
+	mi := &file_sluice_gateway_v1_gateway_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportCredentialsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportCredentialsResponse) ProtoMessage() {}
+
+func (x *ReportCredentialsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_sluice_gateway_v1_gateway_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportCredentialsResponse.ProtoReflect.Descriptor instead.
+func (*ReportCredentialsResponse) Descriptor() ([]byte, []int) {
+	return file_sluice_gateway_v1_gateway_proto_rawDescGZIP(), []int{3}
+}
+
 var File_sluice_gateway_v1_gateway_proto protoreflect.FileDescriptor
 
 const file_sluice_gateway_v1_gateway_proto_rawDesc = "" +
@@ -205,15 +364,26 @@ const file_sluice_gateway_v1_gateway_proto_rawDesc = "" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1e.sluice.gateway.v1.ProblemKindR\x04kind\x12\x12\n" +
 	"\x04text\x18\x03 \x01(\tR\x04text\x12(\n" +
 	"\x10use_default_tier\x18\x04 \x01(\bR\x0euseDefaultTier\"\x17\n" +
-	"\x15ReportProblemResponse*\xaf\x01\n" +
+	"\x15ReportProblemResponse\"\x82\x01\n" +
+	"\x18ReportCredentialsRequest\x12\x18\n" +
+	"\agateway\x18\x01 \x01(\tR\agateway\x128\n" +
+	"\x05fault\x18\x02 \x01(\x0e2\".sluice.gateway.v1.CredentialFaultR\x05fault\x12\x12\n" +
+	"\x04text\x18\x03 \x01(\tR\x04text\"\x1b\n" +
+	"\x19ReportCredentialsResponse*\xac\x01\n" +
+	"\x0fCredentialFault\x12 \n" +
+	"\x1cCREDENTIAL_FAULT_UNSPECIFIED\x10\x00\x12\"\n" +
+	"\x1eCREDENTIAL_FAULT_FILE_REJECTED\x10\x01\x12(\n" +
+	"$CREDENTIAL_FAULT_CERTIFICATE_INVALID\x10\x02\x12)\n" +
+	"%CREDENTIAL_FAULT_CERTIFICATE_EXPIRING\x10\x03*\xaf\x01\n" +
 	"\vProblemKind\x12\x1c\n" +
 	"\x18PROBLEM_KIND_UNSPECIFIED\x10\x00\x12 \n" +
 	"\x1cPROBLEM_KIND_LOOKUPS_FAILING\x10\x01\x12 \n" +
 	"\x1cPROBLEM_KIND_KEYS_UNVERIFIED\x10\x02\x12\x1f\n" +
 	"\x1bPROBLEM_KIND_REFRESHES_LATE\x10\x03\x12\x1d\n" +
-	"\x19PROBLEM_KIND_FEED_STOPPED\x10\x042t\n" +
+	"\x19PROBLEM_KIND_FEED_STOPPED\x10\x042\xe4\x01\n" +
 	"\x0eGatewayService\x12b\n" +
-	"\rReportProblem\x12'.sluice.gateway.v1.ReportProblemRequest\x1a(.sluice.gateway.v1.ReportProblemResponseB.Z,github.com/overten/sluice/internal/gatewayv1b\x06proto3"
+	"\rReportProblem\x12'.sluice.gateway.v1.ReportProblemRequest\x1a(.sluice.gateway.v1.ReportProblemResponse\x12n\n" +
+	"\x11ReportCredentials\x12+.sluice.gateway.v1.ReportCredentialsRequest\x1a,.sluice.gateway.v1.ReportCredentialsResponseB.Z,github.com/overten/sluice/internal/gatewayv1b\x06proto3"
 
 var (
 	file_sluice_gateway_v1_gateway_proto_rawDescOnce sync.Once
@@ -227,22 +397,28 @@ func file_sluice_gateway_v1_gateway_proto_rawDescGZIP() []byte {
 	return file_sluice_gateway_v1_gateway_proto_rawDescData
 }
 
-var file_sluice_gateway_v1_gateway_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_sluice_gateway_v1_gateway_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_sluice_gateway_v1_gateway_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_sluice_gateway_v1_gateway_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_sluice_gateway_v1_gateway_proto_goTypes = []any{
-	(ProblemKind)(0),              // 0: sluice.gateway.v1.ProblemKind
-	(*ReportProblemRequest)(nil),  // 1: sluice.gateway.v1.ReportProblemRequest
-	(*ReportProblemResponse)(nil), // 2: sluice.gateway.v1.ReportProblemResponse
+	(CredentialFault)(0),              // 0: sluice.gateway.v1.CredentialFault
+	(ProblemKind)(0),                  // 1: sluice.gateway.v1.ProblemKind
+	(*ReportProblemRequest)(nil),      // 2: sluice.gateway.v1.ReportProblemRequest
+	(*ReportProblemResponse)(nil),     // 3: sluice.gateway.v1.ReportProblemResponse
+	(*ReportCredentialsRequest)(nil),  // 4: sluice.gateway.v1.ReportCredentialsRequest
+	(*ReportCredentialsResponse)(nil), // 5: sluice.gateway.v1.ReportCredentialsResponse
 }
 var file_sluice_gateway_v1_gateway_proto_depIdxs = []int32{
-	0, // 0: sluice.gateway.v1.ReportProblemRequest.kind:type_name -> sluice.gateway.v1.ProblemKind
-	1, // 1: sluice.gateway.v1.GatewayService.ReportProblem:input_type -> sluice.gateway.v1.ReportProblemRequest
-	2, // 2: sluice.gateway.v1.GatewayService.ReportProblem:output_type -> sluice.gateway.v1.ReportProblemResponse
-	2, // [2:3] is the sub-list for method output_type
-	1, // [1:2] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	1, // 0: sluice.gateway.v1.ReportProblemRequest.kind:type_name -> sluice.gateway.v1.ProblemKind
+	0, // 1: sluice.gateway.v1.ReportCredentialsRequest.fault:type_name -> sluice.gateway.v1.CredentialFault
+	2, // 2: sluice.gateway.v1.GatewayService.ReportProblem:input_type -> sluice.gateway.v1.ReportProblemRequest
+	4, // 3: sluice.gateway.v1.GatewayService.ReportCredentials:input_type -> sluice.gateway.v1.ReportCredentialsRequest
+	3, // 4: sluice.gateway.v1.GatewayService.ReportProblem:output_type -> sluice.gateway.v1.ReportProblemResponse
+	5, // 5: sluice.gateway.v1.GatewayService.ReportCredentials:output_type -> sluice.gateway.v1.ReportCredentialsResponse
+	4, // [4:6] is the sub-list for method output_type
+	2, // [2:4] is the sub-list for method input_type
+	2, // [2:2] is the sub-list for extension type_name
+	2, // [2:2] is the sub-list for extension extendee
+	0, // [0:2] is the sub-list for field type_name
 }
 
 func init() { file_sluice_gateway_v1_gateway_proto_init() }
@@ -255,8 +431,8 @@ func file_sluice_gateway_v1_gateway_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_sluice_gateway_v1_gateway_proto_rawDesc), len(file_sluice_gateway_v1_gateway_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   2,
+			NumEnums:      2,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

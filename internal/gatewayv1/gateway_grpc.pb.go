@@ -21,7 +21,8 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	GatewayService_ReportProblem_FullMethodName = "/sluice.gateway.v1.GatewayService/ReportProblem"
+	GatewayService_ReportProblem_FullMethodName     = "/sluice.gateway.v1.GatewayService/ReportProblem"
+	GatewayService_ReportCredentials_FullMethodName = "/sluice.gateway.v1.GatewayService/ReportCredentials"
 )
 
 // GatewayServiceClient is the client API for GatewayService service.
@@ -34,6 +35,9 @@ type GatewayServiceClient interface {
 	// ReportProblem adds a problem to the node's status for 10 seconds. A gateway repeats the call
 	// while the problem lasts. A node that has too many reports ignores new ones.
 	ReportProblem(ctx context.Context, in *ReportProblemRequest, opts ...grpc.CallOption) (*ReportProblemResponse, error)
+	// ReportCredentials is ReportProblem for a gateway's certificates and tokens. It is a separate
+	// method because nodes of 0.3.0 take every unknown kind of problem for a failure of key lookups.
+	ReportCredentials(ctx context.Context, in *ReportCredentialsRequest, opts ...grpc.CallOption) (*ReportCredentialsResponse, error)
 }
 
 type gatewayServiceClient struct {
@@ -54,6 +58,16 @@ func (c *gatewayServiceClient) ReportProblem(ctx context.Context, in *ReportProb
 	return out, nil
 }
 
+func (c *gatewayServiceClient) ReportCredentials(ctx context.Context, in *ReportCredentialsRequest, opts ...grpc.CallOption) (*ReportCredentialsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReportCredentialsResponse)
+	err := c.cc.Invoke(ctx, GatewayService_ReportCredentials_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // GatewayServiceServer is the server API for GatewayService service.
 // All implementations must embed UnimplementedGatewayServiceServer
 // for forward compatibility.
@@ -64,6 +78,9 @@ type GatewayServiceServer interface {
 	// ReportProblem adds a problem to the node's status for 10 seconds. A gateway repeats the call
 	// while the problem lasts. A node that has too many reports ignores new ones.
 	ReportProblem(context.Context, *ReportProblemRequest) (*ReportProblemResponse, error)
+	// ReportCredentials is ReportProblem for a gateway's certificates and tokens. It is a separate
+	// method because nodes of 0.3.0 take every unknown kind of problem for a failure of key lookups.
+	ReportCredentials(context.Context, *ReportCredentialsRequest) (*ReportCredentialsResponse, error)
 	mustEmbedUnimplementedGatewayServiceServer()
 }
 
@@ -76,6 +93,9 @@ type UnimplementedGatewayServiceServer struct{}
 
 func (UnimplementedGatewayServiceServer) ReportProblem(context.Context, *ReportProblemRequest) (*ReportProblemResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReportProblem not implemented")
+}
+func (UnimplementedGatewayServiceServer) ReportCredentials(context.Context, *ReportCredentialsRequest) (*ReportCredentialsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReportCredentials not implemented")
 }
 func (UnimplementedGatewayServiceServer) mustEmbedUnimplementedGatewayServiceServer() {}
 func (UnimplementedGatewayServiceServer) testEmbeddedByValue()                        {}
@@ -116,6 +136,24 @@ func _GatewayService_ReportProblem_Handler(srv interface{}, ctx context.Context,
 	return interceptor(ctx, in, info, handler)
 }
 
+func _GatewayService_ReportCredentials_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReportCredentialsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(GatewayServiceServer).ReportCredentials(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: GatewayService_ReportCredentials_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(GatewayServiceServer).ReportCredentials(ctx, req.(*ReportCredentialsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // GatewayService_ServiceDesc is the grpc.ServiceDesc for GatewayService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -126,6 +164,10 @@ var GatewayService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ReportProblem",
 			Handler:    _GatewayService_ReportProblem_Handler,
+		},
+		{
+			MethodName: "ReportCredentials",
+			Handler:    _GatewayService_ReportCredentials_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -16,7 +16,7 @@ import (
 func (s *Server) splitGRPC(pages http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if isRPC(r) {
-			s.grpc.ServeHTTP(w, r)
+			s.grpc.ServeHTTP(w, withRequest(r))
 			return
 		}
 		// Without this a profile, which may last minutes by its query, would delay the shutdown.
@@ -54,11 +54,11 @@ func (s *Server) pages(c *Config, g guard) http.Handler {
 		mux.Handle(statusz.Path, g.page(statusz.New(guarded{s.service, g}, *c.Page, c.Log)))
 		mux.Handle("GET /{$}", http.RedirectHandler(statusz.Path, http.StatusFound))
 	}
-	mux.HandleFunc("GET /debug/pprof/", pprof.Index)
+	mux.HandleFunc("GET /debug/pprof/", untilRevoked(pprof.Index))
 	mux.HandleFunc("GET /debug/pprof/cmdline", pprof.Cmdline)
-	mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
+	mux.HandleFunc("GET /debug/pprof/profile", untilRevoked(pprof.Profile))
 	mux.HandleFunc("GET /debug/pprof/symbol", pprof.Symbol)
 	mux.HandleFunc("POST /debug/pprof/symbol", pprof.Symbol)
-	mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
+	mux.HandleFunc("GET /debug/pprof/trace", untilRevoked(pprof.Trace))
 	return mux
 }

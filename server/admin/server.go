@@ -23,6 +23,7 @@ import (
 	"github.com/overten/sluice/server/lookup"
 	"github.com/overten/sluice/server/secure"
 	"github.com/overten/sluice/server/secure/securehttp"
+	"github.com/overten/sluice/server/secure/securerpc"
 )
 
 // Limits of what one client can make the node keep in memory.
@@ -72,7 +73,7 @@ func NewServer(c Config) *Server {
 	s := &Server{guard: c.Guard}
 	s.draining, s.drain = context.WithCancel(context.Background())
 	guard := guard{log: c.Log}
-	s.grpc = grpc.NewServer(grpc.MaxRecvMsgSize(maxMessage), grpc.UnaryInterceptor(guard.unary), grpc.StreamInterceptor(s.endStreamOnShutdown))
+	s.grpc = grpc.NewServer(grpc.MaxRecvMsgSize(maxMessage), grpc.ChainUnaryInterceptor(guard.unary, recheckToken), grpc.StreamInterceptor(s.endStream))
 	s.service = &service{node: c.Node, partitions: c.Partitions, cluster: c.Cluster, hasher: c.Hasher, log: c.Log, forget: c.Forget, replicas: c.Replicas, lookups: c.Lookups}
 	s.service.awaitedDisks = c.AwaitedDisks
 	if s.service.notReady = c.NotReady; c.NotReady == nil {
@@ -116,9 +117,9 @@ func (s *Server) Serve(lis net.Listener) error {
 	return securehttp.Serve(s.http, s.guard, httpbody.Listen(lis))
 }
 
-// endStreamOnShutdown is a gRPC interceptor that ends streams when the server shuts down. A tool that keeps one of
-// health or reflection open would delay each shutdown until its deadline.
-func (s *Server) endStreamOnShutdown(srv any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
+// endStream is a gRPC interceptor that ends a stream when its token is removed or the server shuts down. A tool that keeps
+// one of health or reflection open would delay each shutdown until its deadline.
+func (s *Server) endStream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
 	ended := make(chan error, 1)
 	go func() { ended <- handle(srv, stream) }()
 	select {
@@ -126,6 +127,8 @@ func (s *Server) endStreamOnShutdown(srv any, stream grpc.ServerStream, _ *grpc.
 		return err
 	case <-s.draining.Done():
 		return rpcerror.Unavailable("the node is shutting down")
+	case err := <-revoked(stream.Context(), info.FullMethod):
+		return securerpc.Denial(err)
 	}
 }
 

@@ -166,7 +166,7 @@ func TestBadJSONIsExplainedWithoutRepeatingIt(t *testing.T) {
 	if a, _ := r.post("/v1/check", `{"key": "`+strings.Repeat("k", 1<<20)+`"}`); a.status != 413 {
 		t.Errorf("a body that is too large: %d", a.status)
 	}
-	if a, _ := r.post("/v1/check", `{"key": "a"}`, "X-Sluice-Token", "wrong"); a.status != 401 || !strings.Contains(a.body, "none of those") {
+	if a, _ := r.post("/v1/check", `{"key": "a"}`, "X-Sluice-Token", "wrong"); a.status != 401 || !strings.Contains(a.body, "is not valid") {
 		t.Errorf("a wrong token: %+v", a)
 	}
 	if a, _ := r.post("/v1/check", `{"key": "a"}`, "X-Sluice-Token", ""); a.status != 401 || !strings.Contains(a.body, "A token is required") {

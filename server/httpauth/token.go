@@ -21,7 +21,7 @@ func (s *Server) trusted(r *http.Request) bool {
 func (s *Server) refuseToken(w http.ResponseWriter, r *http.Request) {
 	e := contract.Error{Code: contract.InvalidAPIKey, Message: "A token is required in " + TokenHeader + "."}
 	if r.Header.Get(TokenHeader) != "" {
-		e.Message = "The token in " + TokenHeader + " is none of those that this node knows."
+		e.Message = "The token in " + TokenHeader + " is not valid."
 	}
 	s.reportToken(r, "rejected a caller", e.Message)
 	contract.WriteError(w, e)

@@ -14,6 +14,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"sync"
 	"time"
 
 	"github.com/overten/sluice/limiter/policy"
@@ -37,14 +38,41 @@ func dialTCP(ctx context.Context, address string) (net.Conn, error) {
 // A client sends requests to the application. It uses no proxy, and follows no redirect: either
 // would get the token.
 type client struct {
-	url       string
-	token     func() string // nil: none is sent
+	url         string
+	token       func() string // nil: none is sent
+	credentials *secure.Credentials
+
+	mu        sync.Mutex // guards the rest
 	transport *http.Transport
+	reloads   uint64 // of credentials, when transport was created
+}
+
+// currentTransport returns a transport whose connections were all verified with the current CA file.
+// Busy connections never become idle for long, so they would keep a removed CA in use.
+func (c *client) currentTransport() *http.Transport {
+	reloads := c.credentials.Reloads()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if reloads > c.reloads {
+		c.transport.CloseIdleConnections() // also closes the others once their requests end
+		c.transport, c.reloads = c.transport.Clone(), reloads
+	}
+	return c.transport
+}
+
+func (c *client) closeIdleConnections() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.transport.CloseIdleConnections()
+}
+
+func filesOf(l *policy.KeyLookup) secure.Dialer {
+	return secure.Dialer{CA: l.CAFile, TokenFile: l.TokenFile, Encrypted: true}
 }
 
 // newClient reads the token and the CA, which are read again when their files change.
 func newClient(l *policy.KeyLookup, dial DialFunc, log *slog.Logger) (*client, error) {
-	files := secure.Dialer{CA: l.CAFile, TokenFile: l.TokenFile, Encrypted: true}
+	files := filesOf(l)
 	token, err := files.Token()
 	if err != nil {
 		return nil, fmt.Errorf("key_lookup.token_file: %w", err)
@@ -56,7 +84,7 @@ func newClient(l *policy.KeyLookup, dial DialFunc, log *slog.Logger) (*client, e
 	if dial == nil {
 		dial = dialTCP
 	}
-	return &client{url: l.URL, token: token, transport: &http.Transport{
+	return &client{url: l.URL, token: token, credentials: credentials, transport: &http.Transport{
 		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
 			return connect(ctx, dial, address, nil)
 		},
@@ -132,7 +160,7 @@ func (c *client) post(ctx context.Context, field, address string, request, buffe
 	if c.token != nil {
 		req.Header.Set("Authorization", "Bearer "+c.token())
 	}
-	resp, err := c.transport.RoundTrip(req)
+	resp, err := c.currentTransport().RoundTrip(req)
 	if err != nil {
 		return nil, explain(ctx, field, err)
 	}
@@ -208,6 +236,14 @@ func CheckFiles(p *policy.Policy) error {
 	return err
 }
 
+// InspectFiles returns the state of the token and the CA of the policy's key_lookup, or nil if there is none.
+func InspectFiles(p *policy.Policy) []secure.Condition {
+	if p.KeyLookup() == nil {
+		return nil
+	}
+	return []secure.Condition{filesOf(p.KeyLookup()).Inspect("key_lookup")}
+}
+
 // SameConnection reports whether a and b, which may be nil, reach the application in the same way.
 func SameConnection(a, b *policy.KeyLookup) bool {
 	if a == nil || b == nil {
@@ -232,7 +268,7 @@ func Ask(ctx context.Context, p *policy.Policy, hashes ...Hash) ([]Report, error
 	if err != nil {
 		return nil, err
 	}
-	defer c.transport.CloseIdleConnections()
+	defer c.closeIdleConnections()
 	return c.report(ctx, p, hashes, noRecord)
 }
 

@@ -225,5 +225,14 @@ func TestTLSWithAPrivateCA(t *testing.T) {
 		}
 		r.use(tiers, "ca_file: '"+ca.File+"'")
 		r.wants("a", "pro", true)
+
+		pkitest.Copy(r.t, ca.File, other.File)
+		for range 3 { // the connection stays in use
+			pass(time.Second)
+			_, err = r.report("a")
+		}
+		if err == nil || !strings.Contains(err.Error(), "key_lookup.ca_file") {
+			t.Errorf("after the CA was removed from its file: %v", err)
+		}
 	})
 }

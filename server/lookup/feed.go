@@ -243,7 +243,7 @@ func CheckFeed(ctx context.Context, p *policy.Policy) error {
 	if err != nil {
 		return err
 	}
-	defer c.transport.CloseIdleConnections()
+	defer c.closeIdleConnections()
 	url := p.KeyLookup().ChangesURL
 	first, err := c.changes(ctx, url, "", p)
 	if err != nil {

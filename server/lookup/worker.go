@@ -109,7 +109,7 @@ func (w *worker) setClient(c *client) {
 	w.clientMu.Lock()
 	defer w.clientMu.Unlock()
 	if w.client != nil {
-		w.client.transport.CloseIdleConnections()
+		w.client.closeIdleConnections()
 	}
 	w.client = c
 }

@@ -33,7 +33,8 @@ func everything() *prometheus.Registry {
 			Keys: 1, Leases: 2, TableTaken: 3, TableUsed: 4, Members: 5, Partitions: []State{{"held", 6}}, CopyLag: 7 * time.Millisecond,
 			Unsent: 8, Views: 9, Rounds: []Rounds{{"promote", 10, 11}}, Waits: 12, Received: 13, Forwards: []Result{{"decided", 14}},
 			Reloads: []Reloads{{"grpc", 15, 16}}, Expiry: []Expiry{{"grpc", time.Unix(18, 0), time.Unix(17, 0)}}, Refusals: []Refusals{{"grpc", "plain_text", 19}},
-			XDS: &XDS{Version: "1", Fingerprint: "0123456789abcdef"}, Lookups: &lookup.Status{Feed: new(lookup.FeedStatus)},
+			CredentialFiles: []CredentialFiles{{"grpc", true}},
+			XDS:             &XDS{Version: "1", Fingerprint: "0123456789abcdef"}, Lookups: &lookup.Status{Feed: new(lookup.FeedStatus)},
 		}
 	})
 	return registryOf(m, "v1")
@@ -49,7 +50,8 @@ func everythingOfGateway() *prometheus.Registry {
 	g.SetPolicy("0123456789abcdef")
 	g.Reloaded(Applied)
 	g.SetReader(func() GatewayReadings {
-		return GatewayReadings{Connections: 1, Reloads: []Reloads{{"listen", 2, 3}}, Expiry: []Expiry{{"listen", time.Unix(5, 0), time.Unix(4, 0)}}, Refusals: []Refusals{{"listen", "tls", 6}}}
+		return GatewayReadings{Connections: 1, Reloads: []Reloads{{"listen", 2, 3}}, Expiry: []Expiry{{"listen", time.Unix(5, 0), time.Unix(4, 0)}}, Refusals: []Refusals{{"listen", "tls", 6}},
+			CredentialFiles: []CredentialFiles{{"listen", true}}}
 	})
 	return registryOf(g, "v1")
 }

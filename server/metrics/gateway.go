@@ -38,6 +38,8 @@ type GatewayReadings struct {
 	Expiry      []Expiry  // of certificates
 	Refusals    []Refusals
 	Lookups     *lookup.Status // nil: the policy has no key_lookup
+
+	CredentialFiles []CredentialFiles
 }
 
 // A Gateway has the metrics of one gateway. It is safe for concurrent use.
@@ -135,7 +137,8 @@ func (g *Gateway) Describe(to chan<- *prometheus.Desc) {
 	for _, c := range []prometheus.Collector{g.requests, g.tokens, g.missing, g.evictions, g.limitingOff, g.droppedLines, g.limiter, g.upstream} {
 		c.Describe(to)
 	}
-	for _, d := range []*prometheus.Desc{connectionsDesc, policyDesc, reloadsDesc, reloadedDesc, lossesDesc, credentialsDesc, expiryDesc, renewByDesc, refusalsDesc} {
+	for _, d := range []*prometheus.Desc{connectionsDesc, policyDesc, reloadsDesc, reloadedDesc, lossesDesc, credentialsDesc, expiryDesc, renewByDesc, refusalsDesc,
+		credentialsRejectedDesc} {
 		to <- d
 	}
 	for _, d := range lookupDescs {
@@ -154,6 +157,7 @@ func (g *Gateway) Collect(to chan<- prometheus.Metric) {
 		to <- prometheus.MustNewConstMetric(connectionsDesc, prometheus.GaugeValue, float64(r.Connections))
 		collectReloads(to, r.Reloads)
 		collectExpiry(to, r.Expiry)
+		collectCredentialFiles(to, r.CredentialFiles)
 		collectRefusals(to, r.Refusals)
 		collectLookups(to, r.Lookups)
 	}

@@ -50,6 +50,8 @@ type Readings struct {
 	Expiry   []Expiry  // of certificates
 	Refusals []Refusals
 
+	CredentialFiles []CredentialFiles
+
 	XDS     *XDS           // nil: the node gets no rules by xDS
 	Lookups *lookup.Status // nil: the policy has no key_lookup
 }
@@ -155,6 +157,7 @@ var readingDescs = []*prometheus.Desc{
 	membersDesc, partitionsDesc, copyLagDesc, unsentDesc, incompleteDesc, lockDesc,
 	diskWrittenDesc, diskSizeDesc, diskFailuresDesc, diskLagDesc, diskDamagedDesc,
 	viewsDesc, roundsDesc, lostDesc, waitsDesc, receivedDesc, forwardsDesc, credentialsDesc, expiryDesc, renewByDesc, refusalsDesc,
+	credentialsRejectedDesc,
 	slowDesc, lateProbesDesc, slowestProbeDesc, setAsideDesc, timesSetAsideDesc,
 	xdsConnectedDesc, xdsSinceDesc, xdsOutdatedDesc, xdsRulesDesc, xdsWrongDesc,
 }
@@ -199,6 +202,7 @@ func (r *Readings) collect(to chan<- prometheus.Metric) {
 	to <- counter(refusedDesc, r.Shed, "Forward")
 	collectReloads(to, r.Reloads)
 	collectExpiry(to, r.Expiry)
+	collectCredentialFiles(to, r.CredentialFiles)
 	collectRefusals(to, r.Refusals)
 	r.Slowness.collect(to)
 	r.XDS.collect(gauge)

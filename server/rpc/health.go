@@ -8,6 +8,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/health"
 	healthgrpc "google.golang.org/grpc/health/grpc_health_v1"
+
+	"github.com/overten/sluice/server/secure/securerpc"
 )
 
 // healthNames returns the names by which health checks ask for a service.
@@ -136,8 +138,8 @@ func (w *healthWatch) Send(resp *healthgrpc.HealthCheckResponse) error {
 	return err
 }
 
-// endReflection is a stream interceptor that runs handle. For a stream of the reflection service it returns Unavailable as soon
-// as the server shuts down, without waiting for handle. Other streams are passed on unchanged.
+// endReflection is a stream interceptor that runs handle. It ends a stream of the reflection service as soon as the server shuts
+// down or the stream's token is removed, without waiting for handle. Other streams are passed on unchanged.
 func (s *service) endReflection(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
 	if !strings.HasPrefix(info.FullMethod, "/grpc.reflection.") {
 		return handle(srv, stream)
@@ -149,5 +151,7 @@ func (s *service) endReflection(srv any, stream grpc.ServerStream, info *grpc.St
 		return err
 	case <-s.draining:
 		return shuttingDown()
+	case err := <-securerpc.Revoked(stream.Context()):
+		return securerpc.Denial(err)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/internal/admission"
 	"github.com/overten/sluice/server/metrics"
+	"github.com/overten/sluice/server/secure/securerpc"
 )
 
 // No further batch of a stream is received while more than maxWaiting checks of it are not answered: they wait for the
@@ -28,8 +29,8 @@ const (
 const answerTimeout = 2 * time.Second
 
 // checkStream serves one stream of batches, and blocks until that ends. srv must be a *service. It returns nil once the client
-// has sent its last batch and all are answered, Unavailable in a shutdown, and else why the stream failed. It logs the error
-// itself.
+// has sent its last batch and all are answered, Unavailable in a shutdown, Unauthenticated if its token is removed, and else why
+// the stream failed. It logs the error itself.
 //
 // The handler itself only waits for the end, so that a stream whose client never ends it does not hold up a shutdown.
 func checkStream(srv any, stream grpc.ServerStream) (err error) {
@@ -49,6 +50,9 @@ func checkStream(srv any, stream grpc.ServerStream) (err error) {
 	case <-s.draining:
 		b.endWithin(answerTimeout)
 		return shuttingDown()
+	case err := <-securerpc.Revoked(stream.Context()):
+		b.endWithin(answerTimeout) // clients repeat every unanswered check, so those that were counted need their answers
+		return securerpc.Denial(err)
 	}
 }
 

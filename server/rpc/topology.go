@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
+	"github.com/overten/sluice/server/secure/securerpc"
 )
 
 // apiRevision is WatchResponse.api_revision. Raise it when clients must be able to tell that a node
@@ -78,8 +79,9 @@ func (t *topologyServer) now() (*sluicev1.WatchResponse, <-chan struct{}) {
 	return t.last, changed
 }
 
-// Watch sends the topology as soon as it is known and whenever it changes, and blocks until the client ends the stream or the
-// server shuts down. Another goroutine sends, so that a client that does not read delays no shutdown.
+// Watch sends the topology as soon as it is known and whenever it changes, and blocks until the client ends the stream, its
+// token is removed or the server shuts down.
+// Another goroutine sends, so that a client that does not read delays no shutdown.
 func (t *topologyServer) Watch(_ *sluicev1.WatchRequest, stream grpc.ServerStreamingServer[sluicev1.WatchResponse]) (err error) {
 	defer beginStream(stream.Context(), t.log, "Watch").end(&err)
 	ctx, stop := context.WithCancel(stream.Context())
@@ -91,6 +93,8 @@ func (t *topologyServer) Watch(_ *sluicev1.WatchRequest, stream grpc.ServerStrea
 		return err
 	case <-t.draining:
 		return shuttingDown()
+	case err := <-securerpc.Revoked(ctx):
+		return securerpc.Denial(err)
 	}
 }
 

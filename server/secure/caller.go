@@ -60,9 +60,9 @@ func (c *Caller) Check(state *tls.ConnectionState, token string) error {
 
 // The ways in which a caller is unknown. errors.Is takes each for ErrUnknown.
 var (
-	errNoCredentials = fmt.Errorf(`%w: it shows neither a certificate nor a token, as in "authorization: Bearer TOKEN"`, ErrUnknown)
-	errWrongToken    = fmt.Errorf("%w: its token is none of those that are good here", ErrUnknown)
-	errTwoSchemes    = fmt.Errorf(`%w: its token begins with "Bearer", so that the header has this word twice`, ErrUnknown)
+	errNoCredentials = fmt.Errorf(`%w: the request has no client certificate and no token ("authorization: Bearer TOKEN")`, ErrUnknown)
+	errWrongToken    = fmt.Errorf("%w: the token is not valid for this port", ErrUnknown)
+	errTwoSchemes    = fmt.Errorf(`%w: the token starts with "Bearer", so the authorization header has that word twice`, ErrUnknown)
 )
 
 // errUnknown returns the error for a caller without a certificate whose token, "" if there is none, is not good. It does not

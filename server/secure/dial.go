@@ -28,17 +28,22 @@ func (d Dialer) Open(log *slog.Logger) (*Credentials, error) {
 		return nil, nil
 	}
 	c := &Credentials{Name: d.Name, read: time.Now()}
-	c.files.name, c.files.log = "client", log
-	if d.CA != "" {
-		c.files.parts = append(c.files.parts, authoritiesPart(d.CA))
-	}
-	if d.Cert != "" {
-		c.files.parts = append(c.files.parts, pairPart(d.Cert, d.Key))
-	}
+	c.files.name, c.files.log, c.files.parts = "client", log, d.parts()
 	if err := c.files.open(); err != nil {
 		return nil, err
 	}
 	return c, nil
+}
+
+// parts returns a part for the CA and one for the certificate, if d has them.
+func (d Dialer) parts() (parts []*part) {
+	if d.CA != "" {
+		parts = append(parts, authoritiesPart(d.CA))
+	}
+	if d.Cert != "" {
+		parts = append(parts, pairPart(d.Cert, d.Key))
+	}
+	return parts
 }
 
 // Credentials are a client's certificate and the authorities that it trusts. They are reloaded when their files change;
@@ -61,6 +66,13 @@ func (c *Credentials) refresh() *material {
 		_, _ = c.files.reload(false) // rejected files are logged
 	}
 	return c.files.current()
+}
+
+// Reloads reads the files again if that is due, and returns how often new contents have been applied.
+// A client whose connections are not followed can close them when the number grows.
+func (c *Credentials) Reloads() uint64 {
+	c.refresh()
+	return c.files.applied.Load()
 }
 
 // Log returns the log that gets problems of the files.

@@ -7,6 +7,9 @@
 // A [Caller] is the other end of one connection. [Caller.Outdated] reports that its certificate has expired or its
 // authority was withdrawn. A [Follower] then has the connection replaced, without a call that fails.
 //
+// [Caller.Revoked] ends a stream whose token was removed. [Guard.Condition] and [Guard.RejectedCallers] say what operators
+// need to know.
+//
 // This package belongs to the implementation and may change without notice.
 // Only [Port], which package server exposes, is kept compatible.
 package secure

@@ -21,34 +21,63 @@ func expiryOf(c *x509.Certificate) Expiry {
 	return Expiry{At: c.NotAfter, RenewBy: c.NotAfter.Add(-min(c.NotAfter.Sub(c.NotBefore)/6, maxRenewal))}
 }
 
-// expiry returns the dates of the certificate in use with the earliest RenewBy, and that certificate; zero and nil if there is
-// none. Of several authorities only the one that expires last counts.
-func (m *material) expiry() (first Expiry, of *x509.Certificate) {
-	var inUse []*x509.Certificate
-	if m.certificate != nil {
-		for i, der := range m.certificate.Certificate {
-			c, err := x509.ParseCertificate(der)
-			if err == nil && (i == 0 || !bytes.Equal(c.RawIssuer, c.RawSubject)) {
-				inUse = append(inUse, c)
-			}
+// earliest returns the earlier of each time. A zero Expiry doesn't count.
+func (e Expiry) earliest(other Expiry) Expiry {
+	if e.At.IsZero() || !other.At.IsZero() && other.At.Before(e.At) {
+		e.At = other.At
+	}
+	if e.RenewBy.IsZero() || !other.RenewBy.IsZero() && other.RenewBy.Before(e.RenewBy) {
+		e.RenewBy = other.RenewBy
+	}
+	return e
+}
+
+// ownChain returns m's certificate and its intermediates. Callers use their own copy of the root.
+func ownChain(m *material) (chain []*x509.Certificate) {
+	for i, der := range m.certificate.Certificate {
+		c, err := x509.ParseCertificate(der)
+		if err == nil && (i == 0 || !bytes.Equal(c.RawIssuer, c.RawSubject)) {
+			chain = append(chain, c)
 		}
 	}
-	if len(m.roots) > 0 {
-		inUse = append(inUse, slices.MaxFunc(m.roots, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }))
+	return chain
+}
+
+// lastAuthority returns the CA that expires last. The others may be left over from a rotation.
+func lastAuthority(m *material) []*x509.Certificate {
+	return []*x509.Certificate{slices.MaxFunc(m.roots, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })}
+}
+
+func (p *part) certificatesIn(m *material) []*x509.Certificate {
+	if p.certificates == nil {
+		return nil
 	}
-	for _, c := range inUse {
-		if e := expiryOf(c); of == nil || e.RenewBy.Before(first.RenewBy) {
-			first, of = e, c
+	return p.certificates(m)
+}
+
+// dueForRenewal returns a certificate of the part that is past its RenewBy and has not expired, or nil.
+func (p *part) dueForRenewal(m *material, now time.Time) *x509.Certificate {
+	for _, c := range p.certificatesIn(m) {
+		if e := expiryOf(c); !now.Before(e.RenewBy) && !now.After(e.At) {
+			return c
 		}
 	}
-	return first, of
+	return nil
+}
+
+// expiry returns the earliest times of the certificates in use, which may be those of two different ones.
+func (s *store) expiry() (first Expiry) {
+	m := s.current()
+	for _, p := range s.parts {
+		for _, c := range p.certificatesIn(m) {
+			first = first.earliest(expiryOf(c))
+		}
+	}
+	return first
 }
 
 // Expiry returns when certificates of the port expire: its own and those of the authorities that it trusts.
-func (g *Guard) Expiry() Expiry {
-	e, _ := g.current().expiry()
-	return e
-}
+func (g *Guard) Expiry() Expiry { return g.files.expiry() }
 
 // Invalid returns an error if callers are bound to refuse the port's certificates, as these have expired. nil is no
 // promise that callers accept them.
@@ -62,19 +91,17 @@ func (g *Guard) Invalid() error {
 }
 
 // Expiry returns when the client's certificate, or an authority that it trusts, expires.
-func (c *Credentials) Expiry() Expiry {
-	e, _ := c.files.current().expiry()
-	return e
-}
+func (c *Credentials) Expiry() Expiry { return c.files.expiry() }
 
-// reportExpiring logs, once for each certificate, that one in use is past its RenewBy and still valid. It looks only at the one
-// with the earliest RenewBy. It must not run beside reload, except as a part of it.
+// reportExpiring logs each certificate that is due for renewal once. Only reload may call it.
 func (s *store) reportExpiring(now time.Time) {
-	e, c := s.current().expiry()
-	if c == nil || now.Before(e.RenewBy) || now.After(e.At) || e.At.Equal(s.expiring) {
-		return
+	for _, p := range s.parts {
+		c := p.dueForRenewal(s.current(), now)
+		if c == nil || c.NotAfter.Equal(p.expiring) {
+			continue
+		}
+		p.expiring = c.NotAfter
+		s.log.Warn("a certificate expires soon: replace its file, and Sluice will reload it without dropping connections", "port", s.name,
+			"certificate", nameOf(c), "expires", c.NotAfter.UTC())
 	}
-	s.expiring = e.At
-	s.log.Warn("a certificate expires soon: replace its file, and Sluice will reload it without dropping connections", "port", s.name,
-		"certificate", nameOf(c), "expires", e.At.UTC())
 }

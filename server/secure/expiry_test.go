@@ -59,3 +59,18 @@ func TestExpiringCertificateIsReported(t *testing.T) {
 		t.Errorf("another that expires soon: %d reports, want two\n%s", got, log)
 	}
 }
+
+// The alert about an expired certificate reads At.
+func TestACAThatIsDueDoesNotHideAnEarlierExpiry(t *testing.T) {
+	t.Parallel()
+	ca := pkitest.NewUntil(t, "nodes", time.Hour)
+	pair := ca.Issue("node")
+	ca.IssueFrom(pair, -time.Hour, -time.Minute, "node")
+	g, err := Open(Port{Cert: pair.Cert, Key: pair.Key, CA: ca.File}, slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if e := g.Expiry(); e.At.After(time.Now()) || e.RenewBy.After(time.Now().Add(-time.Hour)) {
+		t.Errorf("got %+v, want the certificate's expiry and the CA's renewal", e)
+	}
+}

@@ -2,6 +2,7 @@ package secure
 
 import (
 	"bytes"
+	"crypto/x509"
 	"errors"
 	"log/slog"
 	"slices"
@@ -16,12 +17,19 @@ type part struct {
 	parse func(m *material, contents [][]byte) error
 	// invalid returns an error if the part's fields of m cannot be used at a time, as they have expired. nil: never.
 	invalid func(m *material, now time.Time) error
+	// certificates returns those whose expiry makes the part invalid. nil: it has none.
+	certificates func(m *material) []*x509.Certificate
+
+	readOnce  bool                   // a file is a pipe
+	rejection atomic.Pointer[string] // why the files on disk are not in use; nil: they are
 
 	used     [][]byte // contents of the files that are in use
 	seen     [][]byte // contents that the last reload read and did not use yet; nil: none
 	seenErr  string   // the error of the last reload
 	reported string   // the last logged error of contents that were not used
 	expired  string   // the last logged error of those in use
+
+	expiring time.Time // the end of the last certificate that was logged as due for renewal
 }
 
 // read returns the contents of the part's files, in the order of paths. It changes nothing in p. It stops at the first file that
@@ -59,15 +67,13 @@ func (p *part) problem(m *material, now time.Time) error {
 }
 
 // A store holds the parsed contents of files, and replaces each part by its newer contents if these are valid. Only
-// current is safe for concurrent use.
+// current, expiry and faults are safe for concurrent use.
 type store struct {
 	name   string // for the log
 	log    *slog.Logger
 	parts  []*part
 	accept func(*material) error // may complete new material or refuse it with an error; nil: accepts all
 	latest atomic.Pointer[material]
-
-	expiring time.Time // end of the certificate that was reported last as one to replace
 
 	applied, refused atomic.Uint64 // new contents of a part
 }
@@ -86,7 +92,7 @@ func (s *store) open() error {
 		if err := p.parse(m, contents); err != nil {
 			return err
 		}
-		p.used = contents
+		p.used, p.readOnce = contents, p.hasPipe()
 	}
 	if s.accept != nil {
 		if err := s.accept(m); err != nil {
@@ -104,9 +110,13 @@ func (s *store) open() error {
 func (s *store) reload(immediately bool) (changed bool, rejected error) {
 	now := time.Now()
 	for _, p := range s.parts {
+		if p.readOnce {
+			continue
+		}
 		contents, err := p.read()
 		if err == nil && slices.EqualFunc(contents, p.used, bytes.Equal) {
 			p.seen, p.seenErr, p.reported = nil, "", ""
+			p.rejection.Store(nil)
 			continue
 		}
 		if !p.settled(contents, err) && !immediately {
@@ -117,12 +127,15 @@ func (s *store) reload(immediately bool) (changed bool, rejected error) {
 		}
 		if err == nil {
 			changed = true
+			p.rejection.Store(nil)
 			s.applied.Add(1)
 			s.log.Info("reloaded certificates and tokens", "port", s.name, "files", p.paths)
 			continue
 		}
 		rejected = errors.Join(rejected, err)
-		if what := err.Error(); what != p.reported {
+		what := err.Error()
+		p.rejection.Store(&what)
+		if what != p.reported {
 			p.reported = what
 			s.refused.Add(1)
 			s.log.Warn("rejected the new certificates or tokens, keeping the previous ones", "port", s.name, "error", what)

@@ -25,7 +25,9 @@ type Guard struct {
 	files      store
 	separation *separation   // set by KeepApart; nil: none
 	epoch      atomic.Uint64 // grows when the files have changed: callers are then verified again
+	reloaded   broadcast     // sent when the files have changed
 	refusals   refusals
+	rejected   rejectedCallers
 	plain      plainCallers
 }
 
@@ -94,6 +96,7 @@ func (g *Guard) reload(immediately bool) error {
 	changed, rejected := g.files.reload(immediately)
 	if changed {
 		g.epoch.Add(1)
+		g.reloaded.send()
 	}
 	return rejected
 }
@@ -173,8 +176,8 @@ func (g *Guard) Dial() (config *tls.Config, outdated func(tls.ConnectionState) b
 
 // Errors of callers. They contain nothing that a stranger could use.
 var (
-	ErrUnknown   = errors.New("the caller is not known") // what follows is said in addition
-	ErrForbidden = errors.New("the caller is known, and not allowed here")
+	ErrUnknown   = errors.New("authentication failed") // wrapped with the cause
+	ErrForbidden = errors.New("permission denied: no name in the client certificate is on this port's allow list")
 )
 
 // verifyServer returns an error if a server's certificates lead to none of the port's authorities, or have none of the

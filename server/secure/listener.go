@@ -55,6 +55,9 @@ func (l *Limited) Accept() (net.Conn, error) {
 		}
 		l.open.Add(-1)
 		l.count(Full)
+		if l.guard != nil && !l.guard.Public {
+			l.guard.rejected.add(hostOf(c.RemoteAddr().String()), Full, time.Now())
+		}
 		if times := l.full.Count(time.Now(), warnEvery); times > 0 {
 			l.log.Warn("a port has reached its connection limit and is closing new connections: look for a client that opens too many, "+
 				"or raise --max-connections",

@@ -25,7 +25,7 @@ type material struct {
 // are not read yet.
 func pairPart(cert, key string) *part {
 	return &part{
-		paths: []string{cert, key},
+		paths: []string{cert, key}, certificates: ownChain,
 		parse: func(m *material, contents [][]byte) error {
 			pair, err := tls.X509KeyPair(contents[0], contents[1])
 			if err != nil {
@@ -83,7 +83,7 @@ func nodePairPart(cert, key string) *part {
 // end's certificates. A file without a certificate does not parse. The part is invalid only if all authorities are out of date.
 func authoritiesPart(path string) *part {
 	return &part{
-		paths: []string{path},
+		paths: []string{path}, certificates: lastAuthority,
 		parse: func(m *material, contents [][]byte) error {
 			roots := parseRoots(contents[0])
 			if len(roots) == 0 {

@@ -77,10 +77,7 @@ type plainHost struct {
 // enter counts an open connection from the host of an address, until the caller calls leave, exactly once. Beyond maxPlainHosts
 // hosts it counts for "others". Both enter and leave lock p.mu.
 func (p *plainCallers) enter(from net.Addr) (leave func()) {
-	host, _, err := net.SplitHostPort(from.String())
-	if err != nil {
-		host = from.String()
-	}
+	host := hostOf(from.String())
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.forgetLocked()

@@ -83,13 +83,17 @@ func (r *refusals) count(cause Cause) {
 // cause, text and host that line stands for; else 0. Beyond throttle.MaxNames, all further hosts share a line. what is the line's
 // text. A line is due once in refusalEvery. It locks r.mu, and the caller writes the line.
 func (r *refusals) due(cause Cause, what, from string, now time.Time) int64 {
-	host, _, err := net.SplitHostPort(from)
-	if err != nil {
-		host = from
-	}
 	r.count(cause)
 	kind := string(cause) + " " + what
-	return r.lines.Count(kind+" "+host, kind, now, refusalEvery)
+	return r.lines.Count(kind+" "+hostOf(from), kind, now, refusalEvery)
+}
+
+// hostOf returns an address without its port.
+func hostOf(address string) string {
+	if host, _, err := net.SplitHostPort(address); err == nil {
+		return host
+	}
+	return address
 }
 
 // Refusals returns how many callers and connections the port has refused, by cause.
@@ -108,11 +112,13 @@ func (g *Guard) Refusals() map[Cause]uint64 {
 // On a public port it logs the mistakes of callers at debug level. But if callers refuse the port's own certificate,
 // operators must act: one warning a minute says so, for all callers together.
 func (g *Guard) Refuse(cause Cause, from, what string, attrs ...slog.Attr) {
-	host := from
+	host, now := from, time.Now()
 	if g.Public {
 		host = ""
+	} else {
+		g.rejected.add(hostOf(from), cause, now)
 	}
-	times := g.refusals.due(cause, what, host, time.Now())
+	times := g.refusals.due(cause, what, host, now)
 	if times == 0 {
 		return
 	}

@@ -99,8 +99,8 @@ func TestAnUnknownCallerReadsWhy(t *testing.T) {
 		t.Fatal(err)
 	}
 	for header, want := range map[string]string{
-		"": "it shows neither a certificate nor a token", token: "it shows neither a certificate nor a token",
-		"Bearer another-token": "its token is none of those that are good here", "Bearer Bearer " + token: `its token begins with "Bearer"`,
+		"": "no client certificate and no token", token: "no client certificate and no token",
+		"Bearer another-token": "the token is not valid", "Bearer Bearer " + token: `the token starts with "Bearer"`,
 	} {
 		err := g.Caller().Check(nil, secure.Bearer(header))
 		if !errors.Is(err, secure.ErrUnknown) || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), token) || strings.Contains(err.Error(), "another-token") {

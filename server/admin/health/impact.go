@@ -150,6 +150,9 @@ func noteFindings(answered []*adminv1.Member) (all findings) {
 	if anyNote(answered, diagnosis.KeysOverridden) {
 		all.add(maybeAffected, "The policy overrides some of the application's keys")
 	}
+	if anyNote(answered, diagnosis.CallersLockedOut) {
+		all.add(maybeAffected, "A caller keeps being rejected")
+	}
 	if slices.ContainsFunc(answered, hasUnclassifiedNote) {
 		all.add(maybeAffected, "See the notes below")
 	}
@@ -257,7 +260,7 @@ func nodeFindings(answered []*adminv1.Member) (all findings) {
 	all.about(answered, hasProblem(diagnosis.TableDenies), affected, "New keys are denied: the key table is full on %s")
 	all.about(answered, hasProblem(diagnosis.LeaseMemoryFull), affected, "New runs are denied: the memory for leases is full on %s")
 	all.about(answered, hasProblem(diagnosis.Overloaded), affected, "%s [is|are] overloaded")
-	all = append(all, lookupFindings(answered)...)
+	all = slices.Concat(all, lookupFindings(answered), credentialFindings(answered))
 
 	all.about(answered, hasProblem(diagnosis.RestoreFailed), maybeAffected, "Usage may be wrong: %s failed to restore counts")
 	all.about(answered, hasProblem(diagnosis.TableFull), maybeAffected, "The key table is full on %s")
@@ -273,7 +276,7 @@ func nodeFindings(answered []*adminv1.Member) (all findings) {
 	}
 	all.about(answered, func(m *adminv1.Member) bool { return m.GetUnsent() > 0 }, maybeAffected, "%s [has|have] not handed over some counts yet")
 	all.about(answered, hasUnclassifiedProblem, maybeAffected, "%s [reports|report] a problem (see below)")
-	if len(gatewayProblems(answered)) > 0 {
+	if hasUnclassifiedGatewayProblem(answered) {
 		all.add(maybeAffected, "A gateway reports a problem (see below)")
 	}
 
@@ -290,7 +293,8 @@ func nodeFindings(answered []*adminv1.Member) (all findings) {
 // hasUnclassifiedProblem reports whether m has a problem that is not known to be harmless. Examples
 // are outdated xDS rules, an unreachable peer and any code of a later release.
 func hasUnclassifiedProblem(m *adminv1.Member) bool {
-	harmless := hasKind(diagnosis.FileRejected, diagnosis.DiskBehind, diagnosis.GossipPortClosed, diagnosis.NodeSetAside)
+	harmless := hasKind(diagnosis.FileRejected, diagnosis.DiskBehind, diagnosis.GossipPortClosed, diagnosis.NodeSetAside,
+		diagnosis.CredentialsRejected)
 	return len(slices.DeleteFunc(ProblemsOf(m), harmless)) > 0
 }
 
@@ -299,6 +303,7 @@ func hasUnclassifiedProblem(m *adminv1.Member) bool {
 func hasUnclassifiedNote(m *adminv1.Member) bool {
 	harmless := hasKind(diagnosis.Other, diagnosis.SilentPeers, diagnosis.DiskDamaged, diagnosis.NoDataDir,
 		diagnosis.PlainText, diagnosis.CountsAlone, diagnosis.LookupCacheFull,
-		diagnosis.ReplicasInOneZone, diagnosis.ZoneHasQuorum)
+		diagnosis.ReplicasInOneZone, diagnosis.ZoneHasQuorum,
+		diagnosis.CertificateExpiring, diagnosis.AllowListMissing, diagnosis.CallersRejected)
 	return len(slices.DeleteFunc(notesOf(m), harmless)) > 0
 }

@@ -41,22 +41,25 @@ func lookupFindings(answered []*adminv1.Member) (all findings) {
 	if slices.ContainsFunc(answered, flagged) {
 		all.add(affected, lookupsFailing)
 	}
-	reported := gatewayProblems(answered)
 	for _, l := range lookupImpacts {
 		if slices.ContainsFunc(answered, hasProblem(l.kind)) {
 			all.add(l.impact, l.atNodes)
 		}
-		var gateways []string
-		for _, problem := range reported {
-			if problem.Kind() == l.kind {
-				gateways = append(gateways, problem.Gateway)
-			}
-		}
-		if gateways != nil {
+		if gateways := gatewaysWith(answered, l.kind); gateways != nil {
 			all = append(all, gatewayFinding(l.impact, l.atGateway, gateways))
 		}
 	}
 	return all
+}
+
+// gatewaysWith returns the names of the gateways that have reported a problem of this kind.
+func gatewaysWith(answered []*adminv1.Member, kind diagnosis.Kind) (gateways []string) {
+	for _, problem := range gatewayProblems(answered) {
+		if problem.Kind() == kind {
+			gateways = append(gateways, problem.Gateway)
+		}
+	}
+	return gateways
 }
 
 // quotaNotes names the members that ignore quotas, if the policy allows any. It is not a problem,

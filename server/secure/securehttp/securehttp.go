@@ -30,7 +30,7 @@ type Refusal func(w http.ResponseWriter, r *http.Request, err error)
 
 // Protect makes s use the TLS configuration of g, and serve only clients that g accepts. refuse answers the others; nil: Refuse.
 // The paths in open have nothing confidential, and are served to every client that can connect. If g is nil, s stays as it is.
-// Call Protect before Serve. s.Handler must be set before; Protect may wrap it, and replace s.ConnContext.
+// Call Protect before Serve. s.Handler must be set before; Protect may wrap it, and replace s.ConnContext and s.ConnState.
 func Protect(s *http.Server, g *secure.Guard, refuse Refusal, open ...string) {
 	if g == nil {
 		return
@@ -44,6 +44,9 @@ func Protect(s *http.Server, g *secure.Guard, refuse Refusal, open ...string) {
 	}
 	s.ConnContext = func(ctx context.Context, _ net.Conn) context.Context {
 		return context.WithValue(ctx, callerKey{}, g.Caller())
+	}
+	if g.CA != "" {
+		s.ConnState = (&followers{guard: g}).connState
 	}
 	s.Handler = admit(s.Handler, refuse, open)
 }
@@ -117,9 +120,10 @@ func Refuse(w http.ResponseWriter, r *http.Request, err error) {
 		return
 	}
 	w.Header().Set("Cache-Control", "no-store")
-	e := contract.Error{Code: contract.InvalidAPIKey, Message: "T" + strings.TrimPrefix(err.Error(), "t") + "."}
+	text := err.Error()
+	e := contract.Error{Code: contract.InvalidAPIKey, Message: strings.ToUpper(text[:1]) + text[1:] + "."}
 	if errors.Is(err, secure.ErrForbidden) {
-		e = contract.Error{Code: contract.Forbidden, Message: "The caller's certificate has none of the names that are allowed here."}
+		e.Code = contract.Forbidden
 	}
 	contract.WriteError(w, e)
 }

@@ -14,7 +14,6 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
-	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/tap"
 
@@ -180,7 +179,7 @@ func admit(ctx context.Context, info *tap.Info) (context.Context, error) {
 	if !ok {
 		return nil, Denial(secure.ErrUnknown)
 	}
-	shown := token(info.Header)
+	shown := token(info.Header[authorizationKey])
 	if err := c.Check(c.state, shown); err != nil {
 		c.ReportRefusal(p.Addr.String(), c.state, shown)
 		return nil, Denial(err)
@@ -188,8 +187,11 @@ func admit(ctx context.Context, info *tap.Info) (context.Context, error) {
 	return ctx, nil
 }
 
-func token(md metadata.MD) string {
-	if values := md["authorization"]; len(values) == 1 {
+const authorizationKey = "authorization"
+
+// token returns the token in the values of a call's authorization header, or "".
+func token(values []string) string {
+	if len(values) == 1 {
 		return secure.Bearer(values[0])
 	}
 	return ""

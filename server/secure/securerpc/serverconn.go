@@ -8,7 +8,7 @@ import (
 )
 
 // reason is what a GOAWAY frame says, for the logs of clients.
-const reason = "the certificates of this connection are outdated: connect anew"
+const reason = "the certificates of this connection are outdated: please reconnect"
 
 // A serverConn is a server's end of a connection whose client can be asked to connect anew. grpc can do that
 // to all connections of a server at once only, so the frame is put between those that grpc writes. Without it a withdrawn

@@ -12,11 +12,13 @@ import (
 	"github.com/overten/sluice/internal/gatewayv1"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server/lookup"
+	"github.com/overten/sluice/server/secure"
 )
 
 const (
 	reportEvery   = time.Second // a node forgets a report after 10 s
 	reportTimeout = 2 * time.Second
+	inspectEvery  = 4 * time.Second // credential files, which takes reading and parsing them
 )
 
 var reportedKinds = map[lookup.ProblemKind]gatewayv1.ProblemKind{
@@ -26,8 +28,14 @@ var reportedKinds = map[lookup.ProblemKind]gatewayv1.ProblemKind{
 	lookup.FeedStopped:    gatewayv1.ProblemKind_PROBLEM_KIND_FEED_STOPPED,
 }
 
-// A Reporter tells a node about the problems of a gateway's key lookups, so that sluice status
-// shows them. It sends nothing while there are none.
+var reportedFaults = map[secure.FaultKind]gatewayv1.CredentialFault{
+	secure.FileRejected:        gatewayv1.CredentialFault_CREDENTIAL_FAULT_FILE_REJECTED,
+	secure.CertificateInvalid:  gatewayv1.CredentialFault_CREDENTIAL_FAULT_CERTIFICATE_INVALID,
+	secure.CertificateExpiring: gatewayv1.CredentialFault_CREDENTIAL_FAULT_CERTIFICATE_EXPIRING,
+}
+
+// A Reporter tells a node about the problems of a gateway's key lookups and credentials, so that
+// sluice status shows them. It sends nothing while there are none.
 type Reporter struct {
 	Name string // identifies the gateway to operators
 
@@ -79,3 +87,39 @@ func (r *Reporter) send(ctx context.Context, report *gatewayv1.ReportProblemRequ
 	defer cancel()
 	_, _ = gatewayv1.NewGatewayServiceClient(conn).ReportProblem(ctx, report)
 }
+
+// RunCredentials reports the faults in the conditions that inspect returns, until ctx ends.
+func (r *Reporter) RunCredentials(ctx context.Context, inspect func() []secure.Condition) {
+	tick := time.NewTicker(inspectEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		texts := map[secure.FaultKind][]string{} // a node keeps one report of each kind
+		for _, s := range secure.Summarize(inspect()) {
+			texts[s.Kind] = append(texts[s.Kind], s.Text)
+		}
+		for kind, all := range texts {
+			r.sendFault(ctx, kind, strings.Join(all, "; "))
+		}
+	}
+}
+
+// sendFault ignores errors, as send does. Nodes of 0.3.0 don't have the method.
+func (r *Reporter) sendFault(ctx context.Context, kind secure.FaultKind, text string) {
+	conn := r.conn.Load()
+	if conn == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+	_, _ = gatewayv1.NewGatewayServiceClient(conn).ReportCredentials(ctx, &gatewayv1.ReportCredentialsRequest{
+		Gateway: r.Name, Fault: reportedFaults[kind], Text: strings.ToValidUTF8(text, "?"),
+	})
+}
+
+// LookupFiles returns the state of the token and the CA for key lookups, or nil if the policy has no key_lookup.
+func (g *Gateway) LookupFiles() []secure.Condition { return lookup.InspectFiles(g.rules.Load().Policy) }
