@@ -363,7 +363,7 @@ groups:
             their source.
       - alert: SluiceCertificateExpires
         expr: |
-          (sluice_certificate_expiry_timestamp_seconds - time())
+          (sluice_certificate_expiry_timestamp_seconds - time()) >= 0
             and sluice_certificate_renew_by_timestamp_seconds < time()
         for: 5m
         labels: {severity: ticket}
@@ -373,6 +373,25 @@ groups:
             Customers are not affected until the certificate expires. After that, TLS connections on this port
             fail. Renew the certificate. If the CA certificate is the one that expires, replace the CA
             certificate.
+      - alert: SluiceCertificateExpired
+        expr: (time() - sluice_certificate_expiry_timestamp_seconds) > 0
+        labels: {severity: page}
+        annotations:
+          summary: "A certificate for the {{ $labels.port }} port of {{ $labels.instance }} expired {{ $value | humanizeDuration }} ago"
+          description: >-
+            Customers are affected as soon as a caller reconnects, because new TLS connections on this port
+            fail. Run `sluice status` to see which file has the certificate, and replace it. No restart is
+            needed.
+      - alert: SluiceCredentialFileRejected
+        expr: sluice_credential_file_rejected == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A certificate, key or token file for the {{ $labels.port }} port of {{ $labels.instance }} was rejected"
+          description: >-
+            The previous contents stay in use, so customers see no change. But a token or CA that you meant to
+            remove still works, and the process may not survive a restart. Find the error in `sluice status`,
+            and fix the file.
       - alert: SluiceInternalError
         expr: |
           increase(sluice_calls_total{code="INTERNAL"}[10m]) > 0

@@ -613,6 +613,43 @@ tests:
                 port fail. Renew the certificate. If the CA certificate is the one that expires, replace the
                 CA certificate.
 
+  - name: an expired certificate pages, and no longer counts as expiring
+    interval: 15s
+    input_series:
+      - {series: 'sluice_certificate_expiry_timestamp_seconds{job="sluice",instance="a",port="grpc"}', values: '600x100'}
+      - {series: 'sluice_certificate_renew_by_timestamp_seconds{job="sluice",instance="a",port="grpc"}', values: '0x100'}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: SluiceCertificateExpired, exp_alerts: []}
+      - {eval_time: 11m, alertname: SluiceCertificateExpires, exp_alerts: []}
+      - eval_time: 11m
+        alertname: SluiceCertificateExpired
+        exp_alerts:
+          - exp_labels: {severity: page, job: sluice, instance: a, port: grpc}
+            exp_annotations:
+              summary: "A certificate for the grpc port of a expired 1m 0s ago"
+              description: >-
+                Customers are affected as soon as a caller reconnects, because new TLS connections on this
+                port fail. Run `sluice status` to see which file has the certificate, and replace it. No
+                restart is needed.
+
+  - name: a credential file that is rejected until it is fixed
+    interval: 1m
+    input_series:
+      - {series: 'sluice_credential_file_rejected{job="sluice",instance="a",port="grpc"}', values: '1x20 0x10'}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: SluiceCredentialFileRejected, exp_alerts: []} # as between a certificate and its key
+      - eval_time: 19m
+        alertname: SluiceCredentialFileRejected
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sluice, instance: a, port: grpc}
+            exp_annotations:
+              summary: "A certificate, key or token file for the grpc port of a was rejected"
+              description: >-
+                The previous contents stay in use, so customers see no change. But a token or CA that you
+                meant to remove still works, and the process may not survive a restart. Find the error in
+                `sluice status`, and fix the file.
+      - {eval_time: 23m, alertname: SluiceCredentialFileRejected, exp_alerts: []}
+
   - name: the first internal error counts, though its series was not there before
     interval: 15s
     input_series:
