@@ -13,6 +13,7 @@ import (
 	healthgrpc "google.golang.org/grpc/health/grpc_health_v1"
 	reflectionv1 "google.golang.org/grpc/reflection/grpc_reflection_v1"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/overten/sluice/client"
@@ -101,22 +102,36 @@ func TestARemovedTokenEndsOnlyItsStreams(t *testing.T) {
 	})
 }
 
-func TestAnAdminCallCannotOutwaitItsToken(t *testing.T) {
+func TestACallCannotOutwaitItsToken(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		node, tokens := startWithTokens(t)
-		conn := credential{token: oldToken}.dial(t, node.AdminAddr())
-		call, err := conn.NewStream(t.Context(), new(grpc.StreamDesc), adminv1.AdminService_Members_FullMethodName)
-		if err != nil {
-			t.Fatal(err)
-		}
-		time.Sleep(reloadTime)
-		tokens.trustNew()
-		time.Sleep(reloadTime)
-		if err := call.SendMsg(new(adminv1.MembersRequest)); err != nil {
-			t.Fatal(err)
-		}
-		if err := call.RecvMsg(new(adminv1.MembersResponse)); status.Code(err) != codes.Unauthenticated {
-			t.Errorf("got %v, want UNAUTHENTICATED", err)
+		for _, test := range []struct {
+			address, method, token string
+			request                proto.Message
+			want                   codes.Code
+		}{
+			{node.AdminAddr(), adminv1.AdminService_Members_FullMethodName, oldToken, new(emptypb.Empty), codes.Unauthenticated},
+			{node.Addr(), sluicev1.RateLimiterService_Check_FullMethodName, oldToken, &sluicev1.CheckRequest{Key: "k", Tier: "ten"}, codes.Unauthenticated},
+			{node.Addr(), sluicev1.RateLimiterService_Acquire_FullMethodName, oldToken, &sluicev1.AcquireRequest{Key: "k", Tier: "ten"}, codes.Unauthenticated},
+			{node.Addr(), sluicev1.RateLimiterService_Check_FullMethodName, newToken, &sluicev1.CheckRequest{Key: "k", Tier: "ten"}, codes.OK},
+			{node.Addr(), healthgrpc.Health_Check_FullMethodName, "", new(emptypb.Empty), codes.OK},
+		} {
+			tokens.trustBoth()
+			time.Sleep(reloadTime)
+			ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+			call, err := credential{token: test.token}.dial(t, test.address).NewStream(ctx, new(grpc.StreamDesc), test.method)
+			if err != nil {
+				t.Fatal(err)
+			}
+			tokens.trustNew()
+			time.Sleep(reloadTime)
+			if err := call.SendMsg(test.request); err != nil {
+				t.Fatal(err)
+			}
+			if err := call.RecvMsg(new(emptypb.Empty)); status.Code(err) != test.want {
+				t.Errorf("%s: got %v, want %v", test.method, err, test.want)
+			}
+			cancel()
 		}
 	})
 }

@@ -10,13 +10,18 @@ import (
 
 	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/server/secure"
+	"github.com/overten/sluice/server/secure/securerpc"
 )
 
 // registrar adds services to a server, and has them refuse compressed requests. Otherwise 8 KB could make a node hold 8 MiB, for each of
 // a connection's 512 calls, and a batch would be inflated before an overloaded node can refuse it.
 // To register no compressor is not enough, as grpc knows all that any package of the process registers, such as the gzip of the
 // exporter of traces.
-type registrar struct{ *grpc.Server }
+type registrar struct {
+	*grpc.Server
+	guard *secure.Guard // may be nil
+}
 
 // RegisterService adds the service d with the implementation impl, as grpc.Server.RegisterService does, but each method and
 // stream refuses compressed requests. It does not change d. Call it before the server serves.
@@ -29,7 +34,7 @@ func (r registrar) RegisterService(d *grpc.ServiceDesc, impl any) {
 			if err := refuseCompressed(ctx); err != nil {
 				return nil, err
 			}
-			return handle(srv, ctx, receive, interceptor)
+			return handle(srv, ctx, securerpc.RecheckAfter(ctx, r.guard, receive), interceptor)
 		}
 		of.Methods[i] = m
 	}

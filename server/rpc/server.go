@@ -59,6 +59,7 @@ type Config struct {
 // A Server serves the rate limiter, health and reflection on one port.
 type Server struct {
 	grpc    *grpc.Server
+	guard   *secure.Guard  // see Config
 	health  *health.Server // whether the node is ready
 	routing *health.Server // whether it is ready and not set aside
 	named   []string       // the names by which health checks may ask for the server
@@ -80,7 +81,7 @@ func NewServer(c Config) *Server {
 		c.Options = securerpc.ServerOptionsWithTap(c.Guard, service.tap)
 	}
 	options := append(Options(), grpc.StreamInterceptor(service.endReflection), keepaliveOption(c.MaxConnectionAge))
-	s := &Server{grpc: grpc.NewServer(append(options, c.Options...)...), health: health.NewServer(), service: service}
+	s := &Server{grpc: grpc.NewServer(append(options, c.Options...)...), guard: c.Guard, health: health.NewServer(), service: service}
 	s.turns = turns.NewPacedScheduler(service.admission.Yield)
 	_, s.alone = c.Decider.Cluster.(cluster.Alone)
 	s.named, s.notReady = []string{""}, c.NotReady
@@ -94,14 +95,14 @@ func NewServer(c Config) *Server {
 			topology: c.Topology, routingKey: c.Decider.Hasher.RoutingKey(), draining: service.draining, log: c.Decider.Log,
 		})
 	}
-	reflection.Register(registrar{s.grpc})
+	reflection.Register(registrar{s.grpc, s.guard})
 	return s
 }
 
 // RegisterService adds a service, before Serve and SetServing. Like all services of the server it takes no compressed requests.
 // Health checks for its name get the server's health.
 func (s *Server) RegisterService(of *grpc.ServiceDesc, impl any) {
-	registrar{s.grpc}.RegisterService(of, impl)
+	registrar{s.grpc, s.guard}.RegisterService(of, impl)
 	s.named = append(s.named, healthNames(of.ServiceName)...)
 	s.SetServing(s.alone)
 }
