@@ -1396,6 +1396,12 @@ tests:
           alertname: SluiceCertificateExpires
           exp_alerts: []
         - eval_time: 2m
+          alertname: SluiceCertificateExpired
+          exp_alerts: []
+        - eval_time: 2m
+          alertname: SluiceCredentialFileRejected
+          exp_alerts: []
+        - eval_time: 2m
           alertname: SluiceInternalError
           exp_alerts: []
         - eval_time: 5m
@@ -1504,6 +1510,12 @@ tests:
           alertname: SluiceCertificateExpires
           exp_alerts: []
         - eval_time: 5m
+          alertname: SluiceCertificateExpired
+          exp_alerts: []
+        - eval_time: 5m
+          alertname: SluiceCredentialFileRejected
+          exp_alerts: []
+        - eval_time: 5m
           alertname: SluiceInternalError
           exp_alerts: []
         - eval_time: 20m
@@ -1612,6 +1624,12 @@ tests:
           alertname: SluiceCertificateExpires
           exp_alerts: []
         - eval_time: 20m
+          alertname: SluiceCertificateExpired
+          exp_alerts: []
+        - eval_time: 20m
+          alertname: SluiceCredentialFileRejected
+          exp_alerts: []
+        - eval_time: 20m
           alertname: SluiceInternalError
           exp_alerts: []
         - eval_time: 39m
@@ -1718,6 +1736,12 @@ tests:
           exp_alerts: []
         - eval_time: 39m
           alertname: SluiceCertificateExpires
+          exp_alerts: []
+        - eval_time: 39m
+          alertname: SluiceCertificateExpired
+          exp_alerts: []
+        - eval_time: 39m
+          alertname: SluiceCredentialFileRejected
           exp_alerts: []
         - eval_time: 39m
           alertname: SluiceInternalError
