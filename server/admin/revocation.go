@@ -54,9 +54,10 @@ func untilRevoked(profile http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithCancel(r.Context())
 		defer cancel()
+		removed := securehttp.Revoked(r)
 		go func() {
 			select {
-			case <-securehttp.Revoked(r):
+			case <-removed:
 				cancel()
 			case <-ctx.Done():
 			}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"testing"
 )
 
@@ -29,7 +30,7 @@ func TestAPipeIsNotARejectedFile(t *testing.T) {
 	if err := g.Reload(); err != nil || !g.Knows(token) {
 		t.Errorf("reload: %v; the token is known: %v", err, g.Knows(token))
 	}
-	if faults := append(g.Condition().Faults, Dialer{TokenFile: path}.Inspect("client").Faults...); len(faults) > 0 {
+	if faults := slices.Concat(g.Condition().Faults, Dialer{TokenFile: path}.Inspect("client").Faults); len(faults) > 0 {
 		t.Errorf("faults: %v", faults)
 	}
 }
