@@ -57,6 +57,10 @@ type Decision struct {
 	ResetAt time.Time `json:",omitzero"`
 	// WouldDeny is set if the request is allowed only because its tier is a dry run. Nodes of 0.2.0 never set it.
 	WouldDeny *WouldDeny `json:",omitzero"`
+	// MaxBody is the max_body of the key's tier in bytes, and TierMeters has the names of the tier's
+	// meters if the request only reads usage. Nodes send both only to sluice gateway, and only since 0.4.0.
+	MaxBody    int64    `json:",omitzero"`
+	TierMeters []string `json:",omitzero"`
 }
 
 // Decided reports whether the limiter decided this. If not, Allowed is what the fail policy says, and all else is zero.
@@ -155,6 +159,8 @@ func decisionFields(d *sluicev1.Decision) Decision {
 		FullRetryAfter: millis(d.GetFullRetryAfterMs()),
 		WouldDeny:      readWouldDeny(d.GetWouldDeny()),
 		Shadow:         d.GetShadow(),
+		MaxBody:        d.GetMaxBody(),
+		TierMeters:     d.GetTierMeters().GetNames(),
 	}
 }
 

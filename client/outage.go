@@ -105,6 +105,7 @@ func (c *Client) applyPolicy(ctx context.Context, key countedKey, peek bool, e *
 	if !c.allowances.take(key, peek || failopen.IsRejected(ctx)) {
 		over := *e
 		over.Message += "; the allowance for requests without a decision is used up"
+		over.diagnosis = errors.Join(e.diagnosis, failopen.ErrAllowance)
 		if !undecided(e.GRPC) { // FailOpenRefused treats a refusal as an outage
 			over.Code, over.GRPC = contract.ServiceUnavailable, codes.Unavailable
 		}

@@ -262,13 +262,15 @@ func (r *streamResult) parseDecision(b []byte) bool {
 			d.Shadow = f.varint != 0
 		case 18:
 			r.route = new(v)
+		case 19:
+			d.MaxBody = int64(f.varint)
 		}
 	}
 	d.ResetAt = boundary(isCalendar, resetUnix)
 	return true
 }
 
-// parseDetail reads b, the content of the Decision's field with this number, into d: it adds a window or a meter, or sets
+// parseDetail reads b, the content of the Decision's field with this number, into d: it adds a window, a meter or names of meters, or sets
 // DeniedBy or WouldDeny. It returns false if b is malformed: d is then of no use. It ignores other numbers, and returns true. It keeps
 // nothing of b.
 func (d *Decision) parseDetail(number protowire.Number, b []byte) bool {
@@ -284,6 +286,11 @@ func (d *Decision) parseDetail(number protowire.Number, b []byte) bool {
 		w := new(sluicev1.WouldDeny)
 		err := proto.Unmarshal(b, w)
 		d.WouldDeny = readWouldDeny(w)
+		return err == nil
+	case 20:
+		names := new(sluicev1.MeterNames)
+		err := proto.Unmarshal(b, names)
+		d.TierMeters = append(d.TierMeters, names.GetNames()...)
 		return err == nil
 	}
 	return true

@@ -3,7 +3,14 @@
 // the fail-open allowance that all customers share.
 package failopen
 
-import "context"
+import (
+	"context"
+	"errors"
+)
+
+// ErrAllowance matches (errors.Is) the error of a call that would have failed open, if the allowance had
+// not been used up.
+var ErrAllowance = errors.New("the fail-open allowance is used up")
 
 type rejectedKey struct{}
 

@@ -35,6 +35,12 @@ func Decision(r *decide.Result) *sluicev1.Decision {
 		Subject: sluicev1.Subject(r.Subject), FullRetryAfterMs: wait(r.FullRetryAfter), DeniedCalendar: r.DeniedCalendar,
 		WouldDeny: WouldDeny(r), Partition: route(r),
 	}
+	if len(r.TierMeters) > 0 {
+		d.TierMeters = &sluicev1.MeterNames{Names: r.TierMeters}
+	}
+	if r.MaxBody > 0 {
+		d.MaxBody = new(r.MaxBody)
+	}
 	if r.Shadow {
 		d.Shadow = new(true)
 	}

@@ -38,6 +38,14 @@ func (r *resolver) startWithoutTier(it *resolved, item *Item, cause error) error
 // isAPIKey reports whether the application can know a key that a gateway has sent.
 func isAPIKey(key string) bool { return !lookedup.IsAddress(key) && !lookedup.IsUnverifiedKey(key) }
 
+// planOfAddress returns the plan of a client's address for which a gateway has named no tier.
+func planOfAddress(p *policy.Policy) account.Plan {
+	if p.DefaultTier() == nil {
+		return account.Plan{}
+	}
+	return account.Plan{Tier: p.DefaultTier(), Status: policy.Active}
+}
+
 // unknownTier counts and logs that an item has no tier, and returns its error.
 func (r *resolver) unknownTier(item *Item, place int, cause error) error {
 	r.recordUnknownTier(item.Tier)
@@ -48,6 +56,8 @@ func (r *resolver) unknownTier(item *Item, place int, cause error) error {
 // policy says about it.
 func (r *resolver) startCustomer(it *resolved, item *Item, of *policy.Resolution) error {
 	switch fromGateway := r.isFromGateway(item); {
+	case of.LookUp && !fromGateway && lookedup.IsAddress(item.Key) && r.callerIsGateway():
+		return r.usePlanFor(it, item, planOfAddress(r.rules.policy))
 	case of.LookUp && !fromGateway:
 		return r.startLookup(it, item)
 	case of.LookUp, fromGateway && item.Organization != "" && !of.Known && of.Status == policy.Active:

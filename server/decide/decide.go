@@ -263,6 +263,9 @@ func (c *Call) record(it *resolved, item *Item, r *Result, by decidedBy) {
 	if by.other && c.reportsRoutes && it.refused == limiter.ReasonNone {
 		r.HasRoute, r.Route = true, it.key.Partition
 	}
+	if it.refused == limiter.ReasonNone {
+		c.resolver.describeTier(it, r)
+	}
 	r.DecidedAt = by.wall.UnixNano()
 	r.ResetUnix = resetUnix(r.DecidedAt, &r.Decision)
 	if it.period {

@@ -91,6 +91,11 @@ type Result struct {
 	Subject        contract.Subject  // whose limit or status denied the request
 	Shadow         bool              // the item's tier is a shadow
 
+	// MaxBody and TierMeters describe the item's tier to sluice gateway, which may not have the policy.
+	// They are zero for other callers. TierMeters is set only if the item reads usage.
+	MaxBody    int64
+	TierMeters []string
+
 	// HasRoute says that the caller should learn Route, the partition that counts the key: see
 	// [Call.ReportRoutes].
 	HasRoute bool

@@ -73,6 +73,19 @@ func (r *resolver) callerIsGateway() bool {
 	return l.callerIsGateway
 }
 
+// describeTier adds the settings of the item's tier that a gateway without the policy needs.
+func (r *resolver) describeTier(it *resolved, result *Result) {
+	if it.tier.MaxBody() == 0 && !it.explain || !r.callerIsGateway() {
+		return
+	}
+	result.MaxBody = it.tier.MaxBody()
+	if it.readsUsage() {
+		for _, m := range it.tier.Meters() {
+			result.TierMeters = append(result.TierMeters, m.MeterName())
+		}
+	}
+}
+
 // isFromGateway reports whether the item's tier is the result of the caller's own lookup.
 func (r *resolver) isFromGateway(item *Item) bool { return item.Tier != "" && r.callerIsGateway() }
 

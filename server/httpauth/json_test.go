@@ -239,8 +239,9 @@ func TestOpenAPIDescribesWhatIsServed(t *testing.T) {
 			continue
 		}
 		var fields []string
+		onlyOverGRPC := []string{"partition", "max_body", "tier_meters"}
 		for i := range of.Fields().Len() {
-			if field := string(of.Fields().Get(i).Name()); field != "partition" { // that is set only over gRPC
+			if field := string(of.Fields().Get(i).Name()); !slices.Contains(onlyOverGRPC, field) {
 				fields = append(fields, field)
 			}
 		}
@@ -253,6 +254,9 @@ func TestOpenAPIDescribesWhatIsServed(t *testing.T) {
 		}
 		for i := range of.Fields().Len() {
 			f := of.Fields().Get(i)
+			if slices.Contains(onlyOverGRPC, string(f.Name())) {
+				continue
+			}
 			if p := schema.Properties[string(f.Name())]; f.Kind() == protoreflect.Int64Kind && (p["type"] != "string" || p["format"] != "int64" || p["example"] == nil) {
 				t.Errorf("%s: %s is described as %v, but is a number in a string", name, f.Name(), p)
 			}

@@ -225,6 +225,12 @@ func appendDecision(b []byte, r *decide.Result) []byte {
 	if r.HasRoute {
 		b = appendVarint(protowire.AppendTag(b, 18, protowire.VarintType), uint64(r.Route))
 	}
+	if r.MaxBody > 0 {
+		b = appendVarint(protowire.AppendTag(b, 19, protowire.VarintType), uint64(r.MaxBody))
+	}
+	if len(r.TierMeters) > 0 {
+		b = appendTierMeters(b, r.TierMeters)
+	}
 	if len(r.Meters) == 0 {
 		return b
 	}
@@ -233,6 +239,15 @@ func appendDecision(b []byte, r *decide.Result) []byte {
 		b = protowire.AppendString(protowire.AppendTag(b, 11, protowire.BytesType), by)
 	}
 	return b
+}
+
+// appendTierMeters appends the field tier_meters of a Decision.
+func appendTierMeters(b []byte, names []string) []byte {
+	var fields []byte
+	for _, name := range names {
+		fields = protowire.AppendString(protowire.AppendTag(fields, 1, protowire.BytesType), name)
+	}
+	return protowire.AppendBytes(protowire.AppendTag(b, 20, protowire.BytesType), fields)
 }
 
 // appendShadow appends the fields of a Decision that only shadow tiers have. Their tags take two bytes.

@@ -545,7 +545,13 @@ type Decision struct {
 	// forward the request. To save that hop, remember the partition, and send the key's next requests
 	// to its leader (see `TopologyService`). For a key that has only its organization's limits, this
 	// is the organization's partition. Added in 0.4.0.
-	Partition     *uint32 `protobuf:"varint,18,opt,name=partition,proto3,oneof" json:"partition,omitempty"`
+	Partition *uint32 `protobuf:"varint,18,opt,name=partition,proto3,oneof" json:"partition,omitempty"`
+	// The `max_body` of the key's tier, in bytes. It is set only for `sluice gateway`, and only if
+	// the tier has one. Added in 0.4.0.
+	MaxBody *int64 `protobuf:"varint,19,opt,name=max_body,json=maxBody,proto3,oneof" json:"max_body,omitempty"`
+	// All meters of the key's tier. It is set only for `sluice gateway`, and only if the check reads
+	// usage (a cost of 0 with `explain`) and the tier has meters. Added in 0.4.0.
+	TierMeters    *MeterNames `protobuf:"bytes,20,opt,name=tier_meters,json=tierMeters,proto3,oneof" json:"tier_meters,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -706,6 +712,66 @@ func (x *Decision) GetPartition() uint32 {
 	return 0
 }
 
+func (x *Decision) GetMaxBody() int64 {
+	if x != nil && x.MaxBody != nil {
+		return *x.MaxBody
+	}
+	return 0
+}
+
+func (x *Decision) GetTierMeters() *MeterNames {
+	if x != nil {
+		return x.TierMeters
+	}
+	return nil
+}
+
+// A list of meters.
+type MeterNames struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The names of the meters.
+	Names         []string `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MeterNames) Reset() {
+	*x = MeterNames{}
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MeterNames) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MeterNames) ProtoMessage() {}
+
+func (x *MeterNames) ProtoReflect() protoreflect.Message {
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MeterNames.ProtoReflect.Descriptor instead.
+func (*MeterNames) Descriptor() ([]byte, []int) {
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *MeterNames) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
 // The denial that a request would have received if its tier were enforced instead of being a dry
 // run. See docs/dry-run.md.
 type WouldDeny struct {
@@ -723,7 +789,7 @@ type WouldDeny struct {
 
 func (x *WouldDeny) Reset() {
 	*x = WouldDeny{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[3]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -735,7 +801,7 @@ func (x *WouldDeny) String() string {
 func (*WouldDeny) ProtoMessage() {}
 
 func (x *WouldDeny) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[3]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -748,7 +814,7 @@ func (x *WouldDeny) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WouldDeny.ProtoReflect.Descriptor instead.
 func (*WouldDeny) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{3}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *WouldDeny) GetReason() Reason {
@@ -811,7 +877,7 @@ type MeterState struct {
 
 func (x *MeterState) Reset() {
 	*x = MeterState{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[4]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -823,7 +889,7 @@ func (x *MeterState) String() string {
 func (*MeterState) ProtoMessage() {}
 
 func (x *MeterState) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[4]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -836,7 +902,7 @@ func (x *MeterState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MeterState.ProtoReflect.Descriptor instead.
 func (*MeterState) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{4}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *MeterState) GetLimit() uint32 {
@@ -951,7 +1017,7 @@ type WindowState struct {
 
 func (x *WindowState) Reset() {
 	*x = WindowState{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[5]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -963,7 +1029,7 @@ func (x *WindowState) String() string {
 func (*WindowState) ProtoMessage() {}
 
 func (x *WindowState) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[5]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -976,7 +1042,7 @@ func (x *WindowState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WindowState.ProtoReflect.Descriptor instead.
 func (*WindowState) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{5}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *WindowState) GetLimit() uint32 {
@@ -1059,7 +1125,7 @@ type CheckBatchRequest struct {
 
 func (x *CheckBatchRequest) Reset() {
 	*x = CheckBatchRequest{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[6]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1071,7 +1137,7 @@ func (x *CheckBatchRequest) String() string {
 func (*CheckBatchRequest) ProtoMessage() {}
 
 func (x *CheckBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[6]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1084,7 +1150,7 @@ func (x *CheckBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckBatchRequest.ProtoReflect.Descriptor instead.
 func (*CheckBatchRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{6}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *CheckBatchRequest) GetChecks() []*CheckRequest {
@@ -1112,7 +1178,7 @@ type CheckBatchResponse struct {
 
 func (x *CheckBatchResponse) Reset() {
 	*x = CheckBatchResponse{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[7]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1124,7 +1190,7 @@ func (x *CheckBatchResponse) String() string {
 func (*CheckBatchResponse) ProtoMessage() {}
 
 func (x *CheckBatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[7]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1137,7 +1203,7 @@ func (x *CheckBatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckBatchResponse.ProtoReflect.Descriptor instead.
 func (*CheckBatchResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{7}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CheckBatchResponse) GetResults() []*CheckResult {
@@ -1163,7 +1229,7 @@ type CheckResult struct {
 
 func (x *CheckResult) Reset() {
 	*x = CheckResult{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[8]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1175,7 +1241,7 @@ func (x *CheckResult) String() string {
 func (*CheckResult) ProtoMessage() {}
 
 func (x *CheckResult) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[8]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1188,7 +1254,7 @@ func (x *CheckResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckResult.ProtoReflect.Descriptor instead.
 func (*CheckResult) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{8}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *CheckResult) GetResult() isCheckResult_Result {
@@ -1260,7 +1326,7 @@ type CheckStreamRequest struct {
 
 func (x *CheckStreamRequest) Reset() {
 	*x = CheckStreamRequest{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[9]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1272,7 +1338,7 @@ func (x *CheckStreamRequest) String() string {
 func (*CheckStreamRequest) ProtoMessage() {}
 
 func (x *CheckStreamRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[9]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1285,7 +1351,7 @@ func (x *CheckStreamRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStreamRequest.ProtoReflect.Descriptor instead.
 func (*CheckStreamRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{9}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CheckStreamRequest) GetSequence() uint64 {
@@ -1329,7 +1395,7 @@ type CheckStreamResponse struct {
 
 func (x *CheckStreamResponse) Reset() {
 	*x = CheckStreamResponse{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[10]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1341,7 +1407,7 @@ func (x *CheckStreamResponse) String() string {
 func (*CheckStreamResponse) ProtoMessage() {}
 
 func (x *CheckStreamResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[10]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1354,7 +1420,7 @@ func (x *CheckStreamResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStreamResponse.ProtoReflect.Descriptor instead.
 func (*CheckStreamResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{10}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CheckStreamResponse) GetSequence() uint64 {
@@ -1433,7 +1499,7 @@ type AcquireRequest struct {
 
 func (x *AcquireRequest) Reset() {
 	*x = AcquireRequest{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[11]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1445,7 +1511,7 @@ func (x *AcquireRequest) String() string {
 func (*AcquireRequest) ProtoMessage() {}
 
 func (x *AcquireRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[11]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1458,7 +1524,7 @@ func (x *AcquireRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireRequest.ProtoReflect.Descriptor instead.
 func (*AcquireRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{11}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *AcquireRequest) GetKey() string {
@@ -1605,7 +1671,7 @@ type AcquireResponse struct {
 
 func (x *AcquireResponse) Reset() {
 	*x = AcquireResponse{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[12]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1617,7 +1683,7 @@ func (x *AcquireResponse) String() string {
 func (*AcquireResponse) ProtoMessage() {}
 
 func (x *AcquireResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[12]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1630,7 +1696,7 @@ func (x *AcquireResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireResponse.ProtoReflect.Descriptor instead.
 func (*AcquireResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{12}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *AcquireResponse) GetGranted() bool {
@@ -1742,7 +1808,7 @@ type RenewRequest struct {
 
 func (x *RenewRequest) Reset() {
 	*x = RenewRequest{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[13]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1754,7 +1820,7 @@ func (x *RenewRequest) String() string {
 func (*RenewRequest) ProtoMessage() {}
 
 func (x *RenewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[13]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1767,7 +1833,7 @@ func (x *RenewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRequest.ProtoReflect.Descriptor instead.
 func (*RenewRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{13}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RenewRequest) GetLeases() []*LeaseRenewal {
@@ -1795,7 +1861,7 @@ type LeaseRenewal struct {
 
 func (x *LeaseRenewal) Reset() {
 	*x = LeaseRenewal{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[14]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1807,7 +1873,7 @@ func (x *LeaseRenewal) String() string {
 func (*LeaseRenewal) ProtoMessage() {}
 
 func (x *LeaseRenewal) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[14]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1820,7 +1886,7 @@ func (x *LeaseRenewal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseRenewal.ProtoReflect.Descriptor instead.
 func (*LeaseRenewal) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{14}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *LeaseRenewal) GetLeaseId() string {
@@ -1855,7 +1921,7 @@ type RenewResponse struct {
 
 func (x *RenewResponse) Reset() {
 	*x = RenewResponse{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[15]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1867,7 +1933,7 @@ func (x *RenewResponse) String() string {
 func (*RenewResponse) ProtoMessage() {}
 
 func (x *RenewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[15]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1880,7 +1946,7 @@ func (x *RenewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewResponse.ProtoReflect.Descriptor instead.
 func (*RenewResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{15}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RenewResponse) GetResults() []*LeaseRenewalResult {
@@ -1906,7 +1972,7 @@ type LeaseRenewalResult struct {
 
 func (x *LeaseRenewalResult) Reset() {
 	*x = LeaseRenewalResult{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[16]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1918,7 +1984,7 @@ func (x *LeaseRenewalResult) String() string {
 func (*LeaseRenewalResult) ProtoMessage() {}
 
 func (x *LeaseRenewalResult) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[16]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1931,7 +1997,7 @@ func (x *LeaseRenewalResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseRenewalResult.ProtoReflect.Descriptor instead.
 func (*LeaseRenewalResult) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{16}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *LeaseRenewalResult) GetResult() isLeaseRenewalResult_Result {
@@ -2002,7 +2068,7 @@ type ReleaseRequest struct {
 
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[17]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2014,7 +2080,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[17]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2027,7 +2093,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{17}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ReleaseRequest) GetLeaseId() string {
@@ -2070,7 +2136,7 @@ type ReleaseResponse struct {
 
 func (x *ReleaseResponse) Reset() {
 	*x = ReleaseResponse{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[18]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2082,7 +2148,7 @@ func (x *ReleaseResponse) String() string {
 func (*ReleaseResponse) ProtoMessage() {}
 
 func (x *ReleaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[18]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2095,7 +2161,7 @@ func (x *ReleaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{18}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ReleaseResponse) GetReleased() bool {
@@ -2135,7 +2201,7 @@ type CheckAllRequest struct {
 
 func (x *CheckAllRequest) Reset() {
 	*x = CheckAllRequest{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[19]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2147,7 +2213,7 @@ func (x *CheckAllRequest) String() string {
 func (*CheckAllRequest) ProtoMessage() {}
 
 func (x *CheckAllRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[19]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2160,7 +2226,7 @@ func (x *CheckAllRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckAllRequest.ProtoReflect.Descriptor instead.
 func (*CheckAllRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{19}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *CheckAllRequest) GetChecks() []*CheckRequest {
@@ -2189,7 +2255,7 @@ type CheckAllResponse struct {
 
 func (x *CheckAllResponse) Reset() {
 	*x = CheckAllResponse{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[20]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2201,7 +2267,7 @@ func (x *CheckAllResponse) String() string {
 func (*CheckAllResponse) ProtoMessage() {}
 
 func (x *CheckAllResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[20]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2214,7 +2280,7 @@ func (x *CheckAllResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckAllResponse.ProtoReflect.Descriptor instead.
 func (*CheckAllResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{20}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *CheckAllResponse) GetAllowed() bool {
@@ -2254,7 +2320,7 @@ type AcquireAllRequest struct {
 
 func (x *AcquireAllRequest) Reset() {
 	*x = AcquireAllRequest{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[21]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2266,7 +2332,7 @@ func (x *AcquireAllRequest) String() string {
 func (*AcquireAllRequest) ProtoMessage() {}
 
 func (x *AcquireAllRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[21]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2279,7 +2345,7 @@ func (x *AcquireAllRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireAllRequest.ProtoReflect.Descriptor instead.
 func (*AcquireAllRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{21}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *AcquireAllRequest) GetRuns() []*AcquireRequest {
@@ -2307,7 +2373,7 @@ type AcquireAllResponse struct {
 
 func (x *AcquireAllResponse) Reset() {
 	*x = AcquireAllResponse{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[22]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2319,7 +2385,7 @@ func (x *AcquireAllResponse) String() string {
 func (*AcquireAllResponse) ProtoMessage() {}
 
 func (x *AcquireAllResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[22]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2332,7 +2398,7 @@ func (x *AcquireAllResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireAllResponse.ProtoReflect.Descriptor instead.
 func (*AcquireAllResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{22}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *AcquireAllResponse) GetGranted() bool {
@@ -2381,7 +2447,7 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01B\a\n" +
 	"\x05_cost\"@\n" +
 	"\rCheckResponse\x12/\n" +
-	"\bdecision\x18\x01 \x01(\v2\x13.sluice.v1.DecisionR\bdecision\"\x95\a\n" +
+	"\bdecision\x18\x01 \x01(\v2\x13.sluice.v1.DecisionR\bdecision\"\x8f\b\n" +
 	"\bDecision\x12\x18\n" +
 	"\aallowed\x18\x01 \x01(\bR\aallowed\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x1c\n" +
@@ -2403,7 +2469,10 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\n" +
 	"would_deny\x18\x10 \x01(\v2\x14.sluice.v1.WouldDenyH\x02R\twouldDeny\x88\x01\x01\x12\x1b\n" +
 	"\x06shadow\x18\x11 \x01(\bH\x03R\x06shadow\x88\x01\x01\x12!\n" +
-	"\tpartition\x18\x12 \x01(\rH\x04R\tpartition\x88\x01\x01\x1aP\n" +
+	"\tpartition\x18\x12 \x01(\rH\x04R\tpartition\x88\x01\x01\x12\x1e\n" +
+	"\bmax_body\x18\x13 \x01(\x03H\x05R\amaxBody\x88\x01\x01\x12;\n" +
+	"\vtier_meters\x18\x14 \x01(\v2\x15.sluice.v1.MeterNamesH\x06R\n" +
+	"tierMeters\x88\x01\x01\x1aP\n" +
 	"\vMetersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12+\n" +
 	"\x05value\x18\x02 \x01(\v2\x15.sluice.v1.MeterStateR\x05value:\x028\x01B\x11\n" +
@@ -2412,7 +2481,12 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\v_would_denyB\t\n" +
 	"\a_shadowB\f\n" +
 	"\n" +
-	"_partition\"\xf0\x01\n" +
+	"_partitionB\v\n" +
+	"\t_max_bodyB\x0e\n" +
+	"\f_tier_meters\"\"\n" +
+	"\n" +
+	"MeterNames\x12\x14\n" +
+	"\x05names\x18\x01 \x03(\tR\x05names\"\xf0\x01\n" +
 	"\tWouldDeny\x12)\n" +
 	"\x06reason\x18\x01 \x01(\x0e2\x11.sluice.v1.ReasonR\x06reason\x12,\n" +
 	"\asubject\x18\x02 \x01(\x0e2\x12.sluice.v1.SubjectR\asubject\x128\n" +
@@ -2604,7 +2678,7 @@ func file_sluice_v1_rate_limiter_proto_rawDescGZIP() []byte {
 }
 
 var file_sluice_v1_rate_limiter_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_sluice_v1_rate_limiter_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
+var file_sluice_v1_rate_limiter_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
 var file_sluice_v1_rate_limiter_proto_goTypes = []any{
 	(Subject)(0),                // 0: sluice.v1.Subject
 	(Calendar)(0),               // 1: sluice.v1.Calendar
@@ -2613,98 +2687,100 @@ var file_sluice_v1_rate_limiter_proto_goTypes = []any{
 	(*CheckRequest)(nil),        // 4: sluice.v1.CheckRequest
 	(*CheckResponse)(nil),       // 5: sluice.v1.CheckResponse
 	(*Decision)(nil),            // 6: sluice.v1.Decision
-	(*WouldDeny)(nil),           // 7: sluice.v1.WouldDeny
-	(*MeterState)(nil),          // 8: sluice.v1.MeterState
-	(*WindowState)(nil),         // 9: sluice.v1.WindowState
-	(*CheckBatchRequest)(nil),   // 10: sluice.v1.CheckBatchRequest
-	(*CheckBatchResponse)(nil),  // 11: sluice.v1.CheckBatchResponse
-	(*CheckResult)(nil),         // 12: sluice.v1.CheckResult
-	(*CheckStreamRequest)(nil),  // 13: sluice.v1.CheckStreamRequest
-	(*CheckStreamResponse)(nil), // 14: sluice.v1.CheckStreamResponse
-	(*AcquireRequest)(nil),      // 15: sluice.v1.AcquireRequest
-	(*AcquireResponse)(nil),     // 16: sluice.v1.AcquireResponse
-	(*RenewRequest)(nil),        // 17: sluice.v1.RenewRequest
-	(*LeaseRenewal)(nil),        // 18: sluice.v1.LeaseRenewal
-	(*RenewResponse)(nil),       // 19: sluice.v1.RenewResponse
-	(*LeaseRenewalResult)(nil),  // 20: sluice.v1.LeaseRenewalResult
-	(*ReleaseRequest)(nil),      // 21: sluice.v1.ReleaseRequest
-	(*ReleaseResponse)(nil),     // 22: sluice.v1.ReleaseResponse
-	(*CheckAllRequest)(nil),     // 23: sluice.v1.CheckAllRequest
-	(*CheckAllResponse)(nil),    // 24: sluice.v1.CheckAllResponse
-	(*AcquireAllRequest)(nil),   // 25: sluice.v1.AcquireAllRequest
-	(*AcquireAllResponse)(nil),  // 26: sluice.v1.AcquireAllResponse
-	nil,                         // 27: sluice.v1.CheckRequest.MetersEntry
-	nil,                         // 28: sluice.v1.CheckRequest.QuotaEntry
-	nil,                         // 29: sluice.v1.Decision.MetersEntry
-	nil,                         // 30: sluice.v1.WouldDeny.MetersEntry
-	nil,                         // 31: sluice.v1.AcquireRequest.MetersEntry
-	nil,                         // 32: sluice.v1.AcquireRequest.QuotaEntry
-	nil,                         // 33: sluice.v1.AcquireRequest.MinMetersEntry
-	nil,                         // 34: sluice.v1.ReleaseRequest.MetersEntry
-	(*status.Status)(nil),       // 35: google.rpc.Status
+	(*MeterNames)(nil),          // 7: sluice.v1.MeterNames
+	(*WouldDeny)(nil),           // 8: sluice.v1.WouldDeny
+	(*MeterState)(nil),          // 9: sluice.v1.MeterState
+	(*WindowState)(nil),         // 10: sluice.v1.WindowState
+	(*CheckBatchRequest)(nil),   // 11: sluice.v1.CheckBatchRequest
+	(*CheckBatchResponse)(nil),  // 12: sluice.v1.CheckBatchResponse
+	(*CheckResult)(nil),         // 13: sluice.v1.CheckResult
+	(*CheckStreamRequest)(nil),  // 14: sluice.v1.CheckStreamRequest
+	(*CheckStreamResponse)(nil), // 15: sluice.v1.CheckStreamResponse
+	(*AcquireRequest)(nil),      // 16: sluice.v1.AcquireRequest
+	(*AcquireResponse)(nil),     // 17: sluice.v1.AcquireResponse
+	(*RenewRequest)(nil),        // 18: sluice.v1.RenewRequest
+	(*LeaseRenewal)(nil),        // 19: sluice.v1.LeaseRenewal
+	(*RenewResponse)(nil),       // 20: sluice.v1.RenewResponse
+	(*LeaseRenewalResult)(nil),  // 21: sluice.v1.LeaseRenewalResult
+	(*ReleaseRequest)(nil),      // 22: sluice.v1.ReleaseRequest
+	(*ReleaseResponse)(nil),     // 23: sluice.v1.ReleaseResponse
+	(*CheckAllRequest)(nil),     // 24: sluice.v1.CheckAllRequest
+	(*CheckAllResponse)(nil),    // 25: sluice.v1.CheckAllResponse
+	(*AcquireAllRequest)(nil),   // 26: sluice.v1.AcquireAllRequest
+	(*AcquireAllResponse)(nil),  // 27: sluice.v1.AcquireAllResponse
+	nil,                         // 28: sluice.v1.CheckRequest.MetersEntry
+	nil,                         // 29: sluice.v1.CheckRequest.QuotaEntry
+	nil,                         // 30: sluice.v1.Decision.MetersEntry
+	nil,                         // 31: sluice.v1.WouldDeny.MetersEntry
+	nil,                         // 32: sluice.v1.AcquireRequest.MetersEntry
+	nil,                         // 33: sluice.v1.AcquireRequest.QuotaEntry
+	nil,                         // 34: sluice.v1.AcquireRequest.MinMetersEntry
+	nil,                         // 35: sluice.v1.ReleaseRequest.MetersEntry
+	(*status.Status)(nil),       // 36: google.rpc.Status
 }
 var file_sluice_v1_rate_limiter_proto_depIdxs = []int32{
-	27, // 0: sluice.v1.CheckRequest.meters:type_name -> sluice.v1.CheckRequest.MetersEntry
-	28, // 1: sluice.v1.CheckRequest.quota:type_name -> sluice.v1.CheckRequest.QuotaEntry
+	28, // 0: sluice.v1.CheckRequest.meters:type_name -> sluice.v1.CheckRequest.MetersEntry
+	29, // 1: sluice.v1.CheckRequest.quota:type_name -> sluice.v1.CheckRequest.QuotaEntry
 	6,  // 2: sluice.v1.CheckResponse.decision:type_name -> sluice.v1.Decision
 	2,  // 3: sluice.v1.Decision.reason:type_name -> sluice.v1.Reason
 	3,  // 4: sluice.v1.Decision.exactness:type_name -> sluice.v1.Exactness
-	9,  // 5: sluice.v1.Decision.windows:type_name -> sluice.v1.WindowState
-	29, // 6: sluice.v1.Decision.meters:type_name -> sluice.v1.Decision.MetersEntry
+	10, // 5: sluice.v1.Decision.windows:type_name -> sluice.v1.WindowState
+	30, // 6: sluice.v1.Decision.meters:type_name -> sluice.v1.Decision.MetersEntry
 	0,  // 7: sluice.v1.Decision.subject:type_name -> sluice.v1.Subject
 	1,  // 8: sluice.v1.Decision.denied_calendar:type_name -> sluice.v1.Calendar
-	7,  // 9: sluice.v1.Decision.would_deny:type_name -> sluice.v1.WouldDeny
-	2,  // 10: sluice.v1.WouldDeny.reason:type_name -> sluice.v1.Reason
-	0,  // 11: sluice.v1.WouldDeny.subject:type_name -> sluice.v1.Subject
-	30, // 12: sluice.v1.WouldDeny.meters:type_name -> sluice.v1.WouldDeny.MetersEntry
-	2,  // 13: sluice.v1.MeterState.reason:type_name -> sluice.v1.Reason
-	9,  // 14: sluice.v1.MeterState.windows:type_name -> sluice.v1.WindowState
-	1,  // 15: sluice.v1.WindowState.calendar:type_name -> sluice.v1.Calendar
-	4,  // 16: sluice.v1.CheckBatchRequest.checks:type_name -> sluice.v1.CheckRequest
-	12, // 17: sluice.v1.CheckBatchResponse.results:type_name -> sluice.v1.CheckResult
-	6,  // 18: sluice.v1.CheckResult.decision:type_name -> sluice.v1.Decision
-	35, // 19: sluice.v1.CheckResult.error:type_name -> google.rpc.Status
-	4,  // 20: sluice.v1.CheckStreamRequest.checks:type_name -> sluice.v1.CheckRequest
-	12, // 21: sluice.v1.CheckStreamResponse.results:type_name -> sluice.v1.CheckResult
-	31, // 22: sluice.v1.AcquireRequest.meters:type_name -> sluice.v1.AcquireRequest.MetersEntry
-	32, // 23: sluice.v1.AcquireRequest.quota:type_name -> sluice.v1.AcquireRequest.QuotaEntry
-	33, // 24: sluice.v1.AcquireRequest.min_meters:type_name -> sluice.v1.AcquireRequest.MinMetersEntry
-	2,  // 25: sluice.v1.AcquireResponse.reason:type_name -> sluice.v1.Reason
-	3,  // 26: sluice.v1.AcquireResponse.exactness:type_name -> sluice.v1.Exactness
-	6,  // 27: sluice.v1.AcquireResponse.decision:type_name -> sluice.v1.Decision
-	0,  // 28: sluice.v1.AcquireResponse.subject:type_name -> sluice.v1.Subject
-	7,  // 29: sluice.v1.AcquireResponse.would_deny:type_name -> sluice.v1.WouldDeny
-	18, // 30: sluice.v1.RenewRequest.leases:type_name -> sluice.v1.LeaseRenewal
-	20, // 31: sluice.v1.RenewResponse.results:type_name -> sluice.v1.LeaseRenewalResult
-	35, // 32: sluice.v1.LeaseRenewalResult.error:type_name -> google.rpc.Status
-	34, // 33: sluice.v1.ReleaseRequest.meters:type_name -> sluice.v1.ReleaseRequest.MetersEntry
-	4,  // 34: sluice.v1.CheckAllRequest.checks:type_name -> sluice.v1.CheckRequest
-	6,  // 35: sluice.v1.CheckAllResponse.decisions:type_name -> sluice.v1.Decision
-	15, // 36: sluice.v1.AcquireAllRequest.runs:type_name -> sluice.v1.AcquireRequest
-	16, // 37: sluice.v1.AcquireAllResponse.results:type_name -> sluice.v1.AcquireResponse
-	8,  // 38: sluice.v1.Decision.MetersEntry.value:type_name -> sluice.v1.MeterState
-	8,  // 39: sluice.v1.WouldDeny.MetersEntry.value:type_name -> sluice.v1.MeterState
-	4,  // 40: sluice.v1.RateLimiterService.Check:input_type -> sluice.v1.CheckRequest
-	10, // 41: sluice.v1.RateLimiterService.CheckBatch:input_type -> sluice.v1.CheckBatchRequest
-	13, // 42: sluice.v1.RateLimiterService.CheckStream:input_type -> sluice.v1.CheckStreamRequest
-	15, // 43: sluice.v1.RateLimiterService.Acquire:input_type -> sluice.v1.AcquireRequest
-	17, // 44: sluice.v1.RateLimiterService.Renew:input_type -> sluice.v1.RenewRequest
-	21, // 45: sluice.v1.RateLimiterService.Release:input_type -> sluice.v1.ReleaseRequest
-	23, // 46: sluice.v1.RateLimiterService.CheckAll:input_type -> sluice.v1.CheckAllRequest
-	25, // 47: sluice.v1.RateLimiterService.AcquireAll:input_type -> sluice.v1.AcquireAllRequest
-	5,  // 48: sluice.v1.RateLimiterService.Check:output_type -> sluice.v1.CheckResponse
-	11, // 49: sluice.v1.RateLimiterService.CheckBatch:output_type -> sluice.v1.CheckBatchResponse
-	14, // 50: sluice.v1.RateLimiterService.CheckStream:output_type -> sluice.v1.CheckStreamResponse
-	16, // 51: sluice.v1.RateLimiterService.Acquire:output_type -> sluice.v1.AcquireResponse
-	19, // 52: sluice.v1.RateLimiterService.Renew:output_type -> sluice.v1.RenewResponse
-	22, // 53: sluice.v1.RateLimiterService.Release:output_type -> sluice.v1.ReleaseResponse
-	24, // 54: sluice.v1.RateLimiterService.CheckAll:output_type -> sluice.v1.CheckAllResponse
-	26, // 55: sluice.v1.RateLimiterService.AcquireAll:output_type -> sluice.v1.AcquireAllResponse
-	48, // [48:56] is the sub-list for method output_type
-	40, // [40:48] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	8,  // 9: sluice.v1.Decision.would_deny:type_name -> sluice.v1.WouldDeny
+	7,  // 10: sluice.v1.Decision.tier_meters:type_name -> sluice.v1.MeterNames
+	2,  // 11: sluice.v1.WouldDeny.reason:type_name -> sluice.v1.Reason
+	0,  // 12: sluice.v1.WouldDeny.subject:type_name -> sluice.v1.Subject
+	31, // 13: sluice.v1.WouldDeny.meters:type_name -> sluice.v1.WouldDeny.MetersEntry
+	2,  // 14: sluice.v1.MeterState.reason:type_name -> sluice.v1.Reason
+	10, // 15: sluice.v1.MeterState.windows:type_name -> sluice.v1.WindowState
+	1,  // 16: sluice.v1.WindowState.calendar:type_name -> sluice.v1.Calendar
+	4,  // 17: sluice.v1.CheckBatchRequest.checks:type_name -> sluice.v1.CheckRequest
+	13, // 18: sluice.v1.CheckBatchResponse.results:type_name -> sluice.v1.CheckResult
+	6,  // 19: sluice.v1.CheckResult.decision:type_name -> sluice.v1.Decision
+	36, // 20: sluice.v1.CheckResult.error:type_name -> google.rpc.Status
+	4,  // 21: sluice.v1.CheckStreamRequest.checks:type_name -> sluice.v1.CheckRequest
+	13, // 22: sluice.v1.CheckStreamResponse.results:type_name -> sluice.v1.CheckResult
+	32, // 23: sluice.v1.AcquireRequest.meters:type_name -> sluice.v1.AcquireRequest.MetersEntry
+	33, // 24: sluice.v1.AcquireRequest.quota:type_name -> sluice.v1.AcquireRequest.QuotaEntry
+	34, // 25: sluice.v1.AcquireRequest.min_meters:type_name -> sluice.v1.AcquireRequest.MinMetersEntry
+	2,  // 26: sluice.v1.AcquireResponse.reason:type_name -> sluice.v1.Reason
+	3,  // 27: sluice.v1.AcquireResponse.exactness:type_name -> sluice.v1.Exactness
+	6,  // 28: sluice.v1.AcquireResponse.decision:type_name -> sluice.v1.Decision
+	0,  // 29: sluice.v1.AcquireResponse.subject:type_name -> sluice.v1.Subject
+	8,  // 30: sluice.v1.AcquireResponse.would_deny:type_name -> sluice.v1.WouldDeny
+	19, // 31: sluice.v1.RenewRequest.leases:type_name -> sluice.v1.LeaseRenewal
+	21, // 32: sluice.v1.RenewResponse.results:type_name -> sluice.v1.LeaseRenewalResult
+	36, // 33: sluice.v1.LeaseRenewalResult.error:type_name -> google.rpc.Status
+	35, // 34: sluice.v1.ReleaseRequest.meters:type_name -> sluice.v1.ReleaseRequest.MetersEntry
+	4,  // 35: sluice.v1.CheckAllRequest.checks:type_name -> sluice.v1.CheckRequest
+	6,  // 36: sluice.v1.CheckAllResponse.decisions:type_name -> sluice.v1.Decision
+	16, // 37: sluice.v1.AcquireAllRequest.runs:type_name -> sluice.v1.AcquireRequest
+	17, // 38: sluice.v1.AcquireAllResponse.results:type_name -> sluice.v1.AcquireResponse
+	9,  // 39: sluice.v1.Decision.MetersEntry.value:type_name -> sluice.v1.MeterState
+	9,  // 40: sluice.v1.WouldDeny.MetersEntry.value:type_name -> sluice.v1.MeterState
+	4,  // 41: sluice.v1.RateLimiterService.Check:input_type -> sluice.v1.CheckRequest
+	11, // 42: sluice.v1.RateLimiterService.CheckBatch:input_type -> sluice.v1.CheckBatchRequest
+	14, // 43: sluice.v1.RateLimiterService.CheckStream:input_type -> sluice.v1.CheckStreamRequest
+	16, // 44: sluice.v1.RateLimiterService.Acquire:input_type -> sluice.v1.AcquireRequest
+	18, // 45: sluice.v1.RateLimiterService.Renew:input_type -> sluice.v1.RenewRequest
+	22, // 46: sluice.v1.RateLimiterService.Release:input_type -> sluice.v1.ReleaseRequest
+	24, // 47: sluice.v1.RateLimiterService.CheckAll:input_type -> sluice.v1.CheckAllRequest
+	26, // 48: sluice.v1.RateLimiterService.AcquireAll:input_type -> sluice.v1.AcquireAllRequest
+	5,  // 49: sluice.v1.RateLimiterService.Check:output_type -> sluice.v1.CheckResponse
+	12, // 50: sluice.v1.RateLimiterService.CheckBatch:output_type -> sluice.v1.CheckBatchResponse
+	15, // 51: sluice.v1.RateLimiterService.CheckStream:output_type -> sluice.v1.CheckStreamResponse
+	17, // 52: sluice.v1.RateLimiterService.Acquire:output_type -> sluice.v1.AcquireResponse
+	20, // 53: sluice.v1.RateLimiterService.Renew:output_type -> sluice.v1.RenewResponse
+	23, // 54: sluice.v1.RateLimiterService.Release:output_type -> sluice.v1.ReleaseResponse
+	25, // 55: sluice.v1.RateLimiterService.CheckAll:output_type -> sluice.v1.CheckAllResponse
+	27, // 56: sluice.v1.RateLimiterService.AcquireAll:output_type -> sluice.v1.AcquireAllResponse
+	49, // [49:57] is the sub-list for method output_type
+	41, // [41:49] is the sub-list for method input_type
+	41, // [41:41] is the sub-list for extension type_name
+	41, // [41:41] is the sub-list for extension extendee
+	0,  // [0:41] is the sub-list for field type_name
 }
 
 func init() { file_sluice_v1_rate_limiter_proto_init() }
@@ -2714,28 +2790,28 @@ func file_sluice_v1_rate_limiter_proto_init() {
 	}
 	file_sluice_v1_rate_limiter_proto_msgTypes[0].OneofWrappers = []any{}
 	file_sluice_v1_rate_limiter_proto_msgTypes[2].OneofWrappers = []any{}
-	file_sluice_v1_rate_limiter_proto_msgTypes[4].OneofWrappers = []any{}
 	file_sluice_v1_rate_limiter_proto_msgTypes[5].OneofWrappers = []any{}
-	file_sluice_v1_rate_limiter_proto_msgTypes[8].OneofWrappers = []any{
+	file_sluice_v1_rate_limiter_proto_msgTypes[6].OneofWrappers = []any{}
+	file_sluice_v1_rate_limiter_proto_msgTypes[9].OneofWrappers = []any{
 		(*CheckResult_Decision)(nil),
 		(*CheckResult_Error)(nil),
 	}
-	file_sluice_v1_rate_limiter_proto_msgTypes[11].OneofWrappers = []any{}
 	file_sluice_v1_rate_limiter_proto_msgTypes[12].OneofWrappers = []any{}
-	file_sluice_v1_rate_limiter_proto_msgTypes[16].OneofWrappers = []any{
+	file_sluice_v1_rate_limiter_proto_msgTypes[13].OneofWrappers = []any{}
+	file_sluice_v1_rate_limiter_proto_msgTypes[17].OneofWrappers = []any{
 		(*LeaseRenewalResult_ExpiresInMs)(nil),
 		(*LeaseRenewalResult_Error)(nil),
 	}
-	file_sluice_v1_rate_limiter_proto_msgTypes[17].OneofWrappers = []any{}
-	file_sluice_v1_rate_limiter_proto_msgTypes[20].OneofWrappers = []any{}
-	file_sluice_v1_rate_limiter_proto_msgTypes[22].OneofWrappers = []any{}
+	file_sluice_v1_rate_limiter_proto_msgTypes[18].OneofWrappers = []any{}
+	file_sluice_v1_rate_limiter_proto_msgTypes[21].OneofWrappers = []any{}
+	file_sluice_v1_rate_limiter_proto_msgTypes[23].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_sluice_v1_rate_limiter_proto_rawDesc), len(file_sluice_v1_rate_limiter_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   31,
+			NumMessages:   32,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
