@@ -16,6 +16,7 @@
 // Every response has the headers X-RateLimit-Limit, X-RateLimit-Remaining, X-RateLimit-Reset and X-Request-Id. A
 // refusal is a JSON error, as package limiter/contract describes it, and has Retry-After if waiting helps.
 // A wait above 120 seconds also has X-Should-Retry: false. [Config].Refuse can write another body.
+// A gRPC or gRPC-Web call gets the error as a gRPC status, such as RESOURCE_EXHAUSTED.
 //
 // Wrap the whole http.ServeMux, so that its 404 and 405 have the headers too. Only what http.Server answers by itself
 // has none: a request that it cannot read, and OPTIONS * unless DisableGeneralOptionsHandler is set. Paths that need no

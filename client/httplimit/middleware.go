@@ -9,6 +9,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/internal/admit"
+	"github.com/overten/sluice/internal/admit/grpcreply"
 	"github.com/overten/sluice/internal/admit/reply"
 	"github.com/overten/sluice/internal/modelapi"
 	"github.com/overten/sluice/internal/throttle"
@@ -198,7 +199,11 @@ func (m *middleware) refuse(w *reply.Writer, r *http.Request, e contract.Error, 
 		w.SetImplicitStatus(e.Status())
 		m.Refuse(w.ForHandler(), r, e)
 	}
-	if w.Status() == 0 {
+	switch protocol := grpcreply.ProtocolOfCall(r); {
+	case w.Status() != 0:
+	case protocol != grpcreply.None:
+		protocol.WriteError(w, e)
+	default:
 		contract.WriteError(w, e)
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/overten/sluice/internal/admit/grpcreply"
 )
 
 // A response may be ready before the request's body has arrived: a refusal, or that of a handler which does not read
@@ -150,6 +152,13 @@ func (w *Writer) Finish() {
 	w.held.setLength(w.request.Method)
 	if !w.upload.pending() {
 		_ = conn.SetReadDeadline(time.Time{})
+		w.release()
+		return
+	}
+	if w.request.ProtoMajor == 2 && grpcreply.HasStatus(w.held.header) && !asks {
+		// A gRPC client may keep its side of a stream open until it has this response.
+		_ = conn.SetReadDeadline(time.Now())
+		<-discarded
 		w.release()
 		return
 	}
