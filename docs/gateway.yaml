@@ -46,13 +46,13 @@ policy: policy.yaml
 key_prefixes: [sk_live_]
 
 # Requests without a key are counted by the client's IP address, with the limits of
-# this tier. In the sample policy, `pro` allows 60 requests a minute. These requests
-# still get 401 unless their route is public.
+# this tier. The default is the tier `pro` if the policy has one, and otherwise the
+# policy's default tier. These requests still get 401 unless their route is public.
 #
 # We recommend a separate tier for addresses. Add that tier to the policy of both the
 # nodes and the gateway. If the policy has call_limits, you can write limits such as
-# "=60/1m" instead of a tier's name.
-anonymous: {tier: pro}
+# "=60/1m" instead of a tier's name. For example:
+#     anonymous: {tier: visitors}
 
 # The networks of proxies that are trusted to set X-Forwarded-For and similar headers.
 # List the load balancer in front of the gateway, for example:

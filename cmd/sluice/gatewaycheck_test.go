@@ -16,12 +16,19 @@ func TestGatewayCheck(t *testing.T) {
 		}
 		return command(t, "", "gateway", "check", path)
 	}
-	code, out, stderr := check(`routes:
+	if err := os.WriteFile(filepath.Join(filepath.Dir(path), "policy.yaml"), []byte("tiers: {free: {windows: [{limit: 10}]}}"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	const routes = `routes:
   - {pattern: GET /health, public: true, unlimited: true}
   - {pattern: POST /search, cost: 20}
   - {pattern: POST /chat, run: true, cost: 5, cost_header: X-Cost}
   - {pattern: /v1/, meters: {search: 2}, api: openai, usage: tokens}
-`)
+`
+	if code, out, _ := check(routes); code != 0 || strings.Contains(out, "free") {
+		t.Errorf("without a policy, a built-in tier shows: %d\n%s", code, out)
+	}
+	code, out, stderr := check("policy: policy.yaml\n" + routes)
 	const want = "route cost allowed for " +
 		"GET /health nothing everybody " +
 		"POST /search 20 keys of all tiers " +

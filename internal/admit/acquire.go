@@ -78,7 +78,10 @@ func acquire(ctx context.Context, l Limiter, req Request) (Verdict, *Ticket) {
 	g := all.Tightest()
 	v := Verdict{
 		Allowed: all.Granted, Decided: all.Decided(), Reason: g.Reason, Subject: g.Subject, RetryAfter: all.RetryAfter,
-		Decision: g.Decision, WouldDeny: g.WouldDeny, Err: err, checks: checks, tokens: req.reservations(),
+		Decision: g.Decision, WouldDeny: g.WouldDeny, Err: err, checks: checks, tokens: req.reservations(), slots: g.Limit,
+	}
+	if i := slices.IndexFunc(all.Each, func(one client.Grant) bool { return one.WouldDeny != nil }); i >= 0 && all.Granted {
+		v.slots, v.shadowLimit = all.Each[i].Limit, all.Each[i].Decision.Limit
 	}
 	if err != nil {
 		return v, nil

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/overten/sluice/client"
@@ -121,8 +122,12 @@ func check(ctx context.Context, l Limiter, req *Request) Verdict {
 	checks := req.checks()
 	all, err := group.CheckAll(ctx, checks...)
 	d := all.Tightest()
-	return Verdict{
+	v := Verdict{
 		Allowed: all.Allowed, Decided: all.Decided(), Reason: d.Reason, Subject: d.Subject, RetryAfter: all.RetryAfter,
 		Decision: d, WouldDeny: d.WouldDeny, Err: err, checks: checks, each: all.Each,
 	}
+	if i := slices.IndexFunc(all.Each, func(one client.Decision) bool { return one.WouldDeny != nil }); i >= 0 {
+		v.shadowLimit = all.Each[i].Limit
+	}
+	return v
 }

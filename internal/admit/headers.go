@@ -82,9 +82,10 @@ func (l *LastKnown) Limits(key, organization string, limit uint32, v *Verdict, n
 }
 
 // Set sets the headers in h, and returns the names of those about meters. Where an outer middleware
-// has set tighter numbers, they stay unless this limit denies the request.
+// has set tighter numbers, they stay unless this limit denies the request. If the request limit is
+// unknown, its headers are left out.
 func (l *Limits) Set(h http.Header, now time.Time) (meterHeaders []string) {
-	if l.denied || !showsTighter(h, "X-Ratelimit-Remaining", "X-Ratelimit-Reset", l.Requests, now) {
+	if l.Requests.Limit > 0 && (l.denied || !showsTighter(h, "X-Ratelimit-Remaining", "X-Ratelimit-Reset", l.Requests, now)) {
 		l.Requests.Set(h, l.Requests.Origin(now))
 	}
 	for _, m := range l.Meters {

@@ -28,6 +28,9 @@ type Verdict struct {
 	cost   uint32
 	meters client.Meters
 	tokens reservations
+
+	slots       uint32 // the concurrency limit of the key that denies the request, or would deny it
+	shadowLimit uint32 // the request limit of the key that would deny it; 0: that of Decision
 }
 
 // Local returns the verdict for a decision that the caller has made about req without Admit.

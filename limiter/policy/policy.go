@@ -113,6 +113,7 @@ type contents struct {
 	envoy               Envoy
 	keyLookup           *KeyLookup // nil: no key is looked up
 	countOrganizations  bool
+	builtIn             bool
 	fingerprint         string
 	unusedRenewalDays   []string
 	droppedQuotas       []string
@@ -143,10 +144,13 @@ func Default() *Policy {
 		})
 		p.add(t)
 	}
-	p.defaultTier = p.tiers[0]
+	p.defaultTier, p.builtIn = p.tiers[0], true
 	p.fingerprint = p.computeFingerprint()
 	return p
 }
+
+// BuiltIn reports whether the policy comes from [Default]. It is false for a file with the same tiers.
+func (p *Policy) BuiltIn() bool { return p.builtIn }
 
 // add adds a tier of a name that the policy does not have yet.
 func (p *Policy) add(t *limiter.Tier) {

@@ -53,12 +53,15 @@ type accessEntry struct {
 	Method       string        `json:"method"`
 	Route        string        `json:"route"`
 	Status       int           `json:"status"`
+	GRPCStatus   *uint64       `json:"grpc_status,omitempty"`
 	Error        contract.Code `json:"error,omitempty"`
 	Aborted      bool          `json:"aborted,omitempty"`
 	DurationMS   float64       `json:"duration_ms"`
 
-	WouldDeny        string `json:"would_deny,omitempty"`
-	WouldDenySubject string `json:"would_deny_subject,omitempty"`
+	DeniedBy         *denial `json:"denied_by,omitempty"`
+	WouldDeny        string  `json:"would_deny,omitempty"`
+	WouldDenySubject string  `json:"would_deny_subject,omitempty"`
+	WouldDenyBy      *denial `json:"would_deny_by,omitempty"`
 
 	inspection
 
@@ -74,6 +77,8 @@ type receipt struct {
 	charges     []admit.Charge // of the key, and then of its organization; nil: nothing was counted
 	unconfirmed bool           // the nodes may count something else
 	wouldDeny   *client.WouldDeny
+
+	deniedBy, wouldDenyBy *denial // see noteDenial
 }
 
 // noteCharges must be called with the result of admit.Admit, after x.ticket is set.
@@ -102,7 +107,7 @@ func (x *exchange) writeAccessLog(aborted bool) {
 	}
 	e := accessEntry{
 		Time: logTime(x.begun), RequestID: x.id, Method: logMethod(x.request.Method), Route: x.route.Pattern,
-		Status: x.status, Error: x.refusal, Aborted: aborted, DurationMS: float64(time.Since(x.begun).Microseconds()) / 1000,
+		Status: x.status, GRPCStatus: x.grpcStatus(), Error: x.refusal, Aborted: aborted, DurationMS: float64(time.Since(x.begun).Microseconds()) / 1000,
 	}
 	x.describeCaller(&e)
 	if x.inspector != nil {
@@ -110,6 +115,7 @@ func (x *exchange) writeAccessLog(aborted bool) {
 	}
 	x.describeCharge(&e)
 	x.describeWouldDeny(&e)
+	e.DeniedBy, e.WouldDenyBy = x.deniedBy(), x.receipt.wouldDenyBy
 	line, _ := json.Marshal(&e) // can't fail: strings and finite numbers
 	x.gateway.accessLog.Add(append(line, '\n'))
 }

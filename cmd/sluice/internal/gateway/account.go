@@ -105,6 +105,7 @@ func (x *exchange) hideAccount(h http.Header) {
 		return
 	}
 	removeSecret(h, x.rules.upstreamSecret())
+	removeSecretDetails(h, x.rules.upstreamSecret())
 	for name := range h {
 		if aboutAccount(plainName(name), x.route.API) {
 			delete(h, name)

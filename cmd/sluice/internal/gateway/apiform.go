@@ -119,6 +119,9 @@ func (f *modelFormat) periodOf(s admit.Shortage) (per time.Duration) {
 	if s.Per > 0 {
 		return policyPeriod(s.WindowState)
 	}
+	if f.caller.standIn {
+		return 0
+	}
 	for _, tier := range f.caller.tiers() {
 		for _, own := range tier.Windows() {
 			if own.Limit == s.Limit && own.IsCalendar() != s.Renewal.IsZero() {
@@ -165,6 +168,9 @@ func (f *modelFormat) setLimits(h http.Header, limits admit.Limits, windows []cl
 		}
 	}
 	r := limits.Requests
+	if r.Limit == 0 {
+		return
+	}
 	for _, w := range windows { // the reset of a denial may be a meter's
 		if w.Limit == r.Limit && w.Remaining == r.Remaining {
 			r.Reset, r.ResetAt = w.Reset, time.Time{}

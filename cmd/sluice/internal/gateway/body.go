@@ -22,6 +22,7 @@ type upload struct {
 	cancel   context.CancelCauseFunc
 	trailer  http.Header // of the request to the upstream; Read sets its values at the end of the body
 	complete atomic.Bool // all of it was read
+	unwanted atomic.Bool // see interrupt
 
 	mu      sync.Mutex // held during each Read; guards what follows
 	begun   bool       // Read was called
@@ -36,11 +37,7 @@ func (x *exchange) newUpload(cancel context.CancelCauseFunc) *upload {
 	if x.inspector != nil { // it has read the beginning of the body
 		body = x.inspector.rewind(body)
 	}
-	if most := x.caller.Tier.MaxBody(); most > 0 {
-		// MaxBytesReader would change the header of a writer, which belongs to another goroutine.
-		body = http.MaxBytesReader(nil, body, most)
-	}
-	return &upload{ReadCloser: body, exchange: x, cancel: cancel}
+	return &upload{ReadCloser: x.limitBody(body), exchange: x, cancel: cancel}
 }
 
 // Read reads the client's body for the transport, which may call it while the response is being sent. At the end of the body
@@ -63,12 +60,22 @@ func (u *upload) Read(b []byte) (int, error) {
 			u.trailer[name] = u.exchange.request.Trailer[name]
 		}
 		u.complete.Store(true)
+		if u.exchange.isGRPCStream() {
+			u.exchange.ceiling.restart(u.exchange.rules.SyncCeiling)
+		}
 	case errors.As(err, &tooLarge):
 		u.cancel(errUploadTooLarge)
-	default:
+	case !u.unwanted.Load():
 		u.exchange.uploadBroke.Store(true)
 	}
 	return n, err
+}
+
+// interrupt ends a Read that waits for a client of HTTP/2, when the upstream wants no more of the upload.
+// It may be called from any goroutine, even after the request is over.
+func (u *upload) interrupt() {
+	u.unwanted.Store(true)
+	_ = u.Close()
 }
 
 // stopUnread stops the transport from reading the upload, if it has not begun to. It then returns true, and the
@@ -123,6 +130,9 @@ type download struct {
 // lease, which may wait for the limiter. If the upstream breaks off, Read logs the error and sets the exchange's brokeOff.
 func (d *download) Read(b []byte) (int, error) {
 	n, err := d.ReadCloser.Read(b)
+	if err != nil && err != io.EOF && d.exchange.endGRPCStream(d.response, err) {
+		err = io.EOF
+	}
 	switch {
 	case err == nil:
 		d.exchange.progress()
@@ -130,7 +140,9 @@ func (d *download) Read(b []byte) (int, error) {
 		d.exchange.filterTrailer(d.response.Trailer)
 		d.exchange.ceiling.lift()
 		d.exchange.settle()
-		d.exchange.ceiling.boundLastBytes(time.Now())
+		if !d.exchange.endless {
+			d.exchange.ceiling.boundLastBytes(time.Now())
+		}
 	case context.Cause(d.exchange.ctx) == nil:
 		d.exchange.brokeOff = true
 		d.exchange.warn("the upstream's response ended unexpectedly", err)

@@ -24,6 +24,12 @@ type caller struct {
 	account.Plan
 	shared sharedLimit // zero unless the key has an organization and limits of its own
 
+	// standIn says that Tier comes from the built-in policy, because the gateway has no policy file. Its
+	// limits then say nothing about the caller.
+	standIn      bool
+	nodesMaxBody int64 // see applyNodesMaxBody
+	countedHere  bool  // it is an address that the nodes can't count
+
 	hash lookup.Hash // of a listed key, or of a looked-up one, whose Plan comes from exchange.lookUp
 }
 
@@ -116,16 +122,18 @@ func (r *rules) callerOf(req *http.Request) caller {
 	key := r.keys.of(req.Header)
 	if key == "" {
 		key = addressKey(clientAddress(req, r.TrustedProxies))
-		tier := r.addresses.tier
-		c := caller{key: key, address: true, named: tier.Name(), Plan: account.Plan{Tier: tier, Status: policy.Active}}
+		c := caller{key: key, address: true, named: r.addressTierName(), standIn: p.BuiltIn()}
+		c.Plan = account.Plan{Tier: r.anonymous.local, Status: policy.Active}
 		// The policy requires no address to be known, but may block one.
-		if res, _ := p.Resolve(key, c.named); res.Known { // no error: the tier was found in it
+		if res, _ := p.Resolve(key, ""); res.Known { // a listed key causes no error
 			c.Status = res.Status
+		} else {
+			c.countedHere = r.anonymous.named == ""
 		}
 		return c
 	}
 	res, _ := p.Resolve(key, "") // no error: without a default tier, an unlisted key is rejected or looked up
-	c := caller{key: key, hash: res.SHA256, Plan: account.Unverified()}
+	c := caller{key: key, hash: res.SHA256, standIn: p.BuiltIn(), Plan: account.Unverified()}
 	if !res.LookUp {
 		c.usePlan(p, account.OfKey(&res))
 	}
@@ -157,10 +165,8 @@ func (x *exchange) staticRefusal(route *Route) *contract.Error {
 		return &contract.Error{Code: contract.InvalidRequest, Message: "The Upgrade header names no protocol."}
 	case len(route.Tiers) > 0 && !slices.Contains(route.Tiers, c.Tier.Name()):
 		return &contract.Error{Code: contract.Forbidden, Message: "The tier of " + c.tierOwner() + " may not use this endpoint."}
-	case c.Tier.MaxBody() > 0 && r.ContentLength > c.Tier.MaxBody():
-		return &contract.Error{Code: contract.PayloadTooLarge}
 	}
-	return nil
+	return x.bodyRefusal()
 }
 
 // unprintable reports whether c is not of printable ASCII.

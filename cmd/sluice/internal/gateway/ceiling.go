@@ -43,6 +43,9 @@ func (c *ceiling) set(d time.Duration, client *http.ResponseController, end func
 	})
 }
 
+// untilRestart is the duration for a ceiling that begins to count only when it is restarted.
+const untilRestart = 100 * 365 * 24 * time.Hour
+
 // restart gives the exchange d from now on, unless the ceiling was reached or lifted. set must have been called. It locks c.mu.
 func (c *ceiling) restart(d time.Duration) {
 	c.mu.Lock()

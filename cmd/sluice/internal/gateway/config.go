@@ -55,7 +55,8 @@ type Config struct {
 	LimitingOff bool
 
 	// Policy should be the same as the node's. The gateway looks up in it which tier a key has, how much the tier
-	// may upload, and the limit for the headers while there is no decision.
+	// may upload, and the limit for the headers while there is no decision. The built-in policy means that the
+	// gateway doesn't know the nodes' policy, so none of its limits apply.
 	Policy *policy.Policy
 	// KeyPrefixes are what API keys begin with, up to 20. Empty: a key may begin with anything.
 	KeyPrefixes []string
@@ -96,6 +97,7 @@ type Config struct {
 // Anonymous says how requests without a key are limited, by client address.
 type Anonymous struct {
 	// Tier that an address counts under, or limits such as "=60/1m". The node must have or allow it too.
+	// Empty: see anonymous.go.
 	Tier string
 }
 
@@ -140,12 +142,8 @@ type Route struct {
 	KeepHost bool
 }
 
-// defaultAnonymousTier is the tier of addresses if the file names none.
-const defaultAnonymousTier = "pro"
-
 // DefaultConfig returns the configuration of a gateway without a file. It asks a node on this machine, has the
-// built-in policy, and refuses requests that no node decides. The sync ceiling is 300 s, an address is limited like a
-// key of the tier pro (60 requests a minute), and there are no routes.
+// built-in policy, and refuses requests that no node decides. The sync ceiling is 300 s, and there are no routes.
 func DefaultConfig() Config {
 	return Config{
 		Limiter:       "127.0.0.1:7070",
@@ -154,7 +152,6 @@ func DefaultConfig() Config {
 		LookupTimeout: time.Second,
 		Policy:        policy.Default(),
 		KeyPrefixes:   []string{defaultKeyPrefix},
-		Anonymous:     Anonymous{Tier: defaultAnonymousTier},
 		SyncCeiling:   300 * time.Second,
 	}
 }
@@ -256,9 +253,7 @@ func (c *Config) problems() []problem {
 	default:
 		report("policy", "keys that are not listed in the policy would have no tier: set default_tier or require_known_keys in the policy")
 	}
-	switch _, err := c.Policy.OfCall(c.Anonymous.Tier); {
-	case errors.Is(err, policy.ErrUnknownTier) && c.Anonymous.Tier == defaultAnonymousTier:
-		report("anonymous.tier", "defaults to %q, but the policy has no such tier: set it to one of the policy's tiers", defaultAnonymousTier)
+	switch _, err := c.anonymousTier(); {
 	case errors.Is(err, policy.ErrUnknownTier):
 		report("anonymous.tier", "the policy has no tier %q", c.Anonymous.Tier)
 	case err != nil:
@@ -341,14 +336,18 @@ func (c *Config) routeProblems() []problem {
 
 // tierProblems returns the problems of the tiers that may use a route or a model. at is their field.
 func (c *Config) tierProblems(at, what string, tiers []string) (found []problem) {
+	var fix string
+	if c.Policy.BuiltIn() {
+		fix = ": set policy to the nodes' policy file"
+	}
 	for i, name := range tiers {
 		if _, ok := c.Policy.Tier(name); !ok {
-			found = append(found, problem{Field: yamlfile.Index(at, i), Text: fmt.Sprintf("the policy has no tier %q", name)})
+			found = append(found, problem{Field: yamlfile.Index(at, i), Text: fmt.Sprintf("the policy has no tier %q%s", name, fix)})
 		}
 	}
 	if d := c.Policy.DefaultTier(); len(tiers) > 0 && c.Policy.Keys() == 0 && c.Policy.KeyLookup() == nil && d != nil && !slices.Contains(tiers, d.Name()) {
 		found = append(found, problem{Field: at, Text: fmt.Sprintf(
-			"no key could use this %s: the policy lists no keys, so every key has the default tier, %s", what, d.Name())})
+			"no key could use this %s: the policy lists no keys, so every key has the default tier, %s%s", what, d.Name(), fix)})
 	}
 	return found
 }

@@ -17,6 +17,7 @@ import (
 const (
 	plainConnMemory = 32 << 10 // buffers, goroutines and one ordinary request
 	tlsConnMemory   = 64 << 10
+	http2ConnMemory = 64 << 10 // without TLS
 	streamMemory    = 32 << 10 // of a request over HTTP/2, without its headers
 	fieldMemory     = 256      // for each header name, in the maps of a request and its copies
 
@@ -35,11 +36,11 @@ var longAgo = time.Unix(1, 0)
 type budgetedConn struct {
 	net.Conn
 	claim    *budget.Claim
-	base     int64        // what it claims with ordinary headers
 	requests atomic.Int32 // in their handlers
 	received atomic.Int64 // bytes read outside of handlers since the last request ended
 
-	mu        sync.Mutex // guards forwarded, and orders the changes of the claim
+	mu        sync.Mutex // guards what follows, and orders the changes of the claim
+	base      int64      // what it claims with ordinary headers
 	forwarded int        // requests that are being forwarded
 }
 
@@ -72,6 +73,13 @@ func (c *budgetedConn) update(change int) {
 	}
 	extra := max(min(c.received.Load(), maxHeaderBytes)-ordinaryHeader, 0)
 	c.claim.Resize(c.base + extra*headerExpansion)
+}
+
+func (c *budgetedConn) setBase(bytes int64) {
+	c.mu.Lock()
+	c.base = bytes
+	c.mu.Unlock()
+	c.update(0)
 }
 
 func (c *budgetedConn) Read(b []byte) (int, error) {

@@ -34,12 +34,12 @@ func (x *exchange) readCost(h http.Header) {
 // looks at the tiers of keys that may use the route, and on a public route at that of addresses. c must be valid. It leaves
 // out shadow tiers, which deny nothing.
 func (c *Config) tiersBelowCost(r *Route) (names []string) {
-	if r.Unlimited || r.Cost <= 1 {
+	if r.Unlimited || r.Cost <= 1 || c.Policy.BuiltIn() {
 		return nil
 	}
 	tiers := c.Policy.KeyTiers()
-	if addresses, err := c.Policy.OfCall(c.Anonymous.Tier); err == nil && r.Public && !slices.Contains(tiers, addresses) {
-		tiers = append(tiers, addresses)
+	if addresses, err := c.anonymousTier(); err == nil && r.Public && !slices.Contains(tiers, addresses.local) {
+		tiers = append(tiers, addresses.local)
 	}
 	for _, t := range tiers {
 		if t.Limit() < r.Cost && !t.Shadow() && r.isFor(t) {

@@ -21,7 +21,7 @@
 //	response.go   the headers that the client gets
 //	outcome.go    the result for the metrics
 //
-// On a first reading, skip the branches that test x.api or x.inspector. Both are nil on a plain route.
+// On a first reading, skip the branches that test x.api, x.inspector or x.grpc. A plain request has none.
 //
 // # Routes to AI models
 //
@@ -35,10 +35,12 @@
 //	                 reload.go applies changes, and rules.go has what is computed from it.
 //	connections      serve.go, connection.go, unparsed.go
 //	routes           route.go, cors.go, and usageroute.go for a route that shows usage
+//	tier's settings  anonymous.go for requests without a key, and bodylimit.go for max_body
+//	gRPC APIs        grpc.go
 //	key lookups      lookup.go, fallback.go, report.go
 //	upstream's key   upstreamkey.go, account.go
 //	errors           refusal.go, upstreamerror.go, and ceiling.go for the timeout
-//	access log       accesslog.go
+//	access log       accesslog.go, denial.go
 //
 // # Packages
 //
@@ -52,8 +54,9 @@
 // # Invariants
 //
 // A request that the limiter allows costs one unit, even if the gateway or the upstream then rejects
-// it. Every response has the X-RateLimit headers and X-Request-Id, and every error has the contract's
-// body. The gateway replaces an upstream's error that has another body.
+// it. Only a request with a lease gets everything back, if it can't have reached the upstream. Every
+// response has X-Request-Id, and the X-RateLimit headers if a limit is known. Every error has the
+// contract's body, or a gRPC status. The gateway replaces an upstream's error that has another body.
 //
 // A run holds a lease while it is served. The upstream gets the lease's id in [LeaseHeader], and
 // clients never see it. If the upstream responds with 202 and no cost, the lease stays for the worker

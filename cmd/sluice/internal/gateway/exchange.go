@@ -11,6 +11,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/internal/admit"
+	"github.com/overten/sluice/internal/admit/grpcreply"
 	"github.com/overten/sluice/internal/admit/reply"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/server/httpbody"
@@ -27,15 +28,17 @@ type exchange struct {
 	out     *response     // the client's writer
 	writer  *reply.Writer // wraps out; responses are written to it. It is nil until beginResponse
 	claim   *requestClaim
+	grpc    grpcreply.Protocol // None unless the request is a gRPC call: see grpc.go
 
 	// What classify finds.
-	caller       caller
-	lookedUpName string // the application's name for the key
-	route        *Route
-	preflight    bool            // it counts against the address's limit of preflights
-	static       *contract.Error // what the request is refused with if its limit allows it; nil: it is forwarded
-	api          foreignAPI      // nil on a plain route
-	inspector    inspector       // nil on a plain route
+	caller        caller
+	lookedUpName  string // the application's name for the key
+	route         *Route
+	preflight     bool            // it counts against the address's limit of preflights
+	static        *contract.Error // what the request is refused with if its limit allows it; nil: it is forwarded
+	api           foreignAPI      // nil on a plain route
+	inspector     inspector       // nil on a plain route
+	bufferedBytes int64           // of the body, which the inspector has read
 
 	// What admit finds.
 	asked, undecided bool          // the nodes were asked, and did not decide
@@ -49,6 +52,7 @@ type exchange struct {
 	ceiling        ceiling
 	upstreamStatus int         // 0 until the upstream has answered
 	connection     []string    // the header Connection of the upstream's response
+	endless        bool        // the response is a gRPC stream, which has no ceiling
 	brokeOff       bool        // the upstream broke off its response
 	uploadBroke    atomic.Bool // shared with the transport: the client's body could not be read
 	connected      atomic.Bool // shared with the transport: the upstream may have seen the request; set only with a ticket or inspector
@@ -61,7 +65,7 @@ type exchange struct {
 // replaced if it is invalid or reveals a key. From then on use x.request and x.out in place of r and w.
 func (g *Gateway) newExchange(w http.ResponseWriter, r *http.Request) *exchange {
 	rules := g.rules.Load()
-	x := &exchange{gateway: g, rules: rules, begun: time.Now(), caller: rules.callerOf(r), route: defaultRoute}
+	x := &exchange{gateway: g, rules: rules, begun: time.Now(), caller: rules.callerOf(r), route: defaultRoute, grpc: grpcreply.ProtocolOfCall(r)}
 	id := r.Header.Get(contract.HeaderRequestID)
 	if id != "" && (!contract.ValidRequestID(id) || rules.keys.inID(id) || reveals(id, rules.keys.of(r.Header)) || contract.TellsKey(id, x.caller.key)) {
 		r.Header.Del(contract.HeaderRequestID)
@@ -71,7 +75,7 @@ func (g *Gateway) newExchange(w http.ResponseWriter, r *http.Request) *exchange 
 	x.request = r.WithContext(client.WithRequestID(r.Context(), x.id))
 	x.out = &response{
 		ResponseWriter: w, cors: rules.CORS, origin: r.Header.Get("Origin"),
-		last: g.ending.Load() && r.Header.Get("Upgrade") == "", http10: !r.ProtoAtLeast(1, 1),
+		last: g.ending.Load() && r.Header.Get("Upgrade") == "", http10: !r.ProtoAtLeast(1, 1), http2: r.ProtoMajor == 2,
 	}
 	return x
 }
@@ -86,6 +90,7 @@ func (x *exchange) serve() {
 		return
 	}
 	verdict := x.admit(denial)
+	x.noteDenial(&verdict)
 	x.beginResponse(&verdict)
 	if x.request.Context().Err() != nil {
 		x.abort()
@@ -127,6 +132,9 @@ func (x *exchange) classify() (denial *client.Decision) {
 
 func (x *exchange) setRoute(route *Route) {
 	x.route, x.api = route, foreignAPIOf(route, &x.caller, x.rules.Refusals)
+	if x.api != nil {
+		x.grpc = grpcreply.None
+	}
 }
 
 // unlimited reports whether the request passes the limiter without a call of a node.
@@ -203,7 +211,8 @@ func (x *exchange) end() {
 	x.writeAccessLog(aborted)
 	if u := x.out.upload; u != nil && !u.complete.Load() && x.status != http.StatusSwitchingProtocols {
 		conn := http.NewResponseController(x.writer)
-		x.out.last = true // even if the upload ends just now: after a read deadline net/http cancels the connection's next request
+		// After a read deadline net/http cancels the next request of an HTTP/1 connection, even if the upload ends just now.
+		x.out.last = x.out.last || !x.out.http2
 		u.stop(conn)
 		if !aborted {
 			_ = conn.Flush() // else Finish would wait for the rest of the upload

@@ -16,6 +16,7 @@ import (
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/upstream"
 	"github.com/overten/sluice/internal/address"
 	"github.com/overten/sluice/internal/admit"
+	"github.com/overten/sluice/internal/admit/grpcreply"
 	"github.com/overten/sluice/internal/admit/reply"
 	"github.com/overten/sluice/internal/throttle"
 	"github.com/overten/sluice/server/lookup"
@@ -32,7 +33,7 @@ type Gateway struct {
 	// DrainTimeout is how long requests under way may take after the context of Serve has ended. Set it before Serve.
 	DrainTimeout time.Duration
 	// TLS is the configuration for connections of clients, over HTTP/1.1 and HTTP/2. If it is nil, Serve speaks plain
-	// text. Set it before Serve.
+	// text, which may be HTTP/2 too. Set it before Serve.
 	TLS *tls.Config
 	// HandshakeFailed is called, if it is not nil, for each client whose TLS handshake fails, with the client's address
 	// and the error. It may be called from several goroutines at a time. Set it before Serve.
@@ -149,7 +150,9 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	} else {
 		g.handle(w, r, &claim)
 	}
-	claim.flush()
+	if !grpcreply.HasStatus(w.Header()) { // that has no body for a client to hold up
+		claim.flush()
+	}
 }
 
 func (g *Gateway) handle(w http.ResponseWriter, r *http.Request, claim *requestClaim) {

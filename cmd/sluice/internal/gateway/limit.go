@@ -16,10 +16,12 @@ import (
 )
 
 // shownLimits returns the limits that responses show as long as no decision is known, by the tiers that calls name. The entry ""
-// has that of the default tier, or of the first if there is no default. addresses is the tier of requests without a key, and must
-// not be nil.
-func shownLimits(p *policy.Policy, addresses *limiter.Tier) map[string]uint32 {
-	limits := map[string]uint32{"": cmp.Or(p.DefaultTier(), p.Tiers()[0]).Limit(), addresses.Name(): addresses.Limit()}
+// has that of the default tier, or of the first if there is no default. Without a policy file no limit is known.
+func shownLimits(p *policy.Policy, anonymous anonymousTier) map[string]uint32 {
+	if p.BuiltIn() {
+		return nil
+	}
+	limits := map[string]uint32{"": cmp.Or(p.DefaultTier(), p.Tiers()[0]).Limit(), anonymous.local.Name(): anonymous.local.Limit()}
 	for _, t := range p.Tiers() {
 		limits[t.Name()] = t.Limit()
 	}
@@ -30,7 +32,7 @@ func shownLimits(p *policy.Policy, addresses *limiter.Tier) map[string]uint32 {
 func (x *exchange) limits(verdict *admit.Verdict, now time.Time) admit.Limits {
 	c, known := &x.caller, x.rules.known
 	limit := x.rules.limits[c.named]
-	if c.IsLookedUp() && c.Tier != nil { // it may have limits instead of one of the policy's tiers
+	if c.countedHere || c.IsLookedUp() && c.Tier != nil { // it may have limits instead of one of the policy's tiers
 		limit = c.Tier.Limit()
 	}
 	if c.isUnverified() { // a flood of invented keys must not push out the numbers of customers
@@ -93,26 +95,23 @@ func (x *exchange) admit(earlyDenial *client.Decision) admit.Verdict {
 	switch denial := x.caller.lookupDenial(); {
 	case denial != client.NotDenied:
 		return admit.Local(&req, client.Decision{Reason: denial, Exactness: client.Exact})
-	case x.unlimited():
+	case x.unlimited(), x.preflight && x.rules.preflights == nil:
 		return admit.Local(&req, client.Decision{Allowed: true}) // undecided, so the last known numbers are shown
 	case x.preflight:
 		return admit.Local(&req, x.rules.preflights.check(req.Key, asked))
 	case earlyDenial != nil:
 		verdict = admit.Local(&req, *earlyDenial)
-	default:
-		ctx := x.request.Context()
-		if x.static != nil {
-			ctx = failopen.WithRejected(ctx)
-		}
-		verdict, x.ticket = admit.Admit(ctx, x.gateway.limiter, req)
-		x.noteCharges(&verdict)
+	case !x.caller.countedHere:
+		verdict = x.askNodes(req)
 	}
-	if x.nodesCannotCount(verdict.Reason, verdict.Err) {
+	if x.caller.countedHere || x.nodesCannotCount(verdict.Reason, verdict.Err) {
+		x.caller.countedHere = true
 		verdict = admit.Local(&req, x.rules.addresses.check(req.Key, time.Now()))
 	}
 	if verdict.Allowed && !verdict.Decided && x.static == nil && x.inspector != nil {
 		x.static = x.inspector.checkReservation(req)
 	}
+	x.applyNodesMaxBody(&verdict.Decision)
 	x.asked, x.undecided = true, !verdict.Decided
 	now := time.Now()
 	x.gateway.metrics.Decided(now.Sub(asked))
@@ -124,6 +123,21 @@ func (x *exchange) admit(earlyDenial *client.Decision) admit.Verdict {
 		x.gateway.warn("the nodes rejected a key that this gateway looked up successfully: give the nodes a policy with the same key_lookup settings", "request_id", x.id)
 	}
 	x.receipt.wouldDeny = verdict.WouldDeny
+	return verdict
+}
+
+// askNodes returns the nodes' verdict about req, and sets x.ticket.
+func (x *exchange) askNodes(req admit.Request) (verdict admit.Verdict) {
+	ctx := x.request.Context()
+	if x.static != nil {
+		ctx = failopen.WithRejected(ctx)
+	}
+	verdict, x.ticket = admit.Admit(ctx, x.gateway.limiter, req)
+	if x.correctTierGuess(verdict.Err) {
+		req.Tier = x.caller.named
+		verdict, x.ticket = admit.Admit(ctx, x.gateway.limiter, req)
+	}
+	x.noteCharges(&verdict)
 	return verdict
 }
 
@@ -164,8 +178,11 @@ func (x *exchange) settle() {
 		return
 	}
 	x.ticket = nil
-	if !x.connected.Load() && x.clientLeft() {
+	if !x.connected.Load() { // the upstream has seen nothing of the request
 		ticket.Cancel()
+		if x.static != nil {
+			ticket.SetCost(1) // like any request that the gateway rejects
+		}
 	}
 	message, err := ticket.Settle(x.writer.Status())
 	if err != nil {
@@ -178,7 +195,7 @@ func (x *exchange) settle() {
 // all keys to be listed or lacks the tier of addresses. reason and err are their answer. It warns unless the gateway's policy
 // expects that.
 func (x *exchange) nodesCannotCount(reason client.Reason, err error) bool {
-	if !x.caller.address || err == nil && reason != client.KeyUnknown {
+	if !x.caller.address || err == nil && reason != client.KeyUnknown && reason != client.LookupPending {
 		return false
 	}
 	if e := (*client.Error)(nil); err != nil && !(errors.As(err, &e) && e.Code == contract.InvalidRequest) {
@@ -203,13 +220,20 @@ func (x *exchange) nodesCannotCount(reason client.Reason, err error) bool {
 // has both limits of its own and an organization.
 func (x *exchange) comparePolicies(d client.Decision, now time.Time) {
 	t, g, rules := x.caller.Tier, x.gateway, x.rules
-	if t == nil || x.caller.shared.tier != nil || !d.Decided() || d.Limit == 0 || now.Before(rules.settled) {
+	if t == nil || x.caller.countedHere || x.caller.shared.tier != nil || !d.Decided() || d.Limit == 0 || now.Before(rules.settled) {
 		return
 	}
 	if x.caller.Source == account.Policy && x.caller.sharesLimits() && rules.Policy.QuotasPossible() {
 		return // the nodes may have cached a quota for the organization
 	}
-	if hasLimitOf(t, &d) || !g.warnedPolicy.Due(now, time.Minute) {
+	if hasLimitOf(t, &d) {
+		return
+	}
+	if x.caller.standIn {
+		x.warnOfMissingPolicy(now)
+		return
+	}
+	if !g.warnedPolicy.Due(now, time.Minute) {
 		return
 	}
 	if hasLimitOf(t.WithQuota(limiter.Quota{}), &d) {
@@ -222,6 +246,15 @@ func (x *exchange) comparePolicies(d client.Decision, now time.Time) {
 				"tier", t.Name(), "limit", t.Limit(), "decided_limit", d.Limit, "request_id", x.id)
 		}
 	})
+}
+
+// warnOfMissingPolicy says what a gateway without the nodes' policy file can't enforce.
+func (x *exchange) warnOfMissingPolicy(now time.Time) {
+	if x.gateway.warnedPolicy.Due(now, time.Hour) {
+		x.gateway.log.Warn("the nodes have a policy file and this gateway has none, so it does not limit CORS preflights or enforce the organization's "+
+			"limit for keys with limits of their own, and it enforces max_body only when a node of 0.4.0 or later decides a request: "+
+			"set policy in the gateway's --config file to the nodes' policy file", "request_id", x.id)
+	}
 }
 
 // hasLimitOf reports whether one of the tier's windows has the limit by which d was decided.

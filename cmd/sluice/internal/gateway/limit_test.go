@@ -222,7 +222,7 @@ func TestDirectoryOfTheGatewayNamesTheTier(t *testing.T) {
 func TestWarnsOfAnotherPolicy(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		r := newRig(t, setup{config: func(c *gateway.Config) {
-			c.Policy, c.Anonymous.Tier, c.Routes = policy.Default(), "pro", nil
+			c.Policy, c.Anonymous.Tier, c.Routes = mustParse(t, "tiers: {free: {windows: [{limit: 10}]}}"), "", nil
 		}, node: testPolicy(t, "")})
 		for range 3 {
 			r.request(t, "GET", "/", enterprise, nil)

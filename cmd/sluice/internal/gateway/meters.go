@@ -54,6 +54,15 @@ func (r *Route) meterNames() []string {
 	return names
 }
 
+// routeMeters returns the name of each meter that a route uses, once.
+func (c *Config) routeMeters() (names []string) {
+	for i := range c.Routes {
+		names = append(names, c.Routes[i].meterNames()...)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
 // meterProblems returns the problems of Meters, Usage and API of r, or nil. at is the path of r in the file, such as
 // routes[0], with which each problem's Field begins. It does not look at the policy.
 func (r *Route) meterProblems(at string) (found []problem) {
@@ -110,10 +119,7 @@ func (c *Config) meterMistakes(r *Route) (all []Mistake) {
 // misspelledMeters returns a mistake for each meter that no route takes, if its tier lacks one that a
 // route takes. Such a tier has no limit where it seems to have one. c must be valid.
 func (c *Config) misspelledMeters() (all []Mistake) {
-	var taken []string
-	for i := range c.Routes {
-		taken = append(taken, c.Routes[i].meterNames()...)
-	}
+	taken := c.routeMeters()
 	for _, t := range c.Policy.KeyTiers() {
 		lacking := slices.IndexFunc(taken, func(name string) bool { return t.Meter(name) == nil })
 		for _, m := range t.Meters() {
@@ -132,8 +138,11 @@ func (r *Route) isFor(t *limiter.Tier) bool {
 }
 
 // TiersWithout returns the names of the tiers that may use r and do not limit this meter. It looks only at the tiers that keys
-// can have. c.Policy must not be nil.
+// can have, and returns nil without a policy file. c.Policy must not be nil.
 func (c *Config) TiersWithout(r *Route, meter string) (names []string) {
+	if c.Policy.BuiltIn() {
+		return nil
+	}
 	for _, t := range c.Policy.KeyTiers() {
 		if r.isFor(t) && t.Meter(meter) == nil {
 			names = append(names, t.Name())

@@ -33,6 +33,10 @@ func (c *Config) Mistakes() (all []Mistake) {
 			warn("a route has an unusual HTTP method: check the spelling, because a misspelled method matches no requests",
 				"pattern", route.Pattern, "method", method)
 		}
+		if len(route.Tiers) > 0 && c.Policy.BuiltIn() {
+			warn("tiers does not restrict a route, because the gateway doesn't know the tier of any key: set policy to the nodes' policy file",
+				"pattern", route.Pattern)
+		}
 		all = append(all, c.meterMistakes(&route)...)
 		if tiers := c.tiersBelowCost(&route); len(tiers) > 0 {
 			warn("a route costs more than a tier's smallest limit, so that tier's requests to the route always get 422: lower the cost, "+

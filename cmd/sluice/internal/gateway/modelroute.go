@@ -76,7 +76,7 @@ func newModelCall(x *exchange) *modelCall {
 	}
 	caller := tokens.Caller{
 		Key: x.caller.key, MemoryOwner: x.caller.key, Tiers: x.caller.tiers(), TierOwner: x.caller.tierOwner(),
-		RequestID: x.id, Redact: x.redact,
+		MaxBody: x.caller.maxBody(), RequestID: x.id, Redact: x.redact,
 	}
 	if x.caller.named == "" || x.caller.isUnverified() {
 		// Neither the policy nor the application knows the key, and a client can invent any number of those.
@@ -100,6 +100,7 @@ func (m *modelCall) readPrompt() (*contract.Error, *client.Decision) {
 		}
 		return cmp.Or(read.Refusal, uploadRefusal(read.Err)), read.Denial
 	}
+	x.bufferedBytes = int64(read.Bytes)
 	if read.Buffered {
 		x.request.Body = http.NoBody
 	}

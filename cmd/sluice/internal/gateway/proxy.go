@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/upstream"
+	"github.com/overten/sluice/internal/admit/grpcreply"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -35,7 +36,11 @@ func (x *exchange) forward() {
 	defer cancel(nil)
 	x.ctx, x.forwarded = ctx, time.Now()
 	client := http.NewResponseController(x.out)
-	x.ceiling.set(x.rules.SyncCeiling, client, func() { cancel(errCeiling) })
+	ceiling := x.rules.SyncCeiling
+	if x.isGRPCStream() && x.request.ContentLength != 0 {
+		ceiling = untilRestart // at the end of the upload
+	}
+	x.ceiling.set(ceiling, client, func() { cancel(errCeiling) })
 	x.out.ctx, x.out.costHeader, x.out.hideAccount = ctx, x.route.CostHeader, x.hideAccount
 
 	if x.ticket != nil || x.inspector != nil {
@@ -44,6 +49,9 @@ func (x *exchange) forward() {
 	out := x.request.WithContext(ctx)
 	if r := x.request; r.Body != nil && r.Body != http.NoBody {
 		x.out.upload = x.newUpload(cancel)
+		if r.ProtoMajor == 2 {
+			out = out.WithContext(upstream.InterruptUploadWith(ctx, x.out.upload.interrupt))
+		}
 		out.Body = x.out.upload
 		// Without this net/http would read and drop the rest of the upload when the upstream begins its
 		// response, and send the response only after that.
@@ -94,14 +102,18 @@ func (x *exchange) rewrite(pr *httputil.ProxyRequest) {
 		out.Set(LeaseHeader, id)
 	}
 	out.Set(contract.HeaderRequestID, x.id)
+	x.passGRPCDeadline(out)
 }
 
 // RoundTrip sends r to the upstream, and returns when the response's header has arrived. It notes the
 // response's Connection header, which the proxy removes before the trailers come.
 func (x *exchange) RoundTrip(r *http.Request) (res *http.Response, err error) {
-	if x.inspector != nil {
+	switch {
+	case x.inspector != nil:
 		res, err = x.inspector.send(x.gateway.transport, r)
-	} else {
+	case x.isGRPCStream():
+		res, err = x.gateway.transport.RoundTripHTTP2(r)
+	default:
 		res, err = x.gateway.transport.RoundTrip(r)
 	}
 	if err == nil {
@@ -113,7 +125,7 @@ func (x *exchange) RoundTrip(r *http.Request) (res *http.Response, err error) {
 // receive changes the upstream's response before it is sent to the client: it removes headers that only the gateway may set,
 // makes redirects to the upstream's own address relative, and replaces errors that are not in the contract's form. After an
 // error from receive the proxy calls fail. It wraps res.Body, so that reading it to its end settles the lease; not for 101,
-// which lifts the ceiling. It fails only if the body of an error cannot be read.
+// which lifts the ceiling. It fails if the body of an error cannot be read, or a gRPC call gets an HTTP error.
 func (x *exchange) receive(res *http.Response) error {
 	x.upstreamStatus = res.StatusCode
 	x.gateway.metrics.Answered(time.Since(x.forwarded))
@@ -128,7 +140,11 @@ func (x *exchange) receive(res *http.Response) error {
 		x.status = res.StatusCode
 		return nil
 	}
-	if res.StatusCode >= 400 {
+	if x.grpc != grpcreply.None {
+		if err := x.receiveGRPC(res); err != nil {
+			return err
+		}
+	} else if res.StatusCode >= 400 {
 		if err := x.checkError(res); err != nil {
 			return err
 		}
@@ -146,7 +162,7 @@ func (x *exchange) receive(res *http.Response) error {
 // requests off, fail panics with http.ErrAbortHandler instead. No response may have begun.
 func (x *exchange) fail(err error) {
 	cause := context.Cause(x.ctx)
-	switch {
+	switch notGRPC, _ := errors.AsType[*httpError](err); {
 	case errors.Is(cause, errCeiling):
 		x.warn("the upstream did not respond within sync_ceiling", x.ceilingError())
 		x.refuse(contract.Error{Code: contract.SyncTimeoutUpgradeAsync}, 0)
@@ -154,6 +170,10 @@ func (x *exchange) fail(err error) {
 		x.refuse(contract.Error{Code: contract.PayloadTooLarge}, 0)
 	case cause != nil: // the client has gone, or the gateway is shutting down
 		x.abort()
+	case notGRPC != nil:
+		x.refuseHTTPError(notGRPC)
+	case x.grpcDeadlinePassed():
+		x.refuse(contract.Error{Code: contract.SyncTimeoutUpgradeAsync}, 0)
 	case x.inspector != nil && x.inspector.evicted():
 		x.refuse(contract.Error{Code: contract.ServiceUnavailable}, 0)
 	case x.uploadBroke.Load():

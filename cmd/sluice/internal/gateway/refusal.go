@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/internal/admit/grpcreply"
 	"github.com/overten/sluice/internal/yamlfile"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -22,12 +23,16 @@ type Refusal struct {
 }
 
 // writeError writes e to w, and returns the status that it has written. On a plain route that is the
-// status of e, and status is ignored. The caller sets Retry-After and x.status.
+// status of e, even if a gRPC call gets 200, and status is ignored. The caller sets Retry-After and x.status.
 func (x *exchange) writeError(w http.ResponseWriter, e contract.Error, status int) int {
 	if x.api != nil {
 		return x.api.writeError(w, e, status)
 	}
-	x.rules.writeError(w, e)
+	if x.grpc != grpcreply.None {
+		x.writeGRPCError(w, e)
+	} else {
+		x.rules.writeError(w, e)
+	}
 	return e.Status()
 }
 

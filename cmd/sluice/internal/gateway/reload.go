@@ -151,7 +151,8 @@ func (g *Gateway) warnKept(fields []string) {
 func (c *Config) same(other *Config) bool {
 	a, b := *c, *other
 	// The fingerprint doesn't show if relative paths now start at another folder.
-	if a.Policy.Fingerprint() != b.Policy.Fingerprint() || !lookup.SameConnection(a.Policy.KeyLookup(), b.Policy.KeyLookup()) {
+	if a.Policy.Fingerprint() != b.Policy.Fingerprint() || a.Policy.BuiltIn() != b.Policy.BuiltIn() ||
+		!lookup.SameConnection(a.Policy.KeyLookup(), b.Policy.KeyLookup()) {
 		return false
 	}
 	a.Policy, b.Policy = nil, nil

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/overten/sluice/internal/admit/grpcreply"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/server/httpbody"
 	"github.com/overten/sluice/server/secure"
@@ -29,6 +30,8 @@ type response struct {
 	costHeader string // in which the upstream says the real cost, or empty
 	last       bool   // the connection is closed after this response
 	http10     bool   // the client speaks HTTP/1.0, which has no informational responses
+	http2      bool
+	statusOnly bool // the response is a gRPC status in a single frame of HTTP/2, so it must not be flushed
 }
 
 // Unwrap returns the client's writer, for http.ResponseController.
@@ -51,6 +54,9 @@ func (w *response) WriteHeader(status int) {
 		}
 	default:
 		w.setPromisedHeaders()
+		if w.statusOnly = w.http2 && grpcreply.HasStatus(w.Header()); w.statusOnly {
+			w.Header()["Content-Length"] = nil // else net/http adds one
+		}
 		if w.last {
 			w.Header().Set("Connection", "close")
 		}
@@ -59,6 +65,14 @@ func (w *response) WriteHeader(status int) {
 		}
 	}
 	w.ResponseWriter.WriteHeader(status)
+}
+
+// FlushError sends what was written so far. http.ResponseController calls it.
+func (w *response) FlushError() error {
+	if w.statusOnly {
+		return nil
+	}
+	return http.NewResponseController(w.ResponseWriter).Flush()
 }
 
 // Hijack returns the client's connection, for a protocol that the request upgrades to. The connection is closed when
@@ -97,6 +111,9 @@ func (w *response) setPromisedHeaders() {
 	}
 	if h.Get(headerAllowOrigin) != "" && len(w.limits) > 0 {
 		exposeHeaders(h, slices.Sorted(maps.Keys(w.limits))...)
+	}
+	if h.Get(headerAllowOrigin) != "" && w.own && grpcreply.HasStatus(h) {
+		exposeHeaders(h, grpcreply.HeaderStatus, grpcreply.HeaderMessage, grpcreply.HeaderDetails)
 	}
 	contract.Spell(h)
 }

@@ -17,8 +17,10 @@ type rules struct {
 	keys       *keyForm
 	routes     *routeTable
 	prices     *tokens.PriceList // nil: the configuration has no models
+	anonymous  anonymousTier
+	guess      *tierGuess
 	addresses  *addressCounter   // counts addresses if the node cannot
-	preflights *addressCounter   // counts preflights, of which each request of a page may need one; nil: they are like other requests
+	preflights *addressCounter   // counts preflights, of which each request of a page may need one; nil: they have no limit
 	usageReads *addressCounter   // counts reads of usage by key; nil: no route shows usage
 	limits     map[string]uint32 // see shownLimits
 	known      *admit.LastKnown  // the last numbers of each key, for responses without a decision
@@ -36,20 +38,21 @@ func (g *Gateway) newRules(cfg Config, old *rules) (*rules, error) {
 		cfg.Policy = cfg.Policy.KeepingTiersOf(old.Policy)
 	}
 	r := &rules{Config: cfg, keys: newKeyForm(cfg.KeyPrefixes), prices: tokens.NewPriceList(cfg.Models)}
-	r.routes, _ = newRouteTable(cfg.Routes)          // validate found no problems
-	tier, _ := cfg.Policy.OfCall(cfg.Anonymous.Tier) // validate found it
+	r.routes, _ = newRouteTable(cfg.Routes) // validate found no problems
+	r.anonymous, _ = cfg.anonymousTier()    // validate found it
+	r.guess = new(tierGuess)
 	var err error
-	if r.addresses, err = old.addresses.withTier(tier); err != nil {
+	if r.addresses, err = old.addresses.withTier(r.anonymous.local); err != nil {
 		return nil, err
 	}
-	r.limits, r.known = shownLimits(cfg.Policy, tier), old.known
-	if !maps.Equal(r.limits, old.limits) {
+	r.limits, r.known = shownLimits(cfg.Policy, r.anonymous), old.known
+	if r.known == nil || !maps.Equal(r.limits, old.limits) {
 		r.known = admit.NewLastKnown(admit.LastKnownKeys)
 	}
 	if r.usageReads, err = newUsageReads(cfg.Routes, old.usageReads); err != nil {
 		return nil, err
 	}
-	if len(cfg.CORS.Origins) > 0 {
+	if len(cfg.CORS.Origins) > 0 && !cfg.Policy.BuiltIn() {
 		r.preflights, err = old.preflights.withTier(highestTier(cfg.Policy.Tiers()))
 	}
 	return r, err

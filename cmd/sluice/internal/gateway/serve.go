@@ -133,7 +133,12 @@ func (g *Gateway) newServer(base context.Context) *http.Server {
 	// The ceiling ends a request over HTTP/2 by sending a reset, which is stuck too if the client
 	// reads nothing at all.
 	stuck := max(g.rules.Load().SyncCeiling, DefaultConfig().SyncCeiling)
+	var protocols http.Protocols
+	protocols.SetHTTP1(true)
+	protocols.SetHTTP2(true)
+	protocols.SetUnencryptedHTTP2(g.TLS == nil) // for gRPC
 	return &http.Server{
+		Protocols:                    &protocols,
 		Handler:                      g,
 		BaseContext:                  func(net.Listener) context.Context { return base },
 		ConnContext:                  withConn,

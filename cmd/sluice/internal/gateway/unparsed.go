@@ -17,7 +17,8 @@ import (
 	"github.com/overten/sluice/server/secure"
 )
 
-// A clientConn is the connection of a client over HTTP/1.1. Go's server itself answers what it cannot parse as a
+// A clientConn is the connection of a client over HTTP/1.1, or over HTTP/2 without TLS, which it leaves alone.
+// Go's server itself answers what it cannot parse as a
 // request, such as headers that are too large or an unknown version. A clientConn replaces such an answer by the
 // contract's error. Without it a client with a bare % in its path, as in /files/100%, or with too many cookies would get
 // plain text, without the code, request id and headers that the contract promises.
@@ -26,6 +27,7 @@ type clientConn struct {
 	gateway  *Gateway
 	serving  atomic.Bool // a request was parsed, and its response may not be complete
 	answered atomic.Bool // the contract's answer was written
+	http2    atomic.Bool
 }
 
 type clientConnKey struct{}
@@ -54,7 +56,7 @@ func withConn(ctx context.Context, c net.Conn) context.Context {
 }
 
 // beginRequest notes that the gateway answers r, so that its connection does not replace the answer. It also sets
-// r.TLS, because Go's server does not see that the connection uses TLS. It does nothing for a request over HTTP/2.
+// r.TLS, because Go's server does not see that the connection uses TLS. It has no effect on a request over HTTP/2.
 func beginRequest(r *http.Request) {
 	c, ok := r.Context().Value(clientConnKey{}).(*clientConn)
 	if !ok {
@@ -79,7 +81,14 @@ func endRequest(conn net.Conn) {
 // answer of Go's server: the first such Write sends the contract's error in its place, and later ones send nothing. Both return
 // len(b) unless sending fails.
 func (c *clientConn) Write(b []byte) (int, error) {
-	if c.serving.Load() {
+	if c.serving.Load() || c.http2.Load() {
+		return c.Conn.Write(b)
+	}
+	if !c.answered.Load() && !bytes.HasPrefix(b, []byte("HTTP/")) { // the first frame of HTTP/2
+		c.http2.Store(true)
+		if budgeted, ok := httpbody.Below(c.Conn).(*budgetedConn); ok {
+			budgeted.setBase(http2ConnMemory)
+		}
 		return c.Conn.Write(b)
 	}
 	if !c.answered.Swap(true) {
@@ -127,11 +136,11 @@ func (g *Gateway) wireError(e contract.Error, client net.Addr) []byte {
 	return wire.Bytes()
 }
 
-// refuseUnread answers r with e, and ignores the headers of r. It takes nothing from any limit. The response shows the limit of
+// refuseUnread answers r with e, and ignores the headers of r except its media type. It takes nothing from any limit. The response shows the limit of
 // the address in r.RemoteAddr.
 func (g *Gateway) refuseUnread(w http.ResponseWriter, r *http.Request, e contract.Error) {
 	bare := *r
-	bare.Header = http.Header{}
+	bare.Header = http.Header{"Content-Type": r.Header["Content-Type"]}
 	x := g.newExchange(w, &bare)
 	x.route, x.static = &Route{Unlimited: true}, &e
 	x.serve()

@@ -3,6 +3,7 @@ package gateway
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"slices"
 	"strconv"
@@ -161,16 +162,14 @@ func (x *exchange) readUsage() (usageReport, *rejection) {
 		e := contract.Error{Code: contract.RateLimitExceeded, Message: "This API key reads its usage too often. Please try again in a second."}
 		return usageReport{}, reject(e, d.RetryAfter)
 	}
-	report, meters := usageReport{Exact: true}, 1
-	for _, tier := range x.caller.tiers() {
-		meters = max(meters, len(tier.Meters()))
+	report := usageReport{Exact: true}
+	if r := x.addKnownMeters(&report); r != nil {
+		return usageReport{}, r
 	}
-	for first := 0; first < meters; first += contract.MaxMeters {
-		all, err := x.peek(first)
-		if r := x.peekRejection(all, err); r != nil {
+	if x.caller.standIn {
+		if r := x.addNodesMeters(&report); r != nil {
 			return usageReport{}, r
 		}
-		report.add(all, time.Now())
 	}
 	if x.caller.sharesLimits() {
 		report.Organization = new(report.keyUsage)
@@ -178,23 +177,69 @@ func (x *exchange) readUsage() (usageReport, *rejection) {
 	return report, nil
 }
 
-// peek asks about the caller's key and then its organization, with their meters from the index first
-// on. It takes nothing. With Explain, the client calls a node even if it remembers a denial.
-func (x *exchange) peek(first int) (client.AllDecision, error) {
-	explain := func(req client.CheckRequest, tier *limiter.Tier) client.CheckRequest {
+// addKnownMeters adds the caller's windows to report, and the meters that the gateway's policy has for it.
+func (x *exchange) addKnownMeters(report *usageReport) *rejection {
+	own, shared := meterNamesOf(x.caller.Tier), meterNamesOf(x.caller.shared.tier)
+	for first := 0; first < max(1, len(own), len(shared)); first += contract.MaxMeters {
+		part := func(names []string) []string {
+			return names[min(first, len(names)):min(first+contract.MaxMeters, len(names))]
+		}
+		all, err := x.peek(part(own), part(shared))
+		if r := x.peekRejection(all, err); r != nil {
+			return r
+		}
+		report.add(all, time.Now())
+	}
+	return nil
+}
+
+// addNodesMeters adds the meters that the nodes have listed in report. Nodes of 0.3.0 list none, so
+// they are asked about each meter that a route uses.
+func (x *exchange) addNodesMeters(report *usageReport) *rejection {
+	names, perCall, guessed := report.tightest.TierMeters, contract.MaxMeters, false
+	if len(names) == 0 {
+		names, perCall, guessed = x.rules.routeMeters(), 1, true
+	}
+	for part := range slices.Chunk(names, perCall) {
+		all, err := x.peek(part, nil)
+		if e, ok := errors.AsType[*client.Error](err); ok && guessed && strings.HasPrefix(e.Field, "/meters") {
+			continue // the nodes' policy has no such meter
+		}
+		if r := x.peekRejection(all, err); r != nil {
+			return r
+		}
+		report.add(all, time.Now())
+	}
+	return nil
+}
+
+// meterNamesOf returns the names of the meters of tier, which may be nil.
+func meterNamesOf(tier *limiter.Tier) (names []string) {
+	if tier == nil {
+		return nil
+	}
+	for _, m := range tier.Meters() {
+		names = append(names, m.MeterName())
+	}
+	return names
+}
+
+// peek asks about the caller's key and then its organization, each with these meters. It takes
+// nothing. With Explain, the client calls a node even if it remembers a denial.
+func (x *exchange) peek(ownMeters, sharedMeters []string) (client.AllDecision, error) {
+	explain := func(req client.CheckRequest, meters []string) client.CheckRequest {
 		req.Explain = true
-		meters := tier.Meters()
-		for i := first; i < min(first+contract.MaxMeters, len(meters)); i++ {
-			req.Meters = req.Meters.And(client.Meter(meters[i].MeterName(), 0))
+		for _, name := range meters {
+			req.Meters = req.Meters.And(client.Meter(name, 0))
 		}
 		return req
 	}
 	c, ctx := &x.caller, x.request.Context()
-	own := explain(c.peek(), c.Tier)
+	own := explain(c.peek(), ownMeters)
 	if s := &c.shared; s.tier != nil { // nodes of 0.2.0 know a looked-up organization only in a call with one of its keys
 		shared := s.check()
 		shared.Cost = client.Cost(0)
-		return x.gateway.limiter.CheckAll(ctx, own, explain(shared, s.tier))
+		return x.gateway.limiter.CheckAll(ctx, own, explain(shared, sharedMeters))
 	}
 	d, err := x.gateway.limiter.Check(ctx, own)
 	return client.AllDecision{Each: []client.Decision{d}}, err
@@ -214,6 +259,7 @@ func (x *exchange) peekRejection(all client.AllDecision, err error) *rejection {
 		switch {
 		case d.Reason != client.NotDenied && d.Reason != client.RateLimited:
 			verdict := admit.Local(&admit.Request{}, d)
+			x.noteDenial(&verdict)
 			e, wait, _ := verdict.Refusal()
 			return reject(e, wait)
 		case !d.Decided() || d.Cached || len(d.Windows) == 0:

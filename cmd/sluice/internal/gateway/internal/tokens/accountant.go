@@ -31,9 +31,9 @@ func NewAccountant(memory *budget.Budget, hooks Hooks) *Accountant {
 	return &Accountant{memory: memory, hooks: hooks, pending: map[string]int{}}
 }
 
-// maxPending is how many bytes of one key's prompts may be read at a time. A prompt is read before
+// MaxPending is how many bytes of one key's prompts may be read at a time. A prompt is read before
 // its tokens are reserved, so the key's limits don't cover this memory.
-const maxPending = 4 * modelapi.MaxRequest
+const MaxPending = 4 * modelapi.MaxRequest
 
 // AddPending counts n more bytes of prompts as being read for key, or fewer if n is negative. It
 // returns how many more bytes the key may have, which is negative if it has too many. ReadPrompt calls
@@ -45,5 +45,5 @@ func (a *Accountant) AddPending(key string, n int) (room int) {
 	if a.pending[key] = sum; sum == 0 {
 		delete(a.pending, key)
 	}
-	return maxPending - sum
+	return MaxPending - sum
 }

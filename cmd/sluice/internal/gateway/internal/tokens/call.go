@@ -26,10 +26,11 @@ type Route struct {
 type Caller struct {
 	Key         string // the API key, or what stands for the client's address
 	MemoryOwner string // who the prompt counts for in the memory budget
-	// Tiers limit the caller. The first is required, and decides about models and the size of the body.
+	// Tiers limit the caller. The first is required, and decides about models.
 	// A second is that of the key's organization.
 	Tiers     []*limiter.Tier
 	TierOwner string // whose the first tier is, for error messages, such as "this API key"
+	MaxBody   int64  // in bytes; 0: no limit
 	RequestID string
 	Redact    func(string) string // removes API keys from a text
 }

@@ -60,7 +60,7 @@ func (modelServer) RoundTrip(r *http.Request) (*http.Response, error) {
 
 func TestOnlyALargePromptIsDeniedEarly(t *testing.T) {
 	denial := &client.Decision{Reason: client.RateLimited}
-	if _, read, _ := readPrompt(t, chat, denial); read != (tokens.Reading{Buffered: true}) {
+	if _, read, _ := readPrompt(t, chat, denial); read != (tokens.Reading{Buffered: true, Bytes: len(chat)}) {
 		t.Errorf("a small prompt gives %+v", read)
 	}
 	_, read, memory := readPrompt(t, chat+strings.Repeat(" ", memoryLimit/2), denial)

@@ -36,6 +36,8 @@ var (
 type Reading struct {
 	// Buffered is set if the whole body was read, so that nothing of it is left on the connection.
 	Buffered bool
+	// Bytes is how much of the body was buffered.
+	Bytes int
 	// Err says why reading stopped early.
 	Err error
 	// Refusal is the error for the client. It is nil if Err is ErrDenied or an error of the body itself.
@@ -54,7 +56,7 @@ func (c *Call) ReadPrompt(r *http.Request, conn *http.ResponseController, checkK
 	upload := &promptUpload{
 		call: c, body: r.Body, length: r.ContentLength, end: time.Now().Add(c.route.UploadTimeout), checkKey: checkKey,
 	}
-	if most := c.caller.Tiers[0].MaxBody(); most > 0 {
+	if most := c.caller.MaxBody; most > 0 {
 		upload.body = http.MaxBytesReader(nil, r.Body, most)
 	}
 	refusal, err := c.parsePrompt(r, upload)
@@ -68,7 +70,7 @@ func (c *Call) ReadPrompt(r *http.Request, conn *http.ResponseController, checkK
 	if refusal != nil {
 		c.Close()
 	}
-	return Reading{Buffered: c.buffered, Refusal: refusal}
+	return Reading{Buffered: c.buffered, Bytes: c.size, Refusal: refusal}
 }
 
 // parsePrompt reads upload into c.prompt and estimates it. refusal is set if the price list rejects

@@ -31,6 +31,7 @@ type delivery struct {
 	skipped  atomic.Bool   // conn was closed without being used
 
 	connected *atomic.Bool // from NoteConnection; may be nil
+	upload    uploadEnd
 }
 
 type connectedKey struct{}
@@ -41,11 +42,19 @@ func NoteConnection(ctx context.Context, connected *atomic.Bool) context.Context
 	return context.WithValue(ctx, connectedKey{}, connected)
 }
 
+func connectedOf(r *http.Request) *atomic.Bool {
+	connected, _ := r.Context().Value(connectedKey{}).(*atomic.Bool)
+	return connected
+}
+
 // deliver sends r on a connection of pool, and returns when the response's header has arrived.
 func deliver(pool *http.Transport, r *http.Request) (*http.Response, error) {
-	d := &delivery{pool: pool}
-	d.connected, _ = r.Context().Value(connectedKey{}).(*atomic.Bool)
-	r = r.WithContext(httptrace.WithClientTrace(r.Context(), &httptrace.ClientTrace{GetConn: d.getConn, GotConn: d.gotConn}))
+	d := &delivery{pool: pool, connected: connectedOf(r)}
+	trace := &httptrace.ClientTrace{GetConn: d.getConn, GotConn: d.gotConn}
+	if d.upload.interrupt, _ = r.Context().Value(interruptKey{}).(func()); d.upload.interrupt != nil {
+		trace.WroteHeaders = func() { d.upload.note(headersSent) }
+	}
+	r = r.WithContext(httptrace.WithClientTrace(r.Context(), trace))
 	if r.GetBody != nil {
 		r.Header = withoutReplay(r.Header)
 	} else if r.Body != nil && r.Body != http.NoBody {
@@ -55,6 +64,9 @@ func deliver(pool *http.Transport, r *http.Request) (*http.Response, error) {
 		res, err := pool.RoundTrip(r)
 		if err == nil && d.conn != nil {
 			d.conn.noteResponse(res)
+		}
+		if err != nil && d.connected != nil && d.attempts <= 1 && rejectsHandshake(err) {
+			d.connected.Store(false)
 		}
 		if err == nil || !d.skipped.Swap(false) {
 			return res, err
@@ -68,6 +80,12 @@ func deliver(pool *http.Transport, r *http.Request) (*http.Response, error) {
 	}
 }
 
+// rejectsHandshake reports whether the upstream has demanded a client certificate. In TLS 1.3 it says so only
+// after the connection seems ready. crypto/tls has no exported error for that.
+func rejectsHandshake(err error) bool {
+	return strings.Contains(err.Error(), "remote error: tls: certificate required")
+}
+
 func (d *delivery) getConn(string) {
 	// The last attempt needs a new connection. If a firewall has forgotten the idle ones, it would
 	// fail too, and so would the POSTs that come next.
@@ -78,6 +96,7 @@ func (d *delivery) getConn(string) {
 
 func (d *delivery) gotConn(info httptrace.GotConnInfo) {
 	d.conn = http1Conn(info.Conn)
+	d.upload.begin(d.conn == nil)
 	skip := d.conn != nil && d.conn.mayBeClosing(info.IdleTime)
 	d.skipped.Store(skip)
 	if d.connected != nil && !skip {
@@ -120,5 +139,8 @@ func (b guardedBody) Read(p []byte) (int, error) {
 	return b.body.Read(p)
 }
 
-// Close does nothing: httputil.ReverseProxy closes the body when the exchange ends.
-func (guardedBody) Close() error { return nil }
+// Close leaves the body open for the next attempt, unless there can be none: see uploadEnd.
+func (b guardedBody) Close() error {
+	b.delivery.upload.note(bodyClosed)
+	return nil
+}

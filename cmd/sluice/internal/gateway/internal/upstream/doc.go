@@ -7,6 +7,7 @@
 //	attempts.go   checks each connection before a request is written to it, and limits retries
 //	reuse.go      predicts when the upstream will close an idle connection
 //	conn.go       keeps a response that arrives while the upload is failing
+//	uploadend.go  stops waiting for an upload when an HTTP/2 upstream has ended its stream
 //	proxy.go      implements the upstream_proxy setting
 //	explain.go    adds advice to errors
 //

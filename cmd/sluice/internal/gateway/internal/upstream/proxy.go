@@ -13,6 +13,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -173,6 +174,19 @@ func isProxyRefusal(res *http.Response) bool {
 	}
 	return res.StatusCode == http.StatusProxyAuthRequired || res.StatusCode >= 400 &&
 		(res.Header.Get("X-Squid-Error") != "" || strings.Contains(strings.Join(res.Header["Proxy-Status"], ","), "error="))
+}
+
+// keptFromUpstream reports whether res, an error of the proxy, shows that the proxy has not sent the request
+// on. After other errors, such as a timeout of the response, it may have.
+func keptFromUpstream(res *http.Response) bool {
+	if res.StatusCode == http.StatusProxyAuthRequired || res.StatusCode == http.StatusUnauthorized {
+		return true
+	}
+	said := res.Header.Get("X-Squid-Error") + strings.Join(res.Header["Proxy-Status"], ",")
+	return slices.ContainsFunc([]string{
+		"ERR_ACCESS_DENIED", "ERR_CONNECT_FAIL", "ERR_DNS_FAIL",
+		"error=dns_", "error=destination_", "error=connection_refused", "error=connection_timeout", "error=http_request_denied",
+	}, func(cause string) bool { return strings.Contains(said, cause) })
 }
 
 // A ProxyError says why the proxy did not take a request to the upstream.

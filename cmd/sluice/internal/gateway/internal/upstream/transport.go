@@ -29,6 +29,8 @@ type Transport struct {
 	// relayed hands plain HTTP requests to the proxy, because many proxies allow tunnels only to
 	// port 443. It is nil unless an http upstream is behind an HTTP proxy.
 	relayed *http.Transport
+	// http2 is like direct, but speaks only HTTP/2, even without TLS.
+	http2 *http.Transport
 }
 
 // New returns a Transport for the upstream at target, an http or https URL. proxySetting is the value
@@ -51,6 +53,7 @@ func (t *Transport) WithDial(dial DialFunc) *Transport { return newTransport(t.s
 // for tests, which must call it before the first request.
 func (t *Transport) SetRootCAs(roots *x509.CertPool) {
 	t.direct.TLSClientConfig = &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}
+	t.http2.TLSClientConfig = t.direct.TLSClientConfig.Clone()
 }
 
 // newTransport returns the transport for an upstream with this scheme, http or https. proxy may
@@ -58,20 +61,25 @@ func (t *Transport) SetRootCAs(roots *x509.CertPool) {
 func newTransport(scheme string, proxy *url.URL, dial DialFunc) *Transport {
 	t := &Transport{scheme: scheme, proxy: proxy}
 	plain := scheme == "http"
-	dial = withUpstreamConn(dial, plain)
-	switch {
-	case proxy == nil:
-		t.direct = newPool(dial, nil)
-	case isSOCKS(proxy):
-		t.direct = newPool(dial, proxy)
-	default:
-		t.direct = newPool(tunnelThrough(proxy, dial), nil)
-		if plain {
-			t.relayed = newPool(dial, proxy)
-		}
-	}
+	wrapped := withUpstreamConn(dial, plain)
+	t.direct = newDirectPool(wrapped, proxy)
 	t.direct.ForceAttemptHTTP2 = true
+	if plain && proxy != nil && !isSOCKS(proxy) {
+		t.relayed = newPool(wrapped, proxy)
+	}
+	t.http2 = newDirectPool(dial, proxy) // an upstreamConn would be taken for a connection of HTTP/1
+	t.http2.Protocols = new(http.Protocols)
+	t.http2.Protocols.SetHTTP2(true)
+	t.http2.Protocols.SetUnencryptedHTTP2(plain)
 	return t
+}
+
+// newDirectPool returns a pool whose connections end at the upstream. proxy may be nil.
+func newDirectPool(dial DialFunc, proxy *url.URL) *http.Transport {
+	if proxy == nil || isSOCKS(proxy) {
+		return newPool(dial, proxy)
+	}
+	return newPool(tunnelThrough(proxy, dial), nil)
 }
 
 func newPool(dial DialFunc, proxy *url.URL) *http.Transport {
@@ -99,14 +107,24 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	res, err := deliver(t.relayed, r)
 	if err == nil && isProxyRefusal(res) {
 		_ = res.Body.Close()
+		if connected := connectedOf(r); connected != nil && keptFromUpstream(res) {
+			connected.Store(false)
+		}
 		return nil, refusedByProxy(t.proxy, "the request", res.StatusCode)
 	}
+	return res, blameProxy(t.proxy, err)
+}
+
+// RoundTripHTTP2 is RoundTrip for a request that needs HTTP/2, such as a gRPC call.
+func (t *Transport) RoundTripHTTP2(r *http.Request) (*http.Response, error) {
+	res, err := deliver(t.http2, r)
 	return res, blameProxy(t.proxy, err)
 }
 
 // CloseIdleConnections closes the connections that no request is using.
 func (t *Transport) CloseIdleConnections() {
 	t.direct.CloseIdleConnections()
+	t.http2.CloseIdleConnections()
 	if t.relayed != nil {
 		t.relayed.CloseIdleConnections()
 	}
