@@ -12,7 +12,7 @@
 # - In the listener "api", set the address that Envoy should listen on.
 # - If your API is not under /api/, change both limited_prefixes and the routes.
 #
-# To find the other options, search this file for "fail open", "TLS" and "cost".
+# To find the other options, search this file for "fail open", "TLS", "cost" and "gRPC API".
 #
 # Each request to /api/runs/ also starts a run, which is a job that counts against the key's
 # concurrency limit. Your API gets the run's lease ID in the X-RateLimit-Lease header. When the job
@@ -133,9 +133,24 @@ static_resources:
                             end
                           end
 
-                          -- Scripts that may read a response (CORS) may also read its rate limit headers.
+                          -- Envoy reports a 429 to gRPC clients as UNAVAILABLE, which invites retries, with the
+                          -- JSON body as the message. This gives them RESOURCE_EXHAUSTED and the wait instead.
+                          local function set_grpc_status(headers)
+                            if not headers:get("grpc-status") or headers:get("x-envoy-upstream-service-time") then return end
+                            local code, message = (headers:get("grpc-message") or ""):match('^{"success":false,"error":"([%w_]+)","message":"(.*)"}')
+                            local wait = tonumber(headers:get("retry-after") or "")
+                            if message then headers:replace("grpc-message", message) end
+                            local own_429_body = not code and wait and headers:get("x-ratelimit-limit")
+                            if code == "rate_limit_exceeded" or code == "validation_error" or own_429_body then
+                              headers:replace("grpc-status", "8")
+                              headers:replace("grpc-retry-pushback-ms", wait and wait <= 120 and wait * 1000 or -1) -- -1: don't retry
+                            end
+                          end
+
                           function envoy_on_response(response)
                             local metadata = response:streamInfo():dynamicMetadata():get("sluice")
+                            if metadata and metadata.limited then set_grpc_status(response:headers()) end
+                            -- Scripts that may read a response (CORS) may also read its rate limit headers.
                             if metadata and metadata.browser then
                               response:headers():add("access-control-expose-headers", "X-RateLimit-Limit, X-RateLimit-Remaining, X-RateLimit-Reset, RateLimit, RateLimit-Policy, Retry-After, X-Should-Retry, X-Request-Id")
                             end
@@ -232,6 +247,7 @@ static_resources:
                   #     domain: api
                   #     failure_mode_deny: false # set to true to fail closed
                   #     status_on_error: {code: ServiceUnavailable}
+                  #     rate_limited_as_resource_exhausted: true # for gRPC clients
                   #     timeout: 1s
                   #     rate_limits: [{actions: [{request_headers: {header_name: x-api-key, descriptor_key: api_key}}]}]
                   #     rate_limit_service:
@@ -252,6 +268,7 @@ static_resources:
                   #     domain: shop
                   #     failure_mode_deny: false # set to true to fail closed
                   #     status_on_error: {code: ServiceUnavailable}
+                  #     rate_limited_as_resource_exhausted: true # for gRPC clients
                   #     timeout: 1s
                   #     rate_limits:
                   #       - {actions: [{remote_address: {}}]}
@@ -307,6 +324,13 @@ static_resources:
                         #     envoy.filters.http.ext_authz:
                         #       "@type": type.googleapis.com/envoy.extensions.filters.http.ext_authz.v3.ExtAuthzPerRoute
                         #       check_settings: {context_extensions: {tier: enterprise}}
+                        # For a gRPC API, add its package to limited_prefixes, and uncomment the cluster
+                        # grpc_app and this route:
+                        # - match: {prefix: /shop., grpc: {}}
+                        #   route: {cluster: grpc_app, timeout: 0s, idle_timeout: 0s} # so that streams can stay open
+                        #   response_headers_to_remove: *api_limits
+                        #   response_headers_to_add: *request_id
+
                         - match: {prefix: /api/}
                           route: {cluster: app, timeout: 0s} # no timeout, so that event streams can stay open
                           response_headers_to_remove: *api_limits
@@ -397,3 +421,14 @@ static_resources:
       load_assignment:
         cluster_name: app
         endpoints: [{lb_endpoints: [{endpoint: {address: {socket_address: {address: 127.0.0.1, port_value: 9000}}}}]}]
+    # The cluster for a gRPC API:
+    # - name: grpc_app
+    #   type: STRICT_DNS
+    #   dns_lookup_family: V4_PREFERRED
+    #   typed_extension_protocol_options:
+    #     envoy.extensions.upstreams.http.v3.HttpProtocolOptions:
+    #       "@type": type.googleapis.com/envoy.extensions.upstreams.http.v3.HttpProtocolOptions
+    #       explicit_http_config: {http2_protocol_options: {}}
+    #   load_assignment:
+    #     cluster_name: grpc_app
+    #     endpoints: [{lb_endpoints: [{endpoint: {address: {socket_address: {address: 127.0.0.1, port_value: 9000}}}}]}]

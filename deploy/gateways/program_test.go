@@ -81,6 +81,7 @@ type setup struct {
 	beside     map[string]string // files to copy into the gateway's folder, by their names there
 
 	sluiceGateway string // its address in the simple setup, which start sets
+	sluiceEdits   []edit // of its configuration
 	keepAddresses bool   // the files already have the addresses of this test
 }
 

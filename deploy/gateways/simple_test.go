@@ -35,6 +35,7 @@ func simplePrograms(t *testing.T) (simple []*program) {
 func startSluiceGateway(t *testing.T, sluice string, s setup) string {
 	t.Helper()
 	s.edits = []edit{{"timeout: 300ms", "timeout: 1s"}} // as long as the samples wait for all their attempts
+	s.edits = append(s.edits, s.sluiceEdits...)
 	s.listener = freeAddress(t)
 	s.sluiceGateway = s.listener
 	p := &program{name: "sluice gateway", path: sluice, files: []string{"simple/gateway.yaml"}}
@@ -51,7 +52,9 @@ func TestSimpleSetup(t *testing.T) {
 	t.Parallel()
 	inBothVersions(t, simplePrograms(t), func(t *testing.T, p *program) {
 		node, api := startNode(t), startAPI(t)
-		g := p.startWithoutKeysInLog(t, before(node.Addr(), node.HTTPAddr(), api.at))
+		s := before(node.Addr(), node.HTTPAddr(), api.at)
+		s.sluiceEdits = []edit{{"errors: pass", "anonymous: {tier: enterprise}\nerrors: pass"}} // the default tier allows two requests
+		g := p.startWithoutKeysInLog(t, s)
 		g.api = api
 		for name, run := range map[string]func(*testing.T, *gateway){
 			"client's address":    passesClientAddress,
@@ -99,6 +102,40 @@ func passesClientAddress(t *testing.T, g *gateway) {
 	if want := []string{address + ", 127.0.0.1", "http", strings.TrimPrefix(g.url, "http://")}; !slices.Equal(got, want) {
 		t.Errorf("the API got %q, want %q", got, want)
 	}
+}
+
+// Behind a load balancer, each client without a key has its own limit. Nobody else can choose an address.
+func TestSimpleSetupBehindALoadBalancer(t *testing.T) {
+	t.Parallel()
+	const balancer, stranger = "127.0.0.8", "127.0.0.9"
+	edits := map[string][]edit{
+		"caddy":   {{"# trusted_proxies", "trusted_proxies", "10.0.0.0/8", balancer + "/32"}},
+		"traefik": {{"# forwardedHeaders", "forwardedHeaders", "10.0.0.0/8", balancer + "/32"}},
+		"haproxy": {{"http-request ", "# ", "# option forwardfor", "option forwardfor"}},
+	}
+	inBothVersions(t, simplePrograms(t), func(t *testing.T, p *program) {
+		node := startNode(t)
+		s := before(node.Addr(), node.HTTPAddr(), startAPI(t).at)
+		s.edits, s.sluiceEdits = edits[p.name], []edit{{"[127.0.0.1/32]", "[127.0.0.1/32, " + balancer + "/32]"}}
+		g := p.start(t, s)
+		for i, c := range []struct{ from, claimed, remaining string }{
+			{balancer, "203.0.113.1", "1"}, {balancer, "203.0.113.2", "1"}, {balancer, "203.0.113.1", "0"},
+			{stranger, "203.0.113.3", "1"}, {stranger, "203.0.113.4", "0"},
+		} {
+			dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(c.from)}}
+			client := http.Client{Transport: &http.Transport{DialContext: dialer.DialContext, DisableKeepAlives: true}}
+			r, _ := http.NewRequestWithContext(t.Context(), "GET", g.url+"/api/items", nil)
+			r.Header.Set("X-Forwarded-For", c.claimed)
+			resp, err := client.Do(r)
+			if err != nil {
+				t.Fatal(err)
+			}
+			resp.Body.Close()
+			if got := resp.Header.Get("X-RateLimit-Remaining"); got != c.remaining {
+				t.Errorf("request %d: %q remain, want %s", i+1, got, c.remaining)
+			}
+		}
+	})
 }
 
 // The manual's snippets for the simple setup are parts of the files that the tests run.

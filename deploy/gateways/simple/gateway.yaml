@@ -5,11 +5,10 @@
 #
 # --upstream is your API. docs/sluice-gateway.md describes all settings.
 limiter: [127.0.0.1:7070, 127.0.0.2:7070, 127.0.0.3:7070] # the --grpc addresses of your nodes
-# If the nodes have a policy file, uncomment these lines:
-# policy: policy.yaml     # the same file
-# anonymous: {tier: free} # one of its tiers, for requests without a key
+# If the nodes have a policy file, uncomment this line:
+# policy: policy.yaml # the same file
 
-trusted_proxies: [127.0.0.1/32] # your proxy, which sends the client's address
+trusted_proxies: [127.0.0.1/32] # your proxy, and any load balancer in front of it
 key_prefixes: []                # API keys can begin with anything
 errors: pass                    # clients get your API's own error bodies
 cors: {origins: ["*"]}          # forward CORS preflights, so that your API can answer them

@@ -3,6 +3,9 @@
 #
 #   traefik --configFile=traefik-static.yaml
 entryPoints:
-  api: {address: 127.0.0.1:8080}
+  api:
+    address: 127.0.0.1:8080
+    # Behind a load balancer, list its network here and in gateway.yaml:
+    # forwardedHeaders: {trustedIPs: [10.0.0.0/8]}
 providers:
   file: {filename: traefik.yaml}
