@@ -81,7 +81,7 @@ func deliver(pool *http.Transport, r *http.Request) (*http.Response, error) {
 }
 
 // rejectsHandshake reports whether the upstream has demanded a client certificate. In TLS 1.3 it says so only
-// after the connection seems ready. crypto/tls has no exported error for that.
+// after the connection seems ready, so a failed write can hide the alert. crypto/tls has no exported error for it.
 func rejectsHandshake(err error) bool {
 	return strings.Contains(err.Error(), "remote error: tls: certificate required")
 }
