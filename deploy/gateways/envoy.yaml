@@ -324,17 +324,16 @@ static_resources:
                         #     envoy.filters.http.ext_authz:
                         #       "@type": type.googleapis.com/envoy.extensions.filters.http.ext_authz.v3.ExtAuthzPerRoute
                         #       check_settings: {context_extensions: {tier: enterprise}}
+                        - match: {prefix: /api/}
+                          route: {cluster: app, timeout: 0s} # no timeout, so that event streams can stay open
+                          response_headers_to_remove: *api_limits
+                          response_headers_to_add: *request_id
                         # For a gRPC API, add its package to limited_prefixes, and uncomment the cluster
                         # grpc_app and this route:
                         # - match: {prefix: /shop., grpc: {}}
                         #   route: {cluster: grpc_app, timeout: 0s, idle_timeout: 0s} # so that streams can stay open
                         #   response_headers_to_remove: *api_limits
                         #   response_headers_to_add: *request_id
-
-                        - match: {prefix: /api/}
-                          route: {cluster: app, timeout: 0s} # no timeout, so that event streams can stay open
-                          response_headers_to_remove: *api_limits
-                          response_headers_to_add: *request_id
   clusters:
     - name: sluice
       type: STRICT_DNS
