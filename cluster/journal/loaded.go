@@ -21,6 +21,11 @@ type Loaded struct {
 	// Active says, for each node, when it last changed a partition that these files have. That node's
 	// own files must reach at least as far.
 	Active map[string]time.Time
+
+	// EarlierMembers are the members that the files name, if all were written with another cluster secret.
+	EarlierMembers []string
+	// SecretChanged says that the node was only just shut down with that secret, as the procedure for changing it asks.
+	SecretChanged bool
 }
 
 // Loaded returns what Read has found. The caller must not change it.

@@ -44,6 +44,7 @@ func (j *Journal) Read(ctx context.Context, to Loader) error {
 		}
 	}
 	j.noteLoaded(c)
+	j.noteOtherSecret(ctx, c)
 	j.moveAside(c.useless)
 	if len(numbers) == 0 {
 		j.reportNested()
@@ -189,7 +190,7 @@ func (j *Journal) check(h *header) error {
 	case h.node != j.Node:
 		return fmt.Errorf("the file belongs to node %q, but this node is %q", h.node, j.Node)
 	case h.keys != j.Keys:
-		return errors.New("the file was written with a different cluster secret (--key-file)")
+		return errOtherSecret
 	case h.partitions != j.Partitions:
 		return fmt.Errorf("the file was written by a version with %d partitions, but this version has %d", h.partitions, j.Partitions)
 	}

@@ -66,6 +66,9 @@ type Config struct {
 	// FilesUnreadable says that this node could not read all of its files, so a start without counts is no first start,
 	// and a start from disks is degraded.
 	FilesUnreadable bool
+	// EarlierMembers are the members that this node's files name, if it can't use those files. Once it hears
+	// them all, it doesn't wait for BootstrapAfter.
+	EarlierMembers []string
 	// NewFrame and NewReplicationBatch return empty messages to fill. They may return messages that were sent
 	// and Reset. nil allocates each.
 	NewFrame            func() *Frame

@@ -151,22 +151,22 @@ func (m *Machine) reviewMembers() {
 
 // awaitsMembers reports whether no partition may begin yet, as far as this node knows: a member that its files name is
 // missing, and may have newer ones. If this node has no files, its disk may be lost: then it waits for members that it does
-// not know, unless it never heard of another node. After BootstrapAfter the result is false.
+// not know, unless it never heard of another node, or hears all EarlierMembers. After BootstrapAfter the result is false.
 func (m *Machine) awaitsMembers() bool {
 	if m.Files == nil || m.now.Sub(m.Start) >= m.BootstrapAfter {
 		return false
 	}
+	hasStarted := func(p *peer) bool { return !p.heartbeat.JustStarted }
 	if m.disk.lastRun.Members == nil {
-		return len(m.peers) > 0
+		return len(m.peers) > 0 && (m.EarlierMembers == nil || !m.reachesAll(m.EarlierMembers, hasStarted))
 	}
-	return !m.formerMembers(func(p *peer) bool { return !p.heartbeat.JustStarted })
+	return !m.reachesAll(m.disk.lastRun.Members, hasStarted)
 }
 
-// formerMembers reports whether each other member that this node's files name can be reached, and the function are is true of it.
-// It is true if the files name nobody.
-func (m *Machine) formerMembers(are func(*peer) bool) bool {
-	for _, name := range m.disk.lastRun.Members {
-		if name != m.Name && !(m.reachable(name) && are(m.peers[name])) {
+// reachesAll reports whether each of the named nodes, except this one, can be reached and satisfies pred.
+func (m *Machine) reachesAll(names []string, pred func(*peer) bool) bool {
+	for _, name := range names {
+		if name != m.Name && !(m.reachable(name) && pred(m.peers[name])) {
 			return false
 		}
 	}
@@ -180,7 +180,7 @@ func (m *Machine) storedExactness() limiter.Exactness {
 	switch {
 	case m.disk.lastRun.Members == nil:
 		return limiter.Undecided
-	case m.FilesUnreadable, !m.formerMembers(func(p *peer) bool { return p.heartbeat.HasFiles }):
+	case m.FilesUnreadable, !m.reachesAll(m.disk.lastRun.Members, func(p *peer) bool { return p.heartbeat.HasFiles }):
 		return limiter.Degraded // what the others decided last may be missing
 	case !m.disk.lastRun.Clean:
 		return limiter.Recovering
