@@ -103,14 +103,17 @@ func (n *Node) IsCutOff() bool {
 }
 
 // AllRecognizeRetries returns false if a member runs 0.3.0, which ignores idempotency keys.
-func (n *Node) AllRecognizeRetries() bool {
+func (n *Node) AllRecognizeRetries() bool { return len(n.membersOfPreviousRelease()) == 0 }
+
+// membersOfPreviousRelease returns the names of the members that are known to run 0.3.0.
+func (n *Node) membersOfPreviousRelease() (names []string) {
 	top, _ := n.Topology()
 	for _, m := range top.Members {
 		if n.transport.RunsPreviousRelease(m.Name) {
-			return false
+			names = append(names, m.Name)
 		}
 	}
-	return true
+	return names
 }
 
 // LeasesInUse returns how many leases are live in the partitions that this node holds.

@@ -55,6 +55,10 @@ type losses struct {
 	late       ownership.LateCounts
 	lastStored limiter.Instant // when stored counts were last missed or dropped
 	lastLost   limiter.Instant // when a partition's counts were last lost
+
+	// The counters when an operator last accepted the counts. The status reports only what came later.
+	acceptedLost uint64
+	acceptedLate ownership.LateCounts
 }
 
 // lossesEvery lets the partitions of one failure share a line.

@@ -146,6 +146,7 @@ func (n *Node) newMachine() *ownership.Machine {
 		},
 	}
 	c.FilesUnreadable = n.DataDir != "" && (n.files == nil || n.Disk().Damage != "")
+	c.EarlierMembers = n.earlierMembers()
 	if n.files != nil {
 		c.Store, c.Files, c.BootstrapAfter = n.files, n.files, n.BootstrapAfter
 	}

@@ -77,6 +77,7 @@ type Node struct {
 	absences  absences
 
 	restoreFailure atomic.Pointer[restoreFailure] // see startup.go
+	startAccepted  atomic.Bool                    // an operator has accepted the counts, whatever this node found on its disk
 
 	stop    context.CancelFunc
 	workers sync.WaitGroup
@@ -140,7 +141,7 @@ func Start(c Config) (_ *Node, err error) {
 		Name: c.Name, Listener: lis, Cluster: c.Secrets, Handler: (*handler)(n), Log: c.Log, Clock: c.Clock,
 		ServerOptions: c.PeerServer, DialOptions: c.PeerDial, Dial: c.dialer(),
 		ForgetMember: n.forgetMember, OwnEnvoyRules: c.EnvoyRules, Abilities: c.Abilities, OnKeep: n.keep, Usage: (*handler)(n),
-		Probes: n.prober,
+		Probes: n.prober, AcceptOwnCounts: n.acceptOwnCounts,
 	})
 	n.mu.Unlock()
 	n.transport.SetBoot(n.Boot())

@@ -145,7 +145,7 @@ func (n *Node) Disk() journal.Status {
 			"started. Restart the node when the disk works again"}
 	}
 	s := n.files.Status()
-	if time.Since(n.started) > damageShown {
+	if time.Since(n.started) > damageShown || n.startAccepted.Load() {
 		s.Damage = ""
 	}
 	s.Damage = cmp.Or(n.failedRestore(), s.Damage)

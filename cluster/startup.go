@@ -14,7 +14,7 @@ import (
 
 // restoreAdvice ends each problem about a failed restore.
 const restoreAdvice = "To restore a backup, stop all nodes, move the contents of each --data-dir away, copy each node's own backup in, " +
-	"and then start the nodes. To keep the current counts instead, restart this node"
+	"and then start the nodes. " + acceptAdvice
 
 // reviewRestoreLocked sets n.restoreFailure once it turns out that the cluster needed counts which
 // this node couldn't load. Damaged files cost nothing if the other nodes have served all partitions
@@ -43,10 +43,10 @@ type restoreFailure struct {
 	at    limiter.Instant
 }
 
-// failedRestore returns why stored counts are missing or wrong. It returns "" if they aren't, and
-// once they would have expired anyway.
+// failedRestore returns why stored counts are missing or wrong. It returns "" if they aren't, once
+// they would have expired anyway, and once an operator has accepted the counts.
 func (n *Node) failedRestore() string {
-	if f := n.restoreFailure.Load(); f != nil && n.Clock().Sub(f.at) < n.rules.Load().Horizon {
+	if f := n.restoreFailure.Load(); f != nil && !n.startAccepted.Load() && n.Clock().Sub(f.at) < n.rules.Load().Horizon {
 		return f.cause
 	}
 	return ""
@@ -54,11 +54,30 @@ func (n *Node) failedRestore() string {
 
 func (n *Node) restoreProblems() []diagnosis.Message {
 	cause := n.failedRestore()
-	if cause == "" {
+	if cause == "" || n.files.Loaded().SecretChanged {
 		return nil
 	}
 	return []diagnosis.Message{diagnosis.RestoreFailed.Message(
 		"the stored counts were not fully restored, so some keys' usage may be wrong: " + cause + ". " + restoreAdvice)}
+}
+
+// secretChangeNotes takes the place of restoreProblems after a change of the cluster secret, which is
+// expected to lose the counts.
+func (n *Node) secretChangeNotes() []diagnosis.Message {
+	if n.failedRestore() == "" || !n.files.Loaded().SecretChanged {
+		return nil
+	}
+	return []diagnosis.Message{diagnosis.SecretChanged.Message("the cluster secret (--key-file) has changed, so all counts started from zero. " +
+		"If you meant to change it, import the usage that you exported, and then run: sluice usage accept. " +
+		"Otherwise go back to the previous secret, and recover the files from the directory aside in each --data-dir")}
+}
+
+// earlierMembers returns the members that the files name, if they were written with another cluster secret.
+func (n *Node) earlierMembers() []string {
+	if n.files == nil {
+		return nil
+	}
+	return n.files.Loaded().EarlierMembers
 }
 
 // storedCountsLocked returns nil if the node has loaded no counts.
@@ -68,7 +87,8 @@ func (n *Node) storedCountsLocked(m *ownership.Machine) *peer.StoredCounts {
 	}
 	loaded := n.files.Loaded()
 	s := &peer.StoredCounts{AsOf: loaded.AsOf, Partitions: int(m.RestoredPartitions())}
-	if n.files.LastRun().Clean { // backups of running nodes are taken at different times, which is fine
+	// Backups of running nodes are taken at different times, which is fine.
+	if n.files.LastRun().Clean && !n.startAccepted.Load() {
 		s.Active = loaded.Active
 	}
 	return s

@@ -76,6 +76,7 @@ func (n *Node) notes(former []peer.Former) (all []diagnosis.Message) {
 	if damage := n.Disk().Damage; damage != "" && n.failedRestore() == "" { // nothing is lost, so an upgrade need not wait
 		all = append(all, diagnosis.DiskDamaged.Message("the node could not read all stored counts at startup: "+damage))
 	}
+	all = append(all, n.secretChangeNotes()...)
 	if n.DataDir == "" && n.rules.Load().CalendarWindows {
 		all = append(all, diagnosis.NoDataDir.Message(
 			"the policy has calendar windows, and their quotas reset if all nodes stop. Set --data-dir to keep the counts"))
@@ -102,7 +103,11 @@ func (n *Node) notes(former []peer.Former) (all []diagnosis.Message) {
 		"fix --join or open the gossip ports for TCP and UDP. Cause: "+why))
 }
 
-// missingCounts returns a note for each way in which counts are missing, for as long as they would have counted.
+// acceptAdvice ends each message about counts that won't come back.
+const acceptAdvice = "To go on with the current counts, run: sluice usage accept"
+
+// missingCounts returns a note for each way in which counts are missing, for as long as they would have counted, or
+// until an operator accepts the counts.
 func (n *Node) missingCounts() (all []diagnosis.Message) {
 	add := func(kind diagnosis.Kind, format string, args ...any) {
 		all = append(all, kind.Message(fmt.Sprintf(format, args...)))
@@ -112,21 +117,22 @@ func (n *Node) missingCounts() (all []diagnosis.Message) {
 			add(diagnosis.CountsMissing, "%d partitions started without the counts in the --data-dir of %s, %s. "+
 				"Start those nodes to merge their counts. If one is gone for good, run sluice forget with its name", count, strings.Join(missing, ", "), diagnosis.MayExceedLimits)
 		}
-		if count := m.LostPartitions(); count > 0 && now.Sub(n.losses.lastLost) < m.LongestWindow {
+		if count := m.LostPartitions() - n.losses.acceptedLost; count > 0 && now.Sub(n.losses.lastLost) < m.LongestWindow {
 			kind, effect := lossEffect(n.Lost)
 			add(kind, "the counts of %d partitions were lost in a failure, %s. "+
-				"This ends when the lost counts would have expired", count, effect)
+				"This ends when the lost counts would have expired. "+acceptAdvice, count, effect)
 		}
 		if now.Sub(n.losses.lastStored) >= m.LongestWindow {
 			return
 		}
-		if count := n.losses.late.Missed; count > 0 {
+		late, accepted := m.LateCounts(), n.losses.acceptedLate
+		if count := late.Missed - accepted.Missed; count > 0 {
 			add(diagnosis.CountsMissing, "%d partitions may have lost counts, %s. "+
-				"A node was forgotten, came back without its --data-dir, or runs a version that discards the stored counts", count, diagnosis.MayExceedLimits)
+				"A node was forgotten, came back without its --data-dir, or runs a version that discards the stored counts. "+acceptAdvice, count, diagnosis.MayExceedLimits)
 		}
-		if count := n.losses.late.Dropped; count > 0 {
+		if count := late.Dropped - accepted.Dropped; count > 0 {
 			add(diagnosis.CountsMissing, "the node discarded the stored counts of %d partitions, %s. "+
-				"The other nodes had continued without those counts and cannot merge them", count, diagnosis.MayExceedLimits)
+				"The other nodes had continued without those counts and cannot merge them. "+acceptAdvice, count, diagnosis.MayExceedLimits)
 		}
 	})
 	return all

@@ -43,17 +43,23 @@ func (n *Node) SetUsage(ctx context.Context, updates []limiter.UsageUpdate) []pe
 // CanSetUsage asks all members whether counts may be set now. The error wraps peer.ErrAwaitsDisk if
 // stored counts may still be merged. It waits for a few seconds for a member that is handing in its
 // stored counts, or that isn't responding.
-func (n *Node) CanSetUsage(ctx context.Context) (err error) {
+func (n *Node) CanSetUsage(ctx context.Context) error {
+	return n.checkLateDisks(ctx, peer.ErrAwaitsDisk)
+}
+
+// checkLateDisks is CanSetUsage with another error to wrap.
+func (n *Node) checkLateDisks(ctx context.Context, refusal error) (err error) {
 	retryUntilDone(ctx, func(ctx context.Context) (done bool) {
-		done, err = lateDisksError(askMembers(n, func(name string) (peer.LateDisks, error) { return n.transport.LateDisks(ctx, name) }))
+		late, errs := askMembers(n, func(name string) (peer.LateDisks, error) { return n.transport.LateDisks(ctx, name) })
+		done, err = lateDisksError(late, errs, refusal)
 		return done
 	})
 	return err
 }
 
-// lateDisksError returns the error of CanSetUsage for the members' responses, and false if that may
+// lateDisksError returns the error of checkLateDisks for the members' responses, and false if that may
 // soon change by itself.
-func lateDisksError(late map[string]peer.LateDisks, errs map[string]error) (final bool, err error) {
+func lateDisksError(late map[string]peer.LateDisks, errs map[string]error, refusal error) (final bool, err error) {
 	var missing, offering []string
 	for _, name := range slices.Sorted(maps.Keys(late)) {
 		if missing = append(missing, late[name].Missing...); late[name].Offering {
@@ -69,9 +75,9 @@ func lateDisksError(late map[string]peer.LateDisks, errs map[string]error) (fina
 	case len(missing) > 0:
 		isAbsent := func(name string) bool { _, ok := late[name]; return !ok }
 		return slices.ContainsFunc(missing, isAbsent), fmt.Errorf("%w. The cluster is waiting for the disk of %s: start each such node, "+
-			"or run sluice forget for it if it is gone for good", peer.ErrAwaitsDisk, strings.Join(missing, ", "))
+			"or run sluice forget for it if it is gone for good", refusal, strings.Join(missing, ", "))
 	case len(offering) > 0:
-		return false, fmt.Errorf("%w. The disk of %s is still being merged: try again in a moment", peer.ErrAwaitsDisk, strings.Join(offering, ", "))
+		return false, fmt.Errorf("%w. The disk of %s is still being merged: try again in a moment", refusal, strings.Join(offering, ", "))
 	case len(late) == 0 && err == nil:
 		return false, errors.New("this node has not joined the cluster yet")
 	}

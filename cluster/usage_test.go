@@ -49,7 +49,7 @@ func TestWhyUsageCannotBeSet(t *testing.T) {
 		"that node has just joined": {late: members{"a": {Missing: []string{"b"}}, "b": {}}, want: peer.ErrAwaitsDisk},
 		"its disk is being merged":  {late: members{"a": {}, "b": {Offering: true}}, want: peer.ErrAwaitsDisk},
 	} {
-		if final, err := lateDisksError(c.late, c.errs); !errors.Is(err, c.want) || final != c.final {
+		if final, err := lateDisksError(c.late, c.errs, peer.ErrAwaitsDisk); !errors.Is(err, c.want) || final != c.final {
 			t.Errorf("%s: %v, final: %t", name, err, final)
 		}
 	}

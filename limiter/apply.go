@@ -51,6 +51,7 @@ type change struct {
 	timeline timeline
 	note     note
 	mark     markedCount
+	accepted doubtSet
 }
 
 // A hitChange is the change that one admitted request made: most changes are hits.
@@ -175,11 +176,13 @@ func (r *reader) change(c *change) bool {
 	case changeDoubt:
 		c.doubt = r.doubt()
 	case changeSkippable:
-		switch tag, mark := r.skippable(); tag {
+		switch record := r.skippable(); record.tag {
 		case tagUsageMark:
-			c.kind, c.mark = changeUsageMark, mark
+			c.kind, c.mark = changeUsageMark, record.mark
 		case tagUsageSet:
-			c.kind, c.mark = changeUsageSet, mark
+			c.kind, c.mark = changeUsageSet, record.mark
+		case tagAccepted:
+			c.kind, c.accepted = changeAccepted, record.accepted
 		}
 	default:
 		r.fail("a change of kind %d is not known", c.kind)
@@ -224,6 +227,8 @@ func (s *state) apply(c *change, now Instant) {
 		s.forget(c.id)
 	case changeDoubt:
 		s.addDoubt(c.doubt)
+	case changeAccepted:
+		s.acceptDoubts(c.accepted)
 	case changeNote:
 		s.applyNote(&c.note)
 	case changeUsageMark:

@@ -94,7 +94,11 @@ func (s *state) encodeHead(base Instant) []byte {
 			}
 		}
 	}
-	return s.sections.appendAsKey(append(b, 0), base)
+	b = s.sections.appendAsKey(append(b, 0), base)
+	if accepted := s.doubts.acceptedSet(); accepted != 0 {
+		b = accepted.appendField(append(b, snapSkippable))
+	}
+	return b
 }
 
 // Size returns about how many bytes AppendTo appends: as a rule more.

@@ -1,12 +1,16 @@
 package limiter
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // A doubt says that a partition may lack some of what happened before an instant.
 type doubt struct {
 	exactness Exactness // Recovering or Degraded; 0: there is no doubt
 	since     Instant   // what happened before may be missing
 	half      bool      // limits are halved while the doubt lasts
+	accepted  bool      // it no longer affects decisions: see accept.go
 }
 
 // doubts are the doubts of a partition: one that is Degraded and one that is Recovering, in this order. An
@@ -16,7 +20,7 @@ type doubts [2]doubt
 // noDoubt is so early that no window reaches back to it.
 const noDoubt = -Instant(MaxPer)
 
-// active returns the doubt that concerns a window of length period that ends at now, or the zero doubt. If
+// active returns the open doubt that concerns a window of length period that ends at now, or the zero doubt. If
 // both doubts do, active returns the Degraded one. If only the Recovering one halves limits, the result also
 // halves them, and has the since of the Recovering one. ds may be nil.
 func (ds *doubts) active(period time.Duration, now Instant) (found doubt) {
@@ -24,7 +28,7 @@ func (ds *doubts) active(period time.Duration, now Instant) (found doubt) {
 		return doubt{}
 	}
 	for _, d := range ds {
-		if d.exactness == 0 || now.Sub(d.since) >= period {
+		if d.exactness == 0 || d.accepted || now.Sub(d.since) >= period {
 			continue
 		}
 		if found.exactness == 0 {
@@ -47,7 +51,24 @@ func (s *state) addDoubt(d doubt) {
 	same := &ds[Degraded-d.exactness]
 	d.since = max(d.since, same.since)
 	*same = d
-	s.doubts, s.lastDoubt, s.doubtful = &ds, max(s.lastDoubt, d.since), ds.verdict()
+	s.setDoubts(ds)
+}
+
+// setDoubts replaces the doubts, and what decisions need to know of the open ones.
+func (s *state) setDoubts(ds doubts) {
+	s.doubts, s.lastDoubt = &ds, noDoubt
+	var open doubts
+	for i, d := range ds {
+		if d.exactness != 0 && !d.accepted {
+			open[i], s.lastDoubt = d, max(s.lastDoubt, d.since)
+		}
+	}
+	s.doubtful = open.verdict()
+}
+
+// haveExpired reports whether no window reaches back to any doubt, open or accepted. ds may be nil.
+func (ds *doubts) haveExpired(now Instant) bool {
+	return ds == nil || !slices.ContainsFunc(ds[:], func(d doubt) bool { return d.exactness != 0 && now.Sub(d.since) < CalendarMonth })
 }
 
 // A verdict says how sure decisions are, and whether limits are halved.
@@ -58,7 +79,7 @@ type verdict struct {
 
 // verdict returns the exactness, and whether limits are halved, for every window that reaches back to the latest doubt. It
 // returns the zero verdict if that depends on whether the window also reaches back to the other doubt: the caller then asks
-// active. ds must have a doubt.
+// active. The result means nothing if ds has no doubt.
 func (ds *doubts) verdict() verdict {
 	degraded, recovering := ds[0], ds[1]
 	switch {

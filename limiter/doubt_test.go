@@ -69,9 +69,9 @@ func TestReplaceSaysWhenTheHistoryBegan(t *testing.T) {
 // What a partition keeps beside its doubts says the same as they do, for every order of two doubts and every window.
 func TestVerdictIsThatOfTheDoubts(t *testing.T) {
 	tiers := []*Tier{mustTier(t, Window{10, time.Second}), mustTier(t, Window{10, 3 * time.Second}), mustTier(t, Window{10, 5 * time.Second})}
-	for i := range 1 << 6 {
-		degraded := doubt{Degraded, Instant(i & 3 * int(time.Second)), i&4 != 0}
-		recovering := doubt{Recovering, Instant(i >> 3 & 3 * int(time.Second)), i&32 != 0}
+	for i := range 1 << 8 {
+		degraded := doubt{Degraded, Instant(i & 3 * int(time.Second)), i&4 != 0, i&64 != 0}
+		recovering := doubt{Recovering, Instant(i >> 3 & 3 * int(time.Second)), i&32 != 0, i&128 != 0}
 		for _, all := range [][]doubt{{degraded}, {recovering}, {degraded, recovering}, {recovering, degraded}} {
 			s := state{lastDoubt: noDoubt}
 			for _, d := range all {

@@ -33,6 +33,7 @@ const (
 
 	changeSkippable // a field of an extension: see extension.go
 
+	changeAccepted  = 0xfc // only in memory: a changeSkippable with tagAccepted
 	changeUsageMark = 0xfd // only in memory: a changeSkippable with tagUsageMark
 	changeUsageSet  = 0xfe // only in memory: a changeSkippable with tagUsageSet
 	changeNote      = 0xff // only in memory: a changeLease of notesKey

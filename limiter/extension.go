@@ -12,22 +12,34 @@ package limiter
 //
 // This release defines no tags for attachments, and so writes only those that it has read.
 
-// The tags of skippable records. Both have a usage mark: see usagemark.go.
+// The tags of skippable records.
 const (
-	tagUsageMark = iota + 1
-	tagUsageSet  // only in changes: the count is being set, so the reader also empties it
+	tagUsageMark = iota + 1 // has a usage mark: see usagemark.go
+	tagUsageSet             // the same, only in changes: the count is being set, so the reader also empties it
+	tagAccepted             // has a doubtSet: see accept.go
 )
 
-// skippable reads a skippable record. tag is 0 if the record is invalid or unknown.
-func (r *reader) skippable() (tag uint64, mark markedCount) {
-	tag, field := r.number(0, 1<<64-1, "tag"), r.bytes()
-	if tag != tagUsageMark && tag != tagUsageSet {
-		return 0, mark
+// A skippable is a decoded skippable record. Its tag says which of the other fields is set.
+type skippable struct {
+	tag      uint64 // 0: the record is invalid or unknown
+	mark     markedCount
+	accepted doubtSet
+}
+
+func (r *reader) skippable() skippable {
+	s := skippable{tag: r.number(0, 1<<64-1, "tag")}
+	switch field := r.bytes(); {
+	case s.tag == tagUsageMark, s.tag == tagUsageSet:
+		s.mark = r.usageMark(field)
+	case s.tag == tagAccepted && len(field) > 0:
+		s.accepted = doubtSet(field[0])
+	default:
+		return skippable{}
 	}
-	if mark = r.usageMark(field); r.err != nil {
-		return 0, mark
+	if r.err != nil {
+		return skippable{}
 	}
-	return tag, mark
+	return s
 }
 
 // skipField reads a field of an extension.

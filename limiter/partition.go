@@ -21,7 +21,7 @@ type partition struct {
 // A state is what a partition knows of its keys. Leaving expired data in it changes no decision.
 type state struct {
 	records   recordTable
-	lastDoubt Instant // since of the latest doubt; noDoubt if there is none
+	lastDoubt Instant // since of the latest open doubt; noDoubt if there is none
 	largest   uint32  // the largest limit of any tier, in units: histories keep so many
 	doubtful  verdict // of tiers whose longest window reaches back to lastDoubt; the zero verdict: see doubts
 	read      bool    // it belongs to a Decoded: see lease.read

@@ -123,16 +123,19 @@ func (r *reader) snapshot(s *state) {
 	}
 }
 
-// nextKey reads up to the next key of a snapshot, and reports whether there is one. It adds the usage
-// marks on the way to s.
+// nextKey reads up to the next key of a snapshot, and reports whether there is one. It adds the
+// skippable records on the way to s.
 func (r *reader) nextKey(s *state) bool {
 	for {
 		switch kind := r.byte(); kind {
 		case snapKey, noMoreKeys:
 			return kind == snapKey
 		case snapSkippable:
-			if tag, mark := r.skippable(); tag == tagUsageMark {
-				s.marks.put(mark)
+			switch record := r.skippable(); record.tag {
+			case tagUsageMark:
+				s.marks.put(record.mark)
+			case tagAccepted:
+				s.acceptDoubts(record.accepted)
 			}
 		default:
 			r.fail("the kind of a record is %d, must be at most %d", kind, snapSkippable)

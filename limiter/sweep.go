@@ -50,7 +50,7 @@ func (p *partition) sweep(now Instant, from uint32, maxSlots int) (next uint32, 
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now = p.advanceClock(now)
-	if p.doubts.active(CalendarMonth, now).exactness == 0 {
+	if p.doubts.haveExpired(now) {
 		p.doubts, p.lastDoubt = nil, noDoubt
 	}
 	expired, lost := p.sweepAsOf(now)

@@ -35,7 +35,7 @@ func (s *state) firstStart() (at Instant, ok bool) {
 // warmUp returns WindowState.WarmUp for window i of the tier.
 func (ev *evaluation) warmUp(s *state, i int) time.Duration {
 	start, ok := s.firstStart()
-	if !ok {
+	if !ok || s.doubts.acceptedSet() != 0 {
 		return 0
 	}
 	end := start.Add(ev.tier.spec.Windows[i].Per)

@@ -369,7 +369,7 @@ func (n *Node) serveAdmin(ctx context.Context, c *Config, hasher limiter.Hasher)
 		Node: c.Cluster.Name, Partitions: c.partitions, Cluster: n.cluster, Hasher: hasher, Policy: c.Policy, Log: c.Log,
 		Metrics: n.metrics.Handler(c.Cluster.Version), Page: n.page(ctx, c.MaxKeys), NotReady: n.notReady, Health: n.rpc.Health(),
 		Forget: n.cluster.Forget, Guard: n.guards.admin, Replicas: c.Ratelimit != nil, Lookups: n.lookups,
-		ReadUsage: n.cluster.Usage, Usage: n.cluster, AwaitedDisks: n.cluster.AwaitedDisks,
+		ReadUsage: n.cluster.Usage, Usage: n.cluster, AwaitedDisks: n.cluster.AwaitedDisks, AcceptCounts: n.cluster.AcceptCounts,
 	})
 	n.workers.Go(func() { n.reportFailure(n.admin.Serve(n.adminLis)) })
 	n.guards.admin.WarnIfOpen("admin", n.adminLis.Addr())

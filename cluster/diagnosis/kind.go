@@ -81,6 +81,8 @@ const (
 	AllowListMissing    // only one of the two client ports has an allow list
 	CallersRejected     // a port has recently rejected callers
 	CallersLockedOut    // a client port keeps rejecting the same caller, which may be a gateway
+
+	SecretChanged // the node's stored counts belong to the previous cluster secret
 )
 
 // codes are part of the protocols and of sluice status -o json. Never change or reuse one.
@@ -151,6 +153,8 @@ var codes = [...]string{
 	AllowListMissing:    "allow_list_missing",
 	CallersRejected:     "callers_rejected",
 	CallersLockedOut:    "callers_locked_out",
+
+	SecretChanged: "secret_changed",
 }
 
 // Code returns the stable name of k, such as "key_table_full".

@@ -10,6 +10,7 @@ import "github.com/overten/sluice/limiter"
 //	stored.go    a partition that no node has begins with the state on disk that has the latest generation and change,
 //	lost.go      or with none,
 //	offer.go     and gets what it lacks from disks that come later
+//	accept.go    an operator declares the counts correct, whatever was lost
 //	minority.go  a node that sees too few members decides nothing, and hands over
 //
 // The core begins a generation by a round or a handoff. history.go and offer.go add a third way: a holder that has met a state

@@ -3,7 +3,7 @@ package ownership
 import "github.com/overten/sluice/limiter"
 
 // Lost says how a new holder answers for a partition whose state was lost, because its holder and its copy
-// failed together. It applies until the lost counts would have expired.
+// failed together. It applies until the lost counts would have expired, or an operator accepts the loss.
 type Lost uint8
 
 const (

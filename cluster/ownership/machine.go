@@ -246,6 +246,7 @@ func (m beside) begin(pt *partition, r *round) {
 func (m beside) generationBegins(pt *partition, parent Position, g Generation) {
 	if h := &m.histories[pt.id]; pt.holding != nil {
 		h.latestBegan, h.outrankedUntil = h.began, 0
+		m.reopenIfAccepted(pt)
 	}
 	m.inherit(pt, parent, g)
 	m.setPosition(pt, Position{Gen: g})

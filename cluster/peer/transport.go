@@ -53,6 +53,9 @@ type Config struct {
 	OnKeep func(limiter.KeptLease)
 	// Usage reads and sets usage. If it is nil, other nodes get UNIMPLEMENTED.
 	Usage UsageHandler
+	// AcceptOwnCounts accepts the counts of the partitions that this node holds, and returns those.
+	// nil: there is no such service.
+	AcceptOwnCounts func() []limiter.PartitionID
 	// Probes gets probes and echoes. If it is nil, this node has no probes.
 	Probes ProbeHandler
 }
@@ -126,6 +129,9 @@ func New(c Config) *Transport {
 	}
 	if c.Usage != nil {
 		peerv1.RegisterPeerUsageServiceServer(t.server, &usageService{handler: c.Usage})
+	}
+	if c.AcceptOwnCounts != nil {
+		peerv1.RegisterPeerCountsServiceServer(t.server, &countsService{accept: c.AcceptOwnCounts})
 	}
 	t.goroutines.Go(func() {
 		if err := t.server.Serve(c.Listener); err != nil && !errors.Is(err, grpc.ErrServerStopped) {

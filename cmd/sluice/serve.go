@@ -179,7 +179,7 @@ func (f *serveFlags) add(to *pflag.FlagSet) {
 	to.DurationVar(&f.bootstrapAfter, "bootstrap-after", cluster.DefaultBootstrapAfter, "how long to try the nodes in --join before starting alone")
 	to.BoolVar(&f.setAside, "set-aside", true, "move partitions and traffic away from a node that is much slower than the others. If any node has this off, no node is set aside")
 	to.IntVar(&f.minMembers, "min-members", 1, "minimum number of reachable nodes, including this one, needed to make decisions. Above 1, each allowed request also waits to be replicated")
-	to.StringVar(&f.whenLost, "when-lost", "open", "what a key gets after its leader and its replica both fail: open (full limits), half (half the limits) or closed (checks fail with an error). Applies until the lost counts would have expired")
+	to.StringVar(&f.whenLost, "when-lost", "open", "what a key gets after its leader and its replica both fail: open (full limits), half (half the limits) or closed (checks fail with an error). Applies until the lost counts would have expired, or until sluice usage accept")
 	to.StringVar(&f.gossipKeyFile, "gossip-key-file", "", "`file` with gossip encryption keys of 16, 24 or 32 bytes, in base64, one per line. The first key encrypts, and every key can decrypt")
 	to.StringVar((*string)(&f.gossipKeyMode), "gossip-key-mode", "", "step in turning gossip encryption on or off: accept (send plaintext, accept both), dial (send encrypted, accept both) or require (encrypted only, the default). Finish each step on all nodes before the next. Needs --gossip-key-file")
 	to.StringVar(&f.dataDir, "data-dir", "", "`directory` for saving counts and leases, so that they survive a restart of all nodes. Each node needs its own directory. Needs --key-file (default memory only)")

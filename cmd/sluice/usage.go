@@ -21,15 +21,15 @@ import (
 // newUsage returns the command `sluice usage`.
 func newUsage() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "usage", Short: "Import or correct how much of a quota customers have used",
+		Use: "usage", Short: "Import, correct or accept how much of a quota customers have used",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return errors.New("usage needs the subcommand set, as in: sluice usage set --organization org_17 --used 42000. To read usage, run sluice inspect")
+				return errors.New("usage needs the subcommand set or accept, as in: sluice usage set --organization org_17 --used 42000. To read usage, run sluice inspect")
 			}
 			return cmd.Help()
 		},
 	}
-	cmd.AddCommand(newUsageSet())
+	cmd.AddCommand(newUsageSet(), newUsageAccept())
 	return cmd
 }
 

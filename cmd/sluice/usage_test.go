@@ -215,3 +215,11 @@ func TestUsageSetWithAnOldNode(t *testing.T) {
 		t.Errorf("exit code %d: %s", code, stderr)
 	}
 }
+
+func TestUsageAcceptWithAnOldNode(t *testing.T) {
+	addr := new(operated).serve(t) // it has no CountsAdminService
+	code, _, stderr := command(t, "", "usage", "accept", "--admin", addr, "--timeout", patience)
+	if code != exitFailed || !strings.Contains(stderr, "can't accept counts: upgrade all nodes first") {
+		t.Errorf("exit code %d: %s", code, stderr)
+	}
+}

@@ -56,6 +56,8 @@ type Config struct {
 	ReadUsage UsageReader // nil: Inspect shows no usage for a customer whose tier is not known
 	// AwaitedDisks returns the nodes whose disks the cluster is waiting for, which Forget also accepts. It may be nil.
 	AwaitedDisks func(ctx context.Context) []string
+	// AcceptCounts is the method of cluster.Node. nil: there is no CountsAdminService.
+	AcceptCounts func(ctx context.Context) error
 }
 
 // A Server serves operators on one port: gRPC, with health and reflection, and HTTP. Its methods are safe for concurrent use.
@@ -84,6 +86,9 @@ func NewServer(c Config) *Server {
 	adminv1.RegisterAdminServiceServer(s.grpc, s.service)
 	if c.Usage != nil {
 		adminv1.RegisterUsageAdminServiceServer(s.grpc, &usageService{admin: s.service, counts: c.Usage})
+	}
+	if c.AcceptCounts != nil {
+		adminv1.RegisterCountsAdminServiceServer(s.grpc, &countsService{admin: s.service, accept: c.AcceptCounts})
 	}
 	if c.Health != nil {
 		healthgrpc.RegisterHealthServer(s.grpc, c.Health)

@@ -129,6 +129,9 @@ func noteFindings(answered []*adminv1.Member) (all findings) {
 	if anyNote(answered, diagnosis.LimitsHalved) {
 		all.add(affected, "Some limits are halved after a failure")
 	}
+	if anyNote(answered, diagnosis.SecretChanged) {
+		all.add(maybeAffected, "A new cluster secret has reset the counts")
+	}
 	if anyNote(answered, diagnosis.CountsMissing) {
 		all.add(maybeAffected, "Some counts were lost in a failure")
 	}

@@ -1,0 +1,46 @@
+package ownership
+
+import "github.com/overten/sluice/limiter"
+
+// An acceptor is a Store whose doubts an operator can accept, as limiter.Table is.
+type acceptor interface {
+	Accept(p limiter.PartitionID, now limiter.Instant)
+	IsLossAccepted(p limiter.PartitionID) bool
+}
+
+// AcceptCounts accepts the counts of the partitions that this node holds as they are. Their answers are
+// exact again until the next loss, and what Config.Lost has imposed on them ends. limiter/accept.go has
+// the rules. Every member must be told.
+//
+// It returns the accepted partitions. It leaves out those that are being handed over, which take no
+// changes, and those that wait for a disk, whose counts are not final.
+func (m *Machine) AcceptCounts(now limiter.Instant) (accepted []limiter.PartitionID) {
+	m.advanceClock(now)
+	store, ok := m.Store.(acceptor)
+	if !ok || m.disk.stopped {
+		return nil
+	}
+	for i := range m.parts {
+		pt := &m.parts[i]
+		m.disk.parts[i].missed = 0 // also where this node was the holder earlier
+		if pt.role() != roleHolder || len(m.awaited(pt)) > 0 {
+			continue
+		}
+		store.Accept(pt.id, m.now)
+		m.logChanges(pt)
+		m.sendToCopies(pt)
+		m.reopenIfAccepted(pt)
+		m.updatePermit(pt)
+		accepted = append(accepted, pt.id)
+	}
+	m.evaluateQueued()
+	return accepted
+}
+
+// reopenIfAccepted ends the effect of LostClosed on pt if its loss is accepted. A copy learns of the
+// acceptance only through its state, so it calls this when it becomes the holder.
+func (m *Machine) reopenIfAccepted(pt *partition) {
+	if store, ok := m.Store.(acceptor); ok && m.isClosed(pt) && store.IsLossAccepted(pt.id) {
+		m.losses.closedUntil[pt.id] = 0
+	}
+}

@@ -1,0 +1,33 @@
+package admin
+
+import (
+	"context"
+	"errors"
+
+	"google.golang.org/grpc/codes"
+
+	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/internal/rpcerror"
+	"github.com/overten/sluice/limiter/contract"
+	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
+)
+
+// countsService implements CountsAdminService.
+type countsService struct {
+	adminv1.UnimplementedCountsAdminServiceServer
+	admin  *service
+	accept func(ctx context.Context) error
+}
+
+// AcceptCounts has all members accept their counts.
+func (c *countsService) AcceptCounts(ctx context.Context, _ *adminv1.AcceptCountsRequest) (*adminv1.AcceptCountsResponse, error) {
+	step, cancel := stepContext(ctx)
+	defer cancel()
+	switch err := c.accept(step); {
+	case errors.Is(err, peer.ErrCannotAccept):
+		return nil, rpcerror.New(codes.FailedPrecondition, contract.Conflict, err.Error())
+	case err != nil:
+		return nil, rpcerror.Unavailable(err.Error() + ". Check sluice status, and then try again")
+	}
+	return &adminv1.AcceptCountsResponse{Partitions: uint32(c.admin.partitions)}, nil
+}
