@@ -118,6 +118,7 @@ func TestOrganizationsAreInspectedAndReset(t *testing.T) {
 			t.Errorf("%v: %d %s %s", args, code, out, stderr)
 		}
 	}
+	o.wanted, o.key, o.found = o.hasher.Organization("nobody"), peer.KeyStatus{}, false // its leader has nothing of it
 	for _, c := range []struct {
 		args []string
 		want string

@@ -35,6 +35,8 @@ type subject struct {
 	name         string
 	organization string // the name under which the policy lists it, or its id in the application; "": it is a key
 
+	unlisted bool // it is an organization that the policy neither lists nor looks up. SetUsage may have given it counts
+
 	lookedUp bool           // the application defines it
 	cached   *cachedAnswer  // the newest answer that a node has; nil: none was found
 	answers  *cachedAnswers // of all nodes; nil: they were not collected

@@ -141,6 +141,7 @@ func (in *inspection) facts(now time.Time) *verdict.Facts {
 		InspectResponse: in.resp, Now: now, Notes: append(in.notes, in.caveats()...),
 		StatusIsOrganizations:   o != nil && o.Status != policy.Active && o.Status == resolved.Status,
 		Unverified:              resolved.unverified,
+		Unlisted:                in.subject.unlisted,
 		HasFallback:             in.names.hasFallback(),
 		ProxiesSkipOrganization: o != nil && resolved.Known && !resolved.OrganizationOnly && !p.CountsOrganizations(),
 	}
@@ -162,6 +163,9 @@ type standing struct {
 // standingOf returns the standing of the subject that req names, and adds to of what the application
 // says about it. Pass the error to resolveError.
 func (s *service) standingOf(ctx context.Context, n *names, of *subject, req keyRequest, last lastUse) (standing, error) {
+	if of.unlisted {
+		return standing{noStatus: true}, nil
+	}
 	if of.lookedUp {
 		return s.lookedUpStanding(ctx, n, of, req, last)
 	}

@@ -56,11 +56,13 @@ func (s *service) findSubject(ctx context.Context, n *names, req keyRequest) (su
 		return subject{}, err
 	}
 	if req.GetTier() == policy.OrganizationTier {
-		if _, listed := n.policy.Organization(raw); !listed && n.looksUp() {
+		switch _, listed := n.policy.Organization(raw); {
+		case listed:
+			return n.of(key, [sha256.Size]byte{}), nil
+		case n.looksUp():
 			return s.lookedUp(ctx, n, subject{key: key, organization: raw}), nil
 		}
-		_, err := n.policy.Resolve(raw, policy.OrganizationTier)
-		return n.of(key, [sha256.Size]byte{}), resolveError(err)
+		return subject{key: key, organization: raw, unlisted: true}, nil
 	}
 	r, _ := n.policy.Resolve(raw, "") // an error is about the tier of a key that is not listed
 	if r.LookUp {
@@ -86,6 +88,8 @@ var (
 // text. of is what subjectOf returned for req. It may ask all nodes, which blocks.
 func (s *service) mistaken(ctx context.Context, n *names, of subject, req keyRequest) error {
 	switch doubtful := of.lookedUp && of.cached == nil; {
+	case of.unlisted:
+		return field("key").Invalid(noOrganization)
 	case doubtful && of.organization != "":
 		return field("key").Invalid(noOrganization + " or in a node's cache, and has no counts. " + cachedSince)
 	case plainName(req.GetKey()) == "" || of.digits() != "" && !doubtful || of.organization != "":

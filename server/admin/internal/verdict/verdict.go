@@ -23,6 +23,8 @@ type Facts struct {
 	HasFallback bool
 	// ProxiesSkipOrganization says that proxies don't count this key's requests for its organization.
 	ProxiesSkipOrganization bool
+	// Unlisted says that it is an organization which the policy neither lists nor looks up.
+	Unlisted bool
 	// Notes are further sentences, which come last.
 	Notes []string
 }
@@ -83,6 +85,8 @@ func (f *Facts) gap() string {
 	case f.Unverified && f.GetUnverifiedUsage() == nil:
 		return "the key's lookup fails, so it gets the default tier in a separate count, which can't be read. " +
 			"Without the API key itself, that count is found only after a recent denial."
+	case f.Unlisted:
+		return "the policy doesn't list this organization and has no key_lookup, so no request counts for it yet."
 	case f.GetTier() == "" && f.isOrganization():
 		return "no node knows this organization's tier right now. Pass --tier, or inspect one of its keys with --hash and the full SHA-256."
 	case f.GetTier() == "" && !f.Unverified:
@@ -107,7 +111,7 @@ func (f *Facts) gap() string {
 // doubts returns a sentence for each reason why the outcome may be wrong.
 func (f *Facts) doubts() (sentences []string) {
 	switch {
-	case f.Unverified:
+	case f.Unverified, f.Unlisted:
 	case f.GetDatabase() != nil:
 		sentences = append(sentences, `Your database has a change that isn't enforced everywhere yet. See "lookup" below.`)
 	case f.GetLookupProblem() != "" && (f.GetTier() != "" || f.isRejected()):
