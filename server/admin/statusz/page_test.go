@@ -161,8 +161,8 @@ func TestPageShowsProblems(t *testing.T) {
 	all[2] = &adminv1.Member{Name: evil, Error: evil}
 	r.owners[4] = evil
 	page := r.get(t)
-	shows(t, page, "Not ready: draining.", "not healthy", `≠ <code>deadbeef</code>`, "no response: &lt;script&gt;", "1 with no known holder",
-		"<title>partition 2: held by a, assigned to b</title>", "<title>partition 5: no known holder, assigned to c</title>")
+	shows(t, page, "Not ready: draining.", "not healthy", `≠ <code>deadbeef</code>`, "no response: &lt;script&gt;", "1 with no known leader",
+		"<title>partition 2: led by a, assigned to b</title>", "<title>partition 5: no known leader, assigned to c</title>")
 	if strings.Contains(page, "<script") {
 		t.Error("a member's name is not escaped")
 	}

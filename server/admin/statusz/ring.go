@@ -111,9 +111,9 @@ func arcTitle(from, to int, holder, owner string) string {
 		fmt.Fprintf(&b, "partitions %d to %d: ", from, to-1)
 	}
 	if holder == "" {
-		b.WriteString("no known holder")
+		b.WriteString("no known leader")
 	} else {
-		b.WriteString("held by " + holder)
+		b.WriteString("led by " + holder)
 	}
 	if owner != holder && owner != "" {
 		b.WriteString(", assigned to " + owner)

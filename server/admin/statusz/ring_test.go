@@ -22,9 +22,9 @@ func TestRing(t *testing.T) {
 		titles = append(titles, a.Title+" "+a.Color+" "+a.OwnerColor)
 	}
 	if want := []string{
-		"partitions 0 to 2: held by a m0 ", "partition 3: held by a m0 ", // no arc is more than a quarter
-		"partition 4: held by a, assigned to b m0 m1", "partitions 5 to 7: held by b m1 ", "partition 8: held by b m1 ",
-		"partition 9: no known holder, assigned to b none m1", "partition 10: held by c m2 ", "partition 11: no known holder none ",
+		"partitions 0 to 2: led by a m0 ", "partition 3: led by a m0 ", // no arc is more than a quarter
+		"partition 4: led by a, assigned to b m0 m1", "partitions 5 to 7: led by b m1 ", "partition 8: led by b m1 ",
+		"partition 9: no known leader, assigned to b none m1", "partition 10: led by c m2 ", "partition 11: no known leader none ",
 	}; !slices.Equal(titles, want) {
 		t.Errorf("arcs %q,\nwant %q", titles, want)
 	}
