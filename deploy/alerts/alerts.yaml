@@ -168,18 +168,19 @@ groups:
           description: >-
             Requests still get decisions, but some keys can exceed their limits. Either counts were lost, or
             the key table is full. Run `sluice status`, and start any missing nodes. After a loss, the alert
-            ends when the longest window has passed.
+            ends when you run `sluice usage accept`, or when the longest window has passed.
       - alert: SluiceRecovering
         expr: |
           sum by (job, namespace, service) (rate(sluice_decisions_total{exactness="recovering"}[2m])) > 0
+            and sum by (job, namespace, service) (increase(sluice_rounds_total{purpose="promote",result="won"}[1h])) > 0
         for: 15m
         labels: {severity: ticket}
         annotations:
           summary: "Decisions have relied on counts recovered after a node failure for 15 minutes"
           description: >-
             Requests still get decisions, but a key can slightly exceed its limit after each node failure.
-            Check whether nodes keep crashing or freezing. With long windows, a single failure can keep this
-            alert firing until the window has passed.
+            Check whether nodes keep crashing or freezing. The alert ends an hour after the last failover.
+            Decisions stay marked as recovering until you run `sluice usage accept`, or their window has passed.
       - alert: SluiceSlow
         expr: |
           histogram_quantile(0.99, sum by (job, namespace, service, le) (rate(sluice_call_duration_seconds_bucket{method=~"Check|CheckStream"}[5m]))) > 0.05

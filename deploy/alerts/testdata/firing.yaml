@@ -265,7 +265,8 @@ tests:
     interval: 15s
     input_series:
       - {series: 'sluice_decisions_total{job="sluice",instance="a",tier="free",reason="allowed",exactness="degraded"}', values: '0+30x100'}
-      - {series: 'sluice_decisions_total{job="sluice",instance="b",tier="free",reason="allowed",exactness="recovering"}', values: '0+15x100'}
+      - {series: 'sluice_decisions_total{job="sluice",instance="b",tier="free",reason="allowed",exactness="recovering"}', values: '0+15x300'}
+      - {series: 'sluice_rounds_total{job="sluice",instance="b",purpose="promote",result="won"}', values: '0 170x299'}
       - {series: 'sluice_lost_partitions_total{job="sluice",instance="a"}', values: '0 341x99'}
       - {series: 'sluice_table_full{job="sluice",instance="a"}', values: '0x100'}
     alert_rule_test:
@@ -278,7 +279,7 @@ tests:
               description: &Degraded >-
                 Requests still get decisions, but some keys can exceed their limits. Either counts were lost,
                 or the key table is full. Run `sluice status`, and start any missing nodes. After a loss, the
-                alert ends when the longest window has passed.
+                alert ends when you run `sluice usage accept`, or when the longest window has passed.
       - {eval_time: 10m, alertname: SluiceRecovering, exp_alerts: []}
       - eval_time: 18m
         alertname: SluiceRecovering
@@ -288,8 +289,9 @@ tests:
               summary: "Decisions have relied on counts recovered after a node failure for 15 minutes"
               description: >-
                 Requests still get decisions, but a key can slightly exceed its limit after each node failure.
-                Check whether nodes keep crashing or freezing. With long windows, a single failure can keep
-                this alert firing until the window has passed.
+                Check whether nodes keep crashing or freezing. The alert ends an hour after the last failover.
+                Decisions stay marked as recovering until you run `sluice usage accept`, or their window has passed.
+      - {eval_time: 65m, alertname: SluiceRecovering, exp_alerts: []}
 
   - name: new keys are not counted, as the table is full and open
     interval: 15s
