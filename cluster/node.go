@@ -75,6 +75,7 @@ type Node struct {
 	counts    counts
 	incidents *diagnosis.Log
 	absences  absences
+	recent    diagnosis.Recent
 
 	restoreFailure atomic.Pointer[restoreFailure] // see startup.go
 	startAccepted  atomic.Bool                    // an operator has accepted the counts, whatever this node found on its disk

@@ -84,7 +84,7 @@ func (n *Node) notes(former []peer.Former) (all []diagnosis.Message) {
 	if !n.hasJoined() {
 		return all
 	}
-	all = slices.Concat(all, n.missingCounts(), n.zoneNotes())
+	all = slices.Concat(all, n.missingCounts(), n.zoneNotes(), n.recent.Notes(), n.gossip.Notes(), n.transport.Notes())
 	if silent := n.absences.silent(former, n.hears); len(silent) > 0 {
 		if n.MinMembers > 1 {
 			return append(all, diagnosis.SilentPeers.Messages(diagnosis.Silent.Status(silent))...)
@@ -117,37 +117,32 @@ func (n *Node) missingCounts() (all []diagnosis.Message) {
 			add(diagnosis.CountsMissing, "%d partitions started without the counts in the --data-dir of %s, %s. "+
 				"Start those nodes to merge their counts. If one is gone for good, run sluice forget with its name", count, strings.Join(missing, ", "), diagnosis.MayExceedLimits)
 		}
-		if count := m.LostPartitions() - n.losses.acceptedLost; count > 0 && now.Sub(n.losses.lastLost) < m.LongestWindow {
-			kind, effect := lossEffect(n.Lost)
-			add(kind, "the counts of %d partitions were lost in a failure, %s. "+
-				"This ends when the lost counts would have expired. "+acceptAdvice, count, effect)
+		addLoss := func(kind diagnosis.Kind, count int, effect string) {
+			if count > 0 {
+				add(kind, "the counts of %d partitions were lost in a failure, %s. "+
+					"This ends when the lost counts would have expired. "+acceptAdvice, count, effect)
+			}
+		}
+		halved, closed := m.RestrictedPartitions()
+		addLoss(diagnosis.LimitsHalved, halved, diagnosis.HalfOfLimits)
+		addLoss(diagnosis.LostKeysClosed, closed, "so their keys get no decisions")
+		if n.Lost == ownership.LostOpen && now.Sub(n.losses.lastLost) < m.LongestWindow {
+			addLoss(diagnosis.CountsMissing, int(m.LostPartitions()-n.losses.acceptedLost), diagnosis.MayExceedLimits)
 		}
 		if now.Sub(n.losses.lastStored) >= m.LongestWindow {
 			return
 		}
-		late, accepted := m.LateCounts(), n.losses.acceptedLate
-		if count := late.Missed - accepted.Missed; count > 0 {
+		late, accepted := n.losses.late, n.losses.acceptedLate // late may be a second behind
+		if late.Missed > accepted.Missed {
 			add(diagnosis.CountsMissing, "%d partitions may have lost counts, %s. "+
-				"A node was forgotten, came back without its --data-dir, or runs a version that discards the stored counts. "+acceptAdvice, count, diagnosis.MayExceedLimits)
+				"A node was forgotten, came back without its --data-dir, or runs a version that discards the stored counts. "+acceptAdvice, late.Missed-accepted.Missed, diagnosis.MayExceedLimits)
 		}
-		if count := late.Dropped - accepted.Dropped; count > 0 {
+		if late.Dropped > accepted.Dropped {
 			add(diagnosis.CountsMissing, "the node discarded the stored counts of %d partitions, %s. "+
-				"The other nodes had continued without those counts and cannot merge them. "+acceptAdvice, count, diagnosis.MayExceedLimits)
+				"The other nodes had continued without those counts and cannot merge them. "+acceptAdvice, late.Dropped-accepted.Dropped, diagnosis.MayExceedLimits)
 		}
 	})
 	return all
-}
-
-// lossEffect returns what a loss of counts means for the keys, given the setting --when-lost.
-func lossEffect(lost ownership.Lost) (diagnosis.Kind, string) {
-	switch lost {
-	case ownership.LostHalf:
-		return diagnosis.LimitsHalved, diagnosis.HalfOfLimits
-	case ownership.LostClosed:
-		return diagnosis.LostKeysClosed, "so their keys get no decisions"
-	default:
-		return diagnosis.CountsMissing, diagnosis.MayExceedLimits
-	}
 }
 
 // UnreachedSeeds returns why this node, which has not met any other, reaches none of those that --join names. It returns "" if it has met

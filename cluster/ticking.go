@@ -2,8 +2,10 @@ package cluster
 
 import (
 	"context"
+	"slices"
 	"time"
 
+	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/limiter"
 )
@@ -14,6 +16,7 @@ func (n *Node) tick(ctx context.Context) {
 	ticker := time.NewTicker(ownership.TickInterval)
 	defer ticker.Stop()
 	asleep := newSuspension()
+	var recent recentPauses
 	copies := copyExpiry{table: n.table, decided: make([]limiter.Instant, n.Partitions)}
 	for {
 		select {
@@ -22,6 +25,9 @@ func (n *Node) tick(ctx context.Context) {
 		case <-ticker.C:
 			if paused := n.pauses.tick(n.Clock()); paused > 0 {
 				n.Log.Warn("this process was paused", "for", paused.Round(time.Millisecond))
+				if recent.add(time.Now()) {
+					n.recent.Report(diagnosis.NodePaused, "this process was paused repeatedly, which delays calls. Check whether its CPU is throttled")
+				}
 			}
 			if d := asleep.since(); d > maxTickGap {
 				n.Log.Warn("this machine was suspended", "for", d.Round(time.Millisecond))
@@ -35,6 +41,16 @@ func (n *Node) tick(ctx context.Context) {
 			})
 		}
 	}
+}
+
+// recentPauses has the times of the pauses within diagnosis.RecentFor.
+type recentPauses []time.Time
+
+// add notes a pause, and reports whether there are so many that they are a condition of the machine.
+func (all *recentPauses) add(now time.Time) (many bool) {
+	const manyPauses = 5
+	*all = append(slices.DeleteFunc(*all, func(at time.Time) bool { return now.Sub(at) >= diagnosis.RecentFor }), now)
+	return len(*all) >= manyPauses
 }
 
 // readWallClock tells the table the time of day, for calendar windows. It reads the wall clock first, so

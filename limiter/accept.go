@@ -1,5 +1,7 @@
 package limiter
 
+import "time"
+
 // An operator can accept the counts of a partition as they are. Each doubt is then in one of two states:
 //
 //	           Doubt              Accept
@@ -40,6 +42,14 @@ func (t *Table) IsLossAccepted(p PartitionID) bool {
 	part.mu.Lock()
 	defer part.mu.Unlock()
 	return part.doubts != nil && part.doubts[0].accepted
+}
+
+// IsHalved reports whether p halves the limits of a tier with this longest window. Only nodes call it.
+func (t *Table) IsHalved(p PartitionID, longest time.Duration, now Instant) bool {
+	part := &t.partitions[p]
+	part.mu.Lock()
+	defer part.mu.Unlock()
+	return part.doubts.active(longest, now).half
 }
 
 // A doubtSet has bit i set for element i of doubts.

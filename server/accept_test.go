@@ -259,3 +259,20 @@ func TestARestoreWithTheWrongSecretIsNoSecretChange(t *testing.T) {
 		})
 	}
 }
+
+func TestHalvedLimitsAreReportedAfterTheNodeThatLostThemHasLeft(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newNodes(t)
+		halve := func(c *server.Config) { c.Cluster.Lost = ownership.LostHalf }
+		for _, name := range []string{"a", "b", "c"} {
+			c.start(name, halve)
+		}
+		c.killTogether("b", "c")
+		c.settle()
+		d := c.start("d", withAdmin, halve)
+		c.stop("a")
+		if notes := d.Cluster().Status().NoteDetails; !slices.ContainsFunc(notes, func(m diagnosis.Message) bool { return m.Kind() == diagnosis.LimitsHalved }) {
+			t.Errorf("the notes are %v", notes)
+		}
+	})
+}

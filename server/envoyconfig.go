@@ -29,7 +29,7 @@ func (n *Node) initEnvoyConfig(c *Config) error {
 	}
 	if c.EnvoyConfig == "" {
 		if len(c.Policy.Envoy().Charges) > 0 {
-			n.log.Warn("the policy's envoy.charges have no effect without --envoy-config or --xds-server")
+			n.log.Warn(chargesWithoutRules)
 		}
 		return nil
 	}

@@ -59,10 +59,12 @@ type Config struct {
 	MaxLeaseMemoryWithLookups int64
 	WhenFull                  limiter.WhenFull // what happens to new keys when there are MaxKeys
 	Log                       *slog.Logger     // nil: slog.Default
-	// Trace says where to send the spans of traced calls. Its Log is ignored, and in a cluster also its Node and Version, as
+	// Trace says where to send the spans of traced calls. Its Log and Recent are ignored, and in a cluster also its Node and Version, as
 	// the node has its own. nil: calls are not traced.
 	Trace *trace.Config
 	Clock rpc.Clock // nil: rpc.NewClock()
+	// Notes returns what the program adds to the notes of the node's status. It must not block. nil: nothing.
+	Notes func() []diagnosis.Message
 
 	Cluster       *cluster.Config // nil: the node has no cluster, and cannot join one later
 	HTTP          string          // address for gateways that ask over HTTP, host:port; "": none
@@ -116,15 +118,17 @@ type Node struct {
 	workers sync.WaitGroup     // the background goroutines
 	failed  chan error         // see Failed
 
-	metrics   *metrics.Metrics
-	topKeys   *topkeys.Sketch // of denials
-	requests  *topkeys.Sketch
-	wouldDeny *topkeys.Sketch
-	overload  overloadWatch
-	gateways  gatewayReports
-	seen      keynames.Seen
-	reloader  *reload.Reloader // owns the policy and the rules for Envoy; see currentPolicy
-	xds       *xdsRules        // nil: the node gets no rules by xDS
+	metrics      *metrics.Metrics
+	topKeys      *topkeys.Sketch // of denials
+	requests     *topkeys.Sketch
+	wouldDeny    *topkeys.Sketch
+	overload     overloadWatch
+	gateways     gatewayReports
+	recent       diagnosis.Recent
+	programNotes func() []diagnosis.Message // Config.Notes
+	seen         keynames.Seen
+	reloader     *reload.Reloader // owns the policy and the rules for Envoy; see currentPolicy
+	xds          *xdsRules        // nil: the node gets no rules by xDS
 
 	unjoined bool // it is probably one of several replicas, and joins no other
 }
@@ -139,7 +143,7 @@ func Start(c Config) (_ *Node, err error) {
 		return nil, err
 	}
 	n := &Node{log: c.Log, network: c.network, clock: c.Clock, failed: make(chan error, 6), metrics: metrics.New()}
-	n.gateways.clock = c.Clock
+	n.gateways.clock, n.programNotes = c.Clock, c.Notes
 	n.initReplica(&c)
 	n.topKeys, n.requests = topkeys.New(n.wallTime()), topkeys.NewSparse(n.wallTime())
 	n.wouldDeny = topkeys.NewExact(n.wallTime())
@@ -161,7 +165,7 @@ func Start(c Config) (_ *Node, err error) {
 			n.cleanUp()
 		}
 	}()
-	if n.tracer, err = openTracer(&c); err != nil {
+	if n.tracer, err = openTracer(&c, &n.recent); err != nil {
 		return nil, err
 	}
 	if n.grpcLis, err = n.listen(c.GRPC, n.guards.grpc); err != nil {
@@ -304,7 +308,7 @@ func (n *Node) serve(c *Config, secrets limiter.Secrets) {
 	of := decide.Config{
 		Table: n.table, Hasher: hasher, Sealer: limiter.NewSealer(secrets, c.partitions), Policy: c.Policy, Clock: n.clock, Log: c.Log,
 		Metrics: n.metrics, TopKeys: n.topKeys, Requests: n.requests, WouldDeny: n.wouldDeny, Seen: &n.seen, WhyUndecided: n.whyUndecided, Lookups: n.lookups,
-		Admission: c.admission,
+		Admission: c.admission, Recent: &n.recent,
 	}
 	port := rpc.Config{Guard: n.guards.grpc, NotReady: n.notReady, MaxConnectionAge: c.Ports.MaxConnectionAge}
 	if n.cluster != nil {

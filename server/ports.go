@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/cluster"
+	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/internal/address"
 	"github.com/overten/sluice/internal/retransmit"
 	"github.com/overten/sluice/server/internal/triage"
@@ -138,6 +139,18 @@ func (n *Node) listen(at string, g *secure.Guard) (net.Listener, error) {
 		lis = retransmit.Listener(lis)
 	}
 	return g.Listen(lis, n.guards.maxConnections), nil
+}
+
+// acceptNotes returns a note for each port that has recently failed to accept connections. It is no
+// problem, because anyone who opens enough connections can cause it.
+func acceptNotes(ports ...*secure.Guard) (notes []diagnosis.Message) {
+	for _, g := range ports {
+		if time.Since(g.LastAcceptError()).Abs() < diagnosis.RecentFor {
+			notes = append(notes, diagnosis.AcceptFailing.Message("in the last 2 minutes, --"+g.Name+" could not accept connections, so new callers had to wait. "+
+				"The usual cause is the limit on open files: raise it, or lower --max-connections"))
+		}
+	}
+	return notes
 }
 
 func (n *Node) listenTCP(at string) (net.Listener, error) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -127,9 +128,13 @@ func (n *Node) problems() (all []diagnosis.Message) {
 }
 
 // notes returns what operators should know although it may be on purpose: callers in plain text, single keys
-// with lookup trouble, and a replica that counts alone. The node must have a cluster.
+// with lookup trouble, mistakes of callers and in settings, and a replica that counts alone. The node must have a cluster.
 func (n *Node) notes() []diagnosis.Message {
 	all := append(diagnosis.PlainText.Messages(n.plainTextNotes()), lookupNotes(n.lookups.Status())...)
+	all = slices.Concat(all, n.recent.Notes(), ruleNotes(n.reloader.Current()), acceptNotes(n.guards.all()...))
+	if n.programNotes != nil {
+		all = append(all, n.programNotes()...)
+	}
 	if n.unjoined {
 		if top, _ := n.cluster.Topology(); len(top.Members) <= 1 { // others may have joined it
 			all = append(all, diagnosis.CountsAlone.Message(countsAlone))

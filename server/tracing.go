@@ -1,15 +1,18 @@
 package server
 
-import "github.com/overten/sluice/server/trace"
+import (
+	"github.com/overten/sluice/cluster/diagnosis"
+	"github.com/overten/sluice/server/trace"
+)
 
 // openTracer returns the tracer that c configures, or nil and no error if c.Trace is nil. c.Log must be set. The caller must shut
 // it down.
-func openTracer(c *Config) (*trace.Tracer, error) {
+func openTracer(c *Config, recent *diagnosis.Recent) (*trace.Tracer, error) {
 	if c.Trace == nil {
 		return nil, nil //nolint:nilnil // no tracer is not an error
 	}
 	of := *c.Trace
-	of.Log = c.Log
+	of.Log, of.Recent = c.Log, recent
 	if c.Cluster != nil {
 		of.Node, of.Version = c.Cluster.Name, c.Cluster.Version
 	}

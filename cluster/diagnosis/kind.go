@@ -83,6 +83,19 @@ const (
 	CallersLockedOut    // a client port keeps rejecting the same caller, which may be a gateway
 
 	SecretChanged // the node's stored counts belong to the previous cluster secret
+	ConfigWarning // a setting is valid, but is ignored or probably a mistake
+
+	// Conditions that show only in events: see Recent.
+	CallsFailing          // calls name a tier, a meter or limits that the policy doesn't have or allow
+	UsageUncounted        // a gateway's or Envoy's requests are not fully counted
+	OrganizationUncounted // keys are counted without their organizations, which may be on purpose
+	CallerMistake         // a part of a caller's requests is ignored or adjusted
+	InternalError         // calls hit a bug
+	NodeRejected          // another node can't connect to this one
+	AcceptFailing         // a port can't accept connections, usually for lack of file descriptors
+	NodePaused            // the process keeps being paused
+	TracesDropped         // spans don't reach the collector
+	LogDropped            // log lines can't be written
 )
 
 // codes are part of the protocols and of sluice status -o json. Never change or reuse one.
@@ -154,7 +167,18 @@ var codes = [...]string{
 	CallersRejected:     "callers_rejected",
 	CallersLockedOut:    "callers_locked_out",
 
-	SecretChanged: "secret_changed",
+	SecretChanged:         "secret_changed",
+	ConfigWarning:         "config_warning",
+	CallsFailing:          "calls_failing",
+	UsageUncounted:        "usage_uncounted",
+	OrganizationUncounted: "organization_uncounted",
+	CallerMistake:         "caller_mistake",
+	InternalError:         "internal_error",
+	NodeRejected:          "node_rejected",
+	AcceptFailing:         "accept_failing",
+	NodePaused:            "node_paused",
+	TracesDropped:         "traces_dropped",
+	LogDropped:            "log_dropped",
 }
 
 // Code returns the stable name of k, such as "key_table_full".

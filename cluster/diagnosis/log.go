@@ -4,6 +4,8 @@
 // incidents.go has all that is worth a line, with its words. Packages cluster, gossip and peer only report what they see. There is
 // one rule: an incident with the same subject has one line a minute.
 //
+// testdata/logged.txt says for each warning and error of a node where sluice status shows it, or why it needn't.
+//
 // This package belongs to the implementation and may change without notice.
 package diagnosis
 
@@ -24,6 +26,7 @@ const every = time.Minute
 type Log struct {
 	logger *slog.Logger
 	lines  throttle.Set
+	recent Recent
 
 	mu       sync.Mutex        // guards refusals
 	refusals map[string]uint64 // by cause
@@ -58,7 +61,11 @@ func (l *Log) Refuse(i Incident, cause, subject string, attrs ...any) {
 	l.refusals[cause]++
 	l.mu.Unlock()
 	l.Report(i, subject, append(attrs, "cause", cause)...)
+	l.recent.Report(NodeRejected, "this node rejected a connection from another node (cause: "+cause+"). If that node belongs to the cluster, see the log for the reason")
 }
+
+// Notes returns a note for the status if Refuse was called recently.
+func (l *Log) Notes() []Message { return l.recent.Notes() }
 
 // Refusals returns how often Refuse was called, by cause. The map belongs to the caller.
 func (l *Log) Refusals() map[string]uint64 {

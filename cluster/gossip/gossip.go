@@ -212,6 +212,9 @@ func (g *Gossip) Unreached() error {
 // Refusals returns how often other nodes were refused, by reason.
 func (g *Gossip) Refusals() map[string]uint64 { return g.incidents.Refusals() }
 
+// Notes returns a note for the status if this node has recently refused another.
+func (g *Gossip) Notes() []diagnosis.Message { return g.incidents.Notes() }
+
 // Namesakes returns the gossip addresses of other processes with this node's name, the youngest first. A process that
 // has crashed stays in the list until gossip notices, after about two seconds.
 func (g *Gossip) Namesakes() []netip.AddrPort { return g.roster.namesakes(g.addr) }

@@ -31,6 +31,7 @@ func (j *Journal) Read(ctx context.Context, to Loader) error {
 	numbers, err := list(j.Dir)
 	if err != nil {
 		j.Log.Error("cannot read the stored counts: starting without them", "dir", j.Dir, "error", err)
+		j.noteDamage(fmt.Sprintf("cannot list the count files: %v", err))
 	}
 	outdated, _ := list(filepath.Join(j.Dir, asideDir))
 	j.next = 1 + max(last(numbers), last(outdated))

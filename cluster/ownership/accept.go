@@ -1,11 +1,16 @@
 package ownership
 
-import "github.com/overten/sluice/limiter"
+import (
+	"time"
+
+	"github.com/overten/sluice/limiter"
+)
 
 // An acceptor is a Store whose doubts an operator can accept, as limiter.Table is.
 type acceptor interface {
 	Accept(p limiter.PartitionID, now limiter.Instant)
 	IsLossAccepted(p limiter.PartitionID) bool
+	IsHalved(p limiter.PartitionID, longest time.Duration, now limiter.Instant) bool
 }
 
 // AcceptCounts accepts the counts of the partitions that this node holds as they are. Their answers are
@@ -35,6 +40,22 @@ func (m *Machine) AcceptCounts(now limiter.Instant) (accepted []limiter.Partitio
 	}
 	m.evaluateQueued()
 	return accepted
+}
+
+// RestrictedPartitions returns how many of the partitions that this node holds have halved limits, or
+// are closed, after a loss. It doesn't matter which node or process has suffered that loss.
+func (m *Machine) RestrictedPartitions() (halved, closed int) {
+	store, ok := m.Store.(acceptor)
+	for i := range m.parts {
+		switch pt := &m.parts[i]; {
+		case pt.holding == nil:
+		case m.isClosed(pt):
+			closed++
+		case ok && store.IsHalved(pt.id, m.LongestWindow, m.now):
+			halved++
+		}
+	}
+	return halved, closed
 }
 
 // reopenIfAccepted ends the effect of LostClosed on pt if its loss is accepted. A copy learns of the

@@ -36,6 +36,9 @@ func (t *Transport) logRefusal(h *peerv1.Hello, err error) {
 // each attempt counts. The map belongs to the caller.
 func (t *Transport) Refusals() map[string]uint64 { return t.incidents.Refusals() }
 
+// Notes returns a note for the status if this node has recently refused another.
+func (t *Transport) Notes() []diagnosis.Message { return t.incidents.Notes() }
+
 // logDisconnect logs err, the reason why a dialer's stream to addr has ended or could not be opened; nil and io.EOF are
 // not logged. There has been no stream since disconnectedSince. Nodes come and go, so most errors are logged at debug
 // level. A warning means that somebody has to act: the two nodes do not fit together, or a member cannot be reached

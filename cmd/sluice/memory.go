@@ -57,7 +57,7 @@ func (f *serveFlags) fitMemory(given bool, limits []memoryLimit, log *slog.Logge
 	if given {
 		for _, l := range limits {
 			if need := uint64(max(f.maxKeys, 0))*keyBytes + baseBytes; l.kills && need > l.bytes {
-				log.Warn("--max-keys does not fit in memory, so the system may kill this node before its key table is full: lower --max-keys or add memory",
+				f.warnInStatus(log, "--max-keys does not fit in memory, so the system may kill this node before its key table is full: lower --max-keys or add memory",
 					"max_keys", f.maxKeys, "need_mib", need>>20, "memory_mib", l.bytes>>20, "limit", l.by)
 				return
 			}
@@ -82,7 +82,7 @@ func (f *serveFlags) fitLeases(given bool, limits []memoryLimit, log *slog.Logge
 	}
 	least := lowestLimit(limits)
 	if need := 2*uint64(max(f.maxLeaseMiB, 0)) + baseBytes>>20; need > least.bytes>>20 {
-		log.Warn("--max-lease-mib does not fit in memory, so this node may run out of memory before it denies new runs: lower --max-lease-mib or add memory",
+		f.warnInStatus(log, "--max-lease-mib does not fit in memory, so this node may run out of memory before it denies new runs: lower --max-lease-mib or add memory",
 			"max_lease_mib", f.maxLeaseMiB, "need_mib", need, "memory_mib", least.bytes>>20, "limit", least.by)
 	}
 }

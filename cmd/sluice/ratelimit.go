@@ -126,16 +126,16 @@ func (s *standIn) adjustConfig(c *server.Config) {
 func (s *standIn) warn(log *slog.Logger, args []string) {
 	e := &s.env
 	if e.isTrue("QUOTA_MODE") {
-		log.Warn("QUOTA_MODE has no effect, so every exhausted rule denies requests: set quota_mode in the rules")
+		s.warnInStatus(log, "QUOTA_MODE has no effect, so every exhausted rule denies requests: set quota_mode in the rules")
 	}
 	if e.text("GRPC_UDS", "") != "" {
-		log.Warn("GRPC_UDS has no effect: point Envoy at the node's TCP port", "address", s.grpc)
+		s.warnInStatus(log, "GRPC_UDS has no effect: point Envoy at the node's TCP port", "address", s.grpc)
 	}
 	if s.traceEndpoint == "" && !s.traces && e.isTrue("TRACING_ENABLED") {
-		log.Warn("tracing is off, because Sluice doesn't support OTLP over HTTP, which TRACING_ENABLED selects: set SLUICE_TRACE_ENDPOINT to the collector's gRPC port")
+		s.warnInStatus(log, "tracing is off, because Sluice doesn't support OTLP over HTTP, which TRACING_ENABLED selects: set SLUICE_TRACE_ENDPOINT to the collector's gRPC port")
 	}
 	if calendar, _ := strconv.ParseBool(e.text("USE_CALENDAR_MONTH_RATE_LIMIT", "")); calendar {
-		log.Warn("USE_CALENDAR_MONTH_RATE_LIMIT is ignored: rules with unit: month count the last 30 days, and don't reset on the 1st. " +
+		s.warnInStatus(log, "USE_CALENDAR_MONTH_RATE_LIMIT is ignored: rules with unit: month count the last 30 days, and don't reset on the 1st. "+
 			"For calendar months, limit API keys with a policy tier that has per: calendar_month")
 	}
 	ignored := e.unread()

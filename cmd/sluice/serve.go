@@ -48,7 +48,8 @@ type serveFlags struct {
 	setAside                             bool
 	bootstrapAfter                       time.Duration
 
-	adjust func(*server.Config) // changes what no flag says; nil: nothing
+	adjust   func(*server.Config) // changes what no flag says; nil: nothing
+	warnings []string             // see warnInStatus
 }
 
 // newServe returns the command `sluice serve`.
@@ -117,7 +118,7 @@ func (f *serveFlags) serve(cmd *cobra.Command, log *slog.Logger, hangups <-chan 
 	}
 	if len(f.join) == 0 {
 		if cmd.Flags().Changed("join") {
-			log.Warn("--join is empty, so this node runs alone and doesn't share its counts")
+			f.warnInStatus(log, "--join is empty, so this node runs alone and doesn't share its counts")
 		}
 		f.avoidTakenPorts(cmd.Flags(), log)
 	}
@@ -129,6 +130,7 @@ func (f *serveFlags) serve(cmd *cobra.Command, log *slog.Logger, hangups <-chan 
 	if err != nil {
 		return err
 	}
+	config.Notes = f.notes(cmd)
 	if f.adjust != nil {
 		f.adjust(&config)
 	}
@@ -247,7 +249,7 @@ func (f *serveFlags) config(log *slog.Logger) (c server.Config, err error) {
 		return c, err
 	}
 	if c.WhenFull == limiter.Displace && f.maxKeys < keysToDisplace {
-		log.Warn("the key table is too small for --when-full=displace, so new keys may be denied: raise --max-keys",
+		f.warnInStatus(log, "the key table is too small for --when-full=displace, so new keys may be denied: raise --max-keys",
 			"max_keys", f.maxKeys, "at_least", keysToDisplace)
 	}
 	if c.XDS, err = f.xds.config(); err != nil {

@@ -58,6 +58,8 @@ func (f *logFlags) reportLost(w io.Writer, lost int) {
 	}
 }
 
+const unknownVariablesWarning = "these environment variables match no flag and are ignored: see --help for the flags"
+
 // runService calls serve, the work of a long-running command, with a logger as logs describes it, and blocks until serve returns.
 // It prints an error of serve or of logs, and returns an exitError for it. It replaces the outputs of cmd by buffers, so that a
 // slow or broken output does not stop the command, and at the end waits up to 5 seconds for each. SIGHUP no longer ends the
@@ -76,7 +78,7 @@ func runService(cmd *cobra.Command, logs *logFlags, serve func(log *slog.Logger,
 	log, err := logs.logger(stderr)
 	if err == nil {
 		if unknown := unknownVariables(cmd.Root(), os.Environ()); len(unknown) > 0 {
-			log.Warn("these environment variables match no flag and are ignored: see --help for the flags", "variables", unknown)
+			log.Warn(unknownVariablesWarning, "variables", unknown)
 		}
 		warnOfRepeated(cmd.Flags(), log)
 		if cmd.Context().Value(ownProcess{}) != nil {

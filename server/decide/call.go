@@ -98,6 +98,9 @@ func (c *Call) End(err *error) {
 	if code == codes.OK {
 		code = c.failure
 	}
+	if code == codes.Internal {
+		c.service.ReportBug()
+	}
 	if c.request != nil {
 		c.request.End(code == codes.OK)
 	}

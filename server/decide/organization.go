@@ -3,7 +3,9 @@ package decide
 import (
 	"cmp"
 	"slices"
+	"sync/atomic"
 
+	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/internal/account"
 )
 
@@ -68,9 +70,11 @@ func (r *resolver) countsOrganization(key *resolved) bool {
 	if key.plan.IsLookedUp() || r.rules.policy.CountsOrganizations() {
 		return true
 	}
-	if s := r.service; !s.warnedOfOrganizations.Load() && !s.warnedOfOrganizations.Swap(true) {
-		s.Log.Warn("requests through /v1/auth and Envoy's external authorization don't count toward the organizations of keys listed in "+
-			"the policy: set count_organizations: true in the policy to count them", "organization", key.plan.Organization.Name)
+	const warning = "requests through /v1/auth and Envoy's external authorization don't count toward the organizations of keys listed in " +
+		"the policy: set count_organizations: true in the policy to count them"
+	r.service.Recent.Report(diagnosis.OrganizationUncounted, warning)
+	if isFirst(&r.service.warnedOfOrganizations) {
+		r.service.Log.Warn(warning, "organization", key.plan.Organization.Name)
 	}
 	return false
 }
@@ -88,22 +92,28 @@ func (r *resolver) organizationOf(key *resolved) resolved {
 	return it
 }
 
-// warnOfSkippedOrganization warns once that a call has counted a key but not its organization.
+// warnOfSkippedOrganization reports that a call has counted a key but not its organization. It logs that only once.
 func (r *resolver) warnOfSkippedOrganization(it *resolved) {
-	s := r.service
-	warned := &s.warnedOfSkipped
-	isGateway := it.plan.IsLookedUp() && r.callerIsGateway()
-	if isGateway {
-		warned = &s.warnedOfGateway
-	}
-	switch {
-	case warned.Load() || !it.takesUnits() || warned.Swap(true):
-	case isGateway:
-		s.Log.Warn("a sluice gateway is not looking up keys that the nodes look up, " +
-			"so its requests don't count toward those keys' organizations: give the gateway the same policy file as the nodes")
+	const (
+		ofGateway = "a sluice gateway is not looking up keys that the nodes look up, " +
+			"so its requests don't count toward those keys' organizations: give the gateway the same policy file as the nodes"
+		ofCall = "a call counted a key that has limits of its own, but not the key's organization: " +
+			"remove the key's tier so that it has only its organization's limits, or name both in CheckAll or AcquireAll"
+	)
+	switch s := r.service; {
+	case !it.takesUnits():
+	case it.plan.IsLookedUp() && r.callerIsGateway():
+		s.Recent.Report(diagnosis.UsageUncounted, ofGateway)
+		if isFirst(&s.warnedOfGateway) {
+			s.Log.Warn(ofGateway)
+		}
 	default:
-		s.Log.Warn("a call counted a key that has limits of its own, but not the key's organization: "+
-			"remove the key's tier so that it has only its organization's limits, or name both in CheckAll or AcquireAll",
-			"call", r.method.String(), r.nameOf(it))
+		s.Recent.Report(diagnosis.OrganizationUncounted, ofCall)
+		if isFirst(&s.warnedOfSkipped) {
+			s.Log.Warn(ofCall, "call", r.method.String(), r.nameOf(it))
+		}
 	}
 }
+
+// isFirst sets done, and reports whether it wasn't set yet. Later calls only read it.
+func isFirst(done *atomic.Bool) bool { return !done.Load() && !done.Swap(true) }

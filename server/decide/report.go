@@ -3,12 +3,14 @@ package decide
 import (
 	"cmp"
 	"log/slog"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/status"
 
+	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/internal/throttle"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
@@ -154,6 +156,7 @@ func (r *resolver) recordUnknownTier(name string) {
 	if lines == nil {
 		name, lines = "(not shown)", &r.service.otherTierLines
 	}
+	r.service.Recent.Report(diagnosis.CallsFailing, msg+" (tier: "+strconv.Quote(name)+")")
 	if calls := lines.Count(r.service.Now(), unknownTierEvery); calls > 0 {
 		r.service.Log.LogAttrs(r.ctx, slog.LevelWarn, msg, slog.String("tier", strings.Clone(name)), slog.String("call", r.method.String()), slog.Int64("calls", calls))
 	}
@@ -162,9 +165,10 @@ func (r *resolver) recordUnknownTier(name string) {
 // recordUnknownMeter counts and logs an item that fails as nothing defines a meter that it names, for the reason of recordUnknownTier.
 func (r *resolver) recordUnknownMeter(name string) {
 	r.service.Metrics.TierFailed(metrics.UnknownMeter)
+	msg := "calls are failing because the policy does not define " + policy.ShowMeter(name) + ": add the meter to a tier, or fix the caller"
+	r.service.Recent.Report(diagnosis.CallsFailing, msg)
 	if calls := r.service.meterLines.Count(r.service.Now(), unknownTierEvery); calls > 0 {
-		r.service.Log.LogAttrs(r.ctx, slog.LevelWarn, "calls are failing because the policy does not define "+policy.ShowMeter(name)+": add the meter to a tier, or fix the caller",
-			slog.String("call", r.method.String()), slog.Int64("calls", calls))
+		r.service.Log.LogAttrs(r.ctx, slog.LevelWarn, msg, slog.String("call", r.method.String()), slog.Int64("calls", calls))
 	}
 }
 

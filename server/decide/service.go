@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cluster"
+	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/internal/throttle"
 	"github.com/overten/sluice/limiter"
@@ -65,6 +66,8 @@ type Config struct {
 	Admission *admission.Controller
 	// UsageReader serves Call.Usage. nil: Table does.
 	UsageReader UsageReader
+	// Recent gets the callers' mistakes and the internal errors, for the node's status. nil: nobody reads them.
+	Recent *diagnosis.Recent
 }
 
 // A Service decides for all ports of a node. Its methods are safe for concurrent use.

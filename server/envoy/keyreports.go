@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/overten/sluice/internal/throttle"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/server/decide"
 )
@@ -67,12 +68,16 @@ func showRemaining(r *decide.Result, remaining uint32) {
 }
 
 const (
-	warnAfterReports = 3                // rejected reports, at most ReportWait apart, that cause a warning
-	warnEvery        = 10 * time.Minute // the least time between two warnings
-	recheckAfter     = time.Second      // the pause after a denial turned out not to be a report
+	warnAfterReports = 3                    // rejected reports, at most ReportWait apart, that cause a warning
+	warnEvery        = 10 * time.Minute     // the least time between two warnings in the log
+	renewNoteAfter   = decide.ReportFor / 4 // the pause after a warning
+	recheckAfter     = time.Second          // the pause after a denial turned out not to be a report
 )
 
-// warnOfRejectedReports logs a warning if reports keep being rejected. Recognizing a report takes a
+const rejectedReportsWarning = "costs for api_key descriptors are repeatedly rejected and not counted. " +
+	"If Envoy reports these costs after the response, keys can exceed their limits. To count them, set envoy.api_key_budgets: true in the policy"
+
+// warnOfRejectedReports warns, in the log and in the status, if reports keep being rejected. Recognizing a report takes a
 // call to the key's holder, so it pauses while the result would be of no use.
 func (s *rateLimit) warnOfRejectedReports(ctx context.Context, items []decide.Item, results []*decide.Result) {
 	now := s.Decider.Now()
@@ -84,9 +89,10 @@ func (s *rateLimit) warnOfRejectedReports(ctx context.Context, items []decide.It
 			continue
 		}
 		if s.rejected.count(now) {
-			s.Decider.Log.Warn("costs for api_key descriptors are repeatedly rejected and not counted. "+
-				"If Envoy reports these costs after the response, keys can exceed their limits. To count them, set envoy.api_key_budgets: true in the policy",
-				"identity", claim.Key.ID.String(), "cost", items[i].Cost, "remaining", results[i].Remaining)
+			s.Decider.ReportUncounted(rejectedReportsWarning)
+			if s.rejected.lines.Due(now, warnEvery) {
+				s.Decider.Log.Warn(rejectedReportsWarning, "identity", claim.Key.ID.String(), "cost", items[i].Cost, "remaining", results[i].Remaining)
+			}
 		}
 		return
 	}
@@ -95,7 +101,9 @@ func (s *rateLimit) warnOfRejectedReports(ctx context.Context, items []decide.It
 
 // rejectedReports decides when to warn of rejected reports. It is safe for concurrent use.
 type rejectedReports struct {
-	mu       sync.Mutex // guards all fields
+	lines throttle.Throttle
+
+	mu       sync.Mutex // guards what follows
 	reports  int        // since the last warning
 	latest   time.Time  // of the latest report
 	pausedAt time.Time
@@ -136,6 +144,6 @@ func (r *rejectedReports) count(now time.Time) bool {
 	if r.reports < warnAfterReports {
 		return false
 	}
-	r.reports, r.pausedAt, r.pauseFor = 0, now, warnEvery
+	r.reports, r.pausedAt, r.pauseFor = 0, now, renewNoteAfter
 	return true
 }

@@ -99,6 +99,8 @@ func (s *Ruleset) DropOtherCounts(counts *metrics.Metrics) {
 // overrideLabel is what metrics call all limits that requests bring.
 const overrideLabel = "(request)"
 
+const shortenedWarning = "a limit in an Envoy request was shortened to 30 days, the longest supported window, so more requests than intended can be allowed"
+
 // override returns a new rule for the limit that a descriptor brings. limit must not be nil, and s must have the domain. matched
 // is the rule of the files for the descriptor, or nil: the new rule takes from it only whether it is a charge. The error names
 // the field that is not valid, below at, the descriptor's path such as descriptors[0].
@@ -116,8 +118,7 @@ func (s *Ruleset) override(domain string, limit *envoyv1.Override, matched *acti
 	}
 	if r.Unit.Shortened() {
 		s.warnShortened.Do(func() {
-			s.log.Warn("a limit in an Envoy request was shortened to 30 days, the longest supported window, so more requests than intended can be allowed",
-				"domain", domain, "per", r.Unit.String())
+			s.log.Warn(shortenedWarning, "domain", domain, "per", r.Unit.String())
 		})
 	}
 	active := &activeRule{Rule: r, charge: matched != nil && matched.charge, counts: s.overrides[domain]}

@@ -48,6 +48,9 @@ func (s *rateLimit) rulingOf(set *Ruleset, req *envoyv1.RateLimitRequest, d *env
 		if r.activeRule, err = set.override(domain, d.GetLimit(), r.activeRule, at); err != nil {
 			return r, err
 		}
+		if r.Unit.Shortened() {
+			s.Decider.ReportMistake(shortenedWarning)
+		}
 		found = nil
 	}
 	if r.activeRule == nil {

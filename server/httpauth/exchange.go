@@ -36,6 +36,7 @@ func (s *Server) wrap(next http.Handler) http.Handler {
 		defer func() {
 			if p := recover(); p != nil {
 				s.Log.Error("panic", "path", r.URL.Path, "request_id", w.Header().Get(contract.HeaderRequestID), "panic", p, "stack", string(debug.Stack()))
+				s.Decider.ReportBug()
 				contract.WriteError(w, contract.Error{Code: contract.InternalError})
 			}
 		}()

@@ -42,8 +42,9 @@ type parsedQuery struct {
 // parameters are those that the query of /v1/auth may have.
 var parameters = []string{"deny_status", "wait", "lease", "ttl", "scoped"}
 
-// warn logs a mistake in the configuration of a gateway, at most once a minute.
+// warn reports a mistake in the configuration of a gateway, and logs it at most once a minute.
 func (s *Server) warn(r *http.Request, mistake *throttle.Throttle, message string) {
+	s.Decider.ReportMistake("a gateway sent an invalid request: " + message)
 	if n := mistake.Count(s.Decider.Now(), time.Minute); n > 0 {
 		s.Log.LogAttrs(r.Context(), slog.LevelWarn, message, slog.String("caller", r.RemoteAddr), slog.Int64("requests", n))
 	}

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
@@ -19,7 +20,7 @@ var fromPanic = fault{code: codes.Internal, reason: "INTERNAL_ERROR"}
 // TestPanic has a server without a table, so that every decision panics.
 func TestPanic(t *testing.T) {
 	c, r := newConfig(t, small, limiter.Config{MaxKeys: 1})
-	c.Table = nil
+	c.Table, c.Recent = nil, new(diagnosis.Recent)
 	r.serve(t, c)
 	check := func(ctx grpc.CallOption) error {
 		_, err := r.Check(t.Context(), &sluicev1.CheckRequest{Key: "the-key"}, ctx)
@@ -62,6 +63,9 @@ func TestPanic(t *testing.T) {
 				t.Errorf("the log is %s", log)
 			}
 		})
+	}
+	if notes := c.Recent.Notes(); len(notes) != 1 || notes[0].Kind() != diagnosis.InternalError {
+		t.Errorf("the status has the notes %v", notes)
 	}
 	// It lives on.
 	_, err := r.Release(t.Context(), &sluicev1.ReleaseRequest{LeaseId: "x"})

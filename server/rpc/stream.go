@@ -101,6 +101,7 @@ func (b *batches) loggedID() string {
 func (b *batches) recovered(err *error) {
 	if p := recover(); p != nil {
 		*err = decide.Panicked(b.decider.Log, metrics.CheckStream.String(), cmp.Or(b.loggedID(), decide.NewRequestID()), p)
+		b.decider.ReportBug()
 	}
 }
 

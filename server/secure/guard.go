@@ -29,6 +29,8 @@ type Guard struct {
 	refusals   refusals
 	rejected   rejectedCallers
 	plain      plainCallers
+
+	acceptFailed atomic.Int64 // see LastAcceptError; nanoseconds since 1970
 }
 
 // Open reads the files of a port. protocols are what its TLS offers, as "h2". The error says

@@ -74,6 +74,9 @@ func (l *Limited) count(cause Cause) {
 	}
 }
 
+// LastAcceptError returns when the port last failed to accept a connection. It is in 1970 if it never has.
+func (g *Guard) LastAcceptError() time.Time { return time.Unix(0, g.acceptFailed.Load()) }
+
 // reportAcceptError counts err, an error of the listener's Accept, and logs it once in warnEvery at most. It ignores
 // net.ErrClosed.
 func (l *Limited) reportAcceptError(err error) {
@@ -81,6 +84,9 @@ func (l *Limited) reportAcceptError(err error) {
 		return
 	}
 	l.count(NotAccepted)
+	if l.guard != nil {
+		l.guard.acceptFailed.Store(time.Now().UnixNano())
+	}
 	if times := l.failed.Count(time.Now(), warnEvery); times > 0 {
 		l.log.Warn(`cannot accept connections, so new callers have to wait. If the error is "too many open files", `+
 			"raise the open file limit or lower --max-connections",

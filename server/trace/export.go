@@ -7,6 +7,7 @@ import (
 
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 
+	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/internal/throttle"
 )
 
@@ -17,10 +18,11 @@ const reportInterval = time.Minute
 // each failure to standard error.
 type exporter struct {
 	sdktrace.SpanExporter
-	log  *slog.Logger
-	now  func() time.Time
-	over context.Context // ends when stop is called, and with it the batch that is being sent
-	stop context.CancelFunc
+	log    *slog.Logger
+	recent *diagnosis.Recent // may be nil
+	now    func() time.Time
+	over   context.Context // ends when stop is called, and with it the batch that is being sent
+	stop   context.CancelFunc
 
 	lost throttle.Throttle // counts spans
 }
@@ -51,6 +53,7 @@ func (e *exporter) Shutdown(ctx context.Context) error {
 
 // reportLost counts lost spans, and logs how many there were if the last log line is a minute old.
 func (e *exporter) reportLost(err error, spans int) {
+	e.recent.Report(diagnosis.TracesDropped, "trace spans could not be sent to the collector. The log has the cause")
 	if lost := e.lost.Add(int64(spans), e.now(), reportInterval); lost > 0 {
 		e.log.Warn("dropped trace spans that could not be exported", "spans", lost, "error", err.Error())
 	}

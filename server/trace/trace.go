@@ -14,6 +14,7 @@ import (
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/internal/address"
 )
 
@@ -25,6 +26,7 @@ type Config struct {
 	Node     string // the name of this node; may be empty
 	Version  string // of the program; may be empty
 	Log      *slog.Logger
+	Recent   *diagnosis.Recent // learns of spans that are lost; may be nil
 }
 
 // Wanted reports whether the standard environment variables ask for traces. They must name an endpoint, and neither
@@ -71,6 +73,7 @@ func New(c Config) (*Tracer, error) {
 		c.Log.Warn("ignoring invalid OpenTelemetry resource attributes in the environment", "error", err)
 	}
 	e := newExporter(to, c.Log)
+	e.recent = c.Recent
 	batches := sdktrace.NewBatchSpanProcessor(e)
 	provider := sdktrace.NewTracerProvider(
 		sdktrace.WithResource(about),

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/server/decide"
@@ -75,7 +76,7 @@ func TestLostSpansAreLoggedOnceAMinute(t *testing.T) {
 	var log bytes.Buffer
 	now := time.Unix(1_800_000_000, 0)
 	e := newExporter(broken{errors.New("nobody listens")}, slog.New(slog.NewTextHandler(&log, nil)))
-	e.now = func() time.Time { return now }
+	e.now, e.recent = func() time.Time { return now }, new(diagnosis.Recent)
 	send := func() {
 		if err := e.ExportSpans(t.Context(), make([]sdktrace.ReadOnlySpan, 3)); err != nil {
 			t.Error(err)
@@ -87,6 +88,9 @@ func TestLostSpansAreLoggedOnceAMinute(t *testing.T) {
 	send()
 	if got := log.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "spans=3") || !strings.Contains(got, "nobody listens") {
 		t.Errorf("the log has %s", got)
+	}
+	if notes := e.recent.Notes(); len(notes) != 1 || notes[0].Kind() != diagnosis.TracesDropped {
+		t.Errorf("the status has the notes %v", notes)
 	}
 	log.Reset()
 	now = now.Add(1)

@@ -141,6 +141,18 @@ func noteFindings(answered []*adminv1.Member) (all findings) {
 	if anyNote(answered, diagnosis.NoSeedReached) {
 		all.add(maybeAffected, "No other node in --join can be reached")
 	}
+	if anyNote(answered, diagnosis.InternalError) {
+		all.add(maybeAffected, "Some calls fail with an internal error")
+	}
+	if anyNote(answered, diagnosis.AcceptFailing) {
+		all.add(maybeAffected, "A port can't accept connections")
+	}
+	if anyNote(answered, diagnosis.CallsFailing) {
+		all.add(maybeAffected, "Some calls don't match the policy")
+	}
+	if anyNote(answered, diagnosis.UsageUncounted) {
+		all.add(maybeAffected, "Some usage is not being counted")
+	}
 	if anyNote(answered, diagnosis.InvalidEntry) { // the key keeps an outdated entry, or can't be verified
 		all.add(maybeAffected, "The application returns invalid entries")
 	}
@@ -307,6 +319,8 @@ func hasUnclassifiedNote(m *adminv1.Member) bool {
 	harmless := hasKind(diagnosis.Other, diagnosis.SilentPeers, diagnosis.DiskDamaged, diagnosis.NoDataDir,
 		diagnosis.PlainText, diagnosis.CountsAlone, diagnosis.LookupCacheFull,
 		diagnosis.ReplicasInOneZone, diagnosis.ZoneHasQuorum,
-		diagnosis.CertificateExpiring, diagnosis.AllowListMissing, diagnosis.CallersRejected)
+		diagnosis.CertificateExpiring, diagnosis.AllowListMissing, diagnosis.CallersRejected,
+		diagnosis.ConfigWarning, diagnosis.OrganizationUncounted, diagnosis.CallerMistake, diagnosis.NodeRejected,
+		diagnosis.NodePaused, diagnosis.TracesDropped, diagnosis.LogDropped)
 	return len(slices.DeleteFunc(notesOf(m), harmless)) > 0
 }

@@ -28,12 +28,13 @@ type Writer struct {
 	wake   chan struct{} // has an element if run should look at queue and closed
 	done   chan struct{} // closed when all is written after Close
 
-	mu      sync.Mutex // guards what follows
-	queue   []line
-	queued  int  // bytes in queue
-	lost    int  // how many lines were lost since one was queued
-	lagging bool // a line took too long: no Write waits until the queue is empty
-	closed  bool
+	mu       sync.Mutex // guards what follows
+	queue    []line
+	queued   int  // bytes in queue
+	lost     int  // how many lines were lost since one was queued
+	lagging  bool // a line took too long: no Write waits until the queue is empty
+	closed   bool
+	lastLoss time.Time
 }
 
 // A line is a log line that waits to be written.
@@ -80,7 +81,7 @@ func (w *Writer) enqueue(p []byte) <-chan struct{} {
 		return nil
 	}
 	if w.queued+len(p) > maxQueued {
-		w.lost++
+		w.lost, w.lastLoss = w.lost+1, time.Now()
 		return nil
 	}
 	l := line{text: bytes.Clone(p), lost: w.lost}
@@ -92,6 +93,19 @@ func (w *Writer) enqueue(p []byte) <-chan struct{} {
 	w.lost = 0
 	w.notify()
 	return l.written
+}
+
+// LastLoss returns when a line was last lost, or the zero time.
+func (w *Writer) LastLoss() time.Time {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.lastLoss
+}
+
+func (w *Writer) noteLoss() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.lastLoss = time.Now()
 }
 
 // notify wakes run. It does not block. It needs no lock.
@@ -126,7 +140,9 @@ func (w *Writer) run() {
 		l, ok, closed := w.next()
 		switch {
 		case ok:
-			o.write(l)
+			if !o.write(l) {
+				w.noteLoss()
+			}
 			if l.written != nil {
 				close(l.written)
 			}
@@ -164,7 +180,7 @@ type output struct {
 
 // write reports the lines that were lost before l, and then writes l. If l cannot be written, it counts as lost. It blocks as
 // long as o.to does. The caller closes l.written.
-func (o *output) write(l line) {
+func (o *output) write(l line) (ok bool) {
 	if o.lost += l.lost; o.lost > 0 && o.report != nil {
 		var notice bytes.Buffer
 		o.report(&notice, o.lost)
@@ -172,9 +188,10 @@ func (o *output) write(l line) {
 			o.lost = 0
 		}
 	}
-	if !o.pass(l.text) {
+	if ok = o.pass(l.text); !ok {
 		o.lost++
 	}
+	return ok
 }
 
 // pass writes text, and reports whether all of it was written. If the last line was only written in part, it begins a

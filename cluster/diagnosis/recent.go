@@ -1,0 +1,44 @@
+package diagnosis
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// RecentFor is how long a Recent shows a condition after it was last seen.
+const RecentFor = 2 * time.Minute
+
+// A Recent has the status notes about conditions that show only in events, such as calls that name a
+// missing tier. The node can't tell when such a condition has been fixed, so a note ends when its events
+// have stopped for RecentFor. Callers can cause most of these events, which is why they are never problems.
+//
+// The zero value is ready, and a nil Recent discards everything. It is safe for concurrent use.
+type Recent struct {
+	byKind [len(codes)]atomic.Pointer[sighting]
+}
+
+type sighting struct {
+	text string
+	at   time.Time
+}
+
+// Report notes an event. Each kind keeps one text, which is replaced at most once a second. Report takes
+// no lock, so it may be called for each request.
+func (r *Recent) Report(kind Kind, text string) {
+	if r == nil {
+		return
+	}
+	if last := r.byKind[kind].Load(); last == nil || time.Since(last.at) >= time.Second {
+		r.byKind[kind].Store(&sighting{text, time.Now()})
+	}
+}
+
+// Notes returns a note for each kind that was reported within RecentFor.
+func (r *Recent) Notes() (all []Message) {
+	for kind := 0; r != nil && kind < len(r.byKind); kind++ {
+		if last := r.byKind[kind].Load(); last != nil && time.Since(last.at) < RecentFor {
+			all = append(all, Kind(kind).Message("in the last 2 minutes, "+last.text))
+		}
+	}
+	return all
+}
