@@ -290,14 +290,15 @@ install-postgresql:
 	command -v initdb >/dev/null || ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1 || $(call install,postgresql)
 	PATH=$$PATH:/usr/sbin command -v pgbouncer >/dev/null || $(call install,pgbouncer)
 test-databases: install-postgresql bin/lookup/installed
-	$(GO) test -pgo=off -count 1 -tags databases ./deploy/lookup -skip TestPaidAPIGuide $(ARGS)
+	$(GO) test -pgo=off -count 1 -tags databases ./deploy/lookup -skip 'Guide$$' $(ARGS)
 
-# Follow docs/plans.md with PostgreSQL, nginx and a node. It needs spare CPU time, because a starved node rejects calls.
+# Follow docs/plans.md with PostgreSQL, nginx and a node, and export usage as docs/support.md says.
+# It needs spare CPU time, because a starved node rejects calls.
 .PHONY: test-guide
 test-guide: install-postgresql bin/lookup/installed bin/clients/sluice
 	for p in nginx curl jq openssl; do PATH=$$PATH:/usr/sbin command -v $$p; done | wc -l | grep -qx 4 || \
 		$(call install,nginx-light curl jq openssl)
-	$(GO) test -pgo=off -count 1 -tags databases ./deploy/lookup -run TestPaidAPIGuide $(ARGS)
+	$(GO) test -pgo=off -count 1 -tags databases ./deploy/lookup -run 'Guide$$' $(ARGS)
 
 # The clients of other languages are tested before nodes of this program.
 .PHONY: bin/clients/sluice

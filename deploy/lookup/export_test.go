@@ -1,0 +1,119 @@
+//go:build databases && unix
+
+package lookup_test
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/overten/sluice/internal/testwait"
+)
+
+const exportPolicy = `
+tiers:
+  pro:
+    windows: [{limit: 60, per: 1m}, {limit: 100000, per: calendar_month}]
+    meters: {tokens: [{limit: 1000000000, per: calendar_month}]}
+  trial: {windows: [{limit: 100, per: calendar_day}]}
+`
+
+// An exportRig runs a node with a data directory, and shell commands, in a temporary folder.
+type exportRig struct {
+	t   *testing.T
+	dir string
+	env []string
+}
+
+func (r *exportRig) command(script string) *exec.Cmd {
+	cmd := exec.Command("bash", "-ec", script)
+	cmd.Dir, cmd.Env = r.dir, r.env
+	return cmd
+}
+
+func (r *exportRig) run(script string) string {
+	r.t.Helper()
+	out, err := r.command(script).CombinedOutput()
+	if err != nil {
+		r.t.Fatalf("%s: %v\n%s", script, err, out)
+	}
+	return string(out)
+}
+
+func (r *exportRig) write(name, content string) {
+	if err := os.WriteFile(filepath.Join(r.dir, name), []byte(content), 0o600); err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+func (r *exportRig) serve(secret string) (stop func()) {
+	r.write("secret", secret)
+	node := r.command("exec sluice serve --name a --policy policy.yaml --key-file secret --data-dir data --http-token-file http.tokens")
+	if err := node.Start(); err != nil {
+		r.t.Fatal(err)
+	}
+	stop = func() {
+		_ = node.Process.Signal(syscall.SIGTERM)
+		_ = node.Wait()
+	}
+	r.t.Cleanup(stop)
+	testwait.NoError(r.t, "the node is healthy", func() error { return r.command("sluice status").Run() })
+	return stop
+}
+
+// The usage survives a change of the cluster secret, by the steps in docs/security.md.
+func TestExportGuide(t *testing.T) {
+	bin, err := filepath.Abs("../../bin/clients")
+	if err != nil {
+		t.Fatal(err)
+	}
+	node := reserveAddress(t)
+	r := &exportRig{t, t.TempDir(), []string{
+		"PATH=" + bin + ":" + os.Getenv("PATH"), "SLUICE_HTTP=" + node, "SLUICE_ADMIN=" + reserveAddress(t),
+		"SLUICE_GRPC=127.0.0.1:0", "SLUICE_PEER=127.0.0.1:0", "SLUICE_GOSSIP=127.0.0.1:0",
+	}}
+	_, export, _ := strings.Cut(read(t, "../../docs/support.md"), "## Export usage")
+	_, export, _ = strings.Cut(export, "```sh\n")
+	export, _, _ = strings.Cut(replace(t, export, "127.0.0.1:7080", node), "```")
+
+	organizations := []string{`{"id": "a \"b\", c", "tier": "trial"}`, `{"id": "idle", "tier": "pro", "renews_on": 3}`}
+	rows := []string{"organization,meter,period,used,tier,renews_on", `"a ""b"", c","requests","day",7,"trial",`}
+	for i := range 1200 {
+		day := 1 + i%28
+		organizations = append(organizations, fmt.Sprintf(`{"id": "org_%d", "tier": "pro", "renews_on": %d}`, i, day))
+		rows = append(rows, fmt.Sprintf(`"org_%d","requests","month",%d,"pro",%d`, i, 1+i, day), fmt.Sprintf(`"org_%d","tokens","month",1000000000,"pro",%d`, i, day))
+	}
+	r.write("policy.yaml", exportPolicy)
+	r.write("http.tokens", "the-token-of-the-operator\n")
+	r.write("organizations.jsonl", strings.Join(organizations, "\n"))
+	r.write("earlier.csv", strings.Join(rows, "\n"))
+	wantExport := func() {
+		t.Helper()
+		if got := strings.Split(strings.TrimSpace(r.run(export+"cat usage.csv")), "\n"); !slices.Equal(got, rows) {
+			t.Fatalf("%d rows, want %d. The first are %q", len(got), len(rows), got[:min(len(got), 4)])
+		}
+	}
+
+	stop := r.serve("the secret that has leaked")
+	r.run("sluice usage set --file earlier.csv")
+	wantExport()
+	stop()
+	r.serve("the secret that replaces it")
+	if out := r.run("sluice status -o json"); !strings.Contains(out, "secret_changed") {
+		t.Errorf("the status is %s", out)
+	}
+	if out := r.run("sluice usage set --file usage.csv; sluice usage accept; sluice status"); !strings.Contains(out, "healthy: customers are not affected") {
+		t.Errorf("the output is %s", out)
+	}
+	wantExport()
+
+	r.write("organizations.jsonl", `{"id": "org_1", "tier": "gold"}`+"\n"+strings.Join(organizations, "\n"))
+	if out, err := r.command(export).CombinedOutput(); err == nil || !strings.Contains(string(out), "org_1: ") {
+		t.Errorf("with an invalid organization: %v, %s", err, out)
+	}
+}
