@@ -358,6 +358,15 @@ dist: ## Build archives, Debian packages, images and the Helm chart in bin/dist
 	rm -rf bin/dist
 	GO=$(GO) deploy/dist bin/dist $(PLATFORMS)
 
+DEB_ARCH ?= $(shell $(GO) env GOHOSTARCH)
+# The manual's commands find the package by a pattern, so older versions and outdated checksums must go.
+.PHONY: deb
+deb: ## Build only the Debian package for this machine (or for DEB_ARCH) in bin/dist
+	@command -v dpkg-deb >/dev/null || { echo 'the Debian package needs dpkg-deb: install dpkg' >&2; exit 1; }
+	GO=$(GO) GOOS=linux GOARCH=$(DEB_ARCH) deploy/image/build bin/image/sluice-$(DEB_ARCH)
+	mkdir -p bin/dist && rm -f bin/dist/sluice_*_$(DEB_ARCH).deb bin/dist/SHA256SUMS
+	deploy/debian/build bin/image/sluice-$(DEB_ARCH) $(DEB_ARCH) bin/dist
+
 # Try the chart with IMAGE on the cluster of KUBECONFIG, in a namespace of its own (ARGS="-from IMAGE" upgrades from another one).
 .PHONY: test-kubernetes
 test-kubernetes:

@@ -48,7 +48,7 @@ node responds. See docs/sluice-gateway.md.
 
 The gateway reloads its configuration and policy when the files change, and on SIGHUP. If a file is
 invalid, the gateway keeps the previous version. Changing these settings needs a restart: limiter,
-fail, allowance, timeout and upstream_proxy.
+fail, allowance, timeout and upstream_proxy. To reload all files and see the result, run sluice reload.
 
 To turn off all limits in an emergency, add the line "limiting: off" to the configuration.
 
@@ -119,6 +119,12 @@ func (f *gatewayFlags) serve(ctx context.Context, stdout io.Writer, log *slog.Lo
 		return err
 	}
 	run.background = append(run.background, func(ctx context.Context, gw *gateway.Gateway) { gw.Follow(ctx, file, hangups) })
+	reloads := listenForReloads(ctx, log)
+	defer reloads.close()
+	run.background = append(run.background, func(ctx context.Context, gw *gateway.Gateway) {
+		notifyStarted(log)
+		reloads.serve(ctx, func() error { return errors.Join(gw.Reload(file), f.reloadCredentials(run.watched)) })
+	})
 	return run.serve(ctx)
 }
 
@@ -136,6 +142,19 @@ func (f *gatewayFlags) ignoreClientVariables(flags *pflag.FlagSet, log *slog.Log
 	}
 	log.Warn("ignoring environment variables that seem to be meant for sluice status. To require client certificates "+
 		"on this gateway's admin port, also set --admin-tls-cert and --admin-tls-key", "variables", variables)
+}
+
+// reloadCredentials reads the certificates and tokens of the gateway's ports and of its calls to the nodes, and returns why any
+// were rejected.
+func (f *gatewayFlags) reloadCredentials(guards []*secure.Guard) error {
+	err := f.dial.reload()
+	for _, guard := range guards {
+		err = errors.Join(err, guard.Reload())
+	}
+	if err != nil {
+		return fmt.Errorf("the gateway rejected the new certificates or tokens and is keeping the previous ones: %w", err)
+	}
+	return nil
 }
 
 // check returns an error that names each flag with an invalid value, or nil. It does not check --upstream, the

@@ -12,18 +12,18 @@ import (
 // notifyTimeout limits the wait for a service manager that does not read its socket.
 const notifyTimeout = 10 * time.Second
 
-// notifyStarted tells systemd that the node has started, if it runs in a unit with Type=notify. "Started" means that its files
+// notifyStarted tells systemd that a node or gateway has started, if it runs in a unit with Type=notify. "Started" means that its files
 // are loaded and its ports are open. It cannot mean ready for calls: the first node of a cluster would then block
 // `systemctl start` until the others are up.
 //
-// It also names the node as the unit's main process, so that a reload reaches the node and not a wrapper that started it.
+// It also names this process as the unit's main process, so that a reload reaches it and not a wrapper that started it.
 func notifyStarted(log *slog.Logger) {
 	socket := os.Getenv("NOTIFY_SOCKET")
 	if socket == "" {
 		return
 	}
 	if err := sendDatagram(socket, fmt.Sprintf("READY=1\nMAINPID=%d", os.Getpid())); err != nil {
-		log.Warn("cannot tell systemd that the node has started: check NOTIFY_SOCKET, or set Type=exec in the unit", "error", err.Error())
+		log.Warn("cannot tell systemd that the service has started: check NOTIFY_SOCKET, or set Type=exec in the unit", "error", err.Error())
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/overten/sluice/cmd/sluice/internal/gateway"
 	"github.com/overten/sluice/server/envoy/rules"
 )
 
@@ -23,25 +24,28 @@ func newReload() *cobra.Command {
 	var pid int
 	cmd := &cobra.Command{
 		Use:   "reload",
-		Short: "Make a node on this machine reload its files, and report the result",
+		Short: "Make a node or gateway on this machine reload its files, and report the result",
 		Long: `Reload makes a node read its policy, Envoy rules, certificates and tokens again, and waits for
 the result. If the node rejects a file, reload prints the reason and exits with 2. The node keeps
 the previous version of the rejected file, and still applies the valid files.
 
-Under systemd, "systemctl reload sluice" runs this command. Reload works only on Linux. Run it as
-root or as the node's user. It doesn't need the admin port or a token.`,
+It works the same way for sluice gateway, which reads its configuration, policy, certificates and
+tokens.
+
+Under systemd, "systemctl reload" runs this command. Reload works only on Linux. Run it as root or
+as the user of the node or gateway. It doesn't need the admin port or a token.`,
 		Example: `  sluice reload --pid 4242`,
 		Args:    onlyFlags,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if pid < 1 {
-				return errors.New("--pid: needs the process ID of a node, as in: sluice reload --pid 4242")
+				return errors.New("--pid: needs the process ID of a node or gateway, as in: sluice reload --pid 4242")
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), reloadTimeout)
 			defer cancel()
 			err := requestReload(ctx, pid)
 			// SIGHUP ends most programs, so it only goes to the process that systemd names, and never to a mistyped --pid.
 			if cause := whyUnreachable(err); cause != "" && os.Getenv("MAINPID") == strconv.Itoa(pid) {
-				cmd.PrintErrf("sluice: the node cannot report the result, %s: sending SIGHUP, and checking its files here\n", cause)
+				cmd.PrintErrf("sluice: the process cannot report the result, %s: sending SIGHUP, and checking its files here\n", cause)
 				return reloadBySignal(pid)
 			}
 			if err != nil {
@@ -51,7 +55,7 @@ root or as the node's user. It doesn't need the admin port or a token.`,
 			return err
 		},
 	}
-	cmd.Flags().IntVar(&pid, "pid", 0, "process `ID` of the node (required)")
+	cmd.Flags().IntVar(&pid, "pid", 0, "process `ID` of the node or gateway (required)")
 	return cmd
 }
 
@@ -66,7 +70,7 @@ func whyUnreachable(err error) string {
 	return ""
 }
 
-// reloadBySignal reloads a node that has no reload socket, such as an older one that keeps running after its package is upgraded.
+// reloadBySignal reloads a node or gateway that has no reload socket, such as an older one that keeps running after its package is upgraded.
 // It cannot report the result, so the error is that of the files named by the environment, which systemd gives to both processes.
 func reloadBySignal(pid int) error {
 	node, err := os.FindProcess(pid)
@@ -77,7 +81,9 @@ func reloadBySignal(pid int) error {
 		return fmt.Errorf("--pid: cannot send SIGHUP to process %d: %w", pid, err)
 	}
 	policyFile, envoyConfig := unquoted(os.Getenv("SLUICE_POLICY")), unquoted(os.Getenv("SLUICE_ENVOY_CONFIG"))
-	switch {
+	switch gatewayConfig := unquoted(os.Getenv("SLUICE_CONFIG")); {
+	case gatewayConfig != "":
+		_, err = gateway.OpenConfig(gatewayConfig).Load()
 	case policyFile != "":
 		err = checkPolicy(context.Background(), io.Discard, outputFlag{}, policyFile, envoyConfig, "")
 	case envoyConfig != "":

@@ -15,7 +15,7 @@ import (
 
 // The reload socket is how `sluice reload` gets a result, which a signal cannot return. It is an abstract Unix socket of Linux,
 // named after the node's process id, so it needs no file and no setting. Connecting is the request. The node reloads, writes one
-// reloadResult, and closes the connection.
+// reloadResult, and closes the connection. `sluice gateway` has the same socket.
 //
 // Abstract sockets have no permissions, so both ends ask the kernel who the other is. The node serves the users who could also
 // send it SIGHUP, and the command believes only the process that it was asked to reload.
@@ -26,10 +26,10 @@ type reloadResult struct {
 }
 
 // errNoReloadSocket means that a process does not listen on its reload socket.
-var errNoReloadSocket = errors.New("the process is not a node, runs an older version, or is in another container: check the process ID, or use SIGHUP")
+var errNoReloadSocket = errors.New("the process is not a node or gateway, runs an older version, or is in another container: check the process ID, or use SIGHUP")
 
 // errReloadSocketTaken means that the name of a process's reload socket belongs to another process.
-var errReloadSocketTaken = errors.New("another process has its reload socket: stop that process and restart the node, or use SIGHUP")
+var errReloadSocketTaken = errors.New("another process has its reload socket: stop that process and restart this one, or use SIGHUP")
 
 // acceptPause is the wait after a failed accept, as when the process is out of file descriptors.
 const acceptPause = 100 * time.Millisecond
@@ -49,7 +49,7 @@ func listenForReloads(ctx context.Context, log *slog.Logger) reloadSocket {
 	}
 	listener, err := net.ListenUnix("unix", reloadAddress(os.Getpid()))
 	if err != nil {
-		log.Warn("cannot open the reload socket, so sluice reload cannot reach this node: use SIGHUP, or stop the process that has the socket and restart the node", "error", err.Error())
+		log.Warn("cannot open the reload socket, so sluice reload cannot reach this process: use SIGHUP, or stop the process that has the socket and restart this one", "error", err.Error())
 	}
 	return reloadSocket{listener}
 }
@@ -84,7 +84,7 @@ func respondToReload(conn *net.UnixConn, reload func() error) {
 	defer conn.Close()
 	_, uid, err := peerProcess(conn)
 	if err == nil && uid != 0 && uid != os.Geteuid() {
-		err = errors.New("permission denied: run sluice reload as root or as the node's user")
+		err = errors.New("permission denied: run sluice reload as root or as the user of the process")
 	}
 	if err == nil {
 		err = reload()
@@ -119,7 +119,7 @@ func requestReload(ctx context.Context, pid int) error {
 	defer context.AfterFunc(ctx, func() { _ = conn.SetReadDeadline(time.Now()) })()
 	var result reloadResult
 	if err := json.NewDecoder(conn).Decode(&result); err != nil {
-		return fmt.Errorf("the node did not report the result of the reload, so check its log: %w", err)
+		return fmt.Errorf("the process did not report the result of the reload, so check its log: %w", err)
 	}
 	if result.Error != "" {
 		return errors.New(result.Error)

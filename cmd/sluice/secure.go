@@ -110,6 +110,15 @@ func (f *dialFlags) open(log *slog.Logger) (token func() string, err error) {
 	return token, forFlag(f.prefix+"token-file", err)
 }
 
+// reload reads the files for TLS and the token again, and returns why any were rejected.
+func (f *dialFlags) reload() error {
+	err := checkFiles([]flagFile{{f.prefix + "token-file", f.TokenFile, tokens}}) // calls pick up a valid token by themselves
+	if f.opened != nil {
+		err = errors.Join(err, f.opened.Reload())
+	}
+	return err
+}
+
 // clientOptions reads the files for TLS and the token, sets f.opened, and returns the options for the Go client. After an error
 // the options must not be used. log is told if a file changes later and is of no use then.
 func (f *dialFlags) clientOptions(log *slog.Logger) ([]client.Option, error) {

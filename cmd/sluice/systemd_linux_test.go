@@ -26,14 +26,22 @@ const (
 	rejectedPolicy = "tiers: {std: {windows: [{limt: 20}]}}"
 )
 
-// unitSetting returns the value of a setting in the Debian package's unit.
-func unitSetting(t *testing.T, name string) string {
+// A unit is the name of a systemd unit of the Debian package.
+type unit string
+
+const (
+	nodeUnit    unit = "sluice"
+	gatewayUnit unit = "sluice-gateway"
+)
+
+// setting returns the value of a setting in the unit's file.
+func (u unit) setting(t *testing.T, name string) string {
 	t.Helper()
-	unit, err := os.ReadFile("../../deploy/debian/sluice.service")
+	file, err := os.ReadFile("../../deploy/debian/" + string(u) + ".service")
 	if err != nil {
 		t.Fatal(err)
 	}
-	match := regexp.MustCompile(`(?m)^` + name + `=(.*)$`).FindSubmatch(unit)
+	match := regexp.MustCompile(`(?m)^` + name + `=(.*)$`).FindSubmatch(file)
 	if match == nil {
 		t.Fatalf("the unit has no %s", name)
 	}
@@ -41,17 +49,17 @@ func unitSetting(t *testing.T, name string) string {
 }
 
 // execReload runs the unit's ExecReload for the process pid.
-func execReload(t *testing.T, pid int) (code int, stderr string) {
+func (u unit) execReload(t *testing.T, pid int) (code int, stderr string) {
 	t.Helper()
 	t.Setenv("MAINPID", strconv.Itoa(pid))
-	code, _, stderr = command(t, "", strings.Fields(os.ExpandEnv(unitSetting(t, "ExecReload")))[1:]...)
+	code, _, stderr = command(t, "", strings.Fields(os.ExpandEnv(u.setting(t, "ExecReload")))[1:]...)
 	return code, stderr
 }
 
-// startUnit starts a node as systemd does for Type=notify, and returns the socket on which systemd would listen.
-func startUnit(t *testing.T, flags ...string) (*exec.Cmd, *net.UnixConn) {
+// start starts the unit's command as systemd does for Type=notify, and returns the socket on which systemd would listen.
+func (u unit) start(t *testing.T, flags ...string) (*exec.Cmd, *net.UnixConn) {
 	t.Helper()
-	if got := unitSetting(t, "Type"); got != "notify" {
+	if got := u.setting(t, "Type"); got != "notify" {
 		t.Fatalf("the unit has Type=%s, so systemd does not wait for the node", got)
 	}
 	address := &net.UnixAddr{Net: "unixgram", Name: "@" + t.TempDir()}
@@ -63,7 +71,7 @@ func startUnit(t *testing.T, flags ...string) (*exec.Cmd, *net.UnixConn) {
 	if err := systemd.SetReadDeadline(time.Now().Add(testwait.Deadline)); err != nil {
 		t.Fatal(err)
 	}
-	node := process(t, append(services(t)["serve"], flags...)...)
+	node := process(t, append(services(t)[strings.Fields(u.setting(t, "ExecStart"))[1]], flags...)...)
 	node.Env = append(node.Env, "NOTIFY_SOCKET="+address.Name)
 	if err := node.Start(); err != nil {
 		t.Fatal(err)
@@ -95,7 +103,7 @@ func tempFile(t *testing.T, name, content string) string {
 
 func TestStartDoesNotWaitForOtherNodes(t *testing.T) {
 	absent := listenOnLoopback(t)
-	node, systemd := startUnit(t, "--join", absent, "--min-members", "3", "--bootstrap-after", "1h")
+	node, systemd := nodeUnit.start(t, "--join", absent, "--min-members", "3", "--bootstrap-after", "1h")
 	expectReady(t, systemd, node)
 }
 
@@ -111,12 +119,17 @@ func listenOnLoopback(t *testing.T) string {
 }
 
 func TestAFailedStartIsNotReportedAsStarted(t *testing.T) {
-	for name, flags := range map[string][]string{
-		"policy": {"--policy", tempFile(t, "policy.yaml", rejectedPolicy)},
-		"port":   {"--metrics", listenOnLoopback(t)},
+	for name, c := range map[string]struct {
+		unit        unit
+		flag, value string
+	}{
+		"policy":               {nodeUnit, "--policy", tempFile(t, "policy.yaml", rejectedPolicy)},
+		"port":                 {nodeUnit, "--metrics", listenOnLoopback(t)},
+		"gateway's port":       {gatewayUnit, "--admin", listenOnLoopback(t)},
+		"gateway's access log": {gatewayUnit, "--access-log", filepath.Join(t.TempDir(), "absent", "access.log")},
 	} {
 		t.Run(name, func(t *testing.T) {
-			node, systemd := startUnit(t, flags...)
+			node, systemd := c.unit.start(t, c.flag, c.value)
 			if err := node.Wait(); node.ProcessState.ExitCode() != exitFailed {
 				t.Fatalf("the node ended with %v", err)
 			}
@@ -132,12 +145,11 @@ func TestReloadFailsWhileTheNodeRejectsAFile(t *testing.T) {
 	const rules = "domain: api\ndescriptors:\n- {key: user, rate_limit: {unit: minute, requests_per_unit: 5}}\n"
 	policyFile, rulesFile := tempFile(t, "policy.yaml", acceptedPolicy), tempFile(t, "rules.yaml", rules)
 	tokenFile, pair := tempFile(t, "tokens", strings.Repeat("t", 32)), pkitest.New(t, "operators").Issue("node")
-	node, systemd := startUnit(t, "--policy", policyFile, "--envoy-config", rulesFile,
+	node, systemd := nodeUnit.start(t, "--policy", policyFile, "--envoy-config", rulesFile,
 		"--admin-token-file", tokenFile, "--admin-tls-cert", pair.Cert, "--admin-tls-key", pair.Key)
 	expectReady(t, systemd, node)
 
-	const deleted = "(deleted)"
-	for _, c := range []struct{ name, path, content, reason string }{
+	nodeUnit.checkReloads(t, node.Process.Pid, []brokenFile{
 		{"invalid policy", policyFile, rejectedPolicy, "limt"},
 		{"empty policy", policyFile, "", policyFile},
 		{"missing policy", policyFile, deleted, policyFile},
@@ -145,7 +157,43 @@ func TestReloadFailsWhileTheNodeRejectsAFile(t *testing.T) {
 		{"missing rules", rulesFile, deleted, rulesFile},
 		{"invalid certificate", pair.Cert, "not PEM", pair.Cert},
 		{"no token", tokenFile, "", tokenFile},
-	} {
+	})
+}
+
+func TestReloadFailsWhileTheGatewayRejectsAFile(t *testing.T) {
+	const lookup = "\nkey_lookup: {url: 'http://127.0.0.1:1/keys', token_file: lookup.token}"
+	token := strings.Repeat("t", 32)
+	policyFile := tempFile(t, "policy.yaml", acceptedPolicy+lookup)
+	lookupToken := pkitest.Write(t, filepath.Join(filepath.Dir(policyFile), "lookup.token"), []byte(token))
+	config := tempFile(t, "gateway.yaml", "anonymous: {tier: std}\nlimiter: "+listenOnLoopback(t)+"\npolicy: "+policyFile)
+	ca, nodeToken, adminToken := pkitest.New(t, "nodes"), tempFile(t, "token", token), tempFile(t, "tokens", token)
+	pair := pkitest.New(t, "public").Issue("api")
+	gateway, systemd := gatewayUnit.start(t, "--config", config, "--tls-ca", ca.File, "--token-file", nodeToken,
+		"--listen-tls-cert", pair.Cert, "--listen-tls-key", pair.Key, "--admin", "127.0.0.1:0", "--admin-token-file", adminToken)
+	expectReady(t, systemd, gateway)
+
+	gatewayUnit.checkReloads(t, gateway.Process.Pid, []brokenFile{
+		{"invalid configuration", config, "rutes: []", "rutes"},
+		{"empty configuration", config, "", config},
+		{"invalid policy", policyFile, rejectedPolicy, "limt"},
+		{"missing policy", policyFile, deleted, policyFile},
+		{"missing lookup token", lookupToken, deleted, lookupToken},
+		{"invalid certificate", pair.Cert, "not PEM", pair.Cert},
+		{"invalid CA of the nodes", ca.File, "not PEM", ca.File},
+		{"no token for the nodes", nodeToken, "", nodeToken},
+		{"no admin token", adminToken, "", adminToken},
+	})
+}
+
+// A brokenFile is content that a reload must reject with an error that contains reason.
+type brokenFile struct{ name, path, content, reason string }
+
+// deleted is the content of a brokenFile that doesn't exist.
+const deleted = "(deleted)"
+
+// checkReloads breaks and repairs each file, and checks what the unit's reload of the process pid reports.
+func (u unit) checkReloads(t *testing.T, pid int, files []brokenFile) {
+	for _, c := range files {
 		t.Run(c.name, func(t *testing.T) {
 			good, err := os.ReadFile(c.path)
 			if err != nil {
@@ -158,12 +206,12 @@ func TestReloadFailsWhileTheNodeRejectsAFile(t *testing.T) {
 				}
 			}
 			for _, attempt := range []string{"first", "second"} {
-				if code, stderr := execReload(t, node.Process.Pid); code != exitFailed || !strings.Contains(stderr, c.reason) {
+				if code, stderr := u.execReload(t, pid); code != exitFailed || !strings.Contains(stderr, c.reason) {
 					t.Errorf("the %s reload exits with %d and prints %q, want a failure that names %s", attempt, code, stderr, c.reason)
 				}
 			}
 			pkitest.Write(t, c.path, good)
-			if code, stderr := execReload(t, node.Process.Pid); code != 0 || stderr != "" {
+			if code, stderr := u.execReload(t, pid); code != 0 || stderr != "" {
 				t.Errorf("after the repair the reload exits with %d and prints %q", code, stderr)
 			}
 		})
@@ -176,21 +224,21 @@ func TestReloadMovesACABetweenPorts(t *testing.T) {
 	gatewayCA, adminCA, pair := tempFile(t, "gateways.pem", ""), tempFile(t, "admin.pem", ""), first.Issue("node")
 	pkitest.Copy(t, gatewayCA, first.File)
 	pkitest.Copy(t, adminCA, second.File)
-	node, systemd := startUnit(t, "--tls-cert", pair.Cert, "--tls-key", pair.Key, "--tls-ca", gatewayCA,
+	node, systemd := nodeUnit.start(t, "--tls-cert", pair.Cert, "--tls-key", pair.Key, "--tls-ca", gatewayCA,
 		"--admin-tls-cert", pair.Cert, "--admin-tls-key", pair.Key, "--admin-tls-ca", adminCA)
 	expectReady(t, systemd, node)
 	pkitest.Copy(t, gatewayCA, second.File)
 	pkitest.Copy(t, adminCA, third.File)
-	if code, stderr := execReload(t, node.Process.Pid); code != 0 {
+	if code, stderr := nodeUnit.execReload(t, node.Process.Pid); code != 0 {
 		t.Errorf("the reload exits with %d: %s", code, stderr)
 	}
 }
 
 func TestReloadOfANodeWithoutFiles(t *testing.T) {
-	node, systemd := startUnit(t, "--admin=")
+	node, systemd := nodeUnit.start(t, "--admin=")
 	expectReady(t, systemd, node)
 	t.Setenv("SLUICE_POLICY", tempFile(t, "policy.yaml", rejectedPolicy)) // as if added to the settings after the start
-	if code, stderr := execReload(t, node.Process.Pid); code != 0 || stderr != "" {
+	if code, stderr := nodeUnit.execReload(t, node.Process.Pid); code != 0 || stderr != "" {
 		t.Errorf("the reload exits with %d and prints %q", code, stderr)
 	}
 }
@@ -200,10 +248,16 @@ func TestReloadOfAnOlderNode(t *testing.T) {
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)
 	defer signal.Stop(hangups)
-	for policy, want := range map[string]int{acceptedPolicy: 0, rejectedPolicy: exitFailed} {
-		t.Setenv("SLUICE_POLICY", tempFile(t, "policy.yaml", policy))
-		if code, stderr := execReload(t, os.Getpid()); code != want {
-			t.Errorf("%s: the reload exits with %d, want %d: %s", policy, code, want, stderr)
+	for _, c := range []struct {
+		variable, content string
+		want              int
+	}{
+		{"SLUICE_POLICY", acceptedPolicy, 0}, {"SLUICE_POLICY", rejectedPolicy, exitFailed},
+		{"SLUICE_CONFIG", "fail: open", 0}, {"SLUICE_CONFIG", "fail: often", exitFailed},
+	} {
+		t.Setenv(c.variable, tempFile(t, "file.yaml", c.content))
+		if code, stderr := nodeUnit.execReload(t, os.Getpid()); code != c.want {
+			t.Errorf("%s: the reload exits with %d, want %d: %s", c.content, code, c.want, stderr)
 		}
 		select {
 		case <-hangups:
@@ -228,7 +282,7 @@ func TestReloadWhenAnotherProcessHasTheSocket(t *testing.T) {
 	if code, _, stderr := command(t, "", "reload", "--pid", strconv.Itoa(node.Process.Pid)); code != exitFailed {
 		t.Errorf("without systemd the reload exits with %d: %s", code, stderr)
 	}
-	if code, stderr := execReload(t, node.Process.Pid); code != 0 || !strings.Contains(stderr, "another process") {
+	if code, stderr := nodeUnit.execReload(t, node.Process.Pid); code != 0 || !strings.Contains(stderr, "another process") {
 		t.Errorf("the reload exits with %d and prints %q", code, stderr)
 	}
 	if err := errors.Join(input.Close(), node.Wait()); node.ProcessState.Sys().(syscall.WaitStatus).Signal() != syscall.SIGHUP {

@@ -3,6 +3,8 @@ package check_test
 import (
 	"os"
 	"path/filepath"
+	"regexp"
+	"runtime"
 	"strings"
 	"testing"
 )
@@ -29,7 +31,7 @@ func newSystem(t *testing.T, deb, passwd, group string) system {
 	t.Helper()
 	programs := standIns(t, map[string]string{
 		"systemctl": "", "deb-systemd-invoke": "", "chgrp": "",
-		"useradd": `echo sluice:x:998:997::: >>"$DPKG_ROOT/etc/passwd"`,
+		"useradd": `for name; do :; done; [ $name = sluice ] && id=997 || id=996; echo $name:x:$id:$id::: >>"$DPKG_ROOT/etc/passwd"`,
 	})
 	s := system{t.TempDir(), []string{"DEB=" + deb, "PATH=" + programs + ":" + os.Getenv("PATH") + ":/usr/sbin:/sbin"}}
 	shell(t, s.root, `mkdir -p etc run/systemd/system var/lib/dpkg/{info,updates} && touch var/lib/dpkg/status
@@ -47,21 +49,21 @@ func (s system) dpkg(t *testing.T, args string) string {
 	return strings.ReplaceAll(out, s.root, "")
 }
 
-// checkPackageLife installs, removes and purges the package deb, and follows the unit's enabled state.
-func checkPackageLife(t *testing.T, deb string) {
-	const link = "etc/systemd/system/multi-user.target.wants/sluice.service"
-	const enable = "mkdir -p $(dirname " + link + ") var/lib/sluice && ln -s /usr/lib/systemd/system/sluice.service " + link
+// checkPackageLife installs, removes and purges the package deb, and follows the enabled state of one of its units.
+func checkPackageLife(t *testing.T, deb, unit string) {
+	link := "etc/systemd/system/multi-user.target.wants/" + unit + ".service"
+	enable := "mkdir -p $(dirname " + link + ") var/lib/sluice var/log/sluice-gateway && ln -s /usr/lib/systemd/system/" + unit + ".service " + link
 	s := newSystem(t, deb, "", "")
 	for _, step := range []struct {
 		name, before, dpkg, prints string
 		enabled                    bool
 	}{
-		{"install", "", `-i "$DEB"`, "systemctl enable --now sluice", false},
-		{"upgrade of a disabled unit", "", `-i "$DEB"`, "systemctl enable --now sluice", false},
+		{"install", "", `-i "$DEB"`, "systemctl enable --now " + unit + "\n", false},
+		{"upgrade of a disabled unit", "", `-i "$DEB"`, "systemctl enable --now " + unit + "\n", false},
 		{"upgrade from a package that recorded no links", enable + " && rm -r var/lib/systemd", `-i "$DEB"`, "", true},
 		{"removal", "", "-r sluice", "", true},
-		{"install after a removal", "", `-i "$DEB"`, "systemctl start sluice", true},
-		{"purge", "touch etc/sluice/key", "-P sluice", "", false},
+		{"install after a removal", "", `-i "$DEB"`, "systemctl start " + unit + "\n", true},
+		{"purge", "touch etc/" + unit + "/key", "-P sluice", "", false},
 	} {
 		shell(t, s.root, step.before)
 		if out := s.dpkg(t, step.dpkg); !strings.Contains(out, step.prints) {
@@ -71,20 +73,24 @@ func checkPackageLife(t *testing.T, deb string) {
 			t.Errorf("%s: enabled is %t, want %t", step.name, err == nil, step.enabled)
 		}
 	}
-	if left := shell(t, s.root, `find . -path '*sluice*' | sort`); left != "./etc/sluice\n./etc/sluice/key\n" {
+	if left := shell(t, s.root, `find . -path '*sluice*' | sort`); left != "./etc/"+unit+"\n./etc/"+unit+"/key\n" {
 		t.Errorf("a purge must leave only the operator's own file, and leaves:\n%s", left)
 	}
 }
 
-// checkAccounts installs the package deb where the user or the group sluice may exist already.
+// checkAccounts installs the package deb where the services' users or groups may exist already.
 func checkAccounts(t *testing.T, deb string) {
-	for _, c := range []struct{ name, passwd, group, useradd, chgrp string }{
-		{"neither", "", "", " --user-group ", "chgrp 997 /etc/sluice"},
-		{"group", "", "sluice:x:997:", " --gid sluice ", "chgrp 997 /etc/sluice"},
-		{"user with another group", "sluice:x:900:100:::", "users:x:100:", "", "chgrp 100 /etc/sluice"},
+	for _, c := range []struct{ name, user, passwd, group, useradd, chgrp string }{
+		{"neither", "sluice", "", "", " --user-group ", "chgrp 997 /etc/sluice\n"},
+		{"group", "sluice", "", "sluice:x:997:", " --gid sluice ", "chgrp 997 /etc/sluice\n"},
+		{"user with another group", "sluice", "sluice:x:900:100:::", "users:x:100:", "", "chgrp 100 /etc/sluice\n"},
+		{"only the node's user", "sluice-gateway", "sluice:x:997:997:::", "sluice:x:997:", " --user-group ", "chgrp 996 /etc/sluice-gateway\n"},
+		{"gateway's group", "sluice-gateway", "", "sluice-gateway:x:996:", " --gid sluice-gateway ", "chgrp 996 /etc/sluice-gateway\n"},
+		{"gateway's user", "sluice-gateway", "sluice-gateway:x:900:100:::", "users:x:100:", "", "chgrp 100 /etc/sluice-gateway\n"},
 	} {
 		out := newSystem(t, deb, c.passwd, c.group).dpkg(t, `-i "$DEB"`)
-		if strings.Contains(out, "useradd") != (c.useradd != "") || !strings.Contains(out, c.useradd) || !strings.Contains(out, c.chgrp) {
+		useradd := regexp.MustCompile(`(?m)^useradd .* ` + c.user + `$`).FindString(out)
+		if (useradd != "") != (c.useradd != "") || !strings.Contains(useradd, c.useradd) || !strings.Contains(out, c.chgrp) {
 			t.Errorf("%s: want useradd with %q, and %q:\n%s", c.name, c.useradd, c.chgrp, out)
 		}
 	}
@@ -100,10 +106,10 @@ func checkScriptsWithSystemd(t *testing.T, root string) {
 	scripts := t.TempDir()
 	shell(t, root, `for name in postinst prerm postrm; do sed 's|/run/systemd/system|"$SYSTEMD"|' DEBIAN/$name >"$TO/$name"; done`, "TO="+scripts)
 	for _, step := range []struct{ name, scripts, want string }{
-		{"upgrade", "run prerm upgrade 2; run postrm upgrade 2; run postinst configure 1", reload + "systemctl --quiet is-active sluice.service\n"},
+		{"upgrade", "run prerm upgrade 2; run postrm upgrade 2; run postinst configure 1", reload + "systemctl --quiet is-active sluice.service\nsystemctl --quiet is-active sluice-gateway.service\n"},
 		{"failed upgrade", "run postinst abort-upgrade 2", reload},
 		// Unlike systemctl, deb-systemd-invoke obeys policy-rc.d.
-		{"removal", "run prerm remove; run postrm remove", "deb-systemd-invoke stop sluice.service\n" + reload},
+		{"removal", "run prerm remove; run postrm remove", "deb-systemd-invoke stop sluice-gateway.service\ndeb-systemd-invoke stop sluice.service\n" + reload},
 		{"purge", "run postrm purge", reload},
 	} {
 		for systemd, want := range map[string]string{scripts: step.want, filepath.Join(scripts, "absent"): ""} {
@@ -113,5 +119,34 @@ func checkScriptsWithSystemd(t *testing.T, root string) {
 				t.Errorf("%s, systemd runs: %t: %q, want %q", step.name, systemd == scripts, got, want)
 			}
 		}
+	}
+}
+
+// The gateway's unit has the same sandbox as the node's, except for what only one of them needs.
+func TestUnitsAreHardenedAlike(t *testing.T) {
+	const differences = `sandbox() { sed -n '/^UMask=/,$p' $1.service | grep '^[A-Z]' | sort; }; comm -3 <(sandbox sluice) <(sandbox sluice-gateway)`
+	const want = `	AmbientCapabilities=CAP_NET_BIND_SERVICE
+CapabilityBoundingSet=
+	CapabilityBoundingSet=CAP_NET_BIND_SERVICE
+RestrictAddressFamilies=AF_INET AF_INET6 AF_NETLINK AF_UNIX
+	RestrictAddressFamilies=AF_INET AF_INET6 AF_UNIX
+	UMask=0027
+UMask=0077
+`
+	if got := shell(t, "../debian", differences, "LC_ALL=C"); got != want {
+		t.Errorf("the units differ in:\n%s", got)
+	}
+}
+
+// make deb runs Go only to build one binary, and replaces an older package.
+func TestMakeDeb(t *testing.T) {
+	tmp := t.TempDir()
+	writeProgram(t, filepath.Join(tmp, "go"), strings.Replace(quickGo, `exec go "$@"`, `{ [ "$1" = env ] && exec go "$@"; exit 1; }`, 1))
+	shell(t, "../..", `git clone --quiet --shared . "$TO/clone"`, "TO="+tmp)
+	got := shell(t, filepath.Join(tmp, "clone"), `mkdir -p bin/dist && touch bin/dist/sluice_0.1.0_$ARCH.deb && make deb >&2
+		ls bin/dist; dpkg-deb --fsys-tarfile bin/dist/*.deb | tar -xO ./usr/bin/sluice | cut -d' ' -f1`, "GO="+filepath.Join(tmp, "go"), "ARCH="+runtime.GOARCH)
+	version := strings.TrimSpace(shell(t, "../..", "cat cmd/sluice/VERSION"))
+	if want := "sluice_" + version + "_" + runtime.GOARCH + ".deb\nlinux/" + runtime.GOARCH + "\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -104,8 +104,10 @@ func TestDist(t *testing.T) {
 
 	root := filepath.Join(tmp, "root")
 	shell(t, dist, `dpkg-deb --raw-extract *.deb ../root`)
-	t.Run("the package has what its unit needs", func(t *testing.T) { checkPackage(t, root, version) })
-	t.Run("the package's life under dpkg", func(t *testing.T) { checkPackageLife(t, filepath.Join(dist, name+"_arm64.deb")) })
+	t.Run("the package has what its units need", func(t *testing.T) { checkPackage(t, root, version) })
+	for _, unit := range []string{"sluice", "sluice-gateway"} {
+		t.Run("the life of "+unit+" under dpkg", func(t *testing.T) { checkPackageLife(t, filepath.Join(dist, name+"_arm64.deb"), unit) })
+	}
 	t.Run("the package installs with existing accounts", func(t *testing.T) { checkAccounts(t, filepath.Join(dist, name+"_arm64.deb")) })
 	t.Run("only a removal of the package touches a node", func(t *testing.T) { checkScriptsWithSystemd(t, root) })
 	t.Run("archives and package have the manual and the gateway files", func(t *testing.T) {
@@ -144,9 +146,14 @@ func unzip(t *testing.T, path, name string) string {
 // checkPackage checks the package for arm64 that is unpacked in the folder root, with its control files in root/DEBIAN.
 func checkPackage(t *testing.T, root, version string) {
 	for script, want := range map[string]string{
-		`grep -E '^(Version|Architecture):' DEBIAN/control`:           "Version: " + version + "\nArchitecture: arm64\n",
-		`cat DEBIAN/conffiles`:                                        "/etc/needrestart/conf.d/sluice.conf\n/etc/sluice/env\n/etc/sluice/policy.yaml\n",
-		`grep -E '^(ExecStart|EnvironmentFile)=' usr/lib/systemd/*/*`: "EnvironmentFile=/etc/sluice/env\nExecStart=/usr/bin/sluice serve\n",
+		`grep -E '^(Version|Architecture):' DEBIAN/control`: "Version: " + version + "\nArchitecture: arm64\n",
+		`cat DEBIAN/conffiles`: "/etc/needrestart/conf.d/sluice.conf\n" +
+			"/etc/sluice-gateway/env\n/etc/sluice-gateway/gateway.yaml\n/etc/sluice-gateway/policy.yaml\n/etc/sluice/env\n/etc/sluice/policy.yaml\n",
+		`stat -c %a etc/sluice etc/sluice-gateway`:                                         "750\n750\n",
+		`grep -E '^(ExecStart|EnvironmentFile)=' usr/lib/systemd/*/sluice-gateway.service`: "EnvironmentFile=/etc/sluice-gateway/env\nExecStart=/usr/bin/sluice gateway\n",
+		`grep '^[^#]' etc/sluice-gateway/env`:                                              "SLUICE_CONFIG=/etc/sluice-gateway/gateway.yaml\n",
+		binary + ` gateway check etc/sluice-gateway/gateway.yaml >/dev/null`:               "",
+		`grep -E '^(ExecStart|EnvironmentFile)=' usr/lib/systemd/*/sluice.service`:         "EnvironmentFile=/etc/sluice/env\nExecStart=/usr/bin/sluice serve\n",
 		// Minimal systems leave out /usr/share/doc.
 		`find usr/share/sluice -name sluice-http.conf`: "usr/share/sluice/gateways/sluice-http.conf\n",
 		`md5sum --check --quiet DEBIAN/md5sums`:        "",
@@ -162,10 +169,10 @@ func checkPackage(t *testing.T, root, version string) {
 // relativeLink matches a link in Markdown that is neither a URL nor only an anchor. Its group is the path.
 var relativeLink = regexp.MustCompile(`\]\(([^):#]+)[)#]`)
 
-// checkManual checks that shipped has the manual and the gateway files, but not their tests, and that no page has a dead link.
+// checkManual checks that shipped has the manual, the units, the protos and the gateway files, but not their tests, and that no page has a dead link.
 func checkManual(t *testing.T, shipped fs.FS) {
 	t.Helper()
-	for _, file := range strings.Fields(shell(t, "../..", "git ls-tree -r --name-only HEAD README.md CHANGELOG.md docs deploy/gateways")) {
+	for _, file := range strings.Fields(shell(t, "../..", "git ls-tree -r --name-only HEAD README.md CHANGELOG.md docs deploy/gateways deploy/debian/*.service $(find proto -name '*.proto')")) {
 		forTests := strings.HasSuffix(file, "_test.go") || strings.Contains(file, "/testdata/") ||
 			slices.Contains([]string{"doc.go", "requirements.txt", "install", "build-server-conf"}, path.Base(file))
 		if _, err := fs.Stat(shipped, file); (err != nil) != forTests {

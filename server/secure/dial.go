@@ -75,6 +75,14 @@ func (c *Credentials) Reloads() uint64 {
 	return c.files.applied.Load()
 }
 
+// Reload reads the files now and applies their contents, as [Guard.Reload] does.
+func (c *Credentials) Reload() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	_, rejected := c.files.reload(true)
+	return rejected
+}
+
 // Log returns the log that gets problems of the files.
 func (c *Credentials) Log() *slog.Logger { return c.files.log }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"sync"
 
 	"github.com/overten/sluice/internal/filewatch"
 	"github.com/overten/sluice/internal/textfile"
@@ -23,6 +24,8 @@ var ErrEmpty = errors.New("the file is empty, so it has no routes and no policy:
 // A ConfigFile is a configuration file and the files that it names. It notices when one of them changes. Its
 // methods must not be called at the same time.
 type ConfigFile struct {
+	reloading sync.Mutex // a Gateway holds it while it reads and applies the file
+
 	path          string
 	watch         *filewatch.Watcher
 	named, before map[string]*filewatch.Watcher // of the files that it names, and that it named at the Load before, by their paths

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -63,10 +64,13 @@ func (c *caller) lookupDenial() client.Reason {
 func (c *caller) awaitsLookup() bool { return c.lookupDenial() == client.LookupPending }
 
 // reloadLookupFiles reads the token and the CA for key lookups at once.
-func (g *Gateway) reloadLookupFiles() {
-	if err := g.lookups.Reload(); err != nil {
-		g.log.Error("SIGHUP: rejected the token file or CA file for key lookups, keeping the previous version", "error", err.Error())
+func (g *Gateway) reloadLookupFiles() error {
+	err := g.lookups.Reload()
+	if err == nil {
+		return nil
 	}
+	g.log.Error("rejected the token file or CA file for key lookups, keeping the previous version", "error", err.Error())
+	return fmt.Errorf("the gateway rejected the token file or CA file for key lookups and is keeping the previous version: %w", err)
 }
 
 // looksUpAllKeys reports whether every API key that the gateway accepts is listed or looked up.

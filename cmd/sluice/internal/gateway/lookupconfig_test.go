@@ -94,7 +94,7 @@ func TestReloadAddsAndRemovesKeyLookup(t *testing.T) {
 		}
 		f.write(t, "gateway.yaml", followedConfig+"lookup_timeout: 200ms\n")
 		f.hangUp()
-		f.logs.want(t, "SIGHUP: rejected the token file or CA file for key lookups", 1)
+		f.logs.want(t, "rejected the token file or CA file for key lookups", 1)
 		app.Override(lookuptest.Hang)
 		start := time.Now()
 		f.post(t, "/", colleague, "").wantError(t, contract.ServiceUnavailable)

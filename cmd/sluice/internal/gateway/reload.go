@@ -2,6 +2,8 @@ package gateway
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"os"
 	"reflect"
 	"strings"
@@ -32,41 +34,65 @@ func (g *Gateway) Follow(ctx context.Context, file *ConfigFile, hangups <-chan o
 		case <-ctx.Done():
 			return
 		case <-hangups:
-			switch {
-			case file == nil:
-				g.log.Info("SIGHUP: nothing to reload, because the gateway was started without --config")
-			case file.isPipe():
-				g.log.Warn("SIGHUP: cannot reload the configuration, because it was read from a pipe")
-			default:
-				g.reload(file)
-			}
-			g.reloadLookupFiles()
+			g.reloadOnHangup(file)
 		case <-reminder.C:
 			g.warnWhileOff()
 		case <-ticker.C:
-			if file != nil && file.changed() {
+			if file != nil {
 				g.reloadChanged(file)
 			}
 		}
 	}
 }
 
-// reloadChanged reads and applies a file that has changed. If the file cannot be read several times in a row for the
-// same reason, only the first time is logged and counted. It calls file.Load and apply itself. Only Follow may call it.
+func (g *Gateway) reloadOnHangup(file *ConfigFile) {
+	if file == nil {
+		g.log.Info("SIGHUP: nothing to reload, because the gateway was started without --config")
+	}
+	_ = g.Reload(file) // the errors are logged
+}
+
+// Reload reads the configuration and the files that it names now, and logs and returns why any were rejected. file is
+// the one that Follow has.
+func (g *Gateway) Reload(file *ConfigFile) error {
+	return errors.Join(g.reloadConfig(file), g.reloadLookupFiles())
+}
+
+func (g *Gateway) reloadConfig(file *ConfigFile) error {
+	if file == nil {
+		return nil
+	}
+	file.reloading.Lock()
+	defer file.reloading.Unlock()
+	if file.isPipe() {
+		g.log.Warn("cannot reload the configuration, because it was read from a pipe")
+		return nil
+	}
+	if err := g.apply(file.Load()); err != nil {
+		return fmt.Errorf("the gateway rejected its configuration and is keeping the previous one: %w", err)
+	}
+	return nil
+}
+
+// reloadChanged reads and applies the file if it has changed. If the file cannot be read several times in a row for the
+// same reason, only the first time is logged and counted.
 func (g *Gateway) reloadChanged(file *ConfigFile) {
+	file.reloading.Lock()
+	defer file.reloading.Unlock()
+	if !file.changed() {
+		return
+	}
 	before := file.unread
 	cfg, err := file.Load()
 	if err == nil || before == "" || file.unread != before {
-		g.apply(cfg, err)
+		_ = g.apply(cfg, err) // the error is logged
 	}
 }
 
-func (g *Gateway) reload(file *ConfigFile) { g.apply(file.Load()) }
-
 // apply makes cfg the configuration for new requests. If err is not nil or cfg is invalid, the old configuration stays. apply
-// logs and counts what it did. cfg and err are the results of ConfigFile.Load. The fields of keepFixed keep their old
+// logs and counts what it did, and returns why it rejected cfg. cfg and err are the results of ConfigFile.Load. The fields of keepFixed keep their old
 // values, with a warning if they differ. Calls must not overlap.
-func (g *Gateway) apply(cfg Config, err error) {
+func (g *Gateway) apply(cfg Config, err error) error {
 	old := g.rules.Load()
 	var kept []string
 	if err == nil {
@@ -75,7 +101,7 @@ func (g *Gateway) apply(cfg Config, err error) {
 			g.metrics.Reloaded(metrics.Unchanged)
 			g.log.Info("configuration unchanged", "policy", cfg.Policy.Fingerprint())
 			g.warnKept(kept)
-			return
+			return nil
 		}
 		var next *rules
 		if next, err = g.newRules(cfg, old); err == nil {
@@ -90,7 +116,7 @@ func (g *Gateway) apply(cfg Config, err error) {
 			}
 			g.warnOfMistakes(&next.Config)
 			g.warnKept(kept)
-			return
+			return nil
 		}
 	}
 	g.metrics.Reloaded(metrics.Refused)
@@ -102,6 +128,7 @@ func (g *Gateway) apply(cfg Config, err error) {
 		g.setRules(&next)
 		g.warnWhileOff()
 	}
+	return err
 }
 
 // limitingOffWarning is logged when limiting is switched off, and then every remindEvery.
