@@ -206,7 +206,7 @@ podDisruptionBudget:
   enabled: true
 
 # How strictly Kubernetes spreads the pods across machines and zones. DoNotSchedule requires an even
-# spread, and ScheduleAnyway only prefers it.
+# spread, and ScheduleAnyway only prefers it. See "Machines and zones" in README.md.
 spread:
   hosts: DoNotSchedule
   zones: ScheduleAnyway
@@ -226,8 +226,8 @@ networkPolicy:
   # Who may connect to the gRPC and HTTP ports (7070 and 7080). Use "any", or a list of
   # NetworkPolicy peers such as:
   #   [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: ingress-nginx}}}]
-  # List every gateway. A gateway that can't reach the nodes either allows requests without counting
-  # them (fail open) or rejects all requests (fail closed).
+  # List every gateway except the chart's own. A gateway that can't reach the nodes either allows
+  # requests without counting them (fail open) or rejects all requests (fail closed).
   gateways: any
   # Who may connect to the admin port (7090), as a list of NetworkPolicy peers. Add Prometheus here.
   # By default, only the kubelet can connect.
@@ -253,3 +253,60 @@ serviceMonitor:
 prometheusRule:
   enabled: false
   labels: {}
+
+# Runs `sluice gateway`, the reverse proxy that enforces your limits in front of your API. See "Run
+# the gateway" in README.md. The gateway shares these values with the nodes: image, policy,
+# config.logLevel, config.logFormat, drainDelaySeconds, podDisruptionBudget, spread,
+# networkPolicy.enabled, networkPolicy.operators and serviceMonitor.
+gateway:
+  enabled: false
+  replicas: 2
+  # Required. The URL of your API, such as http://api.shop.svc:8080.
+  upstream: ""
+  # If the upstream's certificate comes from a private CA, name a Secret that has the CA under ca.crt.
+  upstreamCA: ""
+  # Optional. The Secret with an API key that the upstream receives instead of the client's key.
+  upstreamKey: {name: "", key: key}
+  # The gateway's configuration file, with its routes. See docs/sluice-gateway.md. The chart sets
+  # limiter, policy and upstream_key_file.
+  config: {}
+  # To serve HTTPS, name a Secret with your API's certificate (tls.crt and tls.key).
+  tlsSecret: ""
+  service:
+    # ClusterIP for use behind an ingress controller, or LoadBalancer.
+    type: ClusterIP
+    # With 0, the port is 443 if you set tlsSecret, and otherwise 80.
+    port: 0
+    annotations: {}
+  # How the gateway calls the nodes. The defaults follow tls.gateways and secrets.grpcTokens.
+  nodes:
+    # A Secret that has the CA of the nodes' certificate under ca.crt. The default is the Secret with
+    # that certificate. While tls.gateways.mode is accept, the gateway uses TLS only if you set this.
+    caSecret: ""
+    # The name to expect in the nodes' certificate. The default is NAME.NAMESPACE.svc.
+    serverName: ""
+    # A Secret with the gateway's client certificate (tls.crt and tls.key), for tls.gateways.clientCA.
+    clientSecret: ""
+    # The Secret with the gateway's token. The default is the first token of secrets.grpcTokens.
+    token: {name: "", key: token}
+  networkPolicy:
+    # Who may connect to the gateway. Use "any", or a list of NetworkPolicy peers.
+    clients: any
+    # Where the gateway may connect. Use "any", or a list of egress rules that lets it reach the
+    # upstream. The chart adds rules for DNS, the nodes and key lookups to such a list.
+    egress: any
+  # How long in-flight requests may take to finish when a pod stops.
+  drainTimeoutSeconds: 30
+  # The memory limit fits the defaults of config.memory. See "Memory" in docs/sluice-gateway.md.
+  resources:
+    requests: {cpu: 500m, memory: 512Mi}
+    limits: {memory: 3Gi}
+  # Additional flags for `sluice gateway`, such as "--access-log=-".
+  extraArgs: []
+  extraEnv: []
+  nodeSelector: {}
+  tolerations: []
+  affinity: {}
+  priorityClassName: ""
+  podAnnotations: {}
+  podLabels: {}

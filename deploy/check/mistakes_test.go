@@ -140,6 +140,18 @@ func TestMistakesAreRefused(t *testing.T) {
 		{"serviceMonitor: {interval: 15}", "/serviceMonitor/interval"},
 		{"podLabels: {a: 1}", "/podLabels/a"},
 		{"nodeSelector: [linux]", "/nodeSelector"},
+		{"gateway: {enabled: true}", "gateway.upstream"},
+		{"gateway: {upstream: 'api:8080'}", "/gateway/upstream"},
+		{"gateway: {replicas: 0}", "/gateway/replicas"},
+		{"gateway: {config: {rutes: []}}", "rutes"},
+		{"gateway: {config: {routes: [{public: true}]}}", "pattern"},
+		{"gateway: {networkPolicy: {clients: all}}", "/gateway/networkPolicy/clients"},
+		{gatewayWith("config: {limiter: 'a:1'}"), "gateway.config.limiter"},
+		{gatewayWith("config: {upstream_key_file: a}"), "gateway.upstreamKey"},
+		{gatewayWith("config: {anonymous: {tier: gold}}"), "gateway.config.anonymous.tier"},
+		{gatewayWith("nodes: {caSecret: a}"), "gateway.nodes.caSecret"},
+		{gatewayWith("nodes: {clientSecret: a}"), "gateway.nodes.clientSecret"},
+		{gatewayWith("") + "tls: {gateways: {secret: a, clientCA: b}}", "gateway.nodes.clientSecret"},
 	} {
 		v, err := chartutil.ReadValues([]byte(mistake.values))
 		if err != nil {

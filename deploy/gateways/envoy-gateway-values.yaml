@@ -53,6 +53,9 @@ config:
               - {name: SLUICE_JOIN, value: "ratelimit-nodes:7946"}
               - {name: SLUICE_KEY_FILE, value: /etc/sluice/key}
               - {name: SLUICE_GOSSIP_KEY_FILE, value: /etc/sluice/gossip-key}
+              # Kubernetes 1.35 and later copy this label from the pod's machine. See docs/cluster.md.
+              - name: SLUICE_ZONE
+                valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
               # Requires a client certificate from Envoy Gateway's CA. The proxies already have such
               # a certificate.
               - {name: GRPC_CLIENT_TLS_CACERT, value: /certs/ca.crt}

@@ -220,11 +220,8 @@ spec:
         app.kubernetes.io/component: rate-limiter
     spec:
       automountServiceAccountToken: false
-      # Kubernetes would set SLUICE_* variables for the Services, and a node would read them as
-      # flags.
+      # Kubernetes would set SLUICE_* variables for the Services, and Sluice would read them as flags.
       enableServiceLinks: false
-      # The sum of the pause before SIGTERM, up to 40 s for the node's shutdown, and a 10 s margin.
-      terminationGracePeriodSeconds: 55
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -233,6 +230,8 @@ spec:
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile:
           type: RuntimeDefault
+      # The sum of the pause before SIGTERM, up to 40 s for the node's shutdown, and a 10 s margin.
+      terminationGracePeriodSeconds: 55
       topologySpreadConstraints:
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
@@ -288,6 +287,12 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: status.podIP
+            # Kubernetes 1.35 and later copy this label from the pod's machine. Without the label, the
+            # variable is empty and the node has no zone.
+            - name: SLUICE_ZONE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['topology.kubernetes.io/zone']
             - name: GOMAXPROCS
               valueFrom:
                 resourceFieldRef:

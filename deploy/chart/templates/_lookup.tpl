@@ -104,3 +104,15 @@ configMap:
 {{- end -}}
 {{- end -}}
 {{- end -}}
+
+{{/* The egress rule for key lookups, or nothing if there are no lookups. */}}
+{{- define "sluice.lookupEgress" -}}
+{{- $lookup := include "sluice.lookup" . | fromYaml }}
+{{- with list $lookup.port $lookup.changesPort | compact | uniq }}
+# Your application, for key lookups and the feed of changes.
+- ports:
+    {{- range . }}
+    - {port: {{ int . }}, protocol: TCP}
+    {{- end }}
+{{- end }}
+{{- end -}}

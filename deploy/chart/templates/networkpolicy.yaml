@@ -33,6 +33,15 @@ spec:
         - {port: http, protocol: TCP}
         {{- end }}
     {{- end }}
+    {{- if (.Values.gateway).enabled }}
+    # The gateway of this release.
+    - from:
+        - podSelector:
+            matchLabels:
+              {{- include "sluice.gateway.selector" . | nindent 14 }}
+      ports:
+        - {port: grpc, protocol: TCP}
+    {{- end }}
     {{- with .Values.networkPolicy.operators }}
     # Operators and Prometheus, on the admin port.
     - from:
@@ -47,22 +56,14 @@ spec:
               {{- include "sluice.selector" . | nindent 14 }}
       ports:
         {{- include "sluice.nodePorts" . | nindent 8 }}
-    # DNS, to any server.
-    - ports:
-        - {port: 53, protocol: UDP}
-        - {port: 53, protocol: TCP}
+    {{- include "sluice.dnsEgress" . | nindent 4 }}
     {{- with (.Values.policy.xds).server }}
     # The xDS server.
     - ports:
         - {port: {{ splitList ":" . | last }}, protocol: TCP}
     {{- end }}
-    {{- $lookup := include "sluice.lookup" . | fromYaml }}
-    {{- with list $lookup.port $lookup.changesPort | compact | uniq }}
-    # Your application, for key lookups and the feed of changes.
-    - ports:
-        {{- range . }}
-        - {port: {{ int . }}, protocol: TCP}
-        {{- end }}
+    {{- with include "sluice.lookupEgress" . | trim }}
+    {{- nindent 4 . }}
     {{- end }}
     {{- with .Values.networkPolicy.extraEgress }}
     {{- toYaml . | nindent 4 }}

@@ -34,26 +34,9 @@ spec:
         {{- toYaml . | nindent 8 }}
       {{- end }}
     spec:
-      automountServiceAccountToken: false
-      # Kubernetes would set SLUICE_* variables for the Services, and a node would read them as
-      # flags.
-      enableServiceLinks: false
+      {{- include "sluice.podSettings" . | nindent 6 }}
       # The sum of the pause before SIGTERM, up to 40 s for the node's shutdown, and a 10 s margin.
       terminationGracePeriodSeconds: {{ add .Values.drainDelaySeconds 50 }}
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile:
-          type: RuntimeDefault
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets:
-        {{- range . }}
-        - name: {{ . }}
-        {{- end }}
-      {{- end }}
       {{- with .Values.priorityClassName }}
       priorityClassName: {{ . }}
       {{- end }}
@@ -97,6 +80,14 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: status.podIP
+            {{- if not (regexMatch "\"name\":\"SLUICE_ZONE\"" (toJson .Values.extraEnv)) }}
+            # Kubernetes 1.35 and later copy this label from the pod's machine. Without the label, the
+            # variable is empty and the node has no zone.
+            - name: SLUICE_ZONE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['topology.kubernetes.io/zone']
+            {{- end }}
             - name: GOMAXPROCS
               valueFrom:
                 resourceFieldRef:
@@ -144,11 +135,7 @@ spec:
           {{- end }}
           resources:
             {{- toYaml .Values.resources | nindent 12 }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities:
-              drop: [ALL]
+          {{- include "sluice.containerSecurity" . | nindent 10 }}
           volumeMounts:
             # Mount whole directories. Kubernetes never updates a file that is mounted with subPath.
             - {name: policy, mountPath: /etc/sluice/policy, readOnly: true}

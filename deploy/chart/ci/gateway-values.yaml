@@ -1,0 +1,25 @@
+# sluice gateway behind an ingress controller, in front of a model provider. It calls the nodes with a client
+# certificate, and its network access is restricted.
+tls:
+  gateways: {clientCA: gateways-ca, allow: [spiffe://example.org/gateway]}
+  certManager: {enabled: true, issuer: {name: nodes}}
+policy:
+  document: {require_known_keys: true}
+networkPolicy:
+  gateways: []
+  operators: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}]
+serviceMonitor: {enabled: true, caSecret: sluice-tls}
+gateway:
+  enabled: true
+  upstream: https://models.internal
+  upstreamCA: internal-ca
+  upstreamKey: {name: provider-key}
+  nodes: {clientSecret: gateway-client-tls}
+  config:
+    anonymous: {tier: free}
+    trusted_proxies: [10.244.0.0/16]
+  extraArgs: [--access-log=-]
+  networkPolicy:
+    clients: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: ingress-nginx}}}]
+    egress: [{ports: [{port: 443, protocol: TCP}]}]
+  nodeSelector: {kubernetes.io/os: linux}
