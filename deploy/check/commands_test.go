@@ -2,6 +2,7 @@ package check_test
 
 import (
 	"errors"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -44,7 +45,7 @@ func calls(t *testing.T, page string) (commands [][]string) {
 			t.Fatal(err)
 		}
 	}
-	for _, name := range []string{"kubectl", "helm", "sudo", "sluice", "make", "go", "git"} {
+	for _, name := range []string{"kubectl", "helm", "sudo", "sluice", "make", "go", "git", "ssh", "scp", "curl"} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(recorder), 0o700); err != nil {
 			t.Fatal(err)
 		}
@@ -52,7 +53,7 @@ func calls(t *testing.T, page string) (commands [][]string) {
 	record := filepath.Join(dir, "calls")
 	cmd := exec.Command("bash", "-euo", "pipefail", "-c", page)
 	cmd.Dir = root
-	cmd.Env = append(os.Environ(), "PATH="+dir+":"+os.Getenv("PATH"), "CALLS="+record)
+	cmd.Env = append(os.Environ(), "PATH="+dir+":"+os.Getenv("PATH"), "CALLS="+record, "HOME="+root)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s\n%s", err, out, page)
 	}
@@ -93,13 +94,17 @@ func checkNamespace(t *testing.T, command []string) {
 	}
 }
 
-// checkValues fails if the chart refuses the values of a helm command.
-func checkValues(t *testing.T, command []string) {
+// checkValues returns the values of a helm command, and fails if the chart rejects them.
+func checkValues(t *testing.T, command []string) chartutil.Values {
 	t.Helper()
 	set := chartutil.Values{}
 	for i, arg := range command {
 		var err error
 		switch arg {
+		case "--values":
+			if _, missing := os.Stat(command[i+1]); missing == nil { // otherwise it is the reader's own file
+				maps.Copy(set, values(t, command[i+1]))
+			}
 		case "--set":
 			err = strvals.ParseInto(command[i+1], set)
 		case "--set-string":
@@ -112,6 +117,7 @@ func checkValues(t *testing.T, command []string) {
 	if _, err := render(set); err != nil {
 		t.Errorf("%s: %v", strings.Join(command, " "), err)
 	}
+	return set
 }
 
 // Whole commands within a sentence or a table name their namespace too.

@@ -32,16 +32,22 @@ func TestMain(m *testing.M) {
 	}())
 }
 
-// Each argument of a container is a flag of the binary, and is there once. Only --http-ietf-headers may also be in extraArgs.
-func TestFlagsAreTheBinarys(t *testing.T) {
-	help, err := exec.Command(binary, "serve", "--help").Output()
+// flagsOf returns the flags that the help of a command lists.
+func flagsOf(t *testing.T, command string) (flags []string) {
+	t.Helper()
+	help, err := exec.Command(binary, command, "--help").Output()
 	if err != nil {
 		t.Fatal(err)
 	}
-	var known []string
 	for _, m := range regexp.MustCompile(`(?m)^\s+(?:-\w, )?(--[a-z0-9-]+)`).FindAllStringSubmatch(string(help), -1) {
-		known = append(known, m[1])
+		flags = append(flags, m[1])
 	}
+	return flags
+}
+
+// Each argument of a container is a flag of the binary, and is there once. Only --http-ietf-headers may also be in extraArgs.
+func TestFlagsAreTheBinarys(t *testing.T) {
+	known := flagsOf(t, "serve")
 	if len(known) < 40 {
 		t.Fatalf("the help of serve lists %v", known)
 	}
@@ -63,7 +69,7 @@ func TestFlagsAreTheBinarys(t *testing.T) {
 		}
 		for _, e := range container.Env {
 			flag := "--" + strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(e.Name, "SLUICE_"), "_", "-"))
-			if strings.HasPrefix(e.Name, "SLUICE_") && !slices.Contains(known, flag) {
+			if strings.HasPrefix(e.Name, "SLUICE_") && !slices.Contains(known, flag) && !slices.Contains(flagsOf(t, "status"), flag) {
 				t.Errorf("%s is no flag in the environment", e.Name)
 			}
 		}

@@ -90,6 +90,7 @@ var kinds = map[string]func() object{
 	"v1/ConfigMap":                            func() object { return new(core.ConfigMap) },
 	"v1/Namespace":                            func() object { return new(core.Namespace) },
 	"v1/Service":                              func() object { return new(core.Service) },
+	"apps/v1/Deployment":                      func() object { return new(apps.Deployment) },
 	"apps/v1/StatefulSet":                     func() object { return new(apps.StatefulSet) },
 	"policy/v1/PodDisruptionBudget":           func() object { return new(disruption.PodDisruptionBudget) },
 	"networking.k8s.io/v1/NetworkPolicy":      func() object { return new(networking.NetworkPolicy) },
@@ -123,9 +124,14 @@ func decode(documents string) (all []object, err error) {
 }
 
 // objects are what the chart makes of a file of values.
-func objects(t *testing.T, file string) (all []object) {
+func objects(t *testing.T, file string) []object {
 	t.Helper()
-	rendered, err := render(values(t, file))
+	return objectsOf(t, values(t, file))
+}
+
+func objectsOf(t *testing.T, v chartutil.Values) (all []object) {
+	t.Helper()
+	rendered, err := render(v)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -163,12 +169,13 @@ func manifests(t *testing.T) (all []object) {
 	return all
 }
 
-// each runs a test for each file of values, and for the plain manifests.
+// each runs a test on the nodes' objects, for each file of values, the manual's example and the plain manifests.
 func each(t *testing.T, test func(t *testing.T, all []object)) {
 	t.Helper()
 	for _, file := range samples(t) {
-		t.Run(strings.TrimSuffix(filepath.Base(file), "-values.yaml"), func(t *testing.T) { test(t, objects(t, file)) })
+		t.Run(strings.TrimSuffix(filepath.Base(file), "-values.yaml"), func(t *testing.T) { test(t, withoutGateway(objects(t, file))) })
 	}
+	t.Run("example", func(t *testing.T) { test(t, withoutGateway(objectsOf(t, installHelmExample(t).values))) })
 	t.Run("manifests", func(t *testing.T) { test(t, manifests(t)) })
 }
 
