@@ -112,7 +112,8 @@ func (f *dialFlags) open(log *slog.Logger) (token func() string, err error) {
 
 // reload reads the files for TLS and the token again, and returns why any were rejected.
 func (f *dialFlags) reload() error {
-	err := checkFiles([]flagFile{{f.prefix + "token-file", f.TokenFile, tokens}}) // calls pick up a valid token by themselves
+	_, err := f.Token() // only a check, because calls pick up a valid token by themselves
+	err = forFlag(f.prefix+"token-file", err)
 	if f.opened != nil {
 		err = errors.Join(err, f.opened.Reload())
 	}

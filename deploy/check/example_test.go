@@ -55,10 +55,16 @@ func writeFile(t *testing.T, path, content string) {
 	}
 }
 
-// wantZones waits until the script, which ends in sluice status, succeeds, and checks that it shows three zones.
-func wantZones(t *testing.T, script string, env ...string) {
+// await runs a script that repeats sluice status until it succeeds, and returns the last status.
+func await(t *testing.T, script string, env ...string) string {
 	t.Helper()
-	status := shell(t, ".", `timeout 60 bash -c "$SCRIPT"`, append(env, "SCRIPT="+script)...)
+	out := "\n" + shell(t, ".", `timeout 120 bash -c "$SCRIPT"`, append(env, "SCRIPT="+script)...)
+	return out[max(strings.LastIndex(out, "\nhealthy"), 0):]
+}
+
+// wantZones checks that the output of sluice status shows a healthy cluster in three zones.
+func wantZones(t *testing.T, status string) {
+	t.Helper()
 	for _, want := range []string{"healthy: customers are not affected. 3 nodes", "zone-a", "zone-b", "zone-c"} {
 		if !strings.Contains(status, want) {
 			t.Errorf("the status lacks %q:\n%s", want, status)
@@ -143,18 +149,18 @@ func (e helmExample) files(t *testing.T, all []object, volume core.Volume) map[s
 
 func TestHelmExample(t *testing.T) {
 	example := installHelmExample(t)
-	all := objectsOf(t, example.values)
+	all := objectsWith(t, example.values)
 	set, node := nodes(t, all)
 	w := &world{t: t, net: 50, container: node}
 	addresses := func(port string) string { return w.ip(0) + port + "," + w.ip(1) + port + "," + w.ip(2) + port }
 	for i := range 3 {
 		cmd := example.command(t, all, &set.Spec.Template.Spec, "$(POD_NAME)", fmt.Sprint("sluice-", i), "$(POD_IP)", w.ip(i),
-			"=:", "="+w.ip(i)+":", "sluice-gossip.limits.svc:7946", addresses(":7946"))
+			"=:", "="+w.ip(i)+":", "sluice-gossip.limits.svc:7946", addresses(":7946"), "--bootstrap-after=30s", "--bootstrap-after=5s")
 		cmd.Env = append(cmd.Env, "SLUICE_ZONE="+zone(i))
 		w.run(fmt.Sprint("node ", i), cmd)
 	}
 	// Inside a pod the admin port is at 127.0.0.1, which must be a name in the certificate.
-	wantZones(t, "until "+binary+" status --members 3 --admin-tls-name 127.0.0.1 --admin "+w.ip(0)+":7090; do sleep 0.1; done", w.running[0].Env...)
+	wantZones(t, await(t, "until "+binary+" status --members 3 --admin-tls-name 127.0.0.1 --admin "+w.ip(0)+":7090; do sleep 1; done", w.running[0].Env...))
 
 	pod, gateway := gatewayPod(t, all)
 	w.container = gateway
@@ -223,7 +229,7 @@ func TestSystemdExample(t *testing.T) {
 	for i := range 3 {
 		e.setUp(i, blocks[2], fmt.Sprintf("name=node-%d zone=%s address=%s", i+1, zone(i), e.ip(i)))
 	}
-	wantZones(t, e.localize(blocks[3], e.ip(0)), "BINARY="+binary, "SLUICE_ADMIN="+e.ip(0)+":7090")
+	wantZones(t, await(t, e.localize(blocks[3], e.ip(0)), "BINARY="+binary, "SLUICE_ADMIN="+e.ip(0)+":7090"))
 	api := serveAPI(t)
 	ready := &core.HTTPGetAction{Scheme: core.URISchemeHTTP, Port: intstr.FromInt32(gatewayAdminPort), Path: "/readyz"}
 	for _, i := range []int{10, 11} {

@@ -48,6 +48,7 @@ func flagsOf(t *testing.T, command string) (flags []string) {
 // Each argument of a container is a flag of the binary, and is there once. Only --http-ietf-headers may also be in extraArgs.
 func TestFlagsAreTheBinarys(t *testing.T) {
 	known := flagsOf(t, "serve")
+	variables := slices.Concat(known, flagsOf(t, "status")) // operators run status in the pods
 	if len(known) < 40 {
 		t.Fatalf("the help of serve lists %v", known)
 	}
@@ -69,7 +70,7 @@ func TestFlagsAreTheBinarys(t *testing.T) {
 		}
 		for _, e := range container.Env {
 			flag := "--" + strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(e.Name, "SLUICE_"), "_", "-"))
-			if strings.HasPrefix(e.Name, "SLUICE_") && !slices.Contains(known, flag) && !slices.Contains(flagsOf(t, "status"), flag) {
+			if strings.HasPrefix(e.Name, "SLUICE_") && !slices.Contains(variables, flag) {
 				t.Errorf("%s is no flag in the environment", e.Name)
 			}
 		}

@@ -47,11 +47,11 @@ func gatewayPod(t *testing.T, all []object) (*core.PodTemplateSpec, *core.Contai
 }
 
 func TestGatewayIsOffByDefault(t *testing.T) {
-	if got := onlyGateway(objectsOf(t, nil)); len(got) > 0 {
+	if got := onlyGateway(objectsOf(t, "{}")); len(got) > 0 {
 		t.Errorf("the default values render %v", got)
 	}
-	before, _ := nodes(t, objectsOf(t, nil))
-	if after, _ := nodes(t, objectsOf(t, read(t, gatewayWith("")))); !reflect.DeepEqual(before, after) {
+	before, _ := nodes(t, objectsOf(t, "{}"))
+	if after, _ := nodes(t, objectsOf(t, gatewayWith(""))); !reflect.DeepEqual(before, after) {
 		t.Error("turning the gateway on restarts the nodes")
 	}
 }
@@ -120,7 +120,7 @@ func TestNetworkPoliciesOfTheGateway(t *testing.T) {
 		t.Errorf("the gateway reaches the nodes' ports %v, want only gRPC", got)
 	}
 	strict := only[*networking.NetworkPolicy](t, onlyGateway(all))[0]
-	open := only[*networking.NetworkPolicy](t, onlyGateway(objectsOf(t, read(t, gatewayWith("")))))[0]
+	open := only[*networking.NetworkPolicy](t, onlyGateway(objectsOf(t, gatewayWith(""))))[0]
 	want := map[string][]int32{"ingress-nginx": {gatewayAPIPort}, "prometheus": {gatewayAdminPort}}
 	for name, from := range callers(namespace) {
 		if got := reachable(t, strict, gateway, from); !slices.Equal(got, want[name]) {
@@ -139,7 +139,7 @@ func TestGatewayEgress(t *testing.T) {
 		gatewayWith("networkPolicy: {egress: []}"):                                 {grpcPort, 53, 53},
 		gatewayWith("networkPolicy: {egress: [{ports: [{port: 9000}]}]}") + lookup: {grpcPort, 53, 53, 81, 82, 9000},
 	} {
-		rules := only[*networking.NetworkPolicy](t, onlyGateway(objectsOf(t, read(t, values))))[0].Spec.Egress
+		rules := only[*networking.NetworkPolicy](t, onlyGateway(objectsOf(t, values)))[0].Spec.Egress
 		var got []int
 		for _, rule := range rules {
 			for _, port := range rule.Ports {
@@ -178,7 +178,7 @@ func TestGatewayGetsTheNodesCredentials(t *testing.T) {
 		{gatewayWith("nodes: {caSecret: c}") + accept, "c/ca.crt", nodeName, "", ""},
 		{gatewayWith("nodes: {serverName: n.internal, clientSecret: c, token: {name: d}}") + "tls: {gateways: {secret: a, clientCA: b}}", "a/ca.crt", "n.internal", "c/tls.key", "d/token"},
 	} {
-		pod, container := gatewayPod(t, objectsOf(t, read(t, test.values)))
+		pod, container := gatewayPod(t, objectsOf(t, test.values))
 		got := []string{secretOf(pod, "tls-ca"), flag(container, "tls-name"), secretOf(pod, "tls-key"), secretOf(pod, "token-file")}
 		if want := []string{test.ca, test.name, test.key, test.token}; !slices.Equal(got, want) {
 			t.Errorf("%s: %q, want %q", test.values, got, want)
@@ -192,12 +192,12 @@ func TestGatewayGetsTheNodesCredentials(t *testing.T) {
 }
 
 func TestOnlyStartupSettingsRestartTheGateway(t *testing.T) {
-	before, _ := gatewayPod(t, objectsOf(t, read(t, gatewayWith(""))))
+	before, _ := gatewayPod(t, objectsOf(t, gatewayWith("")))
 	for config, restarts := range map[string]bool{
 		"fail: open": true, "allowance: {total: 5}": true, "timeout: 1s": true, "upstream_proxy: environment": true,
 		"routes: [{pattern: /}]": false, "limiting: off": false,
 	} {
-		if after, _ := gatewayPod(t, objectsOf(t, read(t, gatewayWith("config: {"+config+"}")))); reflect.DeepEqual(before, after) == restarts {
+		if after, _ := gatewayPod(t, objectsOf(t, gatewayWith("config: {"+config+"}"))); reflect.DeepEqual(before, after) == restarts {
 			t.Errorf("%s: restarts the pods: %t, want %t", config, !restarts, restarts)
 		}
 	}
@@ -206,7 +206,7 @@ func TestOnlyStartupSettingsRestartTheGateway(t *testing.T) {
 // Helm reads off as false, which the gateway would reject.
 func TestLimitingCanBeSwitchedOff(t *testing.T) {
 	for written, want := range map[string]string{"off": `"off"`, "'off'": `"off"`, "on": `"on"`} {
-		all := objectsOf(t, read(t, gatewayWith("config: {limiting: "+written+"}")))
+		all := objectsOf(t, gatewayWith("config: {limiting: "+written+"}"))
 		if config := only[*core.ConfigMap](t, onlyGateway(all))[0].Data["gateway.yaml"]; !strings.Contains(config, "limiting: "+want+"\n") {
 			t.Errorf("limiting: %s becomes:\n%s", written, config)
 		}

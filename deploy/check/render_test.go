@@ -126,10 +126,10 @@ func decode(documents string) (all []object, err error) {
 // objects are what the chart makes of a file of values.
 func objects(t *testing.T, file string) []object {
 	t.Helper()
-	return objectsOf(t, values(t, file))
+	return objectsWith(t, values(t, file))
 }
 
-func objectsOf(t *testing.T, v chartutil.Values) (all []object) {
+func objectsWith(t *testing.T, v chartutil.Values) (all []object) {
 	t.Helper()
 	rendered, err := render(v)
 	if err != nil {
@@ -175,7 +175,7 @@ func each(t *testing.T, test func(t *testing.T, all []object)) {
 	for _, file := range samples(t) {
 		t.Run(strings.TrimSuffix(filepath.Base(file), "-values.yaml"), func(t *testing.T) { test(t, withoutGateway(objects(t, file))) })
 	}
-	t.Run("example", func(t *testing.T) { test(t, withoutGateway(objectsOf(t, installHelmExample(t).values))) })
+	t.Run("example", func(t *testing.T) { test(t, withoutGateway(objectsWith(t, installHelmExample(t).values))) })
 	t.Run("manifests", func(t *testing.T) { test(t, manifests(t)) })
 }
 

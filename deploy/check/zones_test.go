@@ -38,7 +38,7 @@ func TestNodesTakeTheZoneFromTheirPod(t *testing.T) {
 
 // Server-side apply rejects a container that has a variable twice.
 func TestExtraEnvReplacesTheZone(t *testing.T) {
-	_, container := nodes(t, objectsOf(t, read(t, `extraEnv: [{name: SLUICE_ZONE, value: ""}]`)))
+	_, container := nodes(t, objectsOf(t, `extraEnv: [{name: SLUICE_ZONE, value: ""}]`))
 	if got := zoneSources(container); !slices.Equal(got, []string{`""`}) {
 		t.Errorf("the zone comes from %v", got)
 	}
