@@ -52,13 +52,13 @@ func recheckToken(ctx context.Context, req any, info *grpc.UnaryServerInfo, hand
 // untilRevoked ends the context of a request for a profile, which can last any time, when its token is removed.
 func untilRevoked(profile http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		ctx, cancel := context.WithCancel(r.Context())
-		defer cancel()
+		ctx, cancel := context.WithCancelCause(r.Context())
+		defer cancel(nil)
 		removed := securehttp.Revoked(r)
 		go func() {
 			select {
-			case <-removed:
-				cancel()
+			case err := <-removed:
+				cancel(err)
 			case <-ctx.Done():
 			}
 		}()
