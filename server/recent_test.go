@@ -64,6 +64,8 @@ func authorizing(query, key string) func(*member) {
 
 var mistakes = []mistake{
 	{diagnosis.CallsFailing, `their tier is not in the policy`, mayAffect, checking(&sluicev1.CheckRequest{Key: "k", Tier: "gold"})},
+	{diagnosis.CallsFailing, `"gold"`, mayAffect, checking(&sluicev1.CheckRequest{Key: "ip:192.0.2.1", Tier: "gold"}, lookedup.Metadata, "1")},
+	{diagnosis.CallsFailing, `"pro"`, mayAffect, checking(&sluicev1.CheckRequest{Key: "ip:192.0.2.1", Tier: "pro"})},
 	{diagnosis.CallsFailing, `per-request limits`, mayAffect, checking(&sluicev1.CheckRequest{Key: "k", Tier: "=5/1m"})},
 	{diagnosis.CallsFailing, `does not define`, mayAffect, checking(&sluicev1.CheckRequest{Key: "k", Meters: map[string]uint32{"pages": 1}})},
 	{diagnosis.OrganizationUncounted, "but not the key's organization", unaffected, checking(&sluicev1.CheckRequest{Key: "listed"})},
@@ -116,6 +118,22 @@ func TestTheStatusNotesCallersMistakesWhileTheyGoOn(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A gateway without the policy file has to try which tier there is for addresses.
+func TestAGatewaysGuessOfTheTierForAddressesIsNoMistake(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		a := newNodes(t).start("a", withAdmin, func(c *server.Config) { c.Policy = parsed(t, "tiers: {a: {windows: [{limit: 1}]}, b: {windows: [{limit: 2}]}}") })
+		for _, tier := range []string{"pro", ""} {
+			ctx := metadata.AppendToOutgoingContext(t.Context(), lookedup.Metadata, "1")
+			if _, err := a.rpc.Check(ctx, &sluicev1.CheckRequest{Key: "ip:192.0.2.1", Tier: tier}); err == nil {
+				t.Errorf("the tier %q is accepted", tier)
+			}
+		}
+		if note := a.noteOf(diagnosis.CallsFailing); note != "" {
+			t.Errorf("the note is %s", note)
+		}
+	})
 }
 
 func TestTheStatusNotesARejectedNodeAndStaysHealthy(t *testing.T) {

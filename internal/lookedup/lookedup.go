@@ -55,6 +55,10 @@ func IsUnverifiedKey(key string) bool { return strings.HasSuffix(key, unverified
 // accepts from a client begins with it.
 const AddressPrefix = "ip:"
 
+// AddressTier is the tier that a gateway tries for addresses unless it is told another. A policy
+// doesn't need it: the gateway then names no tier, or counts addresses by itself.
+const AddressTier = "pro"
+
 // IsAddress reports whether a key in a call with Metadata is a client's address, which the
 // application is never asked about.
 func IsAddress(key string) bool { return strings.HasPrefix(key, AddressPrefix) }

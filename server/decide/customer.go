@@ -46,9 +46,13 @@ func planOfAddress(p *policy.Policy) account.Plan {
 	return account.Plan{Tier: p.DefaultTier(), Status: policy.Active}
 }
 
-// unknownTier counts and logs that an item has no tier, and returns its error.
+// unknownTier returns the error of an item that has no tier. It counts and logs that, unless a gateway is
+// finding out which tier there is for addresses, in which case no request fails.
 func (r *resolver) unknownTier(item *Item, place int, cause error) error {
-	r.recordUnknownTier(item.Tier)
+	isGuess := (item.Tier == "" || item.Tier == lookedup.AddressTier) && lookedup.IsAddress(item.Key) && r.callerIsGateway()
+	if !isGuess {
+		r.recordUnknownTier(item.Tier)
+	}
 	return unresolved(cause, r.field(place))
 }
 

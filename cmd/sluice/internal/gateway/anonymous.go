@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/internal/lookedup"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 )
@@ -15,7 +16,7 @@ import (
 // usualAnonymousTier, or else the policy's default tier. If there is neither, each gateway counts
 // addresses by itself, with lastResortLimits.
 const (
-	usualAnonymousTier = "pro"
+	usualAnonymousTier = lookedup.AddressTier
 	lastResortLimits   = "=60/1m"
 )
 
@@ -56,8 +57,8 @@ type tierGuess struct {
 	wrongUntil atomic.Int64 // in Unix nanoseconds
 }
 
-// guessAgainAfter is long, because the nodes log and count each wrong guess as an error.
-const guessAgainAfter = time.Hour
+// guessAgainAfter is how long it takes to notice that the tier was added. A wrong guess costs one more call.
+const guessAgainAfter = 10 * time.Second
 
 // guessesAnonymousTier reports whether the gateway can't know if the nodes have the tier for addresses.
 func (r *rules) guessesAnonymousTier() bool { return r.Policy.BuiltIn() && r.Anonymous.Tier == "" }

@@ -110,7 +110,9 @@ func (g *Gateway) apply(cfg Config, err error) error {
 			g.metrics.Reloaded(metrics.Applied)
 			g.log.Info("configuration reloaded", "routes", len(cfg.Routes),
 				"policy", cfg.Policy.Fingerprint(), "before", old.Policy.Fingerprint(), "known_keys", cfg.Policy.Keys())
-			g.metrics.ReportLosses(g.log, cfg.Policy.Lost(old.Policy))
+			if !old.Policy.BuiltIn() { // without a policy file, the gateway had no tiers to lose
+				g.metrics.ReportLosses(g.log, cfg.Policy.Lost(old.Policy))
+			}
 			if old.LimitingOff && !cfg.LimitingOff {
 				g.log.Info("limiting is on again")
 			}
