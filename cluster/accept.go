@@ -40,7 +40,7 @@ func (n *Node) AcceptCounts(ctx context.Context) error {
 func (n *Node) acceptOwnCounts() (accepted []limiter.PartitionID) {
 	n.do(func(m *ownership.Machine, now limiter.Instant) {
 		accepted = m.AcceptCounts(now)
-		n.losses.acceptedLost, n.losses.acceptedLate = m.LostPartitions(), m.LateCounts()
+		n.losses.acceptedLate = m.LateCounts()
 		n.startAccepted.Store(true)
 	})
 	n.Log.Info("an operator accepted the counts", "partitions", len(accepted))

@@ -51,13 +51,10 @@ type losses struct {
 	next   limiter.Instant // when it looks again
 	logged [7]uint64
 
-	lost       uint64
 	late       ownership.LateCounts
 	lastStored limiter.Instant // when stored counts were last missed or dropped
-	lastLost   limiter.Instant // when a partition's counts were last lost
 
 	// The counters when an operator last accepted the counts. The status reports only what came later.
-	acceptedLost uint64
 	acceptedLate ownership.LateCounts
 }
 
@@ -78,9 +75,6 @@ func (l *losses) log(log *diagnosis.Log, promoted, begun, lost uint64, late owne
 		if counts[i] > l.logged[i] {
 			log.Note(incident, "partitions", counts[i]-l.logged[i])
 		}
-	}
-	if lost > l.lost {
-		l.lost, l.lastLost = lost, now
 	}
 	if late.Missed > l.late.Missed || late.Dropped > l.late.Dropped {
 		l.lastStored = now

@@ -126,8 +126,8 @@ func (n *Node) missingCounts() (all []diagnosis.Message) {
 		halved, closed := m.RestrictedPartitions()
 		addLoss(diagnosis.LimitsHalved, halved, diagnosis.HalfOfLimits)
 		addLoss(diagnosis.LostKeysClosed, closed, "so their keys get no decisions")
-		if n.Lost == ownership.LostOpen && now.Sub(n.losses.lastLost) < m.LongestWindow {
-			addLoss(diagnosis.CountsMissing, int(m.LostPartitions()-n.losses.acceptedLost), diagnosis.MayExceedLimits)
+		if n.Lost == ownership.LostOpen {
+			addLoss(diagnosis.CountsMissing, m.UnrecoveredPartitions(), diagnosis.MayExceedLimits)
 		}
 		if now.Sub(n.losses.lastStored) >= m.LongestWindow {
 			return

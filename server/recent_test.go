@@ -123,7 +123,9 @@ func TestTheStatusNotesCallersMistakesWhileTheyGoOn(t *testing.T) {
 // A gateway without the policy file has to try which tier there is for addresses.
 func TestAGatewaysGuessOfTheTierForAddressesIsNoMistake(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		a := newNodes(t).start("a", withAdmin, func(c *server.Config) { c.Policy = parsed(t, "tiers: {a: {windows: [{limit: 1}]}, b: {windows: [{limit: 2}]}}") })
+		a := newNodes(t).start("a", withAdmin, func(c *server.Config) {
+			c.Policy = parsed(t, "tiers: {a: {windows: [{limit: 1}]}, b: {windows: [{limit: 2}]}}")
+		})
 		for _, tier := range []string{"pro", ""} {
 			ctx := metadata.AppendToOutgoingContext(t.Context(), lookedup.Metadata, "1")
 			if _, err := a.rpc.Check(ctx, &sluicev1.CheckRequest{Key: "ip:192.0.2.1", Tier: tier}); err == nil {

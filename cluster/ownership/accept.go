@@ -27,7 +27,7 @@ func (m *Machine) AcceptCounts(now limiter.Instant) (accepted []limiter.Partitio
 	}
 	for i := range m.parts {
 		pt := &m.parts[i]
-		m.disk.parts[i].missed = 0 // also where this node was the holder earlier
+		m.disk.parts[i].missed, m.losses.lostAt[i] = 0, 0 // also where this node was the holder earlier
 		if pt.role() != roleHolder || len(m.awaited(pt)) > 0 {
 			continue
 		}

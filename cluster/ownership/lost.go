@@ -15,6 +15,7 @@ const (
 // losses is what this node knows of partitions whose counts were lost.
 type losses struct {
 	closedUntil []limiter.Instant // by partition: nobody may decide before, see LostClosed. Snapshots pass it on
+	lostAt      []limiter.Instant // by partition: when this node began it without its counts; 0 if not, or if they are back or accepted
 	count       uint64            // how often this node began with no state in place of one that was lost
 }
 
@@ -27,6 +28,29 @@ type firstStartNoter interface {
 
 // isClosed reports whether nobody may decide for a partition, as its counts were lost.
 func (m *Machine) isClosed(pt *partition) bool { return m.losses.closedUntil[pt.id] > m.now }
+
+// reviewLoss forgets this node's loss of a partition if the history of its latest holder began before that. The counts were
+// then on the other side of a split. It reads a heartbeat, because other messages may leave out the history.
+func (m *Machine) reviewLoss(p *peer, held *HeldPartition) {
+	at := &m.losses.lostAt[held.Partition]
+	if *at == 0 || m.parts[held.Partition].latestGen != (Generation{held.Number, p.name, p.boot}) {
+		return
+	}
+	if m.reachesFurther(m.beganAt(p, held.History), *at) {
+		*at = 0
+	}
+}
+
+// UnrecoveredPartitions returns how many of the partitions that LostPartitions counts still lack counts that haven't expired,
+// without an operator having accepted that.
+func (m *Machine) UnrecoveredPartitions() (count int) {
+	for _, at := range m.losses.lostAt {
+		if m.reach(at) < m.LongestWindow {
+			count++
+		}
+	}
+	return count
+}
 
 // beginEmpty makes this node the holder of a partition that no node has a state of. Its decisions are degraded until every window
 // has passed, also if there was no generation before: a restart of all nodes looks like a first start. This node must just have
@@ -65,6 +89,7 @@ func (m *Machine) doubtBeginning(pt *partition, e limiter.Exactness, had bool) (
 	m.logChanges(pt)
 	if lost {
 		m.losses.count++
+		m.losses.lostAt[pt.id] = m.now
 		if m.Lost == LostClosed {
 			m.losses.closedUntil[pt.id] = m.now.Add(m.LongestWindow)
 		}

@@ -36,3 +36,37 @@ func TestClosedPartitionStaysClosedAtLaterHolders(t *testing.T) {
 		t.Errorf("after the longest window d may decide for %d of %d partitions", permitted, meshPartitions)
 	}
 }
+
+func TestALossIsReportedOnlyWhileCountsAreMissing(t *testing.T) {
+	unrecovered := func(c *cluster) (sum int) {
+		for _, m := range c.up {
+			sum += m.UnrecoveredPartitions()
+		}
+		return sum
+	}
+	c := newCluster(t, 30, 1, "a", "b", "c")
+	c.move("c", 1)
+	c.run(5 * time.Second)
+	if unrecovered(c) == 0 {
+		t.Fatal("c began no partition without counts")
+	}
+	c.move("c", 0)
+	c.run(5 * time.Second)
+	if got := unrecovered(c); got != 0 {
+		t.Errorf("after the split has ended, %d partitions count as lost", got)
+	}
+
+	c.kill("a")
+	c.kill("b")
+	c.run(5 * time.Second)
+	lost := unrecovered(c)
+	c.start("d")
+	c.run(5 * time.Second)
+	if got := unrecovered(c); lost == 0 || got != lost {
+		t.Errorf("%d partitions were lost, and %d count as lost after some have moved", lost, got)
+	}
+	c.run(c.up["c"].LongestWindow)
+	if got := unrecovered(c); got != 0 {
+		t.Errorf("after the longest window, %d partitions count as lost", got)
+	}
+}

@@ -37,7 +37,7 @@ func New(c Config) *Machine {
 		histories: make([]history, c.Partitions),
 		merges:    merges{parts: make([]mergeState, c.Partitions)},
 		disk:      disk{parts: make([]diskState, c.Partitions), offers: make(map[limiter.PartitionID]*offer)},
-		losses:    losses{closedUntil: make([]limiter.Instant, c.Partitions)},
+		losses:    losses{closedUntil: make([]limiter.Instant, c.Partitions), lostAt: make([]limiter.Instant, c.Partitions)},
 	}
 	m.hooks = beside{m}
 	for i := range m.parts {
@@ -209,6 +209,7 @@ func (m beside) receiving(p *peer, msg any) bool {
 	switch msg := msg.(type) {
 	case *HeldPartition:
 		m.learnHoldersHistory(&m.parts[msg.Partition], p, msg.Number, msg.History)
+		m.reviewLoss(p, msg)
 		m.reviewStored(&m.parts[msg.Partition])
 	case *PledgeRequest:
 		m.learnHoldersHistory(&m.parts[msg.Partition], p, msg.Number, msg.History)
