@@ -225,12 +225,12 @@ def test_json_without_usage_keeps_the_reservation(start_gateway: StartGateway, c
 
 
 @pytest.mark.parametrize("stream", [False, True])
-def test_an_unreachable_server_takes_no_tokens(
+def test_an_unreachable_server_takes_nothing(
     start_gateway: StartGateway, customer_of: CustomerOf, stream: bool
 ) -> None:
     customer = customer_of(start_gateway(upstream=f"http://{free_address()}"))
     assert refusal(customer, "chat", stream=stream).status_code == 502
-    assert customer.used() == Used(1, 0)
+    assert customer.used() == Used(0, 0)
 
 
 @pytest.mark.parametrize("stream", [False, True])
