@@ -51,7 +51,7 @@ test('a wrong port is called so, and the right one is named', async t => {
     ask(7080, /speaks HTTP and not gRPC.*7070 by default/),
     ask(7071, /wrong port.*7070 by default/),
     ask(7090, /wrong port.*7070 by default/),
-    ask(7946, /another port.*7070 by default/),
+    ask(7946, /may be the wrong port.*7070 by default/),
     ask(7070, /speaks plain text: leave out the option tls/, { tls: {} }),
   ])
 })
