@@ -56,14 +56,16 @@ IN_ONE_GOROUTINE := /cluster/(ownership|sim)$$
 # a test starts.
 RACE = GORACE=atexit_sleep_ms=0 $(GO) test -race -pgo=off -vet=off -parallel 1
 
-# The tests of server take too long for one process, so they run in two. These take half of the time.
-HALF_OF_SERVER := ^Test[A-D]
+# The tests of server take too long for one process, so they run in four. Each of these, and the rest, take about a quarter of the time.
+SERVER_1 := ^TestA[A-Z]
+SERVER_2 := ^Test[E-N]
+SERVER_3 := ^TestA[a-z]|^Test[B-D]
 
 # Only two tests run at a time, each in its own process. With less CPU time, the slowed nodes would take each other for dead.
 .PHONY: race
 race: ## Run the tests under the race detector
-	$(RACE) -run '$(HALF_OF_SERVER)' ./server & \
-		$(RACE) -skip '$(HALF_OF_SERVER)' ./server; other=$$?; wait $$! && exit $$other
+	{ $(RACE) -run '$(SERVER_1)' ./server && $(RACE) -run '$(SERVER_2)' ./server; } & \
+		$(RACE) -run '$(SERVER_3)' ./server && $(RACE) -skip '$(SERVER_1)|$(SERVER_2)|$(SERVER_3)' ./server; other=$$?; wait $$! && exit $$other
 	packages=$$($(GO) list ./...) && $(RACE) -p 2 $$(echo "$$packages" | grep -vE '$(IN_ONE_GOROUTINE)|/sluice/server$$')
 
 .PHONY: fuzz
