@@ -183,7 +183,7 @@ make() { mkdir -p bin/dist && touch "bin/dist/sluice_1_$(dpkg --print-architectu
 ssh() { mkdir -p "$MACHINES/$1" && (cd "$MACHINES/$1" && "${@:2}"); }
 scp() { local to=${*: -1}; cp "${@:1:$#-1}" "$MACHINES/${to/://}"; }
 sudo() { "$@"; }
-apt() { test -f "$2" && mkdir -p ~/etc/sluice ~/etc/sluice-gateway; }
+apt() { test -f "${*: -1}" && mkdir -p ~/etc/sluice ~/etc/sluice-gateway; }
 install() { command install "${@:3}"; }
 systemctl() { echo "${*: -1}" >~/enabled; }
 sluice() { "$BINARY" "$@"; }
