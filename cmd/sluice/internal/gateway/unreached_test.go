@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"io"
+	"log"
 	"net"
 	"net/http"
 	"testing"
@@ -14,18 +15,6 @@ import (
 	"github.com/overten/sluice/internal/modelapi"
 	"github.com/overten/sluice/limiter/policy"
 )
-
-// failHandshakes sends each client of l the alert of a failed handshake, and lets the client close the
-// connection. If it were reset first, the gateway could not tell that from a crash of the upstream.
-func failHandshakes(l net.Listener, config *tls.Config) {
-	for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
-		go func() {
-			defer conn.Close()
-			_ = tls.Server(conn, config).Handshake()
-			io.Copy(io.Discard, conn)
-		}()
-	}
-}
 
 func TestOnlyARequestThatNeverReachedTheAPIIsReturned(t *testing.T) {
 	type prepare func(*testing.T, *setup) (started func(*rig))
@@ -38,9 +27,11 @@ func TestOnlyARequestThatNeverReachedTheAPIIsReturned(t *testing.T) {
 	}
 	secured := func(trusted bool, auth tls.ClientAuthType) prepare {
 		return func(t *testing.T, s *setup) func(*rig) {
-			certificate, l := serverCertificate(t), listen(t, s.network)
-			go failHandshakes(l, &tls.Config{Certificates: []tls.Certificate{certificate}, ClientAuth: auth})
-			s.at = "https://" + l.Addr().String()
+			certificate, upstream := serverCertificate(t), newUpstream(t, s.network, replying(200, "{}"))
+			upstream.TLS = &tls.Config{Certificates: []tls.Certificate{certificate}, ClientAuth: auth}
+			upstream.Config.ErrorLog = log.New(io.Discard, "", 0)
+			upstream.StartTLS()
+			s.at = upstream.URL
 			return func(r *rig) {
 				if trusted {
 					r.gateway.TrustUpstream(certificate.Leaf)

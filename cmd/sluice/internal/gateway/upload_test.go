@@ -3,6 +3,7 @@ package gateway_test
 import (
 	"bufio"
 	"bytes"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"net/http"
@@ -119,24 +120,28 @@ func TestAnswerBeforeTheUpload(t *testing.T) {
 
 // The answer of an upstream that closes the connection without reading the upload reaches the client.
 func TestAnswerOfAnUpstreamThatClosesBeforeTheUpload(t *testing.T) {
-	l := listen(t, loopback{})
-	go func() {
-		for {
-			conn, err := l.Accept()
-			if err != nil {
-				return
+	for _, scheme := range []string{"http", "https"} {
+		t.Run(scheme, func(t *testing.T) {
+			l, certificate := listen(t, loopback{}), serverCertificate(t)
+			if scheme == "https" {
+				l = tls.NewListener(l, &tls.Config{Certificates: []tls.Certificate{certificate}})
 			}
-			_, _ = http.ReadRequest(bufio.NewReader(conn))
-			_, _ = io.WriteString(conn, "HTTP/1.1 200 OK\r\nContent-Length: 5\r\nConnection: close\r\n\r\nearly")
-			_ = conn.Close() // as there is something unread, this resets the connection
-		}
-	}()
-	r := newRig(t, setup{network: loopback{}, at: "http://" + l.Addr().String()})
-	upload := make([]byte, 2<<20)
-	for i := range 100 { // the write fails before the answer was read in some of them
-		if res := r.request(t, "POST", "/files", enterprise, bytes.NewReader(upload)); res.status != 200 || string(res.body) != "early" {
-			t.Fatalf("upload %d: status %d, %q, %v", i, res.status, res.body, res.err)
-		}
+			go func() {
+				for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+					_, _ = http.ReadRequest(bufio.NewReader(conn))
+					_, _ = io.WriteString(conn, "HTTP/1.1 200 OK\r\nContent-Length: 5\r\nConnection: close\r\n\r\nearly")
+					_ = conn.Close() // as there is something unread, this resets the connection
+				}
+			}()
+			r := newRig(t, setup{network: loopback{}, at: scheme + "://" + l.Addr().String()})
+			r.gateway.TrustUpstream(certificate.Leaf)
+			upload := make([]byte, 2<<20)
+			for i := range 100 { // the write fails before the answer was read in some of them
+				if res := r.request(t, "POST", "/files", enterprise, bytes.NewReader(upload)); res.status != 200 || string(res.body) != "early" {
+					t.Fatalf("upload %d: status %d, %q, %v", i, res.status, res.body, res.err)
+				}
+			}
+		})
 	}
 }
 

@@ -2,6 +2,7 @@ package upstream
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"io"
 	"net/http"
@@ -28,6 +29,7 @@ type delivery struct {
 	pool     *http.Transport
 	attempts int
 	conn     *upstreamConn // the last one offered; nil for HTTP/2
+	secured  *tls.Conn     // above conn; nil without TLS
 	skipped  atomic.Bool   // conn was closed without being used
 
 	connected *atomic.Bool // from NoteConnection; may be nil
@@ -65,7 +67,7 @@ func deliver(pool *http.Transport, r *http.Request) (*http.Response, error) {
 		if err == nil && d.conn != nil {
 			d.conn.noteResponse(res)
 		}
-		if err != nil && d.connected != nil && d.attempts <= 1 && rejectsHandshake(err) {
+		if err != nil && d.connected != nil && d.attempts <= 1 && d.rejectsHandshake(err) {
 			d.connected.Store(false)
 		}
 		if err == nil || !d.skipped.Swap(false) {
@@ -80,10 +82,17 @@ func deliver(pool *http.Transport, r *http.Request) (*http.Response, error) {
 	}
 }
 
-// rejectsHandshake reports whether the upstream has demanded a client certificate. In TLS 1.3 it says so only
-// after the connection seems ready, so a failed write can hide the alert. crypto/tls has no exported error for it.
-func rejectsHandshake(err error) bool {
-	return strings.Contains(err.Error(), "remote error: tls: certificate required")
+// rejectsHandshake reports whether the upstream has demanded a client certificate, given the error of
+// the request. In TLS 1.3 it says so only after the connection seems ready.
+func (d *delivery) rejectsHandshake(err error) bool {
+	if d.secured != nil {
+		// The pool may have reported a failed write instead. It has given up the connection, which
+		// still repeats the error of its last read.
+		_ = d.conn.Close()
+		_, err = d.secured.Read(make([]byte, 1))
+	}
+	// crypto/tls has no exported error for this alert.
+	return err != nil && strings.Contains(err.Error(), "remote error: tls: certificate required")
 }
 
 func (d *delivery) getConn(string) {
@@ -95,7 +104,11 @@ func (d *delivery) getConn(string) {
 }
 
 func (d *delivery) gotConn(info httptrace.GotConnInfo) {
-	d.conn = http1Conn(info.Conn)
+	d.conn, d.secured = http1Conn(info.Conn), nil
+	if d.conn != nil {
+		d.secured, _ = info.Conn.(*tls.Conn)
+		d.conn.http1.Store(true)
+	}
 	d.upload.begin(d.conn == nil)
 	skip := d.conn != nil && d.conn.mayBeClosing(info.IdleTime)
 	d.skipped.Store(skip)

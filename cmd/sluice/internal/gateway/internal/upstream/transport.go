@@ -61,7 +61,7 @@ func (t *Transport) SetRootCAs(roots *x509.CertPool) {
 func newTransport(scheme string, proxy *url.URL, dial DialFunc) *Transport {
 	t := &Transport{scheme: scheme, proxy: proxy}
 	plain := scheme == "http"
-	wrapped := withUpstreamConn(dial, plain)
+	wrapped := withUpstreamConn(dial)
 	t.direct = newDirectPool(wrapped, proxy)
 	t.direct.ForceAttemptHTTP2 = true
 	if plain && proxy != nil && !isSOCKS(proxy) {
