@@ -60,7 +60,7 @@ func (u *upload) Read(b []byte) (int, error) {
 			u.trailer[name] = u.exchange.request.Trailer[name]
 		}
 		u.complete.Store(true)
-		if u.exchange.isGRPCStream() {
+		if u.exchange.hasEndlessUpload() {
 			u.exchange.ceiling.restart(u.exchange.rules.SyncCeiling)
 		}
 	case errors.As(err, &tooLarge):

@@ -40,7 +40,7 @@ func (x *exchange) limitBody(body io.ReadCloser) io.ReadCloser {
 	switch most := x.caller.maxBody(); {
 	case most == 0:
 		return body
-	case x.isGRPCStream():
+	case x.hasEndlessUpload():
 		return &messageLimit{ReadCloser: body, most: most}
 	default:
 		// MaxBytesReader would change the header of a writer, which belongs to another goroutine.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math"
 	"net/http"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -25,6 +26,15 @@ import (
 // isGRPCStream reports whether the request is a gRPC call in which the client may keep sending.
 func (x *exchange) isGRPCStream() bool {
 	return x.grpc == grpcreply.Native && x.request.ProtoMajor == 2
+}
+
+// grpcMethod matches the path of a gRPC method whose service has a package or begins with a capital letter.
+var grpcMethod = regexp.MustCompile(`^/(([A-Za-z_]\w*\.)+[A-Za-z_]|[A-Z])\w*/[A-Za-z_]\w*$`)
+
+// hasEndlessUpload reports whether the upload may have any size and take any time. The client chooses the
+// media type, so that alone must not lift the limits of an endpoint such as /v1/files.
+func (x *exchange) hasEndlessUpload() bool {
+	return x.isGRPCStream() && grpcMethod.MatchString(x.request.URL.Path)
 }
 
 // writeGRPCError is writeError for a gRPC call. The configuration's Refusals may replace the message.
@@ -60,7 +70,7 @@ func (x *exchange) receiveGRPC(res *http.Response) error {
 	case grpcreply.ProtocolOf(res.Header) != grpcreply.None:
 		x.ceiling.lift()
 		x.endless = true
-	case x.isGRPCStream(): // the client only claims to speak gRPC
+	case x.hasEndlessUpload(): // the client only claims to speak gRPC
 		x.ceiling.restart(x.rules.SyncCeiling)
 	}
 	return nil

@@ -276,6 +276,34 @@ func TestMaxBodyLimitsEachGRPCMessage(t *testing.T) {
 	})
 }
 
+func TestGRPCMediaTypeAloneLiftsNoLimit(t *testing.T) {
+	overH2CAndTLS(t, setup{}, func(t *testing.T, r *grpcRig) {
+		upload := func(path string, messages int, pause time.Duration) codes.Code {
+			stream, err := r.conn.NewStream(withKey(t.Context(), free), &grpc.StreamDesc{ClientStreams: true}, path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for range messages {
+				stream.SendMsg(wrapperspb.String("count")) // 12 bytes; max_body is 1 KiB
+			}
+			time.Sleep(pause)
+			stream.CloseSend()
+			return status.Code(stream.RecvMsg(new(wrapperspb.StringValue)))
+		}
+		for path, want := range map[string][2]codes.Code{
+			"/a.v1.shop/call": {codes.OK, codes.OK},
+			"/Shop/Call":      {codes.OK, codes.OK},
+			"/v1/files":       {codes.ResourceExhausted, codes.DeadlineExceeded},
+			"/v1.0/Files":     {codes.ResourceExhausted, codes.DeadlineExceeded},
+			"/x/a.Shop/Call":  {codes.ResourceExhausted, codes.DeadlineExceeded},
+		} {
+			if got := [2]codes.Code{upload(path, 100, 0), upload(path, 1, 2*syncCeiling)}; got != want {
+				t.Errorf("%s: a large and a slow upload get %v, want %v", path, got, want)
+			}
+		}
+	})
+}
+
 func TestGRPCDeadlinesAndCancellation(t *testing.T) {
 	slow := setup{limiter: func(c *client.Client) gateway.Limiter { return slowChecks{c} }}
 	overH2CAndTLS(t, slow, func(t *testing.T, r *grpcRig) {

@@ -37,7 +37,7 @@ func (x *exchange) forward() {
 	x.ctx, x.forwarded = ctx, time.Now()
 	client := http.NewResponseController(x.out)
 	ceiling := x.rules.SyncCeiling
-	if x.isGRPCStream() && x.request.ContentLength != 0 {
+	if x.hasEndlessUpload() && x.request.ContentLength != 0 {
 		ceiling = untilRestart // at the end of the upload
 	}
 	x.ceiling.set(ceiling, client, func() { cancel(errCeiling) })
