@@ -145,6 +145,23 @@ func TestAnswerOfAnUpstreamThatClosesBeforeTheUpload(t *testing.T) {
 	}
 }
 
+// A body without a length ends with the connection, so a reset makes it look incomplete.
+func TestErrorKeepsItsStatusIfTheUpstreamResetsTheConnection(t *testing.T) {
+	l := listen(t, loopback{})
+	go func() {
+		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+			_, _ = http.ReadRequest(bufio.NewReader(conn))
+			_, _ = io.WriteString(conn, "HTTP/1.0 413 Too Large\r\n\r\ntoo big")
+			_ = conn.Close() // as there is something unread, this resets the connection
+		}
+	}()
+	r := newRig(t, setup{network: loopback{}, at: "http://" + l.Addr().String()})
+	upload := make([]byte, 2<<20)
+	for range 50 { // in some of them, a write gets the reset instead
+		r.request(t, "POST", "/files", enterprise, bytes.NewReader(upload)).wantError(t, contract.PayloadTooLarge)
+	}
+}
+
 // A lateUpload is a client's connection whose upload ends just when the gateway stops reading it.
 type lateUpload struct {
 	*httptest.ResponseRecorder

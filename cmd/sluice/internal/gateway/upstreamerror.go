@@ -2,9 +2,11 @@ package gateway
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"math/rand/v2"
 	"net/http"
+	"syscall"
 	"time"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/decompress"
@@ -29,13 +31,18 @@ func fits(code contract.Code, status int) bool {
 // checkError changes res, a response of the upstream with a status from 400 on, in place. If mayPass refuses it, checkError
 // replaces it by the gateway's own error for that status, and sets x.refusal. It adds the headers that the contract promises
 // with the status, such as Retry-After, except to an error that passes on a route with PassErrors or API. It returns an error
-// only if the body cannot be read.
+// only if the body cannot be read for another reason than a reset.
 func (x *exchange) checkError(res *http.Response) error {
 	if res.StatusCode == http.StatusUnauthorized && x.rules.UpstreamKey != "" && !x.caller.address {
 		x.gateway.warn("the upstream returned 401: check the key in upstream_key_file, "+
 			"and check that upstream_key_header is the header that the upstream expects", "request_id", x.id)
 	}
 	own, err := x.mayPass(res)
+	if errors.Is(err, syscall.ECONNRESET) {
+		// A server that rejects an upload without reading it resets the connection. That may cut the body
+		// off, but the status still tells the client what is wrong.
+		own, err = false, nil
+	}
 	if err != nil || own && (x.rules.PassesErrors(x.route) || x.api != nil) {
 		return err
 	}
