@@ -212,7 +212,8 @@ func (x *exchange) end() {
 	if u := x.out.upload; u != nil && !u.complete.Load() && x.status != http.StatusSwitchingProtocols {
 		conn := http.NewResponseController(x.writer)
 		// After a read deadline net/http cancels the next request of an HTTP/1 connection, even if the upload ends just now.
-		x.out.last = x.out.last || !x.out.http2
+		// Over HTTP/2, httpx notices only the end of the connection, and would wait until its timeout.
+		x.out.last = x.out.last || !x.isGRPCStream()
 		u.stop(conn)
 		if !aborted {
 			_ = conn.Flush() // else Finish would wait for the rest of the upload

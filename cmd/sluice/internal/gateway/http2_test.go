@@ -10,10 +10,10 @@ import (
 	"golang.org/x/net/http2/hpack"
 )
 
-// Some clients of HTTP/2 read the response only after they have sent everything, and would wait forever if their
-// stream ended earlier. The gateway lets them send.
-func TestRefusedUploadOverHTTP2(t *testing.T) {
-	r := overTLS(t, setup{network: loopback{}})
+// beginUpload sends the headers of a POST as stream 1 of a new HTTP/2 connection.
+func beginUpload(t *testing.T, s setup, key string) *http2.Framer {
+	t.Helper()
+	r := overTLS(t, s)
 	config := r.trust.Clone()
 	config.NextProtos = []string{"h2"}
 	conn := tls.Client(r.dial(t), config)
@@ -23,13 +23,20 @@ func TestRefusedUploadOverHTTP2(t *testing.T) {
 	var head bytes.Buffer
 	headers := hpack.NewEncoder(&head)
 	for _, field := range [][2]string{
-		{":method", "POST"}, {":scheme", "https"}, {":authority", "x"}, {":path", "/files"}, {"authorization", "Bearer " + suspended},
+		{":method", "POST"}, {":scheme", "https"}, {":authority", "x"}, {":path", "/files"}, {"authorization", "Bearer " + key},
 	} {
 		_ = headers.WriteField(hpack.HeaderField{Name: field[0], Value: field[1]})
 	}
 	if err := frames.WriteHeaders(http2.HeadersFrameParam{StreamID: 1, BlockFragment: head.Bytes(), EndHeaders: true}); err != nil {
 		t.Fatal(err)
 	}
+	return frames
+}
+
+// Some clients of HTTP/2 read the response only after they have sent everything, and would wait forever if their
+// stream ended earlier. The gateway lets them send.
+func TestRefusedUploadOverHTTP2(t *testing.T) {
+	frames := beginUpload(t, setup{network: loopback{}}, suspended)
 	left, window := 5_000_000, map[uint32]int{0: 65535}
 	for ended := false; !ended || left > 0; {
 		f, err := frames.ReadFrame()
@@ -56,6 +63,30 @@ func TestRefusedUploadOverHTTP2(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+		}
+	}
+}
+
+// The same clients overlook the reset of a stream whose upload the API has rejected, but not a GOAWAY.
+func TestUploadThatTheAPIRejectsEndsTheHTTP2Connection(t *testing.T) {
+	network := loopback{}
+	api := startRawUpstream(t, network, "HTTP/1.1 413 Too Large\r\nContent-Length: 0\r\n\r\n")
+	frames := beginUpload(t, setup{network: network, at: api}, enterprise)
+	if err := frames.WriteData(1, false, make([]byte, 16384)); err != nil {
+		t.Fatal(err)
+	}
+	for {
+		f, err := frames.ReadFrame()
+		if err != nil {
+			t.Fatal(err)
+		}
+		switch f.(type) {
+		case *http2.GoAwayFrame:
+			return
+		case *http2.RSTStreamFrame:
+			_ = frames.WritePing(false, [8]byte{}) // a GOAWAY would come before the response to this
+		case *http2.PingFrame:
+			t.Fatal("only the stream was reset")
 		}
 	}
 }
