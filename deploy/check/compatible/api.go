@@ -18,38 +18,56 @@ import (
 	"golang.org/x/tools/go/packages"
 )
 
-// goBreaks returns a line for each change of an importable package, between the folders released and
-// today, that can keep a user's code from compiling.
-func goBreaks(ctx context.Context, released, today string) (breaks []string, err error) {
+// changes has a line for each difference between a release and today's sources.
+type changes struct {
+	breaks []string // that can keep a user's program from working
+	added  []string // importable packages and exported Go names
+}
+
+// goChanges compares the importable packages in the folders released and today.
+func goChanges(ctx context.Context, released, today string) (c changes, err error) {
 	// oldsource updates only the root module's requirements, so Go may have to update the others.
 	was, err := load(ctx, released, "-mod=mod")
 	if err != nil {
-		return nil, err
+		return c, err
 	}
 	is, err := load(ctx, today, "-mod=readonly")
 	if err != nil {
-		return nil, err
+		return c, err
 	}
-	for _, path := range slices.Sorted(maps.Keys(was)) {
-		prefix := "package " + strings.TrimPrefix(path, "github.com/overten/sluice/") + ": "
-		if is[path] == nil {
-			breaks = append(breaks, prefix+"removed")
-			continue
-		}
-		for _, change := range apidiff.Changes(was[path], is[path]).Changes {
-			if !change.Compatible {
-				breaks = append(breaks, prefix+change.Message)
-			}
-		}
+	all := maps.Clone(was)
+	maps.Copy(all, is)
+	for _, path := range slices.Sorted(maps.Keys(all)) {
+		c.addPackage(path, was[path], is[path])
 	}
-	return breaks, nil
+	return c, nil
 }
 
-// permanentBreaks returns the goBreaks between two releases that can't be undone without breaking the
+// addPackage compares two versions of a package, of which one may be nil.
+func (c *changes) addPackage(path string, was, is *types.Package) {
+	prefix := "package " + strings.TrimPrefix(path, "github.com/overten/sluice/") + ": "
+	if is == nil {
+		c.breaks = append(c.breaks, prefix+"removed")
+		return
+	}
+	if was == nil {
+		c.added = append(c.added, prefix+"the package itself")
+		was = types.NewPackage(path, is.Name())
+	}
+	for _, change := range apidiff.Changes(was, is).Changes {
+		if !change.Compatible {
+			c.breaks = append(c.breaks, prefix+change.Message)
+		} else if name, ok := strings.CutSuffix(change.Message, ": added"); ok {
+			c.added = append(c.added, prefix+name)
+		}
+	}
+}
+
+// permanentBreaks returns the breaks in Go between two releases that can't be undone without breaking the
 // latest one. A removed name is not among them, because it can be added again.
 func permanentBreaks(ctx context.Context, earlier, latest string) ([]string, error) {
-	breaks, err := goBreaks(ctx, earlier, latest)
-	return slices.DeleteFunc(breaks, func(line string) bool { return strings.HasSuffix(line, ": removed") }), err
+	inGo, err := goChanges(ctx, earlier, latest)
+	return slices.DeleteFunc(inGo.breaks, func(line string) bool { return strings.HasSuffix(line, ": removed") }), err
 }
 
 // load returns the importable packages of all modules under root, by import path.

@@ -38,6 +38,7 @@ func TestEveryImportablePackageIsCompared(t *testing.T) {
 		"any/depth/a.go":  "package depth; func F() {}",
 		"bench/load/a.go": "package load; func F() {}",
 		"gone/a.go":       "package gone",
+		"grown/a.go":      "package grown; type T struct{}",
 		"internals/a.go":  "package internals; type I interface{}",
 
 		// Nobody can import these.
@@ -48,17 +49,25 @@ func TestEveryImportablePackageIsCompared(t *testing.T) {
 		"tools/go.mod":        "a module without packages must not be loaded",
 	})
 	today := sourceTree(t, map[string]string{
-		"added/a.go":      "package added",
+		"added/a.go":      "package added; func F() {}; func f() {}",
+		"grown/a.go":      "package grown; type T struct{ N, n int }; func (T) M() {}",
+		"internal/x/a.go": "package x; func F() {}",
 		"any/depth/a.go":  "package depth; func G() {}",
 		"bench/load/a.go": "package load; func F(int) {}",
 		"internals/a.go":  "package internals; type I interface{ M() }",
 	})
-	got, err := goBreaks(t.Context(), released, today)
-	wantLines(t, got, err,
+	got, err := goChanges(t.Context(), released, today)
+	wantLines(t, got.breaks, err,
 		"package any/depth: F: removed",
 		"package bench/load: F: changed from func() to func(int)",
 		"package gone: removed",
 		"package internals: I.M: added")
+	wantLines(t, got.added, err,
+		"package added: the package itself",
+		"package added: F",
+		"package any/depth: G",
+		"package grown: T.M",
+		"package grown: T.N")
 }
 
 func TestTheBreaksBetweenTheFirstTwoReleasesAreFound(t *testing.T) {
@@ -69,8 +78,8 @@ func TestTheBreaksBetweenTheFirstTwoReleasesAreFound(t *testing.T) {
 		}
 	}
 	const removed = "package cluster/ownership: (*Machine).BypassedPartitions: removed"
-	got, err := goBreaks(t.Context(), first, second)
-	wantLines(t, got, err, removed,
+	got, err := goChanges(t.Context(), first, second)
+	wantLines(t, got.breaks, err, removed,
 		"package cluster/ownership: Files.State: added",
 		"package cluster/ownership: Store.BeginSection: added",
 		"package cluster/ownership: Store.Sections: added",
@@ -79,5 +88,5 @@ func TestTheBreaksBetweenTheFirstTwoReleasesAreFound(t *testing.T) {
 
 	// A removed name can be restored, so it stays a break although a release has shipped without it.
 	permanent, err := permanentBreaks(t.Context(), first, second)
-	wantLines(t, without(got, permanent), err, removed)
+	wantLines(t, without(got.breaks, permanent), err, removed)
 }

@@ -82,13 +82,13 @@ func TestEachKindOfBreakIsReported(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := splitLines(reported)
-	for _, line := range got {
+	for _, line := range got.breaks {
 		if !slices.Contains(want, line) {
 			t.Errorf("no break, but reported: %s", line)
 		}
 	}
 	for _, line := range want {
-		if !slices.Contains(got, line) {
+		if !slices.Contains(got.breaks, line) {
 			t.Errorf("not reported: %s", line)
 		}
 	}

@@ -1,5 +1,6 @@
 // Command compatible fails for each thing that users of a released commit rely on and that this checkout has removed or
-// changed. Additions pass. So would breaks listed in accepted.txt, but that file must stay empty.
+// changed. Additions pass, and the exported Go names that are new since the latest release are printed.
+// Breaks that are listed in accepted.txt would pass too, but that file must stay empty.
 // Run it in deploy/check:
 //
 //	go run ./compatible COMMIT [EARLIER...]
@@ -101,41 +102,51 @@ func check(ctx context.Context, commit, released, latest string) error {
 		}
 		accepted = append(accepted, permanent...)
 	}
-	breaks, err := compare(ctx, released, checkout, recorded)
+	found, err := compare(ctx, released, checkout, recorded)
 	if err != nil {
 		return err
+	}
+	if released == latest {
+		printAdded(commit, found.added)
 	}
 	inUpgrade, err := upgradeBreaks(ctx, released, checkout)
 	if err != nil {
 		inUpgrade = []string{"the upgrade of a node failed: " + err.Error()}
 	}
-	if breaks = without(append(breaks, inUpgrade...), accepted); len(breaks) > 0 {
+	if breaks := without(append(found.breaks, inUpgrade...), accepted); len(breaks) > 0 {
 		return fmt.Errorf("%s\n\nUsers of %s rely on these. Keep them, and add what is new next to them", strings.Join(breaks, "\n"), commit)
 	}
 	fmt.Println("compatible with", commit)
 	return nil
 }
 
-// compare returns a line for each break between the sources in the folders released and today. recorded is the list of the
-// released binary.
-func compare(ctx context.Context, released, today string, recorded []string) (breaks []string, err error) {
-	inGo, err := goBreaks(ctx, released, today)
+// printAdded lists the new exported names, so that their author can still make them private.
+func printAdded(commit string, added []string) {
+	if len(added) > 0 {
+		fmt.Printf("%s\n\nThese %d exported names are new since %s. Once they are released, they can never change. "+
+			"Move those that users don't need to an internal package.\n", strings.Join(added, "\n"), len(added), commit)
+	}
+}
+
+// compare compares the sources in the folders released and today. recorded is the list of the released binary.
+func compare(ctx context.Context, released, today string, recorded []string) (changes, error) {
+	c, err := goChanges(ctx, released, today)
 	if err != nil {
-		return nil, err
+		return c, err
 	}
 	inProtos, err := protoBreaks(ctx, released, today)
 	if err != nil {
-		return nil, err
+		return c, err
 	}
 	lines, err := list(ctx, released, today)
 	if err != nil {
-		return nil, err
+		return c, err
 	}
-	breaks = slices.Concat(inGo, inProtos)
+	c.breaks = append(c.breaks, inProtos...)
 	for _, line := range without(recorded, lines) {
-		breaks = append(breaks, "gone or changed: "+line)
+		c.breaks = append(c.breaks, "gone or changed: "+line)
 	}
-	return breaks, nil
+	return c, nil
 }
 
 // extract writes the source of a commit into dir. root is the root of this checkout.
