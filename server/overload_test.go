@@ -4,7 +4,9 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"regexp"
 	"runtime"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -47,7 +49,8 @@ func onSlowNodeWith(t *testing.T, change func(*testing.T, *server.Config), test 
 		}
 		n, c := &slowNode{cpu: admissiontest.New()}, newNodes(t)
 		n.member = c.start("a", func(c *server.Config) {
-			c.Policy, c.HTTP, c.EnvoyRateLimit, c.EnvoyAuthz = p, "127.0.0.1:0", true, true
+			c.Policy, c.EnvoyRateLimit, c.EnvoyAuthz = p, true, true
+			withProbes(c)
 			server.SetAdmission(c, n.cpu.Controller)
 			change(t, c)
 		})
@@ -156,6 +159,16 @@ func (n *slowNode) send(method, path, key string) error {
 	return nil
 }
 
+// sum returns the sum of the node's metrics that match a pattern.
+func (n *slowNode) sum(pattern string) (total int) {
+	_, page := n.page("/metrics")
+	for _, match := range regexp.MustCompile(`(?m)^`+pattern+` (\d+)$`).FindAllStringSubmatch(page, -1) {
+		value, _ := strconv.Atoi(match[1])
+		total += value
+	}
+	return total
+}
+
 func errorOnly[T any](_ T, err error) error { return err }
 
 func TestAnOverloadedNodeCountsOnlyWhatItServes(t *testing.T) {
@@ -188,6 +201,10 @@ func TestAnOverloadedNodeCountsOnlyWhatItServes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			onSlowNode(t, func(t *testing.T, n *slowNode) {
 				served, rejected := surge(t, func(ctx context.Context, i int) error { return call(ctx, n, key(i%keys), key(i)) })
+				withCause, timed := n.sum(`sluice_admission_rejections_total\{.*\}`), n.sum(`sluice_call_duration_seconds_count\{.*\}`)
+				if started := n.sum("sluice_admission_wait_duration_seconds_count"); withCause != rejected || timed != served || started != served {
+					t.Errorf("the metrics have %d rejections, %d durations and %d waits", withCause, timed, started)
+				}
 				counted := 0
 				for i := range keys {
 					counted += n.take(key(i), 0)
@@ -198,6 +215,32 @@ func TestAnOverloadedNodeCountsOnlyWhatItServes(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestTheMetricsShowTheQueueAndWhyItsCallsAreRejected(t *testing.T) {
+	onSlowNode(t, func(t *testing.T, n *slowNode) {
+		resume := n.cpu.Stall()
+		queued := n.sum("sluice_admission_queued_calls")
+		var calls sync.WaitGroup
+		for i := range 100 {
+			calls.Go(func() {
+				ctx, cancel := context.WithTimeout(t.Context(), []time.Duration{time.Second, time.Minute}[i%2])
+				defer cancel()
+				_, _ = n.rpc.Check(ctx, &sluicev1.CheckRequest{Key: key(i)})
+			})
+		}
+		time.Sleep(900 * time.Millisecond)
+		if got := n.sum("sluice_admission_queued_calls") - queued; got != 100 {
+			t.Errorf("%d calls are queued, want 100", got)
+		}
+		resume()
+		calls.Wait()
+		n.expectMetrics(
+			`sluice_admission_rejections_total{cause="queue_timeout",method="Check"} 50`, `sluice_overload_refusals_total{method="Check"} 50`,
+			`sluice_admission_wait_duration_seconds_bucket{le="0.536870912"} 0`, `sluice_admission_wait_duration_seconds_count 50`,
+			`sluice_calls_total{code="UNAVAILABLE",method="Check"} 50`, `sluice_admission_queued_calls 0`,
+		)
+	})
 }
 
 func TestLeasesAndHealthChecksDoNotQueue(t *testing.T) {

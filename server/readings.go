@@ -19,6 +19,7 @@ func (n *Node) readings() metrics.Readings {
 	lastFull, ever := n.table.LastFull()
 	r.TableFull, r.Displaced = ever && now.Sub(lastFull) < time.Minute, n.table.Displaced()
 	r.Lookups, r.Repeats = n.lookups.Status(), n.table.RepeatStats()
+	r.Queued = n.decider.Admission.Queued()
 	if n.xds != nil {
 		r.XDS = n.xds.readings()
 	}

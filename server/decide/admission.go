@@ -1,23 +1,40 @@
 package decide
 
 import (
-	"context"
 	"hash/maphash"
-	"log/slog"
 	"sync/atomic"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	grpcpeer "google.golang.org/grpc/peer"
-
 	"github.com/overten/sluice/cluster"
-	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/server/internal/admission"
-	"github.com/overten/sluice/server/metrics"
 )
 
+// Await is the way in for every call. It submits the request unless the port has done that, and blocks
+// until the call may start. If it returns false, Reject returns the call's error.
+//
+// Each and Together call it themselves. Only a port that admits a batch before parsing it needs to.
+func (c *Call) Await(r *admission.Request) bool {
+	c.request = r
+	c.service.Admission.Submit(r)
+	busy := r.FoundBusy()
+	if busy {
+		c.Deadline() // fixes it, while the call's beginning is still the present
+	}
+	outcome, waited := r.Wait()
+	if busy {
+		c.now, c.wall = c.service.Clock() // units count from when they are admitted
+	}
+	if outcome == admission.Admitted {
+		c.service.Metrics.Waited(c.stripe, waited)
+	}
+	return outcome == admission.Admitted
+}
+
 // admit blocks until the node has time for the call's items, or returns the error of a rejection.
+//
+// Two kinds of call are decided even if they are rejected. Nobody would repeat the report of a cost, and
+// a gateway that fails open would let a flooding key pass.
 func (c *Call) admit(items []Item) error {
 	if c.followUp {
 		return nil
@@ -26,65 +43,33 @@ func (c *Call) admit(items []Item) error {
 	if r == nil {
 		return nil
 	}
-	if !r.IsSubmitted() {
-		r.Acquires = len(items) > 0 && items[0].Run != nil
-		c.service.Admission.Submit(r, len(items), 0, c.service.Admission.Now())
-	}
-	report, denied := c.isEssential(r, items)
+	r.Work = admission.Work{Checks: len(items), Acquires: len(items) > 0 && items[0].Run != nil}
+	report, denied := hasReport(items), r.FoundBusy() && c.hasDeniedKey(items)
+	r.NoteItems(report, denied)
 	if c.Await(r) || report {
 		return nil
 	}
 	// At the start of a flood, the key is first denied while the call waits. The key may also have room
 	// again, so an expired call must not be decided.
-	if (denied || c.hasDeniedKey(items)) && !r.IsExpired(time.Now()) {
+	if (denied || c.hasDeniedKey(items)) && !r.IsExpired() {
 		return nil
 	}
-	if r.WasPaused() {
-		return Stale()
-	}
-	c.CountRefusal(len(items))
-	return errRejected
+	return c.Reject(len(items))
 }
 
-// rejectIfOverloaded is for a single call that has run out of time with nothing counted. On an
-// overloaded node that is a rejection too, or callers would take it for an outage and retry.
-func (c *Call) rejectIfOverloaded() bool {
-	if !c.rejected && c.list == "" && c.isOnOverloadedNode() {
-		c.CountRefusal(1)
-	}
-	return c.rejected && c.list == ""
-}
-
-func (c *Call) isOnOverloadedNode() bool {
-	return c.request != nil && c.service.Admission.IsOverloaded()
-}
-
-// Await blocks until the call may start, and returns false if it is rejected. Only a port that
-// submits a batch before parsing it needs to call Await.
-func (c *Call) Await(r *admission.Request) bool {
-	if c.request = r; !r.FoundBusy() {
-		return r.Wait()
-	}
-	c.Deadline() // fixes it, while the call's beginning is still the present
-	admitted := r.Wait()
-	c.now, c.wall = c.service.Clock() // units count from when they are admitted
-	return admitted
-}
-
-// isEssential returns the reasons to decide a call even if it is rejected, and tells its flow. Nobody
-// would repeat the report of a cost, and a gateway that fails open would let a flooding key pass.
-func (c *Call) isEssential(r *admission.Request, items []Item) (report, denied bool) {
-	denied = r.FoundBusy() && c.hasDeniedKey(items)
+// hasReport reports whether a small call may report the cost of a request that has already run.
+func hasReport(items []Item) bool {
 	for i := 0; i < len(items) && len(items) < cluster.TurnCalls; i++ {
-		report = report || items[i].MayBeReport
+		if items[i].MayBeReport {
+			return true
+		}
 	}
-	if report {
-		r.Flow.NoteReport(r.Arrived)
-	}
-	if r.FoundBusy() {
-		r.Flow.NoteKey(denied)
-	}
-	return report, denied
+	return false
+}
+
+// MustDecide reports whether a single call for key is decided even if it is rejected.
+func (s *Service) MustDecide(r *admission.Request, key string) bool {
+	return s.denied.has(&Item{Key: key}, s.Now()) && !r.IsStale()
 }
 
 // hasDeniedKey reports whether a small call checks a key that was just denied.
@@ -138,73 +123,4 @@ func (d *deniedKeys) has(item *Item, now time.Time) bool {
 	slot, hash := d.find(item)
 	age := int64(hash + uint64(now.Unix()) - slot.Load())
 	return -1 <= age && age <= 1 // another call may have read the clock later than this one
-}
-
-// errRejected is the error of a rejected call. It is made once, because that takes longer than a check.
-var errRejected = rpcerror.OverloadedWithoutDelay()
-
-// IsRejection reports whether a call failed with err because a node is overloaded. It is much faster
-// than reading the error's details.
-func IsRejection(err error) bool {
-	return err == errRejected //nolint:errorlint // errors.Is would compare the details
-}
-
-// Reject counts a call that a port rejects before it begins, and returns the error for its caller.
-func (s *Service) Reject(ctx context.Context, method metrics.Method, now time.Time) error {
-	stripe := metrics.AnyStripe()
-	s.Metrics.Called(stripe, method, codes.Unavailable, 0)
-	if list, _, _ := listOf(method); list != "" {
-		s.Metrics.Part(stripe, method, codes.Unavailable).Add(1) // it has at least one item
-	}
-	s.countRejection(ctx, method, now)
-	return errRejected
-}
-
-// MustDecide reports whether a single call for key is decided even if it is rejected.
-func (s *Service) MustDecide(r *admission.Request, key string) bool {
-	return s.denied.has(&Item{Key: key}, s.Now()) && !r.IsStale(s.Admission.Now())
-}
-
-// RejectEarly reports whether a port should respond to a rejected single call for key without parsing
-// it, and counts the rejection. Otherwise the call's handler must run as usual.
-func (s *Service) RejectEarly(r *admission.Request, method metrics.Method, key string) bool {
-	if s.MustDecide(r, key) || r.WasPaused() {
-		return false
-	}
-	_ = s.Reject(r.Context, method, s.Admission.Now())
-	return true
-}
-
-// CountRefusal counts the call as one that the node had no time for, wholly or in part. checks is
-// how many items it has. It does not end the call.
-func (c *Call) CountRefusal(checks int) {
-	if c.list != "" {
-		c.items = checks
-	}
-	c.rejected = true
-	c.service.countRejection(c.ctx, c.method, c.wall)
-}
-
-// Rejected reports whether CountRefusal was called.
-func (c *Call) Rejected() bool { return c.rejected }
-
-// countRejection also logs the client's address now and then. On an overloaded node, that is most
-// often the client that sends too much.
-func (s *Service) countRejection(ctx context.Context, method metrics.Method, now time.Time) {
-	s.Metrics.Refused(method)
-	events := s.refusalLines.Count(now, refusalEvery)
-	if events == 0 {
-		return
-	}
-	attrs := []slog.Attr{slog.String("call", method.String())}
-	if client, ok := grpcpeer.FromContext(ctx); ok {
-		attrs = append(attrs, slog.String("client", client.Addr.String()))
-	}
-	what := "calls"
-	if method == metrics.CheckBatch || method == metrics.CheckStream {
-		what = "batches"
-	}
-	s.Log.LogAttrs(ctx, slog.LevelWarn, "rejecting "+what+" because the responses would arrive too late: "+
-		"run sluice status to see whether a node is slow or overloaded",
-		append(attrs, slog.Int64("more", events-1))...)
 }

@@ -75,7 +75,7 @@ func TestOfTheEssentialCallsOnlyAReportIsDecidedAfterItsDeadline(t *testing.T) {
 			c, item := s.Begin(r, metrics.Check, ""), Item{Key: "key", MayBeReport: test.report}
 			s.denied.add(&item, c.wall)
 			if test.hungUp {
-				s.Admission.RejectIfExpired(r, r.Timeout)
+				s.Admission.Abandon(r)
 			}
 			_, err := c.One(item)
 			if c.End(&err); (err == nil) != test.decided {
@@ -103,6 +103,25 @@ func TestAKeyThatIsFirstDeniedWhileItsCallWaitsIsDecided(t *testing.T) {
 	})
 }
 
+func TestAPauseIsNoOverloadForAnyKindOfCall(t *testing.T) {
+	for method, call := range map[metrics.Method]func(*Call) error{
+		metrics.Check:    func(c *Call) error { return c.Each([]Item{{Key: "a"}}, make([]Result, 1)) },
+		metrics.CheckAll: func(c *Call) error { return c.Together([]Item{{Key: "a"}, {Key: "b"}}, make([]Result, 2)) },
+		metrics.Usage:    func(c *Call) error { return c.forEachAdmitted(1, func(int) {}) },
+	} {
+		racetest.Bubble(t, func(t *testing.T) {
+			now := limiter.Instant(time.Hour)
+			s := newService(t, &now, func(c *Config) { c.Admission = admissiontest.New().Controller })
+			r := &admission.Request{Context: t.Context(), Flow: new(admission.Flow), Arrived: time.Now().Add(-time.Second), Timeout: time.Second}
+			c := s.Begin(r, method, "")
+			err := call(&c)
+			if c.End(&err); err == nil || err.Error() != Stale().Error() || c.Rejected() || s.Metrics.AllRefusals() > 0 {
+				t.Errorf("%v: %v, and %d rejections for overload", method, err, s.Metrics.AllRefusals())
+			}
+		})
+	}
+}
+
 func TestHowLongADenialIsRemembered(t *testing.T) {
 	keys, item, denied := deniedKeys{seed: maphash.MakeSeed()}, &Item{Key: "key"}, time.Unix(1_700_000_000, 0)
 	keys.add(item, denied)
@@ -115,11 +134,11 @@ func TestHowLongADenialIsRemembered(t *testing.T) {
 	}
 }
 
-// canceledInAdmission is the context of a call whose caller leaves once the call has been submitted.
+// canceledInAdmission is the context of a call whose caller leaves once the call has been described for admission.
 type canceledInAdmission struct{ *admission.Request }
 
 func (c canceledInAdmission) Err() error {
-	if c.IsSubmitted() {
+	if c.Checks > 0 {
 		return context.Canceled
 	}
 	return nil

@@ -39,8 +39,8 @@ type Call struct {
 	// reportsRoutes says that the caller can use the partitions of forwarded items.
 	reportsRoutes bool
 
-	request  *admission.Request // nil: the call needs no admission
-	rejected bool
+	request   *admission.Request // nil: the call needs no admission
+	rejection error              // nil unless it was rejected, wholly or in part
 
 	resolver resolver
 	deferred []deferred  // items that the cluster is to decide
@@ -84,8 +84,8 @@ func (c *Call) End(err *error) {
 	}
 	c.releaseDeferred()
 	code := status.Code(*err)
-	// The port logs the error that ends a stream, and CountRefusal logs rejections.
-	if *err != nil && c.method != metrics.CheckStream && !c.rejected {
+	// The port logs the error that ends a stream, and Service.reject logs rejections.
+	if *err != nil && c.method != metrics.CheckStream && !c.Rejected() {
 		LogFailure(c.ctx, c.service.Log, "call failed", c.method.String(), c.RequestID(), *err)
 	}
 	if c.span != nil {
@@ -103,6 +103,10 @@ func (c *Call) End(err *error) {
 	}
 	if c.request != nil {
 		c.request.End(code == codes.OK)
+	}
+	if c.rejection != nil {
+		c.service.Metrics.CalledUntimed(c.stripe, c.method, code)
+		return
 	}
 	now, _ := c.service.Clock()
 	c.service.Metrics.Called(c.stripe, c.method, code, now.Sub(c.began))

@@ -214,8 +214,7 @@ func (c *Call) ask(results []Result, together bool) (forwarded bool) {
 		switch {
 		case c.list != "" && !together && d.lease == nil && !d.ofRule && rejected:
 			if overloaded == nil {
-				overloaded = Overloaded()
-				c.CountRefusal(c.items)
+				overloaded = c.rejectPart(a)
 			}
 			*r = Result{Err: overloaded}
 		case a.Undecided || a.Unknown || a.Err != nil:

@@ -10,6 +10,7 @@ import (
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/server/internal/admission"
 )
 
 // unresolved turns err, an error of Policy.Resolve, into the error for the caller, which names the field tier or key of the item
@@ -46,14 +47,14 @@ func (c *Call) errorOf(a *peer.Answer, place int) error {
 		text := "no node decided within the deadline"
 		if why := c.service.WhyUndecided(); why != "" {
 			text += "; the node that was asked says: " + why
-		} else if c.rejectIfOverloaded() {
-			return errRejected
+		} else if c.list == "" && c.isOnOverloadedNode() {
+			return c.reject(admission.Deadline)
 		}
 		return rpcerror.Unavailable(text)
 	case a.Unknown:
 		return rpcerror.Unavailable("the key's leader did not respond, so the call may or may not have counted")
 	case errors.Is(a.Err, peer.ErrOverloaded) && c.request != nil: // else an earlier step may have counted
-		return errRejected
+		return c.reject(admission.Leader)
 	case errors.Is(a.Err, limiter.ErrConflict):
 		return c.field(place).Named("run_id").Conflict(limiter.ErrConflict.Error())
 	case errors.Is(a.Err, limiter.ErrGone):
@@ -64,8 +65,8 @@ func (c *Call) errorOf(a *peer.Answer, place int) error {
 
 // expired returns the error for a call whose caller waits no longer. Of a batch a part may have been decided.
 func (c *Call) expired(batch bool) error {
-	if c.rejectIfOverloaded() {
-		return errRejected
+	if c.list == "" && c.isOnOverloadedNode() {
+		return c.reject(admission.Deadline)
 	}
 	if batch {
 		return rpcerror.Unavailable("the call ended before all of it was decided")

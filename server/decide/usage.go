@@ -79,9 +79,8 @@ func (c *Call) Usage(organizations [][]byte) ([]OrganizationUsage, error) {
 func (c *Call) forEachAdmitted(n int, work func(i int)) error {
 	r := admission.Claim(c.ctx)
 	if r != nil {
-		if !c.service.Admission.Submit(r, n, 0, c.service.Admission.Now()) || !c.Await(r) {
-			c.CountRefusal(n)
-			return Overloaded()
+		if r.Checks = n; !c.Await(r) {
+			return c.Reject(n)
 		}
 		defer r.End(false)
 		defer r.Leave()

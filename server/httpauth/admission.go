@@ -40,8 +40,8 @@ const noticeableWait = 5 * time.Millisecond
 // and with TLS its last message makes the request seem newer than it is. A hang-up is no sign of
 // overload, so only a request that is late anyway is left to the queue.
 func rejectIfHungUp(c *admission.Controller, r *admission.Request, conn net.Conn) {
-	if now := c.Now(); now.Sub(r.Arrived) > noticeableWait && !r.IsStale(now) && httpbody.IsClosedByClient(conn) {
-		c.RejectIfExpired(r, r.Timeout)
+	if time.Since(r.Arrived) > noticeableWait && !r.IsStale() && httpbody.IsClosedByClient(conn) {
+		c.Abandon(r)
 	}
 }
 

@@ -32,7 +32,7 @@ func TestARequestExpiresWhenItsCallerHangsUp(t *testing.T) {
 	isRejected := func() bool {
 		r := &admission.Request{Context: t.Context(), Arrived: time.Now().Add(-time.Second), Timeout: time.Hour}
 		rejectIfHungUp(node, r, conn)
-		return r.IsSubmitted() && !r.Wait()
+		return r.Outcome() != admission.Admitted
 	}
 	if isRejected() {
 		t.Error("a caller that still waits is rejected")

@@ -97,7 +97,8 @@ func (c *sheddingConn) shed(header []byte) bool {
 	}
 	request := &admission.Request{
 		Context: context.Background(), Flow: c.server.flows.of(c.remote, r.key),
-		Arrived: decider.Admission.Arrival(c.socket), Timeout: r.wait, Acquires: r.lease,
+		Arrived: decider.Admission.Arrival(c.socket), Timeout: r.wait,
+		Work: admission.Work{Checks: 1, Acquires: r.lease},
 	}
 	if decider.MustDecide(request, r.key) {
 		decider.Admission.Bypass(request)
@@ -116,14 +117,10 @@ func (c *sheddingConn) shed(header []byte) bool {
 // awaitTurn submits a request, and reports whether it may go on.
 func (c *sheddingConn) awaitTurn(request *admission.Request) bool {
 	controller := c.server.Decider.Admission
-	if !controller.Submit(request, 1, 0, controller.Now()) || !request.AwaitTurn() {
-		return false
+	if controller.AwaitTurn(request) == admission.Admitted && httpbody.IsClosedByClient(c.socket) {
+		controller.Abandon(request)
 	}
-	hungUp := httpbody.IsClosedByClient(c.socket)
-	if hungUp {
-		request.Abandon()
-	}
-	return !hungUp
+	return request.Outcome() == admission.Admitted
 }
 
 func (c *sheddingConn) respond() error {

@@ -1,7 +1,6 @@
 package metrics
 
 import (
-	"math/bits"
 	"sync/atomic"
 	"time"
 
@@ -32,26 +31,24 @@ func (m Method) String() string { return methodNames[m] }
 // codeCount is the number of gRPC codes: OK and sixteen errors.
 const codeCount = 17
 
-// The buckets of the histogram of durations. The upper bound of bucket i is 2^i times shortest; the last has no bound.
-const (
-	shortest    = 1 << 10 // nanoseconds: about a microsecond
-	bucketCount = 25      // the last but one ends at 2^33 ns, nearly nine seconds
-)
-
 // callCounts are the counters of calls in one stripe.
 type callCounts [methods]struct {
-	codes   [codeCount]atomic.Uint64
-	buckets [bucketCount]atomic.Uint64
-	nanos   atomic.Uint64
-	parts   [codeCount]atomic.Uint64 // single checks of batches and of calls over several keys, single runs of these, and single leases of renewals
+	codes [codeCount]atomic.Uint64
+	took  histogram
+	parts [codeCount]atomic.Uint64 // single checks of batches and of calls over several keys, single runs of these, and single leases of renewals
 }
 
 // Called counts a call that ended with code after the duration took.
 func (m *Metrics) Called(s Stripe, method Method, code codes.Code, took time.Duration) {
 	of := &m.calls[s%stripes][method]
 	of.codes[min(code, codeCount-1)].Add(1)
-	of.buckets[bucket(took)].Add(1)
-	of.nanos.Add(uint64(max(took, 0)))
+	of.took.observe(took)
+}
+
+// CalledUntimed is Called for a call whose duration says nothing about the latency of answers, such as a
+// rejected one.
+func (m *Metrics) CalledUntimed(s Stripe, method Method, code codes.Code) {
+	m.calls[s%stripes][method].codes[min(code, codeCount-1)].Add(1)
 }
 
 // Part returns the counter of the single checks, runs or leases in calls of a method with several, that ended with code.
@@ -91,11 +88,3 @@ func (m *Metrics) AllRefusals() (sum uint64) {
 	}
 	return sum
 }
-
-// bucket returns the index of the bucket for a duration. Negative durations are in the first.
-func bucket(d time.Duration) int {
-	return min(bits.Len64(uint64(max(d, 0))/shortest), bucketCount-1)
-}
-
-// bound returns the upper bound of bucket i in seconds. The last bucket has none.
-func bound(i int) float64 { return float64(uint64(shortest)<<i) / float64(time.Second) }

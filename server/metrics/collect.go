@@ -5,7 +5,6 @@ import (
 	"runtime"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
@@ -53,7 +52,8 @@ var (
 		"Calls that the node rejected because it was overloaded, by method. They do not count against any limit. "+
 			"Each batch on a stream counts as one call. For Forward (calls from other nodes), each check counts as one call.", []string{"method"}, nil)
 	durationDesc = prometheus.NewDesc("sluice_call_duration_seconds",
-		"Duration of calls from gateways and clients, from parsing the request to building the response.", []string{"method"}, nil)
+		"Duration of calls from gateways and clients, from parsing the request to building the response. Rejected calls are left out.",
+		[]string{"method"}, nil)
 )
 
 // descs returns all metrics of a node, except those of the build, the process and the Go runtime.
@@ -61,6 +61,7 @@ func descs() []*prometheus.Desc {
 	counts := []*prometheus.Desc{
 		checksDesc, acquisitionsDesc, shadowedDesc, callsDesc, requestsDesc, refusedDesc, durationDesc, tierErrorsDesc,
 		policyDesc, reloadsDesc, reloadedDesc, lossesDesc, ruleHitsDesc, nearLimitDesc, uncountedDesc, meterUnitsDesc, meterDenialsDesc,
+		rejectionsDesc, waitDesc,
 	}
 	return slices.Concat(counts, readingDescs, lookupDescs)
 }
@@ -82,6 +83,7 @@ func (m *Metrics) Collect(to chan<- prometheus.Metric) {
 		m.collectCalls(to, method)
 	}
 	m.collectRequests(to)
+	m.admission.collect(to)
 	m.policy.collect(to)
 	m.envoy.collect(to)
 	m.collectTierErrors(to)
@@ -139,16 +141,7 @@ func (m *Metrics) collectCalls(to chan<- prometheus.Metric, method Method) {
 			to <- counter(callsDesc, n, method.String(), rpccode.Code(code).String())
 		}
 	}
-	var count uint64
-	below := make(map[float64]uint64, bucketCount)
-	for i := range bucketCount {
-		count += sumStripes(func(s Stripe) *atomic.Uint64 { return &m.calls[s][method].buckets[i] })
-		if i < bucketCount-1 {
-			below[bound(i)] = count
-		}
-	}
-	nanos := sumStripes(func(s Stripe) *atomic.Uint64 { return &m.calls[s][method].nanos })
-	to <- prometheus.MustNewConstHistogram(durationDesc, count, time.Duration(nanos).Seconds(), below, method.String())
+	to <- sumHistograms(durationDesc, func(s Stripe) *histogram { return &m.calls[s][method].took }, method.String())
 }
 
 func counter(d *prometheus.Desc, n uint64, labels ...string) prometheus.Metric {

@@ -31,6 +31,7 @@ func AnyStripe() Stripe {
 type Metrics struct {
 	calls      [stripes]callCounts
 	refused    [methods]atomic.Uint64
+	admission  admissionCounts
 	tierErrors [tierErrorCount]atomic.Uint64
 	policy     policyState
 	envoy      envoyCounts

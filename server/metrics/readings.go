@@ -22,6 +22,7 @@ type Readings struct {
 	MaxLeaseMemory int64 // their limit; 0: none
 
 	Repeats limiter.RepeatStats
+	Queued  int // calls that wait for admission
 
 	Members    int // members in the node's view, including itself
 	Partitions []State
@@ -153,7 +154,7 @@ func desc(name, help string, labels ...string) *prometheus.Desc {
 // readingDescs are the metrics that Readings.collect sends.
 var readingDescs = []*prometheus.Desc{
 	keysDesc, leasesDesc, tableTakenDesc, tableUsedDesc, tableFullDesc, displacedDesc, leaseBytesDesc, leaseLimitDesc,
-	repeatsDesc, unrememberedDesc, repeatBytesDesc,
+	repeatsDesc, unrememberedDesc, repeatBytesDesc, queuedDesc,
 	membersDesc, partitionsDesc, copyLagDesc, unsentDesc, incompleteDesc, lockDesc,
 	diskWrittenDesc, diskSizeDesc, diskFailuresDesc, diskLagDesc, diskDamagedDesc,
 	viewsDesc, roundsDesc, lostDesc, waitsDesc, receivedDesc, forwardsDesc, credentialsDesc, expiryDesc, renewByDesc, refusalsDesc,
@@ -178,6 +179,7 @@ func (r *Readings) collect(to chan<- prometheus.Metric) {
 	to <- counter(repeatsDesc, r.Repeats.Repeats)
 	to <- counter(unrememberedDesc, r.Repeats.Unremembered)
 	gauge(repeatBytesDesc, float64(r.Repeats.Bytes))
+	gauge(queuedDesc, float64(r.Queued))
 	gauge(membersDesc, float64(r.Members))
 	for _, s := range r.Partitions {
 		gauge(partitionsDesc, float64(s.Count), s.Name)

@@ -63,31 +63,27 @@ func (s *service) tap(ctx context.Context, info *tap.Info) (context.Context, err
 	if _, hasDeadline := ctx.Deadline(); method == metrics.CheckBatch && !hasDeadline {
 		return ctx, nil // its default timeout starts after the upload
 	}
-	now := s.admission.Now()
-	call := &tappedCall{hasRequestID: info.Header[requestIDKey] != nil}
-	r := &call.Request
-	*r = admission.Request{Context: ctx, Flow: &conn.flow, Arrived: conn.arrival(), Timeout: timeoutOf(ctx, now)}
-	r.Timeout = tryTimeout(info.Header, r.Timeout)
-	r.BesideFloods = conn.reader.BesideFloods()
-	r.Retried = isEnvoyRetry(info.Header)
-	conn.socket.ExpectCancellation(r, now)
-	if method == metrics.CheckBatch || method == metrics.Usage { // its handler knows its size
+	call := &tappedCall{hasRequestID: info.Header[requestIDKey] != nil, Request: admission.Request{
+		Context: ctx, Work: workOf(method),
+		Timeout: tryTimeout(info.Header, timeoutOf(ctx)), Retried: isEnvoyRetry(info.Header),
+	}}
+	if conn.admission.Arrive(&call.Request) || isFromSidecar(info) {
 		return call, nil
 	}
-	r.Acquires = method == metrics.Acquire || method == metrics.AcquireAll
-	r.SocketBacklog = conn.socket.Backlog()
-	r.RejectLate = conn.flow.NeedsParsing(now)
-	accepted := s.admission.Submit(r, 1, 0, now)
-	conn.socket.NoteCall(r, now)
-	if accepted || r.RejectLate && !r.IsStale(now) || r.WasPaused() || isFromSidecar(info) {
-		return call, nil
-	}
-	return nil, s.decider.Reject(ctx, method, now)
+	return nil, s.decider.Reject(call, method, s.decider.Now())
 }
 
-func timeoutOf(ctx context.Context, now time.Time) time.Duration {
+// workOf returns what a unary call asks of the node, as far as its method shows that.
+func workOf(method metrics.Method) admission.Work {
+	if method == metrics.CheckBatch || method == metrics.Usage { // only its handler knows its size
+		return admission.Work{}
+	}
+	return admission.Work{Checks: 1, Acquires: method == metrics.Acquire || method == metrics.AcquireAll}
+}
+
+func timeoutOf(ctx context.Context) time.Duration {
 	if deadline, ok := ctx.Deadline(); ok {
-		return deadline.Sub(now)
+		return time.Until(deadline)
 	}
 	return admission.DefaultTimeout
 }
@@ -106,39 +102,36 @@ func tryTimeout(header metadata.MD, timeout time.Duration) time.Duration {
 	return timeout
 }
 
-// noteLeases tells the flow of a request about the leases that it acquires or renews.
+// noteLeases tells the connection of a request about the leases that it acquires or renews.
 func noteLeases(ctx context.Context, request any) {
 	switch r := request.(type) {
 	case *sluicev1.AcquireRequest:
-		noteTTLs(ctx, r)
+		noteTTLs(ctx, false, r)
 	case *sluicev1.AcquireAllRequest:
-		noteTTLs(ctx, r.GetRuns()...)
+		noteTTLs(ctx, false, r.GetRuns()...)
 	case *sluicev1.RenewRequest:
-		noteTTLs(ctx, r.GetLeases()...)
-		if conn := connOf(ctx); conn != nil {
-			conn.flow.NoteRenewal()
+		noteTTLs(ctx, true, r.GetLeases()...)
+	}
+}
+
+func noteTTLs[L interface{ GetTtlMs() uint32 }](ctx context.Context, renewal bool, leases ...L) {
+	conn := admissionOf(ctx)
+	for _, lease := range leases {
+		if ttl := time.Duration(lease.GetTtlMs()) * time.Millisecond; conn != nil && ttl >= limiter.MinTTL {
+			conn.NoteLease(ttl, renewal)
 		}
 	}
 }
 
-func noteTTLs[L interface{ GetTtlMs() uint32 }](ctx context.Context, leases ...L) {
-	conn := connOf(ctx)
-	for _, lease := range leases {
-		if ttl := time.Duration(lease.GetTtlMs()) * time.Millisecond; conn != nil && ttl >= limiter.MinTTL {
-			conn.flow.NoteLease(ttl)
-		}
+// admissionOf returns the connection of a call, or nil if it didn't come through a fairListener.
+func admissionOf(ctx context.Context) *admission.Conn {
+	if conn := connOf(ctx); conn != nil {
+		return conn.admission
 	}
+	return nil
 }
 
 // untappedRequest returns the request of a batch that tap has not seen, such as one in a stream.
 func untappedRequest(ctx context.Context) *admission.Request {
-	now := time.Now()
-	r := &admission.Request{Context: ctx, Arrived: now, Timeout: timeoutOf(ctx, now)}
-	if conn := connOf(ctx); conn != nil {
-		r.Flow, r.Arrived = &conn.flow, now.Add(-conn.socket.Delay())
-		r.BesideFloods = conn.reader.BesideFloods()
-	} else {
-		r.Flow = new(admission.Flow)
-	}
-	return r
+	return admissionOf(ctx).NewRequest(ctx, timeoutOf(ctx))
 }

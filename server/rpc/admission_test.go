@@ -89,7 +89,7 @@ func TestRefusedBatchesAreLogged(t *testing.T) {
 				t.Fatalf("the log has %q, want %q", lines, want)
 			}
 			for i, line := range lines {
-				if !strings.Contains(line, "level=WARN") || !strings.Contains(line, "call=CheckBatch client=127.0.0.1:") || !strings.Contains(line, want[i]) {
+				if !strings.Contains(line, "level=WARN") || !strings.Contains(line, "cause=long_queue call=CheckBatch client=127.0.0.1:") || !strings.Contains(line, want[i]) {
 					t.Errorf("the log has %q, want %q", line, want[i])
 				}
 			}

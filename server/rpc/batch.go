@@ -2,7 +2,6 @@ package rpc
 
 import (
 	"context"
-	"time"
 
 	"google.golang.org/grpc/mem"
 
@@ -23,15 +22,10 @@ func (s *service) checkBatch(ctx context.Context, c *decide.Call, in *batchReque
 	if r == nil {
 		r = untappedRequest(ctx)
 	}
-	// Clients send an empty batch as a health check.
-	admitted := in.size() == 0 || s.admission.Submit(r, in.estimate, in.size(), time.Now()) && c.Await(r)
-	if !admitted && r.WasPaused() {
-		return nil, decide.Stale()
-	}
-	if !admitted {
+	r.Work = admission.Work{Checks: in.estimate, Bytes: in.size()}
+	if in.size() > 0 && !c.Await(r) { // clients send an empty batch as a health check
 		whole := in.cursor()
-		c.CountRefusal(whole.items(1))
-		return nil, s.refusals.pick().err
+		return nil, s.refusals.of(c.Reject(whole.items(1))).err
 	}
 	defer r.Leave() // if StartEach has not
 	if err := in.open(); err != nil {

@@ -126,7 +126,7 @@ func benchmarkBatch(b *testing.B, keys, hits int, tier string, apart time.Durati
 		in.receive(mem.SliceBuffer(requests[i%len(requests)]))
 		c := s.decider.Begin(b.Context(), metrics.CheckStream, "")
 		turn := untappedRequest(b.Context())
-		if !s.admission.Submit(turn, in.estimate, 0, time.Now()) || !c.Await(turn) {
+		if turn.Checks = in.estimate; !c.Await(turn) {
 			b.Fatal("a batch is refused")
 		}
 		if err := in.open(); err != nil {

@@ -5,7 +5,6 @@ import (
 	"io"
 	"net"
 	"sync/atomic"
-	"time"
 
 	"google.golang.org/grpc/peer"
 
@@ -27,9 +26,8 @@ func (l fairListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &fairConn{Conn: conn, all: l.all, admission: l.admission, socket: l.admission.NewSocket(conn)}
-	c.reader, c.remote = l.turns.NewReader(socketReader{c}), &clientAddr{conn.RemoteAddr(), c}
-	c.flow.Opened = time.Now()
+	c := &fairConn{Conn: conn, all: l.all}
+	c.admission, c.remote = l.admission.NewConn(conn, l.turns, c.awaitWrite), &clientAddr{conn.RemoteAddr(), c}
 	l.all.add(c)
 	return c, nil
 }
@@ -41,10 +39,8 @@ func (l fairListener) Accept() (net.Conn, error) {
 type fairConn struct {
 	net.Conn
 	all       *connections // has this one until it is closed
-	admission *admission.Controller
+	admission *admission.Conn
 	remote    *clientAddr
-	socket    *admission.Socket
-	reader    *turns.Reader // of socket
 
 	writes       atomic.Uint64 // starts and ends of writes: odd during one
 	seenWrites   uint64        // writes at the last read
@@ -53,32 +49,16 @@ type fairConn struct {
 	closed  atomic.Bool
 	written atomic.Int64 // bytes
 	unread  unread
-	flow    admission.Flow
 }
 
 // Read reads through a buffer. It may wait for the connection's turn, for a later round, for room in
 // the queue, and for up to maxReadPause while a write is blocked.
-func (c *fairConn) Read(p []byte) (int, error) {
-	c.socket.HoldAfterRejections()
-	c.admission.AwaitRoom(&c.flow)
-	return c.reader.Read(p)
-}
-
-// arrival returns when the bytes arrived that Read has just returned.
-func (c *fairConn) arrival() time.Time { return c.socket.Arrival(c.reader.Buffered()) }
-
-// A socketReader fills the buffer of a connection.
-type socketReader struct{ conn *fairConn }
-
-func (r socketReader) Read(p []byte) (int, error) {
-	r.conn.awaitWrite()
-	return r.conn.socket.Read(p)
-}
+func (c *fairConn) Read(p []byte) (int, error) { return c.admission.Read(p) }
 
 // WrapTLS returns the connection that grpc must use in place of plain, a TLS connection on top of
 // c. Package securerpc calls it after the handshake.
 func (c *fairConn) WrapTLS(plain net.Conn) net.Conn {
-	return &decryptedConn{plain, c.reader.Decrypted(plain)}
+	return &decryptedConn{plain, c.admission.Decrypted(plain)}
 }
 
 type decryptedConn struct {

@@ -23,4 +23,4 @@ func (g gate) Enter(_ int, deadline limiter.Instant) cluster.Turn {
 func (g gate) IsBusy() bool { return g.admission.IsBusy() }
 
 // IsOverloaded reports whether the node is rejecting calls, so that it can't take a slow node's work.
-func (g gate) IsOverloaded() bool { return g.admission.IsStillOverloaded() }
+func (g gate) IsOverloaded() bool { return g.admission.IsOverloaded() }

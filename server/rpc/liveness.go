@@ -16,6 +16,6 @@ type livenessServer struct {
 
 // Ping says no on an overloaded node, because calls with longer timeouts would only lengthen its queue.
 func (s livenessServer) Ping(context.Context, *sluicev1.PingRequest) (*sluicev1.PingResponse, error) {
-	worth := !s.admission.IsStillOverloaded() && (s.worthWaiting == nil || s.worthWaiting())
+	worth := !s.admission.IsOverloaded() && (s.worthWaiting == nil || s.worthWaiting())
 	return &sluicev1.PingResponse{WorthWaiting: worth}, nil
 }

@@ -33,7 +33,13 @@ func newRefusals() (all refusals) {
 	return all
 }
 
-func (r *refusals) pick() *refusal { return &r[rand.IntN(len(r))] }
+// of returns the refusal for the error of a rejected batch.
+func (r *refusals) of(err error) *refusal {
+	if decide.IsRejection(err) {
+		return &r[rand.IntN(len(r))]
+	}
+	return new(newRefusal(err))
+}
 
 // answer returns the answer to a stream's batch of so many checks. to is the client's connection, or nil.
 func (r *refusal) answer(sequence uint64, checks int, to *fairConn) *batchAnswer {

@@ -38,9 +38,7 @@ func checkStream(srv any, stream grpc.ServerStream) (err error) {
 	b := batches{service: s, stream: stream, fewer: make(chan struct{}, 1), over: make(chan error, 1)}
 	c := beginStream(stream.Context(), s.decider.Log, metrics.CheckStream.String())
 	b.id = c.id
-	if conn := connOf(stream.Context()); conn != nil {
-		b.position.Socket = conn.socket
-	}
+	b.messages = s.admission.NewStream(admissionOf(stream.Context()))
 	defer c.end(&err)
 	defer func() { c.id = cmp.Or(b.loggedID(), decide.NewRequestID()) }() // as it is about to be logged
 	go b.serve()
@@ -71,7 +69,7 @@ type batches struct {
 	stream grpc.ServerStream
 	over   chan error // receives why the stream ends
 
-	position admission.StreamPosition // for the goroutine that reads
+	messages admission.Stream // for the goroutine that reads
 
 	id       string      // the request id
 	idHasKey atomic.Bool // the id contains the key of a check
@@ -123,7 +121,7 @@ func (b *batches) serve() {
 		case state == waiting:
 			batch = new(streamBatch)
 		case state == refused:
-			err = b.answerRefused(batch)
+			err = b.answer(batch)
 		default:
 			reads, err = b.decide(batch)
 		}
@@ -146,7 +144,7 @@ func (b *batches) receive(to *streamBatch) (err error) {
 		return err
 	}
 	to.request = streamRequest{}
-	b.position.BeforeMessage()
+	b.messages.BeforeMessage()
 	return b.stream.RecvMsg(&to.request)
 }
 
@@ -175,7 +173,7 @@ const (
 	refused
 )
 
-// place begins the call of a received batch, and says what the caller must do. running: call decide. refused: call answerRefused.
+// place begins the call of a received batch, and says what the caller must do. running: call decide. refused: call answer.
 // waiting: another goroutine now owns the batch, so receive into a new one. If open is false, the stream has ended and the
 // request is freed. It takes b.mu itself.
 func (b *batches) place(batch *streamBatch) (s state, open bool) {
@@ -203,6 +201,9 @@ func (b *batches) place(batch *streamBatch) (s state, open bool) {
 // It blocks, and frees the batches. The caller must not hold b.mu.
 func (b *batches) decide(batch *streamBatch) (reads bool, err error) {
 	for batch != nil {
+		if batch.turn.FoundBusy() || batch.request.estimate > readAheadAbove {
+			b.readAhead()
+		}
 		if err := b.answer(batch); err != nil {
 			return false, err
 		}

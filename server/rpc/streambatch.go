@@ -26,7 +26,7 @@ type streamBatch struct {
 // arrive begins the call of a batch that was received, and submits it for admission. by is its stream.
 func (s *streamBatch) arrive(by *batches) (accepted bool) {
 	in, r := &s.request, untappedRequest(by.stream.Context())
-	r.Streamed = true
+	r.Work = admission.Work{Checks: in.estimate, Bytes: in.size()}
 	if timeout := time.Duration(in.timeoutMs) * time.Millisecond; timeout > 0 {
 		if _, hasDeadline := r.Context.Deadline(); !hasDeadline || timeout < r.Timeout {
 			r.Timeout = timeout
@@ -36,20 +36,14 @@ func (s *streamBatch) arrive(by *batches) (accepted bool) {
 	s.call.ReportRoutes()
 	s.call.Deadline() // fixes it now, as the batch may wait for the one before it
 	s.weight, s.turn = int64(in.estimate+batchWeight), r
-	now := time.Now()
-	if by.admission.RejectIfExpired(r, by.position.AfterMessage(in.size(), now)) {
-		return false
-	}
-	return by.admission.Submit(r, in.estimate, in.size(), now)
+	by.messages.Submit(r)
+	return r.Outcome() == admission.Admitted
 }
 
 // answer waits for the batch's turn, decides it and sends its results, or a refusal. If other nodes decide a part, the answer is
 // sent in the background. The batch must be counted in b.begun; answer ends its call and frees its request, so the caller may
 // reuse it. An error must end the stream. The caller must not hold b.mu.
 func (b *batches) answer(batch *streamBatch) error {
-	if batch.turn.FoundBusy() || batch.request.estimate > readAheadAbove {
-		b.readAhead()
-	}
 	if !batch.call.Await(batch.turn) {
 		return b.answerRefused(batch)
 	}
@@ -152,12 +146,7 @@ func (b *batches) answerRefused(batch *streamBatch) error {
 		batch.call.End(&err)
 		return err
 	}
-	refusal := b.refusals.pick()
-	if batch.turn.WasPaused() {
-		refusal = new(newRefusal(decide.Stale()))
-	} else {
-		batch.call.CountRefusal(checks)
-	}
+	refusal := b.refusals.of(batch.call.Reject(checks))
 	err = refusal.err
 	batch.call.End(&err)
 	return b.send(refusal.answer(whole.sequence, checks, to))

@@ -46,15 +46,12 @@ func New(poller Poller) *Controller {
 // Close closes the poller. Calls are still admitted afterwards.
 func (c *Controller) Close() { c.poller.Close() }
 
-// IsOverloaded reports whether the node was overloaded when it last got a call.
-func (c *Controller) IsOverloaded() bool { return c.overloaded.Load() }
-
-// IsStillOverloaded is IsOverloaded for the present moment, even if calls have stopped coming.
-func (c *Controller) IsStillOverloaded() bool {
+// IsOverloaded reports whether the node has just rejected a call, or has had calls queued for a while.
+func (c *Controller) IsOverloaded() bool {
 	if !c.overloaded.Load() {
 		return false
 	}
-	c.mu.Lock()
+	c.mu.Lock() // the copy is out of date if calls have stopped coming
 	defer c.mu.Unlock()
 	return c.queue.isOverloaded(time.Now())
 }
@@ -69,43 +66,32 @@ func (c *Controller) Queued() int {
 	return c.queue.backlog.calls
 }
 
-// Now is a faster time.Now, for measuring durations only.
-func (c *Controller) Now() time.Time { return c.lag.now() }
-
-func costOf(checks int) int { return callCost + max(checks-1, 0) }
-
-func (r *Request) cost(checks int) int {
-	switch {
-	case r.Acquires:
-		return costOf(checks) + callCost
-	case r.Streamed:
-		return costOf(checks) - callCost + messageCost
+// Submit admits a request, queues it or rejects it, unless that has happened already. It doesn't block.
+// Call [Request.Wait] before working on the call.
+func (c *Controller) Submit(r *Request) {
+	if r.controller == nil {
+		c.submit(r, c.lag.now())
 	}
-	return costOf(checks)
 }
 
-// Submit asks for the admission of a call with so many checks, whose message takes so many bytes.
-// It doesn't block, and returns false if the call is rejected at once. Call [Request.Wait] before
-// working on the call.
-func (c *Controller) Submit(r *Request, checks, bytes int, now time.Time) bool {
+func (c *Controller) submit(r *Request, now time.Time) {
 	r.controller = c
-	size := backlog{cost: r.cost(checks), calls: 1, bytes: bytes}
-	if c.overloaded.Load() || isSlow(time.Duration(c.round.Load()), r.Timeout) || r.IsStale(now) || !c.spend(size.cost) {
-		r.rejected = !c.submitBusy(r, size, now)
+	size := backlog{cost: r.cost(), calls: 1, bytes: r.Bytes}
+	if c.overloaded.Load() || isSlow(time.Duration(c.round.Load()), r.Timeout) || r.isStale(now) || !c.spend(size.cost) {
+		r.outcome = c.submitBusy(r, size, now)
 	}
-	return !r.rejected
 }
 
-func (c *Controller) submitBusy(r *Request, size backlog, now time.Time) bool {
+func (c *Controller) submitBusy(r *Request, size backlog, now time.Time) Outcome {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	accepted, quiet := c.queue.judge(r, size, now)
+	outcome, quiet := c.queue.judge(r, size, now)
 	c.overloaded.Store(c.queue.isOverloaded(now))
-	if !accepted {
-		if !c.overloaded.Load() {
-			c.startPacingLocked() // to find out whether the node catches up after its pause
-		}
-		return false
+	if outcome == Paused {
+		c.startPacingLocked() // to find out whether the node catches up
+	}
+	if outcome != Admitted {
+		return outcome
 	}
 	r.job = &job{request: r, cost: size.cost, quiet: quiet, changed: make(chan struct{}, 1)}
 	if c.budget.Add(-int64(size.cost)) >= 0 {
@@ -116,7 +102,18 @@ func (c *Controller) submitBusy(r *Request, size backlog, now time.Time) bool {
 		c.full.Store(c.queue.isFull())
 		c.startPacingLocked()
 	}
-	return true
+	return Admitted
+}
+
+// unlessPaused returns the outcome of a rejection that doesn't make the node overloaded. If it isn't
+// overloaded already, the call has become late in a pause.
+func (c *Controller) unlessPaused(cause Outcome) Outcome {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.queue.isOverloaded(time.Now()) {
+		return cause
+	}
+	return Paused
 }
 
 // spend takes cost from the round's budget, if there is enough.
@@ -131,9 +128,9 @@ func (c *Controller) spend(cost int) bool {
 // Turn returns the turn of a batch that needs no admission. It only yields now and then.
 func (c *Controller) Turn() cluster.Turn { return &Request{controller: c} }
 
-// AwaitRoom blocks while the queue is full and the flow has many calls in it. A port calls it before
-// it reads on, so that floods wait in their sockets, where they take less memory.
-func (c *Controller) AwaitRoom(f *Flow) {
+// awaitRoom blocks while the queue is full and the flow has many calls in it, so that floods wait in
+// their sockets, where they take less memory.
+func (c *Controller) awaitRoom(f *Flow) {
 	for c.full.Load() && c.pauses(f) {
 		c.awaitRound()
 	}
@@ -187,7 +184,7 @@ func (c *Controller) pace() {
 	for again := true; again; {
 		// On Linux, reading the CPU time ends the process's time slice early. That costs capacity, but
 		// on a shared core it also shortens the waits of started calls. So only an overloaded node does it.
-		cpu := c.poller.Poll(c.IsOverloaded())
+		cpu := c.poller.Poll(c.overloaded.Load())
 		c.mu.Lock()
 		now := time.Now()
 		lagging := c.lag.polled(c.queue.pace.began, now)

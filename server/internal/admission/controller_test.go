@@ -24,13 +24,14 @@ func TestAnIdleNodeStartsEverythingAndKeepsNothing(t *testing.T) {
 			for i := range 2 * maxCalls {
 				r := &Request{Context: t.Context(), Flow: &flows[i%len(flows)], Arrived: time.Now(), Timeout: 10 * ms}
 				checks := 1 + i%100/99*10_000
-				c.Submit(r, checks, 100, time.Now())
+				r.Work = Work{Checks: checks, Bytes: 100}
+				c.Submit(r)
 				if i%3 == 0 {
 					continue // gRPC may end a call before its handler runs
 				}
 				calls.Go(func() {
-					if !r.Wait() {
-						t.Errorf("call %d was rejected", i)
+					if got, _ := r.Wait(); got != Admitted {
+						t.Errorf("call %d: %v", i, got)
 					}
 					for range checks / cluster.TurnCalls / (i % 3) { // some batches end early
 						r.Share()
@@ -39,7 +40,7 @@ func TestAnIdleNodeStartsEverythingAndKeepsNothing(t *testing.T) {
 					r.End(true)
 				})
 			}
-			c.AwaitRoom(&flows[0])
+			c.awaitRoom(&flows[0])
 			calls.Wait()
 			synctest.Wait()
 			if c.Queued() != 0 || c.queue.backlog != (backlog{}) || c.queue.pace.inFlight.Load() != 0 || c.pacing.Load() {
@@ -55,7 +56,7 @@ func TestAnIdleNodeRejectsACallThatHasWaitedInItsSocket(t *testing.T) {
 		defer c.Close()
 		for _, waited := range []time.Duration{80 * ms, 95 * ms, 80 * ms} {
 			r := &Request{Context: t.Context(), Flow: new(Flow), Arrived: time.Now().Add(-waited), Timeout: 100 * ms}
-			if got, want := c.Submit(r, 1, 0, time.Now()) && r.Wait(), waited == 80*ms; got != want {
+			if got, want := c.AwaitTurn(r) == Admitted, waited == 80*ms; got != want {
 				t.Errorf("after %v: admitted is %v", waited, got)
 			}
 		}
@@ -68,13 +69,13 @@ func TestOnePauseIsNoOverload(t *testing.T) {
 		defer c.Close()
 		c.pacing.Store(true) // the node never catches up
 		for i, step := range []struct {
-			after  time.Duration
-			paused bool
-		}{{0, true}, {5 * ms, true}, {200 * ms, false}, {900 * ms, false}, {time.Minute, true}} {
+			after time.Duration
+			want  Outcome
+		}{{0, Paused}, {5 * ms, Paused}, {200 * ms, ReadLate}, {900 * ms, ReadLate}, {time.Minute, Paused}} {
 			time.Sleep(step.after)
 			r := &Request{Context: t.Context(), Flow: new(Flow), Arrived: time.Now().Add(-300 * ms), Timeout: 250 * ms}
-			if accepted := c.Submit(r, 1, 0, time.Now()); accepted || r.WasPaused() != step.paused {
-				t.Errorf("call %d: accepted is %v, paused is %v", i, accepted, r.WasPaused())
+			if got := c.AwaitTurn(r); got != step.want {
+				t.Errorf("call %d: got %v, want %v", i, got, step.want)
 			}
 		}
 	})
@@ -86,8 +87,8 @@ func TestRepeatedPausesAreNoOverloadIfTheNodeCatchesUp(t *testing.T) {
 		defer c.Close()
 		for i := range 20 {
 			r := &Request{Context: t.Context(), Flow: new(Flow), Arrived: time.Now().Add(-80 * ms), Timeout: 50 * ms}
-			if accepted := c.Submit(r, 1, 0, time.Now()); accepted || !r.WasPaused() {
-				t.Errorf("pause %d: accepted is %v, paused is %v", i, accepted, r.WasPaused())
+			if got := c.AwaitTurn(r); got != Paused {
+				t.Errorf("pause %d: %v", i, got)
 			}
 			time.Sleep(100 * ms)
 		}
@@ -101,8 +102,8 @@ func TestARoundStartsHalfAsManyAcquisitionsAsChecks(t *testing.T) {
 			defer c.Close()
 			c.pacing.Store(true) // the round never ends
 			for ; ; calls++ {
-				r := &Request{Context: t.Context(), Flow: new(Flow), Arrived: time.Now(), Timeout: time.Second, Acquires: acquires}
-				if c.Submit(r, 1, 0, time.Now()); r.FoundBusy() {
+				r := &Request{Context: t.Context(), Flow: new(Flow), Arrived: time.Now(), Timeout: time.Second, Work: Work{Acquires: acquires}}
+				if c.Submit(r); r.FoundBusy() {
 					return
 				}
 			}

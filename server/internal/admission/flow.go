@@ -11,11 +11,10 @@ const rejectionHalfLife = 100 * time.Millisecond
 // A Flow has the calls of one caller. A busy node shares its time equally between flows. The zero
 // value is ready to use.
 type Flow struct {
-	// Opened is when the flow's connection was opened. It is zero if the flow is not one connection.
-	Opened time.Time
+	opened time.Time // of its connection; zero if the flow is not one connection
 
 	reportedAt atomic.Int64 // Unix time of the last call that may have reported a cost
-	flooding   atomic.Int32 // from 0 to maxFlooding; see NoteKey
+	flooding   atomic.Int32 // from 0 to maxFlooding; see noteKey
 	leaseTTL   atomic.Int64 // the shortest that was noted, or 0
 	renews     atomic.Bool  // a renewal was noted
 
@@ -32,7 +31,7 @@ type Flow struct {
 // isSteady reports whether the node has kept up with the flow for some time, and until recently. That
 // tells a gateway with a backlog from a flood.
 func (f *Flow) isSteady(now time.Time) bool {
-	established := !f.Opened.IsZero() && f.caughtUpAt.Sub(f.Opened) > 2*time.Second
+	established := !f.opened.IsZero() && f.caughtUpAt.Sub(f.opened) > 2*time.Second
 	return established && !f.hasFlooded(now) && now.Sub(f.caughtUpAt) < time.Second
 }
 
@@ -59,11 +58,8 @@ const (
 	maxFlooding = 16 * floodRatio
 )
 
-// NoteReport says that a call of the flow may report the cost of a request that has already run.
-func (f *Flow) NoteReport(now time.Time) { f.reportedAt.Store(now.Unix()) }
-
-// NoteKey says whether a call of the flow is for a key that was just denied.
-func (f *Flow) NoteKey(denied bool) {
+// noteKey says whether a call of the flow is for a key that was just denied.
+func (f *Flow) noteKey(denied bool) {
 	score := f.flooding.Load() - 1
 	if denied {
 		score += floodRatio
@@ -71,9 +67,9 @@ func (f *Flow) NoteKey(denied bool) {
 	f.flooding.Store(min(max(score, 0), maxFlooding)) // a lost update doesn't matter
 }
 
-// NeedsParsing reports whether the flow carries reports or a flood of denied keys. Those calls are
+// needsParsing reports whether the flow carries reports or a flood of denied keys. Those calls are
 // decided even if they are rejected, so a port must look into each call. That doubles the cost of a
 // rejection, and a few denials among other traffic are not worth it.
-func (f *Flow) NeedsParsing(now time.Time) bool {
+func (f *Flow) needsParsing(now time.Time) bool {
 	return now.Unix()-f.reportedAt.Load() <= reportMemory || f.flooding.Load() > maxFlooding/2
 }

@@ -8,19 +8,12 @@ import "time"
 
 // What it costs to let a connection go on.
 const (
-	UnparsedHTTP = callCost / 4 // a response, and the next request, without net/http
-	ParsedHTTP   = callCost
-	readCost     = callCost
-
+	readCost      = callCost
 	rejectionCost = callCost / 2 // of a gRPC call, right after its headers
 )
 
 // heldBudget is what one round spends on that, for each processor.
 const heldBudget = 32 * callCost
-
-// holdTime returns how long a response is held at least. It leaves time for a slow round, because a
-// caller that times out closes its connection, and a new one costs more than a rejection.
-func holdTime(timeout time.Duration) time.Duration { return min(timeout/2, timeout-longestRound) }
 
 type heldConn struct {
 	cost     int
@@ -72,7 +65,7 @@ type rejectionMeter struct {
 
 func (m *rejectionMeter) noteCall(r *Request, now time.Time) {
 	m.calls++
-	if r.rejected {
+	if r.outcome != Admitted {
 		m.rejected++
 		m.behind = now.Sub(r.Arrived) > min(shareOf(r.Timeout, behindShare), behindWait)
 	}
@@ -107,13 +100,13 @@ func (m *rejectionMeter) take() (cost int) {
 const farBehind = 60 * time.Millisecond
 
 // HoldIfBehind reports whether the node hasn't looked at all of its sockets for a long time, and may
-// then block. Call it between reading from a connection and working on what was read, as [Socket] does.
+// then block. Call it between reading from a connection and working on what was read.
 func (c *Controller) HoldIfBehind() bool {
 	if !c.lag.pollIsOlderThan(farBehind) {
 		return false
 	}
 	c.hold(readCost)
-	c.delayedUntil.Store(c.lag.offset(c.Now().Add(calmAfter)))
+	c.delayedUntil.Store(c.lag.offset(c.lag.now().Add(calmAfter)))
 	return true
 }
 
@@ -124,22 +117,5 @@ func (c *Controller) hold(cost int) {
 	c.mu.Unlock()
 	if released != nil {
 		<-released
-	}
-}
-
-// Bypass replaces Submit for an HTTP/1 request that is decided even if it is rejected. The request
-// counts as rejected, but waits only once, for its turn in HoldResponse. With a wait in the queue too,
-// the denials of a flooding key would come so late that its gateway fails open.
-func (c *Controller) Bypass(r *Request) { r.controller, r.rejected, r.bypassed = c, true, true }
-
-// HoldResponse blocks until the response to a rejected HTTP/1 request may be sent, even if the request
-// was decided after all. Until then, the connection can't send another one. HoldResponse returns at once
-// for a request that was admitted.
-func (c *Controller) HoldResponse(r *Request, cost int) {
-	if r.bypassed {
-		c.hold(cost)
-	} else if r.rejected && c.IsOverloaded() {
-		time.Sleep(time.Until(r.Arrived.Add(holdTime(r.Timeout))))
-		c.hold(cost)
 	}
 }

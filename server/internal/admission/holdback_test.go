@@ -34,7 +34,7 @@ func TestRejectionsAreHeldAndThenSpreadOverRounds(t *testing.T) {
 			defer responses.Wait()
 			for range rounds * perRound {
 				responses.Go(func() {
-					c.HoldResponse(&Request{Arrived: time.Now(), Timeout: 600 * ms, rejected: true}, cost)
+					c.HoldResponse(&Request{Arrived: time.Now(), Timeout: 600 * ms, outcome: LongQueue}, cost)
 					sent.Add(1)
 				})
 			}
@@ -59,8 +59,8 @@ func TestADenialWaitsOnlyForItsTurn(t *testing.T) {
 		defer time.Sleep(time.Second) // for the last round
 		for range 3 * runtime.GOMAXPROCS(0) * heldBudget / ParsedHTTP {
 			r := &Request{Arrived: time.Now(), Timeout: 600 * ms}
-			if c.Bypass(r); r.Wait() || c.Queued() > 0 {
-				t.Fatal("the request was admitted or queued")
+			if c.Bypass(r); c.AwaitTurn(r) != Admitted || r.FoundBusy() {
+				t.Fatal("the request was rejected or queued")
 			}
 			c.HoldResponse(r, ParsedHTTP)
 		}
@@ -117,7 +117,8 @@ func TestAConnectionIsHeldAfterItsRejections(t *testing.T) {
 			defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 			racetest.Bubble(t, func(t *testing.T) {
 				poller := make(manualPoller)
-				socket := New(poller).NewSocket(nil)
+				node := New(poller)
+				socket := node.newSocket(nil, nil)
 				var calls atomic.Int64
 				var reader sync.WaitGroup
 				defer time.Sleep(time.Second) // for the last round
@@ -128,9 +129,15 @@ func TestAConnectionIsHeldAfterItsRejections(t *testing.T) {
 						if i%c.callsPerRead == 0 {
 							socket.meter.noteEmptied()
 						}
-						socket.HoldAfterRejections()
+						if cost := socket.meter.take(); cost > 0 {
+							node.hold(cost)
+						}
 						now := time.Now()
-						socket.NoteCall(&Request{Arrived: now.Add(-c.waited), Timeout: c.timeout, rejected: i%c.rejectEvery == 0}, now)
+						r := &Request{Arrived: now.Add(-c.waited), Timeout: c.timeout}
+						if i%c.rejectEvery == 0 {
+							r.outcome = LongQueue
+						}
+						socket.meter.noteCall(r, now)
 						calls.Add(1)
 					}
 				})

@@ -18,9 +18,9 @@ type job struct {
 	inFlight bool
 	started  time.Time // used by the request's handler only
 
-	changed  chan struct{} // signals a change of the next two
-	granted  atomic.Int64
-	rejected atomic.Bool
+	changed chan struct{} // signals a change of the next two
+	granted atomic.Int64
+	outcome Outcome // never changes after the first signal
 }
 
 func (j *job) grant(cost int) {
@@ -28,8 +28,8 @@ func (j *job) grant(cost int) {
 	j.signal()
 }
 
-func (j *job) reject() {
-	j.rejected.Store(true)
+func (j *job) reject(outcome Outcome) {
+	j.outcome = outcome
 	j.signal()
 }
 

@@ -21,13 +21,13 @@ func (m *readMark) advance(offset int64) {
 	}
 }
 
-// ExpectCancellation has a unary call that was just read wait until the rest of the socket has been
-// read too, if the call may have expired there. Only the goroutine that reads may call it.
-func (s *Socket) ExpectCancellation(r *Request, now time.Time) {
-	if s.mark.reached == nil && now.Sub(s.lookedBefore) > r.Timeout {
+// expectCancellation returns nil, unless a unary call that was just read may have expired in the socket.
+// It then returns a channel that is closed when the rest of the socket has been read too.
+func (s *socket) expectCancellation(timeout time.Duration, now time.Time) <-chan struct{} {
+	if s.mark.reached == nil && now.Sub(s.lookedBefore) > timeout {
 		s.mark = readMark{s.span.end, make(chan struct{})}
 	}
-	r.socketRead = s.mark.reached
+	return s.mark.reached
 }
 
 func (r *Request) awaitCancellation() {
@@ -47,7 +47,7 @@ type pausedBytes struct {
 }
 
 // notePause remembers a new span if it may have been waiting during the last pause.
-func (s *Socket) notePause(next *span, now time.Time) {
+func (s *socket) notePause(next *span, now time.Time) {
 	if now.Sub(s.looked) <= beatInterval {
 		return
 	}
@@ -57,46 +57,57 @@ func (s *Socket) notePause(next *span, now time.Time) {
 	}
 }
 
-// A StreamPosition follows a stream through its connection. gRPC buffers a stream's messages, so the
-// socket's last read may be far ahead of them. Only one goroutine at a time may use it.
-type StreamPosition struct {
-	Socket *Socket // may be nil
+// A Stream submits the messages of a gRPC stream. It follows the stream through its connection, because
+// gRPC buffers messages, so the socket's last read may be far ahead of them. Only one goroutine at a time
+// may use it.
+type Stream struct {
+	node   *Controller
+	socket *socket // may be nil
 
 	next     int64 // the next message begins here or later
-	consumed int64 // Socket.consumed at BeforeMessage
-	read     int64 // Socket.offset at BeforeMessage
+	consumed int64 // socket.consumed at BeforeMessage
+	read     int64 // socket.offset at BeforeMessage
+}
+
+// NewStream returns a Stream on conn, which may be nil.
+func (c *Controller) NewStream(conn *Conn) Stream {
+	if conn == nil {
+		return Stream{node: c}
+	}
+	return Stream{node: c, socket: conn.socket}
 }
 
 // BeforeMessage says that the stream is about to receive a message.
-func (p *StreamPosition) BeforeMessage() {
-	if s := p.Socket; s != nil {
-		p.consumed, p.read = s.consumed.Load(), s.offset.Load()
+func (s *Stream) BeforeMessage() {
+	if s.socket != nil {
+		s.consumed, s.read = s.socket.consumed.Load(), s.socket.offset.Load()
 	}
 }
 
-// AfterMessage says that the stream has received a message of so many bytes. It returns the longest
-// time that the message may have waited during a pause, or 0.
-func (p *StreamPosition) AfterMessage(bytes int, now time.Time) time.Duration {
-	s := p.Socket
-	if s == nil {
+// Submit is [Controller.Submit] for the message that the stream has just received. It rejects a message
+// that may have expired during a pause. That doesn't make the node overloaded, so its caller may retry.
+func (s *Stream) Submit(r *Request) {
+	now := s.node.lag.now()
+	if r.streamed = true; s.waitInPause(r.Bytes, now) > shareOf(r.Timeout, maxShare) {
+		r.controller, r.abandoned, r.outcome = s.node, true, s.node.unlessPaused(ReadLate)
+		return
+	}
+	s.node.submit(r, now)
+}
+
+// waitInPause moves past a message of so many bytes. It returns the longest time that the message may
+// have waited during a pause, or 0.
+func (s *Stream) waitInPause(bytes int, now time.Time) time.Duration {
+	if s.socket == nil {
 		return 0
 	}
-	if s.offset.Load() != p.read { // the stream had to wait for the socket, so it had caught up
-		p.next = max(p.next, p.consumed)
+	if s.socket.offset.Load() != s.read { // the stream had to wait for the socket, so it had caught up
+		s.next = max(s.next, s.consumed)
 	}
-	start := p.next
-	p.next += int64(bytes)
-	if b := s.paused.Load(); b != nil && start < b.end && now.Sub(b.found) < calmAfter {
+	start := s.next
+	s.next += int64(bytes)
+	if b := s.socket.paused.Load(); b != nil && start < b.end && now.Sub(b.found) < calmAfter {
 		return b.longest
 	}
 	return 0
-}
-
-// RejectIfExpired replaces Submit, and returns true, if a request is stale after such a wait. That
-// doesn't make the node overloaded, so its caller may retry.
-func (c *Controller) RejectIfExpired(r *Request, wait time.Duration) bool {
-	if wait > shareOf(r.Timeout, maxShare) {
-		r.controller, r.rejected, r.abandoned = c, true, true
-	}
-	return r.rejected
 }

@@ -11,10 +11,10 @@ import (
 
 // newPausedSocket returns the socket of a process that was stopped for 200 ms. It has 90 bytes from the
 // beginning of the pause, and 10 from its end. The heartbeat hasn't run since.
-func newPausedSocket(t *testing.T) (*Controller, *Socket, *sender) {
+func newPausedSocket(t *testing.T) (*Controller, *socket, *sender) {
 	c, client := New(NewPoller()), new(sender)
 	t.Cleanup(c.Close)
-	socket := c.NewSocket(client)
+	socket := c.newSocket(client, func() {})
 	socket.system, c.lag.stalled = client, func() {}
 	c.lag.steady.Store(true)
 	c.lag.beatDue.Store(int64(beatInterval))
@@ -30,7 +30,7 @@ func TestAStreamKnowsWhichMessagesWaitedInAPause(t *testing.T) {
 	for _, beatsFirst := range []bool{false, true} {
 		racetest.Bubble(t, func(t *testing.T) {
 			c, socket, client := newPausedSocket(t)
-			stream, buf := StreamPosition{Socket: socket}, make([]byte, 1000)
+			stream, buf := Stream{node: c, socket: socket}, make([]byte, 1000)
 			stream.BeforeMessage()
 			if beatsFirst {
 				c.lag.beat()
@@ -39,18 +39,21 @@ func TestAStreamKnowsWhichMessagesWaitedInAPause(t *testing.T) {
 				client.send(1, ms, 0)
 				_, _ = socket.Read(buf)
 			}
-			for i := range 10 {
-				wait := stream.AfterMessage(6, time.Now()) // the rest is framing
-				short, long := &Request{Timeout: 100 * ms}, &Request{Timeout: time.Second}
-				if !c.RejectIfExpired(short, wait) || !short.WasPaused() || c.RejectIfExpired(long, wait) {
-					t.Errorf("beat first: %v: message %d has waited for %v", beatsFirst, i, wait)
-				}
+			submit := func(timeout time.Duration) Outcome {
+				r := &Request{Context: t.Context(), Flow: new(Flow), Arrived: time.Now(), Timeout: timeout, Work: Work{Bytes: 6}} // the rest is framing
+				stream.Submit(r)
 				stream.BeforeMessage()
+				return r.Outcome()
+			}
+			for i := range 5 {
+				if short, long := submit(100*ms), submit(time.Second); short != Paused || long != Admitted {
+					t.Errorf("beat first: %v: pair %d: %v with a short timeout, %v with a long one", beatsFirst, i, short, long)
+				}
 			}
 			client.send(10, ms, 0)
 			_, _ = socket.Read(buf)
-			if wait := stream.AfterMessage(6, time.Now()); wait != 0 {
-				t.Errorf("beat first: %v: a message from after the pause has waited for %v", beatsFirst, wait)
+			if got := submit(10 * ms); got != Admitted {
+				t.Errorf("beat first: %v: a message from after the pause: %v", beatsFirst, got)
 			}
 		})
 	}
@@ -74,12 +77,11 @@ func TestACallThatMayHaveExpiredWaitsForItsCancellation(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		c, socket, client := newPausedSocket(t)
 		c.lag.beat()
-		buf, started := make([]byte, 50), make(chan bool, 3)
+		buf, started := make([]byte, 50), make(chan Outcome, 3)
 		submit := func(ctx context.Context, timeout time.Duration) {
 			r := &Request{Context: ctx, Flow: new(Flow), Arrived: time.Now(), Timeout: timeout}
-			socket.ExpectCancellation(r, time.Now())
-			c.Submit(r, 1, 0, time.Now())
-			go func() { started <- r.Wait() }()
+			r.socketRead = socket.expectCancellation(timeout, time.Now())
+			go func() { started <- c.AwaitTurn(r) }()
 		}
 		want := func(calls int, when string) {
 			t.Helper()

@@ -5,12 +5,8 @@ import (
 	"time"
 )
 
-// Work is measured in checks of a batch.
-const (
-	callCost    = 32            // of a call with one check, most of which is spent on the protocol
-	messageCost = callCost / 4  // of a stream's message with one check
-	quantum     = 16 * callCost // that a flow gets before it is the next one's turn
-)
+// quantum is the work that a flow gets before it is the next one's turn.
+const quantum = 16 * callCost
 
 const (
 	// A node with time to spare takes the budget of idleRounds at once, as each poll costs CPU time.
@@ -157,12 +153,15 @@ func (q *queue) rejectOverdue(jobs *fifo[*job], limit int, now time.Time) (rejec
 // isAboutToBeStale reports whether a rejection is still useful now, and may not be in the next round.
 // A call for a flooding key is decided even if it is rejected, but not once it is stale.
 func (q *queue) isAboutToBeStale(r *Request, now time.Time) bool {
-	return !r.IsStale(now) && r.IsStale(now.Add(2*q.pace.round))
+	return !r.isStale(now) && r.isStale(now.Add(2*q.pace.round))
 }
 
 func (q *queue) reject(j *job, now time.Time) {
-	q.noteRejection(j.request, j.left.cost, now)
-	j.reject()
+	cause := QueueTimeout
+	if r := j.request; r.Err() != nil && now.Sub(r.Arrived) <= q.maxWait(j) {
+		cause = Canceled
+	}
+	j.reject(q.noteRejection(j.request, cause, j.left.cost, now))
 }
 
 func (q *queue) nextBudget(processors int, cpu time.Duration, now time.Time) int {

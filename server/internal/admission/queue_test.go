@@ -273,7 +273,7 @@ func TestQueuedBytesAreLimited(t *testing.T) {
 	for i, want := range []int{8, 8, 8, 8, 0} {
 		r := &Request{Flow: new(Flow), Arrived: now, Timeout: time.Hour}
 		for range 10 {
-			if accepted, _ := q.judge(r, size, now); accepted {
+			if outcome, _ := q.judge(r, size, now); outcome == Admitted {
 				q.push(&job{request: r}, size, now)
 			}
 		}

@@ -36,15 +36,12 @@ func (b *blockage) isBlockedBy(calls int) bool {
 	return calls >= maxFlowCalls || calls >= crowdedCalls && b.calls > 0
 }
 
-// NoteLease says that the flow's connection acquires or renews a lease.
-func (f *Flow) NoteLease(ttl time.Duration) {
+// noteLease says that the flow's connection acquires or renews a lease.
+func (f *Flow) noteLease(ttl time.Duration) {
 	for old := f.leaseTTL.Load(); old == 0 || int64(ttl) < old; old = f.leaseTTL.Load() {
 		f.leaseTTL.CompareAndSwap(old, int64(ttl))
 	}
 }
-
-// NoteRenewal says that the flow's connection carries renewals.
-func (f *Flow) NoteRenewal() { f.renews.Store(true) }
 
 // delaysRenewals reports whether an arriving call must be rejected so that renewals get through. queued
 // says that the calls in the queue block its connection.
@@ -54,7 +51,7 @@ func (f *Flow) NoteRenewal() { f.renews.Store(true) }
 // that has never renewed a lease.
 func (r *Request) delaysRenewals(queued bool, now time.Time) bool {
 	f := r.Flow
-	crowded := f.blockage.isBlockedBy(r.SocketBacklog) && f.renews.Load()
+	crowded := f.blockage.isBlockedBy(r.socketBacklog) && f.renews.Load()
 	if !queued && !crowded || !r.endangersLeases(f.blockage.extend(now)) {
 		return false
 	}

@@ -11,8 +11,8 @@ func TestABurstMayFillAConnectionUnlessItsLeasesAreShort(t *testing.T) {
 		s := newSim(t)
 		burst := s.add(1, 0, DefaultTimeout, func(c *caller) { c.window = 512 })
 		if ttl > 0 {
-			burst[0].flow.NoteLease(ttl)
-			burst[0].flow.NoteLease(time.Hour)
+			burst[0].flow.noteLease(ttl)
+			burst[0].flow.noteLease(time.Hour)
 		}
 		s.run(2 * time.Second)
 		s.finish()
@@ -24,8 +24,8 @@ func TestABurstMayFillAConnectionUnlessItsLeasesAreShort(t *testing.T) {
 
 func renewing(ttl time.Duration) func(*caller) {
 	return func(c *caller) {
-		c.flow.NoteLease(ttl)
-		c.flow.NoteRenewal()
+		c.flow.noteLease(ttl)
+		c.flow.renews.Store(true)
 	}
 }
 
@@ -68,7 +68,7 @@ func TestCallsThatGiveUpSoonDontEndangerLeases(t *testing.T) {
 		{t.Context(), DefaultTimeout, true},
 	} {
 		r := &Request{Context: c.ctx, Flow: new(Flow), Timeout: c.timeout}
-		r.Flow.NoteLease(30 * time.Second)
+		r.Flow.noteLease(30 * time.Second)
 		if got := r.endangersLeases(time.Minute); got != c.want {
 			t.Errorf("%v with a timeout of %v: got %v", c.ctx, c.timeout, got)
 		}

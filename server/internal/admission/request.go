@@ -19,39 +19,36 @@ const (
 )
 
 // A Request is what a port knows about a call when it arrives. It is also the call's context, so
-// that it reaches package decide through any handler. The fields must not change once it is in use.
-// Except for those of the context, only one goroutine at a time may call its methods.
+// that it reaches package decide through any handler. Except for those of the context, only one
+// goroutine at a time may call its methods.
 type Request struct {
 	context.Context
+	Work
+
+	// These must not change once the request is submitted.
 	Flow    *Flow
 	Arrived time.Time     // at the socket
 	Timeout time.Duration // from Arrived
-	// SocketBacklog is how many gRPC calls have recently been in the connection's socket at once.
-	SocketBacklog int
-	// Acquires says that the call asks for a lease. That costs about as much as a second call, because
-	// the response waits for the replica.
-	Acquires bool
-	// Streamed says that this is a message of a stream, which costs much less than a call.
-	Streamed bool
 	// RejectLate has the call wait in the queue before it is rejected. It is for HTTP/2 calls that are parsed
 	// either way. An early rejection would only bring the next call sooner.
 	RejectLate bool
-	// BesideFloods says that the node keeps up with this connection, but can't even read all that others
-	// send. Rejecting the call early would not help, and its retries would make its caller a flood too.
-	BesideFloods bool
 	// Retried says that an earlier try may have been counted. The call goes ahead like those of a quiet
 	// flow, because a rejection would fail a request that the customer has paid for.
 	Retried bool
 
-	claimed, rejected bool
-	bypassed          bool        // see Controller.Bypass
-	abandoned         bool        // its caller has given up, or may have
-	fillsRound        bool        // see queue.hasTimeFor
-	decided           int32       // checks
-	controller        *Controller // nil until it is submitted
-	job               *job        // nil unless the node was busy
+	// Set by a Conn.
+	besideFloods  bool            // the node keeps up with this connection, but not with several others
+	socketBacklog int             // how many calls have recently been in the socket at once
+	socketRead    <-chan struct{} // see socket.expectCancellation
 
-	socketRead <-chan struct{} // see Socket.ExpectCancellation
+	controller *Controller // nil until it is submitted
+	job        *job        // nil unless the node was busy
+	outcome    Outcome
+	claimed    bool
+	bypassed   bool  // see Controller.Bypass
+	abandoned  bool  // its caller has given up, or may have
+	fillsRound bool  // see queue.checkTime
+	decided    int32 // checks
 }
 
 type requestKey struct{}
@@ -79,78 +76,66 @@ func Claim(ctx context.Context) *Request {
 	return r
 }
 
+// Outcome returns why the request was rejected, or Admitted if it hasn't been so far.
+func (r *Request) Outcome() Outcome { return r.outcome }
+
 // IsStale reports whether the call has waited so long that even an idle node would be too late.
-func (r *Request) IsStale(now time.Time) bool {
+func (r *Request) IsStale() bool { return r.isStale(time.Now()) }
+
+func (r *Request) isStale(now time.Time) bool {
 	return now.Sub(r.Arrived) > shareOf(r.Timeout, maxShare)
 }
 
 // IsExpired reports whether the call's timeout has passed, or it was rejected because its caller may
 // have given up.
-func (r *Request) IsExpired(now time.Time) bool {
-	return r.abandoned || now.Sub(r.Arrived) >= r.Timeout
-}
-
-// IsSubmitted reports whether the request was passed to [Controller.Submit].
-func (r *Request) IsSubmitted() bool { return r.controller != nil }
+func (r *Request) IsExpired() bool { return r.abandoned || time.Since(r.Arrived) >= r.Timeout }
 
 // FoundBusy reports whether the node was busy when the request was submitted. Only then can Wait
 // block for longer than it takes to read the socket.
-func (r *Request) FoundBusy() bool { return r.job != nil || r.rejected }
+func (r *Request) FoundBusy() bool { return r.job != nil || r.outcome != Admitted }
 
-// Wait blocks until a submitted request may start, and starts it. It returns false if the request is
-// rejected.
-func (r *Request) Wait() bool {
-	if !r.AwaitTurn() {
-		return false
+// NoteItems tells the request's flow what the call turned out to be: the report of a cost, or a check of
+// a key that was just denied. Such calls are decided even if they are rejected.
+func (r *Request) NoteItems(report, denied bool) {
+	if report {
+		r.Flow.reportedAt.Store(r.Arrived.Unix())
 	}
-	if r.job != nil {
+	if r.FoundBusy() {
+		r.Flow.noteKey(denied)
+	}
+}
+
+// Wait blocks until a submitted request starts or is rejected. For one that has started, it also returns
+// the time since its arrival.
+func (r *Request) Wait() (outcome Outcome, waited time.Duration) {
+	if waited = r.awaitTurn(); r.outcome == Admitted && r.job != nil {
 		r.job.inFlight = true
 		r.controller.queue.pace.inFlight.Add(1)
 	}
-	return true
+	return r.outcome, waited
 }
 
-// AwaitTurn is Wait for a port that has yet to parse the call. The request doesn't start, so the port
-// may drop it, or replace its Context.
-func (r *Request) AwaitTurn() bool {
-	if r.rejected {
-		return false
+func (r *Request) awaitTurn() (waited time.Duration) {
+	if r.outcome != Admitted {
+		return 0
 	}
 	r.awaitCancellation()
-	if r.job == nil {
-		return time.Since(r.Arrived) <= shareOf(r.Timeout, maxShare)
+	j := r.job
+	if j == nil {
+		if waited = time.Since(r.Arrived); waited > shareOf(r.Timeout, maxShare) {
+			r.outcome = r.controller.unlessPaused(ReadLate)
+		}
+		return waited
 	}
-	if r.job.started.IsZero() {
-		<-r.job.changed
+	if j.started.IsZero() {
+		<-j.changed
 	}
-	r.job.started = time.Now()
-	if r.rejected = r.job.rejected.Load() || r.job.started.Sub(r.Arrived) > r.job.maxWait; r.rejected {
+	j.started = time.Now()
+	if r.outcome, waited = j.outcome, j.started.Sub(r.Arrived); r.outcome == Admitted && waited > j.maxWait {
+		r.outcome = r.controller.unlessPaused(QueueTimeout) // its handler has woken up too late
 		r.Leave()
 	}
-	return !r.rejected
-}
-
-// Abandon rejects a request after AwaitTurn, because its caller has given up without ending its context.
-func (r *Request) Abandon() {
-	r.rejected, r.abandoned = true, true
-	c, now := r.controller, time.Now()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.queue.tolerances.of(r).lower(now)
-	c.queue.noteRejection(r, r.cost(1), now)
-	c.overloaded.Store(c.queue.isOverloaded(now))
-}
-
-// WasPaused reports whether a rejected request became late in a pause of the node, and not through
-// overload. Its caller should then try another node.
-func (r *Request) WasPaused() bool {
-	c := r.controller
-	if c.overloaded.Load() {
-		return false
-	}
-	c.mu.Lock() // the round that rejected the request may not have published its state yet
-	defer c.mu.Unlock()
-	return !c.overloaded.Load()
+	return waited
 }
 
 // Share implements [cluster.Turn] for a batch that has started.
@@ -173,8 +158,8 @@ func (r *Request) Leave() {
 	}
 }
 
-// End says that the call is over, or waits for something other than the cluster. Call it if Wait has
-// returned true. answered says that the call has a decision. Further calls do nothing.
+// End says that a call that has started is over, or waits for something other than the cluster.
+// answered says that the call has a decision. For any other call, End does nothing.
 func (r *Request) End(answered bool) {
 	if j := r.job; j != nil && j.inFlight {
 		j.inFlight = false

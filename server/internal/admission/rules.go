@@ -44,8 +44,8 @@ func (q *queue) isOverloaded(now time.Time) bool {
 	return q.pace.busy >= overloadAfter || now.Sub(q.rejectedAt) < calmAfter
 }
 
-// judge says whether an arriving call is accepted, and whether its flow is quiet.
-func (q *queue) judge(r *Request, size backlog, now time.Time) (accepted, quiet bool) {
+// judge returns the outcome for an arriving call, and says whether its flow is quiet.
+func (q *queue) judge(r *Request, size backlog, now time.Time) (outcome Outcome, quiet bool) {
 	q.tolerances.of(r).raise(now, q.rejectedAt)
 	blocked := r.Flow.backlog.calls >= maxFlowCalls || q.pauses(r.Flow)
 	delaysRenewals := r.delaysRenewals(blocked, now)
@@ -53,12 +53,20 @@ func (q *queue) judge(r *Request, size backlog, now time.Time) (accepted, quiet 
 		q.tolerances.of(r).lower(now)
 	}
 	quiet = q.isQuiet(r, size.cost, now) || r.Retried && size.cost <= quantum
-	fits := r.Flow.backlog.bytes+size.bytes <= maxFlowBytes && q.backlog.bytes+size.bytes <= maxBytes
-	accepted = fits && !delaysRenewals && !r.IsStale(now) && (quiet || r.BesideFloods || q.hasTimeFor(r, size.cost, now))
-	if !accepted {
-		q.noteRejection(r, size.cost, now)
+	switch {
+	case r.Flow.backlog.bytes+size.bytes > maxFlowBytes || q.backlog.bytes+size.bytes > maxBytes:
+		outcome = Memory
+	case delaysRenewals:
+		outcome = Renewals
+	case r.isStale(now):
+		outcome = ReadLate
+	case !quiet && !r.besideFloods:
+		outcome = q.checkTime(r, size.cost, now)
 	}
-	return accepted, quiet
+	if outcome != Admitted {
+		outcome = q.noteRejection(r, outcome, size.cost, now)
+	}
+	return outcome, quiet
 }
 
 // isQuiet reports whether an arriving call is small, and its flow asks for much less than others.
@@ -80,44 +88,52 @@ func (q *queue) isFull() bool { return q.backlog.calls >= maxCalls+q.budget/call
 func (q *queue) pauses(f *Flow) bool { return q.isFull() && f.hasLongBacklog() }
 
 // noteRejection makes the node overloaded, unless a pause explains the rejection: the call has
-// waited for long although few are queued, and that has only just begun to happen.
-func (q *queue) noteRejection(r *Request, cost int, now time.Time) {
+// waited for long although few are queued, and that has only just begun to happen. It
+// returns cause or Paused.
+func (q *queue) noteRejection(r *Request, cause Outcome, cost int, now time.Time) Outcome {
 	r.Flow.rejected += cost
 	if now.Sub(q.resumedAt) >= calmAfter {
 		q.resumedAt = now
 	}
 	paused := now.Sub(r.Arrived) > r.Timeout/4 && q.backlog.calls < minRoundCalls && now.Sub(q.resumedAt) < longestRound
-	if !paused || q.isOverloaded(now) {
-		q.rejectedAt = now
+	if paused && !q.isOverloaded(now) {
+		return Paused
 	}
+	q.rejectedAt = now
+	return cause
 }
 
 // noteCaughtUp says that the node has run out of work. Its last pause is then over, and the next one
 // is judged by itself. So a node that is stopped again and again is overloaded only if it falls behind.
 func (q *queue) noteCaughtUp() { q.resumedAt = time.Time{} }
 
-// hasTimeFor reports whether an arriving call of a flow that isn't quiet will probably be in time.
+// checkTime rejects an arriving call of a flow that isn't quiet if it will probably be late.
 //
 // If the next round has room left, it takes a call that has waited for longer than the tolerance.
 // Callers that send again after each rejection always have a backlog in their sockets, and would
 // otherwise get nothing but rejections.
-func (q *queue) hasTimeFor(r *Request, cost int, now time.Time) bool {
-	wait := now.Sub(r.Arrived)
-	if r.RejectLate {
-		return wait <= q.tolerated(r)
-	}
-	limit := q.tolerances.of(r).onArrival(r.Timeout)
-	if q.backlog.cost >= q.budget {
-		queued := q.expectedWait(r.Flow.backlog.cost+cost, now)
-		single := !r.Streamed && cost == r.cost(1)
-		if single && queued > shortQueue && q.tolerances.of(r).needsShortQueue(now, q.rejectedAt) {
-			return false
+func (q *queue) checkTime(r *Request, cost int, now time.Time) Outcome {
+	wait, limit, queued := now.Sub(r.Arrived), q.tolerances.of(r).onArrival(r.Timeout), time.Duration(0)
+	switch {
+	case r.RejectLate:
+		limit = q.tolerated(r)
+	case q.backlog.cost >= q.budget:
+		queued = q.expectedWait(r.Flow.backlog.cost+cost, now)
+		if !r.streamed && r.Checks <= 1 && queued > shortQueue && q.tolerances.of(r).needsShortQueue(now, q.rejectedAt) {
+			return LongQueue
 		}
-		wait += queued
-	} else if r.fillsRound = wait > limit; r.fillsRound {
-		limit = q.fillLimit(r.Timeout) - q.pace.round
+	case wait > limit:
+		r.fillsRound, limit = true, q.fillLimit(r.Timeout)-q.pace.round
 	}
-	return wait <= limit && !q.isCongested(r.Timeout, now)
+	switch {
+	case wait > limit:
+		return ReadLate
+	case wait+queued > limit:
+		return LongQueue
+	case !r.RejectLate && q.isCongested(r.Timeout, now):
+		return InFlight
+	}
+	return Admitted
 }
 
 // fillLimit returns the longest wait after which a call may start in a round that has room left.
@@ -162,14 +178,14 @@ func (q *queue) mayStart(j *job, now time.Time) bool {
 
 // noteWait lowers the tolerance if a call leaves the queue with too little time left.
 func (q *queue) noteWait(r *Request, wait time.Duration, now time.Time) {
-	if r.Err() != nil || r.IsStale(now) || wait+roundsPerCall*q.pace.round > r.Timeout {
+	if r.Err() != nil || r.isStale(now) || wait+roundsPerCall*q.pace.round > r.Timeout {
 		q.tolerances.of(r).lower(now)
 	}
 }
 
 // maxWait returns the longest wait after which a job may still start.
 func (q *queue) maxWait(j *job) time.Duration {
-	if j.quiet || j.request.BesideFloods {
+	if j.quiet || j.request.besideFloods {
 		return shareOf(j.request.Timeout, maxShare)
 	}
 	return q.tolerated(j.request)

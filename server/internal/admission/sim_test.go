@@ -84,14 +84,14 @@ func newSim(t *testing.T) *sim {
 
 // capacity returns how many calls of so many checks the node can serve in a second, without stops.
 func (s *sim) capacity(checks int) float64 {
-	return float64(s.processors) * callCost / float64(costOf(checks)) / s.callTime.Seconds()
+	return float64(s.processors) * callCost / float64(Work{Checks: checks}.cost()) / s.callTime.Seconds()
 }
 
 // add adds callers that share the rate.
 func (s *sim) add(count int, rate float64, timeout time.Duration, changes ...func(*caller)) (added []*caller) {
 	for range count {
 		c := &caller{rate: rate / float64(count), checks: 1, timeout: timeout, next: s.now}
-		c.flow.Opened = s.now
+		c.flow.opened = s.now
 		for _, change := range changes {
 			change(c)
 		}
@@ -188,12 +188,13 @@ func (s *sim) read() {
 func (s *sim) arrive(from *caller, at time.Time) {
 	s.use(s.callTime / 6)
 	c := &simCall{Context: context.Background(), sim: s, caller: from}
-	r := &Request{Context: c, Flow: &from.flow, Arrived: at, Timeout: from.timeout, RejectLate: from.sequential, Streamed: from.streamed}
-	r.SocketBacklog, from.unread = from.meter.backlog(), max(from.unread, s.now.Sub(at))
-	size := backlog{cost: r.cost(from.checks), calls: 1}
-	accepted, quiet := s.queue.judge(r, size, s.now)
-	r.rejected = !accepted
-	if from.meter.noteCall(r, s.now); r.rejected {
+	r := &Request{Context: c, Flow: &from.flow, Arrived: at, Timeout: from.timeout, RejectLate: from.sequential}
+	r.Work = Work{Checks: from.checks, streamed: from.streamed}
+	r.socketBacklog, from.unread = from.meter.backlog(), max(from.unread, s.now.Sub(at))
+	size := backlog{cost: r.cost(), calls: 1}
+	var quiet bool
+	r.outcome, quiet = s.queue.judge(r, size, s.now)
+	if from.meter.noteCall(r, s.now); r.outcome != Admitted {
 		from.rejected++
 		return
 	}
@@ -205,7 +206,7 @@ func (s *sim) arrive(from *caller, at time.Time) {
 
 // work does what the queue has granted to a call, and reports whether the call has ended.
 func (s *sim) work(c *simCall) (ended bool) {
-	if c.rejected.Load() {
+	if c.outcome != Admitted {
 		if c.worked > 0 {
 			s.t.Fatal("a call was rejected after it had started")
 		}

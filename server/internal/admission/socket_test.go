@@ -49,13 +49,13 @@ func TestASocketKnowsWhenItsBytesArrived(t *testing.T) {
 				controller, client := New(NewPoller()), new(sender)
 				defer controller.Close()
 				client.send(1000, c.after, c.every)
-				socket := controller.NewSocket(client)
+				socket := controller.newSocket(client, func() {})
 				socket.system = client
 				for buf := make([]byte, 50); client.read < len(client.arrivals); time.Sleep(c.perRead) {
 					n, _ := socket.Read(buf)
 					for buffered := range n {
 						i := client.read - 1 - buffered
-						if off := socket.Arrival(buffered).Sub(client.arrivals[i]); off.Abs() > 2*ms {
+						if off := socket.arrival(buffered).Sub(client.arrivals[i]); off.Abs() > 2*ms {
 							t.Fatalf("the estimate for byte %d is off by %v", i, off)
 						}
 					}

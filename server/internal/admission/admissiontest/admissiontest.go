@@ -67,7 +67,8 @@ func (n *Node) Overload() (resume func()) {
 	others := make([]admission.Request, 4000*runtime.GOMAXPROCS(0))
 	for i := range others {
 		others[i] = admission.Request{Context: context.Background(), Flow: new(admission.Flow), Arrived: time.Now(), RejectLate: true}
-		n.Submit(&others[i], 180, 0, time.Now())
+		others[i].Checks = 180
+		n.Submit(&others[i])
 	}
 	return func() {
 		for i := range others {
@@ -93,7 +94,8 @@ func (n *Node) Saturate() (resume func()) {
 			// A stale call keeps the node overloaded, and the other one never ends.
 			for _, age := range []time.Duration{time.Second, 0} {
 				r := &admission.Request{Context: context.Background(), Flow: new(admission.Flow), Arrived: time.Now().Add(-age), Timeout: 100 * time.Millisecond}
-				_ = n.Submit(r, 1, 0, time.Now()) && r.Wait()
+				n.Submit(r)
+				r.Wait()
 			}
 			n.Yield()
 		}
@@ -105,6 +107,7 @@ func (n *Node) Saturate() (resume func()) {
 // submitHog queues a batch that uses up the budget of many rounds.
 func (n *Node) submitHog() *admission.Request {
 	r := &admission.Request{Context: context.Background(), Flow: new(admission.Flow), Arrived: time.Now(), Timeout: 10_000 * time.Hour}
-	n.Submit(r, 1<<24, 0, r.Arrived)
+	r.Checks = 1 << 24
+	n.Submit(r)
 	return r
 }

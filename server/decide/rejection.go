@@ -1,0 +1,114 @@
+package decide
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	grpcpeer "google.golang.org/grpc/peer"
+
+	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/internal/rpcerror"
+	"github.com/overten/sluice/server/internal/admission"
+	"github.com/overten/sluice/server/metrics"
+)
+
+// errRejected is the error of a rejected call. It is made once, because that takes longer than a check.
+var errRejected = rpcerror.OverloadedWithoutDelay()
+
+// IsRejection reports whether a call failed with err because a node is overloaded. It is much faster
+// than reading the error's details.
+func IsRejection(err error) bool {
+	return err == errRejected //nolint:errorlint // errors.Is would compare the details
+}
+
+// reject turns a rejection into its metrics, its log line and the caller's error. The log names a client
+// now and then. On an overloaded node, that is most often the one that sends too much.
+func (s *Service) reject(ctx context.Context, method metrics.Method, cause admission.Outcome, now time.Time) error {
+	s.Metrics.Rejected(method, cause)
+	if cause == admission.Paused {
+		return Stale()
+	}
+	what, isBatch := "calls", method == metrics.CheckBatch || method == metrics.CheckStream
+	if isBatch {
+		what = "batches"
+	} else if cause == admission.Leader {
+		return errRejected // the leader reports its overload itself
+	}
+	s.Metrics.Refused(method)
+	if events := s.refusalLines.Count(now, refusalEvery); events > 0 {
+		attrs := []slog.Attr{slog.String("cause", cause.String()), slog.String("call", method.String())}
+		if client, ok := grpcpeer.FromContext(ctx); ok {
+			attrs = append(attrs, slog.String("client", client.Addr.String()))
+		}
+		s.Log.LogAttrs(ctx, slog.LevelWarn, "rejecting "+what+" because the responses would arrive too late: "+
+			"run sluice status to see whether a node is slow or overloaded",
+			append(attrs, slog.Int64("more", events-1))...)
+	}
+	return errRejected
+}
+
+// Reject counts a call that a port rejects before it begins, and returns the error for its caller.
+func (s *Service) Reject(ctx context.Context, method metrics.Method, now time.Time) error {
+	stripe := metrics.AnyStripe()
+	s.Metrics.CalledUntimed(stripe, method, codes.Unavailable)
+	if list, _, _ := listOf(method); list != "" {
+		s.Metrics.Part(stripe, method, codes.Unavailable).Add(1) // it has at least one item
+	}
+	return s.reject(ctx, method, causeOf(admission.Claim(ctx)), now)
+}
+
+// RejectEarly reports whether a port should respond to a rejected single call for key without parsing
+// it, and counts the rejection. Otherwise the call's handler must run as usual.
+func (s *Service) RejectEarly(r *admission.Request, method metrics.Method, key string) bool {
+	return r.Outcome() != admission.Paused && !s.MustDecide(r, key) && s.Reject(r, method, s.Now()) != nil
+}
+
+// causeOf returns why a call is rejected. If admission hasn't rejected it, it has run out of time.
+func causeOf(r *admission.Request) admission.Outcome {
+	if r == nil || r.Outcome() == admission.Admitted {
+		return admission.Deadline
+	}
+	return r.Outcome()
+}
+
+// Reject counts a call of so many items that Await has rejected, and returns the error for its caller.
+// It does not end the call.
+func (c *Call) Reject(items int) error {
+	if c.list != "" {
+		c.items = items
+	}
+	return c.reject(causeOf(c.request))
+}
+
+// CountRefusal counts the call as one that the node had no time for, wholly or in part. checks is
+// how many items it has. It does not end the call.
+func (c *Call) CountRefusal(checks int) { _ = c.Reject(checks) }
+
+// reject counts the call once, however many of its items are rejected.
+func (c *Call) reject(cause admission.Outcome) error {
+	if c.rejection == nil {
+		c.rejection = c.service.reject(c.ctx, c.method, cause, c.wall)
+	}
+	return c.rejection
+}
+
+// Rejected reports whether the call was rejected, wholly or in part, because a node is overloaded.
+func (c *Call) Rejected() bool { return IsRejection(c.rejection) }
+
+// isOnOverloadedNode reports whether a call that runs out of time with nothing counted is a rejection.
+// Callers would otherwise take it for an outage, and retry.
+func (c *Call) isOnOverloadedNode() bool {
+	return c.request != nil && c.service.Admission.IsOverloaded()
+}
+
+// rejectPart returns the error for a check of a batch that has no decision because a node is overloaded.
+func (c *Call) rejectPart(a *peer.Answer) error {
+	cause := admission.Leader
+	if a.Undecided {
+		cause = admission.Deadline
+	}
+	_ = c.reject(cause)
+	return Overloaded() // as in a batch that is rejected whole, it has a retry delay
+}
