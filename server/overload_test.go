@@ -29,7 +29,7 @@ import (
 	"github.com/overten/sluice/server/internal/admission/admissiontest"
 )
 
-// A slowNode is one of two nodes in virtual time. It starts at most 1,600 calls a second.
+// A slowNode is one of two nodes in virtual time. It starts at most 800 calls a second.
 type slowNode struct {
 	*member
 	cpu  *admissiontest.Node
@@ -59,7 +59,7 @@ func onSlowNodeWith(t *testing.T, change func(*testing.T, *server.Config), test 
 		transport.MaxIdleConnsPerHost = 10_000
 		transport.DialContext = dialAhead(t, n.HTTPAddr(), 2000)
 		n.http = &http.Client{Transport: transport}
-		n.cpu.SetRound(40 * time.Millisecond)
+		n.cpu.SetRound(20 * time.Millisecond)
 		test(t, n)
 		n.cpu.SetRound(0)
 		time.Sleep(time.Second)
@@ -306,6 +306,27 @@ func TestALeaseOutlivesAPatientFloodOnItsConnection(t *testing.T) {
 			}
 		})
 	}
+}
+
+// These leases only make the calls safe to retry, and are never renewed.
+func TestABurstOfShortLeasesWithoutSlotsIsServed(t *testing.T) {
+	onSlowNode(t, func(t *testing.T, n *slowNode) {
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		defer cancel()
+		var calls sync.WaitGroup
+		var failed atomic.Int64
+		for i := range 2000 {
+			calls.Go(func() {
+				request := &sluicev1.AcquireRequest{Key: key(i % 10), RunId: key(i), TtlMs: 1000, RequestCost: new(uint32(1)), WithoutSlot: true}
+				if errorOnly(n.rpc.Acquire(ctx, request)) != nil {
+					failed.Add(1)
+				}
+			})
+		}
+		if calls.Wait(); failed.Load() > 0 {
+			t.Errorf("%d calls failed", failed.Load())
+		}
+	})
 }
 
 func TestAKeyThatWasDeniedJustBeforeEnvoysSurgeStaysDenied(t *testing.T) {

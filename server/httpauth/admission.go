@@ -52,7 +52,6 @@ func (s *Server) arrival(r *http.Request, key string, timeout time.Duration) adm
 	request := admission.Request{
 		Context: withTrace(r), Flow: s.flows.of(r.RemoteAddr, key),
 		Arrived: s.Decider.Admission.Arrival(conn), Timeout: timeout,
-		RejectLate: r.ProtoMajor > 1, // holdBack can't slow such a connection down
 	}
 	rejectIfHungUp(s.Decider.Admission, &request, conn)
 	return request

@@ -102,24 +102,37 @@ func tryTimeout(header metadata.MD, timeout time.Duration) time.Duration {
 	return timeout
 }
 
-// noteLeases tells the connection of a request about the leases that it acquires or renews.
+// noteLeases tells a request's connection about the leases that it may have to renew.
 func noteLeases(ctx context.Context, request any) {
+	conn := admissionOf(ctx)
+	if conn == nil {
+		return
+	}
 	switch r := request.(type) {
 	case *sluicev1.AcquireRequest:
-		noteTTLs(ctx, false, r)
+		noteRuns(conn, r)
 	case *sluicev1.AcquireAllRequest:
-		noteTTLs(ctx, false, r.GetRuns()...)
+		noteRuns(conn, r.GetRuns()...)
 	case *sluicev1.RenewRequest:
-		noteTTLs(ctx, true, r.GetLeases()...)
+		for _, lease := range r.GetLeases() {
+			noteTTL(conn, lease.GetTtlMs())
+		}
 	}
 }
 
-func noteTTLs[L interface{ GetTtlMs() uint32 }](ctx context.Context, renewal bool, leases ...L) {
-	conn := admissionOf(ctx)
-	for _, lease := range leases {
-		if ttl := time.Duration(lease.GetTtlMs()) * time.Millisecond; conn != nil && ttl >= limiter.MinTTL {
-			conn.NoteLease(ttl, renewal)
+// noteRuns notes the leases that take a slot. Many others are never renewed, so they count only from
+// their first renewal. A lost lease is released as soon as it is found.
+func noteRuns(conn *admission.Conn, runs ...*sluicev1.AcquireRequest) {
+	for _, run := range runs {
+		if !run.GetWithoutSlot() && !run.GetSeekLostLease() {
+			noteTTL(conn, run.GetTtlMs())
 		}
+	}
+}
+
+func noteTTL(conn *admission.Conn, ms uint32) {
+	if ttl := time.Duration(ms) * time.Millisecond; ttl >= limiter.MinTTL {
+		conn.NoteLease(ttl)
 	}
 }
 

@@ -16,6 +16,8 @@ type Conn struct {
 	socket *socket
 	reader *turns.Reader // of socket
 	flow   Flow
+
+	rejected int // calls since the connection was last held back
 }
 
 // NewConn returns a Conn that takes turns with the other connections of the scheduler. It calls
@@ -28,8 +30,9 @@ func (c *Controller) NewConn(conn net.Conn, scheduler *turns.Scheduler, beforeRe
 // Read reads through a buffer. It may wait for the connection's turn, for a later round, and for room
 // in the queue.
 func (c *Conn) Read(p []byte) (int, error) {
-	if cost := c.socket.meter.take(); cost > 0 {
-		c.node.hold(cost)
+	if c.rejected >= rejectionsPerTurn {
+		c.node.hold(c.rejected * rejectionCost)
+		c.rejected = 0
 	}
 	c.node.awaitRoom(&c.flow)
 	return c.reader.Read(p)
@@ -50,10 +53,11 @@ func (c *Conn) Arrive(r *Request) (handle bool) {
 	if r.Checks == 0 {
 		return true
 	}
-	r.socketBacklog, r.RejectLate = c.socket.meter.backlog(), c.flow.needsParsing(now)
-	c.node.submit(r, now)
-	c.socket.meter.noteCall(r, now)
-	return r.outcome == Admitted || r.outcome == Paused || r.RejectLate && !r.isStale(now)
+	if c.node.submit(r, now); r.outcome == Admitted {
+		return true
+	}
+	c.rejected++
+	return r.outcome == Paused || c.flow.needsParsing(now) && !r.isStale(now)
 }
 
 // NewRequest returns the request of a batch that has just been received whole, and that Arrive hasn't
@@ -69,10 +73,5 @@ func (c *Conn) NewRequest(ctx context.Context, timeout time.Duration) *Request {
 	return r
 }
 
-// NoteLease says that the connection acquires a lease, or renews one.
-func (c *Conn) NoteLease(ttl time.Duration, renewal bool) {
-	c.flow.noteLease(ttl)
-	if renewal {
-		c.flow.renews.Store(true)
-	}
-}
+// NoteLease says that the connection may renew a lease with this TTL.
+func (c *Conn) NoteLease(ttl time.Duration) { c.flow.leases.note(ttl, c.node.lag.now()) }

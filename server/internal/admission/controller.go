@@ -9,8 +9,8 @@ import (
 	"github.com/overten/sluice/cluster"
 )
 
-// roundYields is how often Yield returns within a round, for each processor.
-const roundYields = 4
+// yieldCost is the part of a round's budget for which Yield returns once within that round.
+const yieldCost = minBudget / 4
 
 // A Controller admits the calls of one node, on all of its ports. It is safe for concurrent use.
 type Controller struct {
@@ -39,7 +39,7 @@ func New(poller Poller) *Controller {
 	c := &Controller{poller: poller}
 	c.lag.init(c.endRoundSoon)
 	c.queue.pace.began = time.Now()
-	c.startRoundLocked(0, c.queue.pace.began)
+	c.startRoundLocked(c.queue.pace.began)
 	return c
 }
 
@@ -95,7 +95,7 @@ func (c *Controller) submitBusy(r *Request, size backlog, now time.Time) Outcome
 	}
 	r.job = &job{request: r, cost: size.cost, quiet: quiet, changed: make(chan struct{}, 1)}
 	if c.budget.Add(-int64(size.cost)) >= 0 {
-		r.job.maxWait = c.queue.maxWait(r.job)
+		r.job.maxWait = c.queue.maxWait(r, quiet, now)
 		r.job.grant(size.cost)
 	} else {
 		c.queue.push(r.job, size, now)
@@ -119,7 +119,7 @@ func (c *Controller) unlessPaused(cause Outcome) Outcome {
 // spend takes cost from the round's budget, if there is enough.
 func (c *Controller) spend(cost int) bool {
 	rest := c.budget.Add(-int64(cost))
-	if rest < minRoundCalls*callCost { // so that a node with time to spare has the next budget before it needs it
+	if rest < minBudget { // so that a node with time to spare has the next budget before it needs it
 		c.endRoundSoon()
 	}
 	return rest >= 0
@@ -182,14 +182,12 @@ func (c *Controller) startPacingLocked() {
 // pace starts a round after each poll, until the node has caught up.
 func (c *Controller) pace() {
 	for again := true; again; {
-		// On Linux, reading the CPU time ends the process's time slice early. That costs capacity, but
-		// on a shared core it also shortens the waits of started calls. So only an overloaded node does it.
-		cpu := c.poller.Poll(c.overloaded.Load())
+		c.poller.Poll(c.overloaded.Load())
 		c.mu.Lock()
 		now := time.Now()
 		lagging := c.lag.polled(c.queue.pace.began, now)
 		again = lagging || !c.queue.isEmpty() || c.held.len() > 0
-		c.startRoundLocked(cpu, now)
+		c.startRoundLocked(now)
 		if !again {
 			c.queue.noteCaughtUp()
 			c.lag.stopPolling()
@@ -199,14 +197,13 @@ func (c *Controller) pace() {
 	}
 }
 
-func (c *Controller) startRoundLocked(cpu time.Duration, now time.Time) {
-	processors := runtime.GOMAXPROCS(0) // changes with a container's CPU limit
-	c.budget.Store(int64(c.queue.startRound(processors, cpu, now)))
+func (c *Controller) startRoundLocked(now time.Time) {
+	c.budget.Store(int64(c.queue.startRound(now)))
 	c.overloaded.Store(c.queue.isOverloaded(now))
 	c.round.Store(int64(c.queue.pace.round))
 	c.full.Store(c.queue.isFull())
-	c.yields.Store(int64(processors * roundYields))
-	c.held.startRound(processors * heldBudget)
+	c.yields.Store(int64(c.queue.budget / yieldCost))
+	c.held.startRound(c.queue.budget)
 	if c.nextRound != nil {
 		close(c.nextRound)
 		c.nextRound = nil

@@ -1,7 +1,9 @@
 package admission
 
 import (
+	"runtime"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -113,4 +115,78 @@ func TestARoundStartsHalfAsManyAcquisitionsAsChecks(t *testing.T) {
 	if checks, acquisitions := started(false), started(true); checks == 0 || checks != 2*acquisitions {
 		t.Errorf("%d checks, %d acquisitions", checks, acquisitions)
 	}
+}
+
+// A countingPoller counts the rounds, which take a millisecond on an overloaded node.
+type countingPoller struct{ polls, yields atomic.Int64 }
+
+func (*countingPoller) Close() {}
+
+func (p *countingPoller) Poll(yield bool) {
+	if p.polls.Add(1); yield {
+		p.yields.Add(1)
+		time.Sleep(ms)
+	}
+}
+
+// submitAndWait has a node admit so many calls, one after another.
+func submitAndWait(t *testing.T, c *Controller, calls int) {
+	flow := new(Flow)
+	for range calls {
+		if got := c.AwaitTurn(&Request{Context: t.Context(), Flow: flow, Arrived: time.Now(), Timeout: time.Second}); got != Admitted {
+			t.Fatal(got)
+		}
+		synctest.Wait()
+	}
+	time.Sleep(time.Second) // for the last round
+}
+
+func TestANodeWithTimeToSpareRarelyPolls(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
+		poller := new(countingPoller)
+		submitAndWait(t, New(poller), 1000)
+		if polls, yields := poller.polls.Load(), poller.yields.Load(); polls > 5 || yields > 0 {
+			t.Errorf("%d polls, of which %d yielded", polls, yields)
+		}
+	})
+}
+
+// Go may have many more processors than the system gives it CPU time for.
+func TestRoundsFollowTheCPUTimeAndNotTheProcessors(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(16))
+	racetest.Bubble(t, func(t *testing.T) {
+		poller := new(countingPoller)
+		submitAndWait(t, newOverloaded(poller), 5*minBudget/callCost)
+		if polls, yields := poller.polls.Load(), poller.yields.Load(); polls < 4 || yields != polls {
+			t.Errorf("%d polls, of which %d yielded", polls, yields)
+		}
+	})
+}
+
+func TestGoroutinesThatYieldLetTheRoundEnd(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
+		c, began := newOverloaded(slowPoller{ms}), time.Now()
+		for range 10 * minBudget / yieldCost {
+			c.Yield()
+		}
+		if took := time.Since(began); took < 5*ms {
+			t.Errorf("the yields of ten rounds took %v", took)
+		}
+	})
+}
+
+// Most of each burst is admitted before the node begins to poll, so the poll's length says nothing.
+func TestShortBurstsDontMakeANodeSeemFast(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
+		c := New(slowPoller{ms / 10})
+		for range 300 {
+			for range idleBudget/callCost + 1 {
+				c.Submit(&Request{Context: t.Context(), Flow: new(Flow), Arrived: time.Now(), Timeout: time.Second})
+			}
+			time.Sleep(100 * ms)
+		}
+		if c.queue.budget > idleBudget {
+			t.Errorf("a round starts %d calls", c.queue.budget/callCost)
+		}
+	})
 }

@@ -5,9 +5,6 @@ import (
 	"time"
 )
 
-// rejectionHalfLife is how quickly a flow's rejections are forgotten.
-const rejectionHalfLife = 100 * time.Millisecond
-
 // A Flow has the calls of one caller. A busy node shares its time equally between flows. The zero
 // value is ready to use.
 type Flow struct {
@@ -15,8 +12,7 @@ type Flow struct {
 
 	reportedAt atomic.Int64 // Unix time of the last call that may have reported a cost
 	flooding   atomic.Int32 // from 0 to maxFlooding; see noteKey
-	leaseTTL   atomic.Int64 // the shortest that was noted, or 0
-	renews     atomic.Bool  // a renewal was noted
+	leases     leases
 
 	// Guarded by Controller.mu.
 	jobs       fifo[*job] // except for the quiet ones
@@ -28,26 +24,8 @@ type Flow struct {
 	blockage   blockage
 }
 
-// isSteady reports whether the node has kept up with the flow for some time, and until recently. That
-// tells a gateway with a backlog from a flood.
-func (f *Flow) isSteady(now time.Time) bool {
-	established := !f.opened.IsZero() && f.caughtUpAt.Sub(f.opened) > 2*time.Second
-	return established && !f.hasFlooded(now) && now.Sub(f.caughtUpAt) < time.Second
-}
-
 func (f *Flow) hasLongBacklog() bool {
 	return f.jobs.len() > floodCalls && f.backlog.cost > floodCalls*callCost
-}
-
-func (f *Flow) hasFlooded(now time.Time) bool { return now.Sub(f.floodedAt) < 30*time.Second }
-
-// excess returns how much more the flow has recently asked for than it got.
-func (f *Flow) excess(now time.Time) int {
-	if halvings := now.Sub(f.halvedAt) / rejectionHalfLife; halvings > 0 {
-		f.rejected >>= halvings
-		f.halvedAt = now
-	}
-	return f.backlog.cost + f.rejected
 }
 
 const (

@@ -1,7 +1,6 @@
 package admission
 
 import (
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -15,19 +14,22 @@ type slowPoller struct{ round time.Duration }
 
 func (slowPoller) Close() {}
 
-func (p slowPoller) Poll(bool) time.Duration {
-	time.Sleep(p.round)
-	return 0
+func (p slowPoller) Poll(bool) { time.Sleep(p.round) }
+
+// newOverloaded returns a node that stays overloaded. Its rounds have minBudget.
+func newOverloaded(poller Poller) *Controller {
+	c := New(poller)
+	c.queue.rejectedAt = time.Now().Add(time.Hour)
+	c.startRoundLocked(time.Now())
+	return c
 }
 
 func TestRejectionsAreHeldAndThenSpreadOverRounds(t *testing.T) {
 	for _, cost := range []int{ParsedHTTP, UnparsedHTTP} {
 		racetest.Bubble(t, func(t *testing.T) {
 			const rounds, round = 5, 2 * ms
-			c := New(slowPoller{round})
-			c.queue.rejectedAt = time.Now()
-			c.overloaded.Store(true)
-			perRound := runtime.GOMAXPROCS(0) * heldBudget / cost
+			c := newOverloaded(slowPoller{round})
+			perRound := minBudget / cost
 			var sent atomic.Int64
 			var responses sync.WaitGroup
 			defer time.Sleep(time.Second) // for the last round
@@ -53,11 +55,9 @@ func TestRejectionsAreHeldAndThenSpreadOverRounds(t *testing.T) {
 func TestADenialWaitsOnlyForItsTurn(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		const round = 2 * ms
-		c, began := New(slowPoller{round}), time.Now()
-		c.queue.rejectedAt = began
-		c.overloaded.Store(true)
+		c, began := newOverloaded(slowPoller{round}), time.Now()
 		defer time.Sleep(time.Second) // for the last round
-		for range 3 * runtime.GOMAXPROCS(0) * heldBudget / ParsedHTTP {
+		for range 3 * minBudget / ParsedHTTP {
 			r := &Request{Arrived: time.Now(), Timeout: 600 * ms}
 			if c.Bypass(r); c.AwaitTurn(r) != Admitted || r.FoundBusy() {
 				t.Fatal("the request was rejected or queued")
@@ -73,9 +73,9 @@ func TestADenialWaitsOnlyForItsTurn(t *testing.T) {
 func TestReadsAreHeldOnlyInALongRound(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		poller := make(manualPoller)
-		c := New(poller)
+		c := newOverloaded(poller)
 		defer close(poller)
-		perRound := runtime.GOMAXPROCS(0) * heldBudget / readCost
+		perRound := minBudget / readCost
 		var done atomic.Int64
 		read := func() {
 			for range 3 * perRound {
@@ -97,64 +97,13 @@ func TestReadsAreHeldOnlyInALongRound(t *testing.T) {
 		time.Sleep(ms)
 		read()
 		wantDone("in a long round", 1)
-		poller <- 0
+		poller <- struct{}{}
 		wantDone("in the next round", 1)
 	})
 }
 
-func TestAConnectionIsHeldAfterItsRejections(t *testing.T) {
-	for name, c := range map[string]struct {
-		callsPerRead, rejectEvery, perRound int
-		waited, timeout                     time.Duration
-	}{
-		"a flood":                        {100, 1, 64, 30 * ms, 100 * ms},
-		"half of the calls rejected":     {100, 2, 128, 0, 100 * ms},
-		"a flood that is behind":         {100, 1, 128, 30 * ms, 50 * ms},
-		"a patient flood that is behind": {100, 1, 128, 50 * ms, DefaultTimeout},
-		"a connection out of streams":    {512, 1, 512, 0, 100 * ms},
-	} {
-		t.Run(name, func(t *testing.T) {
-			defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-			racetest.Bubble(t, func(t *testing.T) {
-				poller := make(manualPoller)
-				node := New(poller)
-				socket := node.newSocket(nil, nil)
-				var calls atomic.Int64
-				var reader sync.WaitGroup
-				defer time.Sleep(time.Second) // for the last round
-				defer reader.Wait()
-				defer close(poller)
-				reader.Go(func() {
-					for i := range 10_000 {
-						if i%c.callsPerRead == 0 {
-							socket.meter.noteEmptied()
-						}
-						if cost := socket.meter.take(); cost > 0 {
-							node.hold(cost)
-						}
-						now := time.Now()
-						r := &Request{Arrived: now.Add(-c.waited), Timeout: c.timeout}
-						if i%c.rejectEvery == 0 {
-							r.outcome = LongQueue
-						}
-						socket.meter.noteCall(r, now)
-						calls.Add(1)
-					}
-				})
-				for round := range 8 { // it takes four to see that a connection is crowded
-					synctest.Wait()
-					if got := int(calls.Swap(0)); round > 4 && got != c.perRound {
-						t.Errorf("round %d read %d calls, want %d", round, got, c.perRound)
-					}
-					poller <- 0
-				}
-			})
-		})
-	}
-}
-
 // A manualPoller ends a round for each value that it gets.
-type manualPoller chan time.Duration
+type manualPoller chan struct{}
 
-func (manualPoller) Close()                    {}
-func (p manualPoller) Poll(bool) time.Duration { return <-p }
+func (manualPoller) Close()      {}
+func (p manualPoller) Poll(bool) { <-p }

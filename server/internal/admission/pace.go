@@ -34,14 +34,16 @@ func (p *pace) endRound(budget int, exhausted bool, now time.Time) {
 	aged := decay(now.Sub(p.ended))
 	p.recent *= aged
 	p.round = time.Duration(aged*float64(p.round) + (1-keep)*float64(length))
+	whole := p.began.Equal(p.ended) // else much of its budget was spent before the node began to poll
 	p.began, p.ended = now, now
 	if !exhausted {
 		p.busy = 0
 		return
 	}
-	p.busy += length
-	p.cost = keep*p.cost + float64(budget)
-	p.seconds = keep*p.seconds + length.Seconds()
+	if p.busy += length; whole {
+		p.cost = keep*p.cost + float64(budget)
+		p.seconds = keep*p.seconds + length.Seconds()
+	}
 }
 
 func decay(passed time.Duration) float64 { return math.Exp(-passed.Seconds() / paceMemory.Seconds()) }

@@ -4,16 +4,18 @@ import (
 	"os"
 	"runtime"
 	"syscall"
-	"time"
 
 	"github.com/overten/sluice/internal/cpu"
 )
 
 // A Poller tells a [Controller] when a round ends.
 type Poller interface {
-	// Poll blocks until the process has looked at its sockets. With measure, it returns the CPU time that
-	// the process has used meanwhile, and otherwise 0. Only one goroutine calls it at a time.
-	Poll(measure bool) time.Duration
+	// Poll blocks until the process has looked at its sockets. Only one goroutine calls it at a time.
+	//
+	// With yield, it lets the system run other threads if this one has used up its time slice. When Go has
+	// more processors than it gets CPU time, an idle one would otherwise end the round while the others
+	// still wait for a CPU.
+	Poll(yield bool)
 	// Close frees the poller's resources. Poll must still return afterwards.
 	Close()
 }
@@ -37,17 +39,13 @@ func NewPoller() Poller {
 	return p
 }
 
-func (p *pipePoller) Poll(measure bool) time.Duration {
-	if !measure {
-		p.await()
-		return 0
+func (p *pipePoller) Poll(yield bool) {
+	if yield {
+		// Linux checks the time slice when it reports the CPU time. sched_yield would give the rest of the
+		// slice away, which costs a third of the capacity on a shared core.
+		cpu.Time()
+		defer cpu.Time()
 	}
-	before := cpu.Time()
-	p.await()
-	return cpu.Time() - before
-}
-
-func (p *pipePoller) await() {
 	if p.raw == nil {
 		runtime.Gosched()
 		return

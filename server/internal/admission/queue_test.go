@@ -56,24 +56,6 @@ func TestAQuietCallerIsServedNextToAFarLargerFlood(t *testing.T) {
 	}
 }
 
-func TestALastingSurgeMostlyHasAShortQueue(t *testing.T) {
-	for _, timeout := range []time.Duration{500 * ms, time.Second, DefaultTimeout} {
-		s := newSim(t)
-		flood := s.add(4, 2*s.capacity(1), timeout)
-		s.run(timeout + time.Second)
-		short := 0
-		for range 100 {
-			s.callers = flood
-			if s.run(100 * ms); s.queue.backlog.calls <= int(2*shortQueue.Seconds()*s.capacity(1)) {
-				short++
-			}
-		}
-		if short < 75 {
-			t.Errorf("with a timeout of %v, the queue was short in %d of 100 samples", timeout, short)
-		}
-	}
-}
-
 func TestANodeAdaptsWhenItLosesCPUTime(t *testing.T) {
 	s := newSim(t)
 	rate := 0.7 * s.capacity(1)
@@ -143,16 +125,9 @@ func TestCallersThatGiveUpEarlyAreServed(t *testing.T) {
 	s.run(5 * time.Second)
 	s.finish()
 	wantServed(t, flood, 0.7*5*s.capacity(1))
-}
-
-func TestSequentialCallersAreSlowedDownByTheirRejections(t *testing.T) {
-	s := newSim(t)
-	flood := s.add(8, 0, 100*ms, func(c *caller) { c.window, c.sequential = 125, true })
-	quiet := s.add(1, 50, 100*ms, func(c *caller) { c.sequential = true })
-	s.run(3 * time.Second)
-	s.finish()
-	wantServed(t, flood, 0.5*3*s.capacity(1))
-	wantAllServed(t, "the quiet caller", quiet)
+	if got := total(flood); got.causes[Canceled] == 0 {
+		t.Errorf("%+v, want the first calls that were given up to be rejected as canceled", got)
+	}
 }
 
 func TestCallersThatSendAgainAtOnceAreServed(t *testing.T) {
@@ -174,6 +149,19 @@ func TestAGatewayGetsMoreThanAnEqualShareNextToManyFloods(t *testing.T) {
 	s.callers = floods
 	gateway := s.add(1, 0.1*s.capacity(1), 50*ms)
 	s.run(2 * time.Second)
+	s.finish()
+	wantAllServed(t, "the gateway", gateway)
+}
+
+// After each stop, the gateway has nearly as many calls queued as a flood.
+func TestABusyGatewayGoesAheadOfPatientFloods(t *testing.T) {
+	s := newSim(t)
+	s.stopEvery, s.stopFor = 200*ms, 30*ms
+	floods := s.add(50, 0, DefaultTimeout, func(c *caller) { c.window = 80 })
+	s.run(time.Second)
+	s.callers = floods
+	gateway := s.add(1, 0.15*s.capacity(1), 100*ms)
+	s.run(1500 * ms)
 	s.finish()
 	wantAllServed(t, "the gateway", gateway)
 }
@@ -211,15 +199,6 @@ func TestABusyNodeSpendsLittleOnEndingRounds(t *testing.T) {
 	s.run(2 * time.Second)
 	s.finish()
 	wantServed(t, callers, 0.9*2*s.capacity(1))
-}
-
-func TestOtherWorkDoesNotStarveCalls(t *testing.T) {
-	s := newSim(t)
-	s.otherWork = 20 * ms
-	callers := s.add(4, 0.3*s.capacity(1), time.Second)
-	s.run(5 * time.Second)
-	s.finish()
-	wantAllServed(t, "the callers", callers)
 }
 
 // floodWithBatches has eight callers send batches of 1,000 checks, next to one with small batches.
@@ -283,37 +262,87 @@ func TestQueuedBytesAreLimited(t *testing.T) {
 	}
 }
 
-func TestARejectionDoesNotWaitForItsFlowsTurn(t *testing.T) {
+func TestCallsAreRejectedOnArrivalRatherThanInTheQueue(t *testing.T) {
 	s := newSim(t)
-	callers := s.add(200, 0, 400*time.Millisecond, func(c *caller) { c.checks = 500 })
-	for _, c := range callers {
-		s.arrive(c, s.now)
-	}
-	// These flows are ahead in the order of turns, and keep the node busy for seconds.
-	for _, call := range s.calls[:199] {
-		call.request.Timeout = time.Minute
-	}
-	s.callTime = time.Millisecond
-	s.run(400 * time.Millisecond)
-	if last := callers[199]; last.rejected != 1 {
-		t.Errorf("at its deadline: %+v", last.outcomes)
+	flood := s.add(4, 2*s.capacity(1), 100*ms)
+	s.run(3 * time.Second)
+	s.finish()
+	if got := total(flood); got.causes[LongQueue] < got.rejected*3/4 {
+		t.Errorf("%+v, want most rejections for a long queue", got)
 	}
 }
 
-func TestALongQueueIsRejectedOverSeveralRounds(t *testing.T) {
+// The node has time to start every call, but it shares its CPU with a peer that can finish only half.
+func TestANodeStartsNoMoreCallsThanItCanFinish(t *testing.T) {
 	s := newSim(t)
-	callers := s.add(4, 0, time.Second)
-	for i := range 1000 {
-		s.arrive(callers[i%len(callers)], s.now)
+	s.otherWork, s.peerTime = 3*ms, 10*s.callTime
+	callers := s.add(4, s.capacity(1)/5, 100*ms)
+	s.run(10 * time.Second)
+	s.finish()
+	wantServed(t, callers, 0.9*10*s.capacity(1)/10)
+	if got := total(callers); got.causes[InFlight] < got.rejected*3/4 {
+		t.Errorf("%+v, want most rejections for calls in flight", got)
 	}
-	s.now, s.cpu = s.now.Add(time.Second), 0
-	for len(s.calls) > 0 {
-		before := total(callers).rejected
-		if s.round(); total(callers).rejected-before > 250 {
-			t.Fatalf("one round has rejected %d calls", total(callers).rejected-before)
+}
+
+func TestLateCallsWithAShortTimeoutDontAffectPatientOnes(t *testing.T) {
+	s := newSim(t)
+	s.stopEvery, s.stopFor = 50*ms, 20*ms
+	hasty := s.add(1, 0.1*s.capacity(1), 20*ms)
+	patient := s.add(12, 0, time.Second, func(c *caller) { c.window = 150 })
+	s.run(3 * time.Second)
+	s.finish()
+	wantAllServed(t, "the patient callers", patient)
+	if total(hasty).rejected == 0 {
+		t.Error("the node was never overloaded")
+	}
+}
+
+// No flow is quiet here, because the floods' calls are still in their sockets.
+func TestAGatewayThatTheNodeKeepsUpWithMayWaitLonger(t *testing.T) {
+	now := time.Unix(1e9, 0)
+	for besideFloods, want := range map[bool]Outcome{false: ReadLate, true: Admitted} {
+		q := queue{budget: minBudget, rejectedAt: now}
+		r := &Request{Flow: new(Flow), Arrived: now.Add(-80 * ms), Timeout: 100 * ms, besideFloods: besideFloods}
+		q.tolerances.of(r).lower(now)
+		if got, quiet := q.judge(r, backlog{cost: callCost, calls: 1}, now); got != want || quiet {
+			t.Errorf("next to floods is %v: got %v, and quiet is %v", besideFloods, got, quiet)
 		}
 	}
-	if got := total(callers); got.rejected != 1000 || s.rounds > 10 {
-		t.Errorf("after %d rounds: %+v", s.rounds, got)
+}
+
+func TestRetriesGoAheadOfTheFloodOnTheirConnection(t *testing.T) {
+	s := newSim(t)
+	flood := s.add(1, 2*s.capacity(1), 100*ms)
+	retries := s.add(1, 0.05*s.capacity(1), 100*ms, func(c *caller) { c.retried, c.flow = true, flood[0].flow })
+	s.run(3 * time.Second)
+	s.finish()
+	wantAllServed(t, "the retries", retries)
+}
+
+func TestAFloodThatTakesABreakIsStillAFlood(t *testing.T) {
+	s := newSim(t)
+	floods := s.add(50, 0, DefaultTimeout, func(c *caller) { c.window = 80 })
+	s.run(3 * time.Second)
+	s.finish()
+	s.callers = floods
+	gateway := s.add(1, 0.1*s.capacity(1), 50*ms)
+	s.run(time.Second)
+	s.finish()
+	wantServed(t, gateway, 0.9*float64(total(gateway).sent()))
+}
+
+func TestAnOverloadedNodeRejectsOnArrivalWhatHasWaitedBeyondTheTolerance(t *testing.T) {
+	now := time.Unix(1e9, 0)
+	for _, c := range []struct {
+		lastRejection, waited time.Duration
+		want                  Outcome
+	}{{0, 60 * ms, Admitted}, {0, 70 * ms, ReadLate}, {time.Minute, 70 * ms, Admitted}} {
+		q := queue{budget: minBudget, rejectedAt: now.Add(-c.lastRejection)}
+		r := &Request{Flow: new(Flow), Arrived: now.Add(-c.waited), Timeout: 100 * ms}
+		q.tolerances.of(r).lower(now) // to 61%
+		if got, _ := q.judge(r, backlog{cost: callCost, calls: 1}, now); got != c.want {
+			t.Errorf("%+v: got %v", c, got)
+		}
 	}
 }

@@ -1,71 +1,73 @@
 package admission
 
-import "time"
+import (
+	"sync"
+	"time"
+)
 
 // A renewal needs no admission, but it does need one of its connection's streams. When they are all in
 // use, it waits in the client, behind a number of calls that the node can't see. This file has the
 // rule by which a node rejects those calls before a lease expires.
 
 const (
+	// With so many calls in the queue, a gRPC connection is nearly out of streams.
+	blockingCalls = 384
 	// A blockage is over after a break of this length.
 	blockageBreak = 2 * longestRound
-	// The node accepts one call in drainRatio from a connection that it is draining. If it accepted
-	// none, callers that send again after each rejection would never be served.
-	drainRatio = 16
 )
 
-// A blockage is a period in which a connection is nearly out of streams.
-type blockage struct {
-	since, lastCall time.Time
-	calls           int
-}
+// A blockage is a period in which a connection is nearly out of streams, or isn't being read.
+type blockage struct{ since, lastCall time.Time }
 
 // extend adds a call to the blockage, or starts a new one. It returns how long the blockage has lasted.
 func (b *blockage) extend(now time.Time) time.Duration {
 	if now.Sub(b.lastCall) > blockageBreak {
-		*b = blockage{since: now}
+		b.since = now
 	}
 	b.lastCall = now
-	b.calls++
 	return now.Sub(b.since)
 }
 
-// isBlockedBy reports whether so many calls in its socket block a connection. Its other streams may be
-// in use too, so fewer are enough once the caller has shown that it sends more than the connection carries.
-func (b *blockage) isBlockedBy(calls int) bool {
-	return calls >= maxFlowCalls || calls >= crowdedCalls && b.calls > 0
+// leases describes those that a connection may still renew. It is safe for concurrent use.
+type leases struct {
+	mu             sync.Mutex
+	shortest       time.Duration // TTL
+	shortestExpiry time.Time
+	lastExpiry     time.Time
 }
 
-// noteLease says that the flow's connection acquires or renews a lease.
-func (f *Flow) noteLease(ttl time.Duration) {
-	for old := f.leaseTTL.Load(); old == 0 || int64(ttl) < old; old = f.leaseTTL.Load() {
-		f.leaseTTL.CompareAndSwap(old, int64(ttl))
+func (l *leases) note(ttl time.Duration, now time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	expiry := now.Add(ttl)
+	if ttl <= l.shortest || now.After(l.shortestExpiry) {
+		l.shortest, l.shortestExpiry = ttl, expiry
+	}
+	if expiry.After(l.lastExpiry) {
+		l.lastExpiry = expiry
 	}
 }
 
-// delaysRenewals reports whether an arriving call must be rejected so that renewals get through. queued
-// says that the calls in the queue block its connection.
+// shortestTTL returns false if all leases have expired.
+func (l *leases) shortestTTL(now time.Time) (ttl time.Duration, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.shortest, now.Before(l.lastExpiry)
+}
+
+// delaysRenewals reports whether an arriving call must be rejected so that renewals get through.
 //
-// A node that is very short of CPU time falls behind even with a short queue, and the calls then fill
-// the socket. It catches up only if it serves few of them, which is too costly to do for a connection
-// that has never renewed a lease.
-func (r *Request) delaysRenewals(queued bool, now time.Time) bool {
+// In a surge, the calls in the client take several times as long to serve as they took to pile up. But
+// none of them waits beyond its deadline, so those with a short one are harmless.
+func (q *queue) delaysRenewals(r *Request, now time.Time) bool {
 	f := r.Flow
-	crowded := f.blockage.isBlockedBy(r.socketBacklog) && f.renews.Load()
-	if !queued && !crowded || !r.endangersLeases(f.blockage.extend(now)) {
+	if f.backlog.calls < blockingCalls && !q.pauses(f) {
 		return false
 	}
-	return queued || f.blockage.calls%drainRatio != 0
-}
-
-// endangersLeases reports whether a lease could expire if calls like this one block the connection any
-// longer. In a surge, the calls in the client take several times as long to serve as they took to pile
-// up. But none of them waits beyond its deadline.
-func (r *Request) endangersLeases(blocked time.Duration) bool {
-	ttl := time.Duration(r.Flow.leaseTTL.Load())
-	if ttl == 0 || blocked <= ttl/8 {
-		return false
+	blocked := f.blockage.extend(now)
+	if ttl, ok := f.leases.shortestTTL(now); ok && blocked > ttl/8 {
+		_, hasDeadline := r.Context.Deadline()
+		return !hasDeadline || r.Timeout > ttl/4
 	}
-	_, hasDeadline := r.Context.Deadline()
-	return !hasDeadline || r.Timeout > ttl/4
+	return false
 }

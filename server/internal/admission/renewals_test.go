@@ -7,49 +7,44 @@ import (
 )
 
 func TestABurstMayFillAConnectionUnlessItsLeasesAreShort(t *testing.T) {
-	for ttl, wantRejections := range map[time.Duration]bool{0: false, time.Minute: false, 4 * time.Second: true} {
+	type lease struct{ ttl, age time.Duration }
+	for name, c := range map[string]struct {
+		leases   []lease
+		rejected bool
+	}{
+		"no lease":                       {},
+		"a long lease":                   {leases: []lease{{ttl: time.Minute}}},
+		"a short and a long lease":       {leases: []lease{{ttl: 4 * time.Second}, {ttl: time.Hour}}, rejected: true},
+		"a long and a short lease":       {leases: []lease{{ttl: time.Hour}, {ttl: 4 * time.Second}}, rejected: true},
+		"a short lease that has expired": {leases: []lease{{time.Second, time.Minute}}},
+		"a long lease after a short one": {leases: []lease{{time.Second, time.Minute}, {ttl: time.Minute}}},
+		"a short lease that was renewed": {leases: []lease{{4 * time.Second, 5 * time.Second}, {4 * time.Second, 2 * time.Second}, {ttl: time.Hour}}, rejected: true},
+	} {
 		s := newSim(t)
 		burst := s.add(1, 0, DefaultTimeout, func(c *caller) { c.window = 512 })
-		if ttl > 0 {
-			burst[0].flow.noteLease(ttl)
-			burst[0].flow.noteLease(time.Hour)
+		for _, l := range c.leases {
+			burst[0].flow.leases.note(l.ttl, s.now.Add(-l.age))
 		}
 		s.run(2 * time.Second)
 		s.finish()
-		if got := total(burst); (got.rejected > 0) != wantRejections || got.late > 0 {
-			t.Errorf("with a TTL of %v: %+v", ttl, got)
+		if got := total(burst); (got.causes[Renewals] > 0) != c.rejected || !c.rejected && got.inTime != got.sent() || got.late > 0 {
+			t.Errorf("%s: %+v", name, got)
 		}
-	}
-}
-
-func renewing(ttl time.Duration) func(*caller) {
-	return func(c *caller) {
-		c.flow.noteLease(ttl)
-		c.flow.renews.Store(true)
-	}
-}
-
-// Rejecting all calls would take three quarters of this node's time.
-func TestAStarvedNodeReadsARenewalBeforeItsLeaseExpires(t *testing.T) {
-	const ttl = 3 * time.Second
-	s := newSim(t)
-	s.callTime = time.Millisecond
-	flood := s.add(1, 4.4*s.capacity(1), DefaultTimeout, renewing(ttl))
-	s.run(20 * time.Second)
-	s.finish()
-	if got := total(flood); flood[0].unread > ttl/2 || got.inTime < got.sent()/100 {
-		t.Errorf("%+v, and a renewal would have waited for %v", got, flood[0].unread)
 	}
 }
 
 func TestWorkersThatRenewAreServed(t *testing.T) {
 	for window, share := range map[int]float64{300: 0.95, 800: 0.25} {
 		s := newSim(t)
-		workers := s.add(1, 0, DefaultTimeout, renewing(time.Second), func(c *caller) { c.window = window })
-		s.run(5 * time.Second)
+		workers := s.add(1, 0, DefaultTimeout, func(c *caller) { c.window = window })
+		for range 10 {
+			workers[0].flow.leases.note(time.Second, s.now)
+			s.callers = workers
+			s.run(500 * ms)
+		}
 		s.finish()
 		wantServed(t, workers, share*5*s.capacity(1))
-		if got := total(workers); window < maxFlowCalls && got.rejected > 0 {
+		if got := total(workers); window < blockingCalls && got.rejected > 0 {
 			t.Errorf("%d workers leave streams free, and got %+v", window, got)
 		}
 	}
@@ -67,9 +62,10 @@ func TestCallsThatGiveUpSoonDontEndangerLeases(t *testing.T) {
 		{withDeadline, 20 * time.Second, true},
 		{t.Context(), DefaultTimeout, true},
 	} {
-		r := &Request{Context: c.ctx, Flow: new(Flow), Timeout: c.timeout}
-		r.Flow.noteLease(30 * time.Second)
-		if got := r.endangersLeases(time.Minute); got != c.want {
+		now := time.Unix(1e9, 0)
+		blocked := &Flow{backlog: backlog{calls: blockingCalls}, blockage: blockage{since: now.Add(-time.Minute), lastCall: now}}
+		blocked.leases.note(30*time.Second, now)
+		if got := new(queue).delaysRenewals(&Request{Context: c.ctx, Flow: blocked, Timeout: c.timeout}, now); got != c.want {
 			t.Errorf("%v with a timeout of %v: got %v", c.ctx, c.timeout, got)
 		}
 	}

@@ -29,17 +29,13 @@ type Request struct {
 	Flow    *Flow
 	Arrived time.Time     // at the socket
 	Timeout time.Duration // from Arrived
-	// RejectLate has the call wait in the queue before it is rejected. It is for HTTP/2 calls that are parsed
-	// either way. An early rejection would only bring the next call sooner.
-	RejectLate bool
 	// Retried says that an earlier try may have been counted. The call goes ahead like those of a quiet
 	// flow, because a rejection would fail a request that the customer has paid for.
 	Retried bool
 
 	// Set by a Conn.
-	besideFloods  bool            // the node keeps up with this connection, but not with several others
-	socketBacklog int             // how many calls have recently been in the socket at once
-	socketRead    <-chan struct{} // see socket.expectCancellation
+	besideFloods bool            // the node keeps up with this connection, but not with several others
+	socketRead   <-chan struct{} // see socket.expectCancellation
 
 	controller *Controller // nil until it is submitted
 	job        *job        // nil unless the node was busy
@@ -47,7 +43,6 @@ type Request struct {
 	claimed    bool
 	bypassed   bool  // see Controller.Bypass
 	abandoned  bool  // its caller has given up, or may have
-	fillsRound bool  // see queue.checkTime
 	decided    int32 // checks
 }
 

@@ -20,43 +20,48 @@ type sim struct {
 	callTime   time.Duration // of a served call with one check; a rejection takes a sixth of it
 	trips      int           // rounds that a started call waits for other nodes
 	otherWork  time.Duration // CPU time in each round
+	peerTime   time.Duration // that another node needs for each started call, one after another
 	// The node is stopped for stopFor, once in stopEvery.
 	stopEvery, stopFor time.Duration
 
-	now, stopped time.Time
-	cpu          time.Duration // used in this round
-	rounds       int
-	callers      []*caller
-	readable     fifo[*caller]
-	calls        []*simCall // accepted, and not ended
+	now, stopped, peerFree time.Time
+	rest                   int // of the round's budget
+	rounds                 int
+	callers                []*caller
+	readable               fifo[*caller]
+	calls                  []*simCall // accepted, and not ended
 }
 
 // A caller sends calls on one flow: at a rate, or whenever it has fewer than window in flight.
 type caller struct {
-	flow       Flow
-	rate       float64 // calls a second
-	window     int
-	checks     int
-	timeout    time.Duration
-	givesUp    time.Duration // if that is earlier than the timeout that it sends
-	remote     time.Duration // that a started call waits without using the CPU
-	sequential bool
-	streamed   bool
+	flow     *Flow
+	rate     float64 // calls a second
+	window   int
+	checks   int
+	timeout  time.Duration
+	givesUp  time.Duration // if that is earlier than the timeout that it sends
+	remote   time.Duration // that a started call waits without using the CPU
+	streamed bool
+	retried  bool
 
 	next     time.Time
 	socket   []time.Time // when the unread calls arrived
-	meter    rejectionMeter
 	inFlight int
-	unread   time.Duration // the longest time in the socket, which a renewal would wait too
 	outcomes
 }
 
 type outcomes struct {
 	inTime, late, rejected int // late calls were charged
 	slowest                time.Duration
+	causes                 [Outcomes]int
 }
 
 func (o outcomes) sent() int { return o.inTime + o.late + o.rejected }
+
+func (o *outcomes) noteRejection(cause Outcome) {
+	o.rejected++
+	o.causes[cause]++
+}
 
 type simCall struct {
 	*job
@@ -91,7 +96,7 @@ func (s *sim) capacity(checks int) float64 {
 func (s *sim) add(count int, rate float64, timeout time.Duration, changes ...func(*caller)) (added []*caller) {
 	for range count {
 		c := &caller{rate: rate / float64(count), checks: 1, timeout: timeout, next: s.now}
-		c.flow.opened = s.now
+		c.flow = &Flow{opened: s.now}
 		for _, change := range changes {
 			change(c)
 		}
@@ -103,13 +108,15 @@ func (s *sim) add(count int, rate float64, timeout time.Duration, changes ...fun
 
 func total(callers []*caller) (sum outcomes) {
 	for _, c := range callers {
-		sum = outcomes{sum.inTime + c.inTime, sum.late + c.late, sum.rejected + c.rejected, max(sum.slowest, c.slowest)}
+		sum = outcomes{sum.inTime + c.inTime, sum.late + c.late, sum.rejected + c.rejected, max(sum.slowest, c.slowest), sum.causes}
+		for cause, count := range c.causes {
+			sum.causes[cause] += count
+		}
 	}
 	return sum
 }
 
 func (s *sim) use(cpu time.Duration) {
-	s.cpu += cpu
 	s.now = s.now.Add(cpu / time.Duration(s.processors))
 	if s.stopEvery > 0 && s.now.Sub(s.stopped) >= s.stopEvery {
 		s.stopped, s.now = s.now, s.now.Add(s.stopFor)
@@ -129,7 +136,7 @@ func (s *sim) finish() {
 	for len(s.calls) > 0 || s.readable.len() > 0 {
 		s.round()
 	}
-	if q := &s.queue; q.backlog != (backlog{}) || q.active != 0 || q.weight != 0 || !q.isEmpty() || q.pace.inFlight.Load() != 0 {
+	if q := &s.queue; q.backlog != (backlog{}) || !q.isEmpty() || q.pace.inFlight.Load() != 0 {
 		s.t.Errorf("left behind: %+v, %d in flight", q.backlog, q.pace.inFlight.Load())
 	}
 }
@@ -137,17 +144,14 @@ func (s *sim) finish() {
 func (s *sim) round() {
 	s.rounds++
 	s.use(s.otherWork)
-	polled, measured := s.now, s.queue.isOverloaded(s.now)
+	polled := s.now
 	for _, i := range s.random.Perm(len(s.callers)) {
 		s.send(s.callers[i])
 	}
-	if s.read(); !measured {
-		s.cpu = 0
-	}
-	if rest := s.queue.startRound(s.processors, s.cpu, s.now); rest > 0 && !s.queue.isEmpty() {
+	s.read()
+	if s.rest = s.queue.startRound(s.now); s.rest > 0 && !s.queue.isEmpty() {
 		s.t.Fatal("a job waits although the round has budget left")
 	}
-	s.cpu = 0
 	s.calls = slices.DeleteFunc(s.calls, s.work)
 	s.recount()
 	if s.now.Equal(polled) {
@@ -172,14 +176,14 @@ func (s *sim) send(c *caller) {
 
 // read reads the sockets in turns, until they are empty or the round has had enough rejections.
 func (s *sim) read() {
-	for budget := s.processors * heldBudget; budget > 0 && s.readable.len() > 0; {
-		c, cost := s.readable.pop(), 0
-		for c.meter.lastCalls = len(c.socket); cost == 0 && len(c.socket) > 0; c.socket = c.socket[1:] {
-			c.meter.calls = 0
-			s.arrive(c, c.socket[0])
-			cost = c.meter.take()
+	for budget := max(s.queue.budget, minBudget); budget > 0 && s.readable.len() > 0; {
+		c := s.readable.pop()
+		for before := c.rejected; c.rejected < before+rejectionsPerTurn && len(c.socket) > 0; c.socket = c.socket[1:] {
+			if s.arrive(c, c.socket[0]); c.rejected == before+rejectionsPerTurn {
+				budget -= rejectionsPerTurn * rejectionCost
+			}
 		}
-		if budget -= cost; len(c.socket) > 0 {
+		if len(c.socket) > 0 {
 			s.readable.push(c)
 		}
 	}
@@ -188,18 +192,21 @@ func (s *sim) read() {
 func (s *sim) arrive(from *caller, at time.Time) {
 	s.use(s.callTime / 6)
 	c := &simCall{Context: context.Background(), sim: s, caller: from}
-	r := &Request{Context: c, Flow: &from.flow, Arrived: at, Timeout: from.timeout, RejectLate: from.sequential}
+	r := &Request{Context: c, Flow: from.flow, Arrived: at, Timeout: from.timeout, Retried: from.retried}
 	r.Work = Work{Checks: from.checks, streamed: from.streamed}
-	r.socketBacklog, from.unread = from.meter.backlog(), max(from.unread, s.now.Sub(at))
 	size := backlog{cost: r.cost(), calls: 1}
 	var quiet bool
 	r.outcome, quiet = s.queue.judge(r, size, s.now)
-	if from.meter.noteCall(r, s.now); r.outcome != Admitted {
-		from.rejected++
+	if r.outcome != Admitted {
+		from.noteRejection(r.outcome)
 		return
 	}
 	c.job = &job{request: r, cost: size.cost, quiet: quiet}
-	s.queue.push(c.job, size, s.now)
+	if s.rest -= size.cost; s.rest >= 0 {
+		c.grant(size.cost)
+	} else {
+		s.queue.push(c.job, size, s.now)
+	}
 	s.calls = append(s.calls, c)
 	from.inFlight++
 }
@@ -210,10 +217,7 @@ func (s *sim) work(c *simCall) (ended bool) {
 		if c.worked > 0 {
 			s.t.Fatal("a call was rejected after it had started")
 		}
-		if c.request.fillsRound { // it would otherwise have been rejected on arrival
-			s.use(s.callTime / 6)
-		}
-		c.caller.rejected++
+		c.caller.noteRejection(c.outcome)
 		c.caller.inFlight--
 		return true
 	}
@@ -225,7 +229,8 @@ func (s *sim) work(c *simCall) (ended bool) {
 			cpu -= s.callTime / 6
 		}
 		s.use(cpu)
-		c.worked, c.doneRound, c.doneAt = granted, s.rounds+s.trips, s.now.Add(c.caller.remote)
+		s.peerFree = s.now.Add(max(s.peerFree.Sub(s.now), 0) + s.peerTime)
+		c.worked, c.doneRound, c.doneAt = granted, s.rounds+s.trips, s.peerFree.Add(c.caller.remote)
 	}
 	if !c.has(c.cost) || s.rounds < c.doneRound || s.now.Before(c.doneAt) {
 		return false

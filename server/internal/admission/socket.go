@@ -17,7 +17,6 @@ type socket struct {
 	system     kernel
 	lag        *lagMeter
 	node       *Controller
-	meter      rejectionMeter
 
 	offset atomic.Int64 // bytes that were read
 	span   span         // includes the last read
@@ -68,9 +67,6 @@ func (s *socket) Read(p []byte) (int, error) {
 	now := s.lag.now()
 	if offset+int64(n) > s.span.end {
 		s.measure(n, n == len(p), now.Sub(began), now)
-	}
-	if n < len(p) {
-		s.meter.noteEmptied()
 	}
 	s.offset.Add(int64(n))
 	if s.node.HoldIfBehind() {

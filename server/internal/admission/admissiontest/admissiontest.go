@@ -23,13 +23,12 @@ type poller struct {
 
 func (p *poller) Close() {}
 
-func (p *poller) Poll(bool) time.Duration {
+func (p *poller) Poll(bool) {
 	runtime.Gosched()
 	time.Sleep(time.Duration(p.round.Load()))
 	if until := p.stalled.Load(); until != nil {
 		<-*until
 	}
-	return 0
 }
 
 // New returns an idle node.
@@ -64,11 +63,15 @@ func (n *Node) Overload() (resume func()) {
 	n.poller.stalled.Store(&until)
 	time.Sleep(100 * time.Millisecond)
 	hog.Leave()
-	others := make([]admission.Request, 4000*runtime.GOMAXPROCS(0))
+	others := make([]admission.Request, 4000)
 	for i := range others {
-		others[i] = admission.Request{Context: context.Background(), Flow: new(admission.Flow), Arrived: time.Now(), RejectLate: true}
+		others[i] = admission.Request{Context: context.Background(), Flow: new(admission.Flow), Arrived: time.Now(), Timeout: time.Hour}
 		others[i].Checks = 180
 		n.Submit(&others[i])
+	}
+	// Next to those patient batches, any other caller would count as quiet.
+	for range 1000 {
+		n.Submit(&admission.Request{Context: context.Background(), Flow: new(admission.Flow), Arrived: time.Now()})
 	}
 	return func() {
 		for i := range others {

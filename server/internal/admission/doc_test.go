@@ -1,0 +1,41 @@
+package admission
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+func read(t *testing.T, pattern string) string {
+	t.Helper()
+	paths, _ := filepath.Glob(pattern)
+	var all strings.Builder
+	for _, path := range paths {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		all.Write(text)
+	}
+	return all.String()
+}
+
+func TestThePackageCommentNamesTestsThatExist(t *testing.T) {
+	tests := read(t, "*_test.go")
+	for _, name := range regexp.MustCompile(`Test[A-Z]\w+`).FindAllString(read(t, "doc.go"), -1) {
+		if !strings.Contains(tests, "func "+name+"(") {
+			t.Errorf("doc.go names %s, which doesn't exist", name)
+		}
+	}
+}
+
+func TestEveryCauseIsExplained(t *testing.T) {
+	comment, manual := read(t, "doc.go"), read(t, "../../../docs/overload.md")
+	for cause := Admitted + 1; cause < Outcomes; cause++ {
+		if !strings.Contains(comment, " "+cause.String()) || !strings.Contains(manual, "| `"+cause.String()+"` |") {
+			t.Errorf("doc.go or docs/overload.md lacks the cause %q", cause)
+		}
+	}
+}
