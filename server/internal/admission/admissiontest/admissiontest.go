@@ -69,9 +69,10 @@ func (n *Node) Overload() (resume func()) {
 		others[i].Checks = 180
 		n.Submit(&others[i])
 	}
-	// Next to those patient batches, any other caller would count as quiet.
+	// Next to those patient batches, any other caller would count as quiet. These calls are stale, so they
+	// change what is typical without staying in the queue.
 	for range 1000 {
-		n.Submit(&admission.Request{Context: context.Background(), Flow: new(admission.Flow), Arrived: time.Now()})
+		n.Submit(&admission.Request{Context: context.Background(), Flow: new(admission.Flow), Arrived: time.Now().Add(-time.Second)})
 	}
 	return func() {
 		for i := range others {
