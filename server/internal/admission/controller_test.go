@@ -185,6 +185,8 @@ func TestShortBurstsDontMakeANodeSeemFast(t *testing.T) {
 			}
 			time.Sleep(100 * ms)
 		}
+		c.mu.Lock()
+		defer c.mu.Unlock()
 		if c.queue.budget > idleBudget {
 			t.Errorf("a round starts %d calls", c.queue.budget/callCost)
 		}

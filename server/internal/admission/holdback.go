@@ -8,7 +8,7 @@ import "time"
 
 // What it costs to let a connection go on. A round spends as much on that as on starting calls.
 const (
-	readCost      = callCost
+	readCost      = callCost / 2
 	rejectionCost = callCost / 4 // of a gRPC call, right after its headers
 )
 
