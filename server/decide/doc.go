@@ -17,7 +17,8 @@
 //	ask         has the cluster decide all deferred items at once, and puts the answers in their places
 //	record      counts, logs and traces a result
 //
-// Before that, admission.go makes checks and acquisitions wait on a busy node, and rejection.go reports those that it rejects.
+// Before that, admission.go makes checks and acquisitions wait on a busy node, or rejects them.
+// rejection.go has the error, the metrics and the log line of a rejection.
 //
 // That is all there is to a plain check. For other customers, the resolver leaves resolve.go for customer.go, and
 // package account works out the plan. lookup.go waits for the application, fallback.go serves keys that it can't

@@ -62,7 +62,11 @@ func (s *Service) Reject(ctx context.Context, method metrics.Method, now time.Ti
 // RejectEarly reports whether a port should respond to a rejected single call for key without parsing
 // it, and counts the rejection. Otherwise the call's handler must run as usual.
 func (s *Service) RejectEarly(r *admission.Request, method metrics.Method, key string) bool {
-	return r.Outcome() != admission.Paused && !s.MustDecide(r, key) && s.Reject(r, method, s.Now()) != nil
+	if r.Outcome() == admission.Paused || s.MustDecide(r, key) {
+		return false
+	}
+	_ = s.Reject(r, method, s.Now())
+	return true
 }
 
 // causeOf returns why a call is rejected. If admission hasn't rejected it, it has run out of time.
@@ -109,6 +113,13 @@ func (c *Call) rejectPart(a *peer.Answer) error {
 	if a.Undecided {
 		cause = admission.Deadline
 	}
-	_ = c.reject(cause)
-	return Overloaded() // as in a batch that is rejected whole, it has a retry delay
+	return withRetryDelay(c.reject(cause))
+}
+
+// withRetryDelay returns the error of a rejection as the callers of batches and of Usage get it.
+func withRetryDelay(err error) error {
+	if IsRejection(err) {
+		return Overloaded()
+	}
+	return err
 }

@@ -80,7 +80,7 @@ func (c *Call) forEachAdmitted(n int, work func(i int)) error {
 	r := admission.Claim(c.ctx)
 	if r != nil {
 		if r.Checks = n; !c.Await(r) {
-			return c.Reject(n)
+			return withRetryDelay(c.Reject(n))
 		}
 		defer r.End(false)
 		defer r.Leave()
