@@ -69,7 +69,7 @@ func hasReport(items []Item) bool {
 
 // MustDecide reports whether a single call for key is decided even if it is rejected.
 func (s *Service) MustDecide(r *admission.Request, key string) bool {
-	return s.denied.has(&Item{Key: key}, s.Now()) && !r.IsStale()
+	return s.denied.has(&Item{Key: key}, s.Now()) && !r.IsExpired()
 }
 
 // hasDeniedKey reports whether a small call checks a key that was just denied.

@@ -42,3 +42,6 @@ func (j *job) signal() {
 
 // has reports whether the queue has granted this much, or all that the job has asked for.
 func (j *job) has(cost int) bool { return j.granted.Load() >= int64(min(cost, j.cost)) }
+
+// isStale reports whether it is too late for the job to start.
+func (j *job) isStale(now time.Time) bool { return j.granted.Load() == 0 && j.request.isStale(now) }

@@ -1,6 +1,9 @@
 package admission
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // quantum is the work that a flow gets before it is the next one's turn.
 const quantum = 16 * callCost
@@ -102,6 +105,11 @@ func (q *queue) startRound(now time.Time) (rest int) {
 			q.flows.push(f)
 		}
 	}
+	// By a flow's next turn, the callers of its stale jobs may have timed out.
+	q.flows.items = slices.DeleteFunc(q.flows.items, func(f *Flow) bool {
+		q.serve(&f.jobs, 0, now)
+		return f.jobs.len() == 0
+	})
 	return rest - q.serve(&q.quiet, rest, now)
 }
 
@@ -114,9 +122,9 @@ func (q *queue) nextBudget(now time.Time) int {
 }
 
 // serve starts or rejects the first jobs of a list, and returns how much of budget that has used. A
-// batch that needs more stays at the front.
+// batch that needs more stays at the front. Rejecting a stale job needs no budget.
 func (q *queue) serve(jobs *fifo[*job], budget int, now time.Time) (used int) {
-	for used < budget && jobs.len() > 0 {
+	for jobs.len() > 0 && (used < budget || jobs.front().isStale(now)) {
 		j := jobs.front()
 		if j.left.cost > 0 && (j.granted.Load() > 0 || q.mayStart(j, now)) {
 			part := min(j.left.cost, budget-used)
