@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/cluster/peer"
@@ -71,8 +72,20 @@ func (n *Node) Ask(ctx context.Context, calls []*peer.Call) []peer.Answer {
 // askOnce is Ask, but returns provisional denials as they are.
 func (n *Node) askOnce(ctx context.Context, calls []*peer.Call) []peer.Answer {
 	r := n.newAwaitedRequest(ctx, calls, nil)
+	r.outlastRefusal()
 	r.decide()
 	return r.wait()
+}
+
+// outlastRefusal blocks while the node refuses calls after a pause, if the caller can spare that time.
+// A caller that has asked another node in the meantime has canceled by then.
+func (r *request) outlastRefusal() {
+	for n, tries := r.node, maxTickGap/ownership.TickInterval; tries > 0 && len(r.calls) > 0; tries-- {
+		if now := n.Clock(); !n.pauses.refusing(now) || r.calls[0].Deadline.Sub(now) < time.Second {
+			return
+		}
+		r.pause(n.routesChanged.Load(), ownership.TickInterval)
+	}
 }
 
 // Decide decides calls that another node has forwarded, or forwards them once more. It waits for their turn at the Gate, but not

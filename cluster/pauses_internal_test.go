@@ -1,10 +1,13 @@
 package cluster
 
 import (
+	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/cluster/ownership"
+	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -28,5 +31,33 @@ func TestANodeDecidesBetweenRepeatedPauses(t *testing.T) {
 		if end := now.Add(step.refusal); !p.refusing(end-1) || p.refusing(end) {
 			t.Errorf("pause %d: calls are refused for %v, want %v", i, limiter.Instant(p.until.Load()).Sub(now), step.refusal)
 		}
+	}
+}
+
+func TestAPatientCallOutlastsTheRefusalAfterAPause(t *testing.T) {
+	tier, err := limiter.NewTier(limiter.TierSpec{Name: "t", Windows: []limiter.Window{{Limit: 10, Per: time.Minute}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, c := range map[string]struct {
+		timeout, givesUp, took time.Duration
+		counted                int
+	}{
+		"patient":  {timeout: 30 * time.Second, givesUp: time.Minute, took: refuseAfter, counted: 1},
+		"hasty":    {timeout: 500 * time.Millisecond, givesUp: time.Minute},
+		"canceled": {timeout: 30 * time.Second, givesUp: refuseAfter / 2, took: refuseAfter / 2},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			n := holderOf(t, tier)
+			start, origin := n.Clock(), time.Now()
+			n.Clock = func() limiter.Instant { return start.Add(time.Since(origin)) }
+			n.pauses.refuse(start)
+			ctx, cancel := context.WithTimeout(t.Context(), c.givesUp)
+			defer cancel()
+			a := n.Ask(ctx, []*peer.Call{{Kind: peer.Check, Of: tier, Cost: 1, HasCost: true, Deadline: start.Add(c.timeout)}})[0]
+			if took := time.Since(origin); took != c.took || n.table.Keys() != c.counted || a.Undecided != (c.counted == 0) {
+				t.Errorf("%s: got %+v after %v, and %d keys", name, a, took, n.table.Keys())
+			}
+		})
 	}
 }
