@@ -100,11 +100,6 @@ func (c *sheddingConn) shed(header []byte) bool {
 		Arrived: decider.Admission.Arrival(c.socket), Timeout: r.wait,
 		Work: admission.Work{Checks: 1, Acquires: r.lease},
 	}
-	if decider.MustDecide(request, r.key) {
-		decider.Admission.Bypass(request)
-		c.submitted.Store(request)
-		return false
-	}
 	if c.awaitTurn(request) || !decider.RejectEarly(request, method, r.key) {
 		c.submitted.Store(request)
 		return false

@@ -92,8 +92,6 @@
 //   - A gRPC connection waits for its turn after 16 rejections. TestAConnectionIsHeldAfterItsRejections
 //   - An HTTP/1 rejection is delayed by up to half of the timeout, and then waits for its turn, because the
 //     connection sends its next request at once. TestRejectionsAreHeldAndThenSpreadOverRounds
-//   - An HTTP/1 request for a key that was just denied waits only for that turn, and not in the queue, so
-//     that its gateway doesn't time out and fail open. TestADenialWaitsOnlyForItsTurn
 //   - In a round that has lasted 60 ms, every read waits for its turn. That takes hundreds of busy
 //     connections. TestReadsAreHeldOnlyInALongRound
 //   - While over 1,024 calls are queued, a gRPC connection with over 48 of them isn't read. That limits the

@@ -52,24 +52,6 @@ func TestRejectionsAreHeldAndThenSpreadOverRounds(t *testing.T) {
 	}
 }
 
-func TestADenialWaitsOnlyForItsTurn(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
-		const round = 2 * ms
-		c, began := newOverloaded(slowPoller{round}), time.Now()
-		defer time.Sleep(time.Second) // for the last round
-		for range 3 * minBudget / ParsedHTTP {
-			r := &Request{Arrived: time.Now(), Timeout: 600 * ms}
-			if c.Bypass(r); c.AwaitTurn(r) != Admitted || r.FoundBusy() {
-				t.Fatal("the request was rejected or queued")
-			}
-			c.HoldResponse(r, ParsedHTTP)
-		}
-		if took := time.Since(began); took != 2*round {
-			t.Errorf("the denials of three rounds took %v", took)
-		}
-	})
-}
-
 func TestReadsAreHeldOnlyInALongRound(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		poller := make(manualPoller)

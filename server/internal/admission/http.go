@@ -49,17 +49,10 @@ func (c *Controller) Abandon(r *Request) {
 	c.overloaded.Store(c.queue.isOverloaded(now))
 }
 
-// Bypass admits an HTTP/1 request that would be decided even if it were rejected. The request waits only
-// once, for its turn in HoldResponse. With a wait in the queue too, the denials of a flooding key would
-// come so late that its gateway fails open.
-func (c *Controller) Bypass(r *Request) { r.controller, r.bypassed = c, true }
-
 // HoldResponse blocks until the response to a rejected HTTP/1 request may be sent, even if the request
 // was decided after all. It returns at once for a request that was admitted in its turn.
 func (c *Controller) HoldResponse(r *Request, cost int) {
-	if r.bypassed {
-		c.hold(cost)
-	} else if r.outcome != Admitted && c.overloaded.Load() {
+	if r.outcome != Admitted && c.overloaded.Load() {
 		time.Sleep(time.Until(r.Arrived.Add(holdTime(r.Timeout))))
 		c.hold(cost)
 	}

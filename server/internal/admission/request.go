@@ -41,7 +41,6 @@ type Request struct {
 	job        *job        // nil unless the node was busy
 	outcome    Outcome
 	claimed    bool
-	bypassed   bool  // see Controller.Bypass
 	abandoned  bool  // its caller has given up, or may have
 	decided    int32 // checks
 }
