@@ -36,7 +36,8 @@
 //     It is common when nodes that forward to each other are all short of CPU time.
 //     TestANodeStartsNoMoreCallsThanItCanFinish
 //   - queue_timeout and canceled: It was queued, but its turn came too late, or its caller had given up.
-//     TestCallersThatGiveUpEarlyAreServed
+//     After 7/8 of its timeout, it is rejected even if it isn't its flow's turn.
+//     TestCallersThatGiveUpEarlyAreServed, TestAQueuedCallIsRejectedBeforeItsTimeout
 //
 // A rejection has the cause paused instead if the process was stopped, few calls are queued, and the node
 // isn't overloaded. Its caller may then retry (pause.go). TestOnePauseIsNoOverload

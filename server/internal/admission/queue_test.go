@@ -298,6 +298,23 @@ func TestLateCallsWithAShortTimeoutDontAffectPatientOnes(t *testing.T) {
 	}
 }
 
+func TestAQueuedCallIsRejectedBeforeItsTimeout(t *testing.T) {
+	s := newSim(t)
+	s.callTime = time.Millisecond
+	callers := s.add(32, 0, 400*ms, func(c *caller) { c.window = 20 })
+	for range 200 {
+		s.round()
+		for _, c := range s.calls {
+			if waited := s.now.Sub(c.request.Arrived); c.worked == 0 && waited > c.request.Timeout {
+				t.Fatalf("a call is still queued after %v", waited)
+			}
+		}
+	}
+	if total(callers).causes[QueueTimeout] == 0 {
+		t.Error("every call had its turn in time")
+	}
+}
+
 // No flow is quiet here, because the floods' calls are still in their sockets.
 func TestAGatewayThatTheNodeKeepsUpWithMayWaitLonger(t *testing.T) {
 	now := time.Unix(1e9, 0)
