@@ -2,7 +2,6 @@ package decide
 
 import (
 	"cmp"
-	"errors"
 	"math"
 	"slices"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
+	"github.com/overten/sluice/server/internal/admission"
 )
 
 // One is Each for a single item, whose error is the call's.
@@ -202,21 +202,22 @@ func (c *Call) ask(results []Result, together bool) (forwarded bool) {
 		answers = c.service.Cluster.Ask(c.ctx, c.deferredCalls(c.flow()))
 	}
 	wall := c.service.Now()
-	var overloaded error // the same for all checks of a batch that are refused
-	// Checks that run out of time are rejections too, unless an outage explains that.
-	lateFromOverload := c.list != "" && c.isOnOverloadedNode() &&
-		slices.ContainsFunc(answers, func(a peer.Answer) bool { return a.Undecided }) && c.service.WhyUndecided() == ""
+	var rejection error // the same for all checks of a batch that are rejected
+	late := admission.Admitted
+	if c.list != "" && slices.ContainsFunc(answers, func(a peer.Answer) bool { return a.Undecided }) && c.service.WhyUndecided() == "" {
+		late = c.whyLate()
+	}
 	for i := range answers {
 		d, a := &c.deferred[i], &answers[i]
 		r, item := &results[d.place], &Item{RequestID: d.requestID}
 		forwarded = forwarded || a.Forwarded
-		rejected := errors.Is(a.Err, cluster.ErrOverloaded) || a.Undecided && lateFromOverload
+		cause := rejectionIn(a, late)
 		switch {
-		case c.list != "" && !together && d.lease == nil && !d.ofRule && rejected:
-			if overloaded == nil {
-				overloaded = c.rejectPart(a)
+		case c.list != "" && !together && d.lease == nil && !d.ofRule && cause != admission.Admitted:
+			if rejection == nil {
+				rejection = withRetryDelay(c.reject(cause))
 			}
-			*r = Result{Err: overloaded}
+			*r = Result{Err: rejection}
 		case a.Undecided || a.Unknown || a.Err != nil:
 			*r = Result{Err: c.errorOf(a, d.place)}
 		case d.lease != nil:

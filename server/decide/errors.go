@@ -47,8 +47,8 @@ func (c *Call) errorOf(a *peer.Answer, place int) error {
 		text := "no node decided within the deadline"
 		if why := c.service.WhyUndecided(); why != "" {
 			text += "; the node that was asked says: " + why
-		} else if c.list == "" && c.isOnOverloadedNode() {
-			return c.reject(admission.Deadline)
+		} else if cause := c.whyLate(); c.list == "" && cause != admission.Admitted {
+			return c.reject(cause)
 		}
 		return rpcerror.Unavailable(text)
 	case a.Unknown:
@@ -65,8 +65,8 @@ func (c *Call) errorOf(a *peer.Answer, place int) error {
 
 // expired returns the error for a call whose caller waits no longer. Of a batch a part may have been decided.
 func (c *Call) expired(batch bool) error {
-	if c.list == "" && c.isOnOverloadedNode() {
-		return c.reject(admission.Deadline)
+	if cause := c.whyLate(); c.list == "" && cause != admission.Admitted {
+		return c.reject(cause)
 	}
 	if batch {
 		return rpcerror.Unavailable("the call ended before all of it was decided")

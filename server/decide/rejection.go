@@ -2,6 +2,7 @@ package decide
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"time"
 
@@ -101,19 +102,25 @@ func (c *Call) reject(cause admission.Outcome) error {
 // Rejected reports whether the call was rejected, wholly or in part, because a node is overloaded.
 func (c *Call) Rejected() bool { return IsRejection(c.rejection) }
 
-// isOnOverloadedNode reports whether a call that runs out of time with nothing counted is a rejection.
-// Callers would otherwise take it for an outage, and retry.
-func (c *Call) isOnOverloadedNode() bool {
-	return c.request != nil && c.service.Admission.IsOverloaded()
+// whyLate returns the cause of rejection for a call that runs out of time with nothing counted, or Admitted
+// if that isn't a rejection. Callers would otherwise take an overload for an outage, and retry.
+func (c *Call) whyLate() admission.Outcome {
+	if c.request == nil {
+		return admission.Admitted
+	}
+	return c.service.Admission.WhyLate()
 }
 
-// rejectPart returns the error for a check of a batch that has no decision because a node is overloaded.
-func (c *Call) rejectPart(a *peer.Answer) error {
-	cause := admission.Leader
-	if a.Undecided {
-		cause = admission.Deadline
+// rejectionIn returns why the cluster has rejected a check, or Admitted if it hasn't. late is the cause for
+// one that has run out of time.
+func rejectionIn(a *peer.Answer, late admission.Outcome) admission.Outcome {
+	switch {
+	case a.Undecided:
+		return late
+	case errors.Is(a.Err, peer.ErrOverloaded):
+		return admission.Leader
 	}
-	return withRetryDelay(c.reject(cause))
+	return admission.Admitted
 }
 
 // withRetryDelay returns the error of a rejection as the callers of batches and of Usage get it.

@@ -3,19 +3,21 @@
 //
 // # A call's way
 //
-// A port describes each call as a [Request]: when it arrived in its socket, how long its caller waits (its
-// timeout), and its [Flow]. A flow is one gRPC connection, or an eighth of the keys of one HTTP client.
-// decide.Call.Await submits the request and waits for its [Outcome]. To reject cheaply, a port can submit
-// it earlier, through a [Conn], a [Stream] or [Controller.AwaitTurn].
+// A port (gRPC or HTTP) describes each call as a [Request]: about when it arrived in its socket, how long
+// its caller waits (its timeout), and its [Flow]. A flow is one gRPC connection. The requests from one HTTP
+// client are spread over eight flows, by key. decide.Call.Await submits the request and waits for its
+// [Outcome]. To reject cheaply, a port can submit it earlier, through a [Conn], a [Stream] or
+// [Controller.AwaitTurn].
 //
 // The node works in rounds. A round lasts until the Go runtime has polled the network, which it does when
 // it has run out of other work. Each round starts a limited amount of work, its budget, and other calls
 // wait in the queue. Renewals, releases, health checks and messages from other nodes need no admission,
 // so they wait for about one round.
 //
-// The node is overloaded for a second after each rejection, and also when calls have been queued for half
-// a second without a break. A call may wait for 7/8 of its timeout, unless the node is overloaded. Then
-// it may wait for a share between 1/10 and 7/8, which is called the tolerance.
+// The node is overloaded for a second after it has rejected a call for any cause but paused, and also when
+// calls have been queued for half a second without a break. A call may wait for 7/8 of its timeout. On an
+// overloaded node, it may wait only for a share between 1/10 and 7/8, which is called the tolerance. A
+// wait of 5 ms is always allowed.
 //
 // # Why a call is rejected
 //
@@ -24,79 +26,93 @@
 //
 //   - memory: Queued batches would take more than 64 MiB in its flow, or 256 MiB in all.
 //     TestQueuedBytesAreLimited
-//   - renewals: Its connection has been nearly out of streams for an eighth of a lease's TTL, so a renewal
-//     would wait in the client until the lease expires. Calls whose deadline is at most a quarter of the
-//     TTL are exempt (renewals.go). TestABurstMayFillAConnectionUnlessItsLeasesAreShort
-//   - read_late: It has already waited too long in its socket, as after a garbage collection.
-//     TestAnOverloadedNodeRejectsOnArrivalWhatHasWaitedBeyondTheTolerance
-//   - long_queue: The node is overloaded, and the calls ahead would use up the tolerance. This is the usual
-//     cause in a surge. TestCallsAreRejectedOnArrivalRatherThanInTheQueue
-//   - in_flight: Rounds are slow, and more calls have started than the node finishes in a fifth of the
-//     timeout. This applies if the node is overloaded, or has just answered a call after 80% of its timeout.
-//     It is common when nodes that forward to each other are all short of CPU time.
-//     TestANodeStartsNoMoreCallsThanItCanFinish
-//   - queue_timeout and canceled: It was queued, but its turn came too late, or its caller had given up.
-//     After 7/8 of its timeout, it is rejected even if it isn't its flow's turn.
+//   - renewals: Its connection has had 384 calls queued, or hasn't been read, for an eighth of a lease's TTL.
+//     A renewal would wait in the client until the lease expires. Calls whose deadline is at most a quarter
+//     of the TTL are exempt (renewals.go). TestABurstMayFillAConnectionUnlessItsLeasesAreShort
+//   - read_late: It has already waited too long in its socket. That is usual after a stall, and when the node
+//     can hardly keep up with reading. TestAnOverloadedNodeRejectsOnArrivalWhatHasWaitedBeyondTheTolerance
+//   - long_queue: The node is overloaded, more than a round's budget is queued, and the calls ahead would use
+//     up the tolerance. TestCallsAreRejectedOnArrivalRatherThanInTheQueue
+//   - in_flight: Rounds take over 1/50 of the timeout, and more calls have started than the node finishes in
+//     a fifth of the timeout, or starts in a round. This applies if the node is overloaded, or has just
+//     answered a call after 80% of its timeout. It is common when nodes that forward to each other are all
+//     short of CPU time. TestANodeStartsNoMoreCallsThanItCanFinish
+//   - queue_timeout and canceled: It was queued, but its turn came too late, or its caller had given up. A
+//     queued call may exceed the tolerance by a quarter of its timeout, up to 100 ms. After 7/8 of its
+//     timeout, it is rejected even if it isn't its flow's turn.
 //     TestCallersThatGiveUpEarlyAreServed, TestAQueuedCallIsRejectedBeforeItsTimeout
 //
-// A rejection has the cause paused instead if the process was stopped, few calls are queued, and the node
-// isn't overloaded. Its caller may then retry (pause.go). TestOnePauseIsNoOverload
+// If the node isn't overloaded, and finds late calls while fewer than 16 are queued, it assumes that it
+// was stopped or got no CPU time. The cause is then paused, and callers may retry. That lasts for 100 ms, or
+// until the node has caught up. TestOnePauseIsNoOverload
 //
-// Package decide adds two causes for calls that have started: deadline if a call runs out of time on an
-// overloaded node, and leader if the key's leader rejects it. It also decides two kinds of call although
-// they are rejected: reports of a cost, and checks of a key that was just denied.
+// After a pause, the age of a call in a socket is uncertain. pause.go keeps expired ones from being counted.
+// TestACallThatMayHaveExpiredWaitsForItsCancellation, TestAStreamKnowsWhichMessagesWaitedInAPause
+//
+// Package decide reports the causes of calls that have started, but get no decision: leader if the key's
+// leader rejects the call, deadline on an overloaded node, and paused after a pause of over 250 ms.
+//
+// It also overrules two rejections. It counts a cost that Envoy reports after a response, and it checks a
+// key that was denied in the last second or two, unless the call has expired. A gRPC port looks for such
+// keys only on a connection where they make up over an eighth of the calls (flow.go).
 //
 // # How long a call may wait (tolerance.go)
 //
 //   - The tolerance falls by 30% when a call leaves the queue with too little time, or was canceled. Calls
-//     would otherwise be charged without a response. TestCallersThatGiveUpEarlyAreServed
-//   - It rises by a tenth of the timeout in each second, so that a pool of workers gets over a stall.
-//     TestCallersThatWaitForResponsesAreNotRejected
-//   - Each range of timeouts has its own tolerance, so that a gateway's late calls don't get a patient job
-//     rejected. TestLateCallsWithAShortTimeoutDontAffectPatientOnes
+//     would otherwise be counted after their callers have gone. TestCallersThatGiveUpEarlyAreServed
+//   - It rises by a tenth of the timeout in each second. Workers that each wait for their last response
+//     would otherwise be rejected for ever after one stall. TestCallersThatWaitForResponsesAreNotRejected
+//   - Each range of timeouts has its own tolerance, so that a gateway's late calls don't get a job with a
+//     long timeout rejected. TestLateCallsWithAShortTimeoutDontAffectPatientOnes
 //
 // # Who goes first (quiet.go)
 //
-// Flows take turns. Quiet and steady calls get three quarters of each round before that. Quiet calls are
-// also exempt from the tolerance, long_queue and in_flight.
+// Up to three quarters of a round go to quiet and steady calls, none of which may be more work than 16
+// single calls. Then the flows take turns, with that much work each. Quiet calls are also exempt from the
+// tolerance, long_queue and in_flight.
 //
-//   - A small call is quiet if its flow asks for a quarter of what the typical flow does, or less. That
-//     serves a gateway next to a flood. TestASurgeIsServedAtCapacity
-//   - What a flow asks for is weighted by the timeout, for a busy gateway next to patient floods.
+//   - A flow's excess is its work that is queued or was just rejected. A call is quiet if its flow has at most
+//     a quarter of the excess that the average call's flow has. That serves a gateway next to a flood.
+//     TestASurgeIsServedAtCapacity
+//   - The excess is weighted by the timeout, for a busy gateway next to floods with long timeouts.
 //     TestABusyGatewayGoesAheadOfPatientFloods
-//   - Envoy's retries are quiet, because their first try may have been counted.
+//   - Envoy's retries are always quiet, because their first try may have been counted.
 //     TestRetriesGoAheadOfTheFloodOnTheirConnection
-//   - Among eight or more flows, one is steady if it is established and had no backlog a second ago. A
-//     gateway then catches up after a stall. TestAGatewayWorksOffItsBacklogNextToManyFloods
-//   - A flow that had a long backlog among that many flows is neither quiet nor steady for 30 seconds.
+//   - Among eight or more flows, a call is steady if its connection had nothing queued a second ago, and was
+//     two seconds old then. A gateway then catches up after a stall.
+//     TestAGatewayWorksOffItsBacklogNextToManyFloods
+//   - A flow that had over 48 calls queued among that many flows is neither quiet nor steady for 30 seconds.
 //     TestAFloodThatTakesABreakIsStillAFlood
 //   - If the node keeps up with reading one connection but not with several others, that one has the same
 //     exemptions as quiet calls. TestAGatewayThatTheNodeKeepsUpWithMayWaitLonger
 //
 // # How much a round starts (queue.go, work.go)
 //
-//   - The budget is what the node has recently done in 4 ms, and at least 16 calls. So it follows the CPU
+//   - The budget is what the node has recently done in 4 ms, from 16 to 2,048 calls. So it follows the CPU
 //     time that the node really gets. TestABusyNodeSpendsLittleOnEndingRounds
-//   - A node with time to spare takes 256 calls at once, because polls cost CPU time.
+//   - A node with time to spare takes 256 calls at once. It would otherwise poll for each call.
 //     TestANodeWithTimeToSpareRarelyPolls
 //   - An overloaded node lets other threads run before it ends a round, for when Go has more processors
 //     than CPU time (poller.go). TestRoundsFollowTheCPUTimeAndNotTheProcessors
 //   - An acquisition counts as two calls, as it waits for the replica.
 //     TestARoundStartsHalfAsManyAcquisitionsAsChecks
-//   - A stream's message counts as a quarter of a call. TestAStreamOfSingleChecksIsServedNextToFloods
+//   - A stream's message counts as a quarter of a call, and each further check of a batch as 1/32. A long batch
+//     is spread over rounds for up to 50 ms. TestAStreamOfSingleChecksIsServedNextToFloods
 //
 // # When a connection is held back (holdback.go, http.go)
 //
 // Reading and rejecting take CPU time too. Without these rules, a flood would make rounds so long that
-// renewals come late and partitions fail over.
+// renewals come late and partitions fail over. Connections that are held back wait in a line of their own,
+// and each round lets a limited number go on.
 //
-//   - A gRPC connection waits for its turn after 16 rejections. TestAConnectionIsHeldAfterItsRejections
-//   - An HTTP/1 rejection is delayed by up to half of the timeout, and then waits for its turn, because the
-//     connection sends its next request at once. TestRejectionsAreHeldAndThenSpreadOverRounds
-//   - In a round that has lasted 60 ms, every read waits for its turn. That takes hundreds of busy
+//   - A gRPC connection is held back after 16 rejections. TestAConnectionIsHeldAfterItsRejections
+//   - An HTTP/1 connection would send its next request at once. So an overloaded node delays a rejection
+//     until half of the timeout has passed or only 100 ms are left, and then holds the connection back.
+//     TestRejectionsAreHeldAndThenSpreadOverRounds
+//   - Every read is held back if the last complete poll began 60 ms ago. That takes hundreds of busy
 //     connections. TestReadsAreHeldOnlyInALongRound
-//   - While over 1,024 calls are queued, a gRPC connection with over 48 of them isn't read. That limits the
-//     memory. TestAFloodIsNotReadWhileTheQueueIsFull
+//   - While 1,024 more calls are queued than a round starts, a gRPC connection with over 48 of them isn't
+//     read. That limits the memory. TestAFloodIsNotReadWhileTheQueueIsFull
 //   - Long batches and connections that always have more data yield only a few times in each round, or it
 //     would never end. TestGoroutinesThatYieldLetTheRoundEnd
 //

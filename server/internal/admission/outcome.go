@@ -6,7 +6,7 @@ type Outcome uint8
 // The outcomes. All but the first two mean that a node is overloaded.
 const (
 	Admitted     Outcome = iota
-	Paused               // The call became too old while the node was stopped, and the node has caught up since.
+	Paused               // The node was stopped, or got no CPU time for a moment.
 	ReadLate             // It had already waited too long in its socket.
 	LongQueue            // The calls ahead of it would take too long.
 	InFlight             // The node already works on as many calls as it can finish in time.

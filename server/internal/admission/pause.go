@@ -1,12 +1,30 @@
 package admission
 
-import "time"
+import (
+	"time"
+
+	"github.com/overten/sluice/cluster/ownership"
+)
 
 // After a pause of the process, a socket has calls of many ages, and the system only knows that of
 // the newest. An estimate would let some expired calls count, so this file leaves it to their callers:
 //
 //   - A caller cancels a unary call when it gives up. The node reads on before it starts the call.
 //   - A stream's message can't be canceled. The node rejects it, and a caller that still waits retries.
+
+// WhyLate returns the cause of rejection for a call that has started, but has got no decision: Deadline on
+// an overloaded node, and Paused after a pause that has cost the node its permits. Otherwise the call has
+// failed for another reason, and WhyLate returns Admitted.
+func (c *Controller) WhyLate() Outcome {
+	if c.IsOverloaded() {
+		return Deadline
+	}
+	now := c.lag.now()
+	if p := c.lag.lastPause(now); p != nil && p.to.Sub(p.from) > ownership.FailoverTimeout/2 && now.Sub(p.to) < calmAfter {
+		return Paused
+	}
+	return Admitted
+}
 
 // A readMark is a position in a connection that calls are waiting for.
 type readMark struct {

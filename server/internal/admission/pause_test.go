@@ -73,6 +73,21 @@ func TestTheSystemIsAskedForArrivalsAfterAPause(t *testing.T) {
 	})
 }
 
+func TestALongPauseExplainsCallsThatGetNoDecision(t *testing.T) {
+	for _, test := range []struct {
+		length, ago time.Duration
+		want        Outcome
+	}{{300 * ms, 500 * ms, Paused}, {100 * ms, 0, Admitted}, {300 * ms, calmAfter, Admitted}} {
+		racetest.Bubble(t, func(t *testing.T) {
+			c, end := New(slowPoller{}), time.Now().Add(-test.ago)
+			c.lag.paused.Store(&pause{end.Add(-test.length), end})
+			if got := c.WhyLate(); got != test.want {
+				t.Errorf("%+v: got %v", test, got)
+			}
+		})
+	}
+}
+
 func TestACallThatMayHaveExpiredWaitsForItsCancellation(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		c, socket, client := newPausedSocket(t)
