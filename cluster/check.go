@@ -77,14 +77,15 @@ func (n *Node) askOnce(ctx context.Context, calls []*peer.Call) []peer.Answer {
 	return r.wait()
 }
 
-// outlastRefusal blocks while the node refuses calls after a pause, if the caller can spare that time.
-// A caller that has asked another node in the meantime has canceled by then.
+// outlastRefusal blocks for up to a second while the node refuses calls after a pause, if the caller can
+// spare that time. A caller that has asked another node in the meantime has canceled by then.
 func (r *request) outlastRefusal() {
-	for n, tries := r.node, maxTickGap/ownership.TickInterval; tries > 0 && len(r.calls) > 0; tries-- {
-		if now := n.Clock(); !n.pauses.refusing(now) || r.calls[0].Deadline.Sub(now) < time.Second {
+	const longest = time.Second
+	for tries := longest / ownership.TickInterval; tries > 0 && len(r.calls) > 0; tries-- {
+		if now := r.node.Clock(); !r.node.pauses.refusing(now) || r.calls[0].Deadline.Sub(now) < longest {
 			return
 		}
-		r.pause(n.routesChanged.Load(), ownership.TickInterval)
+		r.pause(new(chan struct{}), ownership.TickInterval) // a change of routes doesn't end the refusal
 	}
 }
 

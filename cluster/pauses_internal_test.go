@@ -52,6 +52,7 @@ func TestAPatientCallOutlastsTheRefusalAfterAPause(t *testing.T) {
 			start, origin := n.Clock(), time.Now()
 			n.Clock = func() limiter.Instant { return start.Add(time.Since(origin)) }
 			n.pauses.refuse(start)
+			close(*n.routesChanged.Load()) // as when the pause has ended the permits
 			ctx, cancel := context.WithTimeout(t.Context(), c.givesUp)
 			defer cancel()
 			a := n.Ask(ctx, []*peer.Call{{Kind: peer.Check, Of: tier, Cost: 1, HasCost: true, Deadline: start.Add(c.timeout)}})[0]
