@@ -94,6 +94,10 @@ func checkAccounts(t *testing.T, deb string) {
 			t.Errorf("%s: want useradd with %q, and %q:\n%s", c.name, c.useradd, c.chgrp, out)
 		}
 	}
+	out := newSystem(t, deb, "", "").dpkg(t, `--path-exclude '/etc/sluice-gateway*' -i "$DEB"`)
+	if strings.Contains(out, "chgrp 996") {
+		t.Errorf("the package changes the group of a folder that dpkg has left out:\n%s", out)
+	}
 }
 
 // checkScriptsWithSystemd calls the scripts in root/DEBIAN as dpkg does without --root, and checks what they ask of systemd. They
