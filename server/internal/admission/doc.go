@@ -81,6 +81,9 @@
 //   - Among eight or more flows, a call is steady if its connection had nothing queued a second ago, and was
 //     two seconds old then. A gateway then catches up after a stall.
 //     TestAGatewayWorksOffItsBacklogNextToManyFloods
+//   - While the queue is full, a round has room for at least 128 quiet and steady calls, whatever its budget.
+//     A gateway would otherwise fall behind until it looked like a flood.
+//     TestAGatewayKeepsUpWhenFloodsMakeRoundsLong
 //   - A flow that had over 48 calls queued among that many flows is neither quiet nor steady for 30 seconds.
 //     TestAFloodThatTakesABreakIsStillAFlood
 //   - If the node keeps up with reading one connection but not with several others, that one has the same
@@ -111,8 +114,8 @@
 //     TestRejectionsAreHeldAndThenSpreadOverRounds
 //   - Every read is held back if the last complete poll began 60 ms ago. That takes hundreds of busy
 //     connections. TestReadsAreHeldOnlyInALongRound
-//   - While 1,024 more calls are queued than a round starts, a gRPC connection with over 48 of them isn't
-//     read. That limits the memory. TestAFloodIsNotReadWhileTheQueueIsFull
+//   - The queue is full when it has 1,024 more calls than a round starts. A gRPC connection with over 48 of
+//     them then isn't read. That limits the memory. TestAFloodIsNotReadWhileTheQueueIsFull
 //   - Long batches and connections that always have more data yield only a few times in each round, or it
 //     would never end. TestGoroutinesThatYieldLetTheRoundEnd
 //

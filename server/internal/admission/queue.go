@@ -71,7 +71,7 @@ func (q *queue) push(j *job, size backlog, now time.Time) {
 		f.caughtUpAt = now
 	}
 	q.adjust(j, size)
-	if j.quiet || q.flows.len() >= manyFlows && size.cost <= quantum && f.isSteady(now) {
+	if j.quiet || q.isSteady(f, size.cost, now) {
 		q.quiet.push(j)
 		return
 	}
@@ -97,7 +97,9 @@ func (q *queue) adjust(j *job, by backlog) {
 func (q *queue) startRound(now time.Time) (rest int) {
 	q.pace.endRound(q.budget, !q.isEmpty(), now)
 	q.budget = q.nextBudget(now)
-	rest = q.budget - q.serve(&q.quiet, q.budget*3/4, now)
+	used := q.serve(&q.quiet, q.quietBudget(), now)
+	q.budget = max(q.budget, used+q.budget/4) // the flows keep their quarter
+	rest = q.budget - used
 	for rest > 0 && q.flows.len() > 0 {
 		f := q.flows.pop()
 		rest -= q.serve(&f.jobs, min(rest, quantum), now)
@@ -119,6 +121,17 @@ func (q *queue) nextBudget(now time.Time) int {
 		least = idleBudget
 	}
 	return min(max(q.pace.workIn(roundTime), least), maxBudget)
+}
+
+// quietBudget returns how much work a round starts for quiet and steady calls before the flows take turns.
+//
+// Floods that fill the queue make rounds long, because the node must read them and collect their garbage.
+// The budget then falls to its minimum, which is less than a busy gateway sends during one such round.
+func (q *queue) quietBudget() int {
+	if q.isFull() {
+		return max(q.budget*3/4, 8*minBudget)
+	}
+	return q.budget * 3 / 4
 }
 
 // serve starts or rejects the first jobs of a list, and returns how much of budget that has used. A

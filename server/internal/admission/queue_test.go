@@ -363,3 +363,36 @@ func TestAnOverloadedNodeRejectsOnArrivalWhatHasWaitedBeyondTheTolerance(t *test
 		}
 	}
 }
+
+// Reading the floods and collecting their garbage make each round long, so the budget falls to its minimum.
+func TestAGatewayKeepsUpWhenFloodsMakeRoundsLong(t *testing.T) {
+	s := newSim(t)
+	gateway := s.add(1, 0.15*s.capacity(1), DefaultTimeout)
+	s.run(2500 * ms)
+	s.callers, s.otherWork = gateway, 25*ms
+	floods := s.add(50, 0, time.Minute, func(c *caller) { c.window = 50 })
+	s.run(10 * time.Second)
+	wantServed(t, floods, 1000)
+	s.finish()
+	wantAllServed(t, "the gateway", gateway)
+	if got := total(gateway).slowest; got > 400*ms {
+		t.Errorf("a call took %v", got)
+	}
+}
+
+func TestARejectionDoesNotWaitForItsFlowsTurn(t *testing.T) {
+	s := newSim(t)
+	callers := s.add(200, 0, 400*time.Millisecond, func(c *caller) { c.checks = 500 })
+	for _, c := range callers {
+		s.arrive(c, s.now)
+	}
+	// These flows are ahead in the order of turns, and keep the node busy for seconds.
+	for _, call := range s.calls[:199] {
+		call.request.Timeout = time.Minute
+	}
+	s.callTime = time.Millisecond
+	s.run(400 * time.Millisecond)
+	if last := callers[199]; last.rejected != 1 {
+		t.Errorf("at its deadline: %+v", last.outcomes)
+	}
+}

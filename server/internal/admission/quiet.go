@@ -41,9 +41,12 @@ func (f *Flow) excess(now time.Time) int {
 	return f.backlog.cost + f.rejected
 }
 
-// isSteady reports whether the node has kept up with the flow for some time, and until recently. That
-// tells a gateway with a backlog from a flood.
-func (f *Flow) isSteady(now time.Time) bool {
+// isSteady reports whether a small call goes ahead of many other flows, because the node has kept up with
+// its flow for some time, and until recently. That tells a gateway with a backlog from a flood.
+func (q *queue) isSteady(f *Flow, cost int, now time.Time) bool {
+	if q.flows.len() < manyFlows || cost > quantum {
+		return false
+	}
 	established := !f.opened.IsZero() && f.caughtUpAt.Sub(f.opened) > 2*time.Second
 	return established && !f.hasFlooded(now) && now.Sub(f.caughtUpAt) < time.Second
 }

@@ -74,6 +74,9 @@ func (q *queue) isTooLong(r *Request, cost int, now time.Time) bool {
 	// Until the flow's own work is done, each other flow gets as much, or all that it has.
 	own := r.Flow.backlog.cost + cost
 	ahead := max(min(own*q.flows.len(), q.backlog.cost), own)
+	if q.isSteady(r.Flow, cost, now) { // it doesn't take turns with them
+		ahead = min(ahead, max(q.quiet.len()*callCost, own))
+	}
 	return now.Sub(r.Arrived)+q.pace.timeFor(ahead) > q.tolerated(r, false, now)
 }
 
