@@ -119,6 +119,23 @@
 //   - Long batches and connections that always have more data yield only a few times in each round, or it
 //     would never end. TestGoroutinesThatYieldLetTheRoundEnd
 //
+// # Rules in other packages
+//
+// These act before a call is submitted, or after it has started.
+//
+//   - triage: HTTP/1 callers reconnect after each timeout, and probes would wait behind them. So an overloaded
+//     node chooses which new connections it serves first. TestUrgentConnectionsGoFirstAndHostsTakeTurns
+//   - turns: New connections are accepted a few at a time, or their TLS handshakes would hold up all calls.
+//     TestABurstOfConnectionsIsAcceptedInTurns
+//   - turns: Connections that always have more data share one turn at reading, so that many floods don't keep
+//     a gateway from being read. TestFloodsTogetherDelayAGatewayAsOneDoes
+//   - httpauth: A request for /v1/auth is queued and rejected before net/http parses it. A rejection would
+//     otherwise cost nearly as much as a decision. TestEarlyRejectionsAreLikeOthers
+//   - cluster: A busy leader rejects a forwarded call if its response would probably return too late, so that
+//     the call isn't charged. That is the cause leader. TestAHolderRejectsCallsWhoseAnswersWouldBeLate
+//   - cluster: For 20 ms after such a rejection, a node itself rejects groups of 64 or more checks for that
+//     leader, with the same cause. The leader then needn't read them. TestAnOverloadedHolderIsLeftAlone
+//
 // # Invariants
 //
 //   - This package rejects a call only before any part of it is decided.

@@ -23,7 +23,10 @@ func read(t *testing.T, pattern string) string {
 }
 
 func TestThePackageCommentNamesTestsThatExist(t *testing.T) {
-	tests := read(t, "*_test.go")
+	var tests string
+	for _, dir := range []string{".", "../triage", "../../turns", "../..", "../../../cluster"} {
+		tests += read(t, dir+"/*_test.go")
+	}
 	for _, name := range regexp.MustCompile(`Test[A-Z]\w+`).FindAllString(read(t, "doc.go"), -1) {
 		if !strings.Contains(tests, "func "+name+"(") {
 			t.Errorf("doc.go names %s, which doesn't exist", name)
