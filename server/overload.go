@@ -67,7 +67,7 @@ func (w *overloadWatch) problems(now limiter.Instant) []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("%s and has rejected %d calls in %v. Give the nodes more CPU, or add nodes. "+
-		"To find a flooding key, run sluice top --by requests",
+		"To find a flooding key, run sluice top --by requests. The metric sluice_admission_rejections_total has the causes",
 		diagnosis.NodeOverloaded, w.shown.rejected, w.shown.last.Sub(w.shown.first).Round(time.Second))}
 }
 

@@ -2,7 +2,11 @@ package decide
 
 import (
 	"context"
+	"fmt"
 	"hash/maphash"
+	"net/http"
+	"net/http/httptest"
+	"strings"
 	"testing"
 	"time"
 
@@ -16,16 +20,16 @@ import (
 func TestACallThatRunsOutOfTimeOnAnOverloadedNodeIsRejected(t *testing.T) {
 	for _, test := range []struct {
 		overloaded, expired, batch bool
-		outage                     string
+		outage, cause              string
 		rejected                   bool
 	}{
 		{},
 		{expired: true},
-		{overloaded: true, rejected: true},
-		{overloaded: true, expired: true, rejected: true},
+		{overloaded: true, rejected: true, cause: "deadline"},
+		{overloaded: true, expired: true, rejected: true, cause: "canceled"},
 		{overloaded: true, outage: "a peer is unreachable"},
 		{batch: true},
-		{batch: true, overloaded: true, rejected: true},
+		{batch: true, overloaded: true, rejected: true, cause: "deadline"},
 		{batch: true, overloaded: true, outage: "a peer is unreachable"},
 	} {
 		racetest.Bubble(t, func(t *testing.T) {
@@ -54,6 +58,41 @@ func TestACallThatRunsOutOfTimeOnAnOverloadedNodeIsRejected(t *testing.T) {
 			if c.End(&err); err == nil || isRejection(err) != test.rejected || c.Rejected() != test.rejected {
 				t.Errorf("%+v: %v", test, err)
 			}
+			if test.rejected {
+				wantOneRejection(t, s, method, test.cause)
+			}
+		})
+	}
+}
+
+func wantOneRejection(t *testing.T, s *Service, method metrics.Method, cause string) {
+	t.Helper()
+	page := httptest.NewRecorder()
+	s.Metrics.Handler("").ServeHTTP(page, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/metrics", nil))
+	if want := fmt.Sprintf("sluice_admission_rejections_total{cause=%q,method=%q} 1\n", cause, method); !strings.Contains(page.Body.String(), want) {
+		t.Errorf("the metrics lack %s", want)
+	}
+}
+
+// overloadedLeader is a cluster in which another node leads every key, and has no time.
+type overloadedLeader struct{ overloaded }
+
+func (overloadedLeader) Check(limiter.Key, *limiter.Tier, limiter.Cost, limiter.Instant) limiter.Decision {
+	return limiter.Decision{}
+}
+
+func TestALeadersRejectionIsNotBlamedOnTheNodeThatForwarded(t *testing.T) {
+	for _, method := range []metrics.Method{metrics.Check, metrics.CheckBatch, metrics.CheckStream} {
+		racetest.Bubble(t, func(t *testing.T) {
+			now := limiter.Instant(time.Hour)
+			s := newService(t, &now, func(c *Config) { c.Cluster, c.Admission = overloadedLeader{}, admissiontest.New().Controller })
+			r := &admission.Request{Context: t.Context(), Flow: new(admission.Flow), Arrived: time.Now(), Timeout: time.Second}
+			c := s.Begin(r, method, "")
+			_, err := c.One(Item{Key: "key"})
+			if c.End(&err); !c.Rejected() || s.Metrics.AllRefusals() > 0 {
+				t.Errorf("%v: %v, and this node reports %d rejections as its own", method, err, s.Metrics.AllRefusals())
+			}
+			wantOneRejection(t, s, method, "leader")
 		})
 	}
 }

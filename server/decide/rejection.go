@@ -31,11 +31,12 @@ func (s *Service) reject(ctx context.Context, method metrics.Method, cause admis
 	if cause == admission.Paused {
 		return Stale()
 	}
-	what, isBatch := "calls", method == metrics.CheckBatch || method == metrics.CheckStream
-	if isBatch {
-		what = "batches"
-	} else if cause == admission.Leader {
+	if cause == admission.Leader {
 		return errRejected // the leader reports its overload itself
+	}
+	what := "calls"
+	if method == metrics.CheckBatch || method == metrics.CheckStream {
+		what = "batches"
 	}
 	s.Metrics.Refused(method)
 	if events := s.refusalLines.Count(now, refusalEvery); events > 0 {
@@ -108,7 +109,11 @@ func (c *Call) whyLate() admission.Outcome {
 	if c.request == nil {
 		return admission.Admitted
 	}
-	return c.service.Admission.WhyLate()
+	cause := c.service.Admission.WhyLate()
+	if cause == admission.Deadline && c.request.Err() != nil && !c.request.IsStale() {
+		return admission.Canceled
+	}
+	return cause
 }
 
 // rejectionIn returns why the cluster has rejected a check, or Admitted if it hasn't. late is the cause for

@@ -11,7 +11,7 @@ const (
 	LongQueue            // The calls ahead of it would take too long.
 	InFlight             // The node already works on as many calls as it can finish in time.
 	QueueTimeout         // It was queued, and its turn came too late.
-	Canceled             // Its caller gave up before its turn.
+	Canceled             // Its caller gave up before it was decided.
 	Memory               // The queue has no room for its message.
 	Renewals             // It would delay the renewals on its connection until a lease expires.
 
