@@ -14,10 +14,12 @@
 // wait in the queue. Renewals, releases, health checks and messages from other nodes need no admission,
 // so they wait for about one round.
 //
-// The node is overloaded for a second after it has rejected a call for any cause but paused, and also when
-// calls have been queued for half a second without a break. A call may wait for 7/8 of its timeout. On an
-// overloaded node, it may wait only for a share between 1/10 and 7/8, which is called the tolerance. A
-// wait of 5 ms is always allowed.
+// The node is overloaded for a second after its queue has rejected a call, and also when calls have been
+// queued for half a second without a break. The causes paused, leader and deadline don't count for that.
+// sluice status reports only an overload that lasts (server/overload.go).
+//
+// A call may wait for 7/8 of its timeout. On an overloaded node, it may wait only for a share between 1/10
+// and 7/8, which is called the tolerance. A wait of 5 ms is always allowed.
 //
 // # Why a call is rejected
 //
@@ -26,15 +28,16 @@
 //
 //   - memory: Queued batches would take more than 64 MiB in its flow, or 256 MiB in all.
 //     TestQueuedBytesAreLimited
-//   - renewals: Its connection has had 384 calls queued, or hasn't been read, for an eighth of a lease's TTL.
-//     A renewal would wait in the client until the lease expires. Calls whose deadline is at most a quarter
-//     of the TTL are exempt (renewals.go). TestABurstMayFillAConnectionUnlessItsLeasesAreShort
+//   - renewals: Its connection has had 384 calls queued, or has been held back by a full queue, for an eighth
+//     of the shortest TTL among its leases. A renewal would wait in the client until the lease expires. Calls
+//     whose deadline is at most a quarter of the TTL are exempt (renewals.go).
+//     TestABurstMayFillAConnectionUnlessItsLeasesAreShort
 //   - read_late: It has already waited too long in its socket. That is usual after a stall, and when the node
 //     can hardly keep up with reading. TestAnOverloadedNodeRejectsOnArrivalWhatHasWaitedBeyondTheTolerance
 //   - long_queue: The node is overloaded, more than a round's budget is queued, and the calls ahead would use
 //     up the tolerance. TestCallsAreRejectedOnArrivalRatherThanInTheQueue
-//   - in_flight: Rounds take over 1/50 of the timeout, and more calls have started than the node finishes in
-//     a fifth of the timeout, or starts in a round. This applies if the node is overloaded, or has just
+//   - in_flight: Rounds take over 1/50 of the timeout, and the calls in flight exceed both a round's budget and
+//     what the node finishes in a fifth of the timeout. This applies if the node is overloaded, or has just
 //     answered a call after 80% of its timeout. It is common when nodes that forward to each other are all
 //     short of CPU time. TestANodeStartsNoMoreCallsThanItCanFinish
 //   - queue_timeout and canceled: It was queued, but its turn came too late, or its caller had given up. A
@@ -42,24 +45,30 @@
 //     timeout, it is rejected even if it isn't its flow's turn.
 //     TestCallersThatGiveUpEarlyAreServed, TestAQueuedCallIsRejectedBeforeItsTimeout
 //
-// If the node isn't overloaded, and finds late calls while fewer than 16 are queued, it assumes that it
-// was stopped or got no CPU time. The cause is then paused, and callers may retry. That lasts for 100 ms, or
-// until the node has caught up. TestOnePauseIsNoOverload
+// A node that isn't overloaded may reject a call that has waited for over a quarter of its timeout, although
+// fewer than 16 are queued. It then assumes that it was stopped or got no CPU time. The cause is paused
+// instead of one of the above, and callers may retry. That lasts for 100 ms, or until the node has caught up.
+// TestOnePauseIsNoOverload
+//
+// An HTTP request is also rejected if it has waited in its socket for 5 ms, and its caller has hung up. The
+// cause is canceled on an overloaded node, and paused on any other.
 //
 // After a pause, the age of a call in a socket is uncertain. pause.go keeps expired ones from being counted.
 // TestACallThatMayHaveExpiredWaitsForItsCancellation, TestAStreamKnowsWhichMessagesWaitedInAPause
 //
 // Package decide reports the causes of calls that have started, but get no decision: leader if the key's
-// leader rejects the call, deadline on an overloaded node, and paused after a pause of over 250 ms.
+// leader rejects the call, deadline or canceled on an overloaded node, and paused after a pause of over 250 ms.
 //
 // It also overrules two rejections. It counts a cost that Envoy reports after a response, and it checks a
 // key that was denied in the last second or two, unless the call has expired. A gRPC port looks for such
-// keys only on a connection where they make up over an eighth of the calls (flow.go).
+// keys only on a connection where they make up over an eighth of the calls, or on one that may have
+// reported a cost in the last ten minutes (flow.go).
 //
 // # How long a call may wait (tolerance.go)
 //
-//   - The tolerance falls by 30% when a call leaves the queue with too little time, or was canceled. Calls
-//     would otherwise be counted after their callers have gone. TestCallersThatGiveUpEarlyAreServed
+//   - The tolerance falls by 30%, at most every 2 ms, when a call leaves the queue canceled, or with less
+//     than four rounds or an eighth of its timeout left. Calls would otherwise be counted after their callers
+//     have gone. TestCallersThatGiveUpEarlyAreServed
 //   - It rises by a tenth of the timeout in each second. Workers that each wait for their last response
 //     would otherwise be rejected for ever after one stall. TestCallersThatWaitForResponsesAreNotRejected
 //   - Each range of timeouts has its own tolerance, so that a gateway's late calls don't get a job with a
@@ -76,10 +85,11 @@
 //     TestASurgeIsServedAtCapacity
 //   - The excess is weighted by the timeout, for a busy gateway next to floods with long timeouts.
 //     TestABusyGatewayGoesAheadOfPatientFloods
-//   - Envoy's retries are always quiet, because their first try may have been counted.
+//   - Envoy's retries are quiet on any flow, because their first try may have been counted.
 //     TestRetriesGoAheadOfTheFloodOnTheirConnection
-//   - Among eight or more flows, a call is steady if its connection had nothing queued a second ago, and was
-//     two seconds old then. A gateway then catches up after a stall.
+//   - Among eight or more flows, a call is steady if its connection had nothing queued at some moment in the
+//     last second, and was two seconds old then. For long_queue, only quiet and steady calls are ahead of it.
+//     A gateway then catches up after a stall.
 //     TestAGatewayWorksOffItsBacklogNextToManyFloods
 //   - While the queue is full, a round has room for at least 128 quiet and steady calls, whatever its budget.
 //     A gateway would otherwise fall behind until it looked like a flood.
