@@ -18,7 +18,7 @@ import (
 
 const (
 	// thisRelease is announced in every hello, so that later releases can recognize this one.
-	thisRelease = "0.4.0"
+	thisRelease = "0.5.0"
 	// previousRelease is the oldest release whose nodes can be members.
 	previousRelease = "0.3.0"
 )
