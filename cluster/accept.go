@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/cluster/peer"
@@ -20,9 +19,6 @@ import (
 func (n *Node) AcceptCounts(ctx context.Context) error {
 	if err := n.checkLateDisks(ctx, peer.ErrCannotAccept); err != nil {
 		return err
-	}
-	if older := n.membersOfPreviousRelease(); len(older) > 0 {
-		return fmt.Errorf("%w. Nodes of release 0.3.0 would undo it: upgrade %s first", peer.ErrCannotAccept, strings.Join(older, ", "))
 	}
 	answers, errs := askMembers(n, func(name string) ([]limiter.PartitionID, error) { return n.transport.AcceptCounts(ctx, name) })
 	if failed := slices.Sorted(maps.Keys(errs)); len(failed) > 0 {

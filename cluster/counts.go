@@ -102,19 +102,10 @@ func (n *Node) IsCutOff() bool {
 	return len(top.Members) > 1
 }
 
-// AllRecognizeRetries returns false if a member runs 0.3.0, which ignores idempotency keys.
-func (n *Node) AllRecognizeRetries() bool { return len(n.membersOfPreviousRelease()) == 0 }
-
-// membersOfPreviousRelease returns the names of the members that are known to run 0.3.0.
-func (n *Node) membersOfPreviousRelease() (names []string) {
-	top, _ := n.Topology()
-	for _, m := range top.Members {
-		if n.transport.RunsPreviousRelease(m.Name) {
-			names = append(names, m.Name)
-		}
-	}
-	return names
-}
+// AllRecognizeRetries returns true.
+//
+// Deprecated: every release that can be a member recognizes idempotency keys.
+func (n *Node) AllRecognizeRetries() bool { return true }
 
 // LeasesInUse returns how many leases are live in the partitions that this node holds.
 func (n *Node) LeasesInUse() (leases int) {

@@ -207,7 +207,7 @@ func (n *Node) meta() gossip.Meta {
 	return gossip.Meta{
 		Name: n.Name, Boot: n.Boot(), Draining: n.draining.Load(), Peer: n.Peer, GRPC: n.GRPC, Admin: n.Admin,
 		Protocol: Protocol, Ring: ring.Fingerprint(n.Partitions), Keys: n.Secrets, Policy: fingerprint(n.rules.Load().Policy),
-		AllowsAside: !n.NeverSetAside && n.Abilities == nil, WantsAside: n.Sickness().Aside, Zone: n.Zone,
+		AllowsAside: !n.NeverSetAside, WantsAside: n.Sickness().Aside, Zone: n.Zone,
 	}
 }
 

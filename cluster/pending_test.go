@@ -98,7 +98,6 @@ func TestATryLeavesLeasesThatItsRetryHasJoined(t *testing.T) {
 	})
 }
 
-// Nodes of 0.3.0 send such cancels.
 func TestARetryIsGrantedAfterACancelThatFoundNoLease(t *testing.T) {
 	forEachKindOfRun(t, func(_ *testing.T, r twoKeyRun) {
 		<-r.unansweredTry().cancel(func(int) bool { return true })

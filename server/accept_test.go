@@ -159,20 +159,6 @@ func TestAcceptWaitsForADiskUntilItIsForgotten(t *testing.T) {
 	})
 }
 
-func TestAcceptIsRejectedWhileANodeRunsThePreviousRelease(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		c := newNodes(t)
-		a := c.start("a", withAdmin)
-		c.start("old", func(c *server.Config) {
-			c.Cluster.Abilities = []string{"ranks-histories", "settles-costs", "meters", "calendar-windows"}
-		})
-		if err := a.tryAccept(); status.Code(err) != codes.FailedPrecondition || !strings.Contains(err.Error(), "upgrade old first") {
-			t.Errorf("got %v", err)
-		}
-		c.wantDegrees("rejected", "DEGRADED")
-	})
-}
-
 func TestAcceptEndsTheProblemOfAFailedRestore(t *testing.T) {
 	for cause, mistake := range map[string]func(c *backedUp){
 		"unreadable": func(c *backedUp) { c.damage("a") },

@@ -5,5 +5,5 @@ package server
 // only forwards calls, because a caller may have no other. The node must have a cluster.
 func (n *Node) isWorthWaiting() bool {
 	c := n.cluster
-	return n.currentPhase() != joining && c.Refusing() == "" && !c.IsCutOff() && c.AllRecognizeRetries()
+	return n.currentPhase() != joining && c.Refusing() == "" && !c.IsCutOff()
 }

@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
-	"github.com/overten/sluice/server"
 )
 
 func wantWorthWaiting(t *testing.T, m *member, want bool) {
@@ -15,16 +14,12 @@ func wantWorthWaiting(t *testing.T, m *member, want bool) {
 	}
 }
 
-func TestCallersDoNotWaitWhileAMemberIgnoresIdempotencyKeys(t *testing.T) {
+func TestCallersWaitForAHealthyCluster(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		nodes := newNodes(t)
 		a := nodes.start("a")
 		nodes.start("b")
 		wantWorthWaiting(t, a, true)
-		nodes.start("old", func(c *server.Config) {
-			c.Cluster.Abilities = []string{"ranks-histories", "settles-costs", "meters", "calendar-windows"}
-		})
-		wantWorthWaiting(t, a, false)
 	})
 }
 

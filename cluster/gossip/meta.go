@@ -36,10 +36,10 @@ type Meta struct {
 
 	Policy uint64 // fingerprint of the policy file; it may differ, and operators see it
 
-	AllowsAside bool // it lets the cluster set a slow node aside; false for 0.3.0
+	AllowsAside bool // it lets the cluster set a slow node aside
 	WantsAside  bool // it is such a node
 
-	Zone string // see CheckZone; "" if it has none, as in 0.3.0
+	Zone string // see CheckZone; "" if it has none
 }
 
 // metaFormat is the first byte of encoded metadata. New fields are added at the end, where older nodes ignore them. Any

@@ -173,7 +173,6 @@ func (m beside) sending(to string, msg any) {
 	case *Heartbeat:
 		enough := m.seesEnoughMembers()
 		msg.TooFewMembers, msg.EnoughMembers, msg.HasFiles = !enough, enough, m.disk.lastRun.Members != nil
-		msg.OffersFiles = msg.HasFiles
 		for i, held := range msg.Held {
 			msg.Held[i].History = m.historyAge(m.histories[held.Partition].began)
 		}

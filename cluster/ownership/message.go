@@ -67,7 +67,7 @@ type Heartbeat struct {
 	TooFewMembers bool            // the sender decides nothing, as it sees fewer than Config.MinMembers
 	EnoughMembers bool            // it sees enough: the opposite, and the release before reads both
 	HasFiles      bool            // an earlier process of the sender has left files
-	OffersFiles   bool            // and the sender offers them to the holders: equal to HasFiles, and only 0.3.0 reads it
+	OffersFiles   bool            // unused; nodes of 0.4.0 set it to HasFiles
 	Held          []HeldPartition // all that the sender holds, sorted by partition
 }
 

@@ -146,9 +146,6 @@ func (d *dialer) connectOnce(ctx context.Context, addr string) (reached bool, er
 	helloTimer := time.AfterFunc(helloTimeout, cancel)
 	defer helloTimer.Stop()
 	onHello := func(h *peerv1.Hello) (boot uint64, silence *silenceTimer, err error) {
-		if err := d.node.probeRelease(ctx, conn, h); err != nil {
-			return 0, nil, err
-		}
 		if !helloTimer.Stop() {
 			return 0, nil, context.DeadlineExceeded
 		}

@@ -76,7 +76,7 @@ func (t *Transport) checkHello(h *peerv1.Hello) error {
 		return refuse("key_file", "the cluster secrets (--key-file) differ (fingerprint ours %016x, theirs %016x)", t.Cluster, h.GetCluster())
 	case h.GetName() == "" || len(h.GetName()) > maxNameLength || h.GetBoot() == 0:
 		return status.Error(codes.InvalidArgument, "hello.name or hello.boot is missing")
-	case t.isTooOld(h):
+	case isTooOld(h):
 		err := fmt.Errorf("node %q runs a release older than %s: %w", h.GetName(), previousRelease, ErrOldRelease)
 		t.failIfNewcomer(h, err)
 		return refuse("protocol", "%v", err)

@@ -29,8 +29,6 @@ type node struct {
 	dialers   [streamKinds]*dialer
 	lastHeard atomic.Int64 // limiter.Instant at which n last sent a frame or began a stream
 
-	tooOldBoot atomic.Uint64 // the process of n that probeRelease found too old; 0: none
-
 	mu                sync.Mutex // guards what follows
 	addr              string     // that is dialled; "": none
 	listed            bool       // n is a member
@@ -49,8 +47,6 @@ type node struct {
 	reachedAddr string // where this node has reached it; "": nowhere yet
 	openStreams int    // to and from it
 	ended       bool   // the Handler knows that it has ended
-
-	isPrevious bool // that process runs previousRelease
 }
 
 // newNode returns a node without connections. Only findOrAddNodeLocked calls it, and adds the node to t.nodes. Nobody
@@ -163,18 +159,13 @@ func (n *node) unusedLocked() bool {
 func (n *node) restartStreams() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.endAcceptedLocked()
-	if n.addr != "" {
-		n.dialLocked(n.addr)
-	}
-}
-
-// endAcceptedLocked ends the streams that n has dialled, and does not wait.
-func (n *node) endAcceptedLocked() {
 	for _, s := range n.acceptedStreams {
 		if s != nil {
 			s.end(errRestarted)
 		}
+	}
+	if n.addr != "" {
+		n.dialLocked(n.addr)
 	}
 }
 
@@ -211,7 +202,6 @@ func (n *node) addStream(h *peerv1.Hello, addr string) bool {
 	if addr != "" {
 		n.reachedAddr, n.unreachableReason = addr, ""
 	}
-	n.isPrevious = h.GetRelease() == ""
 	n.openStreams++
 	n.streamChanges++
 	n.ended = false

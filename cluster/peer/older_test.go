@@ -1,39 +1,23 @@
 package peer
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/overten/sluice/internal/testwait"
-	"github.com/overten/sluice/limiter"
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 )
 
-// as010, as020 and as030 make a node imitate these releases.
-func as010(c *Config) { c.Abilities = []string{"ranks-histories", "settles-costs", "meters"} }
-
-func as020(c *Config) {
-	as010(c)
-	c.Abilities = append(c.Abilities, "calendar-windows")
-}
-
+// as030 makes a node send the hello of releases 0.2.0 and 0.3.0.
 func as030(c *Config) {
-	as020(c)
-	c.Usage = emptyUsage{}
+	c.Abilities = []string{"ranks-histories", "settles-costs", "meters", "calendar-windows"}
 }
-
-type emptyUsage struct{ UsageHandler }
-
-func (emptyUsage) ReadUsage([]limiter.UsageQuery) []Result[limiter.KeyUsage] { return nil }
 
 func TestHelloNamesTheRelease(t *testing.T) {
 	if got := new(Transport).newHello("b").GetRelease(); got != thisRelease {
@@ -41,35 +25,20 @@ func TestHelloNamesTheRelease(t *testing.T) {
 	}
 }
 
-// Neither dialling first nor a failed probe makes 0.3.0 look like 0.2.0.
-func TestThePreviousReleaseIsNeverRejected(t *testing.T) {
+func TestThePreviousAndTheNextReleaseAreAccepted(t *testing.T) {
 	inBubble(t, func(t *testing.T, nw *network) {
-		var probes atomic.Int32
-		failAtFirst := grpc.UnaryInterceptor(func(ctx context.Context, req any, _ *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
-			switch probes.Add(1) {
-			case 1:
-				return nil, errStarting
-			case 2:
-				<-ctx.Done()
+		a, hello := nw.start(t, "a", 2), nw.start(t, "b", 1).newHello("a")
+		for _, hello.Release = range []string{"0.4.0", "0.6.0"} {
+			if err := a.checkHello(hello); err != nil {
+				t.Errorf("%s: %v", hello.Release, err)
 			}
-			return next(ctx, req)
-		})
-		a := nw.start(t, "a", 2)
-		b := nw.start(t, "b", 1, as030, func(c *Config) { c.ServerOptions = append(c.ServerOptions, failAtFirst) })
-		b.SetPeers([]Address{{Name: "a", Addr: a.addr}})
-		testwait.Until(t, "b has reached a", func() bool { return b.UnreachableFor("a") == 0 })
-		connectAll(t, a, b)
-		time.Sleep(2 * connectGrace)
-		if lines := a.log.Lines(ErrOldRelease.Error()); len(lines) > 0 || len(a.Failed()) > 0 || probes.Load() < 3 {
-			t.Errorf("after %d probes: %d failures, %q", probes.Load(), len(a.Failed()), lines)
 		}
 	})
 }
 
-// The streams that 0.2.0 opened before the probe are closed, and don't keep a newcomer running.
-func TestAnOldReleaseWithTheSameHelloIsRejectedUntilItIsUpgraded(t *testing.T) {
+func TestAnOldReleaseIsRejectedUntilItIsUpgraded(t *testing.T) {
 	inBubble(t, func(t *testing.T, nw *network) {
-		a, old := nw.start(t, "a", 2), nw.start(t, "old", 1, as020)
+		a, old := nw.start(t, "a", 2), nw.start(t, "old", 1, as030)
 		old.SetPeers([]Address{{Name: "a", Addr: a.addr}})
 		synctest.Wait()
 		a.SetPeers([]Address{{Name: "old", Addr: old.addr}})
@@ -84,7 +53,7 @@ func TestAnOldReleaseWithTheSameHelloIsRejectedUntilItIsUpgraded(t *testing.T) {
 		}
 
 		old.stop()
-		upgraded := nw.start(t, "old", 3, as030)
+		upgraded := nw.start(t, "old", 3)
 		if err := a.checkHello(upgraded.newHello("a")); err != nil {
 			t.Errorf("after the upgrade: %v", err)
 		}
@@ -92,8 +61,8 @@ func TestAnOldReleaseWithTheSameHelloIsRejectedUntilItIsUpgraded(t *testing.T) {
 	})
 }
 
-// 0.3.0 rejects a node that lacks one of these abilities.
-func TestHelloHasWhatTheReleaseBeforeAsksFor(t *testing.T) {
+// 0.3.0 calls a node outdated if it lacks one of these abilities.
+func TestHelloHasWhatEarlierReleasesAskFor(t *testing.T) {
 	h := new(Transport).newHello("b")
 	if want := []string{"ranks-histories", "settles-costs", "meters", "calendar-windows"}; !slices.Equal(h.GetAbilities(), want) || !h.GetSigns() {
 		t.Errorf("the hello is %v, want signs and %q", h, want)
@@ -102,11 +71,12 @@ func TestHelloHasWhatTheReleaseBeforeAsksFor(t *testing.T) {
 
 func TestTheErrorNamesTheOldNodeAndTheReleaseThatItNeeds(t *testing.T) {
 	inBubble(t, func(t *testing.T, nw *network) {
-		const want = `node "old" runs a release older than 0.3.0: a cluster is upgraded one release at a time, ` +
-			"so upgrade all nodes to 0.3.0 first, or stop that node"
+		const want = `node "old" runs a release older than 0.4.0: a cluster is upgraded one release at a time, ` +
+			"so upgrade all nodes to 0.4.0 first, or stop that node"
 		a := nw.start(t, "a", 1)
-		hello := nw.start(t, "old", 1, as010).newHello("a")
+		hello := nw.start(t, "old", 1, as030).newHello("a")
 		for release, abilities := range map[string][]string{
+			"0.3.0":        {"ranks-histories", "settles-costs", "meters", "calendar-windows"},
 			"0.1.0":        {"ranks-histories", "settles-costs", "meters"},
 			"before 0.1.0": {"ranks-histories", "settles-costs", "direct-calls"},
 		} {
@@ -123,7 +93,7 @@ func TestEarlierReleasesAreRefused(t *testing.T) {
 	inBubble(t, func(t *testing.T, nw *network) {
 		remedy := ErrOldRelease.Error()
 		for _, dialsOld := range []bool{false, true} {
-			a, old := nw.start(t, "a", 1), nw.start(t, "old", 1, as010)
+			a, old := nw.start(t, "a", 1), nw.start(t, "old", 1, as030)
 			if dialsOld {
 				a.SetPeers([]Address{{Name: "old", Addr: old.addr}})
 			} else {
@@ -143,7 +113,7 @@ func TestOnlyANewcomerEndsBesideAnEarlierRelease(t *testing.T) {
 	inBubble(t, func(t *testing.T, nw *network) {
 		first, newcomer, inCluster := nw.start(t, "first", 1), nw.start(t, "newcomer", 3), nw.start(t, "in-cluster", 3)
 		connectAll(t, inCluster, nw.start(t, "b", 1))
-		old := nw.start(t, "old", 2, as010)
+		old := nw.start(t, "old", 2, as030)
 		old.SetPeers([]Address{{Name: "first", Addr: first.addr}, {Name: "newcomer", Addr: newcomer.addr}, {Name: "in-cluster", Addr: inCluster.addr}})
 		for m, ends := range map[*member]bool{first: false, newcomer: true, inCluster: false} {
 			testwait.Until(t, m.name+" refuses the older node", func() bool { return m.Refusals()["protocol"] > 0 })
@@ -159,7 +129,7 @@ func TestOnlyANewcomerEndsBesideAnEarlierRelease(t *testing.T) {
 // One stray old node must not end a member that restarts, even if its hello is the first to arrive.
 func TestARestartingMemberStaysBesideAStrayOldNode(t *testing.T) {
 	inBubble(t, func(t *testing.T, nw *network) {
-		restarted, old := nw.start(t, "restarted", 3), nw.start(t, "old", 2, as010)
+		restarted, old := nw.start(t, "restarted", 3), nw.start(t, "old", 2, as030)
 		old.SetPeers([]Address{{Name: "restarted", Addr: restarted.addr}})
 		testwait.Until(t, "the old node is rejected", func() bool { return restarted.Refusals()["protocol"] > 0 })
 		connectAll(t, restarted, nw.start(t, "b", 1))

@@ -36,7 +36,7 @@ type Config struct {
 	// Dial connects to another node's host:port. Only tests set it; nil means TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 
-	// Abilities lets tests imitate 0.3.0 or an earlier release. If it is not nil, the node announces
+	// Abilities lets tests imitate a release that is too old. If it is not nil, the node announces
 	// these abilities and no release.
 	Abilities []string
 

@@ -26,8 +26,8 @@
 //
 // # Zones
 //
-// Zones are in effect while every member has one, and there are at least two. Nodes of 0.3.0 have
-// none, so they compute the same views as later nodes. Zones never change an owner. The owner's whole
+// Zones are in effect while every member has one, and there are at least two.
+// Zones never change an owner. The owner's whole
 // zone is removed to find the successors, so each copy is in another zone than its owner, and already
 // on the next owner if that zone fails. If only the owner fails, the successor takes over and may then
 // hand the partition to the new owner. If all members outside one zone drain, the successors are those

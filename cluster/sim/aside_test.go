@@ -23,7 +23,7 @@ const maxGossipDelay = 2 * time.Second
 // announce makes or withdraws the node's request to be set aside.
 func (n *node) announce(wanted bool) {
 	w, r := n.w, &n.request
-	if !n.allowsAside() || r.wanted == wanted {
+	if r.wanted == wanted {
 		return
 	}
 	w.logf("%s asks to be set aside: %v", n.name, wanted)
@@ -45,20 +45,14 @@ func (r *asideRequest) gossipTo(n *node) {
 	}
 }
 
-// allowsAside reports whether the node's version can set nodes aside. 0.3.0 can't.
-func (n *node) allowsAside() bool { return !n.isBase() }
-
 // markAside marks the member that is set aside, as far as this node knows.
 func (n *node) markAside(members []ring.Member) {
-	if !n.allowsAside() {
-		return
-	}
 	list := make([]sickness.Member, 0, 12) // on the stack
 	for _, m := range members {
 		o := n.w.nodeNamed(m.Name)
 		list = append(list, sickness.Member{
 			Name: m.Name, Zone: m.Zone, Draining: m.Draining,
-			Allows: o.allowsAside(), WantsAside: o.request.known[n.index],
+			Allows: true, WantsAside: o.request.known[n.index],
 		})
 	}
 	aside := sickness.Aside(list)
@@ -79,10 +73,10 @@ func (n *node) isAside() bool {
 // expectedAside returns the node that must be aside once the cluster has settled, or nil. It
 // doesn't call sickness.Aside, which it checks.
 func (w *world) expectedAside() (first *node) {
+	if w.upCount() < 3 {
+		return nil
+	}
 	for _, n := range w.nodes {
-		if n.up && !n.allowsAside() || w.upCount() < 3 {
-			return nil
-		}
 		if n.up && n.request.wanted && (first == nil || n.name < first.name) && (w.servingZones(nil) < 2 || w.servingZones(n) >= 2) {
 			first = n
 		}

@@ -42,7 +42,7 @@
 // # Zones
 //
 // TestZones runs the same trouble with two to four zones, often uneven. In some seeds nodes get their zone
-// only when they restart, and nodes of the release before have none. Whole zones crash during the trouble.
+// only when they restart. Whole zones crash during the trouble.
 // Afterwards one more zone is lost, often while a node joins or leaves, and that must cost no more than the
 // last moments of its nodes.
 //
@@ -57,8 +57,7 @@
 // files of BASE offer, a folder in testdata/base that is named after the commit has replacements.
 //
 // Both versions must keep the same promises. Only today's nodes get calls for calendar windows, but the
-// old side must carry those counts exactly. A count that was set is checked only until a node
-// starts again, because the old side drops the marks that protect it from outdated disks.
+// old side must carry those counts exactly.
 //
 // # Files
 //

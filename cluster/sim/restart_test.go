@@ -100,9 +100,6 @@ func RunRestarts(seed uint64, o Options) Result {
 		}
 		w.operator.outdateADisk()
 		clean := w.chance(0.5)
-		if clean && slices.ContainsFunc(w.nodes, (*node).missesDrains) {
-			w.run(w.now.add(2 * time.Second))
-		}
 		if clean {
 			r.stopAll()
 		} else {
@@ -155,12 +152,6 @@ func (w *world) restartApart(n *node) {
 // newDisk returns an empty disk.
 func newDisk() *disk {
 	return &disk{states: make(map[limiter.PartitionID]storedState), lastWrite: make(map[int]moment)}
-}
-
-// missesDrains reports whether the node runs 0.3.0 and has just been paused. For 2 s, that release
-// doesn't see that all nodes drain, and would take over from the first one that stops.
-func (n *node) missesDrains() bool {
-	return n.up && n.isBase() && (n.paused || n.w.now.since(n.wokeAt) < 2*time.Second)
 }
 
 // end ends the process of a node at this moment. Nothing is allowed to be lost.

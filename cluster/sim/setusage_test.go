@@ -184,9 +184,6 @@ func (o *operator) bounds(p partitionID, count int) (least, most int, setAt mome
 			if !isSure {
 				continue
 			}
-			if o.w.base != nil && o.mayMergeAfter(c.at) { // the release before drops what protects the count
-				return 0, math.MaxInt, c.at
-			}
 			return least, most, c.at
 		}
 	}

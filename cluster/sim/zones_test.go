@@ -41,9 +41,9 @@ func (w *world) useZones() {
 	}
 }
 
-// chooseZone gives a process that starts its zone. The release before has none.
+// chooseZone gives a process that starts its zone.
 func (n *node) chooseZone() {
-	if n.zone = n.home; n.isBase() || n.boot < n.fromBoot {
+	if n.zone = n.home; n.boot < n.fromBoot {
 		n.zone = ""
 	}
 }

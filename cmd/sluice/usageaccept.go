@@ -25,8 +25,8 @@ Decisions are exact again, instead of recovering or degraded, and sluice status 
 earlier losses. Limits that --when-lost has halved or closed apply normally again. The next failure
 is reported as usual.
 
-The command is rejected while the cluster waits for a node's disk, or while a node runs 0.3.0. You
-can't undo it, but it is safe to repeat.
+The command is rejected while the cluster waits for a node's disk. You can't undo it, but it is
+safe to repeat.
 
 The exit code is 0 if all counts were accepted, and otherwise 2.`,
 		Example: `  sluice usage accept

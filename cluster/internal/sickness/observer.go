@@ -9,7 +9,7 @@ import (
 	"github.com/overten/sluice/limiter"
 )
 
-// A peer is one process of another node that has sent a probe. Older releases send none.
+// A peer is one process of another node that has sent a probe.
 type peer struct {
 	boot    uint64
 	probe   Probe // the latest

@@ -28,7 +28,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// PeerCountsService is on the same port as PeerService. Nodes of 0.3.0 don't have it.
+// PeerCountsService is on the same port as PeerService.
 type PeerCountsServiceClient interface {
 	// AcceptCounts accepts the counts of the partitions that the node holds, and ends the node's
 	// reports of earlier losses.
@@ -57,7 +57,7 @@ func (c *peerCountsServiceClient) AcceptCounts(ctx context.Context, in *AcceptCo
 // All implementations must embed UnimplementedPeerCountsServiceServer
 // for forward compatibility.
 //
-// PeerCountsService is on the same port as PeerService. Nodes of 0.3.0 don't have it.
+// PeerCountsService is on the same port as PeerService.
 type PeerCountsServiceServer interface {
 	// AcceptCounts accepts the counts of the partitions that the node holds, and ends the node's
 	// reports of earlier losses.

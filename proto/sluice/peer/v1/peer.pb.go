@@ -1082,7 +1082,7 @@ type Heartbeat struct {
 	HistoryMs []int64 `protobuf:"zigzag64,9,rep,packed,name=history_ms,json=historyMs,proto3" json:"history_ms,omitempty"`
 	// Whether an earlier process of the sender has left files with counts.
 	HasFiles bool `protobuf:"varint,10,opt,name=has_files,json=hasFiles,proto3" json:"has_files,omitempty"`
-	// Whether it offers the states in them to the holders. Equal to has_files, but 0.3.0 reads both.
+	// Unused. Nodes of 0.4.0 set it to has_files.
 	OffersFiles   bool `protobuf:"varint,11,opt,name=offers_files,json=offersFiles,proto3" json:"offers_files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2893,7 +2893,7 @@ type Call struct {
 	// the call, so that this run counts nothing either.
 	Uncounted bool `protobuf:"varint,30,opt,name=uncounted,proto3" json:"uncounted,omitempty"`
 	// Of a Check, also a pending one: the first eight bytes of the hash that is the same in all of its
-	// tries. Both halves are absent without an idempotency key. Nodes of 0.3.0 ignore them.
+	// tries. Both halves are absent without an idempotency key.
 	CheckIdHi uint64 `protobuf:"fixed64,31,opt,name=check_id_hi,json=checkIdHi,proto3" json:"check_id_hi,omitempty"`
 	// Its last eight bytes.
 	CheckIdLo     uint64 `protobuf:"fixed64,32,opt,name=check_id_lo,json=checkIdLo,proto3" json:"check_id_lo,omitempty"`
@@ -3162,7 +3162,7 @@ type Meter struct {
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// In units.
 	Cost uint32 `protobuf:"varint,2,opt,name=cost,proto3" json:"cost,omitempty"`
-	// For an acquisition: the holder may lower the cost to this many units. Nodes of 0.3.0 ignore it.
+	// For an acquisition: the holder may lower the cost to this many units.
 	MinCost       *uint32 `protobuf:"varint,3,opt,name=min_cost,json=minCost,proto3,oneof" json:"min_cost,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3968,7 +3968,7 @@ type StatusResponse struct {
 	ProblemDetails []*StatusMessage `protobuf:"bytes,30,rep,name=problem_details,json=problemDetails,proto3" json:"problem_details,omitempty"`
 	// The same for notes.
 	NoteDetails []*StatusMessage `protobuf:"bytes,31,rep,name=note_details,json=noteDetails,proto3" json:"note_details,omitempty"`
-	// Whether it applies the quotas of key lookups. Always true, but 0.3.0 warns if it isn't set.
+	// Whether it applies the quotas of key lookups. Always true, but sluice status warns if it isn't set.
 	AppliesQuotas bool `protobuf:"varint,32,opt,name=applies_quotas,json=appliesQuotas,proto3" json:"applies_quotas,omitempty"`
 	// The counts that it loaded from its data directory when it started. Absent: it has loaded none.
 	StoredCounts  *StoredCounts `protobuf:"bytes,33,opt,name=stored_counts,json=storedCounts,proto3" json:"stored_counts,omitempty"`
@@ -5830,7 +5830,7 @@ type LimitedResponse struct {
 	Requests bool `protobuf:"varint,4,opt,name=requests,proto3" json:"requests,omitempty"`
 	// Whether the counts are estimates from a sample.
 	Sampled bool `protobuf:"varint,5,opt,name=sampled,proto3" json:"sampled,omitempty"`
-	// Whether all that is said of denials is of would-be denials. Nodes of 0.3.0 require it.
+	// Whether all that is said of denials is of would-be denials.
 	WouldDeny     bool `protobuf:"varint,6,opt,name=would_deny,json=wouldDeny,proto3" json:"would_deny,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -558,7 +558,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// PeerProbeService lets nodes find one that is slow. Nodes of 0.3.0 don't have it.
+// PeerProbeService lets nodes find one that is slow.
 type PeerProbeServiceClient interface {
 	// Probe echoes each probe at once. The first request has hello and nothing else.
 	Probe(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ProbeRequest, ProbeResponse], error)
@@ -589,7 +589,7 @@ type PeerProbeService_ProbeClient = grpc.BidiStreamingClient[ProbeRequest, Probe
 // All implementations must embed UnimplementedPeerProbeServiceServer
 // for forward compatibility.
 //
-// PeerProbeService lets nodes find one that is slow. Nodes of 0.3.0 don't have it.
+// PeerProbeService lets nodes find one that is slow.
 type PeerProbeServiceServer interface {
 	// Probe echoes each probe at once. The first request has hello and nothing else.
 	Probe(grpc.BidiStreamingServer[ProbeRequest, ProbeResponse]) error

@@ -30,8 +30,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// PeerUsageService is on the same port as PeerService. Nodes of 0.2.0 respond with UNIMPLEMENTED,
-// which is how they are told from those of 0.3.0.
+// PeerUsageService is on the same port as PeerService.
 type PeerUsageServiceClient interface {
 	// ReadUsage returns the state of the windows of keys that the node holds.
 	ReadUsage(ctx context.Context, in *ReadUsageRequest, opts ...grpc.CallOption) (*ReadUsageResponse, error)
@@ -83,8 +82,7 @@ func (c *peerUsageServiceClient) LateDisks(ctx context.Context, in *LateDisksReq
 // All implementations must embed UnimplementedPeerUsageServiceServer
 // for forward compatibility.
 //
-// PeerUsageService is on the same port as PeerService. Nodes of 0.2.0 respond with UNIMPLEMENTED,
-// which is how they are told from those of 0.3.0.
+// PeerUsageService is on the same port as PeerService.
 type PeerUsageServiceServer interface {
 	// ReadUsage returns the state of the windows of keys that the node holds.
 	ReadUsage(context.Context, *ReadUsageRequest) (*ReadUsageResponse, error)
