@@ -28,7 +28,7 @@ import (
 type demoPorts struct{ listen, grpc, admin string }
 
 // newDemo returns the command `sluice demo`.
-func newDemo() *cobra.Command {
+func newDemo(version string) *cobra.Command {
 	var (
 		ports     demoPorts
 		logs      logFlags
@@ -60,7 +60,7 @@ The demo stops on Ctrl-C, on SIGTERM, or when you close its terminal.`,
 				if err := ports.complete(cmd.Flags(), "sluice demo"); err != nil {
 					return err
 				}
-				return runDemo(cmd.Context(), cmd.OutOrStdout(), ports, log)
+				return runDemo(cmd.Context(), cmd.OutOrStdout(), ports, version, log)
 			})
 		},
 	}
@@ -103,14 +103,14 @@ func (p *demoPorts) complete(flags *pflag.FlagSet, command string) error {
 // runDemo runs the node, the API and the gateway until ctx ends. Then it stops the gateway first and the node last.
 // It blocks meanwhile. Call ports.complete before. It prints to out what to try. It returns an error if one of them cannot start,
 // or if the gateway fails.
-func runDemo(ctx context.Context, out io.Writer, ports demoPorts, log *slog.Logger) error {
+func runDemo(ctx context.Context, out io.Writer, ports demoPorts, version string, log *slog.Logger) error {
 	config, err := demo.GatewayConfig()
 	if err != nil {
 		return err
 	}
 	node, err := server.Start(server.Config{
 		GRPC: ports.grpc, Admin: ports.admin, Policy: config.Policy, MaxKeys: 100_000, Log: log,
-		Cluster: &cluster.Config{Name: "demo", Peer: anyPort, Gossip: anyPort, Version: programVersion()}, // for the port for operators
+		Cluster: &cluster.Config{Name: "demo", Peer: anyPort, Gossip: anyPort, Version: version}, // for the port for operators
 	})
 	if err != nil {
 		return err

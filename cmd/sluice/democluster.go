@@ -37,7 +37,7 @@ func runClusterDemo(cmd *cobra.Command, ports demoPorts, log *slog.Logger) error
 	if err != nil {
 		return err
 	}
-	nodes, err := planDemoNodes(ports)
+	nodes, err := planDemoNodes(ports.grpc, ports.admin)
 	if err != nil {
 		return err
 	}

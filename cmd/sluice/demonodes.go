@@ -41,11 +41,11 @@ func (nodes demoNodes) list(addressOf func(*demoNode) string) string {
 // planDemoNodes chooses the nodes' names and addresses. With the default --grpc, the first node
 // gets the default ports of `sluice serve`, and each further node's ports are 100 higher. A port
 // that no flag sets is replaced by a free one if it is taken.
-func planDemoNodes(ports demoPorts) (demoNodes, error) {
+func planDemoNodes(grpc, admin string) (demoNodes, error) {
 	var picker portPicker
 	defer picker.release()
 	preferred := func(port int) string {
-		if ports.grpc != usualGRPC {
+		if grpc != usualGRPC {
 			return anyPort
 		}
 		return fmt.Sprintf("%s:%d", demoHost, port)
@@ -55,7 +55,7 @@ func planDemoNodes(ports demoPorts) (demoNodes, error) {
 		node := &demoNode{name: fmt.Sprint("node-", i+1)}
 		offset := 100 * i
 		if i == 0 {
-			node.grpc, node.admin = picker.pick(ports.grpc), picker.pick(ports.admin)
+			node.grpc, node.admin = picker.pick(grpc), picker.pick(admin)
 		} else {
 			node.grpc, node.admin = picker.pick(preferred(7070+offset), anyPort), picker.pick(preferred(7090+offset), anyPort)
 		}

@@ -59,7 +59,7 @@ func TestEmptyVariables(t *testing.T) {
 	for _, name := range []string{"SLUICE_MAX_KEYS", "SLUICE_GRPC", "SLUICE_LOG_LEVEL", "SLUICE_HTTP", "SLUICE_JOIN"} {
 		t.Setenv(name, "")
 	}
-	flags := newServe().Flags()
+	flags := newServe("").Flags()
 	if err := completeFlags(flags); err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +78,7 @@ func TestVariablesInQuotes(t *testing.T) {
 	} {
 		t.Setenv(name, value)
 	}
-	flags := newServe().Flags()
+	flags := newServe("").Flags()
 	if err := completeFlags(flags); err != nil {
 		t.Fatal(err)
 	}
@@ -168,7 +168,7 @@ func TestArgumentsInPlaceOfFlags(t *testing.T) {
 // Scripts pad numbers with zeros, which does not make them octal. A prefix that names a base still counts.
 func TestLeadingZerosDoNotCount(t *testing.T) {
 	numbers := 0
-	for _, root := range []*cobra.Command{newRoot(), newRatelimit()} {
+	for _, root := range []*cobra.Command{newRoot(), newRatelimit("")} {
 		eachFlag(root, func(cmd *cobra.Command, flag *pflag.Flag) {
 			if !strings.Contains(flag.Value.Type(), "int") {
 				return

@@ -30,11 +30,13 @@ type gatewayFlags struct {
 	drainTimeout                        time.Duration
 	logs                                logFlags
 	dial                                dialFlags
+
+	version string // of the program
 }
 
-// newGateway returns the command `sluice gateway`.
-func newGateway() *cobra.Command {
-	var flags gatewayFlags
+// newGateway returns the command `sluice gateway`. The gateway reports version in its metrics.
+func newGateway(version string) *cobra.Command {
+	flags := gatewayFlags{version: version}
 	cmd := &cobra.Command{
 		Use:   "gateway --upstream URL",
 		Short: "Run a reverse proxy that rate limits an HTTP API",
@@ -97,7 +99,10 @@ func (f *gatewayFlags) serve(ctx context.Context, stdout io.Writer, log *slog.Lo
 	if err != nil {
 		return err
 	}
-	run := gatewayRun{config: gateway.DefaultConfig(), upstream: upstream, log: log, drainTimeout: f.drainTimeout, accessLog: f.accessLog, stdout: stdout}
+	run := gatewayRun{
+		config: gateway.DefaultConfig(), upstream: upstream, log: log, drainTimeout: f.drainTimeout,
+		accessLog: f.accessLog, stdout: stdout, version: f.version,
+	}
 	var file *gateway.ConfigFile
 	if f.configFile != "" {
 		file = gateway.OpenConfig(f.configFile)

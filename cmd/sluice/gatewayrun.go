@@ -37,6 +37,7 @@ type gatewayRun struct {
 	drainTimeout time.Duration
 	accessLog    string // its path, or - for stdout; "": none
 	stdout       io.Writer
+	version      string // of the program, for the metrics on the admin port
 
 	clients *secure.Limited // the port for the API's clients
 	admin   string          // the address for operators; "": none
@@ -144,7 +145,7 @@ func (run *gatewayRun) serveOperators(ctx context.Context, gw *gateway.Gateway, 
 		return r
 	})
 	g.WarnIfOpen("admin", lis.Addr())
-	if err := probes.Serve(ctx, lis, g, gw.Metrics().Handler(programVersion()), gw.NotReady, run.log); err != nil {
+	if err := probes.Serve(ctx, lis, g, gw.Metrics().Handler(run.version), gw.NotReady, run.log); err != nil {
 		run.log.Error("the admin port stopped serving", "error", err)
 	}
 }

@@ -35,7 +35,7 @@ func (e exitError) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
 func main() {
 	root := newRoot()
 	if filepath.Base(os.Args[0]) == ratelimitName {
-		root = newRatelimit()
+		root = newRatelimit(programVersion())
 	}
 	if cmd, _, err := root.Find(os.Args[1:]); err == nil && (cmd.Name() == "serve" || cmd.Name() == ratelimitName) {
 		_ = slack.Take() // restarts this program with coarser timers; after an error the node only takes more CPU time
@@ -86,8 +86,7 @@ func run(ctx context.Context, root *cobra.Command, args []string) int {
 	return exitFailed
 }
 
-// newRoot returns the command `sluice` with all subcommands. Each subcommand also takes its flags from the
-// environment.
+// newRoot returns the command `sluice` with all subcommands.
 func newRoot() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "sluice",
@@ -108,16 +107,26 @@ turns that port off. An empty list of allowed names, such as SLUICE_GRPC_ALLOW, 
   sluice acquire --key sk_live_abc -- ./job       # run a job within the concurrency limit
   sluice status                                   # show the health of the cluster
   sluice top                                      # show the keys that are denied most`,
-		Version:       currentVersion().String(),
-		SilenceUsage:  true,
-		SilenceErrors: true,
-		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
-			warnOfRepeatedSubjects(cmd.Flags(), cmd.ErrOrStderr())
-			return completeFlags(cmd.Flags())
-		},
+		Version: currentVersion().String(),
 	}
-	root.AddCommand(newServe(), newGateway(), newDemo(), newCheck(), newAcquire(), newRelease(), newStatus(), newForget(), newTop(), newInspect(), newLeases(), newReset(), newUsage(), newPolicy(), newReload(), newVersion())
+	version := programVersion()
+	root.AddCommand(newServe(version), newGateway(version), newDemo(version), newReload())
+	root.AddCommand(newCheck(), newAcquire(), newRelease())
+	root.AddCommand(newStatus(), newTop(), newInspect(), newLeases())
+	root.AddCommand(newReset(), newForget(), newUsage())
+	root.AddCommand(newPolicy(), newVersion())
 	root.SetVersionTemplate("{{.Version}}\n")
+	return prepareRoot(root)
+}
+
+// prepareRoot makes root and the subcommands that it already has read their flags from the
+// environment too, and leave the printing of errors to Run. It returns root.
+func prepareRoot(root *cobra.Command) *cobra.Command {
+	root.SilenceUsage, root.SilenceErrors = true, true
+	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
+		warnOfRepeatedSubjects(cmd.Flags(), cmd.ErrOrStderr())
+		return completeFlags(cmd.Flags())
+	}
 	root.InitDefaultHelpCmd()
 	if help, _, err := root.Find([]string{"help"}); err == nil {
 		help.Args = func(_ *cobra.Command, topic []string) error { // cobra itself would repeat an API key

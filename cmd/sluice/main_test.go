@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
 
 	"github.com/overten/sluice/internal/address"
@@ -30,22 +31,21 @@ import (
 // patience is the --timeout of commands that a node is expected to answer.
 var patience = testwait.Deadline.String()
 
-// command runs the program in this process and returns its exit code and output. The default of
-// --timeout is patience, because the machine may be busy.
+// command runs the program in this process and returns its exit code and output.
 func command(t *testing.T, stdin string, args ...string) (code int, stdout, stderr string) {
 	t.Helper()
-	return commandWith(t.Context(), stdin, args)
+	return commandWith(t.Context(), newRoot(), stdin, args)
 }
 
 // commandOn is command for a test in a bubble: it connects to nodes over network.
 func commandOn(t *testing.T, network *memnet.Network, args ...string) (code int, stdout, stderr string) {
-	options := []grpc.DialOption{grpc.WithContextDialer(network.Dial)}
-	return commandWith(context.WithValue(t.Context(), dialOptionsKey{}, options), "", args)
+	return commandWith(withDialOptions(t.Context(), grpc.WithContextDialer(network.Dial)), newRoot(), "", args)
 }
 
-func commandWith(ctx context.Context, stdin string, args []string) (code int, stdout, stderr string) {
+// commandWith runs a command line in this process and returns its exit code and output. The default
+// of --timeout is Patience, because the machine may be busy.
+func commandWith(ctx context.Context, root *cobra.Command, stdin string, args []string) (code int, stdout, stderr string) {
 	var out, errOut bytes.Buffer
-	root := newRoot()
 	for _, cmd := range root.Commands() {
 		if timeout := cmd.Flags().Lookup("timeout"); timeout != nil {
 			_ = timeout.Value.Set(patience)

@@ -94,8 +94,8 @@ func (c *twoNodes) commandAtAddr(args []string) (code int, stdout, stderr string
 		}
 		return next(ctx, desc, conn, method, options...)
 	})
-	ctx := context.WithValue(c.Context(), dialOptionsKey{}, []grpc.DialOption{withoutTopology})
-	return commandWith(ctx, "", append(args, "--addr", c.addr))
+	ctx := withDialOptions(c.Context(), withoutTopology)
+	return commandWith(ctx, newRoot(), "", append(args, "--addr", c.addr))
 }
 
 // call runs a command for gateways so many times. It may be denied.

@@ -16,7 +16,7 @@ func TestTheStatusNotesWarningsAboutSettings(t *testing.T) {
 	notes := func(maxKeys int) string {
 		f := serveFlags{maxKeys: maxKeys}
 		f.fitMemory(true, []memoryLimit{{256 << 20, "cgroup", true}}, slog.New(slog.DiscardHandler))
-		return strings.Join(diagnosis.Texts(f.notes(newRoot())()), "\n")
+		return strings.Join(diagnosis.Texts(f.notes(newServe(""))()), "\n")
 	}
 	if got := notes(1000); got != "" {
 		t.Errorf("with good settings: %s", got)
@@ -34,7 +34,7 @@ func TestTheStatusNotesABrokenLog(t *testing.T) {
 		reader.Close()
 		output := logwriter.New(broken, nil)
 		defer output.Close()
-		cmd := newRoot()
+		cmd := newServe("")
 		cmd.SetErr(output)
 		notes := new(serveFlags).notes(cmd)
 		_, _ = output.Write([]byte("a line\n"))

@@ -63,6 +63,11 @@ func (f *nodeFlags) targets() ([]string, error) {
 // dialOptionsKey is the context key under which tests pass a command further []grpc.DialOption.
 type dialOptionsKey struct{}
 
+// withDialOptions returns a context in which commands connect to nodes with these additional options.
+func withDialOptions(ctx context.Context, options ...grpc.DialOption) context.Context {
+	return context.WithValue(ctx, dialOptionsKey{}, options)
+}
+
 func extraDialOptions(ctx context.Context) []grpc.DialOption {
 	options, _ := ctx.Value(dialOptionsKey{}).([]grpc.DialOption)
 	return options

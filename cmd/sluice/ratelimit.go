@@ -36,7 +36,10 @@ type standIn struct {
 }
 
 // newRatelimit returns the program's only command by the name ratelimit.
-func newRatelimit() *cobra.Command { return new(standIn).command() }
+func newRatelimit(version string) *cobra.Command {
+	s := standIn{serveFlags: serveFlags{version: version}}
+	return s.command()
+}
 
 // command returns the command `ratelimit`, with its flags bound to s. It takes them from the environment alone, and runs a node.
 func (s *standIn) command() *cobra.Command {
@@ -161,7 +164,7 @@ var (
 // masked. The command ratelimit takes no flags, so for it each flag is replaced by its variable. err must not be nil.
 func errorText(cmd *cobra.Command, err error) string {
 	text := withOrigin(cmd.Flags(), err)
-	if cmd.Name() != ratelimitName {
+	if !cmd.DisableFlagParsing {
 		return text
 	}
 	text = pathOrigin.ReplaceAllString(flagOrigin.ReplaceAllString(text, "$1"), " (set by $1)")

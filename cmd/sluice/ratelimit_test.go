@@ -148,7 +148,7 @@ func TestErrorsOfRatelimitNameVariables(t *testing.T) {
 		t.Run(want, func(t *testing.T) {
 			setenv(t, "HOST=127.0.0.1 PORT=0 GRPC_HOST=127.0.0.1 GRPC_PORT=0 SLUICE_ADMIN= "+env)
 			var out strings.Builder
-			cmd := newRatelimit()
+			cmd := newRatelimit("")
 			cmd.SetErr(&out)
 			code := run(t.Context(), cmd, []string{})
 			_, text, _ := strings.Cut(out.String(), "sluice: ")

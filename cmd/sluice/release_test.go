@@ -103,6 +103,9 @@ func TestErrorsAboutLeasesNameTheirFlags(t *testing.T) {
 	if _, _, stderr := command(t, "", "acquire", "--addr", addr, "--key", "k", "--reserve", "1", "--tier", "none"); !strings.HasPrefix(stderr, "sluice: --tier: ") {
 		t.Errorf("--tier of a reservation: %s", stderr)
 	}
+}
+
+func TestAFieldErrorNamesItsFlag(t *testing.T) {
 	if got := newFieldError(contract.InvalidRequest, "/lease_id", "is required").Error(); got != "--lease-id: is required" {
 		t.Error(got)
 	}

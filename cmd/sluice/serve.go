@@ -48,13 +48,14 @@ type serveFlags struct {
 	setAside                             bool
 	bootstrapAfter                       time.Duration
 
+	version  string               // of the program
 	adjust   func(*server.Config) // changes what no flag says; nil: nothing
 	warnings []string             // see warnInStatus
 }
 
-// newServe returns the command `sluice serve`.
-func newServe() *cobra.Command {
-	var f serveFlags
+// newServe returns the command `sluice serve`. The node reports version to operators.
+func newServe(version string) *cobra.Command {
+	f := serveFlags{version: version}
 	cmd := &cobra.Command{
 		Use:   "serve",
 		Short: "Run a node",
@@ -265,7 +266,7 @@ func (f *serveFlags) config(log *slog.Logger) (c server.Config, err error) {
 func (f *serveFlags) cluster() (*cluster.Config, error) {
 	c := &cluster.Config{
 		Name: f.name, Peer: f.peer, Gossip: f.gossip, Advertise: f.advertise, Join: f.join, BootstrapAfter: f.bootstrapAfter,
-		MinMembers: f.minMembers, Label: f.label, Version: programVersion(), DataDir: f.dataDir, GossipKeyMode: f.gossipKeyMode,
+		MinMembers: f.minMembers, Label: f.label, Version: f.version, DataDir: f.dataDir, GossipKeyMode: f.gossipKeyMode,
 		NeverSetAside: !f.setAside, Zone: f.zone,
 	}
 	if c.Name == "" {

@@ -133,7 +133,7 @@ func TestAFailedStartIsNotReportedAsStarted(t *testing.T) {
 			if err := node.Wait(); node.ProcessState.ExitCode() != exitFailed {
 				t.Fatalf("the node ended with %v", err)
 			}
-			if err := sendDatagram(systemd.LocalAddr().String(), "nothing before this"); err != nil {
+			if _, err := systemd.WriteTo([]byte("nothing before this"), systemd.LocalAddr()); err != nil {
 				t.Fatal(err)
 			}
 			expectDatagram(t, systemd, "nothing before this")

@@ -18,7 +18,7 @@ func TestWhenFull(t *testing.T) {
 	if _, err := parseWhenFull("half"); err == nil || !strings.Contains(err.Error(), "open, displace, closed") {
 		t.Errorf("half: %v", err)
 	}
-	if got := newServe().Flags().Lookup("when-full").DefValue; got != "closed" {
+	if got := newServe("").Flags().Lookup("when-full").DefValue; got != "closed" {
 		t.Errorf("the default is %s, want closed", got)
 	}
 }

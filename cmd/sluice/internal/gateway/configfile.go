@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
-	"sync"
 
 	"github.com/overten/sluice/internal/filewatch"
 	"github.com/overten/sluice/internal/textfile"
@@ -24,8 +23,6 @@ var ErrEmpty = errors.New("the file is empty, so it has no routes and no policy:
 // A ConfigFile is a configuration file and the files that it names. It notices when one of them changes. Its
 // methods must not be called at the same time.
 type ConfigFile struct {
-	reloading sync.Mutex // a Gateway holds it while it reads and applies the file
-
 	path          string
 	watch         *filewatch.Watcher
 	named, before map[string]*filewatch.Watcher // of the files that it names, and that it named at the Load before, by their paths
@@ -73,6 +70,9 @@ func (f *ConfigFile) Load() (Config, error) {
 
 // Empty reports whether the file was empty when Load last read it, as [ErrEmpty] defines that.
 func (f *ConfigFile) Empty() bool { return f.empty }
+
+// ReadFailure returns why the last Load could not read one of the files, or "" if it could.
+func (f *ConfigFile) ReadFailure() string { return f.unread }
 
 func isEmpty(data []byte) bool {
 	d := newDecoder()

@@ -36,7 +36,7 @@ var exposed = strings.Split(reply.Exposed, ", ")
 // allowPage sets the headers in h that let a page read a response, if c allows the page. h is the response's header, and origin
 // the Origin of the request, or "". Without c.Origins all pages are allowed. The gateway must have written the body of the
 // response: such a body does not depend on cookies, so the page may send cookies too.
-func (c CORS) allowPage(h http.Header, origin string) {
+func allowPage(c CORS, h http.Header, origin string) {
 	if len(c.Origins) == 0 || slices.Contains(c.Origins, anyOrigin) {
 		h[headerAllowOrigin] = []string{anyOrigin}
 		exposeHeaders(h)

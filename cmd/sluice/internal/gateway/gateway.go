@@ -40,6 +40,7 @@ type Gateway struct {
 	HandshakeFailed func(client, reason string)
 
 	rules     atomic.Pointer[rules] // for new requests; each request keeps the rules that it began with
+	reloading sync.Mutex            // held while the configuration file is read and applied
 	upstream  *url.URL
 	limiter   Limiter
 	lookups   *lookup.Cache

@@ -62,8 +62,8 @@ func (g *Gateway) reloadConfig(file *ConfigFile) error {
 	if file == nil {
 		return nil
 	}
-	file.reloading.Lock()
-	defer file.reloading.Unlock()
+	g.reloading.Lock()
+	defer g.reloading.Unlock()
 	if file.isPipe() {
 		g.log.Warn("cannot reload the configuration, because it was read from a pipe")
 		return nil
@@ -77,14 +77,14 @@ func (g *Gateway) reloadConfig(file *ConfigFile) error {
 // reloadChanged reads and applies the file if it has changed. If the file cannot be read several times in a row for the
 // same reason, only the first time is logged and counted.
 func (g *Gateway) reloadChanged(file *ConfigFile) {
-	file.reloading.Lock()
-	defer file.reloading.Unlock()
+	g.reloading.Lock()
+	defer g.reloading.Unlock()
 	if !file.changed() {
 		return
 	}
-	before := file.unread
+	before := file.ReadFailure()
 	cfg, err := file.Load()
-	if err == nil || before == "" || file.unread != before {
+	if err == nil || before == "" || file.ReadFailure() != before {
 		_ = g.apply(cfg, err) // the error is logged
 	}
 }
@@ -133,11 +133,11 @@ func (g *Gateway) apply(cfg Config, err error) error {
 	return err
 }
 
-// limitingOffWarning is logged when limiting is switched off, and then every remindEvery.
-const (
-	limitingOffWarning = `limiting is off, so no requests are counted or limited: to turn it back on, remove "limiting: off" from the configuration`
-	remindEvery        = time.Minute
-)
+// limitingOffWarning is logged while limiting is switched off.
+const limitingOffWarning = `limiting is off, so no requests are counted or limited: to turn it back on, remove "limiting: off" from the configuration`
+
+// remindEvery is how often the log repeats that limiting is off.
+const remindEvery = time.Minute
 
 func (g *Gateway) warnWhileOff() {
 	if g.rules.Load().LimitingOff {

@@ -105,7 +105,7 @@ func (w *response) setPromisedHeaders() {
 	maps.Copy(h, w.limits)
 	switch {
 	case w.own:
-		w.cors.allowPage(h, w.origin)
+		allowPage(w.cors, h, w.origin)
 	case h.Get(headerAllowOrigin) != "":
 		exposeHeaders(h)
 	}
