@@ -15,7 +15,10 @@ import (
 	"testing"
 )
 
-const module = "github.com/overten/sluice/"
+const (
+	module   = "github.com/overten/sluice/"
+	commands = "cmd/sluice/internal/"
+)
 
 // rules say which of our packages may import which, and who may import what from others.
 // Dependencies point one way: cmd → server → limiter, client → proto and the contract.
@@ -77,9 +80,15 @@ var rules = []struct {
 	{"", "", module + "server/internal/admission/admissiontest", "it is for tests"},
 	{"", "", module + "internal/testlog", "it is for tests"},
 	{"", "", module + "internal/testrand", "it is for tests"},
-	{"", "internal/testlog cluster/gossip/gossiptest", module + "internal/testwait", "it is for tests"},
-	{"", "cluster/gossip/gossiptest", module + "internal/memnet", "it is for tests"},
+	{"", "internal/testlog cluster/gossip/gossiptest " + commands + "clitest", module + "internal/testwait", "it is for tests"},
+	{"", "cluster/gossip/gossiptest " + commands + "clitest", module + "internal/memnet", "it is for tests"},
 	{"", "cluster/gossip/gossiptest", module + "cluster/gossip/gossiptest", "what looks for leaks is for tests"},
+	{"", "", module + commands + "clitest", "it is for tests"},
+	{commands + "cli", "", module + "cmd", "what the commands share knows none of them"},
+	{commands, "", module + commands + "servecmd", "what groups of commands share belongs in package cli"},
+	{commands, "", module + commands + "admincmd", "what groups of commands share belongs in package cli"},
+	{commands, "", module + commands + "callcmd", "what groups of commands share belongs in package cli"},
+	{commands, commands + "servecmd", module + commands + "policycmd", "what groups of commands share belongs in package cli"},
 	{"server", "", module + "client", "a node asks no node through the gateways' client"},
 	{"server", "", module + "cmd", "dependencies point one way: cmd imports server"},
 	{"server", "", "github.com/spf13/", "only the command knows its flags"},

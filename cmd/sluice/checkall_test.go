@@ -4,6 +4,9 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+
+	"github.com/overten/sluice/cmd/sluice/internal/callcmd"
+	"github.com/overten/sluice/cmd/sluice/internal/cli"
 )
 
 const sharedPolicy = `
@@ -18,16 +21,16 @@ organizations: {acme: {tier: company}}
 // A request counts for all keys that the command line names, or for none.
 func TestCheckSeveralKeys(t *testing.T) {
 	addr := startNode(t, sharedPolicy)
-	check := func(args ...string) (int, allJSON, string) {
+	check := func(args ...string) (int, callcmd.AllJSON, string) {
 		code, out, stderr := command(t, "", append([]string{"check", "--addr", addr, "-o", "json"}, args...)...)
-		var d allJSON
+		var d callcmd.AllJSON
 		_ = json.Unmarshal([]byte(out), &d)
 		return code, d, stderr
 	}
 	if code, d, stderr := check("--key", "a", "--organization", "acme", "--cost", "8"); code != 0 || !d.Allowed || len(d.Decisions) != 2 || d.Decisions[1].Remaining != 7 {
 		t.Errorf("%d %+v %s", code, d, stderr)
 	}
-	if code, d, _ := check("--key", "b", "--organization", "acme", "--cost", "8"); code != exitDenied || d.Allowed || d.RetryAfterMS < 3_000_000 || d.Decisions[0].Remaining != 10 {
+	if code, d, _ := check("--key", "b", "--organization", "acme", "--cost", "8"); code != cli.ExitDenied || d.Allowed || d.RetryAfterMS < 3_000_000 || d.Decisions[0].Remaining != 10 {
 		t.Errorf("beyond the organization's limit: %d %+v", code, d)
 	}
 	if code, d, stderr := check("--key", "b", "--tier", "", "--key", "c", "--tier", "=60/1m"); code != 0 || d.Decisions[0].Limit != 10 || d.Decisions[1].Limit != 60 {
@@ -53,7 +56,7 @@ func TestCheckSeveralKeys(t *testing.T) {
 		{[]string{"--organization", "nobody"}, `--organization: no such organization: use a name from the policy`},
 		{nil, "--key: is required"},
 	} {
-		if code, _, stderr := check(c.args...); code != exitFailed || !strings.Contains(stderr, c.want) {
+		if code, _, stderr := check(c.args...); code != cli.ExitFailed || !strings.Contains(stderr, c.want) {
 			t.Errorf("%v: %d %s, want %s", c.args, code, stderr, c.want)
 		}
 	}

@@ -4,23 +4,14 @@ import (
 	"bufio"
 	"context"
 	"io"
-	"net"
 	"net/http"
 	"regexp"
 	"strings"
 	"testing"
-)
 
-// takenAddress returns an address on which the test listens, and never answers.
-func takenAddress(t *testing.T) string {
-	t.Helper()
-	lis, err := net.Listen("tcp", anyPort)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { lis.Close() })
-	return lis.Addr().String()
-}
+	"github.com/overten/sluice/cmd/sluice/internal/cli"
+	"github.com/overten/sluice/cmd/sluice/internal/clitest"
+)
 
 // greetingOf runs the command line of a demo, whose default for operators is admin, and returns what the demo prints.
 func greetingOf(t *testing.T, admin string, args ...string) string {
@@ -33,7 +24,7 @@ func greetingOf(t *testing.T, admin string, args ...string) string {
 	root.SetErr(io.Discard)
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
-	go func() { defer close(done); run(ctx, root, args); w.Close() }()
+	go func() { defer close(done); cli.Run(ctx, root, args); w.Close() }()
 	t.Cleanup(func() { cancel(); <-done })
 	var greeting strings.Builder
 	for lines := bufio.NewScanner(r); lines.Scan(); {
@@ -47,7 +38,7 @@ func greetingOf(t *testing.T, admin string, args ...string) string {
 
 // With all its ports taken the demo says what to type, and then the commands that it prints work.
 func TestCommandsBesideTheDemo(t *testing.T) {
-	taken := takenAddress(t)
+	taken := clitest.TakenAddress(t)
 	_, _, stderr := command(t, "", "demo", "--listen", taken, "--grpc", taken, "--admin", taken)
 	_, instead, _ := strings.Cut(stderr, "to use free ports, run: sluice ")
 	if instead != "demo --listen=127.0.0.1:0 --grpc=127.0.0.1:0 --admin=127.0.0.1:0\n" {

@@ -13,13 +13,13 @@ import (
 func TestClusterDemoLeavesNoOrphansWhenKilled(t *testing.T) {
 	d := startClusterDemo(t)
 	for _, node := range d.nodes {
-		p, _ := os.FindProcess(node.pid)
+		p, _ := os.FindProcess(node.PID)
 		defer p.Kill()
 	}
 	signalTo(t, d.cmd, syscall.SIGKILL)
 	for _, node := range d.nodes {
-		testwait.Until(t, node.name+" exits", func() bool {
-			stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", node.pid))
+		testwait.Until(t, node.Name+" exits", func() bool {
+			stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", node.PID))
 			return err != nil || strings.Contains(string(stat), ") Z ") // a container's init may not reap it
 		})
 	}

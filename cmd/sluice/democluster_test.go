@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -16,7 +15,12 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/overten/sluice/cmd/sluice/internal/admincmd"
+	"github.com/overten/sluice/cmd/sluice/internal/callcmd"
+	"github.com/overten/sluice/cmd/sluice/internal/cli"
+	"github.com/overten/sluice/cmd/sluice/internal/clitest"
 	"github.com/overten/sluice/cmd/sluice/internal/demo"
+	"github.com/overten/sluice/cmd/sluice/internal/democluster"
 	"github.com/overten/sluice/internal/testlog"
 	"github.com/overten/sluice/internal/testwait"
 )
@@ -27,13 +31,13 @@ type clusterDemo struct {
 	cmd     *exec.Cmd
 	output  *testlog.Log
 	tempDir string
-	nodes   demoNodes // as its table lists them
+	nodes   democluster.Nodes // as its table lists them
 }
 
 func startClusterDemo(t *testing.T, env ...string) *clusterDemo {
 	t.Helper()
 	d := &clusterDemo{t: t, output: new(testlog.Log), tempDir: t.TempDir()}
-	d.cmd = process(t, "demo", "--cluster", "--listen", anyPort, "--grpc", anyPort, "--admin", anyPort)
+	d.cmd = process(t, "demo", "--cluster", "--listen", cli.AnyPort, "--grpc", cli.AnyPort, "--admin", cli.AnyPort)
 	d.cmd.Env = slices.Concat(d.cmd.Env, env, []string{"TMPDIR=" + d.tempDir})
 	d.cmd.Stdout, d.cmd.Stderr = d.output, d.output
 	d.cmd.Cancel = func() error { return d.cmd.Process.Signal(syscall.SIGTERM) }
@@ -49,7 +53,7 @@ func startClusterDemo(t *testing.T, env ...string) *clusterDemo {
 	d.output.Await(t, "Press Ctrl-C to stop the demo.")
 	for _, row := range regexp.MustCompile(`(?m)^  (node-\d) +(\d+) +(\S+) +(\S+) +(\S+)$`).FindAllStringSubmatch(d.output.String(), -1) {
 		pid, _ := strconv.Atoi(row[2])
-		d.nodes = append(d.nodes, &demoNode{name: row[1], pid: pid, grpc: row[3], http: row[4], admin: row[5]})
+		d.nodes = append(d.nodes, &democluster.Node{Name: row[1], PID: pid, GRPC: row[3], HTTP: row[4], Admin: row[5]})
 	}
 	if len(d.nodes) != 3 {
 		t.Fatalf("the table has %d nodes", len(d.nodes))
@@ -80,11 +84,11 @@ func (d *clusterDemo) stop(s syscall.Signal) {
 	expectNothingLeft(d.t, d.nodes, d.tempDir)
 }
 
-func expectNothingLeft(t *testing.T, nodes demoNodes, tempDir string) {
+func expectNothingLeft(t *testing.T, nodes democluster.Nodes, tempDir string) {
 	t.Helper()
 	for _, node := range nodes {
 		if err := signalNode(node, 0); !errors.Is(err, os.ErrProcessDone) {
-			t.Errorf("%s still runs as process %d: %v", node.name, node.pid, err)
+			t.Errorf("%s still runs as process %d: %v", node.Name, node.PID, err)
 		}
 	}
 	if files, err := os.ReadDir(tempDir); err != nil || len(files) > 0 {
@@ -92,8 +96,8 @@ func expectNothingLeft(t *testing.T, nodes demoNodes, tempDir string) {
 	}
 }
 
-func signalNode(node *demoNode, s syscall.Signal) error {
-	p, err := os.FindProcess(node.pid)
+func signalNode(node *democluster.Node, s syscall.Signal) error {
+	p, err := os.FindProcess(node.PID)
 	if err != nil {
 		return err
 	}
@@ -102,11 +106,11 @@ func signalNode(node *demoNode, s syscall.Signal) error {
 }
 
 // awaitReplicated waits until three nodes are healthy, and replicas have confirmed every change.
-func awaitReplicated(t *testing.T, nodes demoNodes) {
+func awaitReplicated(t *testing.T, nodes democluster.Nodes) {
 	t.Helper()
 	testwait.NoError(t, "the replicas have all counts", func() error {
-		code, stdout, stderr := command(t, "", "status", "--members", "3", "--admin", nodes.list(adminOf), "-o", "json")
-		var status statusJSON
+		code, stdout, stderr := command(t, "", "status", "--members", "3", "--admin", nodes.List(democluster.AdminOf), "-o", "json")
+		var status admincmd.StatusJSON
 		if err := json.Unmarshal([]byte(stdout), &status); err != nil || code != 0 {
 			return errors.New(stdout + stderr)
 		}
@@ -127,23 +131,23 @@ func awaitReplicated(t *testing.T, nodes demoNodes) {
 // The test follows the printed instructions. Each of the variables would break a node.
 func TestClusterDemoKeepsCountsWhenTheLeaderIsKilled(t *testing.T) {
 	d := startClusterDemo(t, "SLUICE_MIN_MEMBERS=5", "SLUICE_KEY_FILE=missing")
-	var status statusJSON
+	var status admincmd.StatusJSON
 	if d.step(5, &status); !status.Healthy || len(status.Members) != 3 {
 		t.Fatalf("the demo is ready with %d nodes and the problems %q", len(status.Members), status.Problems)
 	}
-	var decision decisionJSON
+	var decision callcmd.DecisionJSON
 	if d.step(1, &decision); decision.Remaining != 600 {
 		t.Fatalf("before the kill: %+v", decision)
 	}
 	awaitReplicated(t, d.nodes)
 
-	var before, after keyJSON
+	var before, after admincmd.KeyJSON
 	d.step(2, &before)
-	leader := d.nodes[slices.IndexFunc(d.nodes, func(node *demoNode) bool { return node.name == before.Holder })]
+	leader := d.nodes[slices.IndexFunc(d.nodes, func(node *democluster.Node) bool { return node.Name == before.Holder })]
 	if err := signalNode(leader, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	d.output.Await(t, leader.name+" exited (signal: killed). The demo restarts it in 30s.")
+	d.output.Await(t, leader.Name+" exited (signal: killed). The demo restarts it in 30s.")
 
 	if d.step(4, &decision); !decision.Allowed || decision.Remaining != 599 {
 		t.Errorf("after the kill: %+v", decision)
@@ -169,15 +173,15 @@ func TestClusterDemoStopsWithItsTerminal(t *testing.T) {
 }
 
 // planTestNodes returns nodes on free ports, and the directory for their temporary files.
-func planTestNodes(t *testing.T) (nodes demoNodes, tempDir string) {
+func planTestNodes(t *testing.T) (nodes democluster.Nodes, tempDir string) {
 	t.Helper()
 	tempDir = t.TempDir()
 	t.Setenv("TMPDIR", tempDir)
 	t.Setenv(asSluice, "1")
-	for i := range demoNodeCount {
-		nodes = append(nodes, &demoNode{
-			name: fmt.Sprint("node-", i+1), grpc: unusedAddress(t), http: unusedAddress(t),
-			admin: unusedAddress(t), peer: unusedAddress(t), gossip: unusedAddress(t),
+	for i := range democluster.Size {
+		nodes = append(nodes, &democluster.Node{
+			Name: fmt.Sprint("node-", i+1), GRPC: clitest.UnusedAddress(t), HTTP: clitest.UnusedAddress(t),
+			Admin: clitest.UnusedAddress(t), Peer: clitest.UnusedAddress(t), Gossip: clitest.UnusedAddress(t),
 		})
 	}
 	return nodes, tempDir
@@ -185,36 +189,36 @@ func planTestNodes(t *testing.T) (nodes demoNodes, tempDir string) {
 
 func TestClusterDemoRestartsANode(t *testing.T) {
 	nodes, tempDir := planTestNodes(t)
-	group, err := startNodeGroup(t.Context(), nodes)
+	group, err := democluster.Start(t.Context(), nodes)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer group.stop()
-	command(t, "", "check", "--key", demo.KeyDaily, "--cost", "400", "--addr", nodes[0].grpc)
+	defer group.Stop()
+	command(t, "", "check", "--key", demo.KeyDaily, "--cost", "400", "--addr", nodes[0].GRPC)
 	awaitReplicated(t, nodes)
 	if err := signalNode(nodes[0], syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
 	output := new(testlog.Log)
-	group.keepRunning(t.Context(), output, 0)
+	group.KeepRunning(t.Context(), output, 0)
 	output.Await(t, "node-1 restarted with PID ")
 	awaitReplicated(t, nodes)
-	if _, stdout, stderr := command(t, "", "check", "--key", demo.KeyDaily, "--addr", nodes[0].grpc); !strings.Contains(stdout, "599 of 1000") {
+	if _, stdout, stderr := command(t, "", "check", "--key", demo.KeyDaily, "--addr", nodes[0].GRPC); !strings.Contains(stdout, "599 of 1000") {
 		t.Errorf("the restarted node responds: %s%s", stdout, stderr)
 	}
-	group.stop()
+	group.Stop()
 	expectNothingLeft(t, nodes, tempDir)
 }
 
 func TestClusterDemoStopsAllNodesIfOneCannotStart(t *testing.T) {
 	nodes, tempDir := planTestNodes(t)
-	nodes[2].http = takenAddress(t)
-	group, err := startNodeGroup(t.Context(), nodes)
+	nodes[2].HTTP = clitest.TakenAddress(t)
+	group, err := democluster.Start(t.Context(), nodes)
 	if err == nil {
-		group.stop()
+		group.Stop()
 		t.Fatal("the nodes started")
 	}
-	for _, want := range []string{"node-3 cannot start", nodes[2].http, "Stop that program"} {
+	for _, want := range []string{"node-3 cannot start", nodes[2].HTTP, "Stop that program"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("%q lacks %q", err, want)
 		}
@@ -226,8 +230,8 @@ func TestClusterDemoStopsAllNodesIfInterruptedAtStart(t *testing.T) {
 	nodes, tempDir := planTestNodes(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if group, err := startNodeGroup(ctx, nodes); err == nil {
-		group.stop()
+	if group, err := democluster.Start(ctx, nodes); err == nil {
+		group.Stop()
 		t.Fatal("the nodes started")
 	}
 	expectNothingLeft(t, nodes, tempDir)
@@ -235,44 +239,13 @@ func TestClusterDemoStopsAllNodesIfInterruptedAtStart(t *testing.T) {
 
 func TestClusterDemoRejectsAddresses(t *testing.T) {
 	for flag, want := range map[string]string{
-		"--grpc=0.0.0.0:0":          "--grpc: with --cluster, this must be an address on 127.0.0.1",
-		"--admin=":                  "--admin: with --cluster, this must be an address on 127.0.0.1",
-		"--grpc=" + takenAddress(t): "run: sluice demo --cluster --listen=127.0.0.1:0 --grpc=127.0.0.1:0 --admin=127.0.0.1:0",
+		"--grpc=0.0.0.0:0":                  "--grpc: with --cluster, this must be an address on 127.0.0.1",
+		"--admin=":                          "--admin: with --cluster, this must be an address on 127.0.0.1",
+		"--grpc=" + clitest.TakenAddress(t): "run: sluice demo --cluster --listen=127.0.0.1:0 --grpc=127.0.0.1:0 --admin=127.0.0.1:0",
 	} {
-		code, _, stderr := command(t, "", "demo", "--cluster", "--listen", anyPort, "--grpc", anyPort, "--admin", anyPort, flag)
-		if code != exitFailed || !strings.Contains(stderr, want) {
+		code, _, stderr := command(t, "", "demo", "--cluster", "--listen", cli.AnyPort, "--grpc", cli.AnyPort, "--admin", cli.AnyPort, flag)
+		if code != cli.ExitFailed || !strings.Contains(stderr, want) {
 			t.Errorf("%s: %d %s", flag, code, stderr)
 		}
-	}
-}
-
-func TestPortPickerSkipsTakenPorts(t *testing.T) {
-	var picker portPicker
-	taken, free := takenAddress(t), unusedAddress(t)
-	if got := picker.pick(taken, free, anyPort); got != free || picker.err != nil {
-		t.Errorf("got %q, %v, want %s", got, picker.err, free)
-	}
-	if got := picker.pick(free); picker.err == nil {
-		t.Errorf("%s was picked twice", got)
-	}
-	picker.release()
-	lis, err := net.Listen("tcp", free)
-	if err != nil {
-		t.Fatal(err)
-	}
-	lis.Close()
-}
-
-func TestPortPickerSkipsAGossipPortThatIsTakenForUDP(t *testing.T) {
-	taken := unusedAddress(t)
-	conn, err := net.ListenPacket("udp", taken)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	var picker portPicker
-	defer picker.release()
-	if got := picker.pickGossip(taken); got == taken || picker.err != nil {
-		t.Errorf("got %q, %v", got, picker.err)
 	}
 }

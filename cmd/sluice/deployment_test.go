@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/overten/sluice/cmd/sluice/internal/clitest"
 	"github.com/overten/sluice/server/secure/pkitest"
 )
 
@@ -73,7 +74,7 @@ func TestReplicasOfRatelimitCountTogether(t *testing.T) {
 	key := pkitest.Write(t, filepath.Join(t.TempDir(), "key"), []byte("a secret for "+g.addr))
 	d := &deployment{t: t, gateway: g}
 	for range 6 {
-		d.gossip = append(d.gossip, unusedAddress(t))
+		d.gossip = append(d.gossip, clitest.UnusedAddress(t))
 	}
 	for range 3 {
 		d.add(key)

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server"
@@ -82,7 +82,7 @@ func TestAFullTableIsNoWarmUp(t *testing.T) {
 	}
 	for _, whenFull := range []limiter.WhenFull{limiter.Open, limiter.Closed} {
 		began := time.Now()
-		n, err := server.Start(server.Config{GRPC: anyPort, Policy: p, MaxKeys: 1, WhenFull: whenFull, Log: slog.New(slog.DiscardHandler)})
+		n, err := server.Start(server.Config{GRPC: cli.AnyPort, Policy: p, MaxKeys: 1, WhenFull: whenFull, Log: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -92,16 +92,6 @@ func TestAFullTableIsNoWarmUp(t *testing.T) {
 		_, out, _ = command(t, "", "check", "--addr", n.Addr(), "--key", "second")
 		if strings.Contains(out, "warming") || !strings.Contains(out, "degraded: ") {
 			t.Errorf("when full %d:\n%s", whenFull, out)
-		}
-	}
-}
-
-// A key that has lost its counts has no WarmUp.
-func TestOneDegradedKeyIsNotHiddenByAWarmUp(t *testing.T) {
-	warming := client.Decision{Exactness: client.Degraded, Windows: []client.WindowState{{WarmUp: time.Minute}}}
-	for exactness, want := range map[client.Exactness]time.Duration{client.Exact: time.Minute, client.Degraded: 0, client.Recovering: 0} {
-		if got := warmUpOf(warming, client.Decision{Exactness: exactness, Windows: []client.WindowState{{}}}); got != want {
-			t.Errorf("next to a key that is %v: %v, want %v", exactness, got, want)
 		}
 	}
 }

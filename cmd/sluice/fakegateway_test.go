@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 
+	"github.com/overten/sluice/cmd/sluice/internal/clitest"
 	"github.com/overten/sluice/server/secure/pkitest"
 )
 
@@ -37,7 +38,7 @@ type fakeGateway struct {
 
 // startFakeGateway returns a gateway that has no rules yet, and runs until its stop is called or the test ends.
 func startFakeGateway(t *testing.T, authority *pkitest.Authority) *fakeGateway {
-	g := &fakeGateway{t: t, addr: unusedAddress(t), authority: authority}
+	g := &fakeGateway{t: t, addr: clitest.UnusedAddress(t), authority: authority}
 	g.start()
 	return g
 }

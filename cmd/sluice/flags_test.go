@@ -7,6 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/overten/sluice/cmd/sluice/internal/cli"
+	"github.com/overten/sluice/cmd/sluice/internal/servecmd"
 )
 
 // eachFlag calls f with each flag of each command.
@@ -44,11 +47,11 @@ func TestListsAreReadAlike(t *testing.T) {
 func TestAListThatNamesNothing(t *testing.T) {
 	for _, flag := range []string{"--join= , ", "--grpc-allow=", "--peer-allow=,"} {
 		name, _, _ := strings.Cut(flag, "=")
-		if code, _, stderr := command(t, "", "serve", "--grpc", "127.0.0.1:0", "--log-level", "none", flag); code != exitFailed || !strings.Contains(stderr, name+": the list is empty") {
+		if code, _, stderr := command(t, "", "serve", "--grpc", "127.0.0.1:0", "--log-level", "none", flag); code != cli.ExitFailed || !strings.Contains(stderr, name+": the list is empty") {
 			t.Errorf("%q: %d %s", flag, code, stderr)
 		}
 	}
-	if code, _, stderr := command(t, "", "serve", "--log-level", "none", "--join="); code != exitFailed || !strings.Contains(stderr, "--log-level") {
+	if code, _, stderr := command(t, "", "serve", "--log-level", "none", "--join="); code != cli.ExitFailed || !strings.Contains(stderr, "--log-level") {
 		t.Errorf("an empty --join: %d %s", code, stderr)
 	}
 }
@@ -59,8 +62,8 @@ func TestEmptyVariables(t *testing.T) {
 	for _, name := range []string{"SLUICE_MAX_KEYS", "SLUICE_GRPC", "SLUICE_LOG_LEVEL", "SLUICE_HTTP", "SLUICE_JOIN"} {
 		t.Setenv(name, "")
 	}
-	flags := newServe("").Flags()
-	if err := completeFlags(flags); err != nil {
+	flags := servecmd.NewServe("").Flags()
+	if err := cli.CompleteFlags(flags); err != nil {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]string{"max-keys": "10000000", "grpc": "127.0.0.1:7070", "log-level": "info", "http": ""} {
@@ -78,8 +81,8 @@ func TestVariablesInQuotes(t *testing.T) {
 	} {
 		t.Setenv(name, value)
 	}
-	flags := newServe("").Flags()
-	if err := completeFlags(flags); err != nil {
+	flags := servecmd.NewServe("").Flags()
+	if err := cli.CompleteFlags(flags); err != nil {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]string{
@@ -103,7 +106,7 @@ func TestValuesOfTheWrongType(t *testing.T) {
 		if _, _, stderr := command(t, "", "serve", "--log-level", "none", "--"+c.flag+"="+c.value); !strings.Contains(stderr, c.want) {
 			t.Errorf("as a flag: %q, want %q", stderr, c.want)
 		}
-		name := variable(&pflag.Flag{Name: c.flag})
+		name := cli.Variable(&pflag.Flag{Name: c.flag})
 		t.Setenv(name, c.value)
 		if _, _, stderr := command(t, "", "serve", "--log-level", "none"); !strings.Contains(stderr, name+": "+c.want) {
 			t.Errorf("as a variable: %q, want %q", stderr, c.want)
@@ -125,7 +128,7 @@ func TestErrorsNameTheVariableOfAFlag(t *testing.T) {
 
 // A service warns of a misspelled variable, but not of those that Kubernetes sets for a Service with the name sluice.
 func TestUnknownVariables(t *testing.T) {
-	got := unknownVariables(newRoot(), []string{
+	got := cli.UnknownVariables(newRoot(), []string{
 		"SLUICE_MAXKEYS=5", "SLUICE_GRPC_TLS_CERT=x", "SLUICE_MAX_KEYS=5", "SLUICE_ADDR=a:7070", "SLUICE_LEASE_ID=x", "HOME=/", "SLUICE=x",
 		"SLUICE_SERVICE_HOST=10.0.0.1", "SLUICE_SERVICE_PORT=7070", "SLUICE_SERVICE_PORT_GRPC=7070", "SLUICE_PORT=tcp://10.0.0.1:7070",
 		"SLUICE_PORT_7070_TCP=tcp://10.0.0.1:7070", "SLUICE_PORT_7070_TCP_PROTO=tcp", "SLUICE_ADMIN_PORT_7090_TCP_ADDR=10.0.0.1",
@@ -168,7 +171,7 @@ func TestArgumentsInPlaceOfFlags(t *testing.T) {
 // Scripts pad numbers with zeros, which does not make them octal. A prefix that names a base still counts.
 func TestLeadingZerosDoNotCount(t *testing.T) {
 	numbers := 0
-	for _, root := range []*cobra.Command{newRoot(), newRatelimit("")} {
+	for _, root := range []*cobra.Command{newRoot(), servecmd.NewRatelimit("")} {
 		eachFlag(root, func(cmd *cobra.Command, flag *pflag.Flag) {
 			if !strings.Contains(flag.Value.Type(), "int") {
 				return

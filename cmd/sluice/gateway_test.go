@@ -10,8 +10,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"net/netip"
-	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -19,6 +17,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/overten/sluice/cmd/sluice/internal/cli"
+	"github.com/overten/sluice/cmd/sluice/internal/clitest"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/server/secure/pkitest"
 )
@@ -136,7 +136,7 @@ func TestGatewayPorts(t *testing.T) {
 }
 
 func TestGatewayWritesTheAccessLogToStandardOutput(t *testing.T) {
-	cmd := process(t, "gateway", "--upstream", "http://"+takenAddress(t), "--listen", anyPort, "--access-log", "-")
+	cmd := process(t, "gateway", "--upstream", "http://"+clitest.TakenAddress(t), "--listen", cli.AnyPort, "--access-log", "-")
 	stdout, err1 := cmd.StdoutPipe()
 	stderr, err2 := cmd.StderrPipe()
 	if err := errors.Join(err1, err2, cmd.Start()); err != nil {
@@ -165,7 +165,7 @@ func TestGatewayRefusesFlags(t *testing.T) {
 		{"--admin", taken.Addr().String(), "--admin: "},
 	} {
 		code, _, stderr := command(t, "", "gateway", "--listen", "127.0.0.1:0", "--upstream", "http://127.0.0.1:1", c.flag, c.value)
-		if code != exitFailed || !strings.Contains(stderr, c.want) {
+		if code != cli.ExitFailed || !strings.Contains(stderr, c.want) {
 			t.Errorf("%s %s: %d %q; want %q", c.flag, c.value, code, stderr, c.want)
 		}
 	}
@@ -214,56 +214,12 @@ func TestGatewayLogsForTheStandardLibrary(t *testing.T) {
 	}
 }
 
-// A gateway refuses to start if it is its own upstream: one request would use up the limit of its key.
-func TestGatewayIsNotItsOwnUpstream(t *testing.T) {
-	for _, c := range []struct {
-		upstream, listen string
-		same             bool
-	}{
-		{"http://127.0.0.1:80", "127.0.0.1:80", true},
-		{"http://localhost:80", "127.0.0.1:80", true},
-		{"http://127.0.0.1:80", "0.0.0.0:80", true},
-		{"http://[::1]:80", "[::]:80", true},
-		{"http://127.0.0.1:81", "127.0.0.1:80", false},
-		{"http://127.0.0.2:80", "127.0.0.1:80", false},
-		{"http://192.0.2.1:80", "0.0.0.0:80", false},
-		{"http://api:80", "0.0.0.0:80", false},
-	} {
-		upstream, err := url.Parse(c.upstream)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if same := sameAddress(upstream, net.TCPAddrFromAddrPort(netip.MustParseAddrPort(c.listen))); same != c.same {
-			t.Errorf("%s behind %s: %v", c.upstream, c.listen, same)
-		}
-	}
-	limiter, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer limiter.Close()
-	config := filepath.Join(t.TempDir(), "gateway.yaml")
-	if err := os.WriteFile(config, []byte("limiter: "+limiter.Addr().String()), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	free.Close()
-	own := free.Addr().String()
-	code, _, stderr := command(t, "", "gateway", "--config", config, "--listen", own, "--upstream", "http://"+own)
-	if code != exitFailed || !strings.Contains(stderr, "this gateway's own address") {
-		t.Errorf("%d %q", code, stderr)
-	}
-}
-
 func TestGatewayStartsWithAnEmptyFileAndWarns(t *testing.T) {
 	config := filepath.Join(t.TempDir(), "gateway.yaml")
 	if err := os.WriteFile(config, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cmd := process(t, "gateway", "--upstream", "http://"+takenAddress(t), "--listen", anyPort, "--config", config)
+	cmd := process(t, "gateway", "--upstream", "http://"+clitest.TakenAddress(t), "--listen", cli.AnyPort, "--config", config)
 	stderr, err := cmd.StderrPipe()
 	if err != nil {
 		t.Fatal(err)

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/overten/sluice/cmd/sluice/internal/cli"
+	"github.com/overten/sluice/cmd/sluice/internal/clitest"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/server/secure/pkitest"
 )
@@ -36,9 +38,9 @@ func TestStatusShowsAGatewayWithBadCredentials(t *testing.T) {
 
 func TestVariablesForTheStatusCommandDoNotStopAGateway(t *testing.T) {
 	t.Setenv("SLUICE_ADMIN_TLS_CA", pkitest.New(t, "nodes").File)
-	t.Setenv("SLUICE_ADMIN", takenAddress(t))
+	t.Setenv("SLUICE_ADMIN", clitest.TakenAddress(t))
 	args := services(t)
-	for want, more := range map[string][]string{`admin="" upstream`: nil, "admin=127.0.0.1:": {"--admin", anyPort}} {
+	for want, more := range map[string][]string{`admin="" upstream`: nil, "admin=127.0.0.1:": {"--admin", cli.AnyPort}} {
 		cmd := process(t, slices.Concat(args["gateway"], more)...)
 		start(t, cmd, want)
 		t.Cleanup(func() { _ = cmd.Wait() }) // it was killed with the test's context
@@ -46,7 +48,7 @@ func TestVariablesForTheStatusCommandDoNotStopAGateway(t *testing.T) {
 
 	// A node's admin port can reset counts, so it must not start without the CA.
 	code, _, stderr := command(t, "", args["serve"]...)
-	if want := "(SLUICE_ADMIN_TLS_CA sets --admin-tls-ca)"; code != exitFailed || !strings.Contains(stderr, want) {
+	if want := "(SLUICE_ADMIN_TLS_CA sets --admin-tls-ca)"; code != cli.ExitFailed || !strings.Contains(stderr, want) {
 		t.Errorf("serve: %d %q, want %q", code, stderr, want)
 	}
 }

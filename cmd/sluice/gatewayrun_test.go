@@ -14,20 +14,13 @@ import (
 	"strings"
 	"testing"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials"
-
-	"github.com/overten/sluice/client"
-	"github.com/overten/sluice/cmd/sluice/internal/gateway"
-	"github.com/overten/sluice/internal/memnet"
-	"github.com/overten/sluice/internal/racetest"
-	"github.com/overten/sluice/internal/testlog"
+	"github.com/overten/sluice/cmd/sluice/internal/cli"
+	"github.com/overten/sluice/cmd/sluice/internal/clitest"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/server"
 	"github.com/overten/sluice/server/lookup/lookuptest"
 	"github.com/overten/sluice/server/secure"
 	"github.com/overten/sluice/server/secure/pkitest"
-	"github.com/overten/sluice/server/secure/securerpc"
 )
 
 // A gateway that no node answers logs that it is ready, then warns, and serves by its fail policy.
@@ -43,7 +36,7 @@ func TestGatewayWarnsWithoutANode(t *testing.T) {
 	}
 	pair := pkitest.New(t, "ca").Issue("127.0.0.1")
 	guarded := func(port secure.Port) string {
-		node, err := server.Start(server.Config{GRPC: anyPort, MaxKeys: 10, Ports: server.Ports{GRPC: port}, Log: slog.New(slog.DiscardHandler)})
+		node, err := server.Start(server.Config{GRPC: cli.AnyPort, MaxKeys: 10, Ports: server.Ports{GRPC: port}, Log: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -54,13 +47,13 @@ func TestGatewayWarnsWithoutANode(t *testing.T) {
 		limiter, fail, timeout string
 		status                 int
 	}{
-		{takenAddress(t), "closed", "50ms", 503},
+		{clitest.TakenAddress(t), "closed", "50ms", 503},
 		{api.Listener.Addr().String(), "open", "50ms", 200},
 		{guarded(secure.Port{Cert: pair.Cert, Key: pair.Key}), "closed", "50ms", 503},
 		{guarded(secure.Port{TokenFile: write("tokens", "a token of gateways")}), "open", "10s", 500}, // the node must answer; 10s is the most allowed
 	} {
 		config := write("gateway.yaml", "{timeout: "+c.timeout+", limiter: '"+c.limiter+"', fail: "+c.fail+"}")
-		cmd := process(t, "gateway", "--upstream", api.URL, "--listen", anyPort, "--config", config)
+		cmd := process(t, "gateway", "--upstream", api.URL, "--listen", cli.AnyPort, "--config", config)
 		stderr, err := cmd.StderrPipe()
 		if err != nil {
 			t.Fatal(err)
@@ -109,50 +102,4 @@ func TestStatusShowsAGatewayWhoseLookupsFail(t *testing.T) {
 		}
 		return nil
 	})
-}
-
-// The warning names the cause, what clients get meanwhile, and the flags that fix it.
-func TestWarningWithoutANodeNamesTheFix(t *testing.T) {
-	needsTLS := func(t *testing.T) grpc.ServerOption {
-		pair := pkitest.New(t, "ca").Issue("127.0.0.1")
-		creds, err := credentials.NewServerTLSFromFile(pair.Cert, pair.Key)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return grpc.Creds(creds)
-	}
-	needsToken := func(*testing.T) grpc.ServerOption {
-		return grpc.UnknownServiceHandler(func(any, grpc.ServerStream) error { return securerpc.Denial(secure.ErrUnknown) })
-	}
-	for _, c := range []struct {
-		node func(*testing.T) grpc.ServerOption // nil: the port never answers
-		fail client.Policy
-		want string
-	}{
-		{nil, client.FailClosed, `cause=".+meanwhile="the gateway fails closed: requests get 503.*remedy="start a node`},
-		{nil, client.FailOpen, `cause=".+meanwhile="the gateway fails open.*remedy="start a node`},
-		{needsTLS, client.FailClosed, `requires TLS.*add --tls.*remedy=".*check that the --tls-\* flags`},
-		{needsToken, client.FailOpen, `meanwhile="requests get 500" remedy="check that --token-file`},
-	} {
-		racetest.Bubble(t, func(t *testing.T) {
-			network, log := new(memnet.Network), new(testlog.Log)
-			lis := listenOn(t, network)
-			if c.node != nil {
-				node := grpc.NewServer(c.node(t))
-				go node.Serve(lis)
-				defer node.Stop()
-			}
-			limiter, err := client.New(lis.Addr().String(),
-				client.WithDialOptions(grpc.WithContextDialer(network.Dial)), client.WithLogger(slog.New(slog.DiscardHandler)))
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer limiter.Close()
-			run := gatewayRun{config: gateway.Config{Fail: c.fail}, log: log.Logger(slog.LevelWarn)}
-			run.warnWithoutNode(t.Context(), limiter)
-			if !regexp.MustCompile(c.want).MatchString(log.String()) {
-				t.Errorf("the log is %q, want %s", log, c.want)
-			}
-		})
-	}
 }

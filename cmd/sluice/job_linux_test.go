@@ -16,6 +16,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/overten/sluice/cmd/sluice/internal/cli"
+	"github.com/overten/sluice/cmd/sluice/internal/clitest"
+	"github.com/overten/sluice/cmd/sluice/internal/job"
 	"github.com/overten/sluice/internal/testwait"
 )
 
@@ -112,7 +115,7 @@ func TestSignalsEndAllOfAJob(t *testing.T) {
 			syscall.SIGQUIT: "env -i " + worker + "; echo done",
 		} {
 			// The shell ignores the hangup at the end of the session, which would end the worker too.
-			cmd := process(t, "acquire", "--addr", d.node, "--timeout", patience, "--key", "sk_live_demo_pro", "--", "sh", "-c", "trap '' HUP; "+script)
+			cmd := process(t, "acquire", "--addr", d.node, "--timeout", clitest.Patience, "--key", "sk_live_demo_pro", "--", "sh", "-c", "trap '' HUP; "+script)
 			lines, _ := startInSession(t, cmd, terminal)
 			_, runs := awaitWorker(t, lines)
 			signalTo(t, cmd, s)
@@ -132,7 +135,7 @@ func TestSignalsEndAllOfAJob(t *testing.T) {
 func TestTheSlotStaysForProgramsInTheBackground(t *testing.T) {
 	addr := startNode(t, "tiers: {free: {windows: [{limit: 10}]}}\ncall_limits: {}\n")
 	for _, terminal := range []bool{false, true} {
-		acquire := []string{"acquire", "--addr", addr, "--timeout", patience, "--key", "k", "--limit", "60/1m", "--runs", "1", "--", "sh", "-c"}
+		acquire := []string{"acquire", "--addr", addr, "--timeout", clitest.Patience, "--key", "k", "--limit", "60/1m", "--runs", "1", "--", "sh", "-c"}
 		daemon := process(t, append(acquire, "setsid "+worker+" &")...)
 		lines, _ := startInSession(t, daemon, false)
 		_, runs := awaitWorker(t, lines)
@@ -144,7 +147,7 @@ func TestTheSlotStaysForProgramsInTheBackground(t *testing.T) {
 		lines, _ = startInSession(t, cmd, terminal)
 		p, _ := awaitWorker(t, lines)
 		lineAfter(t, lines, "keeping the lease")
-		if code, _, stderr := command(t, "", append(acquire, "exit 0")...); code != exitDenied {
+		if code, _, stderr := command(t, "", append(acquire, "exit 0")...); code != cli.ExitDenied {
 			t.Errorf("terminal %v: a second run ended with %d: %s", terminal, code, stderr)
 		}
 		p.Kill()
@@ -156,7 +159,7 @@ func TestTheSlotStaysForProgramsInTheBackground(t *testing.T) {
 
 func TestALostLeaseEndsAllOfAJob(t *testing.T) {
 	d := startDemo(t)
-	cmd := process(t, "acquire", "--addr", d.node, "--timeout", patience, "--key", "sk_live_demo_pro", "--ttl", "3s", "--kill-on-loss", "--",
+	cmd := process(t, "acquire", "--addr", d.node, "--timeout", clitest.Patience, "--key", "sk_live_demo_pro", "--ttl", "3s", "--kill-on-loss", "--",
 		"sh", "-c", `echo "lease $SLUICE_LEASE_ID"; `+worker+"; echo done")
 	lines, _ := startInSession(t, cmd, false)
 	lease := lineAfter(t, lines, "lease ")
@@ -181,7 +184,7 @@ func TestAProgramThatIgnoresTheSignalIsKilled(t *testing.T) {
 	defer r.Close()
 	cmd.Stdout = w
 	defer unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 0, 0, 0, 0)
-	j, err := startJob(cmd, true)
+	j, err := job.Start(cmd, true)
 	w.Close()
 	if err != nil {
 		t.Fatal(err)
@@ -189,7 +192,7 @@ func TestAProgramThatIgnoresTheSignalIsKilled(t *testing.T) {
 	_, runs := awaitWorker(t, bufio.NewScanner(r))
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := j.wait(ctx, 100*time.Millisecond, io.Discard); err == nil || runs() {
+	if err := j.Wait(ctx, 100*time.Millisecond, io.Discard); err == nil || runs() {
 		t.Errorf("%v, the worker runs: %v", err, runs())
 	}
 }
@@ -207,7 +210,7 @@ fg
 `), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	sluice := process(t, "acquire", "--addr", d.node, "--timeout", patience, "--key", "sk_live_demo_pro", "--")
+	sluice := process(t, "acquire", "--addr", d.node, "--timeout", clitest.Patience, "--key", "sk_live_demo_pro", "--")
 	shell := exec.CommandContext(t.Context(), "sh", append([]string{script}, sluice.Args...)...)
 	shell.Env = sluice.Env
 	shell.Env = append(shell.Env, "WORKER="+strings.Replace(worker, "echo", `trap "" HUP; echo`, 1))
@@ -233,7 +236,7 @@ fg
 // What cannot be passed on, as timeout -s KILL sends it, reaches the job by itself.
 func TestAJobStopsAndDiesWithAcquire(t *testing.T) {
 	d := startDemo(t)
-	acquire := []string{"acquire", "--addr", d.node, "--timeout", patience, "--key", "sk_live_demo_pro", "--", "sh", "-c"}
+	acquire := []string{"acquire", "--addr", d.node, "--timeout", clitest.Patience, "--key", "sk_live_demo_pro", "--", "sh", "-c"}
 	cmd := process(t, append(acquire, worker+"; echo done")...)
 	lines, _ := startInSession(t, cmd, false)
 	p, _ := awaitWorker(t, lines)
@@ -254,7 +257,7 @@ func TestAJobStopsAndDiesWithAcquire(t *testing.T) {
 // A child from before the job, such as the tee of >(tee log), is no part of it. Orphans of the job leave no zombies.
 func TestEarlierChildrenAndOrphans(t *testing.T) {
 	d := startDemo(t)
-	sluice := process(t, "acquire", "--addr", d.node, "--timeout", patience, "--key", "sk_live_demo_pro", "--",
+	sluice := process(t, "acquire", "--addr", d.node, "--timeout", clitest.Patience, "--key", "sk_live_demo_pro", "--",
 		"sh", "-c", `(setsid sh -c 'echo "orphan $$"' &); exec sleep 600`)
 	cmd := exec.CommandContext(t.Context(), "sh", append([]string{"-c", `sleep 600 & echo "worker $!"; exec "$@"`, "sh"}, sluice.Args...)...)
 	cmd.Env = sluice.Env
@@ -271,7 +274,7 @@ func TestEarlierChildrenAndOrphans(t *testing.T) {
 // Bash goes on with a loop after Ctrl-C unless the program dies by the signal.
 func TestCtrlCEndsALoop(t *testing.T) {
 	addr := startNode(t, "tiers: {free: {windows: [{limit: 10}], concurrent: 1}}\n")
-	acquire := []string{"acquire", "--addr", addr, "--timeout", patience, "--key", "k", "--", "sh", "-c"}
+	acquire := []string{"acquire", "--addr", addr, "--timeout", clitest.Patience, "--key", "k", "--", "sh", "-c"}
 	for _, job := range []string{"exec " + worker, "trap '' INT; exec " + worker} {
 		sluice := process(t, append(acquire, job)...)
 		shell := exec.CommandContext(t.Context(), "bash", append([]string{"-c", `for i in 1; do "$@"; echo "went on"; done`, "bash"}, sluice.Args...)...)

@@ -4,8 +4,6 @@ package main
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -14,39 +12,31 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/overten/sluice/cmd/sluice/internal/admincmd"
+	"github.com/overten/sluice/cmd/sluice/internal/callcmd"
+	"github.com/overten/sluice/cmd/sluice/internal/cli"
+	"github.com/overten/sluice/cmd/sluice/internal/policycmd"
+	"github.com/overten/sluice/cmd/sluice/internal/servecmd"
 	"github.com/overten/sluice/server/slack"
 )
-
-// Exit codes. Scripts can distinguish a denial from a failure.
-const (
-	exitDenied      = 1
-	exitFailed      = 2
-	exitInterrupted = 128 + int(syscall.SIGINT)
-)
-
-// exitError is the error of a command that ends the program with this exit code. The command has already printed
-// what there is to say, so run prints nothing.
-type exitError int
-
-func (e exitError) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
 
 // main runs the command line, and exits with its code after the logs of libraries were written. For a node it
 // first lets the process restart itself, which keeps the name by which it was started: see slack.Take.
 func main() {
 	root := newRoot()
-	if filepath.Base(os.Args[0]) == ratelimitName {
-		root = newRatelimit(programVersion())
+	if filepath.Base(os.Args[0]) == servecmd.RatelimitName {
+		root = servecmd.NewRatelimit(programVersion())
 	}
-	if cmd, _, err := root.Find(os.Args[1:]); err == nil && (cmd.Name() == "serve" || cmd.Name() == ratelimitName) {
+	if cmd, _, err := root.Find(os.Args[1:]); err == nil && (cmd.Name() == "serve" || cmd.Name() == servecmd.RatelimitName) {
 		_ = slack.Take() // restarts this program with coarser timers; after an error the node only takes more CPU time
-		sampleFewerAllocations()
+		servecmd.SampleFewerAllocations()
 	}
-	finish := bufferLibraryLogs()
+	finish := servecmd.BufferLibraryLogs()
 	ignored := signal.Ignored(os.Interrupt) // as in a script's background
 	interrupts := make(chan os.Signal, 1)
 	signal.Notify(interrupts, os.Interrupt)
-	ctx, stop := signal.NotifyContext(context.WithValue(context.Background(), ownProcess{}, true), os.Interrupt, syscall.SIGTERM)
-	code := run(ctx, root, os.Args[1:])
+	ctx, stop := signal.NotifyContext(context.WithValue(context.Background(), cli.OwnProcess{}, true), os.Interrupt, syscall.SIGTERM)
+	code := cli.Run(ctx, root, os.Args[1:])
 	stop()
 	signal.Stop(interrupts)
 	finish()
@@ -54,7 +44,7 @@ func main() {
 		if !ignored {
 			dieByInterrupt()
 		}
-		code = exitInterrupted
+		code = cli.ExitInterrupted
 	}
 	os.Exit(code)
 }
@@ -67,23 +57,6 @@ func dieByInterrupt() {
 	if err == nil && self.Pid != 1 && self.Signal(os.Interrupt) == nil {
 		<-time.After(time.Second) // another thread may get the signal
 	}
-}
-
-// run executes root with args, the command line without the program's name, and returns the exit code: 0, that of an exitError,
-// or exitFailed for any other error. It prints only these other errors. It blocks until the command has ended. Commands get ctx,
-// and stop when it ends.
-func run(ctx context.Context, root *cobra.Command, args []string) int {
-	root.SetArgs(args)
-	cmd, err := root.ExecuteContextC(context.WithValue(ctx, commandLine{}, args))
-	var code exitError
-	switch {
-	case err == nil:
-		return 0
-	case errors.As(err, &code):
-		return int(code)
-	}
-	fmt.Fprintln(root.ErrOrStderr(), "sluice:", errorText(cmd, explainFlag(cmd, err)))
-	return exitFailed
 }
 
 // newRoot returns the command `sluice` with all subcommands.
@@ -110,30 +83,11 @@ turns that port off. An empty list of allowed names, such as SLUICE_GRPC_ALLOW, 
 		Version: currentVersion().String(),
 	}
 	version := programVersion()
-	root.AddCommand(newServe(version), newGateway(version), newDemo(version), newReload())
-	root.AddCommand(newCheck(), newAcquire(), newRelease())
-	root.AddCommand(newStatus(), newTop(), newInspect(), newLeases())
-	root.AddCommand(newReset(), newForget(), newUsage())
-	root.AddCommand(newPolicy(), newVersion())
+	root.AddCommand(servecmd.NewServe(version), servecmd.NewGateway(version), servecmd.NewDemo(version), servecmd.NewReload())
+	root.AddCommand(callcmd.NewCheck(), callcmd.NewAcquire(), callcmd.NewRelease())
+	root.AddCommand(admincmd.NewStatus(), admincmd.NewTop(), admincmd.NewInspect(), admincmd.NewLeases())
+	root.AddCommand(admincmd.NewReset(), admincmd.NewForget(), admincmd.NewUsage())
+	root.AddCommand(policycmd.New(), newVersion())
 	root.SetVersionTemplate("{{.Version}}\n")
-	return prepareRoot(root)
-}
-
-// prepareRoot makes root and the subcommands that it already has read their flags from the
-// environment too, and leave the printing of errors to Run. It returns root.
-func prepareRoot(root *cobra.Command) *cobra.Command {
-	root.SilenceUsage, root.SilenceErrors = true, true
-	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
-		warnOfRepeatedSubjects(cmd.Flags(), cmd.ErrOrStderr())
-		return completeFlags(cmd.Flags())
-	}
-	root.InitDefaultHelpCmd()
-	if help, _, err := root.Find([]string{"help"}); err == nil {
-		help.Args = func(_ *cobra.Command, topic []string) error { // cobra itself would repeat an API key
-			_, _, err := root.Find(topic)
-			return err
-		}
-	}
-	readValuesAlike(root)
-	return root
+	return cli.PrepareRoot(root)
 }

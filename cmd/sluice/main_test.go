@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"io"
 	"log/slog"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -19,54 +18,25 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
 
+	"github.com/overten/sluice/cmd/sluice/internal/callcmd"
+	"github.com/overten/sluice/cmd/sluice/internal/cli"
+	"github.com/overten/sluice/cmd/sluice/internal/clitest"
 	"github.com/overten/sluice/internal/address"
 	"github.com/overten/sluice/internal/memnet"
 	"github.com/overten/sluice/internal/racetest"
-	"github.com/overten/sluice/internal/testwait"
 )
-
-// patience is the --timeout of commands that a node is expected to answer.
-var patience = testwait.Deadline.String()
 
 // command runs the program in this process and returns its exit code and output.
 func command(t *testing.T, stdin string, args ...string) (code int, stdout, stderr string) {
 	t.Helper()
-	return commandWith(t.Context(), newRoot(), stdin, args)
+	return clitest.Run(t.Context(), newRoot(), stdin, args)
 }
 
 // commandOn is command for a test in a bubble: it connects to nodes over network.
 func commandOn(t *testing.T, network *memnet.Network, args ...string) (code int, stdout, stderr string) {
-	return commandWith(withDialOptions(t.Context(), grpc.WithContextDialer(network.Dial)), newRoot(), "", args)
-}
-
-// commandWith runs a command line in this process and returns its exit code and output. The default
-// of --timeout is Patience, because the machine may be busy.
-func commandWith(ctx context.Context, root *cobra.Command, stdin string, args []string) (code int, stdout, stderr string) {
-	var out, errOut bytes.Buffer
-	for _, cmd := range root.Commands() {
-		if timeout := cmd.Flags().Lookup("timeout"); timeout != nil {
-			_ = timeout.Value.Set(patience)
-		}
-	}
-	root.SetIn(strings.NewReader(stdin))
-	root.SetOut(&out)
-	root.SetErr(&errOut)
-	code = run(ctx, root, args)
-	return code, out.String(), errOut.String()
-}
-
-// listenOn opens a port of network until the test ends.
-func listenOn(t *testing.T, network *memnet.Network) net.Listener {
-	t.Helper()
-	lis, err := network.Listen(anyPort)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { lis.Close() })
-	return lis
+	return clitest.Run(cli.WithDialOptions(t.Context(), grpc.WithContextDialer(network.Dial)), newRoot(), "", args)
 }
 
 // demoRun is `sluice demo` on free ports.
@@ -85,7 +55,7 @@ func startDemo(t *testing.T) demoRun {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan int, 1)
 	go func() {
-		done <- run(ctx, root, []string{"demo", "--listen", "127.0.0.1:0", "--grpc", "127.0.0.1:0", "--admin", "127.0.0.1:0"})
+		done <- cli.Run(ctx, root, []string{"demo", "--listen", "127.0.0.1:0", "--grpc", "127.0.0.1:0", "--admin", "127.0.0.1:0"})
 		outWriter.Close()
 		errWriter.Close()
 	}()
@@ -175,8 +145,8 @@ func TestDemoTenRequestsAndTheEleventh(t *testing.T) {
 
 	// The node says the same of the key, and counts nothing when it is only looked at.
 	code, out, _ := command(t, "", "check", "--addr", d.node, "--key", "sk_live_demo_free", "--cost", "0", "-o", "json")
-	var check decisionJSON
-	if err := json.Unmarshal([]byte(out), &check); err != nil || code != exitDenied || check.Allowed || check.Reason != "rate_limited" ||
+	var check callcmd.DecisionJSON
+	if err := json.Unmarshal([]byte(out), &check); err != nil || code != cli.ExitDenied || check.Allowed || check.Reason != "rate_limited" ||
 		check.RetryAfterMS < 1 || check.RetryAfterMS > wait*1000 {
 		t.Errorf("check: %d %s", code, out)
 	}
@@ -204,7 +174,7 @@ func TestDemoThirdRunIsDenied(t *testing.T) {
 		t.Errorf("the denied run took a unit: %d remain, want 8", n)
 	}
 	code, _, stderr := command(t, "", "acquire", "--addr", d.node, "--key", "sk_live_demo_free", "--", "true")
-	if code != exitDenied || !strings.Contains(stderr, "2 of 2 runs in use") {
+	if code != cli.ExitDenied || !strings.Contains(stderr, "2 of 2 runs in use") {
 		t.Errorf("acquire: %d %s", code, stderr)
 	}
 }
@@ -221,11 +191,11 @@ func TestAcquireHoldsTheSlotWhileTheCommandRuns(t *testing.T) {
 	if code, _, _ := acquire("--", "sh", "-c", "kill -TERM $$"); code != 128+15 {
 		t.Errorf("a command that a signal ended: exit code %d", code)
 	}
-	hungUp := process(t, "acquire", "--addr", d.node, "--timeout", patience, "--key", "sk_live_demo_pro", "--", "sh", "-c", "kill -HUP $PPID; exec sleep 60")
+	hungUp := process(t, "acquire", "--addr", d.node, "--timeout", clitest.Patience, "--key", "sk_live_demo_pro", "--", "sh", "-c", "kill -HUP $PPID; exec sleep 60")
 	if out, _ := hungUp.CombinedOutput(); hungUp.ProcessState.ExitCode() != 128+15 {
 		t.Errorf("the terminal hung up: %v, %s", hungUp.ProcessState, out)
 	}
-	if code, _, stderr := acquire("--", "/no/such/command"); code != exitFailed || stderr == "" {
+	if code, _, stderr := acquire("--", "/no/such/command"); code != cli.ExitFailed || stderr == "" {
 		t.Errorf("a command that is not there: %d %q", code, stderr)
 	}
 	// All slots are free again: ten runs fit at a time.
@@ -243,7 +213,7 @@ func TestAcquireHoldsTheSlotWhileTheCommandRuns(t *testing.T) {
 // A gateway that cannot start does not say that it is ready.
 func TestGatewayIsReadyOnceItIs(t *testing.T) {
 	code, _, stderr := command(t, "", "gateway", "--listen", "127.0.0.1:0")
-	if code != exitFailed || !strings.Contains(stderr, "upstream") || strings.Contains(stderr, "msg=ready") {
+	if code != cli.ExitFailed || !strings.Contains(stderr, "upstream") || strings.Contains(stderr, "msg=ready") {
 		t.Errorf("without an upstream: %d %q", code, stderr)
 	}
 }
@@ -271,10 +241,10 @@ func TestPolicyCheck(t *testing.T) {
 		"tiers:\n  gold: {windows: [{limit: 5}]}\n  iron: {windows: [{limit: 5}]}\n  gold: {windows: [{limit: 5}]}\n": "line 4",
 	} {
 		path := write("bad.yaml", name)
-		if code, _, stderr := command(t, "", "policy", "check", path); code != exitFailed || !strings.Contains(stderr, want) || !strings.Contains(stderr, path) {
+		if code, _, stderr := command(t, "", "policy", "check", path); code != cli.ExitFailed || !strings.Contains(stderr, want) || !strings.Contains(stderr, path) {
 			t.Errorf("%s: %d %s, want %s", name, code, stderr, want)
 		}
-		if code, _, stderr := command(t, "", "serve", "--grpc", "127.0.0.1:0", "--policy", path); code != exitFailed || !strings.Contains(stderr, want) {
+		if code, _, stderr := command(t, "", "serve", "--grpc", "127.0.0.1:0", "--policy", path); code != cli.ExitFailed || !strings.Contains(stderr, want) {
 			t.Errorf("serve with %s: %d %s, want %s", name, code, stderr, want)
 		}
 	}
@@ -288,11 +258,11 @@ func TestPolicyCheck(t *testing.T) {
 // Flags can be set in the environment. The command line takes precedence.
 func TestFlagsFromTheEnvironment(t *testing.T) {
 	t.Setenv("SLUICE_MAX_KEYS", "many")
-	if code, _, stderr := command(t, "", "serve", "--grpc", "127.0.0.1:0"); code != exitFailed || !strings.Contains(stderr, "SLUICE_MAX_KEYS") {
+	if code, _, stderr := command(t, "", "serve", "--grpc", "127.0.0.1:0"); code != cli.ExitFailed || !strings.Contains(stderr, "SLUICE_MAX_KEYS") {
 		t.Errorf("%d %s", code, stderr)
 	}
 	t.Setenv("SLUICE_WHEN_FULL", "sideways")
-	if code, _, stderr := command(t, "", "serve", "--grpc", "127.0.0.1:0", "--max-keys", "5"); code != exitFailed || !strings.Contains(stderr, "sideways") {
+	if code, _, stderr := command(t, "", "serve", "--grpc", "127.0.0.1:0", "--max-keys", "5"); code != cli.ExitFailed || !strings.Contains(stderr, "sideways") {
 		t.Errorf("%d %s", code, stderr)
 	}
 }
@@ -314,7 +284,7 @@ func TestAcquireTellsAnErrorOnce(t *testing.T) {
 	defer slog.SetDefault(before)
 	slog.SetDefault(slog.New(slog.NewTextHandler(&logged, nil)))
 	code, _, stderr := command(t, "", "acquire", "--addr", "127.0.0.1:1", "--key", "k", "--timeout", "50ms", "--", "true")
-	if code != exitFailed || strings.Count(stderr, "\n") != 1 || logged.Len() > 0 {
+	if code != cli.ExitFailed || strings.Count(stderr, "\n") != 1 || logged.Len() > 0 {
 		t.Errorf("%d %q, logged %q", code, stderr, logged.String())
 	}
 }
@@ -323,7 +293,7 @@ func TestAcquireTellsAnErrorOnce(t *testing.T) {
 func TestCheckOfTheWrongPort(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		network := new(memnet.Network)
-		lis := listenOn(t, network)
+		lis := clitest.ListenOn(t, network)
 		go func() {
 			for conn, err := lis.Accept(); err == nil; conn, err = lis.Accept() {
 				conn.Close() // as a port with TLS does
@@ -331,7 +301,7 @@ func TestCheckOfTheWrongPort(t *testing.T) {
 		}()
 		for addr, want := range map[string]error{lis.Addr().String(): address.ErrClosedAtOnce, "127.0.0.1:1": syscall.ECONNREFUSED} {
 			code, _, stderr := commandOn(t, network, "check", "--addr", addr, "--key", "k", "--timeout", "2s")
-			if code != exitFailed || !strings.Contains(stderr, want.Error()) || strings.Count(stderr, "\n") != 1 {
+			if code != cli.ExitFailed || !strings.Contains(stderr, want.Error()) || strings.Count(stderr, "\n") != 1 {
 				t.Errorf("%d %q, want %q", code, stderr, want)
 			}
 		}
@@ -340,20 +310,20 @@ func TestCheckOfTheWrongPort(t *testing.T) {
 
 // Exit codes distinguish a denial from a failure.
 func TestCheckFails(t *testing.T) {
-	if code, _, stderr := command(t, "", "check", "--addr", "127.0.0.1:1", "--key", "k", "--timeout", "50ms"); code != exitFailed || stderr == "" {
+	if code, _, stderr := command(t, "", "check", "--addr", "127.0.0.1:1", "--key", "k", "--timeout", "50ms"); code != cli.ExitFailed || stderr == "" {
 		t.Errorf("without a node: %d %q", code, stderr)
 	}
-	if code, _, stderr := command(t, "", "check", "--key", "k", "-o", "xml"); code != exitFailed || !strings.Contains(stderr, "xml") {
+	if code, _, stderr := command(t, "", "check", "--key", "k", "-o", "xml"); code != cli.ExitFailed || !strings.Contains(stderr, "xml") {
 		t.Errorf("%d %q", code, stderr)
 	}
 	d := startDemo(t)
-	if code, _, stderr := command(t, "", "check", "--addr", d.node); code != exitFailed || !strings.Contains(stderr, "--key: is required") {
+	if code, _, stderr := command(t, "", "check", "--addr", d.node); code != cli.ExitFailed || !strings.Contains(stderr, "--key: is required") {
 		t.Errorf("without a key: %d %q", code, stderr)
 	}
-	if code, _, stderr := command(t, "", "acquire", "--addr", d.node, "--key", "sk_live_demo_pro", "--run", strings.Repeat("x", 1000), "true"); code != exitFailed || !strings.Contains(stderr, "--run: ") {
+	if code, _, stderr := command(t, "", "acquire", "--addr", d.node, "--key", "sk_live_demo_pro", "--run", strings.Repeat("x", 1000), "true"); code != cli.ExitFailed || !strings.Contains(stderr, "--run: ") {
 		t.Errorf("a run with too long a name: %d %q", code, stderr)
 	}
-	if code, out, _ := command(t, "", "check", "--addr", d.node, "--key", "sk_live_demo_suspended"); code != exitDenied || !strings.Contains(out, "key suspended") {
+	if code, out, _ := command(t, "", "check", "--addr", d.node, "--key", "sk_live_demo_suspended"); code != cli.ExitDenied || !strings.Contains(out, "key suspended") {
 		t.Errorf("suspended: %d %q", code, out)
 	}
 }

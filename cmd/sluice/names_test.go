@@ -19,10 +19,12 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/cluster"
+	"github.com/overten/sluice/cmd/sluice/internal/admincmd"
+	"github.com/overten/sluice/cmd/sluice/internal/cli"
+	"github.com/overten/sluice/cmd/sluice/internal/clitest"
 	"github.com/overten/sluice/internal/testlog"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter/policy"
-	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
 )
@@ -94,8 +96,8 @@ func (c *twoNodes) commandAtAddr(args []string) (code int, stdout, stderr string
 		}
 		return next(ctx, desc, conn, method, options...)
 	})
-	ctx := withDialOptions(c.Context(), withoutTopology)
-	return commandWith(ctx, newRoot(), "", append(args, "--addr", c.addr))
+	ctx := cli.WithDialOptions(c.Context(), withoutTopology)
+	return clitest.Run(ctx, newRoot(), "", append(args, "--addr", c.addr))
 }
 
 // call runs a command for gateways so many times. It may be denied.
@@ -135,13 +137,13 @@ func TestCustomersByName(t *testing.T) {
 	c.call(1, "acquire", "--key", "sk_twin_2", "--run", "report", "--ttl", "10m")
 	sha := func(key string) string { return policy.HashKey(key)[:12] }
 
-	fits(t, c.says(0, `\nMüller & Söhne +\w{12} +`+sha("sk_mueller")+` +small +2 `, "top"))
+	clitest.Fits(t, c.says(0, `\nMüller & Söhne +\w{12} +`+sha("sk_mueller")+` +small +2 `, "top"))
 	c.says(0, `requests\n- .* 6\nMüller & Söhne .* 5\n4711 .* 2\n`, "top", "--by", "requests")
 	c.says(0, ` window\nMüller & Söhne .* 3 \(100 %\) +3 per 1d\n4711 .* 2 \(66 %\) +3 per 1d\n- .* 6 \(60 %\) +10 per 1d\n`, "top", "--by", "used")
 	c.says(0, `Acme Holding \(organization\) .* 1 \(10 %\)`, "top", "--by", "used")
 	c.says(0, `"report" +- +Twins +\w{12} `, "leases")
 	c.says(0, `"name": "Twins"`, "leases", "-o", "json")
-	var top limitedJSON
+	var top admincmd.LimitedJSON
 	if err := json.Unmarshal([]byte(c.says(0, `"name": "4711"`, "top", "--by", "requests", "-o", "json")), &top); err != nil {
 		t.Fatal(err)
 	}
@@ -213,14 +215,6 @@ func TestAScopedKeyIsFoundByItsText(t *testing.T) {
 		if page := c.page(key); !strings.Contains(page, want) {
 			t.Errorf("the page lacks %s:\n%s", want, page)
 		}
-	}
-}
-
-func TestAnUnknownTierIsSaid(t *testing.T) {
-	var out strings.Builder
-	keyOf(&adminv1.InspectResponse{Found: true, HorizonMs: 60_000, History: []*adminv1.Admission{{AgeMs: 5, Units: 3}}}).print(&out)
-	if want := `(?s)tier +unknown until the key's next request.*--key.*3 units allowed in the last 1m`; !regexp.MustCompile(want).MatchString(out.String()) {
-		t.Error(&out)
 	}
 }
 

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/overten/sluice/cmd/sluice/internal/cli"
 )
 
 // A command that cannot open a port names the flag, the cause and the remedy, for each of its ports.
@@ -32,7 +34,7 @@ func TestTakenPorts(t *testing.T) {
 				args = append(args, "--"+other, addr)
 			}
 			code, _, stderr := command(t, "", args...)
-			if code != exitFailed || !strings.Contains(stderr, "sluice: --"+port+": ") || !strings.Contains(stderr, "another program or another flag already uses this port") || strings.Contains(stderr, "level=ERROR") {
+			if code != cli.ExitFailed || !strings.Contains(stderr, "sluice: --"+port+": ") || !strings.Contains(stderr, "another program or another flag already uses this port") || strings.Contains(stderr, "level=ERROR") {
 				t.Errorf("%s --%s: exit code %d, %s", c.command[0], port, code, stderr)
 			}
 		}
@@ -53,8 +55,8 @@ func TestErrorsSayWhereAPortComesFrom(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		err = forFlag("grpc", &net.AddrError{Err: "address already in use", Addr: "127.0.0.1:7070"})
-		if got := withOrigin(demo.Flags(), err); !strings.HasSuffix(got, "in use (127.0.0.1:7070 is the default of --grpc)") {
+		err = cli.ForFlag("grpc", &net.AddrError{Err: "address already in use", Addr: "127.0.0.1:7070"})
+		if got := cli.WithOrigin(demo.Flags(), err); !strings.HasSuffix(got, "in use (127.0.0.1:7070 is the default of --grpc)") {
 			t.Error(got)
 		}
 	})

@@ -18,6 +18,9 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/overten/sluice/cmd/sluice/internal/admincmd"
+	"github.com/overten/sluice/cmd/sluice/internal/cli"
+	"github.com/overten/sluice/cmd/sluice/internal/clitest"
 	"github.com/overten/sluice/internal/testwait"
 )
 
@@ -127,7 +130,7 @@ func TestANodeGoesOnWhileNobodyReadsItsLog(t *testing.T) {
 	defer cancel()
 	done := make(chan int, 1)
 	go func() {
-		done <- run(ctx, root, services(t)["serve"])
+		done <- cli.Run(ctx, root, services(t)["serve"])
 		errWriter.Close()
 	}()
 	var node string
@@ -161,15 +164,15 @@ func TestNodesAreNotAskedThroughAProxy(t *testing.T) {
 	}))
 	defer proxy.Close()
 	d := startDemo(t)
-	admin := (&operated{}).serve(t)
+	admin := (&clitest.Cluster{}).Serve(t)
 	for _, args := range [][]string{{"check", "--key", "sk_live_demo_free", "--addr", d.node}, {"status", "--admin", admin}} {
 		// No proxy is ever asked for localhost, but for it in capitals.
 		last := len(args) - 1
 		args[last] = strings.Replace(args[last], "127.0.0.1", "LOCALHOST", 1)
-		cmd := process(t, append(args, "--timeout", patience)...)
+		cmd := process(t, append(args, "--timeout", clitest.Patience)...)
 		cmd.Env = append(cmd.Env, "HTTPS_PROXY="+proxy.URL, "NO_PROXY=")
 		out, err := cmd.CombinedOutput()
-		if exit := (*exec.ExitError)(nil); err != nil && (!errors.As(err, &exit) || args[0] == "check" || exit.ExitCode() == exitUnreachable) {
+		if exit := (*exec.ExitError)(nil); err != nil && (!errors.As(err, &exit) || args[0] == "check" || exit.ExitCode() == admincmd.ExitUnreachable) {
 			t.Errorf("%v: %v %s", args, err, out)
 		}
 	}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/overten/sluice/cmd/sluice/internal/cli"
 )
 
 var updateReference = flag.Bool("update-reference", false, "rewrite "+referencePage)
@@ -76,7 +78,7 @@ var describedDefault = regexp.MustCompile(` \(default ([^()]+)\)$`)
 func flagRows(cmd *cobra.Command) (rows []flagRow) {
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		value, usage := pflag.UnquoteUsage(f)
-		row := flagRow{Flag: strings.TrimSpace("--" + f.Name + " " + value), Variable: variable(f)}
+		row := flagRow{Flag: strings.TrimSpace("--" + f.Name + " " + value), Variable: cli.Variable(f)}
 		if strings.Contains(usage, "ignores "+row.Variable) {
 			row.Variable = ""
 		}

@@ -6,14 +6,15 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/cmd/sluice/internal/callcmd"
+	"github.com/overten/sluice/cmd/sluice/internal/cli"
 )
 
 // remaining returns how many units a key has left.
 func remaining(t *testing.T, addr, key string) uint32 {
 	t.Helper()
 	_, out, stderr := command(t, "", "check", "--addr", addr, "--key", key, "--cost", "0", "-o", "json")
-	var d decisionJSON
+	var d callcmd.DecisionJSON
 	if err := json.Unmarshal([]byte(out), &d); err != nil {
 		t.Fatalf("%v: %s %s", err, out, stderr)
 	}
@@ -28,11 +29,11 @@ func TestReserveAndRelease(t *testing.T) {
 		t.Fatalf("%d %q %s", code, id, stderr)
 	}
 	code, _, stderr = command(t, "", "acquire", "--addr", addr, "--key", "k", "--reserve", "3")
-	if code != exitDenied || !strings.Contains(stderr, "2 of 10 units left\nretry after 59m") {
+	if code != cli.ExitDenied || !strings.Contains(stderr, "2 of 10 units left\nretry after 59m") {
 		t.Errorf("more than is left: %d %s", code, stderr)
 	}
 	code, _, stderr = command(t, "", "acquire", "--addr", addr, "--key", "k", "--reserve", "0")
-	if code != exitFailed || !strings.Contains(stderr, "--reserve: is 0") {
+	if code != cli.ExitFailed || !strings.Contains(stderr, "--reserve: is 0") {
 		t.Errorf("nothing to reserve: %d %s", code, stderr)
 	}
 	release := func(want string, args ...string) {
@@ -50,11 +51,11 @@ func TestReserveAndRelease(t *testing.T) {
 		t.Errorf("%d units are left of 10, and 5 are used", left)
 	}
 	_, id, _ = command(t, "", "acquire", "--addr", addr, "--key", "k", "--request-cost", "1")
-	t.Setenv(leaseVariable, strings.TrimSpace(id)) // as a command has it that acquire runs
+	t.Setenv(cli.LeaseVariable, strings.TrimSpace(id)) // as a command has it that acquire runs
 	release("released\n")
 	release("the reported cost is ignored and the reserved units stay counted", "--cost", "0")
 	release("--lease-id: this cluster didn't issue that lease", "--lease-id", "x")
-	t.Setenv(leaseVariable, "")
+	t.Setenv(cli.LeaseVariable, "")
 	release("--lease-id: is missing: pass the ID that sluice acquire printed")
 }
 
@@ -69,11 +70,11 @@ func TestACommandNeverRunsUnderAnotherRunsLease(t *testing.T) {
 		if code != 0 || stderr != "" {
 			t.Fatalf("%s: %d %s", key, code, stderr)
 		}
-		if code, out, stderr := acquire("echo", "ran"); code != exitFailed || out != "" || !strings.Contains(stderr, "already in progress") {
+		if code, out, stderr := acquire("echo", "ran"); code != cli.ExitFailed || out != "" || !strings.Contains(stderr, "already in progress") {
 			t.Errorf("%s: the second command: %d %q %s", key, code, out, stderr)
 		}
 
-		var again grantJSON
+		var again callcmd.GrantJSON
 		code, out, stderr := acquire("-o", "json")
 		if err := json.Unmarshal([]byte(out), &again); err != nil || code != 0 || !again.Joined || again.LeaseID+"\n" != id {
 			t.Errorf("%s: without a command, got %d %s, want the first lease %s", key, code, out, id)
@@ -96,17 +97,11 @@ func TestErrorsAboutLeasesNameTheirFlags(t *testing.T) {
 		"--ttl": "11m", "--request-cost": "1000000001", "--reserve": "1000000001", "--run": strings.Repeat("r", 300), "--task": strings.Repeat("t", 300),
 	} {
 		code, _, stderr := command(t, "", "acquire", "--addr", addr, "--key", "k", flag, value)
-		if code != exitFailed || !strings.HasPrefix(stderr, "sluice: "+flag+": ") {
+		if code != cli.ExitFailed || !strings.HasPrefix(stderr, "sluice: "+flag+": ") {
 			t.Errorf("%s: %d %s", flag, code, stderr)
 		}
 	}
 	if _, _, stderr := command(t, "", "acquire", "--addr", addr, "--key", "k", "--reserve", "1", "--tier", "none"); !strings.HasPrefix(stderr, "sluice: --tier: ") {
 		t.Errorf("--tier of a reservation: %s", stderr)
-	}
-}
-
-func TestAFieldErrorNamesItsFlag(t *testing.T) {
-	if got := newFieldError(contract.InvalidRequest, "/lease_id", "is required").Error(); got != "--lease-id: is required" {
-		t.Error(got)
 	}
 }

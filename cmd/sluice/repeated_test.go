@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+
+	"github.com/overten/sluice/cmd/sluice/internal/cli"
 )
 
 func TestRepeatedFlags(t *testing.T) {
@@ -24,25 +26,13 @@ func TestRepeatedFlags(t *testing.T) {
 			t.Fatalf("%s is invalid", line)
 		}
 		var out bytes.Buffer
-		warnOfRepeated(cmd.Flags(), slog.New(slog.NewTextHandler(&out, nil)))
-		warnOfRepeatedSubjects(cmd.Flags(), &out)
-		if err := completeFlags(cmd.Flags()); err != nil {
+		cli.WarnOfRepeated(cmd.Flags(), slog.New(slog.NewTextHandler(&out, nil)))
+		cli.WarnOfRepeatedSubjects(cmd.Flags(), &out)
+		if err := cli.CompleteFlags(cmd.Flags()); err != nil {
 			out.WriteString(err.Error())
 		}
 		if got := out.String(); !strings.Contains(got, want) || want == "" && got != "" || strings.Contains(got, "hush") {
 			t.Errorf("%s: got %q, want %q", line, got, want)
-		}
-	}
-}
-
-func TestAListOfUpstreams(t *testing.T) {
-	for text, isList := range map[string]bool{
-		"http://a:1,http://b:2": true, "http://a/v1, https://b/v1": true, "http://a/ http://b/": true,
-		"http://a,b": true, "http://a:1/v1,b:2/v1": true,
-		"http://a/x,y": false, "http://a/via/http://b": false,
-	} {
-		if _, err := parseUpstream(text); (err != nil) != isList || isList && !strings.Contains(err.Error(), oneUpstream) {
-			t.Errorf("%s: %v", text, err)
 		}
 	}
 }

@@ -19,33 +19,11 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
+	"github.com/overten/sluice/cmd/sluice/internal/clitest"
+	"github.com/overten/sluice/cmd/sluice/internal/servecmd"
 	"github.com/overten/sluice/internal/testlog"
 	"github.com/overten/sluice/internal/testwait"
 )
-
-// unusedAddress returns an address on loopback that is free for TCP and UDP. Its port is below those that the system hands out, so it stays
-// free while nothing listens there. Other calls, also in other processes, return other ports until the test ends.
-func unusedAddress(t *testing.T) string {
-	t.Helper()
-	for port := 20_000; port < 30_000; port += 2 {
-		mark, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port+1)) // reserves port until the test ends
-		if err != nil {
-			continue
-		}
-		t.Cleanup(func() { mark.Close() })
-		at := fmt.Sprint("127.0.0.1:", port)
-		if tcp, err := net.Listen("tcp", at); err == nil {
-			udp, err := net.ListenPacket("udp", at)
-			tcp.Close()
-			if err == nil {
-				udp.Close()
-				return at
-			}
-		}
-	}
-	t.Fatal("no port is free")
-	return ""
-}
 
 // A replica is the program as a process by the name ratelimit.
 type replica struct {
@@ -60,7 +38,7 @@ type replica struct {
 // startReplica starts a replica with env and free ports, and does not wait. It asks the replica with TLS unless proxy is nil.
 func startReplica(t *testing.T, proxy *tls.Config, env []string, args ...string) *replica {
 	t.Helper()
-	link := filepath.Join(t.TempDir(), ratelimitName)
+	link := filepath.Join(t.TempDir(), servecmd.RatelimitName)
 	program, err := os.Executable()
 	if err == nil {
 		err = os.Symlink(program, link)
@@ -68,7 +46,7 @@ func startReplica(t *testing.T, proxy *tls.Config, env []string, args ...string)
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &replica{t: t, log: new(testlog.Log), grpc: unusedAddress(t), health: unusedAddress(t), metrics: unusedAddress(t), admin: unusedAddress(t)}
+	r := &replica{t: t, log: new(testlog.Log), grpc: clitest.UnusedAddress(t), health: clitest.UnusedAddress(t), metrics: clitest.UnusedAddress(t), admin: clitest.UnusedAddress(t)}
 	_, grpcPort, _ := net.SplitHostPort(r.grpc)
 	_, healthPort, _ := net.SplitHostPort(r.health)
 	r.cmd = exec.CommandContext(t.Context(), link, args...)

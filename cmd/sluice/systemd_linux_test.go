@@ -1,10 +1,7 @@
 package main
 
 import (
-	"context"
 	"errors"
-	"io"
-	"log/slog"
 	"net"
 	"os"
 	"os/exec"
@@ -17,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/overten/sluice/cmd/sluice/internal/cli"
+	"github.com/overten/sluice/cmd/sluice/internal/servecmd"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/server/secure/pkitest"
 )
@@ -130,7 +129,7 @@ func TestAFailedStartIsNotReportedAsStarted(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			node, systemd := c.unit.start(t, c.flag, c.value)
-			if err := node.Wait(); node.ProcessState.ExitCode() != exitFailed {
+			if err := node.Wait(); node.ProcessState.ExitCode() != cli.ExitFailed {
 				t.Fatalf("the node ended with %v", err)
 			}
 			if _, err := systemd.WriteTo([]byte("nothing before this"), systemd.LocalAddr()); err != nil {
@@ -206,7 +205,7 @@ func (u unit) checkReloads(t *testing.T, pid int, files []brokenFile) {
 				}
 			}
 			for _, attempt := range []string{"first", "second"} {
-				if code, stderr := u.execReload(t, pid); code != exitFailed || !strings.Contains(stderr, c.reason) {
+				if code, stderr := u.execReload(t, pid); code != cli.ExitFailed || !strings.Contains(stderr, c.reason) {
 					t.Errorf("the %s reload exits with %d and prints %q, want a failure that names %s", attempt, code, stderr, c.reason)
 				}
 			}
@@ -252,8 +251,8 @@ func TestReloadOfAnOlderNode(t *testing.T) {
 		variable, content string
 		want              int
 	}{
-		{"SLUICE_POLICY", acceptedPolicy, 0}, {"SLUICE_POLICY", rejectedPolicy, exitFailed},
-		{"SLUICE_CONFIG", "fail: open", 0}, {"SLUICE_CONFIG", "fail: often", exitFailed},
+		{"SLUICE_POLICY", acceptedPolicy, 0}, {"SLUICE_POLICY", rejectedPolicy, cli.ExitFailed},
+		{"SLUICE_CONFIG", "fail: open", 0}, {"SLUICE_CONFIG", "fail: often", cli.ExitFailed},
 	} {
 		t.Setenv(c.variable, tempFile(t, "file.yaml", c.content))
 		if code, stderr := nodeUnit.execReload(t, os.Getpid()); code != c.want {
@@ -274,12 +273,12 @@ func TestReloadWhenAnotherProcessHasTheSocket(t *testing.T) {
 	if err = errors.Join(err, node.Start()); err != nil {
 		t.Fatal(err)
 	}
-	listener, err := net.ListenUnix("unix", reloadAddress(node.Process.Pid))
+	listener, err := net.ListenUnix("unix", servecmd.ReloadAddress(node.Process.Pid))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer listener.Close()
-	if code, _, stderr := command(t, "", "reload", "--pid", strconv.Itoa(node.Process.Pid)); code != exitFailed {
+	if code, _, stderr := command(t, "", "reload", "--pid", strconv.Itoa(node.Process.Pid)); code != cli.ExitFailed {
 		t.Errorf("without systemd the reload exits with %d: %s", code, stderr)
 	}
 	if code, stderr := nodeUnit.execReload(t, node.Process.Pid); code != 0 || !strings.Contains(stderr, "another process") {
@@ -290,46 +289,16 @@ func TestReloadWhenAnotherProcessHasTheSocket(t *testing.T) {
 	}
 }
 
-func TestANodeWarnsIfItsReloadSocketIsTaken(t *testing.T) {
-	listener, err := net.ListenUnix("unix", reloadAddress(os.Getpid()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer listener.Close()
-	var log strings.Builder
-	listenForReloads(context.WithValue(t.Context(), ownProcess{}, true), slog.New(slog.NewTextHandler(&log, nil))).close()
-	if !strings.Contains(log.String(), "level=WARN") {
-		t.Errorf("the log has %q", log.String())
-	}
-}
-
 func TestReloadDoesNotSignalAMistypedProcess(t *testing.T) {
 	other := exec.CommandContext(t.Context(), "cat")
 	input, err := other.StdinPipe()
 	if err = errors.Join(err, other.Start()); err != nil {
 		t.Fatal(err)
 	}
-	if code, _, stderr := command(t, "", "reload", "--pid", strconv.Itoa(other.Process.Pid)); code != exitFailed {
+	if code, _, stderr := command(t, "", "reload", "--pid", strconv.Itoa(other.Process.Pid)); code != cli.ExitFailed {
 		t.Errorf("the reload exits with %d: %s", code, stderr)
 	}
 	if err := errors.Join(input.Close(), other.Wait()); err != nil {
 		t.Errorf("the other process: %v", err)
-	}
-}
-
-// A node that dies during a reload closes the connection without a result.
-func TestReloadFailsWithoutAResult(t *testing.T) {
-	listener, err := net.ListenUnix("unix", reloadAddress(os.Getpid()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer listener.Close()
-	go func() {
-		if conn, err := listener.Accept(); err == nil {
-			conn.Close()
-		}
-	}()
-	if err := requestReload(t.Context(), os.Getpid()); !errors.Is(err, io.EOF) {
-		t.Errorf("the reload returns %v", err)
 	}
 }

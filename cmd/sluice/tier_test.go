@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/overten/sluice/cmd/sluice/internal/callcmd"
+	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server"
@@ -36,9 +38,9 @@ func startNode(t *testing.T, file string) string {
 
 func TestLimitsOnTheCommandLine(t *testing.T) {
 	addr := startNode(t, "tiers: {free: {windows: [{limit: 10}]}}\ncall_limits: {limit: 100}\n")
-	check := func(args ...string) (int, decisionJSON, string) {
+	check := func(args ...string) (int, callcmd.DecisionJSON, string) {
 		code, out, stderr := command(t, "", append([]string{"check", "--addr", addr, "--key", "k", "--explain", "-o", "json"}, args...)...)
-		var d decisionJSON
+		var d callcmd.DecisionJSON
 		_ = json.Unmarshal([]byte(out), &d)
 		return code, d, stderr
 	}
@@ -59,7 +61,7 @@ func TestLimitsOnTheCommandLine(t *testing.T) {
 		{[]string{"--limit", "101/1m"}, "--limit: a limit is 101, and the policy's call_limits allow up to 100"},
 		{[]string{"--limit", "5/1m", "--tier", "free"}, "--limit: can't be combined with --tier"},
 	} {
-		if code, _, stderr := check(c.args...); code != exitFailed || !strings.Contains(stderr, c.want) {
+		if code, _, stderr := check(c.args...); code != cli.ExitFailed || !strings.Contains(stderr, c.want) {
 			t.Errorf("%v: %d %s, want %s", c.args, code, stderr, c.want)
 		}
 	}
@@ -76,10 +78,10 @@ func TestAcquireWithLimits(t *testing.T) {
 			t.Errorf("%v: %d %s", args, code, stderr)
 		}
 	}
-	if code, stderr := acquire("--limit", "5/1m"); code != exitDenied || !strings.Contains(stderr, "0 of 0 runs in use: the key's concurrency limit is 0") {
+	if code, stderr := acquire("--limit", "5/1m"); code != cli.ExitDenied || !strings.Contains(stderr, "0 of 0 runs in use: the key's concurrency limit is 0") {
 		t.Errorf("without runs: %d %s", code, stderr)
 	}
-	if code, stderr := acquire("--runs", "1"); code != exitFailed || !strings.Contains(stderr, "--runs: needs --limit") {
+	if code, stderr := acquire("--runs", "1"); code != cli.ExitFailed || !strings.Contains(stderr, "--runs: needs --limit") {
 		t.Errorf("runs alone: %d %s", code, stderr)
 	}
 }

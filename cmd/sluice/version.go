@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/overten/sluice/cmd/sluice/internal/cli"
 )
 
 // versionFile has the version of all that is released: program, package, image, chart and clients.
@@ -58,16 +60,16 @@ func newVersion() *cobra.Command {
 		Use:     "version",
 		Short:   "Print the version",
 		Example: `  sluice version -o json`,
-		Args:    onlyFlags,
+		Args:    cli.OnlyFlags,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			o, v := outputFlag{format: output}, currentVersion()
-			if err := o.check(); err != nil {
+			o, v := cli.OutputFlag{Format: output}, currentVersion()
+			if err := o.Check(); err != nil {
 				return err
 			}
-			return o.printLine(cmd.OutOrStdout(), v, v.String())
+			return o.PrintLine(cmd.OutOrStdout(), v, v.String())
 		},
 	}
-	cmd.Flags().StringVarP(&output, "output", "o", "text", outputUsage)
+	cmd.Flags().StringVarP(&output, "output", "o", "text", cli.OutputUsage)
 	return cmd
 }
 

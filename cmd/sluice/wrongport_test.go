@@ -6,6 +6,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/overten/sluice/cmd/sluice/internal/admincmd"
+	"github.com/overten/sluice/cmd/sluice/internal/clitest"
 )
 
 // Whoever asks the wrong port, or speaks TLS on one side only, reads which flag and address it is, the cause and the remedy.
@@ -17,7 +20,7 @@ func TestWrongPorts(t *testing.T) {
 	secured.EnableHTTP2 = true
 	secured.StartTLS()
 	t.Cleanup(secured.Close)
-	node, operators := startDemo(t).node, three().serve(t)
+	node, operators := startDemo(t).node, clitest.ThreeNodes().Serve(t)
 	const closed = "127.0.0.1:1"
 	const noGateways, noOperators = " is not a node's gRPC port, which is 7070 by default", " is not a node's admin port, which is 7090 by default"
 	const refused = " is unreachable: dial tcp 127.0.0.1:1: connect: connection refused: nothing is listening at this address: start the node, or fix the address"
@@ -61,5 +64,23 @@ func TestWrongPorts(t *testing.T) {
 		for addr, want := range c.wantTLS {
 			ask(addr, want, map[string]string{"--addr": "--tls", "--admin": "--admin-tls"}[c.flag])
 		}
+	}
+}
+
+// The exit code for a cluster that is unreachable differs from that for one that is not healthy.
+func TestStatusUnreachable(t *testing.T) {
+	code, out, stderr := command(t, "", "status", "--admin", "127.0.0.1:1")
+	if code != admincmd.ExitUnreachable || out != "" || !strings.Contains(stderr, "127.0.0.1:1 is unreachable") || !strings.Contains(stderr, "refused") {
+		t.Errorf("%d %q %q", code, out, stderr)
+	}
+	for flag, value := range map[string]string{"-o": "xml", "--admin-token-file": "/no/such/file", "--nonsense": "nonsense", "--timeout": "soon"} {
+		if code, _, stderr := command(t, "", "status", flag, value); code != admincmd.ExitUnreachable || !strings.Contains(stderr, strings.TrimPrefix(value, "/")) {
+			t.Errorf("%s %s: %d %q", flag, value, code, stderr)
+		}
+	}
+	d := startDemo(t)
+	code, _, stderr = command(t, "", "status", "--admin", d.node)
+	if code != admincmd.ExitUnreachable || !strings.Contains(stderr, "is not a node's admin port") {
+		t.Errorf("the gateways' port: %d %q", code, stderr)
 	}
 }

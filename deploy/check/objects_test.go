@@ -172,7 +172,7 @@ func TestEvictionsLeaveACopy(t *testing.T) {
 
 // A pod has the time to be taken out of Services, to drain and to end.
 func TestPodsHaveTheTimeToDrain(t *testing.T) {
-	source, err := os.ReadFile("../../cmd/sluice/serve.go")
+	source, err := os.ReadFile("../../cmd/sluice/internal/servecmd/serve.go")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,7 +14,7 @@ func TestVariablesOfRatelimitAreThoseOfTheProgram(t *testing.T) {
 	_, list, _ := strings.Cut(section, "\n| ")
 	list, _, _ = strings.Cut(list, "\n\n")
 	listed := submatches("`([A-Z][A-Z_…]+)`", list)
-	known := submatches(`"([A-Z]+_[A-Z_]*[A-Z]|HOST|PORT)"`, read(t, "cmd/sluice/ratelimitenv.go"))
+	known := submatches(`"([A-Z]+_[A-Z_]*[A-Z]|HOST|PORT)"`, read(t, "cmd/sluice/internal/servecmd/ratelimitenv.go"))
 	known = slices.DeleteFunc(known, func(name string) bool { return name == "GRPC_XDS_SOTW" }) // a value
 	if len(known) < 20 {
 		t.Fatalf("the program reads only %v", known)

@@ -31,7 +31,7 @@ const ServeCommand = "serve"
 //
 // Go collects garbage when the heap has doubled. A baseline has next to no heap, so it would collect ten times as often as a node,
 // and a node would look cheaper than doing nothing. So it holds as much memory as lets both collect equally often: see
-// paceCollector in cmd/sluice.
+// paceCollector in package servecmd.
 func (t *Target) startBaseline(ctx context.Context) error {
 	const perKey = 160 // bytes of a node: a record, and the history of a key that is asked for 15 to 30 times a minute
 	return t.launchSelf(ctx, t.config.Kind, max(16<<20, min(32<<20, 64<<20-t.config.Keys*perKey)), "")

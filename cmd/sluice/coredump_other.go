@@ -1,6 +1,0 @@
-//go:build !unix
-
-package main
-
-// disableCoreDumps does nothing: only Unix has core dumps.
-func disableCoreDumps() error { return nil }

@@ -1,0 +1,122 @@
+package admincmd
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/overten/sluice/cmd/sluice/internal/cli"
+	"github.com/overten/sluice/limiter"
+	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
+	"github.com/overten/sluice/server/admin/health"
+)
+
+// printWindows writes a table of the windows of k's tier and meters, if there are any. Below it a line names each meter that the
+// tier lacks, and each of which leases have reserved units.
+func printWindows(w io.Writer, k KeyJSON) {
+	if rows := usageRows(k, windowLabel); len(rows) > 0 {
+		fmt.Fprint(w, "\n", cli.Table("", append([][]string{{"window", "used", "remaining", "resets in"}}, rows...)))
+	}
+	for _, m := range k.Meters {
+		if len(m.Windows) == 0 {
+			fmt.Fprintf(w, "%s: this tier has no such meter. To see its usage, pass --tier or --limit\n", m.Name)
+		}
+		if m.Reserved > 0 {
+			fmt.Fprintf(w, "%s: %d of the used units are reserved by leases and not settled yet\n", m.Name, m.Reserved)
+		}
+	}
+}
+
+// printOtherCount writes the limits and usage of a further count that a key's requests must fit.
+// k may be nil. Scripts find the key's own rows by patterns such as "per calendar_month" and "runs:",
+// so these rows are indented and worded differently.
+func printOtherCount(w io.Writer, title string, k *KeyJSON) {
+	if k == nil {
+		return
+	}
+	rows := append([][]string{{"limit", "used", "remaining", "resets in"}}, usageRows(*k, otherCountLabel)...)
+	if runs, _ := k.runs(); k.Concurrent > 0 {
+		rows = append(rows, []string{fmt.Sprintf("%d at a time", k.Concurrent), fmt.Sprint(runs), fmt.Sprint(max(0, int(k.Concurrent)-runs)), "-"})
+	}
+	fmt.Fprintf(w, "\n%s, with tier %s%s:\n%s", title, k.Tier, cli.TextUnless(!k.Shadow, cli.AsShadow), cli.Table("  ", rows))
+	if len(k.Quota) > 0 {
+		cli.PrintWrapped(w, "  ", "Custom quota: "+quotaText(k.Quota))
+	}
+}
+
+// windowLabel returns a window of a meter, or of the tier if meter is "", with "?" for an unknown limit.
+func windowLabel(meter string, win usageJSON) string {
+	text := cli.MeterWindowText(meter, win.window())
+	if win.Limit == nil {
+		return "?" + strings.TrimPrefix(text, "0")
+	}
+	return text
+}
+
+func otherCountLabel(meter string, win usageJSON) string {
+	w := win.window()
+	period := cmp.Or(map[string]string{"calendar_day": "a day", "calendar_month": "a month"}[win.Calendar], "in "+limiter.FormatPeriod(w.Per))
+	return fmt.Sprintf("%d%s %s", w.Limit, cli.TextUnless(meter == "", " "+meter), period)
+}
+
+// usageRows returns a row for each window of k and of its meters: the window's label, what is used,
+// what remains, and how long until that grows.
+func usageRows(k KeyJSON, label func(meter string, win usageJSON) string) (rows [][]string) {
+	for _, win := range k.Windows {
+		rows = append(rows, usageRow(label("", win), win, k.Truncated && !k.WindowsComplete))
+	}
+	for _, m := range k.Meters {
+		for _, win := range m.Windows {
+			rows = append(rows, usageRow(label(m.Name, win), win, m.Truncated))
+		}
+	}
+	return rows
+}
+
+// usageRow returns one row of usageRows. truncated says that the node left out older entries of the
+// history: the numbers of a sliding window are then marked "at least" or "at most".
+func usageRow(label string, win usageJSON, truncated bool) []string {
+	exact := !truncated || win.Calendar != ""
+	least, most := cli.TextUnless(exact, "at least "), cli.TextUnless(exact, "at most ") // what is left out counts too
+	remaining, grows := "?", "-"
+	if win.Remaining != nil {
+		remaining = most + fmt.Sprint(*win.Remaining)
+	}
+	switch {
+	case win.EndsUnix > 0:
+		grows = "renews " + health.Date(win.EndsUnix)
+	case win.ResetAfterMS > 0:
+		grows = most + health.Wait(cli.Millis(win.ResetAfterMS))
+	}
+	return []string{label, least + fmt.Sprint(win.Used), remaining, grows}
+}
+
+// addPeriods adds the usage of a customer without a known tier to k's windows and meters, without limits.
+func (k *KeyJSON) addPeriods(periods []*adminv1.PeriodUsage, now time.Time) {
+	k.LimitsUnknown = len(periods) > 0
+	for _, p := range periods {
+		win := usageJSON{PerMS: uint32(health.Period(0, p.GetCalendar()).Milliseconds()), Used: p.GetUsed(), Calendar: p.GetCalendar(), EndsUnix: p.GetEndsUnix()}
+		if wait := time.Unix(win.EndsUnix, 0).Sub(now); wait > 0 && win.Used > 0 {
+			win.ResetAfterMS = uint32(min(wait.Milliseconds(), math.MaxUint32))
+		}
+		if i := slices.IndexFunc(k.Meters, func(m meterUsageJSON) bool { return m.Name == p.GetMeter() }); i >= 0 {
+			k.Meters[i].Windows = append(k.Meters[i].Windows, win)
+		} else if p.GetMeter() == "" {
+			k.Windows = append(k.Windows, win)
+		}
+	}
+}
+
+// quotaText describes the monthly limits that the database sets.
+func quotaText(quota map[string]uint32) string {
+	var limits []string
+	for _, name := range slices.Sorted(maps.Keys(quota)) {
+		limits = append(limits, fmt.Sprintf("%d %s", quota[name], name))
+	}
+	return strings.Join(limits, " and ") + " a month, set by your database in place of the tier's"
+}

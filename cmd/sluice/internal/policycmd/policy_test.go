@@ -1,0 +1,63 @@
+package policycmd
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/overten/sluice/cmd/sluice/internal/cli"
+	"github.com/overten/sluice/cmd/sluice/internal/clitest"
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/policy"
+)
+
+func TestPolicyCheckShowsRenewalDays(t *testing.T) {
+	text := "tiers:\n  free: {windows: [{limit: 10, per: calendar_day}]}\n  pro: {windows: [{limit: 60}], meters: {tokens: [{limit: 9, per: calendar_month}]}}\n" +
+		"organizations: {acme: {tier: pro, renews_on: 5}, small: {tier: free, renews_on: 6}}\nkeys:\n" +
+		"- {sha256: " + policy.HashKey("gold") + ", tier: pro, renews_on: 17, organization: acme}\n" +
+		"- {sha256: " + policy.HashKey("daily") + ", tier: free, renews_on: 3}\n" +
+		"- {sha256: " + policy.HashKey("own") + ", tier: free, renews_on: 3, windows: [{limit: 5, per: calendar_month}]}\n"
+	_, out, _ := checkText(t, text, "--key", "gold")
+	clitest.WantAll(t, out, "tier pro limits", "9 tokens per calendar_month renews on day 17 of the month shared", "renews on day 5 of the month",
+		"warning: organizations.small.renews_on, keys[1].renews_on: renews_on has no effect")
+	_, out, _ = checkText(t, text, "--key", "gold", "-o", "json")
+	clitest.WantAll(t, out, `"per_ms": 86400000, "calendar": "calendar_day"`, `"renews_on": 17, "organization_renews_on": 5`)
+}
+
+func TestPolicyCheckComparesCalendarWindows(t *testing.T) {
+	for windows, idle := range map[string]string{
+		"{limit: 10, per: calendar_day}, {limit: 310, per: calendar_month}": "",
+		"{limit: 10, per: calendar_day}, {limit: 311, per: calendar_month}": "311 per calendar_month",
+		"{limit: 10, per: calendar_day}, {limit: 10, per: calendar_month}":  "10 per calendar_day",
+		"{limit: 10, per: 1d}, {limit: 311, per: calendar_month}":           "311 per calendar_month",
+		"{limit: 10, per: 1d}, {limit: 10, per: calendar_day}":              "10 per calendar_day",
+		"{limit: 19, per: 1m}, {limit: 10, per: calendar_month}":            "", // a minute can have the units of two months
+		"{limit: 21, per: 1m}, {limit: 10, per: calendar_month}":            "21 per 1m",
+		"{limit: 25, per: 30d}, {limit: 10, per: calendar_month}":           "", // 30 days can touch January, February and March
+	} {
+		_, out, stderr := checkText(t, "tiers: {free: {windows: ["+windows+"]}}\n")
+		_, warnings, _ := strings.Cut(out, "warning: tier free: ")
+		if got, _, _ := strings.Cut(warnings, " never denies"); got != idle || stderr != "" || strings.Contains(warnings, "warning") {
+			t.Errorf("%s: want a warning only about %q:\n%s%s", windows, idle, out, stderr)
+		}
+	}
+}
+
+// The hash is the same whichever editor or shell has written the key.
+func TestPolicyHash(t *testing.T) {
+	for _, in := range []string{"sk_a", "sk_a\n", "\uFEFFsk_a\r\n", "\xff\xfes\x00k\x00_\x00a\x00\r\x00\n\x00"} {
+		if code, out, stderr := command(t, in, "policy", "hash"); code != 0 || out != policy.HashKey("sk_a")+"\n" {
+			t.Errorf("%q: %d %q %s", in, code, out, stderr)
+		}
+	}
+	long := strings.Repeat("k", limiter.MaxKeyLen)
+	if _, out, _ := command(t, "\uFEFF"+long+"\r\n", "policy", "hash"); out != policy.HashKey(long)+"\n" {
+		t.Errorf("the longest key: %q", out)
+	}
+	for in, want := range map[string]string{
+		"sk_a \r\n": "spaces", `"sk_a"`: "quotes", "sk_a # mine": "comment", "# mine\nsk_a\n": "several lines", " \n": "1 to 256 bytes", "z\xfcrich": "not UTF-8",
+	} {
+		if code, out, stderr := command(t, in, "policy", "hash"); code != cli.ExitFailed || out != "" || !strings.Contains(stderr, want) || strings.Contains(stderr, "sk_a") {
+			t.Errorf("%q: %d %q %q, want %q", in, code, out, stderr, want)
+		}
+	}
+}

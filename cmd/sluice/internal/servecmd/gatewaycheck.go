@@ -1,0 +1,173 @@
+package servecmd
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/overten/sluice/cmd/sluice/internal/cli"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/limiter"
+)
+
+// newGatewayCheck returns the command `sluice gateway check`.
+func newGatewayCheck() *cobra.Command {
+	return &cobra.Command{
+		Use:   "check FILE",
+		Short: "Validate a gateway's configuration and show its routes",
+		Long: `Check validates a gateway's configuration file and the policy that the file refers to. It shows what
+each route costs and which keys can use the route. It doesn't call a node or your application.
+
+If the configuration is invalid, check lists each problem with its line number and exits with 2.
+A file that is empty or has only comments is invalid. Check also fails if it can't read the token
+or CA file that the policy names for key lookups.`,
+		Example: `  sluice gateway check gateway.yaml`,
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) != 1 {
+				return fmt.Errorf("gateway check needs one file, and got %d, as in: sluice gateway check gateway.yaml", len(args))
+			}
+			return nil
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			file := gateway.OpenConfig(args[0])
+			c, err := file.Load()
+			if err != nil {
+				return err
+			}
+			if file.Empty() {
+				return fmt.Errorf("%s: %w", args[0], gateway.ErrEmpty)
+			}
+			return printGatewayConfig(cmd.OutOrStdout(), &c)
+		},
+	}
+}
+
+// everyPath matches the patterns that match all requests.
+var everyPath = regexp.MustCompile(`^/(\{[^/]+\.\.\.\})?$`)
+
+// printGatewayConfig writes a table of the routes of c to w, and below it its settings for the upstream, its probable
+// mistakes and its policy's fingerprint. c.Policy must not be nil. An error comes from writing to w: the mistakes are only warnings.
+func printGatewayConfig(w io.Writer, c *gateway.Config) error {
+	rows := [][]string{{"route", "cost", "allowed for"}}
+	routes := c.Routes
+	if !slices.ContainsFunc(routes, func(r gateway.Route) bool { return everyPath.MatchString(r.Pattern) }) {
+		routes = append(slices.Clip(routes), gateway.Route{Pattern: "all others"})
+	}
+	for _, r := range routes {
+		takes, who := fmt.Sprint(max(r.Cost, 1)), "keys of all tiers"
+		if r.MetersOnly {
+			takes = "0"
+		}
+		for _, name := range slices.Sorted(maps.Keys(r.Meters)) {
+			takes += fmt.Sprintf(";%s=%d", name, r.Meters[name])
+		}
+		if r.Usage != "" {
+			takes += ", plus the response's usage on " + r.Usage
+		}
+		if r.Usage != "" && len(c.Models) > 0 {
+			takes += " weighted by model price"
+		}
+		if r.PlainUsage != "" {
+			takes += ", and unweighted on " + r.PlainUsage
+		}
+		if r.MaxAnswerReservation > 0 {
+			takes += fmt.Sprintf(" (reserves at most %d per response)", r.MaxAnswerReservation)
+		}
+		if r.CostHeader != "" {
+			takes += ", then the value of " + r.CostHeader
+		}
+		if r.Run {
+			takes += ", and a run"
+		}
+		switch {
+		case r.ShowUsage:
+			takes = "nothing, and shows the key's usage"
+		case r.Unlimited:
+			takes = "nothing"
+		case c.LimitingOff:
+			takes = "nothing while limiting is off"
+		}
+		if len(r.Tiers) > 0 {
+			who = "keys of " + strings.Join(r.Tiers, ", ")
+		}
+		if r.Public {
+			who = "everybody"
+		}
+		for _, meter := range []string{r.Usage, r.PlainUsage} {
+			if tiers := c.TiersWithout(&r, meter); meter != "" && len(tiers) > 0 {
+				who += fmt.Sprintf("; no %s limit for %s", meter, strings.Join(tiers, ", "))
+			}
+		}
+		rows = append(rows, []string{r.Pattern, takes, who})
+	}
+	_, err := fmt.Fprintln(w, cli.Table("", rows))
+	if len(c.Models) > 0 {
+		fmt.Fprintln(w, priceTable(c.Models))
+	}
+	if text := passedErrorsText(c); text != "" {
+		fmt.Fprintln(w, text)
+	}
+	if c.UpstreamKeyHeader != "" {
+		fmt.Fprintf(w, "the upstream's API key is sent in the header %s\n", c.UpstreamKeyHeader)
+	}
+	if proxy := c.ProxyName(); proxy != "" {
+		fmt.Fprintf(w, "proxy for the upstream: %s\n", proxy)
+	}
+	if c.Policy.KeyLookup() != nil {
+		fmt.Fprintf(w, "keys are looked up in your application, and the first request of a key waits for up to %s\n", limiter.FormatPeriod(c.LookupTimeout))
+	}
+	for _, m := range c.Mistakes() {
+		fmt.Fprintf(w, "warning: %s%s\n", m.Text, detailsText(m.Details))
+	}
+	_, failed := fmt.Fprintf(w, "fingerprint of the policy %s\n", c.Policy.Fingerprint())
+	return errors.Join(err, failed)
+}
+
+// passedErrorsText says where errors: pass applies. It returns "" if that is nowhere.
+func passedErrorsText(c *gateway.Config) string {
+	var exceptions []string
+	for _, r := range c.Routes {
+		if c.PassesErrors(&r) != c.PassErrors {
+			exceptions = append(exceptions, r.Pattern)
+		}
+	}
+	const text = "the upstream's errors are forwarded in any format"
+	switch list := strings.Join(exceptions, ", "); {
+	case c.PassErrors && list != "":
+		return text + ", except on " + list
+	case c.PassErrors:
+		return text
+	case list != "":
+		return text + " on " + list
+	}
+	return ""
+}
+
+func priceTable(models []gateway.Model) string {
+	rows := [][]string{{"model", "input", "cached_input", "cache_write", "output", "allowed for"}}
+	for _, m := range models {
+		p, who := m.Price, "keys of "+cmp.Or(strings.Join(m.Tiers, ", "), "all tiers")
+		rows = append(rows, []string{m.Name, p.Input.String(), p.CachedInput.String(), p.CacheWrite.String(), p.Output.String(), who})
+	}
+	return cli.Table("", rows)
+}
+
+// detailsText returns details, a name, its value, the next name and so on, as " (name value, name value)", or "" if there are
+// none.
+func detailsText(details []any) string {
+	var all []string
+	for i := 0; i+1 < len(details); i += 2 {
+		all = append(all, fmt.Sprintf("%v %v", details[i], details[i+1]))
+	}
+	if len(all) == 0 {
+		return ""
+	}
+	return " (" + strings.Join(all, ", ") + ")"
+}
