@@ -23,7 +23,7 @@ var edits = []edit{
 	{"cmd/sluice/version.go", `StringVarP(&output, "output", "o"`, `StringVarP(&output, "output", ""`},
 	{"limiter/policy/schema.go", `"max_body"`, `"largest_body"`},
 	{"limiter/policy/schema.go", `"keys", "require_known_keys", `, `"keys", "require_known_keys", "added", `},
-	{"cmd/sluice/internal/gateway/load.go", `"sync_ceiling"`, `"ceiling"`},
+	{"cmd/sluice/internal/gateway/config/load.go", `"sync_ceiling"`, `"ceiling"`},
 	{"server/admin/probes/probes.go", `"/livez"`, `"/alive"`},
 	{"server/metrics/readings.go", `"sluice_members"`, `"sluice_nodes"`},
 	{"server/metrics/collect.go", `[]string{"method", "code"}`, `[]string{"call", "code"}`},

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/limiter/policy"
 )
 
@@ -37,15 +37,15 @@ func Policy() (*policy.Policy, error) {
 
 // GatewayConfig returns the configuration of the demo's gateway, with the policy of the node. The caller must set
 // Limiter to the address of the demo's node.
-func GatewayConfig() (gateway.Config, error) {
+func GatewayConfig() (config.Config, error) {
 	p, err := Policy()
 	if err != nil {
-		return gateway.Config{}, err
+		return config.Config{}, err
 	}
-	c := gateway.DefaultConfig()
+	c := config.Default()
 	c.Policy = p
-	c.Anonymous = gateway.Anonymous{Tier: "anonymous"}
-	c.Routes = []gateway.Route{
+	c.Anonymous = config.Anonymous{Tier: "anonymous"}
+	c.Routes = []config.Route{
 		{Pattern: "GET /{$}", Public: true},
 		{Pattern: "POST /excel/generate", Run: true},
 		{Pattern: "POST /templates", Tiers: []string{"enterprise"}},

@@ -16,6 +16,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/policy"
 )
@@ -150,7 +151,7 @@ func TestTheAccessLogAddsUpToTheNodesCounts(t *testing.T) {
 func TestUnusualRequestsGetOneLineWithoutSecrets(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		r := modelRig(t, setup{
-			config: func(c *gateway.Config) { c.KeyPrefixes, c.CORS.Origins = nil, []string{"*"} },
+			config: func(c *config.Config) { c.KeyPrefixes, c.CORS.Origins = nil, []string{"*"} },
 			upstream: func(w http.ResponseWriter, r *http.Request) {
 				if r.Header.Get("Upgrade") != "" {
 					conn, _ := upgrade(t, w, "")
@@ -222,7 +223,7 @@ func TestTheAccessLogSaysWhenUnitsAreUncertain(t *testing.T) {
 		wantCharges(t, lines(), "unconfirmed 5 0")
 	})
 	runInBubble(t, "limiting off", func(t *testing.T) {
-		r := pricedRig(t, setup{config: func(c *gateway.Config) { c.LimitingOff = true }})
+		r := pricedRig(t, setup{config: func(c *config.Config) { c.LimitingOff = true }})
 		lines := r.logAccess(t)
 		r.post(t, "/other", pro, "")
 		wantCharges(t, lines(), "limiting_off 0 0")
@@ -285,8 +286,8 @@ func TestChargesOfAShadowTier(t *testing.T) {
 	} {
 		for _, path := range []string{"/check", "/run"} {
 			runInBubble(t, test.name+path, func(t *testing.T) {
-				r := newRig(t, setup{node: mustParse(t, test.node), config: func(c *gateway.Config) {
-					c.Policy, c.Routes = mustParse(t, test.gateway), []gateway.Route{{Pattern: "POST /run", Run: true}}
+				r := newRig(t, setup{node: mustParse(t, test.node), config: func(c *config.Config) {
+					c.Policy, c.Routes = mustParse(t, test.gateway), []config.Route{{Pattern: "POST /run", Run: true}}
 				}})
 				lines := r.logAccess(t)
 				for range 3 {

@@ -2,38 +2,30 @@ package gateway
 
 import (
 	"net/http"
-	"slices"
 	"strings"
 
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/httptext"
 	"github.com/overten/sluice/internal/modelapi"
 )
 
 // With an upstream key, the account at the provider is the operator's. Customers may neither
 // choose how it is used nor learn about it, so the headers in this file are removed.
 
-// A headerSet has names of headers, in the form that plainName returns.
-type headerSet struct{ names, prefixes []string }
-
-func (s *headerSet) has(name string) bool {
-	return slices.Contains(s.names, name) ||
-		slices.ContainsFunc(s.prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
-}
-
 var (
 	// credentialHeaders could take the place of the operator's key. They are removed only from
 	// requests, as an ordinary API may issue a token in one.
-	credentialHeaders = headerSet{names: []string{
+	credentialHeaders = httptext.HeaderSet{Names: []string{
 		"authorization", "x-api-key", "api-key", "ocp-apim-subscription-key", "x-ms-authorization-auxiliary",
 		"x-goog-api-key", "x-serverless-authorization", "x-amz-security-token", "xi-api-key",
 	}}
 
 	// providerHeaders select or describe an account at a provider, or at a gateway such as LiteLLM.
-	providerHeaders = headerSet{
-		names: []string{
+	providerHeaders = httptext.HeaderSet{
+		Names: []string{
 			"x-goog-user-project", "x-goog-quota-user", "x-hf-bill-to", "groq-organization",
 			"x-ms-deployment-name", "azureml-model-session",
 		},
-		prefixes: []string{
+		Prefixes: []string{
 			"openai-organization", "openai-project", "anthropic-organization", "anthropic-workspace", "anthropic-user-profile",
 			"anthropic-ratelimit-", "anthropic-priority-", "anthropic-fast-", "ocp-apim-trace", "x-goog-iam-",
 			"x-ratelimit-limit-requests", "x-ratelimit-remaining-requests", "x-ratelimit-reset-requests",
@@ -42,31 +34,31 @@ var (
 		},
 	}
 	// callHeaders are exceptions to providerHeaders: they concern only one call.
-	callHeaders = headerSet{names: []string{"x-litellm-call-id", "x-litellm-timeout", "x-litellm-stream-timeout"}}
+	callHeaders = httptext.HeaderSet{Names: []string{"x-litellm-call-id", "x-litellm-timeout", "x-litellm-stream-timeout"}}
 
 	// modelHeaders concern the account only on routes with API. An ordinary API may need them.
-	modelHeaders = headerSet{
-		names: []string{
+	modelHeaders = httptext.HeaderSet{
+		Names: []string{
 			"cookie", "set-cookie", "apikey", "x-auth-token", "x-access-token", "x-api-token",
 			"http-referer", "x-title", "x-ms-region", "ratelimit",
 		},
-		prefixes: []string{"x-ratelimit-", "x-rate-limit-", "ratelimit-"},
+		Prefixes: []string{"x-ratelimit-", "x-rate-limit-", "ratelimit-"},
 	}
 )
 
 // aboutAccount reports whether a header concerns the operator's account on a route with this API,
-// which may be empty. name must have the form that plainName returns.
+// which may be empty. name must have the form that httptext.PlainName returns.
 func aboutAccount(name string, api modelapi.API) bool {
-	return providerHeaders.has(name) && !callHeaders.has(name) || api != "" && modelHeaders.has(name)
+	return providerHeaders.Has(name) && !callHeaders.Has(name) || api != "" && modelHeaders.Has(name)
 }
 
 // removeAccountChoices removes from h, a request's header or trailer, all credentials and
 // everything that selects an account.
 func (x *exchange) removeAccountChoices(h http.Header) {
-	keyHeader := plainName(x.rules.UpstreamKeyHeader)
+	keyHeader := httptext.PlainName(x.rules.UpstreamKeyHeader)
 	for name := range h {
-		plain := strings.TrimPrefix(plainName(name), "x-pass-") // LiteLLM forwards these without the prefix
-		if plain == keyHeader || credentialHeaders.has(plain) || aboutAccount(plain, x.route.API) {
+		plain := strings.TrimPrefix(httptext.PlainName(name), "x-pass-") // LiteLLM forwards these without the prefix
+		if plain == keyHeader || credentialHeaders.Has(plain) || aboutAccount(plain, x.route.API) {
 			delete(h, name)
 		}
 	}
@@ -75,7 +67,7 @@ func (x *exchange) removeAccountChoices(h http.Header) {
 
 // accountProtocols are the WebSocket subprotocols in which OpenAI's Realtime API takes a key, an
 // organization and a project, because browsers cannot set headers there.
-var accountProtocols = headerSet{prefixes: []string{"openai-insecure-api-key.", "openai-organization.", "openai-project."}}
+var accountProtocols = httptext.HeaderSet{Prefixes: []string{"openai-insecure-api-key.", "openai-organization.", "openai-project."}}
 
 func removeAccountProtocols(h http.Header) {
 	const name = "Sec-Websocket-Protocol"
@@ -84,7 +76,7 @@ func removeAccountProtocols(h http.Header) {
 	}
 	var kept []string
 	for protocol := range strings.SplitSeq(strings.Join(h[name], ","), ",") {
-		if protocol = strings.TrimSpace(protocol); !accountProtocols.has(protocol) {
+		if protocol = strings.TrimSpace(protocol); !accountProtocols.Has(protocol) {
 			kept = append(kept, protocol)
 		}
 	}
@@ -104,10 +96,10 @@ func (x *exchange) hideAccount(h http.Header) {
 	if x.rules.UpstreamKey == "" {
 		return
 	}
-	removeSecret(h, x.rules.upstreamSecret())
-	removeSecretDetails(h, x.rules.upstreamSecret())
+	removeSecret(h, x.rules.UpstreamSecret())
+	removeSecretDetails(h, x.rules.UpstreamSecret())
 	for name := range h {
-		if aboutAccount(plainName(name), x.route.API) {
+		if aboutAccount(httptext.PlainName(name), x.route.API) {
 			delete(h, name)
 		}
 	}

@@ -7,16 +7,16 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/racetest"
 )
 
 // The three kinds of route that differ in which headers concern the account.
-var accountRoutes = map[string]func(*gateway.Config){
-	"no upstream key": func(*gateway.Config) {},
+var accountRoutes = map[string]func(*config.Config){
+	"no upstream key": func(*config.Config) {},
 	"ordinary":        withProviderKey,
-	"model": func(c *gateway.Config) {
-		c.UpstreamKey, c.Routes = providerKey, []gateway.Route{{Pattern: "/", API: "openai"}}
+	"model": func(c *config.Config) {
+		c.UpstreamKey, c.Routes = providerKey, []config.Route{{Pattern: "/", API: "openai"}}
 	},
 }
 
@@ -100,8 +100,8 @@ func TestCustomersDoNotSeeTheAccount(t *testing.T) {
 
 func TestAHiddenHeaderStillSetsTheCost(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
-		r := newRig(t, setup{raw: "HTTP/1.1 204 X\r\nX-Litellm-Units: 2\r\n\r\n", config: func(c *gateway.Config) {
-			c.UpstreamKey, c.Routes = providerKey, []gateway.Route{{Pattern: "/", Cost: 5, CostHeader: "X-Litellm-Units"}}
+		r := newRig(t, setup{raw: "HTTP/1.1 204 X\r\nX-Litellm-Units: 2\r\n\r\n", config: func(c *config.Config) {
+			c.UpstreamKey, c.Routes = providerKey, []config.Route{{Pattern: "/", Cost: 5, CostHeader: "X-Litellm-Units"}}
 		}})
 		r.request(t, "GET", "/", free, nil)
 		if left := r.left(t, free); left != 8 {
@@ -116,7 +116,7 @@ func TestUpstreamKeyHeader(t *testing.T) {
 	} {
 		runInBubble(t, name, func(t *testing.T) {
 			r := newRig(t, setup{
-				config: func(c *gateway.Config) { c.UpstreamKey, c.UpstreamKeyHeader = providerKey, name },
+				config: func(c *config.Config) { c.UpstreamKey, c.UpstreamKeyHeader = providerKey, name },
 				upstream: func(w http.ResponseWriter, req *http.Request) {
 					var all []string
 					for _, name := range []string{"Authorization", "X-Api-Key", "Api-Key", "X-Own-Key", "X_Own_Key"} {
@@ -148,7 +148,7 @@ func TestShortUpstreamKeys(t *testing.T) {
 		warnings int
 	}{"none": {true, 1}, "s3cret": {false, 1}, providerKey: {false, 0}} {
 		runInBubble(t, key, func(t *testing.T) {
-			r := modelRig(t, setup{config: func(c *gateway.Config) { c.UpstreamKey = key }, upstream: func(w http.ResponseWriter, req *http.Request) {
+			r := modelRig(t, setup{config: func(c *config.Config) { c.UpstreamKey = key }, upstream: func(w http.ResponseWriter, req *http.Request) {
 				w.Header().Set("Accept-Ranges", key)
 				replying(400, `{"error":{"message":"tool_choice must be auto or `+key+`"}}`)(w, req)
 			}})

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/overten/sluice/client"
-	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/policy"
@@ -15,7 +15,7 @@ import (
 func TestBlockedAddressInAnOutage(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		p := testPolicy(t, "  - {sha256: "+policy.HashKey("ip:127.0.0.1")+", status: suspended}\n")
-		r := newRig(t, setup{config: func(c *gateway.Config) { c.Policy = p }, limiter: deadLimiter(t, client.FailOpen)})
+		r := newRig(t, setup{config: func(c *config.Config) { c.Policy = p }, limiter: deadLimiter(t, client.FailOpen)})
 		for _, path := range []string{"/public", "/"} {
 			r.request(t, "GET", path, "", nil).wantError(t, contract.Forbidden)
 		}
@@ -50,7 +50,7 @@ func TestAnonymous(t *testing.T) {
 func TestAnonymousWithLimits(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		p := testPolicy(t, "call_limits: {limit: 100}\n")
-		r := newRig(t, setup{node: p, config: func(c *gateway.Config) { c.Policy, c.Anonymous.Tier = p, "=3/1m" }})
+		r := newRig(t, setup{node: p, config: func(c *config.Config) { c.Policy, c.Anonymous.Tier = p, "=3/1m" }})
 		for want := int64(2); want >= 0; want-- {
 			res := r.request(t, "GET", "/public", "", nil)
 			if got := res.number(t, contract.HeaderRemaining); res.status != 200 || got != want || res.number(t, contract.HeaderLimit) != 3 {
@@ -67,7 +67,7 @@ func TestAnonymousWithLimits(t *testing.T) {
 // The built-in policy of a node has no tier for addresses: they get 60 a minute.
 func TestAnonymousWithoutConfiguration(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
-		r := newRig(t, setup{config: func(c *gateway.Config) { *c = gateway.DefaultConfig() }})
+		r := newRig(t, setup{config: func(c *config.Config) { *c = config.Default() }})
 		for range 60 {
 			r.request(t, "GET", "/", "", nil).wantError(t, contract.InvalidAPIKey)
 		}
@@ -107,7 +107,7 @@ func TestNodeThatCannotCountAddresses(t *testing.T) {
 func TestRequiringKnownKeysIsNoMistake(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		p := testPolicy(t, "require_known_keys: true\n")
-		r := newRig(t, setup{node: p, config: func(c *gateway.Config) { c.Policy = p }})
+		r := newRig(t, setup{node: p, config: func(c *config.Config) { c.Policy = p }})
 		r.request(t, "GET", "/", "", nil).wantError(t, contract.InvalidAPIKey)
 		if n := r.logs.count("the nodes' policy does not allow counting by IP address"); n != 0 {
 			t.Errorf("warned %d times", n)
@@ -136,7 +136,7 @@ func TestAddresses(t *testing.T) {
 	}
 	for _, test := range tests {
 		runInBubble(t, test.name, func(t *testing.T) {
-			r := newRig(t, setup{config: func(c *gateway.Config) { c.TrustedProxies = test.trusted }})
+			r := newRig(t, setup{config: func(c *config.Config) { c.TrustedProxies = test.trusted }})
 			for i, xff := range []string{test.a, test.b} {
 				res := r.request(t, "GET", "/", "", nil, header{"X-Forwarded-For", xff})
 				want := int64(4)

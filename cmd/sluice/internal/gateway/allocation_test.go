@@ -13,7 +13,7 @@ import (
 	"github.com/andybalholm/brotli"
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/racetest"
 )
 
@@ -50,7 +50,7 @@ func TestAllocationsDoNotOutgrowTheRequest(t *testing.T) {
 		"many forwarded addresses":   {"/", "", []header{{"X-Forwarded-For", strings.Repeat("127.0.0.1,", 5000) + "::1"}}, 401},
 	} {
 		runInBubble(t, name, func(t *testing.T) {
-			r := newRig(t, setup{config: func(c *gateway.Config) {
+			r := newRig(t, setup{config: func(c *config.Config) {
 				c.KeyPrefixes, c.UpstreamKey = nil, "the-key-of-the-upstream"
 				c.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
 			}})

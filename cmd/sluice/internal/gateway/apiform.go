@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/admit"
 	"github.com/overten/sluice/internal/modelapi"
 	"github.com/overten/sluice/limiter"
@@ -17,16 +18,16 @@ import (
 // A modelFormat is the foreignAPI of one request on a route with API. It writes errors and limits in
 // the format of OpenAI or Anthropic.
 type modelFormat struct {
-	route    *Route
+	route    *config.Route
 	caller   *caller
-	refusals map[contract.Code]Refusal
+	refusals map[contract.Code]config.Refusal
 
 	weighted   bool   // the units of route.Usage are not plain tokens
 	deniedUnit string // what the limit counts that denied the request; set by explainLimit
 }
 
 // foreignAPIOf returns the API for a request of c on route, or nil if the route has none.
-func foreignAPIOf(route *Route, c *caller, refusals map[contract.Code]Refusal) foreignAPI {
+func foreignAPIOf(route *config.Route, c *caller, refusals map[contract.Code]config.Refusal) foreignAPI {
 	if route.API == "" {
 		return nil
 	}

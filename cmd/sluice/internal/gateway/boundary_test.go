@@ -24,6 +24,7 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
@@ -54,7 +55,7 @@ keys: [{sha256: %s, tier: requests, name: requests}, {sha256: %s, tier: credits,
 	nodes := startMonthlyCluster(t, p)
 	r := pricedRig(t, setup{
 		network: loopback{}, unserved: true, upstream: replying(200, cachedUsage),
-		config:  func(c *gateway.Config) { c.Policy = p },
+		config:  func(c *config.Config) { c.Policy = p },
 		limiter: func(*client.Client) gateway.Limiter { return nodes.client },
 	})
 	var out bytes.Buffer

@@ -10,6 +10,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/modelapi"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/server/lookup/lookuptest"
@@ -20,7 +21,7 @@ var longTier = strings.Repeat("t", 64)
 
 // calendarRig returns a rig whose keys are looked up. A bubble begins on 1 January 2000, and each
 // decision takes 1.5 s to reach the gateway, so the present time plus its Reset is never midnight.
-func calendarRig(t *testing.T, upstream http.HandlerFunc, change func(*gateway.Config)) (*rig, *lookuptest.App) {
+func calendarRig(t *testing.T, upstream http.HandlerFunc, change func(*config.Config)) (*rig, *lookuptest.App) {
 	t.Helper()
 	app, network := new(lookuptest.App), newMemoryNetwork(t)
 	p := mustParse(t, `
@@ -35,9 +36,9 @@ key_lookup: {url: "`+app.Serve(t, listen(t, network))+`", ttl: 1s}
 	return newRig(t, setup{
 		network: network, upstream: upstream,
 		limiter: func(c *client.Client) gateway.Limiter { return lateLimiter{c} },
-		config: func(c *gateway.Config) {
+		config: func(c *config.Config) {
 			c.Policy = p
-			c.Routes = []gateway.Route{
+			c.Routes = []config.Route{
 				{Pattern: "POST " + chatPath, API: modelapi.OpenAI, Usage: "tokens", Run: true},
 				{Pattern: "/v1/messages", API: modelapi.Anthropic, Usage: "tokens"},
 				{Pattern: "/v1/models", API: modelapi.OpenAI},
@@ -131,8 +132,8 @@ const tooFewTokens = "This API key has too little left of its monthly quota of t
 
 func TestAMonthOfTokensIsUsedUp(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
-		r, app := calendarRig(t, replying(200, `{"usage":{"total_tokens":995}}`), func(c *gateway.Config) {
-			c.Models = []gateway.Model{{Name: "m", Price: modelapi.PlainPrice(), Tiers: []string{"pro"}}}
+		r, app := calendarRig(t, replying(200, `{"usage":{"total_tokens":995}}`), func(c *config.Config) {
+			c.Models = []config.Model{{Name: "m", Price: modelapi.PlainPrice(), Tiers: []string{"pro"}}}
 		})
 		app.Set(customer, `{"tier": "pro", "renews_on": 31}`)
 		end := midnight(time.January, 31)
@@ -204,9 +205,9 @@ func TestALongWaitIsWrittenInDays(t *testing.T) {
 func TestTheGatewayCountsAddressesByCalendarDays(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		time.Sleep(5 * time.Hour)
-		r := newRig(t, setup{config: func(c *gateway.Config) {
+		r := newRig(t, setup{config: func(c *config.Config) {
 			c.Policy = mustParse(t, "{tiers: {anonymous: {windows: [{limit: 1, per: calendar_day}]}}, require_known_keys: true}")
-			c.Routes = []gateway.Route{{Pattern: "/public", Public: true}}
+			c.Routes = []config.Route{{Pattern: "/public", Public: true}}
 		}})
 		r.request(t, "GET", "/public", "", nil).wantReset(t, "X-RateLimit-Reset", midnight(time.January, 2))
 		r.request(t, "GET", "/public", "", nil).wantRenewal(t, "Not enough of the requests allowance is left.", midnight(time.January, 2))
@@ -215,9 +216,9 @@ func TestTheGatewayCountsAddressesByCalendarDays(t *testing.T) {
 
 func TestTheQuotaOfAnAddressIsNotCalledThatOfAKey(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
-		r := newRig(t, setup{config: func(c *gateway.Config) {
+		r := newRig(t, setup{config: func(c *config.Config) {
 			c.Policy = mustParse(t, "{tiers: {anonymous: {windows: [{limit: 1, per: calendar_day}], meters: {search: [{limit: 9}]}}}, default_tier: anonymous}")
-			c.Routes = []gateway.Route{{Pattern: "/", Public: true}, {Pattern: "/meter", Public: true, API: modelapi.OpenAI, CostHeader: "X-Cost", Meters: map[string]uint32{"search": 1}}}
+			c.Routes = []config.Route{{Pattern: "/", Public: true}, {Pattern: "/meter", Public: true, API: modelapi.OpenAI, CostHeader: "X-Cost", Meters: map[string]uint32{"search": 1}}}
 		}})
 		r.request(t, "GET", "/", "", nil)
 		for _, path := range []string{"/", "/meter"} {

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/httptext"
 	"github.com/overten/sluice/internal/account"
 	"github.com/overten/sluice/internal/admit"
 	"github.com/overten/sluice/internal/lookedup"
@@ -119,16 +121,16 @@ func (c *caller) tierOwner() string {
 // requires known keys, and for one that is yet to be looked up.
 func (r *rules) callerOf(req *http.Request) caller {
 	p := r.Policy
-	key := r.keys.of(req.Header)
+	key := r.keys.Of(req.Header)
 	if key == "" {
 		key = addressKey(clientAddress(req, r.TrustedProxies))
 		c := caller{key: key, address: true, named: r.addressTierName(), standIn: p.BuiltIn()}
-		c.Plan = account.Plan{Tier: r.anonymous.local, Status: policy.Active}
+		c.Plan = account.Plan{Tier: r.anonymous.Local, Status: policy.Active}
 		// The policy requires no address to be known, but may block one.
 		if res, _ := p.Resolve(key, ""); res.Known { // a listed key causes no error
 			c.Status = res.Status
 		} else {
-			c.countedHere = r.anonymous.named == ""
+			c.countedHere = r.anonymous.Named == ""
 		}
 		return c
 	}
@@ -143,9 +145,9 @@ func (r *rules) callerOf(req *http.Request) caller {
 // staticRefusal returns the error for a request that must not pass however much of its limit is left, such as one with an
 // unknown key. It returns nil if there is no such reason. x.caller must be set. route has the rules to judge by, and must not
 // be nil. staticRefusal writes no response.
-func (x *exchange) staticRefusal(route *Route) *contract.Error {
+func (x *exchange) staticRefusal(route *config.Route) *contract.Error {
 	r, c := x.request, x.caller
-	clear := unambiguous(r.URL) && plainMethod(r.Method) && x.rules.routes.alike(r)
+	clear := config.Unambiguous(r.URL) && plainMethod(r.Method) && x.rules.routes.Alike(r)
 	switch {
 	case c.Status == policy.Suspended:
 		return c.suspension()
@@ -161,7 +163,7 @@ func (x *exchange) staticRefusal(route *Route) *contract.Error {
 			Code:    contract.InvalidRequest,
 			Message: "The path has dot segments, escaped separators or parameters that hide them or its route, or the method is not in capitals or named by a header. Please send both in their plain form.",
 		}
-	case strings.ContainsFunc(r.Header.Get("Upgrade"), unprintable):
+	case strings.ContainsFunc(r.Header.Get("Upgrade"), httptext.Unprintable):
 		return &contract.Error{Code: contract.InvalidRequest, Message: "The Upgrade header names no protocol."}
 	case len(route.Tiers) > 0 && !slices.Contains(route.Tiers, c.Tier.Name()):
 		return &contract.Error{Code: contract.Forbidden, Message: "The tier of " + c.tierOwner() + " may not use this endpoint."}
@@ -169,5 +171,8 @@ func (x *exchange) staticRefusal(route *Route) *contract.Error {
 	return x.bodyRefusal()
 }
 
-// unprintable reports whether c is not of printable ASCII.
-func unprintable(c rune) bool { return c < ' ' || c > '~' }
+// plainMethod reports whether all upstreams understand method as the gateway does. To many upstreams post and POST
+// are the same. CONNECT is not plain either, because ServeMux does not clean the path of such a request.
+func plainMethod(method string) bool {
+	return method == strings.ToUpper(method) && method != http.MethodConnect
+}

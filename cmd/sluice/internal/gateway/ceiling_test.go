@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter/contract"
@@ -98,7 +99,7 @@ func TestSyncCeilingOfAClientThatDoesNotRead(t *testing.T) {
 func TestCeilingEndsWithItsRequest(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		const ceiling = time.Minute // the default is longer than a connection may be idle
-		r := newRig(t, setup{config: func(c *gateway.Config) { c.SyncCeiling = ceiling }})
+		r := newRig(t, setup{config: func(c *config.Config) { c.SyncCeiling = ceiling }})
 		conn := r.dial(t)
 		in := bufio.NewReader(conn)
 		for range 2 {
@@ -121,7 +122,7 @@ func TestCeilingWhileTheLeaseIsReleased(t *testing.T) {
 		const ceiling = time.Second // the default is longer than the client waits for a node
 		const release = ceiling + 2*gateway.AnswerPatience
 		r := newRig(t, setup{
-			config:  func(c *gateway.Config) { c.SyncCeiling = ceiling },
+			config:  func(c *config.Config) { c.SyncCeiling = ceiling },
 			release: func() { time.Sleep(release) },
 		})
 		conn := r.dial(t)

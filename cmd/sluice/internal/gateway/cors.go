@@ -2,26 +2,12 @@ package gateway
 
 import (
 	"net/http"
-	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/admit/reply"
-	"github.com/overten/sluice/internal/yamlfile"
 )
-
-// CORS says which pages may call the API from a browser.
-type CORS struct {
-	// Origins are those of the pages, such as https://app.example, or * alone for all pages. These pages may read
-	// the errors that the gateway writes, and their preflights reach the upstream without a key.
-	//
-	// If Origins is empty, all pages may read these errors, and a preflight is treated like any other request.
-	Origins []string
-}
-
-// anyOrigin, in place of an origin, means all pages.
-const anyOrigin = "*"
 
 // The headers of CORS that the gateway writes.
 const (
@@ -36,9 +22,9 @@ var exposed = strings.Split(reply.Exposed, ", ")
 // allowPage sets the headers in h that let a page read a response, if c allows the page. h is the response's header, and origin
 // the Origin of the request, or "". Without c.Origins all pages are allowed. The gateway must have written the body of the
 // response: such a body does not depend on cookies, so the page may send cookies too.
-func allowPage(c CORS, h http.Header, origin string) {
-	if len(c.Origins) == 0 || slices.Contains(c.Origins, anyOrigin) {
-		h[headerAllowOrigin] = []string{anyOrigin}
+func allowPage(c config.CORS, h http.Header, origin string) {
+	if len(c.Origins) == 0 || slices.Contains(c.Origins, config.AnyOrigin) {
+		h[headerAllowOrigin] = []string{config.AnyOrigin}
 		exposeHeaders(h)
 		return
 	}
@@ -78,52 +64,21 @@ func exposeHeaders(h http.Header, more ...string) {
 func (r *rules) preflight(req *http.Request) bool {
 	origin := req.Header.Get("Origin")
 	if req.Method != http.MethodOptions || origin == "" || req.Header.Get("Access-Control-Request-Method") == "" ||
-		req.ContentLength != 0 || req.Header.Get("Upgrade") != "" || len(methodOverrides(req.Header)) > 0 {
+		req.ContentLength != 0 || req.Header.Get("Upgrade") != "" || len(config.MethodOverrides(req.Header)) > 0 {
 		return false
 	}
-	return slices.Contains(r.CORS.Origins, anyOrigin) || slices.Contains(r.CORS.Origins, origin)
+	return slices.Contains(r.CORS.Origins, config.AnyOrigin) || slices.Contains(r.CORS.Origins, origin)
 }
 
 // preflightRoute returns the route for a preflight. It has none of the limits of the request that
 // the browser asks about, but it must reach the same virtual host.
-func (r *rules) preflightRoute(req *http.Request) *Route {
-	asked := r.routes.match(&http.Request{Method: req.Header.Get("Access-Control-Request-Method"), Host: req.Host, URL: req.URL})
+func (r *rules) preflightRoute(req *http.Request) *config.Route {
+	asked := r.routes.Match(&http.Request{Method: req.Header.Get("Access-Control-Request-Method"), Host: req.Host, URL: req.URL})
 	switch {
 	case asked.ShowUsage:
 		return asked
 	case asked.KeepHost || asked.PassErrors || asked.ReplaceErrors:
-		return &Route{KeepHost: asked.KeepHost, PassErrors: asked.PassErrors, ReplaceErrors: asked.ReplaceErrors}
+		return &config.Route{KeepHost: asked.KeepHost, PassErrors: asked.PassErrors, ReplaceErrors: asked.ReplaceErrors}
 	}
-	return defaultRoute
-}
-
-// problems returns a problem for each of c.Origins that is not written as browsers send it, and for * beside other origins; or
-// nil.
-func (c CORS) problems() []problem {
-	var found []problem
-	for i, origin := range c.Origins {
-		var text string
-		switch {
-		case origin == anyOrigin && len(c.Origins) > 1:
-			text = "* allows every origin, so it must be the only entry"
-		case origin != anyOrigin && !validOrigin(origin):
-			text = "must be * or an origin as browsers send it, such as https://app.example (no path, and no default port), is " + strconv.Quote(origin)
-		default:
-			continue
-		}
-		found = append(found, problem{Field: yamlfile.Index("cors.origins", i), Text: text})
-	}
-	return found
-}
-
-// validOrigin reports whether s has the form in which browsers send an origin: in lower case, without a path, and
-// without the default port of the scheme.
-func validOrigin(s string) bool {
-	u, err := url.Parse(s)
-	if err != nil || u.Host == "" || u.Scheme+"://"+u.Host != s || s != strings.ToLower(s) || strings.Contains(s, "*") {
-		return false
-	}
-	port := u.Port()
-	return !strings.HasSuffix(u.Host, ":") && !(u.Scheme == "https" && port == "443") && !(u.Scheme == "http" && port == "80") &&
-		!strings.ContainsFunc(s, unprintable)
+	return config.DefaultRoute
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/policy"
@@ -45,7 +45,7 @@ func TestPagesReadRefusals(t *testing.T) {
 	} {
 		runInBubble(t, test.name, func(t *testing.T) {
 			r := newRig(t, setup{
-				config: func(c *gateway.Config) { c.CORS.Origins = test.origins },
+				config: func(c *config.Config) { c.CORS.Origins = test.origins },
 				at:     nowhere,
 			})
 			var headers []header
@@ -103,7 +103,7 @@ func TestPagesReadTheUpstream(t *testing.T) {
 			{"/broken", []string{page}, page, "true", exposed, "Origin"},
 			{"/broken", []string{"*"}, "*", "", exposed, ""},
 		} {
-			r := newRig(t, setup{upstream: upstream, config: func(c *gateway.Config) { c.CORS.Origins = test.origins }})
+			r := newRig(t, setup{upstream: upstream, config: func(c *config.Config) { c.CORS.Origins = test.origins }})
 			t.Logf("%s with %q", test.path, test.origins)
 			r.request(t, "GET", test.path, free, nil, header{"Origin", page}).wantCORS(t, test.origin, test.credentials, test.exposed, test.vary)
 		}
@@ -132,9 +132,9 @@ func TestPreflight(t *testing.T) {
 	} {
 		runInBubble(t, test.name, func(t *testing.T) {
 			r := newRig(t, setup{
-				config: func(c *gateway.Config) {
+				config: func(c *config.Config) {
 					c.CORS.Origins = test.origins
-					c.Routes = []gateway.Route{{Pattern: "/run", Run: true}}
+					c.Routes = []config.Route{{Pattern: "/run", Run: true}}
 				},
 				upstream: func(w http.ResponseWriter, _ *http.Request) {
 					w.Header().Set("Access-Control-Allow-Origin", page)
@@ -161,9 +161,9 @@ func TestPreflight(t *testing.T) {
 func TestPreflightsReachTheHostOfTheirRoute(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		r := newRig(t, setup{
-			config: func(c *gateway.Config) {
+			config: func(c *config.Config) {
 				c.CORS.Origins = []string{"*"}
-				c.Routes = []gateway.Route{{Pattern: "POST /site", KeepHost: true}}
+				c.Routes = []config.Route{{Pattern: "POST /site", KeepHost: true}}
 			},
 			upstream: func(w http.ResponseWriter, r *http.Request) { w.Header().Set("Seen-Host", r.Host) },
 		})
@@ -197,7 +197,7 @@ func TestPagesReadLimitsAfterInformationalResponses(t *testing.T) {
 func TestPreflightsAreLimited(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		preflight := []header{{"Origin", "https://app.example"}, {"Access-Control-Request-Method", "POST"}}
-		r := newRig(t, setup{config: func(c *gateway.Config) { c.CORS.Origins = []string{"*"} }})
+		r := newRig(t, setup{config: func(c *config.Config) { c.CORS.Origins = []string{"*"} }})
 		for i := range 600 {
 			if res := r.request(t, "OPTIONS", "/", "", nil, preflight...); res.status != 200 {
 				t.Fatalf("preflight %d: status %d", i, res.status)
@@ -210,7 +210,7 @@ func TestPreflightsAreLimited(t *testing.T) {
 		}
 
 		p := testPolicy(t, "  - {sha256: "+policy.HashKey("ip:127.0.0.1")+", status: suspended}\n")
-		r = newRig(t, setup{config: func(c *gateway.Config) { c.Policy, c.CORS.Origins = p, []string{"*"} }})
+		r = newRig(t, setup{config: func(c *config.Config) { c.Policy, c.CORS.Origins = p, []string{"*"} }})
 		r.request(t, "OPTIONS", "/", "", nil, preflight...).wantError(t, contract.Forbidden)
 	})
 }
@@ -219,8 +219,8 @@ func TestPreflightsAreLimited(t *testing.T) {
 func TestOwnRefusals(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		r := newRig(t, setup{
-			config: func(c *gateway.Config) {
-				c.Refusals = map[contract.Code]gateway.Refusal{
+			config: func(c *config.Config) {
+				c.Refusals = map[contract.Code]config.Refusal{
 					contract.InvalidAPIKey: {Message: "Get a key at https://example.com"},
 					contract.Forbidden:     {Body: `{"status":403}`, Type: "application/problem+json"},
 					contract.NotFound:      {Body: `{"errors":[]}`},

@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -28,23 +27,4 @@ func (x *exchange) readCost(h http.Header) {
 		return
 	}
 	x.ticket.SetCost(uint32(units))
-}
-
-// tiersBelowCost returns the names of the tiers whose limit is below the cost of r, so that their requests can never pass. It
-// looks at the tiers of keys that may use the route, and on a public route at that of addresses. c must be valid. It leaves
-// out shadow tiers, which deny nothing.
-func (c *Config) tiersBelowCost(r *Route) (names []string) {
-	if r.Unlimited || r.Cost <= 1 || c.Policy.BuiltIn() {
-		return nil
-	}
-	tiers := c.Policy.KeyTiers()
-	if addresses, err := c.anonymousTier(); err == nil && r.Public && !slices.Contains(tiers, addresses.local) {
-		tiers = append(tiers, addresses.local)
-	}
-	for _, t := range tiers {
-		if t.Limit() < r.Cost && !t.Shadow() && r.isFor(t) {
-			names = append(names, t.Name())
-		}
-	}
-	return names
 }

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/overten/sluice/client"
-	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/policy"
 )
@@ -16,11 +16,11 @@ import (
 const costHeader = "X-Request-Cost"
 
 // costly has a route whose requests cost 4 units, and one whose upstream says what they have cost.
-func costly(c *gateway.Config) {
+func costly(c *config.Config) {
 	c.Routes = append(c.Routes,
-		gateway.Route{Pattern: "POST /export", Cost: 4},
-		gateway.Route{Pattern: "POST /chat", Cost: 6, CostHeader: "x-request-cost"},
-		gateway.Route{Pattern: "POST /long-chat", Run: true, Cost: 6, CostHeader: costHeader},
+		config.Route{Pattern: "POST /export", Cost: 4},
+		config.Route{Pattern: "POST /chat", Cost: 6, CostHeader: "x-request-cost"},
+		config.Route{Pattern: "POST /long-chat", Run: true, Cost: 6, CostHeader: costHeader},
 	)
 }
 
@@ -32,8 +32,8 @@ func TestRouteSaysTheCost(t *testing.T) {
 			t.Errorf("%d units left of 10, want 6", got)
 		}
 		// A tier that may not use the route pays for a request, and not for an export.
-		r = newRig(t, setup{config: func(c *gateway.Config) {
-			c.Routes = []gateway.Route{{Pattern: "POST /export", Cost: 4, Tiers: []string{"pro"}}}
+		r = newRig(t, setup{config: func(c *config.Config) {
+			c.Routes = []config.Route{{Pattern: "POST /export", Cost: 4, Tiers: []string{"pro"}}}
 		}})
 		r.request(t, "POST", "/export", free, nil)
 		if got := r.left(t, free); got != 9 {
@@ -46,16 +46,16 @@ func TestRouteSaysTheCost(t *testing.T) {
 func TestCostAboveTheLimitOfATierIsWarnedOf(t *testing.T) {
 	for name, test := range map[string]struct {
 		policy string
-		route  gateway.Route
+		route  config.Route
 		want   string // tiers in the warning; "": there is none
 	}{
-		"the default tier":            {"", gateway.Route{Cost: 11}, "free"},
-		"as much as the limit":        {"", gateway.Route{Cost: 10}, ""},
-		"tiers that may not use it":   {"keys: [{sha256: " + policy.HashKey("a") + ", tier: pro}]", gateway.Route{Cost: 11, Tiers: []string{"pro"}}, ""},
-		"a tier that only calls name": {"require_known_keys: true", gateway.Route{Cost: 700}, ""},
-		"tiers of keys":               {"keys: [{sha256: " + policy.HashKey("a") + ", tier: pro}]", gateway.Route{Cost: 70}, "free, pro"},
-		"addresses":                   {"require_known_keys: true", gateway.Route{Cost: 70, Public: true}, "pro"},
-		"addresses, with a key":       {"require_known_keys: true", gateway.Route{Cost: 70}, ""},
+		"the default tier":            {"", config.Route{Cost: 11}, "free"},
+		"as much as the limit":        {"", config.Route{Cost: 10}, ""},
+		"tiers that may not use it":   {"keys: [{sha256: " + policy.HashKey("a") + ", tier: pro}]", config.Route{Cost: 11, Tiers: []string{"pro"}}, ""},
+		"a tier that only calls name": {"require_known_keys: true", config.Route{Cost: 700}, ""},
+		"tiers of keys":               {"keys: [{sha256: " + policy.HashKey("a") + ", tier: pro}]", config.Route{Cost: 70}, "free, pro"},
+		"addresses":                   {"require_known_keys: true", config.Route{Cost: 70, Public: true}, "pro"},
+		"addresses, with a key":       {"require_known_keys: true", config.Route{Cost: 70}, ""},
 	} {
 		runInBubble(t, name, func(t *testing.T) {
 			tiers := "tiers:\n  free: {windows: [{limit: 1000, per: 1h}, {limit: 10, per: 1m}]}\n  pro: {windows: [{limit: 60, per: 1m}]}\n" +
@@ -64,9 +64,9 @@ func TestCostAboveTheLimitOfATierIsWarnedOf(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			r := newRig(t, setup{unserved: true, config: func(c *gateway.Config) {
+			r := newRig(t, setup{unserved: true, config: func(c *config.Config) {
 				test.route.Pattern = "POST /search"
-				c.Policy, c.Anonymous.Tier, c.Routes = p, "pro", []gateway.Route{test.route}
+				c.Policy, c.Anonymous.Tier, c.Routes = p, "pro", []config.Route{test.route}
 			}})
 			got := ""
 			if _, after, found := strings.Cut(r.logs.String(), "a route costs more than a tier's smallest limit"); found {
@@ -162,7 +162,7 @@ keys:
 		if err != nil {
 			t.Fatal(err)
 		}
-		r := newRig(t, setup{config: func(c *gateway.Config) {
+		r := newRig(t, setup{config: func(c *config.Config) {
 			costly(c)
 			c.Policy, c.Anonymous.Tier = p, "free"
 			c.Routes = c.Routes[len(c.Routes)-3:]

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/overten/sluice/client"
-	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/modelapi"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/policy"
@@ -51,8 +51,8 @@ func TestTheAccessLogNamesTheLimit(t *testing.T) {
 				p := mustParse(t, fmt.Sprintf("tiers: {own: {%s, shadow: %t}, team: {%s, shadow: %[2]t}, anonymous: {windows: [{limit: 1}]}}\n"+
 					"default_tier: anonymous\norganizations: {acme: {tier: team}}\nkeys: [{sha256: %[4]q, tier: own%[5]s}]",
 					c.key, shadow, cmp.Or(c.organization, roomy), policy.HashKey(pro), organization))
-				r := newRig(t, setup{upstream: replying(http.StatusAccepted, "{}"), config: func(config *gateway.Config) {
-					config.Policy, config.Routes = p, []gateway.Route{
+				r := newRig(t, setup{upstream: replying(http.StatusAccepted, "{}"), config: func(cfg *config.Config) {
+					cfg.Policy, cfg.Routes = p, []config.Route{
 						{Pattern: "/search", Meters: map[string]uint32{"search": 2}}, {Pattern: "/costly", Cost: 5}, {Pattern: "/run", Run: true},
 						{Pattern: chatPath, API: modelapi.OpenAI, Usage: "tokens"},
 					}
@@ -97,7 +97,7 @@ func TestTheAccessLogNamesTheGatewaysOwnLimits(t *testing.T) {
 	} {
 		runInBubble(t, c.want, func(t *testing.T) {
 			r := newRig(t, setup{
-				config: func(c *gateway.Config) { addUsageRoute(c); c.CORS.Origins = []string{"*"} },
+				config: func(c *config.Config) { addUsageRoute(c); c.CORS.Origins = []string{"*"} },
 				upstream: func(w http.ResponseWriter, r *http.Request) {
 					if r.URL.Path == "/busy" {
 						w.WriteHeader(http.StatusTooManyRequests)

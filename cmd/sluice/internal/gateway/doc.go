@@ -31,10 +31,9 @@
 //
 // # Other files
 //
-//	settings         config.go has [Config], and configfile.go and load.go read it from a file.
-//	                 reload.go applies changes, and rules.go has what is computed from it.
+//	settings         reload.go applies a new [config.Config], and rules.go has what is computed from it.
 //	connections      serve.go, connection.go, unparsed.go
-//	routes           route.go, cors.go, and usageroute.go for a route that shows usage
+//	routes           cors.go, and usageroute.go for a route that shows usage
 //	tier's settings  anonymous.go for requests without a key, and bodylimit.go for max_body
 //	gRPC APIs        grpc.go
 //	key lookups      lookup.go, fallback.go, report.go
@@ -44,12 +43,15 @@
 //
 // # Packages
 //
-// The packages in the directory internal never import this one:
+// Package config has the settings and the table of routes. Neither it nor the packages in the
+// directory internal import this one:
 //
 //	upstream     the HTTP transport: connection reuse, retries and upstream_proxy
 //	budget       limits the memory that clients can hold, by evicting its holders
 //	tokens       token accounting: prompts, prices, reservations and usage
 //	decompress   undoes a Content-Encoding within a size limit
+//	apikey       finds API keys in requests, and removes secrets from texts
+//	httptext     checks and compares the names of headers
 //
 // # Invariants
 //

@@ -9,6 +9,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/modelapi"
 	"github.com/overten/sluice/limiter/policy"
 )
@@ -59,8 +60,8 @@ keys: [{sha256: "%s", tier: own, organization: acme}]`
 				counting.Client = c
 				return counting
 			}
-			r := newRig(t, setup{node: p, limiter: limiter, upstream: replying(200, cachedUsage), config: func(c *gateway.Config) {
-				c.Policy, c.Routes = p, []gateway.Route{{Pattern: "POST " + chatPath, API: modelapi.OpenAI, Usage: "tokens"}}
+			r := newRig(t, setup{node: p, limiter: limiter, upstream: replying(200, cachedUsage), config: func(c *config.Config) {
+				c.Policy, c.Routes = p, []config.Route{{Pattern: "POST " + chatPath, API: modelapi.OpenAI, Usage: "tokens"}}
 			}})
 			lines := r.logAccess(t)
 			for range 17 {

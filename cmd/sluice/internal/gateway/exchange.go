@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/apikey"
 	"github.com/overten/sluice/internal/admit"
 	"github.com/overten/sluice/internal/admit/grpcreply"
 	"github.com/overten/sluice/internal/admit/reply"
@@ -33,7 +35,7 @@ type exchange struct {
 	// What classify finds.
 	caller        caller
 	lookedUpName  string // the application's name for the key
-	route         *Route
+	route         *config.Route
 	preflight     bool            // it counts against the address's limit of preflights
 	static        *contract.Error // what the request is refused with if its limit allows it; nil: it is forwarded
 	api           foreignAPI      // nil on a plain route
@@ -65,9 +67,9 @@ type exchange struct {
 // replaced if it is invalid or reveals a key. From then on use x.request and x.out in place of r and w.
 func (g *Gateway) newExchange(w http.ResponseWriter, r *http.Request) *exchange {
 	rules := g.rules.Load()
-	x := &exchange{gateway: g, rules: rules, begun: time.Now(), caller: rules.callerOf(r), route: defaultRoute, grpc: grpcreply.ProtocolOfCall(r)}
+	x := &exchange{gateway: g, rules: rules, begun: time.Now(), caller: rules.callerOf(r), route: config.DefaultRoute, grpc: grpcreply.ProtocolOfCall(r)}
 	id := r.Header.Get(contract.HeaderRequestID)
-	if id != "" && (!contract.ValidRequestID(id) || rules.keys.inID(id) || reveals(id, rules.keys.of(r.Header)) || contract.TellsKey(id, x.caller.key)) {
+	if id != "" && (!contract.ValidRequestID(id) || rules.keys.InID(id) || apikey.Reveals(id, rules.keys.Of(r.Header)) || contract.TellsKey(id, x.caller.key)) {
 		r.Header.Del(contract.HeaderRequestID)
 	}
 	x.id = admit.RequestID(r.Header)
@@ -115,10 +117,10 @@ func (x *exchange) classify() (denial *client.Decision) {
 	}
 	if x.preflight = x.caller.address && x.rules.preflight(x.request); x.preflight {
 		x.setRoute(x.rules.preflightRoute(x.request))
-		x.static = x.staticRefusal(&Route{Public: true})
+		x.static = x.staticRefusal(&config.Route{Public: true})
 		return nil
 	}
-	x.setRoute(x.rules.routes.match(x.request))
+	x.setRoute(x.rules.routes.Match(x.request))
 	if x.caller.IsLookedUp() {
 		x.lookUp()
 	} else if x.caller.Organization.Name != "" {
@@ -130,7 +132,7 @@ func (x *exchange) classify() (denial *client.Decision) {
 	return denial
 }
 
-func (x *exchange) setRoute(route *Route) {
+func (x *exchange) setRoute(route *config.Route) {
 	x.route, x.api = route, foreignAPIOf(route, &x.caller, x.rules.Refusals)
 	if x.api != nil {
 		x.grpc = grpcreply.None
@@ -280,5 +282,5 @@ func (x *exchange) errorText(err error) string {
 
 // redact returns s without API keys, and without what the request sent in place of a key.
 func (x *exchange) redact(s string) string {
-	return x.rules.keys.redactFor(x.request.Header, s, x.rules.upstreamSecret())
+	return x.rules.keys.RedactFor(x.request.Header, s, x.rules.UpstreamSecret())
 }

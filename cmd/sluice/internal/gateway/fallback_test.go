@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/server/lookup/lookuptest"
@@ -13,11 +13,11 @@ import (
 
 // newFallbackRig returns a rig with on_failure: default_tier, whose application is down.
 func newFallbackRig(t *testing.T, defaultTier string) *lookupRig {
-	s := setup{config: func(c *gateway.Config) {
+	s := setup{config: func(c *config.Config) {
 		c.Routes = append(c.Routes,
-			gateway.Route{Pattern: "GET /v1/usage", ShowUsage: true},
-			gateway.Route{Pattern: "/paid", Tiers: []string{"pro"}},
-			gateway.Route{Pattern: "/costly", Cost: 11},
+			config.Route{Pattern: "GET /v1/usage", ShowUsage: true},
+			config.Route{Pattern: "/paid", Tiers: []string{"pro"}},
+			config.Route{Pattern: "/costly", Cost: 11},
 		)
 	}}
 	r := newLookupRig(t, s, "ttl: 2s, max_stale: 4s, on_failure: default_tier", "require_known_keys: true\ndefault_tier: "+defaultTier)

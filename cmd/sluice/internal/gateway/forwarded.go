@@ -5,10 +5,12 @@ import (
 	"net/http/httputil"
 	"slices"
 	"strings"
+
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/httptext"
 )
 
 // Proxies send these request headers to tell an upstream who the client is and what it asked for. From a client
-// they are forged. The names have the form that plainName returns.
+// they are forged. The names have the form that httptext.PlainName returns.
 var (
 	proxyHeaders = []string{
 		"forwarded", "x-forwarded", "x-rewrite-url", "x-host", "x-scheme", "x-url-scheme", "x-https", "front-end-https", "fastly-ssl",
@@ -23,7 +25,7 @@ var (
 	proxyHeaderSuffixes = []string{"client-ip", "real-ip", "connecting-ip", "forwarded-for", "forwarded-host", "forwarded-proto"}
 )
 
-// fromProxy reports whether only a proxy may set the request header name. name must have the form that plainName
+// fromProxy reports whether only a proxy may set the request header name. name must have the form that httptext.PlainName
 // returns.
 func fromProxy(name string) bool {
 	return slices.Contains(proxyHeaders, name) ||
@@ -31,28 +33,11 @@ func fromProxy(name string) bool {
 		slices.ContainsFunc(proxyHeaderSuffixes, func(suffix string) bool { return strings.HasSuffix(name, suffix) })
 }
 
-// plainName returns the name of a header in lower case, with a hyphen for each character that is neither a letter nor
-// a digit. Servers of CGI and similar ones change names like this, so to them X_Real.IP is X-Real-IP.
-func plainName(name string) string {
-	return strings.Map(func(c rune) rune {
-		switch {
-		case 'A' <= c && c <= 'Z':
-			return c + 'a' - 'A'
-		case 'a' <= c && c <= 'z', '0' <= c && c <= '9':
-			return c
-		}
-		return '-'
-	}, name)
-}
-
-// beginsWithX saves the allocation of plainName for most headers.
-func beginsWithX(name string) bool { return name != "" && (name[0] == 'X' || name[0] == 'x') }
-
 // removeForged removes from h all headers that an upstream would believe to come from the gateway or another proxy.
 // It also removes Proxy, which CGI programs take for the address of a proxy to use.
 func removeForged(h http.Header) {
 	for name := range h {
-		plain := plainName(name)
+		plain := httptext.PlainName(name)
 		if plain == "proxy" || plain == "x-request-id" || strings.HasPrefix(plain, "x-ratelimit-") || fromProxy(plain) {
 			delete(h, name)
 		}
@@ -72,7 +57,7 @@ func forwardedHeaders(pr *httputil.ProxyRequest, trusted bool) {
 	}
 	said := http.Header{}
 	for name, values := range pr.In.Header { // those that Connection names are gone from pr.Out
-		if plain := plainName(name); fromProxy(plain) && strings.EqualFold(plain, name) {
+		if plain := httptext.PlainName(name); fromProxy(plain) && strings.EqualFold(plain, name) {
 			said[name] = values
 		}
 	}

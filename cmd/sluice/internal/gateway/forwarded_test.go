@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/racetest"
 )
 
@@ -24,7 +24,7 @@ func TestHeadersOfProxies(t *testing.T) {
 		}
 		for _, trusted := range []bool{false, true} {
 			r := newRig(t, setup{
-				config: func(c *gateway.Config) {
+				config: func(c *config.Config) {
 					if trusted {
 						c.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}
 					}

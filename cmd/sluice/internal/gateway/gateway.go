@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cmd/sluice/internal/accesslog"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/budget"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/upstream"
 	"github.com/overten/sluice/internal/address"
@@ -72,7 +73,7 @@ type Gateway struct {
 // change afterwards.
 //
 // If the policy has a key_lookup, the gateway runs goroutines until Serve returns.
-func New(cfg Config, target *url.URL, limiter Limiter, logger *slog.Logger) (*Gateway, error) {
+func New(cfg config.Config, target *url.URL, limiter Limiter, logger *slog.Logger) (*Gateway, error) {
 	if err := CheckUpstream(target); err != nil {
 		return nil, fmt.Errorf("gateway: upstream: %w", err)
 	}
@@ -117,7 +118,7 @@ func (g *Gateway) setRules(r *rules) {
 }
 
 // warnOfMistakes logs a warning for each of c.Mistakes.
-func (g *Gateway) warnOfMistakes(c *Config) {
+func (g *Gateway) warnOfMistakes(c *config.Config) {
 	for _, m := range c.Mistakes() {
 		g.log.Warn(m.Text, m.Details...)
 	}
@@ -162,3 +163,7 @@ func (g *Gateway) handle(w http.ResponseWriter, r *http.Request, claim *requestC
 	x.serve()
 	x.writer.Finish()
 }
+
+// LeaseHeader is the request header that has the id of a run's lease, for the upstream. A worker there may renew
+// and release the lease. The gateway removes the header from the requests and responses of clients.
+const LeaseHeader = "X-RateLimit-Lease"

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/apikey"
 	"github.com/overten/sluice/internal/admit/grpcreply"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -126,7 +127,7 @@ func (x *exchange) grpcStatus() *uint64 {
 // removeSecretDetails removes the details of a gRPC status from h if they contain secret.
 func removeSecretDetails(h http.Header, secret string) {
 	for _, value := range h[grpcreply.HeaderDetails] {
-		if details, _ := base64.RawStdEncoding.DecodeString(strings.TrimRight(value, "=")); reveals(string(details), secret) {
+		if details, _ := base64.RawStdEncoding.DecodeString(strings.TrimRight(value, "=")); apikey.Reveals(string(details), secret) {
 			delete(h, grpcreply.HeaderDetails)
 		}
 	}

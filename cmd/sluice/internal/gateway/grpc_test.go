@@ -24,6 +24,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/server/secure/pkitest"
@@ -185,7 +186,7 @@ func wantEcho(t *testing.T, stream grpc.ClientStream, text string) {
 }
 
 func TestGRPCCallsOfEveryKind(t *testing.T) {
-	s := setup{config: func(c *gateway.Config) { c.Routes = []gateway.Route{{Pattern: "/", Run: true}} }}
+	s := setup{config: func(c *config.Config) { c.Routes = []config.Route{{Pattern: "/", Run: true}} }}
 	overH2CAndTLS(t, s, func(t *testing.T, r *grpcRig) {
 		ctx, start := t.Context(), time.Now()
 		var header metadata.MD
@@ -215,7 +216,7 @@ func TestGRPCCallsOfEveryKind(t *testing.T) {
 
 // A status without messages must reach the client in one frame. Whether it did depended on a timer.
 func TestGRPCStatusesOnRealSockets(t *testing.T) {
-	r := newGRPCRig(t, setup{network: loopback{}, config: func(c *gateway.Config) { c.LimitingOff = true }}, false)
+	r := newGRPCRig(t, setup{network: loopback{}, config: func(c *config.Config) { c.LimitingOff = true }}, false)
 	for range 500 {
 		if _, err := r.unary(t.Context(), pro, "bad"); status.Code(err) != codes.NotFound {
 			t.Fatal(err)
@@ -225,7 +226,7 @@ func TestGRPCStatusesOnRealSockets(t *testing.T) {
 }
 
 func TestGRPCCostInATrailer(t *testing.T) {
-	s := setup{config: func(c *gateway.Config) { c.Routes = []gateway.Route{{Pattern: "/", Cost: 20, CostHeader: "X-Cost"}} }}
+	s := setup{config: func(c *config.Config) { c.Routes = []config.Route{{Pattern: "/", Cost: 20, CostHeader: "X-Cost"}} }}
 	overH2CAndTLS(t, s, func(t *testing.T, r *grpcRig) {
 		for _, texts := range [][]string{{"a", "bye"}, {"bye"}} {
 			stream := r.stream(t.Context(), t, pro, texts...)
@@ -393,7 +394,7 @@ func TestGRPCThroughTheProxy(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		network := newMemoryNetwork(t)
 		proxy, seen := startProxy(t, network)
-		r := newGRPCRig(t, setup{network: network, config: func(c *gateway.Config) { c.UpstreamProxy = "http://" + proxyUser + proxy }}, false)
+		r := newGRPCRig(t, setup{network: network, config: func(c *config.Config) { c.UpstreamProxy = "http://" + proxyUser + proxy }}, false)
 		if got, err := r.unary(t.Context(), pro, "hello"); got != "hello" || !strings.HasPrefix(<-seen, "CONNECT ") {
 			t.Errorf("got %q, %v", got, err)
 		}
@@ -404,8 +405,8 @@ func TestGRPCWeb(t *testing.T) {
 	web := header{"Content-Type", "application/grpc-web+proto"}
 	racetest.Bubble(t, func(t *testing.T) {
 		r := newRig(t, setup{
-			config: func(c *gateway.Config) {
-				c.Refusals = map[contract.Code]gateway.Refusal{contract.InvalidAPIKey: {Message: "Schlüssel?"}}
+			config: func(c *config.Config) {
+				c.Refusals = map[contract.Code]config.Refusal{contract.InvalidAPIKey: {Message: "Schlüssel?"}}
 			},
 			upstream: func(w http.ResponseWriter, r *http.Request) {
 				if code := 0; r.URL.RawQuery != "" {

@@ -1,11 +1,8 @@
 package gateway
 
 import (
-	"errors"
 	"net/http"
 	"net/netip"
-	"net/url"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,40 +10,6 @@ import (
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/policy"
 )
-
-func TestRedact(t *testing.T) {
-	for _, test := range []struct {
-		prefixes []string
-		s, want  string
-	}{
-		{[]string{"sk_live_"}, "nothing here", "nothing here"},
-		{[]string{"sk_live_"}, "x sk_live_abc-1_2, sk_live_b.", "x sk_live_…, sk_live_…."},
-		{[]string{"sk_live_"}, "sk_live_", "sk_live_…"},
-		{[]string{"sk_live_"}, "idsk_live_a.b/c d", "idsk_live_… d"},
-		{[]string{"sk_", "pat-"}, "task_1 of sk_a, pat-b and %3Dsk_c", "task_1 of sk_…, pat-… and %3Dsk_…"},
-		{nil, "sk_live_a", "sk_live_a"},
-	} {
-		if got := newKeyForm(test.prefixes).redact(test.s); got != test.want {
-			t.Errorf("%q with %q: %q, want %q", test.s, test.prefixes, got, test.want)
-		}
-	}
-}
-
-// The log hides what a request sends as its key, in any form, but not where it is a part of ordinary words.
-func TestRedactWhatWasShown(t *testing.T) {
-	const long = "0123456789abcdef"
-	keys := newKeyForm(nil)
-	for _, test := range []struct{ authorization, s, want string }{
-		{"Bearer " + long, "x" + long + "x", "x…x"},
-		{"Bearer a", "/a/a/b and a task", "/…/…/b and … task"},
-		{"", "/a", "/a"},
-	} {
-		h := http.Header{"Authorization": {test.authorization}}
-		if got := keys.redactFor(h, test.s); got != test.want {
-			t.Errorf("%q with %q: %q, want %q", test.s, test.authorization, got, test.want)
-		}
-	}
-}
 
 func TestAddressKey(t *testing.T) {
 	for s, want := range map[string]string{
@@ -78,78 +41,12 @@ func TestClientAddressBehindTrustedProxies(t *testing.T) {
 	}
 }
 
-func TestUnambiguous(t *testing.T) {
-	for path, want := range map[string]bool{
-		"/": true, "/a/b/": true, "//a": true, "/a%20b": true, "/a..b/...": true, "/%61": true, "/a%252e": true, "/a,b=1:2": true,
-		"/.": false, "/a/..": false, "/../a": false, "/%2e": false, "/.%2E/a": false, "/a%2Fb": false, "/a%5cb": false, `/a\b`: false, "/a%00": false,
-		"/a;x=1": true, "/a%3Bx": true,
-	} {
-		u, err := url.ParseRequestURI(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := unambiguous(u); got != want {
-			t.Errorf("%s: %v, want %v", path, got, want)
-		}
-	}
-	if unambiguous(&url.URL{}) || unambiguous(&url.URL{Path: "*"}) {
-		t.Error("what is no path passes")
-	}
-}
-
-// A request with a path parameter is refused only if the parameter hides its route from upstreams that cut parameters
-// off.
-func TestAlike(t *testing.T) {
-	routes, problems := newRouteTable([]Route{{Pattern: "POST /templates"}, {Pattern: "/files/"}})
-	if len(problems) > 0 {
-		t.Fatal(problems)
-	}
-	for request, want := range map[string]bool{
-		"POST /templates": true, "GET /maps/@1,2;z=3": true, "GET /users;v=1/x": true, "GET /files/a;v=2": true, "GET /templates;x=1": true,
-		"GET /files/report%3B2024.pdf": true, "POST /templates%3Bx=1": true,
-		"POST /templates;x=1": false, "POST /x/..;/templates": false, "POST /templates;/": false, "GET /files;x/a": false, "GET /a/.;x/b": false,
-	} {
-		method, path, _ := strings.Cut(request, " ")
-		u, err := url.ParseRequestURI(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := routes.alike(&http.Request{Method: method, URL: u}); got != want {
-			t.Errorf("%s: %v, want %v", request, got, want)
-		}
-	}
-}
-
 func TestPlainMethod(t *testing.T) {
 	for method, want := range map[string]bool{
 		"GET": true, "POST": true, "M-SEARCH": true, "X": true, "get": false, "Post": false, "POSt": false, "CONNECT": false,
 	} {
 		if got := plainMethod(method); got != want {
 			t.Errorf("%s: %v, want %v", method, got, want)
-		}
-	}
-}
-
-func TestMostSpecificRouteCounts(t *testing.T) {
-	routes := []Route{
-		{Pattern: "/files/"}, {Pattern: "GET /files/{id}"}, {Pattern: "/files/{id}"}, {Pattern: "GET /files/all"},
-	}
-	table, bad := newRouteTable(routes)
-	if len(bad) > 0 {
-		t.Fatal(bad)
-	}
-	for request, want := range map[string]string{
-		"GET /files/all": "GET /files/all", "HEAD /files/all": "GET /files/all", "POST /files/all": "/files/{id}",
-		"GET /files/7": "GET /files/{id}", "GET /files/7/": "/files/", "GET /files/": "/files/", "GET /files": "/files/",
-		"GET //files//all": "GET /files/all", "GET /files/al%6c": "GET /files/all", "GET /x": "", "GET /": "",
-	} {
-		method, path, _ := strings.Cut(request, " ")
-		u, err := url.ParseRequestURI(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := table.match(&http.Request{Method: method, URL: u}).Pattern; got != want {
-			t.Errorf("%s: route %q, want %q", request, got, want)
 		}
 	}
 }
@@ -249,37 +146,6 @@ func TestLastBytesAreBounded(t *testing.T) {
 			c.boundLastBytes(begun.Add(after))
 			if got := w.deadline.Sub(begun); got != want {
 				t.Errorf("settled after %v: they have until %v, want %v", after, got, want)
-			}
-		}
-	})
-}
-
-// For any content of the file, parseConfig returns a valid Config or problems.
-func FuzzParseConfig(f *testing.F) {
-	for _, s := range []string{
-		"", "limiter: h:1\nfail: open\ntimeout: 20ms\n", "policy: p\nanonymous: {tier: pro}\n", "trusted_proxies: [10.0.0.0/8, '::1']\nsync_ceiling: 1m",
-		"routes:\n- {pattern: POST /x, run: true}\n- pattern: /{a}/x\n- {pattern: 'GET /{$}', public: true}\n- {pattern: /y, tiers: [free, pro]}",
-		"a: &a [*a]", "? [a]\n: b", "fail: !!binary aGk=", "routes: {0: 1}", "x: {<<: [{a: 1}]}", "---\n...\n---\n", "\xef\xbb\xbffail: open",
-		"routes:\n- {pattern: 'GET  /x'}\n- {pattern: \"/\\t\"}",
-	} {
-		f.Add([]byte(s))
-	}
-	f.Fuzz(func(t *testing.T, data []byte) {
-		c, problems := parseConfig(data, namedFiles{func(name string) (*policy.Policy, error) {
-			if name == "p" {
-				return policy.Default(), nil
-			}
-			return nil, errors.New("no such file")
-		}, func(name string) (string, error) { return parseUpstreamKey([]byte(name)) }})
-		if len(problems) == 0 {
-			if err := c.validate(); err != nil {
-				t.Fatalf("accepted, but %v", err)
-			}
-			return
-		}
-		for _, p := range problems {
-			if p.Text == "" || p.Line < 0 || p.Line > strings.Count(string(data), "\n")+strings.Count(string(data), "\r")+2 {
-				t.Fatalf("problem %+v", p)
 			}
 		}
 	})

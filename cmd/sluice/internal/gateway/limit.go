@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/account"
 	"github.com/overten/sluice/internal/admit"
 	"github.com/overten/sluice/internal/failopen"
@@ -17,11 +18,11 @@ import (
 
 // shownLimits returns the limits that responses show as long as no decision is known, by the tiers that calls name. The entry ""
 // has that of the default tier, or of the first if there is no default. Without a policy file no limit is known.
-func shownLimits(p *policy.Policy, anonymous anonymousTier) map[string]uint32 {
+func shownLimits(p *policy.Policy, anonymous config.AnonymousTier) map[string]uint32 {
 	if p.BuiltIn() {
 		return nil
 	}
-	limits := map[string]uint32{"": cmp.Or(p.DefaultTier(), p.Tiers()[0]).Limit(), anonymous.local.Name(): anonymous.local.Limit()}
+	limits := map[string]uint32{"": cmp.Or(p.DefaultTier(), p.Tiers()[0]).Limit(), anonymous.Local.Name(): anonymous.Local.Limit()}
 	for _, t := range p.Tiers() {
 		limits[t.Name()] = t.Limit()
 	}

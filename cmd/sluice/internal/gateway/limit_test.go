@@ -11,6 +11,7 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/clienttest"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/policy"
@@ -113,7 +114,7 @@ func TestRefusals(t *testing.T) {
 func TestUnknownKey(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		p := testPolicy(t, "require_known_keys: true\n")
-		r := newRig(t, setup{config: func(c *gateway.Config) { c.Policy = p }})
+		r := newRig(t, setup{config: func(c *config.Config) { c.Policy = p }})
 		res := r.request(t, "GET", "/", unlisted, nil)
 		res.wantError(t, contract.InvalidAPIKey)
 		if got := res.number(t, contract.HeaderRemaining); got != 0 {
@@ -164,7 +165,7 @@ func TestKeyPrefixes(t *testing.T) {
 		runInBubble(t, test.name, func(t *testing.T) {
 			seen := make(chan http.Header, 1)
 			r := newRig(t, setup{
-				config:   func(c *gateway.Config) { c.KeyPrefixes = test.prefixes },
+				config:   func(c *config.Config) { c.KeyPrefixes = test.prefixes },
 				upstream: func(_ http.ResponseWriter, r *http.Request) { seen <- r.Header },
 			})
 			res := r.request(t, "GET", "/", "", nil, test.headers...)
@@ -221,7 +222,7 @@ func TestDirectoryOfTheGatewayNamesTheTier(t *testing.T) {
 
 func TestWarnsOfAnotherPolicy(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
-		r := newRig(t, setup{config: func(c *gateway.Config) {
+		r := newRig(t, setup{config: func(c *config.Config) {
 			c.Policy, c.Anonymous.Tier, c.Routes = mustParse(t, "tiers: {free: {windows: [{limit: 10}]}}"), "", nil
 		}, node: testPolicy(t, "")})
 		for range 3 {

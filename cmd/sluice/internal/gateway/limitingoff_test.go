@@ -10,6 +10,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -31,11 +32,11 @@ func TestLimitingOffRemovesOnlyLimits(t *testing.T) {
 		const upstreamKey = "the-key-of-the-upstream"
 		r := modelRig(t, setup{
 			limiter: noLimiter,
-			config: func(c *gateway.Config) {
+			config: func(c *config.Config) {
 				c.LimitingOff, c.UpstreamKey, c.CORS.Origins = true, upstreamKey, []string{"*"}
 				c.Routes = append(c.Routes,
-					gateway.Route{Pattern: "/team", Tiers: []string{"team"}},
-					gateway.Route{Pattern: "/priced", Cost: 5000, CostHeader: "X-Cost"})
+					config.Route{Pattern: "/team", Tiers: []string{"team"}},
+					config.Route{Pattern: "/priced", Cost: 5000, CostHeader: "X-Cost"})
 			},
 			upstream: func(w http.ResponseWriter, r *http.Request) {
 				body, _ := io.ReadAll(r.Body)

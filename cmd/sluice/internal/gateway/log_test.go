@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -62,7 +62,7 @@ func TestKeyInATrailerIsNotLogged(t *testing.T) {
 }
 
 func testKeyIsNeverLogged(t *testing.T, prefixes []string) {
-	r := newRig(t, setup{config: func(c *gateway.Config) { c.KeyPrefixes = prefixes }, upstream: func(w http.ResponseWriter, r *http.Request) {
+	r := newRig(t, setup{config: func(c *config.Config) { c.KeyPrefixes = prefixes }, upstream: func(w http.ResponseWriter, r *http.Request) {
 		conn, _, err := http.NewResponseController(w).Hijack()
 		if err != nil {
 			t.Error(err)

@@ -1,10 +1,7 @@
 package gateway
 
 import (
-	"context"
 	"fmt"
-	"slices"
-	"strings"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/internal/account"
@@ -72,45 +69,3 @@ func (g *Gateway) reloadLookupFiles() error {
 	g.log.Error("rejected the token file or CA file for key lookups, keeping the previous version", "error", err.Error())
 	return fmt.Errorf("the gateway rejected the token file or CA file for key lookups and is keeping the previous version: %w", err)
 }
-
-// looksUpAllKeys reports whether every API key that the gateway accepts is listed or looked up.
-func (c *Config) looksUpAllKeys() bool {
-	l := c.Policy.KeyLookup()
-	if len(c.KeyPrefixes) == 0 {
-		return l.Covers("")
-	}
-	return !slices.ContainsFunc(c.KeyPrefixes, func(prefix string) bool { return !l.Covers(prefix) })
-}
-
-// rejectsUnknownKeys reports whether a key passes only if the policy or the application knows it.
-func (c *Config) rejectsUnknownKeys() bool { return c.Policy.RequireKnownKeys() || c.looksUpAllKeys() }
-
-// lookupMistakes returns the probable mistakes in how c and its policy's key_lookup fit together.
-func (c *Config) lookupMistakes() (all []Mistake) {
-	l := c.Policy.KeyLookup()
-	if l == nil {
-		return nil
-	}
-	overlaps := func(own string) bool {
-		return l.Covers(own) || slices.ContainsFunc(l.Prefixes, func(prefix string) bool { return strings.HasPrefix(prefix, own) })
-	}
-	if len(c.KeyPrefixes) > 0 && !slices.ContainsFunc(c.KeyPrefixes, overlaps) {
-		all = append(all, Mistake{Text: "no key will be looked up, because key_prefixes does not overlap with the policy's key_lookup.prefixes: " +
-			"add the policy's prefixes to key_prefixes"})
-	}
-	if l.UseDefaultTier && c.UpstreamKey != "" {
-		all = append(all, Mistake{Text: "while key lookups are failing or slow, anyone can call the upstream with a random key, " +
-			"at the expense of the key in upstream_key_file: set key_lookup.on_failure to deny in the policy"})
-	}
-	return all
-}
-
-// lookedUpMetadata adds lookedup.Metadata to every call and stream of a connection. It is sent even
-// without a key_lookup, because a reload can add one while streams are open.
-type lookedUpMetadata map[string]string
-
-func (m lookedUpMetadata) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
-	return m, nil
-}
-
-func (lookedUpMetadata) RequireTransportSecurity() bool { return false }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter/contract"
@@ -91,7 +92,7 @@ func TestLookupRejectsKeysWithoutTheNodes(t *testing.T) {
 	} {
 		for _, off := range []bool{false, true} {
 			runInBubble(t, fmt.Sprint(name, ", limiting off ", off), func(t *testing.T) {
-				r := newLookupRig(t, setup{config: func(c *gateway.Config) { c.LimitingOff = off }}, "", "default_tier: free")
+				r := newLookupRig(t, setup{config: func(c *config.Config) { c.LimitingOff = off }}, "", "default_tier: free")
 				r.app.Set(customer, test.entry)
 				for _, path := range []string{"/", "/run", "/public", "/unlimited"} {
 					got := r.post(t, path, customer, "")
@@ -190,7 +191,7 @@ func TestLeasesWithLookedUpLimitsAreRenewed(t *testing.T) {
 func TestAddressesAreNeverLookedUp(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		const origin = "https://app.example"
-		r := newLookupRig(t, setup{config: func(c *gateway.Config) { c.CORS.Origins = []string{origin} }}, "", "")
+		r := newLookupRig(t, setup{config: func(c *config.Config) { c.CORS.Origins = []string{origin} }}, "", "")
 		r.request(t, "GET", "/public", "", nil).wantPassed(t, 5, 4)
 		r.request(t, "GET", "/", "", nil).wantError(t, contract.InvalidAPIKey)
 		r.request(t, "OPTIONS", "/", "", nil, header{"Origin", origin}, header{"Access-Control-Request-Method", "GET"}).wantPassed(t, 60, 59)
@@ -227,7 +228,7 @@ func TestNodeRestartsWhileTheApplicationIsDown(t *testing.T) {
 		node.Store(n)
 	}
 	start()
-	defaults := gateway.DefaultConfig()
+	defaults := config.Default()
 	defaults.Timeout, defaults.HasTimeout = testwait.Deadline, true
 	dial := grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
 		return loopback{}.DialContext(ctx, "tcp", node.Load().Addr())
@@ -239,7 +240,7 @@ func TestNodeRestartsWhileTheApplicationIsDown(t *testing.T) {
 	t.Cleanup(func() { _ = limiter.Close() })
 	r := newRig(t, setup{
 		network: loopback{}, limiter: func(*client.Client) gateway.Limiter { return limiter },
-		config: func(c *gateway.Config) {
+		config: func(c *config.Config) {
 			c.Policy, c.LookupTimeout, c.Routes = p, 10*time.Second, c.Routes[:1]
 		},
 	})

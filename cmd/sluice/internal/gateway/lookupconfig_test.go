@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/filewatch"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
@@ -21,7 +22,7 @@ func TestLookupConfiguration(t *testing.T) {
 	const providerKey = "the-key-of-the-upstream"
 	for name, test := range map[string]struct {
 		fields, extra string
-		change        func(*gateway.Config)
+		change        func(*config.Config)
 		want          string // in the error or a warning; "": there is neither
 	}{
 		"no default tier":       {},
@@ -30,16 +31,16 @@ func TestLookupConfiguration(t *testing.T) {
 		"narrower with default": {fields: "prefixes: [sk_live_a]", extra: "default_tier: free"},
 		"other prefixes":        {fields: "prefixes: [ab_]", extra: "default_tier: free", want: "no key will be looked up"},
 		"missing token":         {fields: "token_file: missing.token", want: "policy: key_lookup.token_file: "},
-		"any token is a key":    {change: func(c *gateway.Config) { c.KeyPrefixes = nil }},
-		"upstream key":          {change: func(c *gateway.Config) { c.UpstreamKey = providerKey }},
-		"no timeout":            {change: func(c *gateway.Config) { c.LookupTimeout = 0 }, want: "lookup_timeout: must be from 1ms to 10s"},
+		"any token is a key":    {change: func(c *config.Config) { c.KeyPrefixes = nil }},
+		"upstream key":          {change: func(c *config.Config) { c.UpstreamKey = providerKey }},
+		"no timeout":            {change: func(c *config.Config) { c.LookupTimeout = 0 }, want: "lookup_timeout: must be from 1ms to 10s"},
 		"upstream key for unverified keys": {
 			fields: "on_failure: default_tier", extra: "default_tier: free",
-			change: func(c *gateway.Config) { c.UpstreamKey = providerKey }, want: "set key_lookup.on_failure to deny",
+			change: func(c *config.Config) { c.UpstreamKey = providerKey }, want: "set key_lookup.on_failure to deny",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c, log := gateway.DefaultConfig(), &logs{}
+			c, log := config.Default(), &logs{}
 			c.Policy = lookupPolicy(t, nowhere, test.fields, test.extra)
 			if test.change != nil {
 				test.change(&c)

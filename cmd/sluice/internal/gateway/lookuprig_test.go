@@ -7,6 +7,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/modelapi"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/lookup/lookuptest"
@@ -58,12 +59,12 @@ func newLookupRig(t *testing.T, s setup, fields, extra string) *lookupRig {
 		s.node = lookupPolicy(t, r.nodeApp.Serve(t, listen(t, s.network)), fields, extra)
 	}
 	change := s.config
-	s.config = func(c *gateway.Config) {
+	s.config = func(c *config.Config) {
 		c.Policy, c.Fail = lookupPolicy(t, r.app.Serve(t, listen(t, s.network)), fields, extra), client.FailOpen
 		c.Routes = append(c.Routes,
-			gateway.Route{Pattern: "POST " + chatPath, API: modelapi.OpenAI, Usage: "tokens"},
-			gateway.Route{Pattern: "/search", Meters: map[string]uint32{"search": 1}},
-			gateway.Route{Pattern: "/unlimited", Unlimited: true},
+			config.Route{Pattern: "POST " + chatPath, API: modelapi.OpenAI, Usage: "tokens"},
+			config.Route{Pattern: "/search", Meters: map[string]uint32{"search": 1}},
+			config.Route{Pattern: "/unlimited", Unlimited: true},
 		)
 		c.Routes[1].Tiers = []string{"pro"}
 		if change != nil {

@@ -3,60 +3,10 @@ package gateway
 import (
 	"cmp"
 
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/budget"
-	"github.com/overten/sluice/internal/yamlfile"
-	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/metrics"
 )
-
-// Memory limits what all clients together can make the gateway hold, in bytes. 0 means the default.
-type Memory struct {
-	// Prompts is for the bodies that routes with Usage buffer. The default is 256 MiB.
-	Prompts int64
-	// Connections is for connections and HTTP/2 streams that have no request at the upstream. The
-	// default is 512 MiB.
-	Connections int64
-}
-
-const (
-	defaultPromptMemory     = 256 << 20
-	defaultConnectionMemory = 512 << 20
-	minMemory               = 1 << 20
-)
-
-func (m Memory) problems() (found []problem) {
-	check := func(field string, bytes int64) {
-		if bytes != 0 && bytes < minMemory {
-			found = append(found, problem{Field: field, Text: "must be at least 1MiB"})
-		}
-	}
-	check("memory.prompts", m.Prompts)
-	check("memory.connections", m.Connections)
-	return found
-}
-
-// memory stores the sizes in the mapping f, which may be absent, in m.
-func (d *decoder) memory(f field, m *Memory) {
-	sizes, _ := d.Mapping(f, "prompts", "connections")
-	d.size(sizes.Get("prompts"), &m.Prompts)
-	d.size(sizes.Get("connections"), &m.Connections)
-}
-
-func (d *decoder) size(f field, to *int64) {
-	if !f.Given() {
-		return
-	}
-	if digits, ambiguous := yamlfile.Unpadded(f.Value.Value); ambiguous {
-		d.Report(f, "%s", yamlfile.LeadingZero(digits))
-		return
-	}
-	bytes, ok := policy.ParseSize(f.Value.Value)
-	if !ok {
-		d.Report(f, "must be a size such as 256MiB")
-		return
-	}
-	*to = bytes
-}
 
 // newBudget returns a budget whose evictions are counted, and logged with warning.
 func (g *Gateway) newBudget(use metrics.MemoryUse, warning string) *budget.Budget {
@@ -66,7 +16,7 @@ func (g *Gateway) newBudget(use metrics.MemoryUse, warning string) *budget.Budge
 	})
 }
 
-func (g *Gateway) setMemory(m Memory) {
-	g.inspectors.memory.SetLimit(cmp.Or(m.Prompts, defaultPromptMemory))
-	g.connectionMemory.SetLimit(cmp.Or(m.Connections, defaultConnectionMemory))
+func (g *Gateway) setMemory(m config.Memory) {
+	g.inspectors.memory.SetLimit(cmp.Or(m.Prompts, config.DefaultPromptMemory))
+	g.connectionMemory.SetLimit(cmp.Or(m.Connections, config.DefaultConnectionMemory))
 }

@@ -21,14 +21,15 @@ import (
 	"golang.org/x/net/http2/hpack"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 )
 
 const mebibyte = 1 << 20
 
-func withMemory(m gateway.Memory) func(*gateway.Config) {
-	return func(c *gateway.Config) { c.Memory = m }
+func withMemory(m config.Memory) func(*config.Config) {
+	return func(c *config.Config) { c.Memory = m }
 }
 
 // heldMemory returns what is claimed once all goroutines of the bubble are blocked.
@@ -80,7 +81,7 @@ func wantStatus(t *testing.T, conn net.Conn, want int) {
 func TestInventedKeysDisplaceOnlyTheirOwnPrompts(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		const limit = 4 * mebibyte
-		r := modelRig(t, setup{upstream: replying(200, "{}"), config: withMemory(gateway.Memory{Prompts: limit})})
+		r := modelRig(t, setup{upstream: replying(200, "{}"), config: withMemory(config.Memory{Prompts: limit})})
 		slow := r.beginPrompt(t, daily, mebibyte, mebibyte-1)
 		before := liveHeap()
 		var flood []net.Conn
@@ -160,7 +161,7 @@ func TestAPromptIsFreedWhenItsAnswerBegins(t *testing.T) {
 func TestEvictingASentPromptDoesNoHarm(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		const size = 600 << 10
-		r := modelRig(t, setup{config: withMemory(gateway.Memory{Prompts: mebibyte}), upstream: func(w http.ResponseWriter, r *http.Request) {
+		r := modelRig(t, setup{config: withMemory(config.Memory{Prompts: mebibyte}), upstream: func(w http.ResponseWriter, r *http.Request) {
 			io.Copy(io.Discard, r.Body)
 			time.Sleep(time.Minute)
 			io.WriteString(w, "{}")
@@ -175,7 +176,7 @@ func TestEvictingASentPromptDoesNoHarm(t *testing.T) {
 func TestAPromptEvictedBeforeItIsSentGets503(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		const size = 7 * mebibyte // more than the network buffers
-		r := modelRig(t, setup{config: withMemory(gateway.Memory{Prompts: size}), upstream: func(_ http.ResponseWriter, r *http.Request) {
+		r := modelRig(t, setup{config: withMemory(config.Memory{Prompts: size}), upstream: func(_ http.ResponseWriter, r *http.Request) {
 			time.Sleep(time.Second)
 			io.Copy(io.Discard, r.Body)
 		}})
@@ -202,7 +203,7 @@ func TestUnusedConnectionsMakeRoomForNewOnes(t *testing.T) {
 		"large headers": {"GET / HTTP/1.1\r\nCookie: " + strings.Repeat("a", 16<<10), 4},
 	} {
 		runInBubble(t, name, func(t *testing.T) {
-			r := newRig(t, setup{config: withMemory(gateway.Memory{Connections: mebibyte}), upstream: func(_ http.ResponseWriter, r *http.Request) {
+			r := newRig(t, setup{config: withMemory(config.Memory{Connections: mebibyte}), upstream: func(_ http.ResponseWriter, r *http.Request) {
 				if r.URL.Path == "/slow" {
 					time.Sleep(time.Minute)
 				}
@@ -235,9 +236,9 @@ func TestUnusedConnectionsMakeRoomForNewOnes(t *testing.T) {
 
 func TestAClientThatReadsNoRejectionsIsDisconnected(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
-		r := newRig(t, setup{config: func(c *gateway.Config) {
-			large := gateway.Refusal{Body: strings.Repeat("a", 64<<10)}
-			c.Refusals = map[contract.Code]gateway.Refusal{contract.InvalidAPIKey: large, contract.RateLimitExceeded: large}
+		r := newRig(t, setup{config: func(c *config.Config) {
+			large := config.Refusal{Body: strings.Repeat("a", 64<<10)}
+			c.Refusals = map[contract.Code]config.Refusal{contract.InvalidAPIKey: large, contract.RateLimitExceeded: large}
 		}})
 		io.WriteString(r.dial(t), strings.Repeat("GET / HTTP/1.1\r\nHost: x\r\n\r\n", 100))
 		time.Sleep(gateway.RefusalTimeout - time.Second)
@@ -252,7 +253,7 @@ func TestAClientThatReadsNoRejectionsIsDisconnected(t *testing.T) {
 // A client of HTTP/2 that grants no window keeps each rejection from being sent.
 func TestRejectedStreamsAreLimited(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
-		r := overTLS(t, setup{config: withMemory(gateway.Memory{Connections: mebibyte})})
+		r := overTLS(t, setup{config: withMemory(config.Memory{Connections: mebibyte})})
 		config := r.trust.Clone()
 		config.NextProtos = []string{"h2"}
 		conn := tls.Client(r.dial(t), config)

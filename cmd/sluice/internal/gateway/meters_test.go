@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -49,7 +49,7 @@ func TestARoutePassesErrorsAndKeepsTheHost(t *testing.T) {
 
 const providerKey = "provider-0123456789abcdef"
 
-func withProviderKey(c *gateway.Config) { c.UpstreamKey = providerKey }
+func withProviderKey(c *config.Config) { c.UpstreamKey = providerKey }
 
 func TestTheUpstreamGetsItsOwnKey(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
@@ -91,25 +91,25 @@ func TestNobodySeesTheUpstreamsKey(t *testing.T) {
 }
 
 // loadWithKey loads a configuration beside the file provider.key.
-func loadWithKey(t *testing.T, config, key string) (gateway.Config, error) {
+func loadWithKey(t *testing.T, cfg, key string) (config.Config, error) {
 	t.Helper()
 	dir := t.TempDir()
-	for name, text := range map[string]string{"gateway.yaml": config, "provider.key": key} {
+	for name, text := range map[string]string{"gateway.yaml": cfg, "provider.key": key} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	return gateway.OpenConfig(filepath.Join(dir, "gateway.yaml")).Load()
+	return config.Open(filepath.Join(dir, "gateway.yaml")).Load()
 }
 
 func TestTheFileOfTheUpstreamsKey(t *testing.T) {
-	const config = "upstream_key_file: provider.key"
+	const cfg = "upstream_key_file: provider.key"
 	for _, text := range []string{"sk-1", "sk-1\n", "\ufeffsk-1\r\n\r\n", "# ours\n \"sk-1\" ", "\xff\xfes\x00k\x00-\x001\x00\r\x00\n\x00"} {
-		if c, err := loadWithKey(t, config, text); err != nil || c.UpstreamKey != "sk-1" {
+		if c, err := loadWithKey(t, cfg, text); err != nil || c.UpstreamKey != "sk-1" {
 			t.Errorf("%q: %q, %v", text, c.UpstreamKey, err)
 		}
 	}
-	for _, c := range [][2]string{{config, ""}, {config, "sk-1\nsk-1"}, {config, "Bearer sk-1"}, {config, "API_KEY=sk-1"}, {"upstream_key_file: sk-1", ""}} {
+	for _, c := range [][2]string{{cfg, ""}, {cfg, "sk-1\nsk-1"}, {cfg, "Bearer sk-1"}, {cfg, "API_KEY=sk-1"}, {"upstream_key_file: sk-1", ""}} {
 		if _, err := loadWithKey(t, c[0], c[1]); err == nil || !strings.Contains(err.Error(), "upstream_key_file: must") || strings.Contains(err.Error(), "sk-1") {
 			t.Errorf("%q: %v", c, err)
 		}
@@ -118,7 +118,7 @@ func TestTheFileOfTheUpstreamsKey(t *testing.T) {
 
 func TestTheFieldsOfMetersAndModels(t *testing.T) {
 	c, err := loadWithKey(t, "upstream_key_file: provider.key\nroutes: [{pattern: /, api: openai, usage: tokens, meters: {search: 2}, cost: 0, errors: pass, host: keep}]", "k")
-	want := []gateway.Route{{Pattern: "/", API: "openai", Usage: "tokens", Meters: map[string]uint32{"search": 2}, MetersOnly: true, PassErrors: true, KeepHost: true}}
+	want := []config.Route{{Pattern: "/", API: "openai", Usage: "tokens", Meters: map[string]uint32{"search": 2}, MetersOnly: true, PassErrors: true, KeepHost: true}}
 	if err != nil || !reflect.DeepEqual(c.Routes, want) {
 		t.Fatalf("%+v, %v", c.Routes, err)
 	}
@@ -164,9 +164,9 @@ func TestTheUpstreamsKeyIsReadAgain(t *testing.T) {
 
 func TestAMisspelledMeterOfATierIsAMistake(t *testing.T) {
 	for meters, want := range map[string]bool{"token: [{limit: 9}]": true, "tokens: [{limit: 9}], search: [{limit: 9}]": false, "": false} {
-		c := gateway.DefaultConfig()
+		c := config.Default()
 		c.Policy = mustParse(t, "tiers: {anonymous: {windows: [{limit: 1}], meters: {"+meters+"}}, pro: {windows: [{limit: 1}], meters: {tokens: [{limit: 9}]}}}\ndefault_tier: anonymous")
-		c.Routes = []gateway.Route{{Pattern: "/x", Meters: map[string]uint32{"tokens": 1}}}
+		c.Routes = []config.Route{{Pattern: "/x", Meters: map[string]uint32{"tokens": 1}}}
 		if got := strings.Contains(fmt.Sprint(c.Mistakes()), "[tier anonymous has token lacks tokens]"); got != want || !want && strings.Contains(fmt.Sprint(c.Mistakes()), "misspelled") {
 			t.Errorf("%s: %v", meters, c.Mistakes())
 		}

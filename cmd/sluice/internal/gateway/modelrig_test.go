@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/overten/sluice/client"
-	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/modelapi"
 	"github.com/overten/sluice/limiter/policy"
 )
@@ -48,9 +48,9 @@ keys:
 		t.Fatal(err)
 	}
 	change := s.config
-	s.node, s.config = p, func(c *gateway.Config) {
+	s.node, s.config = p, func(c *config.Config) {
 		c.Policy = p
-		c.Routes = []gateway.Route{
+		c.Routes = []config.Route{
 			{Pattern: "POST " + chatPath, API: modelapi.OpenAI, Usage: "tokens", Run: true},
 			{Pattern: "/v1/messages", API: modelapi.Anthropic, Usage: "tokens"},
 			{Pattern: "/v1/models", API: modelapi.OpenAI},

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/apikey"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/budget"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/tokens"
 	"github.com/overten/sluice/internal/admit"
@@ -53,7 +55,7 @@ func (x *exchange) inspect() (refusal *contract.Error, denial *client.Decision) 
 // unpricedMethod returns an error if r, which is no POST, could still reach a model: through a
 // WebSocket, with a body, or at an upstream that takes the method from a header.
 func unpricedMethod(r *http.Request) *contract.Error {
-	if r.ContentLength == 0 && r.Header.Get("Upgrade") == "" && len(methodOverrides(r.Header)) == 0 {
+	if r.ContentLength == 0 && r.Header.Get("Upgrade") == "" && len(config.MethodOverrides(r.Header)) == 0 {
 		return nil
 	}
 	return &contract.Error{
@@ -167,7 +169,7 @@ func (m *modelCall) describe() inspection {
 // withoutCutKey removes the beginning of key from the end of s. Without a price list only the
 // beginning of a model's name is kept, and redact finds only whole keys or their prefixes.
 func withoutCutKey(s, key string) string {
-	if i := strings.Index(s, key[:min(len(key), longSecret)]); i >= 0 && len(key) > longSecret {
+	if i := strings.Index(s, key[:min(len(key), apikey.LongSecret)]); i >= 0 && len(key) > apikey.LongSecret {
 		return s[:i] + "…"
 	}
 	return s

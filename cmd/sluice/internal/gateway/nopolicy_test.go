@@ -10,6 +10,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/modelapi"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
@@ -18,11 +19,11 @@ import (
 )
 
 // withoutPolicy returns a rig whose node has the policy text, and whose gateway has no policy file.
-func withoutPolicy(t *testing.T, text string, s setup, routes ...gateway.Route) *rig {
+func withoutPolicy(t *testing.T, text string, s setup, routes ...config.Route) *rig {
 	t.Helper()
 	change := s.config
-	s.node, s.config = mustParse(t, text), func(c *gateway.Config) {
-		*c = gateway.DefaultConfig()
+	s.node, s.config = mustParse(t, text), func(c *config.Config) {
+		*c = config.Default()
 		if c.Routes = routes; change != nil {
 			change(c)
 		}
@@ -58,11 +59,11 @@ func TestTheTierOfAddresses(t *testing.T) {
 			runInBubble(t, fmt.Sprint(c.name, " ", hasPolicy), func(t *testing.T) {
 				network := newMemoryNetwork(t)
 				text := strings.Replace(c.policy, "APP", `"`+new(lookuptest.App).Serve(t, listen(t, network))+`"`, 1)
-				r := withoutPolicy(t, text, setup{network: network, config: func(config *gateway.Config) {
+				r := withoutPolicy(t, text, setup{network: network, config: func(config *config.Config) {
 					if config.Anonymous.Tier = c.named; hasPolicy {
 						config.Policy = mustParse(t, text)
 					}
-				}}, gateway.Route{Pattern: "/", Public: true})
+				}}, config.Route{Pattern: "/", Public: true})
 				for i := range int64(2) {
 					res := r.request(t, "GET", "/", "", nil)
 					if limit, left := res.number(t, contract.HeaderLimit), res.number(t, contract.HeaderRemaining); res.status != 200 || limit != c.want || left != limit-1-i {
@@ -92,7 +93,7 @@ func TestTheTierProCanBeRenamed(t *testing.T) {
 func TestMaxBodyComesFromTheNodes(t *testing.T) {
 	text := "tiers: {free: {windows: [{limit: 10}], meters: {tokens: [{limit: 1000000000}]}}, " +
 		"small: {windows: [{limit: 50}], max_body: 1KiB, meters: {tokens: [{limit: 1000}]}}}\ndefault_tier: free\nkeys:\n" + listed(pro, "small")
-	routes := []gateway.Route{{Pattern: chatPath, API: modelapi.OpenAI, Usage: "tokens"}, {Pattern: "/report", Cost: 5, CostHeader: "X-Cost"}}
+	routes := []config.Route{{Pattern: chatPath, API: modelapi.OpenAI, Usage: "tokens"}, {Pattern: "/report", Cost: 5, CostHeader: "X-Cost"}}
 	chunked := func(size int) io.Reader {
 		return io.MultiReader(strings.NewReader(chat + strings.Repeat(" ", size-len(chat))))
 	}
@@ -119,7 +120,7 @@ func TestMaxBodyComesFromTheNodes(t *testing.T) {
 
 func TestUsageRouteWithoutAPolicy(t *testing.T) {
 	const text = "tiers: {business: {windows: [{limit: 600}], meters: {search: [{limit: 7}], tokens: [{limit: 9}]}}}"
-	routes := []gateway.Route{
+	routes := []config.Route{
 		{Pattern: "GET " + usagePath, ShowUsage: true},
 		{Pattern: "/search", Meters: map[string]uint32{"search": 2}}, {Pattern: "/typo", Meters: map[string]uint32{"absent": 1}},
 	}
@@ -143,7 +144,7 @@ func TestNoLimitIsInventedForHeaders(t *testing.T) {
 		r := withoutPolicy(t, "tiers: {business: {windows: [{limit: 600}]}}", setup{limiter: func(c *client.Client) gateway.Limiter {
 			limiter.Limiter = c
 			return &limiter
-		}}, gateway.Route{Pattern: "/v1/models", API: modelapi.OpenAI})
+		}}, config.Route{Pattern: "/v1/models", API: modelapi.OpenAI})
 		r.request(t, "GET", "/", pro, nil)
 		r.logs.want(t, "the nodes have a policy file and this gateway has none", 1)
 		limiter.err = client.ErrUndecided
@@ -161,8 +162,8 @@ func TestNoLimitIsInventedForHeaders(t *testing.T) {
 
 func TestNoBuiltInTierShowsWithoutAPolicy(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
-		r := withoutPolicy(t, "tiers: {business: {windows: [{limit: 10, per: 1h}]}}", setup{config: func(c *gateway.Config) { c.CORS.Origins = []string{"*"} }},
-			gateway.Route{Pattern: "/v1/models", API: modelapi.OpenAI, Cost: 10}, gateway.Route{Pattern: "/report", Cost: 2000})
+		r := withoutPolicy(t, "tiers: {business: {windows: [{limit: 10, per: 1h}]}}", setup{config: func(c *config.Config) { c.CORS.Origins = []string{"*"} }},
+			config.Route{Pattern: "/v1/models", API: modelapi.OpenAI, Cost: 10}, config.Route{Pattern: "/report", Cost: 2000})
 		r.logs.want(t, "a route costs more", 0)
 		r.request(t, "GET", "/v1/models", free, nil)
 		if res := r.request(t, "GET", "/v1/models", free, nil); res.status != 429 || strings.Contains(string(res.body), "a minute") {
@@ -177,8 +178,8 @@ func TestNoBuiltInTierShowsWithoutAPolicy(t *testing.T) {
 }
 
 func TestTiersOfARouteNeedAPolicy(t *testing.T) {
-	c := gateway.DefaultConfig()
-	c.Policy, c.Routes = policy.Default(), []gateway.Route{{Pattern: "/", Tiers: []string{"free"}}}
+	c := config.Default()
+	c.Policy, c.Routes = policy.Default(), []config.Route{{Pattern: "/", Tiers: []string{"free"}}}
 	if got := fmt.Sprint(c.Mistakes()); !strings.Contains(got, "tiers does not restrict a route") {
 		t.Errorf("the mistakes are %s", got)
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/modelapi"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/policy"
@@ -65,9 +66,9 @@ func forListedAndLookedUp(t *testing.T, s setup, test func(*testing.T, *rig)) {
 	for name, listed := range map[string]bool{"listed": true, "looked up": false} {
 		runInBubble(t, name, func(t *testing.T) {
 			s.network = newMemoryNetwork(t)
-			s.config = func(c *gateway.Config) {
+			s.config = func(c *config.Config) {
 				c.Policy = organizationPolicy(t, s.network, listed)
-				c.Routes = []gateway.Route{
+				c.Routes = []config.Route{
 					{Pattern: "POST " + chatPath, API: modelapi.OpenAI, Usage: "tokens"},
 					{Pattern: "/v1/models", API: modelapi.OpenAI},
 					{Pattern: "/run", Run: true, Cost: 2, Meters: map[string]uint32{"tokens": 50}},
@@ -198,8 +199,8 @@ func TestARequestThatNeverReachesTheUpstreamCostsNothing(t *testing.T) {
 		for _, when := range []string{"after its admission", "while the gateway connects"} {
 			runInBubble(t, path+" "+when, func(t *testing.T) {
 				ctx, leave := context.WithCancel(t.Context())
-				s := setup{config: func(c *gateway.Config) {
-					c.Routes = append(c.Routes, gateway.Route{Pattern: "/job", Cost: 5, CostHeader: "X-Cost", Meters: map[string]uint32{"tokens": 50}})
+				s := setup{config: func(c *config.Config) {
+					c.Routes = append(c.Routes, config.Route{Pattern: "/job", Cost: 5, CostHeader: "X-Cost", Meters: map[string]uint32{"tokens": 50}})
 					addUsageRoute(c)
 				}}
 				if when == "after its admission" {
@@ -240,8 +241,8 @@ func (r *rig) wantNothingCounted(t *testing.T, req *http.Request) {
 }
 
 func TestMistakesConcernTheTierOfAKeysOrganization(t *testing.T) {
-	c := gateway.DefaultConfig()
-	c.Anonymous.Tier, c.Routes = "team", []gateway.Route{{Pattern: "/", Cost: 5}}
+	c := config.Default()
+	c.Anonymous.Tier, c.Routes = "team", []config.Route{{Pattern: "/", Cost: 5}}
 	c.Policy = mustParse(t, `
 tiers: {team: {windows: [{limit: 4}]}}
 require_known_keys: true

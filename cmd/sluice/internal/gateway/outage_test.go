@@ -2,7 +2,6 @@ package gateway_test
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
@@ -14,17 +13,18 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 )
 
 // outageRig returns a model rig that fails open, and a function that cuts it off from its node.
-func outageRig(t *testing.T, allowance *client.Allowance, changes ...func(*gateway.Config)) (r *rig, cut func()) {
+func outageRig(t *testing.T, allowance *client.Allowance, changes ...func(*config.Config)) (r *rig, cut func()) {
 	t.Helper()
 	limiter, options := new(struct{ gateway.Limiter }), []client.Option(nil)
 	r = modelRig(t, setup{
 		limiter: func(*client.Client) gateway.Limiter { return limiter },
-		config: func(c *gateway.Config) {
+		config: func(c *config.Config) {
 			c.Fail, c.Allowance = client.FailOpen, allowance
 			for _, change := range changes {
 				change(c)
@@ -79,19 +79,6 @@ func TestKeyOverItsLimitStaysDeniedInAnOutage(t *testing.T) {
 				}
 			}
 		})
-	}
-}
-
-func TestMistakesInTheAllowance(t *testing.T) {
-	for text, want := range map[string]string{
-		"allowance: {}":                          "no effect",
-		"fail: open\nallowance: {per_key: 1000}": "use up the whole fail-open allowance",
-		"fail: open\nallowance: {}":              "[]",
-	} {
-		c, err := load(write(t, text))
-		if got := fmt.Sprint(c.Mistakes()); err != nil || !strings.Contains(got, want) {
-			t.Errorf("%q: %s, %v; want %q", text, got, err, want)
-		}
 	}
 }
 

@@ -3,17 +3,14 @@ package gateway_test
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net/http"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
 	"github.com/overten/sluice/client"
-	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/modelapi"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/policy"
@@ -60,18 +57,14 @@ keys:
 // pricedRig returns a rig with pricedConfig and pricedPolicy, which s.config may change.
 func pricedRig(t *testing.T, s setup) *rig {
 	t.Helper()
-	path := write(t, pricedConfig)
-	if err := os.WriteFile(filepath.Join(filepath.Dir(path), "policy.yaml"), []byte(pricedPolicy()), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	cfg, err := load(path)
+	cfg, err := loadConfig(t, pricedConfig, pricedPolicy())
 	if err != nil {
 		t.Fatal(err)
 	}
 	if s.config != nil {
 		s.config(&cfg)
 	}
-	s.config = func(c *gateway.Config) { *c = cfg }
+	s.config = func(c *config.Config) { *c = cfg }
 	return newRig(t, s)
 }
 
@@ -257,7 +250,7 @@ func TestNoUnpricedModelReachesTheUpstream(t *testing.T) {
 
 func TestModelsAreCheckedWhileLimitingIsOff(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
-		r := pricedRig(t, setup{upstream: replying(200, cachedUsage), config: func(c *gateway.Config) { c.LimitingOff = true }})
+		r := pricedRig(t, setup{upstream: replying(200, cachedUsage), config: func(c *config.Config) { c.LimitingOff = true }})
 		r.post(t, chatPath, free, chatWith("large")).wantAPIError(t, 403, "invalid_request_error")
 		if res := r.post(t, chatPath, pro, chatWith("large")); res.status != 200 {
 			t.Errorf("status %d", res.status)
@@ -268,8 +261,8 @@ func TestModelsAreCheckedWhileLimitingIsOff(t *testing.T) {
 
 func TestModelTiersOfLookedUpKeys(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
-		r := newLookupRig(t, setup{config: func(c *gateway.Config) {
-			c.Models = []gateway.Model{{Name: "m", Price: modelapi.PlainPrice(), Tiers: []string{"pro"}}}
+		r := newLookupRig(t, setup{config: func(c *config.Config) {
+			c.Models = []config.Model{{Name: "m", Price: modelapi.PlainPrice(), Tiers: []string{"pro"}}}
 		}}, "ttl: 30s", "")
 		for entry, want := range map[string]int{`{"tier": "pro"}`: 200, `{"tier": "free"}`: 403, `{"limits": "=60/1m"}`: 403} {
 			key := "sk_live_" + policy.HashKey(entry)
@@ -302,37 +295,4 @@ func mustParse(t *testing.T, text string) *policy.Policy {
 		t.Fatal(err)
 	}
 	return p
-}
-
-func TestWrongPrices(t *testing.T) {
-	const model, route = "models: {a: {input: 1, output: 1}}\n", "routes: [{pattern: /, api: openai, %s}]"
-	for text, want := range map[string]string{
-		"models: {}":                          "models: must have 1 to",
-		"models: [a]":                         "models: must be a mapping",
-		"models: {a: 1}":                      "models.a: must be a mapping",
-		"models: {a: }":                       "models.a:",
-		"models: {a: {input: 1}}":             "models.a: output is required",
-		"models: {a: {input: -1, output: 1}}": "models.a.input: must be 0 or a positive decimal number",
-		"models: {a: {input: 1, output: 1, tiers: [gold]}}":            `models.a.tiers[0]: the policy has no tier "gold"`,
-		"models: {a: {input: 1, output: 1}, a: {input: 1, output: 1}}": "given twice",
-		"models: {a: {input: 1, output: 1}, A: {input: 1, output: 1}}": "only in case",
-		`models: {"a?*": {input: 1, output: 1}}`:                       "a pattern may contain only",
-		fmt.Sprintf(route, "usage: a, plain_usage: b"):                 "plain_usage: would count the same",
-		model + fmt.Sprintf(route, "plain_usage: b"):                   "plain_usage: needs usage as well",
-		model + fmt.Sprintf(route, "usage: a, plain_usage: a"):         "choose a separate meter",
-		model + fmt.Sprintf(route, "usage: a, plain_usage: B"):         "routes[0].plain_usage:",
-	} {
-		if _, err := load(write(t, text)); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: error %v, want %q", text, err, want)
-		}
-	}
-	for text, want := range map[string]string{
-		model: "models has no effect",
-		`models: {a: {input: 1, output: 2}, "*": {input: 1, output: 1}}`:                `"*" is cheaper`,
-		`models: {a: {input: 1, output: 1, tiers: [free]}, "*": {input: 1, output: 1}}`: `"*" is cheaper`,
-	} {
-		if c, err := load(write(t, text)); err != nil || !strings.Contains(fmt.Sprint(c.Mistakes()), want) {
-			t.Errorf("%s: error %v, want a warning with %q", text, err, want)
-		}
-	}
 }

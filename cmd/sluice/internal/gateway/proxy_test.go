@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -62,7 +63,7 @@ func TestOwnHeadersHaveOneSpelling(t *testing.T) {
 		seen := make(chan http.Header, 1)
 		for _, trusted := range [][]netip.Prefix{nil, {netip.MustParsePrefix("127.0.0.1/32")}} {
 			r := newRig(t, setup{
-				config:   func(c *gateway.Config) { c.TrustedProxies = trusted },
+				config:   func(c *config.Config) { c.TrustedProxies = trusted },
 				upstream: func(_ http.ResponseWriter, r *http.Request) { seen <- r.Header },
 			})
 			r.request(t, "POST", "/run", pro, nil, header{"X_Forwarded_For", "forged"}, header{"x_forwarded-for", "forged"},
@@ -85,7 +86,7 @@ func TestTrustedProxyIsBelieved(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		seen := make(chan http.Header, 1)
 		r := newRig(t, setup{
-			config:   func(c *gateway.Config) { c.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")} },
+			config:   func(c *config.Config) { c.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")} },
 			upstream: func(_ http.ResponseWriter, r *http.Request) { seen <- r.Header },
 		})
 		r.request(t, "GET", "/", pro, nil, header{"X-Forwarded-For", "1.2.3.4"},

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/modelapi"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/policy"
@@ -33,9 +33,9 @@ organizations: {listed: {tier: month}}
 			nodeApp.Override(lookuptest.Hang)
 			s := setup{network: newMemoryNetwork(t), upstream: replying(200, `{"usage":{"total_tokens":42}}`)}
 			s.node = mustParse(t, file+"key_lookup: {url: '"+nodeApp.Serve(t, listen(t, s.network))+"'}")
-			s.config = func(c *gateway.Config) {
+			s.config = func(c *config.Config) {
 				c.Policy = mustParse(t, file+"key_lookup: {ttl: 1s, url: '"+app.Serve(t, listen(t, s.network))+"'}")
-				c.Routes = []gateway.Route{{Pattern: "POST " + chatPath, API: modelapi.OpenAI, Usage: "tokens"}, {Pattern: "/run", Run: true}}
+				c.Routes = []config.Route{{Pattern: "POST " + chatPath, API: modelapi.OpenAI, Usage: "tokens"}, {Pattern: "/run", Run: true}}
 				addUsageRoute(c)
 			}
 			r := newRig(t, s)
@@ -70,7 +70,7 @@ func TestAListedKeyIsSuspendedWithItsOrganizationAndNotCounted(t *testing.T) {
 		nodeApp.Override(lookuptest.Hang)
 		s := setup{network: newMemoryNetwork(t)}
 		s.node = mustParse(t, file+"key_lookup: {url: '"+nodeApp.Serve(t, listen(t, s.network))+"'}")
-		s.config = func(c *gateway.Config) {
+		s.config = func(c *config.Config) {
 			c.Policy, c.Routes = mustParse(t, file+"key_lookup: {ttl: 1s, url: '"+app.Serve(t, listen(t, s.network))+"'}"), nil
 		}
 		r := newRig(t, s)

@@ -5,12 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"reflect"
 	"strings"
 	"time"
 
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/filewatch"
-	"github.com/overten/sluice/server/lookup"
 	"github.com/overten/sluice/server/metrics"
 )
 
@@ -24,7 +23,7 @@ const policyGrace = 4 * filewatch.Interval
 // If anything in the new configuration is wrong, the gateway keeps the old one, except that it
 // still switches limiting off if asked to. Limiter, Fail, Allowance, Timeout and UpstreamProxy cannot change.
 // In-flight requests keep the configuration that they began with, and counts are kept.
-func (g *Gateway) Follow(ctx context.Context, file *ConfigFile, hangups <-chan os.Signal) {
+func (g *Gateway) Follow(ctx context.Context, file *config.File, hangups <-chan os.Signal) {
 	ticker := time.NewTicker(filewatch.Interval)
 	defer ticker.Stop()
 	reminder := time.NewTicker(remindEvery)
@@ -45,7 +44,7 @@ func (g *Gateway) Follow(ctx context.Context, file *ConfigFile, hangups <-chan o
 	}
 }
 
-func (g *Gateway) reloadOnHangup(file *ConfigFile) {
+func (g *Gateway) reloadOnHangup(file *config.File) {
 	if file == nil {
 		g.log.Info("SIGHUP: nothing to reload, because the gateway was started without --config")
 	}
@@ -54,17 +53,17 @@ func (g *Gateway) reloadOnHangup(file *ConfigFile) {
 
 // Reload reads the configuration and the files that it names now, and logs and returns why any were rejected. file is
 // the one that Follow has.
-func (g *Gateway) Reload(file *ConfigFile) error {
+func (g *Gateway) Reload(file *config.File) error {
 	return errors.Join(g.reloadConfig(file), g.reloadLookupFiles())
 }
 
-func (g *Gateway) reloadConfig(file *ConfigFile) error {
+func (g *Gateway) reloadConfig(file *config.File) error {
 	if file == nil {
 		return nil
 	}
 	g.reloading.Lock()
 	defer g.reloading.Unlock()
-	if file.isPipe() {
+	if file.IsPipe() {
 		g.log.Warn("cannot reload the configuration, because it was read from a pipe")
 		return nil
 	}
@@ -76,10 +75,10 @@ func (g *Gateway) reloadConfig(file *ConfigFile) error {
 
 // reloadChanged reads and applies the file if it has changed. If the file cannot be read several times in a row for the
 // same reason, only the first time is logged and counted.
-func (g *Gateway) reloadChanged(file *ConfigFile) {
+func (g *Gateway) reloadChanged(file *config.File) {
 	g.reloading.Lock()
 	defer g.reloading.Unlock()
-	if !file.changed() {
+	if !file.Changed() {
 		return
 	}
 	before := file.ReadFailure()
@@ -90,14 +89,14 @@ func (g *Gateway) reloadChanged(file *ConfigFile) {
 }
 
 // apply makes cfg the configuration for new requests. If err is not nil or cfg is invalid, the old configuration stays. apply
-// logs and counts what it did, and returns why it rejected cfg. cfg and err are the results of ConfigFile.Load. The fields of keepFixed keep their old
+// logs and counts what it did, and returns why it rejected cfg. cfg and err are the results of config.File.Load. The fields of KeepFixed keep their old
 // values, with a warning if they differ. Calls must not overlap.
-func (g *Gateway) apply(cfg Config, err error) error {
+func (g *Gateway) apply(cfg config.Config, err error) error {
 	old := g.rules.Load()
 	var kept []string
 	if err == nil {
-		kept = cfg.keepFixed(&old.Config)
-		if cfg.same(&old.Config) {
+		kept = cfg.KeepFixed(&old.Config)
+		if cfg.Same(&old.Config) {
 			g.metrics.Reloaded(metrics.Unchanged)
 			g.log.Info("configuration unchanged", "policy", cfg.Policy.Fingerprint())
 			g.warnKept(kept)
@@ -133,57 +132,17 @@ func (g *Gateway) apply(cfg Config, err error) error {
 	return err
 }
 
-// limitingOffWarning is logged while limiting is switched off.
-const limitingOffWarning = `limiting is off, so no requests are counted or limited: to turn it back on, remove "limiting: off" from the configuration`
-
 // remindEvery is how often the log repeats that limiting is off.
 const remindEvery = time.Minute
 
 func (g *Gateway) warnWhileOff() {
 	if g.rules.Load().LimitingOff {
-		g.log.Warn(limitingOffWarning)
+		g.log.Warn(config.LimitingOffWarning)
 	}
-}
-
-// keepFixed sets the fields of c that only a restart can change to their values in old. It returns the names of those
-// that were different.
-func (c *Config) keepFixed(old *Config) (kept []string) {
-	if c.Limiter != old.Limiter {
-		kept = append(kept, "limiter")
-	}
-	if c.Fail != old.Fail {
-		kept = append(kept, "fail")
-	}
-	if !reflect.DeepEqual(c.Allowance, old.Allowance) {
-		kept = append(kept, "allowance")
-	}
-	if c.Timeout != old.Timeout || c.HasTimeout != old.HasTimeout {
-		kept = append(kept, "timeout")
-	}
-	if c.UpstreamProxy != old.UpstreamProxy {
-		kept = append(kept, "upstream_proxy")
-	}
-	c.UpstreamProxy = old.UpstreamProxy
-	c.Limiter, c.Fail, c.Allowance = old.Limiter, old.Fail, old.Allowance
-	c.Timeout, c.HasTimeout = old.Timeout, old.HasTimeout
-	return kept
 }
 
 func (g *Gateway) warnKept(fields []string) {
 	if len(fields) > 0 {
 		g.log.Warn("some changed settings keep their previous values until you restart the gateway", "fields", strings.Join(fields, ", "))
 	}
-}
-
-// same reports whether both configurations have equal fields, and policies with the same fingerprint. Their policies must not be
-// nil.
-func (c *Config) same(other *Config) bool {
-	a, b := *c, *other
-	// The fingerprint doesn't show if relative paths now start at another folder.
-	if a.Policy.Fingerprint() != b.Policy.Fingerprint() || a.Policy.BuiltIn() != b.Policy.BuiltIn() ||
-		!lookup.SameConnection(a.Policy.KeyLookup(), b.Policy.KeyLookup()) {
-		return false
-	}
-	a.Policy, b.Policy = nil, nil
-	return reflect.DeepEqual(a, b)
 }

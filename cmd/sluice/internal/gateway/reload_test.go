@@ -15,6 +15,7 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/clienttest"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/filewatch"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testwait"
@@ -46,12 +47,12 @@ func follow(t *testing.T, s setup) *followed {
 	f := &followed{dir: t.TempDir(), hangups: make(chan os.Signal, 1)}
 	f.write(t, "gateway.yaml", followedConfig)
 	f.write(t, "policy.yaml", followedPolicy+listed(enterprise, "enterprise"))
-	file := gateway.OpenConfig(filepath.Join(f.dir, "gateway.yaml"))
+	file := config.Open(filepath.Join(f.dir, "gateway.yaml"))
 	cfg, err := file.Load()
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.config = func(c *gateway.Config) { *c = cfg }
+	s.config = func(c *config.Config) { *c = cfg }
 	f.rig = newRig(t, s)
 	ctx, stop := context.WithCancel(t.Context())
 	done := make(chan struct{})
@@ -189,8 +190,8 @@ func TestUnlimitedRoute(t *testing.T) {
 		down.SetDown(true)
 		r := newRig(t, setup{
 			limiter: func(*client.Client) gateway.Limiter { return down.Client() },
-			config: func(c *gateway.Config) {
-				c.Routes = []gateway.Route{
+			config: func(c *config.Config) {
+				c.Routes = []config.Route{
 					{Pattern: "GET /health", Public: true, Unlimited: true},
 					{Pattern: "GET /mine", Unlimited: true, Tiers: []string{"pro"}},
 				}
@@ -248,4 +249,15 @@ func TestCustomersOutliveTheirTier(t *testing.T) {
 			t.Errorf("the log has no warning:\n%s", log)
 		}
 	})
+}
+
+// loadConfig reads a configuration file that has a file policy.yaml next to it.
+func loadConfig(t *testing.T, text, policyText string) (config.Config, error) {
+	dir := t.TempDir()
+	for name, content := range map[string]string{"gateway.yaml": text, "policy.yaml": policyText} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return config.Open(filepath.Join(dir, "gateway.yaml")).Load()
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/modelapi"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/policy"
@@ -38,7 +39,7 @@ func unreachable(t *testing.T) http.HandlerFunc {
 }
 
 // eachPolicy runs f with the nodes' policy in the gateway, and with one that lacks their meters.
-func eachPolicy(t *testing.T, f func(t *testing.T, config func(*gateway.Config))) {
+func eachPolicy(t *testing.T, f func(t *testing.T, config func(*config.Config))) {
 	t.Helper()
 	runInBubble(t, "the same policy", func(t *testing.T) { f(t, nil) })
 	runInBubble(t, "another policy", func(t *testing.T) {
@@ -46,12 +47,12 @@ func eachPolicy(t *testing.T, f func(t *testing.T, config func(*gateway.Config))
 		if err != nil {
 			t.Fatal(err)
 		}
-		f(t, func(c *gateway.Config) { c.Policy = other })
+		f(t, func(c *config.Config) { c.Policy = other })
 	})
 }
 
 func TestWhatIsReserved(t *testing.T) {
-	eachPolicy(t, func(t *testing.T, config func(*gateway.Config)) {
+	eachPolicy(t, func(t *testing.T, config func(*config.Config)) {
 		for request, want := range map[string]uint32{
 			prompt(10, 9999):  510,
 			prompt(10, 900):   510,
@@ -74,7 +75,7 @@ func TestWhatIsReserved(t *testing.T) {
 
 func TestMaxAnswerReservationLetsMoreRequestsRun(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
-		r := modelRig(t, setup{upstream: stalling(textEvent), config: func(c *gateway.Config) { c.Routes[0].MaxAnswerReservation = 50 }})
+		r := modelRig(t, setup{upstream: stalling(textEvent), config: func(c *config.Config) { c.Routes[0].MaxAnswerReservation = 50 }})
 		r.open(t, free, prompt(10, 32000))
 		r.open(t, free, `{"max_tokens":32000,"n":3}`)
 		r.wantTokens(t, free, "", 60+150)
@@ -82,7 +83,7 @@ func TestMaxAnswerReservationLetsMoreRequestsRun(t *testing.T) {
 }
 
 func TestAPromptAboveTheLimitNeverPasses(t *testing.T) {
-	eachPolicy(t, func(t *testing.T, config func(*gateway.Config)) {
+	eachPolicy(t, func(t *testing.T, config func(*config.Config)) {
 		r := modelRig(t, setup{upstream: unreachable(t), config: config})
 		got := r.post(t, chatPath, unlisted, prompt(1001, 9999)).wantAPIError(t, 422, "invalid_request_error")
 		if !strings.Contains(got, "1001 tokens") || !strings.Contains(got, "limit of 1000") {
@@ -104,7 +105,7 @@ func TestAPromptAboveTheLimitNeverPasses(t *testing.T) {
 }
 
 func TestACustomerCanUseAllOfAnAllowance(t *testing.T) {
-	eachPolicy(t, func(t *testing.T, config func(*gateway.Config)) {
+	eachPolicy(t, func(t *testing.T, config func(*config.Config)) {
 		r := modelRig(t, setup{upstream: replying(200, `{"usage":{"total_tokens":200}}`), config: config})
 		for i := range 5 {
 			if res := r.post(t, chatPath, unlisted, prompt(150, 32000)); res.status != 200 {

@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/httptext"
 	"github.com/overten/sluice/internal/admit/grpcreply"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/server/httpbody"
@@ -19,7 +21,7 @@ import (
 type response struct {
 	http.ResponseWriter
 	limits http.Header     // see limitHeaders
-	cors   CORS            // which pages may read the errors that the gateway writes
+	cors   config.CORS     // which pages may read the errors that the gateway writes
 	origin string          // of the page that sent the request, or empty
 	own    bool            // the gateway wrote the body
 	upload *upload         // the body of a forwarded request; nil: there is none
@@ -122,10 +124,10 @@ func (w *response) setPromisedHeaders() {
 // set. Retry-After stays, because errors of the upstream may have their own.
 func removeOwnHeaders(h http.Header) {
 	for name := range h {
-		if !beginsWithX(name) {
+		if !httptext.BeginsWithX(name) {
 			continue
 		}
-		switch plainName(name) {
+		switch httptext.PlainName(name) {
 		case "x-ratelimit-lease", "x-ratelimit-limit", "x-ratelimit-remaining", "x-ratelimit-reset", "x-request-id":
 			delete(h, name)
 		}

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/policy"
 )
@@ -61,8 +61,8 @@ func (s *closingServer) start(t *testing.T, protocol string) *rig {
 		return context.WithValue(ctx, closesAtKey{}, new(time.Now().Add(time.Hour)))
 	}
 	startOver(server, protocol)
-	r := newRig(t, setup{network: network, at: server.URL, config: func(c *gateway.Config) {
-		c.Routes = []gateway.Route{{Pattern: "/upload", API: "openai"}, {Pattern: "/", API: "openai", Usage: "tokens"}}
+	r := newRig(t, setup{network: network, at: server.URL, config: func(c *config.Config) {
+		c.Routes = []config.Route{{Pattern: "/upload", API: "openai"}, {Pattern: "/", API: "openai", Usage: "tokens"}}
 		c.Policy = policyWithTokens(t)
 		c.Anonymous.Tier = "std"
 	}})

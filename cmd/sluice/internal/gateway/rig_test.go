@@ -23,6 +23,7 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cluster/gossip/gossiptest"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/memnet"
 	"github.com/overten/sluice/internal/testlog"
 	"github.com/overten/sluice/internal/testwait"
@@ -97,7 +98,7 @@ type rig struct {
 type setup struct {
 	network  network        // nil: a new one in memory
 	node     *policy.Policy // nil: the gateway's
-	config   func(*gateway.Config)
+	config   func(*config.Config)
 	limiter  func(*client.Client) gateway.Limiter
 	release  func()           // runs before each call of Release
 	upstream http.HandlerFunc // nil: 200 with the body "fine"
@@ -110,17 +111,17 @@ type setup struct {
 const nowhere = "http://127.0.0.1:1"
 
 // syncCeiling is the sync ceiling of a rig, unless the test sets another.
-var syncCeiling = gateway.DefaultConfig().SyncCeiling
+var syncCeiling = config.Default().SyncCeiling
 
 func newRig(t testing.TB, s setup) *rig {
 	t.Helper()
 	if s.network == nil {
 		s.network = newMemoryNetwork(t)
 	}
-	cfg := gateway.DefaultConfig()
+	cfg := config.Default()
 	cfg.Policy = testPolicy(t, "")
 	cfg.Anonymous.Tier = "anonymous"
-	cfg.Routes = []gateway.Route{
+	cfg.Routes = []config.Route{
 		{Pattern: "POST /run", Run: true},
 		{Pattern: "POST /templates", Tiers: []string{"pro", "enterprise"}},
 		{Pattern: "GET /public", Public: true},

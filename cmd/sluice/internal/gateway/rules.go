@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/apikey"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/tokens"
 	"github.com/overten/sluice/internal/admit"
 	"github.com/overten/sluice/limiter"
@@ -13,11 +15,11 @@ import (
 // rules are a valid Config and what is computed from it. They never change. A request keeps the rules that it began
 // with.
 type rules struct {
-	Config
-	keys       *keyForm
-	routes     *routeTable
+	config.Config
+	keys       *apikey.Form
+	routes     *config.RouteTable
 	prices     *tokens.PriceList // nil: the configuration has no models
-	anonymous  anonymousTier
+	anonymous  config.AnonymousTier
 	guess      *tierGuess
 	addresses  *addressCounter   // counts addresses if the node cannot
 	preflights *addressCounter   // counts preflights, of which each request of a page may need one; nil: they have no limit
@@ -30,19 +32,19 @@ type rules struct {
 // newRules returns the rules for cfg, or an error with the problems of cfg. It does not put them in force. old are the present
 // rules, or &rules{} at the start; never nil. The new rules share the counts of addresses with old. Unless the limits of tiers
 // have changed, they also share the last known numbers of each key.
-func (g *Gateway) newRules(cfg Config, old *rules) (*rules, error) {
-	if err := cfg.validate(); err != nil {
+func (g *Gateway) newRules(cfg config.Config, old *rules) (*rules, error) {
+	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
 	if old.Policy != nil {
 		cfg.Policy = cfg.Policy.KeepingTiersOf(old.Policy)
 	}
-	r := &rules{Config: cfg, keys: newKeyForm(cfg.KeyPrefixes), prices: tokens.NewPriceList(cfg.Models)}
-	r.routes, _ = newRouteTable(cfg.Routes) // validate found no problems
-	r.anonymous, _ = cfg.anonymousTier()    // validate found it
+	r := &rules{Config: cfg, keys: apikey.NewForm(cfg.KeyPrefixes), prices: tokens.NewPriceList(cfg.Models)}
+	r.routes, _ = config.NewRouteTable(cfg.Routes) // validate found no problems
+	r.anonymous, _ = cfg.AnonymousTier()           // validate found it
 	r.guess = new(tierGuess)
 	var err error
-	if r.addresses, err = old.addresses.withTier(r.anonymous.local); err != nil {
+	if r.addresses, err = old.addresses.withTier(r.anonymous.Local); err != nil {
 		return nil, err
 	}
 	r.limits, r.known = shownLimits(cfg.Policy, r.anonymous), old.known

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/server/httpbody"
@@ -132,7 +133,7 @@ func (g *Gateway) newServer(base context.Context) *http.Server {
 	}
 	// The ceiling ends a request over HTTP/2 by sending a reset, which is stuck too if the client
 	// reads nothing at all.
-	stuck := max(g.rules.Load().SyncCeiling, DefaultConfig().SyncCeiling)
+	stuck := max(g.rules.Load().SyncCeiling, config.Default().SyncCeiling)
 	var protocols http.Protocols
 	protocols.SetHTTP1(true)
 	protocols.SetHTTP2(true)
@@ -148,7 +149,7 @@ func (g *Gateway) newServer(base context.Context) *http.Server {
 		MaxHeaderBytes:               maxRead,
 		HTTP2:                        &http.HTTP2Config{MaxReadFrameSize: maxFrameSize, WriteByteTimeout: stuck},
 		DisableGeneralOptionsHandler: true, // else OPTIONS * would be answered without the contract
-		ErrorLog:                     g.debugLog(func(s string) string { return g.rules.Load().keys.redact(s) }),
+		ErrorLog:                     g.debugLog(func(s string) string { return g.rules.Load().keys.Redact(s) }),
 	}
 }
 

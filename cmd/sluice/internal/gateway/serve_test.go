@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter/contract"
@@ -151,7 +152,7 @@ func TestStopCutsOffAWebSocketThatIsNotRead(t *testing.T) {
 		stuck := make(chan struct{})
 		r := newRig(t, setup{
 			unserved: true,
-			config:   func(c *gateway.Config) { c.Routes = []gateway.Route{{Pattern: "GET /socket", Run: true}} },
+			config:   func(c *config.Config) { c.Routes = []config.Route{{Pattern: "GET /socket", Run: true}} },
 			upstream: func(w http.ResponseWriter, _ *http.Request) {
 				conn, _, err := http.NewResponseController(w).Hijack()
 				if err != nil {
@@ -255,7 +256,7 @@ func TestNewRefuses(t *testing.T) {
 	good, _ := url.Parse("http://127.0.0.1:9000/base")
 	limiter := &failingLimiter{}
 	log := slog.New(slog.DiscardHandler)
-	if _, err := gateway.New(gateway.DefaultConfig(), good, limiter, log); err != nil {
+	if _, err := gateway.New(config.Default(), good, limiter, log); err != nil {
 		t.Errorf("New: %v", err)
 	}
 	for _, bad := range []string{"", "127.0.0.1:9000", "ftp://x", "http://", "http://u:p@x", "http://x?q=1", "http://x#f"} {
@@ -263,14 +264,14 @@ func TestNewRefuses(t *testing.T) {
 		if err != nil {
 			u = nil
 		}
-		if _, err := gateway.New(gateway.DefaultConfig(), u, limiter, log); err == nil || !strings.Contains(err.Error(), "upstream") {
+		if _, err := gateway.New(config.Default(), u, limiter, log); err == nil || !strings.Contains(err.Error(), "upstream") {
 			t.Errorf("New with upstream %q: %v", bad, err)
 		}
 	}
-	if _, err := gateway.New(gateway.DefaultConfig(), good, nil, log); err == nil {
+	if _, err := gateway.New(config.Default(), good, nil, log); err == nil {
 		t.Error("New without a limiter did not fail")
 	}
-	if _, err := gateway.New(gateway.Config{}, good, limiter, log); err == nil || !strings.Contains(err.Error(), "policy: ") {
+	if _, err := gateway.New(config.Config{}, good, limiter, log); err == nil || !strings.Contains(err.Error(), "policy: ") {
 		t.Errorf("New with an empty Config: %v", err)
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/policy"
 )
@@ -15,9 +15,9 @@ func TestShouldRetryOnEveryRoute(t *testing.T) {
 		t.Fatal(err)
 	}
 	racetest.Bubble(t, func(t *testing.T) {
-		r := newRig(t, setup{config: func(c *gateway.Config) {
+		r := newRig(t, setup{config: func(c *config.Config) {
 			c.Policy, c.Anonymous.Tier = p, "pro"
-			c.Routes = []gateway.Route{{Pattern: "/model", API: "openai"}, {Pattern: "/run", Run: true}, {Pattern: "/public", Public: true}}
+			c.Routes = []config.Route{{Pattern: "/model", API: "openai"}, {Pattern: "/run", Run: true}, {Pattern: "/public", Public: true}}
 		}})
 		r.request(t, "GET", "/", pro, nil)
 		r.request(t, "GET", "/public", "", nil)

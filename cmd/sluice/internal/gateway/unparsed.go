@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/server/httpbody"
 	"github.com/overten/sluice/server/secure"
@@ -142,7 +143,7 @@ func (g *Gateway) refuseUnread(w http.ResponseWriter, r *http.Request, e contrac
 	bare := *r
 	bare.Header = http.Header{"Content-Type": r.Header["Content-Type"]}
 	x := g.newExchange(w, &bare)
-	x.route, x.static = &Route{Unlimited: true}, &e
+	x.route, x.static = &config.Route{Unlimited: true}, &e
 	x.serve()
 	x.writer.Finish()
 }

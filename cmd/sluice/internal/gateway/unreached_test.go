@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 
 	"github.com/overten/sluice/client"
-	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/modelapi"
 	"github.com/overten/sluice/limiter/policy"
 )
@@ -42,7 +42,7 @@ func TestOnlyARequestThatNeverReachedTheAPIIsReturned(t *testing.T) {
 	proxied := func(response string) prepare {
 		return func(t *testing.T, s *setup) func(*rig) {
 			proxy := startRawUpstream(t, s.network, response+"\r\nConnection: close\r\nContent-Length: 0\r\n\r\n")
-			s.config = func(c *gateway.Config) { c.UpstreamProxy = proxy }
+			s.config = func(c *config.Config) { c.UpstreamProxy = proxy }
 			return func(*rig) {}
 		}
 	}
@@ -64,12 +64,12 @@ func TestOnlyARequestThatNeverReachedTheAPIIsReturned(t *testing.T) {
 		}, true},
 	} {
 		runInBubble(t, name, func(t *testing.T) {
-			s := setup{network: newMemoryNetwork(t), config: func(*gateway.Config) {}}
+			s := setup{network: newMemoryNetwork(t), config: func(*config.Config) {}}
 			started := c.prepare(t, &s)
 			change := s.config
-			s.config = func(c *gateway.Config) {
+			s.config = func(c *config.Config) {
 				change(c)
-				c.Routes = []gateway.Route{
+				c.Routes = []config.Route{
 					{Pattern: "/report", Cost: 4, CostHeader: "X-Cost", Meters: map[string]uint32{"tokens": 30}},
 					{Pattern: chatPath, API: modelapi.OpenAI, Usage: "tokens"},
 				}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -89,8 +90,8 @@ func TestWebSocketFrameBeforeTheResponse(t *testing.T) {
 func TestWebSocket(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		r := newRig(t, setup{
-			config: func(c *gateway.Config) {
-				c.Routes = []gateway.Route{{Pattern: "GET /socket", Run: true}}
+			config: func(c *config.Config) {
+				c.Routes = []config.Route{{Pattern: "GET /socket", Run: true}}
 			},
 			upstream: func(w http.ResponseWriter, r *http.Request) {
 				conn, rw := upgrade(t, w, fmt.Sprintf("X-RateLimit-Limit: 1\r\nX-RateLimit-Lease: %s\r\n", r.Header.Get(gateway.LeaseHeader)))

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -297,8 +297,8 @@ func TestRefusedUploadCanBeRead(t *testing.T) {
 // A client that reads only after its upload also gets the longest refusal that a configuration may have.
 func TestLongRefusalBehindAnUpload(t *testing.T) {
 	page := strings.Repeat("x", 64<<10)
-	r := newRig(t, setup{network: loopback{}, config: func(c *gateway.Config) {
-		c.Refusals = map[contract.Code]gateway.Refusal{contract.InvalidAPIKey: {Body: page}}
+	r := newRig(t, setup{network: loopback{}, config: func(c *config.Config) {
+		c.Refusals = map[contract.Code]config.Refusal{contract.InvalidAPIKey: {Body: page}}
 	}})
 	conn := r.dial(t)
 	if _, err := fmt.Fprintf(conn, "POST /files HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n%s", 20<<20, make([]byte, 20<<20)); err != nil {

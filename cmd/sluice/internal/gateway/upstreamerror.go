@@ -9,12 +9,11 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/apikey"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/decompress"
 	"github.com/overten/sluice/limiter/contract"
 )
-
-// maxErrorBody is the size in bytes up to which the gateway passes on an error body.
-const maxErrorBody = 64 << 10
 
 // keepsStatus reports whether a client needs this status of an error although the contract has no code for it: HTTP
 // clients act on these by themselves. A 412 answers If-Match and its like, a 416 Range, and a 417 Expect.
@@ -75,24 +74,24 @@ func (x *exchange) unavailableWait() time.Duration {
 // mayPass reports whether the error res has the form of the route's API, or else the contract's with a code that fits the
 // status. With PassErrors any form will do. It must not have the upstream's key. mayPass reads the beginning of the body,
 // which can be read again afterwards. A response to HEAD has no body, so only its status counts. A body that cannot be
-// decoded, or is longer than maxErrorBody, passes only with PassErrors and without an upstream's key. The error is that of
+// decoded, or is longer than config.MaxErrorBody, passes only with PassErrors and without an upstream's key. The error is that of
 // reading the body.
 func (x *exchange) mayPass(res *http.Response) (bool, error) {
 	anyFormat := x.rules.PassesErrors(x.route)
 	if res.Request.Method == http.MethodHead {
 		return anyFormat || fits(contract.ForStatus(res.StatusCode), res.StatusCode), nil
 	}
-	raw, err := io.ReadAll(io.LimitReader(res.Body, maxErrorBody+1))
+	raw, err := io.ReadAll(io.LimitReader(res.Body, config.MaxErrorBody+1))
 	if err != nil {
 		return false, err
 	}
 	res.Body = readCloser{io.MultiReader(bytes.NewReader(raw), res.Body), res.Body}
 	// Without decompressing it, the gateway would either lose the API's message or pass on a stack trace.
-	text, ok := decompress.Body(raw, res.Header["Content-Encoding"], maxErrorBody)
-	switch key := x.rules.upstreamSecret(); {
-	case !ok || len(raw) > maxErrorBody:
+	text, ok := decompress.Body(raw, res.Header["Content-Encoding"], config.MaxErrorBody)
+	switch key := x.rules.UpstreamSecret(); {
+	case !ok || len(raw) > config.MaxErrorBody:
 		return anyFormat && key == "", nil
-	case reveals(string(text), key):
+	case apikey.Reveals(string(text), key):
 		return false, nil
 	case anyFormat:
 		return true, nil

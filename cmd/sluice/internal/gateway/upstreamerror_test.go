@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -51,7 +51,7 @@ func TestErrorsSettingStillHidesTheUpstreamKey(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		const secret = "the-key-of-the-upstream"
 		r := newRig(t, setup{
-			config:   func(c *gateway.Config) { c.PassErrors, c.UpstreamKey = true, secret },
+			config:   func(c *config.Config) { c.PassErrors, c.UpstreamKey = true, secret },
 			upstream: replying(http.StatusForbidden, secret+" has expired"),
 		})
 		r.request(t, "GET", "/", pro, nil).wantError(t, contract.Forbidden)

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -66,8 +67,8 @@ func TestRequestsGoThroughTheProxy(t *testing.T) {
 				io.WriteString(w, r.Proto+" "+r.Host+r.Header.Get("Proxy-Authorization"))
 			})
 			startOver(upstream, c.protocol)
-			r := newRig(t, setup{network: network, at: upstream.URL, config: func(c *gateway.Config) {
-				c.UpstreamProxy, c.Routes = "http://"+proxyUser+proxy, []gateway.Route{{Pattern: "/keep", KeepHost: true}}
+			r := newRig(t, setup{network: network, at: upstream.URL, config: func(c *config.Config) {
+				c.UpstreamProxy, c.Routes = "http://"+proxyUser+proxy, []config.Route{{Pattern: "/keep", KeepHost: true}}
 			}})
 			if c.protocol != "http" {
 				r.gateway.TrustUpstream(upstream.Certificate())
@@ -91,7 +92,7 @@ func TestWebSocketThroughTheProxy(t *testing.T) {
 		proxy, seen := startProxy(t, network)
 		r := newRig(t, setup{
 			network: network, raw: "HTTP/1.1 101 X\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\nhello\n",
-			config: func(c *gateway.Config) { c.UpstreamProxy = "http://" + proxyUser + proxy },
+			config: func(c *config.Config) { c.UpstreamProxy = "http://" + proxyUser + proxy },
 		})
 		conn := r.dial(t)
 		fmt.Fprintf(conn, "GET / HTTP/1.1\r\nHost: a\r\nX-Api-Key: %s\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n", free)
@@ -122,7 +123,7 @@ func TestFailuresOfTheProxy(t *testing.T) {
 			if c.response != "" {
 				proxy = startRawUpstream(t, network, c.response+"\r\nContent-Length: 0\r\n\r\n")
 			}
-			r := newRig(t, setup{network: network, at: c.scheme + "://api.example", config: func(c *gateway.Config) {
+			r := newRig(t, setup{network: network, at: c.scheme + "://api.example", config: func(c *config.Config) {
 				c.UpstreamProxy = strings.Replace(proxy, "//", "//"+proxyUser, 1)
 			}})
 			r.request(t, "GET", "/", free, nil).wantError(t, contract.UpstreamError)
@@ -149,7 +150,7 @@ func TestProxyOfTheEnvironment(t *testing.T) {
 			t.Setenv(name, value)
 			t.Setenv(strings.ToLower(name), value)
 		}
-		cfg, log := gateway.DefaultConfig(), &logs{}
+		cfg, log := config.Default(), &logs{}
 		cfg.UpstreamProxy = c.setting
 		upstream, _ := url.Parse(c.upstream)
 		_, err := gateway.New(cfg, upstream, struct{ gateway.Limiter }{}, slog.New(slog.NewJSONHandler(log, nil)))

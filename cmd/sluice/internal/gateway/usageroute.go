@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/admit"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
@@ -198,7 +199,7 @@ func (x *exchange) addKnownMeters(report *usageReport) *rejection {
 func (x *exchange) addNodesMeters(report *usageReport) *rejection {
 	names, perCall, guessed := report.tightest.TierMeters, contract.MaxMeters, false
 	if len(names) == 0 {
-		names, perCall, guessed = x.rules.routeMeters(), 1, true
+		names, perCall, guessed = x.rules.RouteMeters(), 1, true
 	}
 	for part := range slices.Chunk(names, perCall) {
 		all, err := x.peek(part, nil)
@@ -271,8 +272,8 @@ func (x *exchange) peekRejection(all client.AllDecision, err error) *rejection {
 
 // newUsageReads returns the counter for reads of usage, or nil if no route needs one. It shares the
 // counts of old, which may be nil.
-func newUsageReads(routes []Route, old *addressCounter) (*addressCounter, error) {
-	if !slices.ContainsFunc(routes, func(r Route) bool { return r.ShowUsage }) {
+func newUsageReads(routes []config.Route, old *addressCounter) (*addressCounter, error) {
+	if !slices.ContainsFunc(routes, func(r config.Route) bool { return r.ShowUsage }) {
 		return nil, nil //nolint:nilnil // there is nothing to count
 	}
 	tier, err := limiter.NewTier(limiter.TierSpec{Name: "usage", Windows: []limiter.Window{{Limit: usageReadsPerSecond, Per: time.Second}}})
@@ -280,19 +281,4 @@ func newUsageReads(routes []Route, old *addressCounter) (*addressCounter, error)
 		return nil, err
 	}
 	return old.withTier(tier)
-}
-
-// showProblems returns the problems of a route with ShowUsage. at is its path in the file.
-func (r *Route) showProblems(at string) []problem {
-	switch fields := strings.Fields(r.Pattern); {
-	case !r.ShowUsage:
-	case len(fields) > 0 && fields[0] != http.MethodGet:
-		return []problem{{Field: at + ".pattern", Text: "must start with GET on a route with show, such as GET /v1/usage"}}
-	case r.Public:
-		return []problem{{Field: at + ".public", Text: "a route with show cannot be public, because it shows the usage of an API key: remove public"}}
-	case r.Run || r.Unlimited || r.Cost > 0 || r.CostHeader != "" || len(r.meterNames()) > 0 || r.PassErrors || r.KeepHost:
-		return []problem{{Field: at + ".show", Text: "the gateway serves this route itself and does not count it: " +
-			"remove all fields except pattern, api and tiers"}}
-	}
-	return nil
 }

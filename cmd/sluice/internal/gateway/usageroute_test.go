@@ -10,14 +10,15 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 )
 
 const usagePath = "/v1/usage"
 
-func addUsageRoute(c *gateway.Config) {
-	c.Routes = append(c.Routes, gateway.Route{Pattern: "GET " + usagePath, ShowUsage: true})
+func addUsageRoute(c *config.Config) {
+	c.Routes = append(c.Routes, config.Route{Pattern: "GET " + usagePath, ShowUsage: true})
 }
 
 type shownUsage struct {
@@ -88,7 +89,7 @@ func TestUsageRouteShowsMoreMetersThanACallCanName(t *testing.T) {
 		for i := range n {
 			meters = append(meters, fmt.Sprintf("m%d: [{limit: %d}, {limit: 99, per: 1d}]", i, i+1))
 		}
-		r := newRig(t, setup{config: func(c *gateway.Config) {
+		r := newRig(t, setup{config: func(c *config.Config) {
 			c.Policy = mustParse(t, "tiers: {anonymous: {windows: [{limit: 5}], meters: {"+strings.Join(meters, ", ")+"}}}")
 			c.Routes = nil
 			addUsageRoute(c)
@@ -159,7 +160,7 @@ func TestUsageRouteInventsNoNumbers(t *testing.T) {
 		}
 	})
 	runInBubble(t, "limiting off", func(t *testing.T) {
-		r := pricedRig(t, setup{config: func(c *gateway.Config) { c.LimitingOff = true }})
+		r := pricedRig(t, setup{config: func(c *config.Config) { c.LimitingOff = true }})
 		r.request(t, "GET", usagePath, pro, nil).wantError(t, contract.ServiceUnavailable)
 	})
 	runInBubble(t, "lost counts", func(t *testing.T) {
@@ -185,17 +186,4 @@ func TestPagesMayReadTheUsage(t *testing.T) {
 			}
 		}
 	})
-}
-
-func TestWrongUsageRoutes(t *testing.T) {
-	for fields, want := range map[string]string{
-		"pattern: GET /u, show: limits":              `show: must be usage, is "limits"`,
-		"pattern: /u, show: usage":                   "pattern: must start with GET",
-		"pattern: GET /u, show: usage, public: true": "public: a route with show cannot be public",
-		"pattern: GET /u, show: usage, cost: 2":      "show: the gateway serves this route itself",
-	} {
-		if _, err := load(write(t, "routes: [{"+fields+"}]")); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: error %v, want %q", fields, err, want)
-		}
-	}
 }

@@ -29,7 +29,7 @@ func TestOnlyTheDefaultsWaitForASlowCluster(t *testing.T) {
 		"fail: closed": time.Second, "fail: open": client.DefaultTimeout, "timeout: 50ms": client.DefaultTimeout,
 	} {
 		runInBubble(t, setting, func(t *testing.T) {
-			config, err := load(write(t, setting))
+			config, err := loadConfig(t, setting, "")
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -2,8 +2,11 @@ package gateway
 
 import (
 	"io"
+	"slices"
 	"strings"
 	"time"
+
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 )
 
 // warnEvery is how often the same warning is logged at most.
@@ -32,6 +35,15 @@ func (l standardLog) Write(line []byte) (int, error) {
 			"check whether the upstream sends a body in response to HEAD")
 		return len(line), nil
 	}
-	l.gateway.warn("Go's HTTP library reported a problem", "error", l.gateway.rules.Load().keys.redact(text))
+	l.gateway.warn("Go's HTTP library reported a problem", "error", l.gateway.rules.Load().keys.Redact(text))
 	return len(line), nil
+}
+
+// warnOfDoubledVersion points out an upstream that was written like the base URL of OpenAI's SDKs.
+func (g *Gateway) warnOfDoubledVersion(routes []config.Route) {
+	hasVersion := func(r config.Route) bool { return r.API != "" && strings.Contains(" "+r.Pattern, " /v1/") }
+	if strings.HasSuffix(strings.TrimRight(g.upstream.Path, "/"), "/v1") && slices.ContainsFunc(routes, hasVersion) {
+		g.log.Warn("the upstream will get paths that start with /v1/v1, because the path of --upstream is prepended to every request path: " +
+			"remove /v1 from --upstream")
+	}
 }

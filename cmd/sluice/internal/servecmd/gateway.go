@@ -18,6 +18,7 @@ import (
 
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/address"
 	"github.com/overten/sluice/server/secure"
 )
@@ -101,17 +102,17 @@ func (f *gatewayFlags) serve(ctx context.Context, stdout io.Writer, log *slog.Lo
 		return err
 	}
 	run := gatewayRun{
-		config: gateway.DefaultConfig(), upstream: upstream, log: log, drainTimeout: f.drainTimeout,
+		config: config.Default(), upstream: upstream, log: log, drainTimeout: f.drainTimeout,
 		accessLog: f.accessLog, stdout: stdout, version: f.version,
 	}
-	var file *gateway.ConfigFile
+	var file *config.File
 	if f.configFile != "" {
-		file = gateway.OpenConfig(f.configFile)
+		file = config.Open(f.configFile)
 		if run.config, err = file.Load(); err != nil {
 			return err
 		}
 		if file.Empty() {
-			log.Warn("starting with the default configuration", "file", f.configFile, "reason", gateway.ErrEmpty.Error())
+			log.Warn("starting with the default configuration", "file", f.configFile, "reason", config.ErrEmpty.Error())
 		}
 	}
 	if run.options, err = f.dial.ClientOptions(log); err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
-	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -36,13 +36,13 @@ or CA file that the policy names for key lookups.`,
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			file := gateway.OpenConfig(args[0])
+			file := config.Open(args[0])
 			c, err := file.Load()
 			if err != nil {
 				return err
 			}
 			if file.Empty() {
-				return fmt.Errorf("%s: %w", args[0], gateway.ErrEmpty)
+				return fmt.Errorf("%s: %w", args[0], config.ErrEmpty)
 			}
 			return printGatewayConfig(cmd.OutOrStdout(), &c)
 		},
@@ -54,11 +54,11 @@ var everyPath = regexp.MustCompile(`^/(\{[^/]+\.\.\.\})?$`)
 
 // printGatewayConfig writes a table of the routes of c to w, and below it its settings for the upstream, its probable
 // mistakes and its policy's fingerprint. c.Policy must not be nil. An error comes from writing to w: the mistakes are only warnings.
-func printGatewayConfig(w io.Writer, c *gateway.Config) error {
+func printGatewayConfig(w io.Writer, c *config.Config) error {
 	rows := [][]string{{"route", "cost", "allowed for"}}
 	routes := c.Routes
-	if !slices.ContainsFunc(routes, func(r gateway.Route) bool { return everyPath.MatchString(r.Pattern) }) {
-		routes = append(slices.Clip(routes), gateway.Route{Pattern: "all others"})
+	if !slices.ContainsFunc(routes, func(r config.Route) bool { return everyPath.MatchString(r.Pattern) }) {
+		routes = append(slices.Clip(routes), config.Route{Pattern: "all others"})
 	}
 	for _, r := range routes {
 		takes, who := fmt.Sprint(max(r.Cost, 1)), "keys of all tiers"
@@ -131,7 +131,7 @@ func printGatewayConfig(w io.Writer, c *gateway.Config) error {
 }
 
 // passedErrorsText says where errors: pass applies. It returns "" if that is nowhere.
-func passedErrorsText(c *gateway.Config) string {
+func passedErrorsText(c *config.Config) string {
 	var exceptions []string
 	for _, r := range c.Routes {
 		if c.PassesErrors(&r) != c.PassErrors {
@@ -150,7 +150,7 @@ func passedErrorsText(c *gateway.Config) string {
 	return ""
 }
 
-func priceTable(models []gateway.Model) string {
+func priceTable(models []config.Model) string {
 	rows := [][]string{{"model", "input", "cached_input", "cache_write", "output", "allowed for"}}
 	for _, m := range models {
 		p, who := m.Price, "keys of "+cmp.Or(strings.Join(m.Tiers, ", "), "all tiers")

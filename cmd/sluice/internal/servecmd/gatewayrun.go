@@ -21,6 +21,7 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/address"
 	"github.com/overten/sluice/server/admin/probes"
 	"github.com/overten/sluice/server/metrics"
@@ -29,7 +30,7 @@ import (
 
 // A gatewayRun has what a gateway needs to run, after its flags and files were read.
 type gatewayRun struct {
-	config       gateway.Config
+	config       config.Config
 	upstream     *url.URL
 	options      []client.Option     // of the client that asks the nodes
 	credentials  *secure.Credentials // certificates of that client; nil: it speaks plain text

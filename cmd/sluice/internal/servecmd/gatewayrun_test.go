@@ -19,7 +19,7 @@ import (
 	"github.com/overten/sluice/client/clienttest"
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/cmd/sluice/internal/clitest"
-	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/memnet"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testlog"
@@ -65,7 +65,7 @@ func TestWarningWithoutANodeNamesTheFix(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer limiter.Close()
-			run := gatewayRun{config: gateway.Config{Fail: c.fail}, log: log.Logger(slog.LevelWarn)}
+			run := gatewayRun{config: config.Config{Fail: c.fail}, log: log.Logger(slog.LevelWarn)}
 			run.warnWithoutNode(t.Context(), limiter)
 			if !regexp.MustCompile(c.want).MatchString(log.String()) {
 				t.Errorf("the log is %q, want %s", log, c.want)
@@ -129,8 +129,8 @@ func TestGatewayIsNotItsOwnUpstream(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer limiter.Close()
-	config := filepath.Join(t.TempDir(), "gateway.yaml")
-	if err := os.WriteFile(config, []byte("limiter: "+limiter.Addr().String()), 0o600); err != nil {
+	cfg := filepath.Join(t.TempDir(), "gateway.yaml")
+	if err := os.WriteFile(cfg, []byte("limiter: "+limiter.Addr().String()), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	free, err := net.Listen("tcp", "127.0.0.1:0")
@@ -139,7 +139,7 @@ func TestGatewayIsNotItsOwnUpstream(t *testing.T) {
 	}
 	free.Close()
 	own := free.Addr().String()
-	code, _, stderr := command(t, "", "gateway", "--config", config, "--listen", own, "--upstream", "http://"+own)
+	code, _, stderr := command(t, "", "gateway", "--config", cfg, "--listen", own, "--upstream", "http://"+own)
 	if code != cli.ExitFailed || !strings.Contains(stderr, "this gateway's own address") {
 		t.Errorf("%d %q", code, stderr)
 	}

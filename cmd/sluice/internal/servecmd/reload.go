@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
-	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/cmd/sluice/internal/policycmd"
 	"github.com/overten/sluice/server/envoy/rules"
 )
@@ -85,7 +85,7 @@ func reloadBySignal(pid int) error {
 	policyFile, envoyConfig := cli.Unquoted(os.Getenv("SLUICE_POLICY")), cli.Unquoted(os.Getenv("SLUICE_ENVOY_CONFIG"))
 	switch gatewayConfig := cli.Unquoted(os.Getenv("SLUICE_CONFIG")); {
 	case gatewayConfig != "":
-		_, err = gateway.OpenConfig(gatewayConfig).Load()
+		_, err = config.Open(gatewayConfig).Load()
 	case policyFile != "":
 		err = policycmd.Check(context.Background(), io.Discard, cli.OutputFlag{}, policyFile, envoyConfig, "")
 	case envoyConfig != "":

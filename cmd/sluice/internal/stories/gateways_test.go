@@ -18,6 +18,7 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/httplimit"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/policy"
 )
@@ -40,12 +41,12 @@ routes:
 `, completionPath, meter, jobPath, reservedTokens)
 
 func openGateway(w *world) sender {
-	file := gateway.OpenConfig(w.write("gateway.yaml", gatewayConfig))
-	config, err := file.Load()
+	file := config.Open(w.write("gateway.yaml", gatewayConfig))
+	cfg, err := file.Load()
 	w.must(err)
 	upstream, err := url.Parse(w.serve(api(func(r *http.Request) string { return r.Header.Get(leaseHeader) })))
 	w.must(err)
-	g, err := gateway.New(config, upstream, w.newClient(config.ClientOptions()...), w.logger())
+	g, err := gateway.New(cfg, upstream, w.newClient(cfg.ClientOptions()...), w.logger())
 	w.must(err)
 	g.DialUpstreamWith(w.network.DialContext)
 	g.DialLookupsWith(w.network.Network.Dial)

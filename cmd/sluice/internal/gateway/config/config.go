@@ -1,4 +1,4 @@
-package gateway
+package config
 
 import (
 	"errors"
@@ -12,6 +12,8 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/apikey"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/httptext"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/upstream"
 	"github.com/overten/sluice/internal/address"
 	"github.com/overten/sluice/internal/lookedup"
@@ -21,10 +23,6 @@ import (
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/policy"
 )
-
-// LeaseHeader is the request header that has the id of a run's lease, for the upstream. A worker there may renew
-// and release the lease. The gateway removes the header from the requests and responses of clients.
-const LeaseHeader = "X-RateLimit-Lease"
 
 // Bounds of a Config.
 const (
@@ -94,13 +92,6 @@ type Config struct {
 	Routes []Route
 }
 
-// Anonymous says how requests without a key are limited, by client address.
-type Anonymous struct {
-	// Tier that an address counts under, or limits such as "=60/1m". The node must have or allow it too.
-	// Empty: see anonymous.go.
-	Tier string
-}
-
 // A Route has the rules for requests that match its pattern.
 type Route struct {
 	// Pattern is a pattern of net/http.ServeMux without a host: an optional method and a path, such as
@@ -142,9 +133,9 @@ type Route struct {
 	KeepHost bool
 }
 
-// DefaultConfig returns the configuration of a gateway without a file. It asks a node on this machine, has the
+// Default returns the configuration of a gateway without a file. It asks a node on this machine, has the
 // built-in policy, and refuses requests that no node decides. The sync ceiling is 300 s, and there are no routes.
-func DefaultConfig() Config {
+func Default() Config {
 	return Config{
 		Limiter:       "127.0.0.1:7070",
 		Fail:          client.FailClosed,
@@ -179,8 +170,8 @@ func (c *Config) PassesErrors(route *Route) bool {
 	return route.PassErrors || c.PassErrors && !route.ReplaceErrors
 }
 
-// validate returns an error with one line for each problem of c, or nil. Texts that look like API keys are masked in it.
-func (c *Config) validate() error {
+// Validate returns an error with one line for each problem of c, or nil. Texts that look like API keys are masked in it.
+func (c *Config) Validate() error {
 	var errs []error
 	found := c.problems()
 	c.redact(found)
@@ -197,12 +188,12 @@ func (c *Config) redact(found []problem) {
 	if len(c.keyProblems()) == 0 {
 		prefixes = append(prefixes, c.KeyPrefixes...)
 	}
-	keys := newKeyForm(prefixes)
+	keys := apikey.NewForm(prefixes)
 	for i, p := range found {
 		if strings.Contains(p.Field, "@") { // after a typo, the URL of upstream_proxy can be read as a field's name
 			p.Field = address.Redact(p.Field)
 		}
-		found[i].Field, found[i].Text = keys.redact(p.Field), keys.redact(p.Text)
+		found[i].Field, found[i].Text = keys.Redact(p.Field), keys.Redact(p.Text)
 	}
 }
 
@@ -253,7 +244,7 @@ func (c *Config) problems() []problem {
 	default:
 		report("policy", "keys that are not listed in the policy would have no tier: set default_tier or require_known_keys in the policy")
 	}
-	switch _, err := c.anonymousTier(); {
+	switch _, err := c.AnonymousTier(); {
 	case errors.Is(err, policy.ErrUnknownTier):
 		report("anonymous.tier", "the policy has no tier %q", c.Anonymous.Tier)
 	case err != nil:
@@ -311,7 +302,7 @@ func (c *Config) routeProblems() []problem {
 			report(at+".max_answer_reservation", "has no effect without usage, because it caps the tokens that usage reserves: "+
 				"add usage to this route, or remove this field")
 		}
-		if r.CostHeader != "" && !isToken(r.CostHeader) {
+		if r.CostHeader != "" && !httptext.IsToken(r.CostHeader) {
 			report(at+".cost_header", "must be the name of a header, such as X-Request-Cost")
 		}
 		if r.Unlimited && (r.Cost > 0 || r.CostHeader != "") {
@@ -328,7 +319,7 @@ func (c *Config) routeProblems() []problem {
 		}
 		found = append(found, c.tierProblems(at+".tiers", "route", r.Tiers)...)
 	}
-	if _, bad := newRouteTable(c.Routes); len(bad) > 0 {
+	if _, bad := NewRouteTable(c.Routes); len(bad) > 0 {
 		found = append(found, bad...)
 	}
 	return found
@@ -352,9 +343,20 @@ func (c *Config) tierProblems(at, what string, tiers []string) (found []problem)
 	return found
 }
 
-// isToken reports whether name can be that of a header.
-func isToken(name string) bool {
-	return name != "" && !strings.ContainsFunc(name, func(c rune) bool {
-		return c <= ' ' || c > '~' || strings.ContainsRune(`"(),/:;<=>?@[\]{}`, c)
-	})
+// defaultKeyPrefix is what API keys begin with, unless the configuration says otherwise.
+const defaultKeyPrefix = "sk_live_"
+
+// showProblems returns the problems of a route with ShowUsage. at is its path in the file.
+func (r *Route) showProblems(at string) []problem {
+	switch fields := strings.Fields(r.Pattern); {
+	case !r.ShowUsage:
+	case len(fields) > 0 && fields[0] != http.MethodGet:
+		return []problem{{Field: at + ".pattern", Text: "must start with GET on a route with show, such as GET /v1/usage"}}
+	case r.Public:
+		return []problem{{Field: at + ".public", Text: "a route with show cannot be public, because it shows the usage of an API key: remove public"}}
+	case r.Run || r.Unlimited || r.Cost > 0 || r.CostHeader != "" || len(r.meterNames()) > 0 || r.PassErrors || r.KeepHost:
+		return []problem{{Field: at + ".show", Text: "the gateway serves this route itself and does not count it: " +
+			"remove all fields except pattern, api and tiers"}}
+	}
+	return nil
 }

@@ -1,4 +1,4 @@
-package gateway
+package config
 
 import (
 	"cmp"
@@ -8,23 +8,24 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/httptext"
 	"github.com/overten/sluice/internal/yamlfile"
 )
 
-// A routeTable finds the route of a request by the rules of http.ServeMux. It is safe for concurrent use once
-// newRouteTable has returned it.
-type routeTable struct {
+// A RouteTable finds the route of a request by the rules of http.ServeMux. It is safe for concurrent use once
+// NewRouteTable has returned it.
+type RouteTable struct {
 	mux       *http.ServeMux
 	byPattern map[string]*Route
 }
 
-// defaultRoute is the route of requests that no pattern matches.
-var defaultRoute = &Route{}
+// DefaultRoute is the route of requests that no pattern matches.
+var DefaultRoute = &Route{}
 
-// newRouteTable returns a table of routes, and the problems of their patterns. Routes with a problem are not in the
+// NewRouteTable returns a table of routes, and the problems of their patterns. Routes with a problem are not in the
 // table. The table points into routes, which must not change afterwards.
-func newRouteTable(routes []Route) (*routeTable, []problem) {
-	t := &routeTable{http.NewServeMux(), make(map[string]*Route, len(routes))}
+func NewRouteTable(routes []Route) (*RouteTable, []problem) {
+	t := &RouteTable{http.NewServeMux(), make(map[string]*Route, len(routes))}
 	var bad []problem
 	for i := range routes {
 		r := &routes[i]
@@ -38,7 +39,7 @@ func newRouteTable(routes []Route) (*routeTable, []problem) {
 // add adds r to t and returns "". If the pattern of r is invalid or conflicts with another, it adds nothing, and returns the
 // reason. t keeps the pointer r. before has the routes that come before r in the configuration, only to name the other one of a
 // conflict.
-func (t *routeTable) add(r *Route, before []Route) string {
+func (t *RouteTable) add(r *Route, before []Route) string {
 	if text := checkPattern(r.Pattern); text != "" {
 		return text
 	}
@@ -63,11 +64,11 @@ func registers(mux *http.ServeMux, pattern string) (ok bool) {
 	return true
 }
 
-// match returns the route of r, or defaultRoute if no pattern matches: never nil. Requests share the route, so do not change it.
+// Match returns the route of r, or DefaultRoute if no pattern matches: never nil. Requests share the route, so do not change it.
 //
 // It ignores slashes at the end of the path if nothing matches otherwise, because to many upstreams the path with and
 // without them is the same. It also ignores them if only the route of the path without them has Usage.
-func (t *routeTable) match(r *http.Request) *Route {
+func (t *RouteTable) Match(r *http.Request) *Route {
 	route := t.lookup(r)
 	if route.Usage != "" || !strings.HasSuffix(r.URL.Path, "/") {
 		return route
@@ -75,23 +76,23 @@ func (t *routeTable) match(r *http.Request) *Route {
 	u := *r.URL
 	u.Path, u.RawPath = strings.TrimRight(u.Path, "/"), strings.TrimRight(u.RawPath, "/")
 	trimmed := http.Request{Method: r.Method, Host: r.Host, URL: &u}
-	if without := t.lookup(&trimmed); route == defaultRoute || without.Usage != "" {
+	if without := t.lookup(&trimmed); route == DefaultRoute || without.Usage != "" {
 		return without
 	}
 	return route
 }
 
-func (t *routeTable) lookup(r *http.Request) *Route {
+func (t *RouteTable) lookup(r *http.Request) *Route {
 	if len(t.byPattern) == 0 {
-		return defaultRoute
+		return DefaultRoute
 	}
 	_, pattern := t.mux.Handler(r)
-	return cmp.Or(t.byPattern[pattern], defaultRoute)
+	return cmp.Or(t.byPattern[pattern], DefaultRoute)
 }
 
-// unambiguous reports whether all upstreams understand the path of u as the gateway does. Upstreams differ over dot
+// Unambiguous reports whether all upstreams understand the path of u as the gateway does. Upstreams differ over dot
 // segments and escaped separators, so a request with these could evade the rules of its route.
-func unambiguous(u *url.URL) bool {
+func Unambiguous(u *url.URL) bool {
 	path := u.EscapedPath()
 	if !strings.HasPrefix(path, "/") {
 		return false
@@ -109,16 +110,16 @@ func unambiguous(u *url.URL) bool {
 // one costs a lookup of the whole path.
 const maxOverrides = 3
 
-// alike reports whether r has the same route for upstreams that read requests differently: some ignore what follows a
+// Alike reports whether r has the same route for upstreams that read requests differently: some ignore what follows a
 // semicolon in a segment, and some take the method from a header.
-func (t *routeTable) alike(r *http.Request) bool {
-	overrides := methodOverrides(r.Header)
+func (t *RouteTable) Alike(r *http.Request) bool {
+	overrides := MethodOverrides(r.Header)
 	slices.Sort(overrides)
 	if overrides = slices.Compact(overrides); len(overrides) > maxOverrides {
 		return false
 	}
 	for _, method := range overrides {
-		if t.match(&http.Request{Method: strings.ToUpper(method), Host: r.Host, URL: r.URL}) != t.match(r) {
+		if t.Match(&http.Request{Method: strings.ToUpper(method), Host: r.Host, URL: r.URL}) != t.Match(r) {
 			return false
 		}
 	}
@@ -130,27 +131,21 @@ func (t *routeTable) alike(r *http.Request) bool {
 		segments[i], _, _ = strings.Cut(segment, ";")
 	}
 	cut, err := url.ParseRequestURI(strings.Join(segments, "/"))
-	return err == nil && unambiguous(cut) && t.match(&http.Request{Method: r.Method, Host: r.Host, URL: cut}) == t.match(r)
+	return err == nil && Unambiguous(cut) && t.Match(&http.Request{Method: r.Method, Host: r.Host, URL: cut}) == t.Match(r)
 }
 
-// methodOverrides returns the methods that a request names in its headers. Some upstreams use them in place of the
+// MethodOverrides returns the methods that a request names in its headers. Some upstreams use them in place of the
 // request's own method.
-func methodOverrides(h http.Header) []string {
+func MethodOverrides(h http.Header) []string {
 	var methods []string
 	for name, values := range h {
-		if !beginsWithX(name) {
+		if !httptext.BeginsWithX(name) {
 			continue
 		}
-		switch plainName(name) {
+		switch httptext.PlainName(name) {
 		case "x-http-method-override", "x-http-method", "x-method-override":
 			methods = append(methods, values...)
 		}
 	}
 	return methods
-}
-
-// plainMethod reports whether all upstreams understand method as the gateway does. To many upstreams post and POST
-// are the same. CONNECT is not plain either, because ServeMux does not clean the path of such a request.
-func plainMethod(method string) bool {
-	return method == strings.ToUpper(method) && method != http.MethodConnect
 }

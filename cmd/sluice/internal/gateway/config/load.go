@@ -1,4 +1,4 @@
-package gateway
+package config
 
 import (
 	"cmp"
@@ -28,7 +28,7 @@ type namedFiles struct {
 // in the problems.
 func parseConfig(data []byte, open namedFiles) (Config, []problem) {
 	d := newDecoder()
-	c := DefaultConfig()
+	c := Default()
 	if root := d.document(data); root != nil {
 		d.config(&c, yamlfile.Root(root), open)
 	}

@@ -1,4 +1,4 @@
-package gateway
+package config
 
 import (
 	"cmp"
@@ -54,8 +54,8 @@ func (r *Route) meterNames() []string {
 	return names
 }
 
-// routeMeters returns the name of each meter that a route uses, once.
-func (c *Config) routeMeters() (names []string) {
+// RouteMeters returns the name of each meter that a route uses, once.
+func (c *Config) RouteMeters() (names []string) {
 	for i := range c.Routes {
 		names = append(names, c.Routes[i].meterNames()...)
 	}
@@ -119,7 +119,7 @@ func (c *Config) meterMistakes(r *Route) (all []Mistake) {
 // misspelledMeters returns a mistake for each meter that no route takes, if its tier lacks one that a
 // route takes. Such a tier has no limit where it seems to have one. c must be valid.
 func (c *Config) misspelledMeters() (all []Mistake) {
-	taken := c.routeMeters()
+	taken := c.RouteMeters()
 	for _, t := range c.Policy.KeyTiers() {
 		lacking := slices.IndexFunc(taken, func(name string) bool { return t.Meter(name) == nil })
 		for _, m := range t.Meters() {
@@ -157,9 +157,9 @@ var modelPaths = []string{"/v1/chat/completions", "/v1/completions", "/v1/respon
 // usageMistakes returns one mistake, which lists the paths, if a POST to some of modelPaths counts tokens, and a tier that
 // limits those tokens may use others that count none. Otherwise it returns nil. c must be valid.
 func (c *Config) usageMistakes() []Mistake {
-	table, _ := newRouteTable(c.Routes)
+	table, _ := NewRouteTable(c.Routes)
 	routeOf := func(path string) *Route {
-		return table.match(&http.Request{Method: http.MethodPost, URL: &url.URL{Path: path}})
+		return table.Match(&http.Request{Method: http.MethodPost, URL: &url.URL{Path: path}})
 	}
 	var meter string
 	for _, path := range modelPaths {

@@ -1,9 +1,8 @@
-package gateway_test
+package config_test
 
 import (
-	"log/slog"
+	"fmt"
 	"net/netip"
-	"net/url"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -13,25 +12,24 @@ import (
 	"time"
 
 	"github.com/overten/sluice/client"
-	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/address"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/policy"
 )
 
-func load(path string) (gateway.Config, error) { return gateway.OpenConfig(path).Load() }
+func load(path string) (config.Config, error) { return config.Open(path).Load() }
 
 // The sample file has the values that apply without a file, except for its routes.
 func TestSampleIsTheDefault(t *testing.T) {
-	got, err := load("../../../../docs/gateway.yaml")
+	got, err := load("../../../../../docs/gateway.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if len(got.Routes) != 2 || !got.Routes[0].Run || !got.Routes[1].Public {
 		t.Errorf("routes are %+v", got.Routes)
 	}
-	want := gateway.DefaultConfig()
+	want := config.Default()
 	if got.Policy.Fingerprint() != want.Policy.Fingerprint() {
 		t.Error("the sample's policy is not the built-in one")
 	}
@@ -90,21 +88,21 @@ routes:
 	if got.Policy.Keys() != 1 {
 		t.Errorf("the policy has %d keys", got.Policy.Keys())
 	}
-	want := gateway.Config{
+	want := config.Config{
 		Limiter: "dns:///sluice:7070", Fail: client.FailOpen, Timeout: 20 * time.Millisecond, HasTimeout: true, Policy: got.Policy,
 		Allowance:   &client.Allowance{PerKey: 5, Total: 1000},
 		KeyPrefixes: []string{"ab_", "sk_test_"},
-		Memory:      gateway.Memory{Prompts: 64 << 20, Connections: 1 << 30},
-		CORS:        gateway.CORS{Origins: []string{"https://app.example", "http://localhost:3000"}},
-		Refusals: map[contract.Code]gateway.Refusal{
+		Memory:      config.Memory{Prompts: 64 << 20, Connections: 1 << 30},
+		CORS:        config.CORS{Origins: []string{"https://app.example", "http://localhost:3000"}},
+		Refusals: map[contract.Code]config.Refusal{
 			contract.RateLimitExceeded: {Message: "Slow down."}, contract.Forbidden: {Body: "<p>No.", Type: "text/html"},
 		},
-		Anonymous: gateway.Anonymous{Tier: "low"},
+		Anonymous: config.Anonymous{Tier: "low"},
 		TrustedProxies: []netip.Prefix{
 			netip.MustParsePrefix("10.0.0.0/8"), netip.MustParsePrefix("::1/128"), netip.MustParsePrefix("192.0.2.1/32"),
 		},
 		SyncCeiling: 2 * time.Minute, LookupTimeout: 2 * time.Second,
-		Routes: []gateway.Route{
+		Routes: []config.Route{
 			{Pattern: "POST /runs", Run: true, Tiers: []string{"high"}}, {Pattern: "/files/{id}"}, {Pattern: "GET /{$}", Public: true},
 		},
 	}
@@ -272,37 +270,6 @@ func TestPolicyThatListsAllKeysNeedsNoDefaultTier(t *testing.T) {
 	}
 }
 
-// A misspelled method is valid in HTTP, so the gateway accepts it and logs a warning.
-func TestUnusualMethodIsWarnedOf(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
-		r := newRig(t, setup{config: func(c *gateway.Config) {
-			c.Routes = []gateway.Route{{Pattern: "PSOT /run", Run: true}, {Pattern: "GTE\t/z"}, {Pattern: "PROPFIND /x"}, {Pattern: "/y"}}
-		}})
-		if log := r.logs.String(); strings.Count(log, "a route has an unusual HTTP method") != 2 || !strings.Contains(log, "PSOT /run") {
-			t.Errorf("the log says %s", log)
-		}
-	})
-}
-
-// New refuses an upstream that cannot be reached because its URL is wrong.
-func TestUpstreamsOfNoUse(t *testing.T) {
-	for upstream, want := range map[string]string{
-		"http://api:99999": "has a port that is not from 1 to 65535", "http://api:0": "has a port", "http://*:9000": "contains '*'",
-		"http://a,b": "contains ','", "http://:9000": "has no host", "ftp://api": "must be a URL", "http://api?x": "must not contain a user, a query",
-		"http://api": "", "https://[::1]/v1": "", "http://api:9000/": "", "http://127.0.0.1:80": "",
-	} {
-		u, err := url.Parse(upstream)
-		if err != nil {
-			t.Fatal(err)
-		}
-		cfg := gateway.DefaultConfig()
-		_, err = gateway.New(cfg, u, &client.Client{}, slog.New(slog.DiscardHandler))
-		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
-			t.Errorf("%s: %v, want %q", upstream, err, want)
-		}
-	}
-}
-
 func TestNumbersWithLeadingZeros(t *testing.T) {
 	c, err := load(write(t, "allowance: {per_key: 08, total: 0100}"))
 	if err != nil || c.Allowance.PerKey != 8 || c.Allowance.Total != 100 {
@@ -310,5 +277,64 @@ func TestNumbersWithLeadingZeros(t *testing.T) {
 	}
 	if _, err := load(write(t, "memory: {connections: 0100000000}")); err == nil || !strings.Contains(err.Error(), "leading zero") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestMistakesInTheAllowance(t *testing.T) {
+	for text, want := range map[string]string{
+		"allowance: {}":                          "no effect",
+		"fail: open\nallowance: {per_key: 1000}": "use up the whole fail-open allowance",
+		"fail: open\nallowance: {}":              "[]",
+	} {
+		c, err := load(write(t, text))
+		if got := fmt.Sprint(c.Mistakes()); err != nil || !strings.Contains(got, want) {
+			t.Errorf("%q: %s, %v; want %q", text, got, err, want)
+		}
+	}
+}
+
+func TestWrongPrices(t *testing.T) {
+	const model, route = "models: {a: {input: 1, output: 1}}\n", "routes: [{pattern: /, api: openai, %s}]"
+	for text, want := range map[string]string{
+		"models: {}":                          "models: must have 1 to",
+		"models: [a]":                         "models: must be a mapping",
+		"models: {a: 1}":                      "models.a: must be a mapping",
+		"models: {a: }":                       "models.a:",
+		"models: {a: {input: 1}}":             "models.a: output is required",
+		"models: {a: {input: -1, output: 1}}": "models.a.input: must be 0 or a positive decimal number",
+		"models: {a: {input: 1, output: 1, tiers: [gold]}}":            `models.a.tiers[0]: the policy has no tier "gold"`,
+		"models: {a: {input: 1, output: 1}, a: {input: 1, output: 1}}": "given twice",
+		"models: {a: {input: 1, output: 1}, A: {input: 1, output: 1}}": "only in case",
+		`models: {"a?*": {input: 1, output: 1}}`:                       "a pattern may contain only",
+		fmt.Sprintf(route, "usage: a, plain_usage: b"):                 "plain_usage: would count the same",
+		model + fmt.Sprintf(route, "plain_usage: b"):                   "plain_usage: needs usage as well",
+		model + fmt.Sprintf(route, "usage: a, plain_usage: a"):         "choose a separate meter",
+		model + fmt.Sprintf(route, "usage: a, plain_usage: B"):         "routes[0].plain_usage:",
+	} {
+		if _, err := load(write(t, text)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: error %v, want %q", text, err, want)
+		}
+	}
+	for text, want := range map[string]string{
+		model: "models has no effect",
+		`models: {a: {input: 1, output: 2}, "*": {input: 1, output: 1}}`:                `"*" is cheaper`,
+		`models: {a: {input: 1, output: 1, tiers: [free]}, "*": {input: 1, output: 1}}`: `"*" is cheaper`,
+	} {
+		if c, err := load(write(t, text)); err != nil || !strings.Contains(fmt.Sprint(c.Mistakes()), want) {
+			t.Errorf("%s: error %v, want a warning with %q", text, err, want)
+		}
+	}
+}
+
+func TestWrongUsageRoutes(t *testing.T) {
+	for fields, want := range map[string]string{
+		"pattern: GET /u, show: limits":              `show: must be usage, is "limits"`,
+		"pattern: /u, show: usage":                   "pattern: must start with GET",
+		"pattern: GET /u, show: usage, public: true": "public: a route with show cannot be public",
+		"pattern: GET /u, show: usage, cost: 2":      "show: the gateway serves this route itself",
+	} {
+		if _, err := load(write(t, "routes: [{"+fields+"}]")); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: error %v, want %q", fields, err, want)
+		}
 	}
 }

@@ -1,18 +1,17 @@
-package gateway
+// Package apikey finds API keys in requests, and keeps them and other secrets out of logs and errors.
+package apikey
 
 import (
 	"net/http"
+	"net/url"
 	"regexp"
 	"strings"
 
 	"github.com/overten/sluice/limiter/contract"
 )
 
-// defaultKeyPrefix is what API keys begin with, unless the configuration says otherwise.
-const defaultKeyPrefix = "sk_live_"
-
-// A keyForm knows what API keys look like. It finds them in requests, and removes them from texts for the log.
-type keyForm struct {
+// A Form knows what API keys look like. It finds them in requests, and removes them from texts for the log.
+type Form struct {
 	prefixes []string       // empty: a key may begin with anything
 	like     *regexp.Regexp // matches what looks like a key; nil if keys have no prefix
 }
@@ -21,11 +20,11 @@ type keyForm struct {
 // words, as sk_ does in task_1.
 const distinctPrefix = 8
 
-// newKeyForm returns the form of keys that begin with one of prefixes. Without prefixes any token may be a key, and
-// redact and inID then find none.
-func newKeyForm(prefixes []string) *keyForm {
+// NewForm returns the form of keys that begin with one of prefixes. Without prefixes any token may be a key, and
+// redact and InID then find none.
+func NewForm(prefixes []string) *Form {
 	if len(prefixes) == 0 {
-		return &keyForm{}
+		return &Form{}
 	}
 	forms := make([]string, len(prefixes))
 	for i, p := range prefixes {
@@ -36,40 +35,40 @@ func newKeyForm(prefixes []string) *keyForm {
 	}
 	// A key may have full stops in it. One behind it belongs to the sentence.
 	like := regexp.MustCompile(`(` + strings.Join(forms, "|") + `)(?:\.*[A-Za-z0-9_~+/=%-])*`)
-	return &keyForm{prefixes, like}
+	return &Form{prefixes, like}
 }
 
-// of returns the API key in the headers of a request, or "" if there is none.
-func (f *keyForm) of(h http.Header) string { return contract.KeyOf(h, f.prefixes...) }
+// Of returns the API key in the headers of a request, or "" if there is none.
+func (f *Form) Of(h http.Header) string { return contract.KeyOf(h, f.prefixes...) }
 
-// redact returns s with "…" in place of the rest of each API key, behind the key's prefix.
-func (f *keyForm) redact(s string) string {
+// Redact returns s with "…" in place of the rest of each API key, behind the key's prefix.
+func (f *Form) Redact(s string) string {
 	if f.like == nil {
 		return s
 	}
 	return f.like.ReplaceAllString(s, "$1…")
 }
 
-// maxSecrets limits how often redactFor searches a text. The longest usual credentials, those of
+// maxSecrets limits how often RedactFor searches a text. The longest usual credentials, those of
 // Digest and OAuth 1, have about a dozen words.
 const maxSecrets = 32
 
-// redactFor returns s without API keys, like redact. It also removes the given secrets and the
+// RedactFor returns s without API keys, like redact. It also removes the given secrets and the
 // credentials in the request headers h, whether they look like keys or not. If there are more than
 // maxSecrets in all, it hides the whole text.
-func (f *keyForm) redactFor(h http.Header, s string, secrets ...string) string {
+func (f *Form) RedactFor(h http.Header, s string, secrets ...string) string {
 	secrets = append(contract.Credentials(h), secrets...)
 	if len(secrets) > maxSecrets {
 		return "…"
 	}
-	return f.redact(hide(s, secrets))
+	return f.Redact(hide(s, secrets))
 }
 
-// inID reports whether a request id contains an API key. Such an id must not be used, as ids are logged.
-func (f *keyForm) inID(id string) bool { return f.like != nil && f.like.MatchString(id) }
+// InID reports whether a request id contains an API key. Such an id must not be used, as ids are logged.
+func (f *Form) InID(id string) bool { return f.like != nil && f.like.MatchString(id) }
 
-// longSecret is the length from which a secret is also found within words.
-const longSecret = 16
+// LongSecret is the length from which a secret is also found within words.
+const LongSecret = 16
 
 // hide returns s with "…" in place of each secret that findSecret finds. It searches only the
 // original text: a secret can be one byte of "…", and replacing within replacements would make the
@@ -109,7 +108,7 @@ func findSecret(s, secret string, from int) (start, end int) {
 		for strings.HasPrefix(s[end:], secret) {
 			end += len(secret)
 		}
-		if len(secret) >= longSecret || !endsInWord(s[:start]) && !beginsInWord(s[end:]) {
+		if len(secret) >= LongSecret || !endsInWord(s[:start]) && !beginsInWord(s[end:]) {
 			return start, end
 		}
 	}
@@ -121,4 +120,18 @@ func beginsInWord(s string) bool { return s != "" && wordByte(s[0]) }
 
 func wordByte(c byte) bool {
 	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9'
+}
+
+// Reveals reports whether s has secret in it, also with the escapes of URLs. The secret "" is nowhere. One with fewer than
+// LongSecret bytes counts only as a word of its own.
+func Reveals(s, secret string) bool {
+	if secret == "" {
+		return false
+	}
+	if start, _ := findSecret(s, secret, 0); start >= 0 {
+		return true
+	}
+	plain, _ := url.PathUnescape(s)
+	start, _ := findSecret(plain, secret, 0)
+	return start >= 0
 }

@@ -1,10 +1,11 @@
-package gateway
+package config
 
 import (
 	"slices"
 	"strings"
 
 	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/apikey"
 )
 
 // A Mistake is a setting of a Config that is valid but probably wrong.
@@ -19,7 +20,7 @@ type Mistake struct {
 func (c *Config) Mistakes() (all []Mistake) {
 	warn := func(text string, details ...any) { all = append(all, Mistake{text, details}) }
 	if c.LimitingOff {
-		warn(limitingOffWarning)
+		warn(LimitingOffWarning)
 	}
 	if c.Allowance != nil && c.Fail == client.FailClosed {
 		warn("allowance has no effect, because the gateway fails closed: set fail: open, or remove allowance")
@@ -52,22 +53,35 @@ func (c *Config) Mistakes() (all []Mistake) {
 			"and set require_known_keys")
 	}
 	switch {
-	case c.UpstreamKey == "" || len(c.UpstreamKey) >= longSecret:
-	case c.upstreamSecret() == "":
+	case c.UpstreamKey == "" || len(c.UpstreamKey) >= apikey.LongSecret:
+	case c.UpstreamSecret() == "":
 		warn("the key in upstream_key_file looks like a short placeholder, so the gateway does not keep it secret. " +
 			"Put the upstream's real key in the file. If the upstream needs no key, remove upstream_key_file, and the upstream will get the clients' keys")
 	default:
 		warn("the key in upstream_key_file is short, and the gateway hides every upstream error or header that contains the key as a word: "+
-			"use a longer key, or remove upstream_key_file if the upstream needs no key", "recommended_length", longSecret)
+			"use a longer key, or remove upstream_key_file if the upstream needs no key", "recommended_length", apikey.LongSecret)
 	}
 	return slices.Concat(all, c.lookupMistakes(), c.misspelledMeters(), c.usageMistakes(), c.modelMistakes())
 }
 
-// warnOfDoubledVersion points out an upstream that was written like the base URL of OpenAI's SDKs.
-func (g *Gateway) warnOfDoubledVersion(routes []Route) {
-	hasVersion := func(r Route) bool { return r.API != "" && strings.Contains(" "+r.Pattern, " /v1/") }
-	if strings.HasSuffix(strings.TrimRight(g.upstream.Path, "/"), "/v1") && slices.ContainsFunc(routes, hasVersion) {
-		g.log.Warn("the upstream will get paths that start with /v1/v1, because the path of --upstream is prepended to every request path: " +
-			"remove /v1 from --upstream")
+// tiersBelowCost returns the names of the tiers whose limit is below the cost of r, so that their requests can never pass. It
+// looks at the tiers of keys that may use the route, and on a public route at that of addresses. c must be valid. It leaves
+// out shadow tiers, which deny nothing.
+func (c *Config) tiersBelowCost(r *Route) (names []string) {
+	if r.Unlimited || r.Cost <= 1 || c.Policy.BuiltIn() {
+		return nil
 	}
+	tiers := c.Policy.KeyTiers()
+	if addresses, err := c.AnonymousTier(); err == nil && r.Public && !slices.Contains(tiers, addresses.Local) {
+		tiers = append(tiers, addresses.Local)
+	}
+	for _, t := range tiers {
+		if t.Limit() < r.Cost && !t.Shadow() && r.isFor(t) {
+			names = append(names, t.Name())
+		}
+	}
+	return names
 }
+
+// LimitingOffWarning is logged while limiting is switched off.
+const LimitingOffWarning = `limiting is off, so no requests are counted or limited: to turn it back on, remove "limiting: off" from the configuration`

@@ -1,4 +1,4 @@
-package gateway
+package config
 
 import (
 	"cmp"
@@ -20,9 +20,9 @@ const maxFileSize = 1 << 20
 // disk or a failed template leaves such a file, and the defaults would open all routes to every tier.
 var ErrEmpty = errors.New("the file is empty, so it has no routes and no policy: restore its contents, or write {} in it to use the defaults")
 
-// A ConfigFile is a configuration file and the files that it names. It notices when one of them changes. Its
+// A File is a configuration file and the files that it names. It notices when one of them changes. Its
 // methods must not be called at the same time.
-type ConfigFile struct {
+type File struct {
 	path          string
 	watch         *filewatch.Watcher
 	named, before map[string]*filewatch.Watcher // of the files that it names, and that it named at the Load before, by their paths
@@ -32,9 +32,9 @@ type ConfigFile struct {
 	unread        string                        // why one of the files could not be read; "": both could
 }
 
-// OpenConfig returns the configuration file at path. It reads nothing yet.
-func OpenConfig(path string) *ConfigFile {
-	return &ConfigFile{path: path, watch: filewatch.New(path)}
+// Open returns the configuration file at path. It reads nothing yet.
+func Open(path string) *File {
+	return &File{path: path, watch: filewatch.New(path)}
 }
 
 // Load reads the file and those that it names. Fields that are missing have the values of [DefaultConfig].
@@ -46,7 +46,7 @@ func OpenConfig(path string) *ConfigFile {
 //
 // An empty file gives the defaults the first time, so that a gateway can start with it: see [ConfigFile.Empty]. Once Load
 // has succeeded, an empty file gives [ErrEmpty].
-func (f *ConfigFile) Load() (Config, error) {
+func (f *File) Load() (Config, error) {
 	f.unread = ""
 	data, err := f.read()
 	if err != nil {
@@ -69,10 +69,10 @@ func (f *ConfigFile) Load() (Config, error) {
 }
 
 // Empty reports whether the file was empty when Load last read it, as [ErrEmpty] defines that.
-func (f *ConfigFile) Empty() bool { return f.empty }
+func (f *File) Empty() bool { return f.empty }
 
 // ReadFailure returns why the last Load could not read one of the files, or "" if it could.
-func (f *ConfigFile) ReadFailure() string { return f.unread }
+func (f *File) ReadFailure() string { return f.unread }
 
 func isEmpty(data []byte) bool {
 	d := newDecoder()
@@ -81,7 +81,7 @@ func isEmpty(data []byte) bool {
 
 // read returns the contents of the configuration file, and notes its state for changed. It returns an error if the
 // file cannot be read.
-func (f *ConfigFile) read() ([]byte, error) {
+func (f *File) read() ([]byte, error) {
 	f.watch.BeginRead()
 	data, err := textfile.Read(f.path, maxFileSize)
 	if err != nil {
@@ -98,7 +98,7 @@ func (f *ConfigFile) read() ([]byte, error) {
 // beginRead must be called by Load just before it reads a file that the configuration names. A relative path starts at the
 // folder of the configuration file. It adds the file to those that changed looks at, and returns the path to open and the
 // file's watcher. If reading fails, the caller must call ReadFailed of the watcher.
-func (f *ConfigFile) beginRead(path string) (string, *filewatch.Watcher) {
+func (f *File) beginRead(path string) (string, *filewatch.Watcher) {
 	if !filepath.IsAbs(path) {
 		path = filepath.Join(filepath.Dir(f.path), path)
 	}
@@ -110,7 +110,7 @@ func (f *ConfigFile) beginRead(path string) (string, *filewatch.Watcher) {
 // readPolicy loads the policy file at the path name, and watches it from now on. A relative path starts at the folder of the
 // configuration file. If the file or one that it names cannot be read, as opposed to being invalid, readPolicy also sets
 // f.unread, and changed keeps asking for another try. Only Load may call it.
-func (f *ConfigFile) readPolicy(name string) (*policy.Policy, error) {
+func (f *File) readPolicy(name string) (*policy.Policy, error) {
 	path, watch := f.beginRead(name)
 	p, err := policy.Load(path)
 	// Files that the gateway already uses aren't checked: it still has their contents, and their loss
@@ -128,7 +128,7 @@ func (f *ConfigFile) readPolicy(name string) (*policy.Policy, error) {
 // readUpstreamKey returns the upstream's key from the file at the path name, and watches the file from now on. A relative path
 // starts at the folder of the configuration file. If the file cannot be read, it sets f.unread. The error lacks name, which
 // may be the key by mistake. Only Load may call it.
-func (f *ConfigFile) readUpstreamKey(name string) (string, error) {
+func (f *File) readUpstreamKey(name string) (string, error) {
 	path, watch := f.beginRead(name)
 	if abs, err := filepath.Abs(path); err == nil { // the error of a relative path names the working directory
 		path = abs
@@ -142,9 +142,9 @@ func (f *ConfigFile) readUpstreamKey(name string) (string, error) {
 	return parseUpstreamKey(data)
 }
 
-// changed reports whether the configuration file, or one that it names, should be read again: the caller then calls Load. Call it
+// Changed reports whether the configuration file, or one that it names, should be read again: the caller then calls Load. Call it
 // every [filewatch.Interval], and never at the same time as Load.
-func (f *ConfigFile) changed() bool {
+func (f *File) Changed() bool {
 	changed := f.watch.Changed()
 	for _, watch := range f.named {
 		changed = watch.Changed() || changed
@@ -152,5 +152,5 @@ func (f *ConfigFile) changed() bool {
 	return changed
 }
 
-// isPipe reports whether the configuration file is a pipe, which can be read only once.
-func (f *ConfigFile) isPipe() bool { return f.watch.IsPipe() }
+// IsPipe reports whether the configuration file is a pipe, which can be read only once.
+func (f *File) IsPipe() bool { return f.watch.IsPipe() }
