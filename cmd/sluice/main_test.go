@@ -277,6 +277,15 @@ func TestHelp(t *testing.T) {
 	}
 }
 
+func TestHelpFitsATerminal(t *testing.T) {
+	root := newRoot()
+	for _, cmd := range append(subcommands(root), root) {
+		_, help, _ := command(t, "", append(strings.Fields(cmd.CommandPath())[1:], "--help")...)
+		clitest.WantAll(t, help, "Usage: "+cmd.CommandPath(), "--help")
+		clitest.Fits(t, help)
+	}
+}
+
 // An error of the client is printed once, and not logged too.
 func TestAcquireTellsAnErrorOnce(t *testing.T) {
 	var logged bytes.Buffer

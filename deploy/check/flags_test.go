@@ -39,7 +39,7 @@ func flagsOf(t *testing.T, command string) (flags []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, m := range regexp.MustCompile(`(?m)^\s+(?:-\w, )?(--[a-z0-9-]+)`).FindAllStringSubmatch(string(help), -1) {
+	for _, m := range regexp.MustCompile(`(?m)^  (?:-\w, |    )(--[a-z0-9-]+)`).FindAllStringSubmatch(string(help), -1) {
 		flags = append(flags, m[1])
 	}
 	return flags

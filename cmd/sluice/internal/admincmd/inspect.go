@@ -27,8 +27,8 @@ If the policy lists the key, inspect shows the tier from the policy. For other k
 or --limit. Without these flags, it uses the tier of the key's latest request, which nodes remember
 for one to two minutes. After that, inspect assumes the default tier and marks it as assumed.
 
-If the policy has key_lookup, inspect shows the status and tier that the nodes are enforcing. It also
-looks the key up in your application, and reports a difference or a failed lookup.
+If the policy has key_lookup, inspect shows the status and tier that the nodes are enforcing. It
+also looks the key up in your application, and reports a difference or a failed lookup.
 
 For a key in an organization, inspect also shows the organization's usage.
 

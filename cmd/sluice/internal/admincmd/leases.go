@@ -35,8 +35,8 @@ Each key is shown by its identity, which is the hash that nodes use for the key.
 the policy or from your application is shown too. To see the leases of one key, including the meter
 units that they reserve, use sluice inspect.
 
-If a key has no limits of its own, its leases are listed under its organization. Two keys can use the
-same run ID, so an organization can have several leases with that ID.`,
+If a key has no limits of its own, its leases are listed under its organization. Two keys can use
+the same run ID, so an organization can have several leases with that ID.`,
 		Example: `  sluice leases
   sluice leases --limit 5 --admin 10.0.0.2:7090 -o json`,
 		Args: cli.OnlyFlags,

@@ -18,9 +18,9 @@ func newUsageAccept() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "accept",
 		Short: "Accept the current counts as correct after a first start or a failure",
-		Long: `Accept tells the cluster that all current counts are correct, although earlier requests may be missing
-from them. Run it when a new cluster has its customers' usage, or when you have decided to live with
-what a failure has lost. It changes no count.
+		Long: `Accept tells the cluster that all current counts are correct, although earlier requests may be
+missing from them. Run it when a new cluster has its customers' usage, or when you have decided to
+live with what a failure has lost. It changes no count.
 
 Decisions are exact again, instead of recovering or degraded, and sluice status stops reporting the
 earlier losses. Limits that --when-lost has halved or closed apply normally again. The next failure

@@ -70,9 +70,12 @@ child has exited. That includes background processes, but not daemons that start
 		Example: `  sluice acquire --key sk_live_abc --tier pro -- ./job --fast
   sluice acquire --key sk_live_abc --run nightly --request-cost 1 -- make report
   sluice acquire --key sk_live_abc --limit 60/1m --runs 2 -- ./job
-  sluice acquire --key sk_live_abc --reserve 2000 -- sh -c './ask > tokens; sluice release --cost "$(cat tokens)"'
-  sluice acquire --key sk_live_abc --reserve 1 --meter tokens=2000 -- sh -c 'sluice release --meter tokens="$(./ask)"'
-  lease=$(sluice acquire --key sk_live_abc --ttl 10m) && { ./job; sluice release --lease-id "$lease"; }`,
+  sluice acquire --key sk_live_abc --reserve 2000 -- \
+    sh -c './ask > tokens; sluice release --cost "$(cat tokens)"'
+  sluice acquire --key sk_live_abc --reserve 1 --meter tokens=2000 -- \
+    sh -c 'sluice release --meter tokens="$(./ask)"'
+  lease=$(sluice acquire --key sk_live_abc --ttl 10m) &&
+    { ./job; sluice release --lease-id "$lease"; }`,
 		RunE: a.run,
 	}
 	a.flags.AddForGateways(cmd)

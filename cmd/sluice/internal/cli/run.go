@@ -48,6 +48,7 @@ func PrepareRoot(root *cobra.Command) *cobra.Command {
 		WarnOfRepeatedSubjects(cmd.Flags(), cmd.ErrOrStderr())
 		return CompleteFlags(cmd.Flags())
 	}
+	root.SetUsageFunc(Usage())
 	root.InitDefaultHelpCmd()
 	if help, _, err := root.Find([]string{"help"}); err == nil {
 		help.Args = func(_ *cobra.Command, topic []string) error { // cobra itself would repeat an API key

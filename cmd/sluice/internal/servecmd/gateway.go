@@ -52,7 +52,8 @@ node responds. See docs/sluice-gateway.md.
 
 The gateway reloads its configuration and policy when the files change, and on SIGHUP. If a file is
 invalid, the gateway keeps the previous version. Changing these settings needs a restart: limiter,
-fail, allowance, timeout and upstream_proxy. To reload all files and see the result, run sluice reload.
+fail, allowance, timeout and upstream_proxy. To reload all files and see the result, run sluice
+reload.
 
 To turn off all limits in an emergency, add the line "limiting: off" to the configuration.
 
@@ -61,8 +62,10 @@ On SIGTERM or SIGINT, the gateway finishes its in-flight requests and exits.
 The --tls-* flags secure the connections to the nodes. The --listen-tls-* flags secure the
 connections from your API's clients.`,
 		Example: `  sluice gateway --upstream http://127.0.0.1:9000
-  sluice gateway --upstream http://api.internal --config gateway.yaml --listen 0.0.0.0:8080 --admin 0.0.0.0:8090
-  sluice gateway --upstream http://api.internal --listen 0.0.0.0:443 --listen-tls-cert api.pem --listen-tls-key api.key`,
+  sluice gateway --upstream http://api.internal --config gateway.yaml \
+    --listen 0.0.0.0:8080 --admin 0.0.0.0:8090
+  sluice gateway --upstream http://api.internal --listen 0.0.0.0:443 \
+    --listen-tls-cert api.pem --listen-tls-key api.key`,
 		Args: cli.OnlyFlags,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			stdout := cmd.OutOrStdout() // runService replaces it with a writer that drops lines without counting them

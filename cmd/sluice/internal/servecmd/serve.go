@@ -89,9 +89,11 @@ further lines and counts them.`,
   # a cluster of three nodes on one machine
   sluice serve --name a --join 127.0.0.1:7946,127.0.0.2:7946,127.0.0.3:7946
   sluice serve --name b --join 127.0.0.1:7946,127.0.0.2:7946,127.0.0.3:7946 \
-    --grpc 127.0.0.2:7070 --http 127.0.0.2:7080 --peer 127.0.0.2:7071 --gossip 127.0.0.2:7946 --admin 127.0.0.2:7090
+    --grpc 127.0.0.2:7070 --http 127.0.0.2:7080 --admin 127.0.0.2:7090 \
+    --peer 127.0.0.2:7071 --gossip 127.0.0.2:7946
   sluice serve --name c --join 127.0.0.1:7946,127.0.0.2:7946,127.0.0.3:7946 \
-    --grpc 127.0.0.3:7070 --http 127.0.0.3:7080 --peer 127.0.0.3:7071 --gossip 127.0.0.3:7946 --admin 127.0.0.3:7090`,
+    --grpc 127.0.0.3:7070 --http 127.0.0.3:7080 --admin 127.0.0.3:7090 \
+    --peer 127.0.0.3:7071 --gossip 127.0.0.3:7946`,
 		Args: cli.OnlyFlags,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return runService(cmd, &f.logs, func(log *slog.Logger, hangups <-chan os.Signal) error {
@@ -100,6 +102,7 @@ further lines and counts them.`,
 		},
 	}
 	f.addAll(cmd)
+	cmd.SetUsageFunc(cli.Usage(flagGroups...))
 	return cmd
 }
 

@@ -1,0 +1,21 @@
+package servecmd
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/spf13/pflag"
+)
+
+func TestHelpListsEachFlagInOneGroup(t *testing.T) {
+	_, help, _ := command(t, "", "serve", "--help")
+	grouped, _, _ := strings.Cut(help, "\nOther flags:\n")
+	NewServe("").Flags().VisitAll(func(f *pflag.Flag) {
+		if n := strings.Count(grouped, "\n      --"+f.Name+" "); n != 1 {
+			t.Errorf("--%s is in %d groups: list it once in flagGroups", f.Name, n)
+		}
+	})
+	if before, _, _ := strings.Cut(help, "\n      --"); !strings.HasSuffix(before, "\nCommon flags:") {
+		t.Errorf("the common flags don't come first:\n%s", help)
+	}
+}
