@@ -24,14 +24,13 @@ type changes struct {
 	added  []string // importable packages and exported Go names
 }
 
-// goChanges compares the importable packages in the folders released and today.
-func goChanges(ctx context.Context, released, today string) (c changes, err error) {
-	// oldsource updates only the root module's requirements, so Go may have to update the others.
-	was, err := load(ctx, released, "-mod=mod")
+// goChanges compares the importable packages of two versions.
+func goChanges(released, today *tree) (c changes, err error) {
+	was, err := released.api()
 	if err != nil {
 		return c, err
 	}
-	is, err := load(ctx, today, "-mod=readonly")
+	is, err := today.api()
 	if err != nil {
 		return c, err
 	}
@@ -65,8 +64,8 @@ func (c *changes) addPackage(path string, was, is *types.Package) {
 
 // permanentBreaks returns the breaks in Go between two releases that can't be undone without breaking the
 // latest one. A removed name is not among them, because it can be added again.
-func permanentBreaks(ctx context.Context, earlier, latest string) ([]string, error) {
-	inGo, err := goChanges(ctx, earlier, latest)
+func permanentBreaks(earlier, latest *tree) ([]string, error) {
+	inGo, err := goChanges(earlier, latest)
 	return slices.DeleteFunc(inGo.breaks, func(line string) bool { return strings.HasSuffix(line, ": removed") }), err
 }
 

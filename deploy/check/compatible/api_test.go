@@ -56,7 +56,7 @@ func TestEveryImportablePackageIsCompared(t *testing.T) {
 		"bench/load/a.go": "package load; func F(int) {}",
 		"internals/a.go":  "package internals; type I interface{ M() }",
 	})
-	got, err := goChanges(t.Context(), released, today)
+	got, err := goChanges(treeOf(t, released), treeOf(t, today))
 	wantLines(t, got.breaks, err,
 		"package any/depth: F: removed",
 		"package bench/load: F: changed from func() to func(int)",
@@ -78,7 +78,7 @@ func TestTheBreaksBetweenTheFirstTwoReleasesAreFound(t *testing.T) {
 		}
 	}
 	const removed = "package cluster/ownership: (*Machine).BypassedPartitions: removed"
-	got, err := goChanges(t.Context(), first, second)
+	got, err := goChanges(treeOf(t, first), treeOf(t, second))
 	wantLines(t, got.breaks, err, removed,
 		"package cluster/ownership: Files.State: added",
 		"package cluster/ownership: Store.BeginSection: added",
@@ -87,6 +87,6 @@ func TestTheBreaksBetweenTheFirstTwoReleasesAreFound(t *testing.T) {
 		"package server/metrics: Decisions.Count: changed from [8]uint64 to [16]uint64")
 
 	// A removed name can be restored, so it stays a break although a release has shipped without it.
-	permanent, err := permanentBreaks(t.Context(), first, second)
+	permanent, err := permanentBreaks(treeOf(t, first), treeOf(t, second))
 	wantLines(t, without(got.breaks, permanent), err, removed)
 }

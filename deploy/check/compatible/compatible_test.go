@@ -55,6 +55,8 @@ gone or changed: metric sluice_members: gauge with the labels []
 gone or changed: metric sluice_partitions{state="uncopied"}
 `
 
+func treeOf(t *testing.T, dir string) *tree { return newTree(t.Context(), dir, t.TempDir()) }
+
 func TestEachKindOfBreakIsReported(t *testing.T) {
 	const commit = "00633dd"
 	released, broken := t.TempDir(), t.TempDir()
@@ -77,7 +79,7 @@ func TestEachKindOfBreakIsReported(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	got, err := compare(t.Context(), released, broken, recorded)
+	got, err := compare(t.Context(), treeOf(t, released), treeOf(t, broken), recorded)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	_ "embed"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,19 +10,19 @@ import (
 	"strings"
 )
 
-// list builds the binary of the folder sources, and returns a line for each thing that it offers, sorted. The folder released
-// has the released sources, which supply the configuration files and the routes to try.
-func list(ctx context.Context, released, sources string) ([]string, error) {
+// list returns a line for each thing that the binary of t offers, sorted. The folder released has
+// the released sources, which supply the configuration files and the routes to try.
+func list(ctx context.Context, released string, t *tree) ([]string, error) {
 	scratch, err := os.MkdirTemp("", "compatible")
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = os.RemoveAll(scratch) }()
-	binary, err := build(ctx, sources, scratch)
+	binary, err := t.binary()
 	if err != nil {
 		return nil, err
 	}
-	commands, err := output(ctx, scratch, binary, "print-commands")
+	options, err := t.options()
 	if err != nil {
 		return nil, err
 	}
@@ -31,27 +30,22 @@ func list(ctx context.Context, released, sources string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	lines := slices.Concat(splitLines(commands), served, listFiles(ctx, binary, released),
-		listFields(ctx, binary, "policy", scratch), listFields(ctx, binary, "gateway", scratch))
+	lines := slices.Concat(options, served, listFiles(ctx, binary, released))
 	slices.Sort(lines)
 	return slices.Compact(lines), ctx.Err()
 }
 
-//go:embed _commands.go
-var printCommands []byte
-
-// build builds sluice from the folder sources, with _commands.go added, and returns the path of the binary. It writes only to
-// the folder scratch. With -trimpath, Go's cache serves the same sources in any folder.
-func build(ctx context.Context, sources, scratch string) (binary string, err error) {
-	binary, added, overlay := filepath.Join(scratch, "sluice"), filepath.Join(scratch, "commands.go"), filepath.Join(scratch, "overlay.json")
-	if err := os.WriteFile(added, printCommands, 0o644); err != nil {
-		return "", err
+// listOptions returns a line for each command, flag and configuration field of the binary of t.
+func listOptions(ctx context.Context, t *tree, scratch string) ([]string, error) {
+	binary, err := t.binary()
+	if err != nil {
+		return nil, err
 	}
-	if err := os.WriteFile(overlay, fmt.Appendf(nil, `{"Replace": {"cmd/sluice/printcommands.go": %q}}`, added), 0o644); err != nil {
-		return "", err
+	commands, err := output(ctx, scratch, binary, "print-commands")
+	if err != nil {
+		return nil, err
 	}
-	_, err = output(ctx, sources, "go", "build", "-trimpath", "-buildvcs=false", "-pgo=off", "-overlay", overlay, "-o", binary, "./cmd/sluice")
-	return binary, err
+	return slices.Concat(splitLines(commands), listFields(ctx, binary, "policy", scratch), listFields(ctx, binary, "gateway", scratch)), nil
 }
 
 // fingerprint is the hash of a policy's meaning, as sluice policy check and sluice gateway check print it.

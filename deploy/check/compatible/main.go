@@ -15,6 +15,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -55,15 +56,18 @@ func run(ctx context.Context, commits []string, record bool) error {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(scratch) }()
+	today := newTree(ctx, checkout, scratch)
+	var latest *tree
 	for _, commit := range slices.Compact(commits) {
-		released := filepath.Join(scratch, commit)
-		if err := extract(ctx, checkout, commit, released); err != nil {
+		released := newTree(ctx, filepath.Join(scratch, commit), scratch)
+		latest = cmp.Or(latest, released)
+		if err := extract(ctx, checkout, commit, released.dir); err != nil {
 			return err
 		}
 		if record {
 			err = writeList(ctx, commit, released)
 		} else {
-			err = check(ctx, commit, released, filepath.Join(scratch, commits[0]))
+			err = check(ctx, commit, released, latest, today)
 		}
 		if err != nil {
 			return err
@@ -74,16 +78,16 @@ func run(ctx context.Context, commits []string, record bool) error {
 
 func listFile(commit string) string { return filepath.Join("compatible", commit+".txt") }
 
-func writeList(ctx context.Context, commit, released string) error {
-	lines, err := list(ctx, released, released)
+func writeList(ctx context.Context, commit string, released *tree) error {
+	lines, err := list(ctx, released.dir, released)
 	if err != nil {
 		return err
 	}
 	return os.WriteFile(listFile(commit), []byte(strings.Join(lines, "\n")+"\n"), 0o644)
 }
 
-// check compares this checkout with a commit, whose sources are in the folder released. The folder latest has the latest release.
-func check(ctx context.Context, commit, released, latest string) error {
+// check compares today with released, which is the version of commit. latest is the latest release.
+func check(ctx context.Context, commit string, released, latest, today *tree) error {
 	recorded, err := readLines(listFile(commit))
 	if err != nil {
 		return fmt.Errorf("%w; make compatible-list BASE=%s writes it", err, commit)
@@ -93,7 +97,7 @@ func check(ctx context.Context, commit, released, latest string) error {
 		return err
 	}
 	if released != latest {
-		permanent, err := permanentBreaks(ctx, released, latest)
+		permanent, err := permanentBreaks(released, latest)
 		if err != nil {
 			return err
 		}
@@ -102,14 +106,14 @@ func check(ctx context.Context, commit, released, latest string) error {
 		}
 		accepted = append(accepted, permanent...)
 	}
-	found, err := compare(ctx, released, checkout, recorded)
+	found, err := compare(ctx, released, today, recorded)
 	if err != nil {
 		return err
 	}
 	if released == latest {
 		printAdded(commit, found.added)
 	}
-	inUpgrade, err := upgradeBreaks(ctx, released, checkout)
+	inUpgrade, err := upgradeBreaks(ctx, released, today)
 	if err != nil {
 		inUpgrade = []string{"the upgrade of a node failed: " + err.Error()}
 	}
@@ -128,17 +132,17 @@ func printAdded(commit string, added []string) {
 	}
 }
 
-// compare compares the sources in the folders released and today. recorded is the list of the released binary.
-func compare(ctx context.Context, released, today string, recorded []string) (changes, error) {
-	c, err := goChanges(ctx, released, today)
+// compare compares two versions. recorded is the list of the released binary.
+func compare(ctx context.Context, released, today *tree, recorded []string) (changes, error) {
+	c, err := goChanges(released, today)
 	if err != nil {
 		return c, err
 	}
-	inProtos, err := protoBreaks(ctx, released, today)
+	inProtos, err := protoBreaks(ctx, released.dir, today.dir)
 	if err != nil {
 		return c, err
 	}
-	lines, err := list(ctx, released, today)
+	lines, err := list(ctx, released.dir, today)
 	if err != nil {
 		return c, err
 	}

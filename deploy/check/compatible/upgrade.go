@@ -50,20 +50,16 @@ var (
 
 // upgradeBreaks has a released node write a data directory, and starts today's node on that directory.
 // The released command line, which is built on the released Go client, calls both nodes. The result
-// has a line for each step that fails. released and today are the folders with the sources.
-func upgradeBreaks(ctx context.Context, released, today string) (breaks []string, err error) {
+// has a line for each step that fails.
+func upgradeBreaks(ctx context.Context, released, today *tree) (breaks []string, err error) {
 	scratch, err := os.MkdirTemp("", "upgrade")
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = os.RemoveAll(scratch) }()
 	var binaries [2]string
-	for i, sources := range []string{released, today} {
-		dir, err := os.MkdirTemp(scratch, "build")
-		if err != nil {
-			return nil, err
-		}
-		if binaries[i], err = build(ctx, sources, dir); err != nil {
+	for i, t := range []*tree{released, today} {
+		if binaries[i], err = t.binary(); err != nil {
 			return nil, err
 		}
 	}
