@@ -1,0 +1,36 @@
+# The checks that need only Go, Python and Node.js. .ci/run also has those that need Debian's
+# packages and root, such as the tests with real gateways.
+name: test
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+jobs:
+  make:
+    name: make ${{ matrix.targets }}
+    runs-on: ubuntu-latest
+    timeout-minutes: 45
+    strategy:
+      fail-fast: false
+      matrix:
+        targets:
+          - test test-bench
+          - race
+          - lint platforms stale
+          - compatible
+          - test-python test-client-python test-client-typescript
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # some checks build earlier releases
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          cache-dependency-path: "**/*.sum"
+      - run: make ${{ matrix.targets }}
