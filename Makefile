@@ -8,6 +8,18 @@ ARGS  ?=
 export TEST_SEED  ?= 1
 export RAPID_SEED ?= $(TEST_SEED)
 
+# Everything that is only tested or tried is compiled with the same flags, so that no target compiles again what another has
+# compiled. Without debug information, and with fewer garbage collections, the compiler takes a third less time. -toolexec keeps
+# GOGC away from the tests. Releases and benchmarks must not get these flags, because they need the compiler's profile.
+QUICK_TARGETS := run demo compile test lint race fuzz sim sim-versions chaos rehearse proto reference manifests stale \
+	compatible compatible-list platforms breaking vuln alerts-healthy bin/clients/sluice
+# Helm and buf have twice as much source as the product with its libraries, and run for seconds, so they aren't optimized.
+UNOPTIMIZED := k8s.io sigs.k8s.io helm.sh buf.build cel.dev/cel-go $(addprefix github.com/,bufbuild tetratelabs quic-go google/gnostic-models)
+QUICK_FLAGS := -pgo=off -trimpath -gcflags=all=-dwarf=false '-toolexec=env GOGC=400' \
+	$(foreach prefix,$(UNOPTIMIZED),'-gcflags=$(prefix)/...=-N -l -dwarf=false') $(GOFLAGS)
+$(QUICK_TARGETS): export GOFLAGS := $(QUICK_FLAGS)
+test-%: export GOFLAGS := $(QUICK_FLAGS)
+
 # $(call install,PACKAGES) installs packages of Debian, and starts no service. Targets that run side by side take turns.
 install = flock $(CURDIR)/Makefile sh -c 'apt-get update -qq && RUNLEVEL=1 apt-get -o DPkg::Lock::Timeout=300 install -y -qq --no-install-recommends $(1)'
 
@@ -20,20 +32,32 @@ help:
 
 .PHONY: run
 run: ## Run a node on 127.0.0.1:7070 (pass flags with ARGS="--policy FILE")
-	$(GO) run -pgo=off ./cmd/sluice serve $(ARGS)
+	$(GO) run ./cmd/sluice serve $(ARGS)
 
 .PHONY: demo
 demo: ## Run a node, a gateway on 127.0.0.1:8080 and a sample API to try with curl
-	$(GO) run -pgo=off ./cmd/sluice demo $(ARGS)
+	$(GO) run ./cmd/sluice demo $(ARGS)
 
 .PHONY: build
 build: ## Build bin/sluice
 	$(GO) build -trimpath -o bin/sluice ./cmd/sluice
 
 # The packages that take longest start first.
+PACKAGES ?= ./server ./cmd/sluice ./cmd/sluice/internal/stories ./cluster/sim ./...
 .PHONY: test
-test: ## Run all tests (ARGS=-count=1 ignores cached results)
-	$(GO) test -pgo=off $(ARGS) ./cmd/sluice ./server ./...
+test: ## Run all tests (ARGS=-short leaves out the slow ones, and ARGS=-count=1 ignores cached results)
+	$(GO) test $(PACKAGES) $(ARGS)
+
+# Fill the build cache for all test suites, so that no compiler runs next to the tests. Also check that make build can read the
+# compiler's profile.
+.PHONY: compile
+compile: bin/clients/sluice
+	$(GO) list -test -export ./... >/dev/null
+	@$(GO) list -race -test -export $(RACE_PACKAGES) >/dev/null
+	$(GO) list -test -export -tags gateways,promtool,python,java,databases ./... >/dev/null
+	set -e; for module in bench deploy/check deploy/image; do $(GO) list -C $$module -test -export ./... >/dev/null; done
+	$(GO) list -C bench/peers/ratelimit -export github.com/envoyproxy/ratelimit/src/client_cmd >/dev/null
+	$(GO) tool preprofile -i cmd/sluice/default.pgo -o bin/default.preprofile
 
 .PHONY: check
 check: lint race stale test-bench test-python ## Run the linters, the race detector, the generated-code check, and the bench and Python tests
@@ -50,23 +74,14 @@ lint: ## Lint the Go code and the protos
 
 # The detector finds nothing in what one goroutine does alone: the machine of cluster/ownership, and each simulation of
 # cluster/sim. Tests of other packages run the same code in many goroutines.
-IN_ONE_GOROUTINE := /cluster/(ownership|sim)$$
-
-# Vet is for make test and make lint. By default the detector sleeps for a second at the end of each process, also of each that
-# a test starts.
-RACE = GORACE=atexit_sleep_ms=0 $(GO) test -race -pgo=off -vet=off -parallel 1
-
-# The tests of server take too long for one process, so they run in four. Each of these, and the rest, take about a quarter of the time.
-SERVER_1 := ^TestA[A-Z]
-SERVER_2 := ^Test[E-N]
-SERVER_3 := ^TestA[a-z]|^Test[B-D]
+RACE_PACKAGES = $(or $(filter-out %/cluster/ownership %/cluster/sim,$(shell $(GO) list -e $(PACKAGES))),$(error no packages to test))
 
 # Only two tests run at a time, each in its own process. With less CPU time, the slowed nodes would take each other for dead.
+# By default the detector sleeps for a second at the end of each process, also of each that a test starts. Vet is for make test
+# and make lint.
 .PHONY: race
 race: ## Run the tests under the race detector
-	{ $(RACE) -run '$(SERVER_1)' ./server && $(RACE) -run '$(SERVER_2)' ./server; } & \
-		$(RACE) -run '$(SERVER_3)' ./server && $(RACE) -skip '$(SERVER_1)|$(SERVER_2)|$(SERVER_3)' ./server; other=$$?; wait $$! && exit $$other
-	packages=$$($(GO) list ./...) && $(RACE) -p 2 $$(echo "$$packages" | grep -vE '$(IN_ONE_GOROUTINE)|/sluice/server$$')
+	@GORACE=atexit_sleep_ms=0 $(GO) test -race -vet=off -p 2 -parallel 1 -timeout 20m $(RACE_PACKAGES) $(ARGS)
 
 .PHONY: fuzz
 fuzz: ## Run each fuzz target for FUZZ (default 30s)
@@ -96,12 +111,12 @@ sim-versions:
 	$(GO) test $(BOTH_VERSIONS) ./cluster/testdata/rollback
 
 .PHONY: chaos
-chaos: ## Add, remove, kill and pause real nodes under load (ARGS=-short takes a minute)
-	cd bench && $(GO) run ./cmd/siege chaos $(ARGS)
+chaos: bin/clients/sluice ## Add, remove, kill and pause real nodes under load (ARGS=-short takes a minute)
+	cd bench && $(GO) run ./cmd/siege chaos -binary $(CURDIR)/$< $(ARGS)
 
 .PHONY: rehearse
-rehearse: ## Upgrade, scale and evict real nodes under load (ARGS=-short takes a minute)
-	cd bench && $(GO) run ./cmd/siege rehearse -from $(BASE) $(ARGS)
+rehearse: bin/clients/sluice ## Upgrade, scale and evict real nodes under load (ARGS=-short takes a minute)
+	cd bench && $(GO) run ./cmd/siege rehearse -binary $(CURDIR)/$< -from $(BASE) $(ARGS)
 
 # Record anew the profile that the compiler optimises by, cmd/sluice/default.pgo.
 # A build with a profile takes a minute longer, so what is only tried or tested has none.
@@ -159,7 +174,7 @@ proto-client-python:
 .PHONY: reference
 reference: ## Generate docs/reference from the protos' comments and the commands' help
 	$(TOOL) buf generate --template buf.gen.reference.yaml
-	$(GO) test -pgo=off -vet=off ./cmd/sluice -run '^TestCommandReference$$' -update-reference
+	$(GO) test -vet=off ./cmd/sluice -run '^TestCommandReference$$' -update-reference
 
 # Fail if generated code, reference pages, manifests or module files are not current.
 .PHONY: stale
@@ -233,8 +248,8 @@ nginx-conf:
 	deploy/gateways/build-server-conf > deploy/gateways/sluice-server.conf
 
 .PHONY: test-gateways
-test-gateways: install-gateways ## Test the sample configurations in deploy/gateways with real gateways
-	$(GO) test -pgo=off -count 1 -tags gateways ./deploy/gateways
+test-gateways: install-gateways bin/clients/sluice ## Test the sample configurations in deploy/gateways with real gateways
+	$(GO) test -count 1 -tags gateways ./deploy/gateways $(ARGS)
 
 # The clients are installed as for their tests: into TEST_DIR unless it already has them, or else into a temporary folder.
 .PHONY: test-flood
@@ -284,7 +299,7 @@ captures:
 # Run the Python of the docs and tests (needs python3).
 .PHONY: test-python
 test-python:
-	$(GO) test -pgo=off -tags python -run Python ./internal/manual ./limiter/contract ./client/httplimit ./cmd/sluice/internal/gateway
+	$(GO) test -tags python -run Python ./internal/manual ./limiter/contract ./client/httplimit ./cmd/sluice/internal/gateway
 
 # Test the examples of deploy/lookup with SQLite and with PostgreSQL and PgBouncer, which it installs.
 .PHONY: install-postgresql test-databases
@@ -292,7 +307,7 @@ install-postgresql:
 	command -v initdb >/dev/null || ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1 || $(call install,postgresql)
 	PATH=$$PATH:/usr/sbin command -v pgbouncer >/dev/null || $(call install,pgbouncer)
 test-databases: install-postgresql bin/lookup/installed
-	$(GO) test -pgo=off -count 1 -tags databases ./deploy/lookup -skip 'Guide$$' $(ARGS)
+	$(GO) test -count 1 -tags databases ./deploy/lookup -skip 'Guide$$' $(ARGS)
 
 # Follow docs/plans.md with PostgreSQL, nginx and a node, and export usage as docs/support.md says.
 # It needs spare CPU time, because a starved node rejects calls.
@@ -300,12 +315,12 @@ test-databases: install-postgresql bin/lookup/installed
 test-guide: install-postgresql bin/lookup/installed bin/clients/sluice
 	for p in nginx curl jq openssl; do PATH=$$PATH:/usr/sbin command -v $$p; done | wc -l | grep -qx 4 || \
 		$(call install,nginx-light curl jq openssl)
-	$(GO) test -pgo=off -count 1 -tags databases ./deploy/lookup -run 'Guide$$' $(ARGS)
+	$(GO) test -count 1 -tags databases ./deploy/lookup -run 'Guide$$' $(ARGS)
 
-# The clients of other languages are tested before nodes of this program.
+# The test suites that start real nodes share this binary. Go links it again only if the source has changed.
 .PHONY: bin/clients/sluice
 bin/clients/sluice:
-	$(GO) build -pgo=off -trimpath -o $@ ./cmd/sluice
+	$(GO) build -o $@ ./cmd/sluice
 
 .PHONY: test-clients
 test-clients: test-client-python test-client-typescript test-client-java ## Lint the clients in clients/ and test them against real nodes
@@ -314,7 +329,7 @@ test-clients: test-client-python test-client-typescript test-client-java ## Lint
 .PHONY: test-client-java
 test-client-java:
 	command -v java >/dev/null || $(call install,default-jdk-headless)
-	$(GO) test -pgo=off -count 1 -tags java -run Java ./internal/manual
+	$(GO) test -count 1 -tags java -run Java ./internal/manual
 
 .PHONY: test-client-python
 test-client-python: bin/clients/sluice
@@ -430,10 +445,10 @@ test-schemas: test-chart
 .PHONY: test-alerts
 test-alerts:
 	command -v promtool >/dev/null || $(call install,prometheus)
-	$(GO) test -pgo=off -count 1 -tags promtool ./deploy
+	$(GO) test -count 1 -tags promtool ./deploy
 
 # Record anew what healthy nodes tell, which no alert may fire on (two minutes).
 .PHONY: alerts-healthy
 alerts-healthy:
-	$(GO) build -pgo=off -o bin/sluice ./cmd/sluice
-	$(GO) run -pgo=off ./deploy/alerts bin/sluice > bin/healthy.yaml && mv bin/healthy.yaml deploy/alerts/testdata/healthy.yaml
+	$(GO) build -o bin/sluice ./cmd/sluice
+	$(GO) run ./deploy/alerts bin/sluice > bin/healthy.yaml && mv bin/healthy.yaml deploy/alerts/testdata/healthy.yaml

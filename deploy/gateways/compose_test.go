@@ -95,7 +95,7 @@ func readCompose(t *testing.T) *composition {
 			}
 		}
 	}
-	return &composition{t: t, services: file.Services, sluice: buildSluice(t), addresses: map[string]string{}}
+	return &composition{t: t, services: file.Services, sluice: sluiceBinary(t), addresses: map[string]string{}}
 }
 
 // address returns the address on loopback that stands for a port of the service called name.

@@ -24,21 +24,17 @@ type process struct {
 	admin string
 }
 
-// buildSluice builds the program into a folder of the test, and returns its path.
-func buildSluice(t *testing.T) string {
+// sluiceBinary returns the path of the program that make test-gateways has built.
+func sluiceBinary(t *testing.T) string {
 	t.Helper()
-	sluice := filepath.Join(t.TempDir(), "sluice")
-	if out, err := exec.Command("go", "build", "-pgo=off", "-o", sluice, "../../cmd/sluice").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	return sluice
+	return builtFile(t, "bin/clients/sluice", "bin/clients/sluice")
 }
 
 // startProcesses starts a cluster of three nodes with the built-in policy, and returns where gateways reach them.
 func startProcesses(t *testing.T) (nodes [3]*process, s setup) {
 	t.Helper()
 	folder := t.TempDir()
-	sluice := buildSluice(t)
+	sluice := sluiceBinary(t)
 	secret := filepath.Join(folder, "key")
 	if err := os.WriteFile(secret, []byte("the secret of this test's cluster"), 0o600); err != nil {
 		t.Fatal(err)

@@ -3,8 +3,8 @@
 // Package gateways_test runs real gateways with the files of this folder, and holds what their clients see to the API's
 // contract. `make test-gateways` installs them and runs all of it. For one program:
 //
-//	go test -tags gateways ./deploy/gateways -run '/^caddy$'
-//	go test -tags gateways ./deploy/gateways -run 'TestBadDay/^caddy$'
+//	make test-gateways ARGS='-run /^caddy$$'
+//	make test-gateways ARGS='-run TestBadDay/^caddy$$'
 //
 // Each gateway is a [program] with a file of its own, such as nginx_test.go, and a place in programs. All go through the same
 // cases: [cases] with one gateway before a healthy node, [TestVariants] with what users change in the files, [TestUndecided] before

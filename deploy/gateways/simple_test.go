@@ -18,7 +18,7 @@ import (
 // simplePrograms returns the proxies with the files of simple/, which forward to sluice gateway.
 func simplePrograms(t *testing.T) (simple []*program) {
 	t.Helper()
-	sluice := buildSluice(t)
+	sluice := sluiceBinary(t)
 	for _, p := range []program{*caddy, *haproxy, *traefik} {
 		p.sluice, p.texts = sluice, map[string]string{}
 		for _, name := range p.files {

@@ -35,12 +35,18 @@ func inBothVersions(t *testing.T, list []*program, test func(*testing.T, *progra
 // installed returns the path of a gateway that the script "install" has installed.
 func installed(t *testing.T, version, name string) string {
 	t.Helper()
-	path, err := filepath.Abs(filepath.Join("../../bin/gateways", version, name))
+	return builtFile(t, filepath.Join("bin/gateways", version, name), "install-gateways")
+}
+
+// builtFile returns the absolute path of a file that a target of the Makefile creates.
+func builtFile(t *testing.T, file, target string) string {
+	t.Helper()
+	path, err := filepath.Abs(filepath.Join("../..", file))
 	if err == nil {
 		_, err = os.Stat(path)
 	}
 	if err != nil {
-		t.Fatalf("%v: run make install-gateways", err)
+		t.Fatalf("%v: run make %s", err, target)
 	}
 	return path
 }
