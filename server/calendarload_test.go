@@ -17,7 +17,7 @@ import (
 // Fifty clients use up a month and the next, on three nodes whose clocks are up to four seconds apart.
 // One key is limited by its requests, and one by its tokens, of which runs return a part.
 func TestEachMonthAdmitsItsLimit(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
+	inParallelBubble(t, func(t *testing.T) {
 		c, p, boundary := newNodes(t), parsed(t, monthlyTiers), midnight(2028, time.March, 1)
 		for i := range 3 {
 			c.launch(fmt.Sprint("n", i), wallClockAt(p, boundary.Add(time.Duration(2*i-12)*time.Second)))

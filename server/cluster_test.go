@@ -20,6 +20,7 @@ import (
 func TestCountsAreKeptAsNodesComeAndGo(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newNodes(t)
+		c.partitions = manyPartitions
 		const keys = 300
 		used := 0
 		hit := func(when string) {

@@ -307,7 +307,7 @@ func TestUnitsCountFromTheEndOfTheLookup(t *testing.T) {
 }
 
 func TestAnOrganizationIsExactAtEveryProxy(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
+	inParallelBubble(t, func(t *testing.T) {
 		c := newCustomers(t, 3, "", "")
 		var allowed atomic.Int32
 		var callers sync.WaitGroup

@@ -65,7 +65,7 @@ func timed(t *testing.T, c sluicev1.RateLimiterServiceClient, key string) (*slui
 // TestExact lets many clients check one key of a real server for a while. By the clients' own clock no window ever has
 // more than its limit. At the end no unit is missing.
 func TestExact(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
+	inParallelBubble(t, func(t *testing.T) {
 		n := startInProcess(t, quickly)
 		var mu sync.Mutex
 		var admitted []admission

@@ -17,7 +17,7 @@ import (
 // test counts their responses instead of measuring time.
 func TestAFloodOverHTTPDoesNotStarveAGateway(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	inBubble(t, func(t *testing.T) {
+	inParallelBubble(t, func(t *testing.T) {
 		const floods, checks = 50, 10
 		a := newNodes(t).start("a", func(c *server.Config) { c.HTTP = "127.0.0.1:0" })
 		check := func() {

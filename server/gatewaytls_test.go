@@ -113,7 +113,7 @@ func TestThePortForOperatorsHasNoMode(t *testing.T) {
 // TLS for gateways is turned on in a running cluster, with a rolling restart before the gateways change, and one after it. No call
 // fails meanwhile, and no count is lost.
 func TestTLSForGatewaysIsTurnedOn(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
+	inParallelBubble(t, func(t *testing.T) {
 		authority, c := pkitest.New(t, "nodes"), newNodes(t)
 		pair := authority.Issue("node.test")
 		names := []string{"a", "b", "c"}

@@ -21,7 +21,7 @@ func TestStatusReportsLostCountsWhileTheyMatter(t *testing.T) {
 		ownership.LostOpen: "healthy: the nodes work, but customers may be affected. Some counts were lost",
 		ownership.LostHalf: "healthy: the nodes work, but customers are affected. Some limits are halved",
 	} {
-		inBubble(t, func(t *testing.T) {
+		inParallelBubble(t, func(t *testing.T) {
 			c := newNodes(t)
 			defer c.stopAll()
 			whenLost := func(c *server.Config) { c.Cluster.Lost = lost }

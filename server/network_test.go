@@ -28,14 +28,24 @@ var networks sync.Map
 // network. Outside of inBubble they use real sockets on loopback.
 func inBubble(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
-	racetest.Bubble(t, func(t *testing.T) {
+	racetest.BubbleOnOneProcessor(t, onMemoryNetwork(test))
+}
+
+// inParallelBubble is inBubble on all processors, for tests of concurrent calls.
+func inParallelBubble(t *testing.T, test func(t *testing.T)) {
+	t.Helper()
+	racetest.Bubble(t, onMemoryNetwork(test))
+}
+
+func onMemoryNetwork(test func(t *testing.T)) func(t *testing.T) {
+	return func(t *testing.T) {
 		networks.Store(t, new(gossiptest.Network))
 		t.Cleanup(func() {
 			time.Sleep(time.Minute) // memberlist leaves its last probes to their timeouts
 			networks.Delete(t)
 		})
 		test(t)
-	})
+	}
 }
 
 // memoryNetwork returns the test's network, or nil if the test uses real sockets.

@@ -5,7 +5,6 @@ import (
 	"net"
 	"net/http"
 	"regexp"
-	"runtime"
 	"strconv"
 	"strings"
 	"sync"
@@ -41,7 +40,6 @@ func onSlowNode(t *testing.T, test func(*testing.T, *slowNode)) {
 }
 
 func onSlowNodeWith(t *testing.T, change func(*testing.T, *server.Config), test func(*testing.T, *slowNode)) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	inBubble(t, func(t *testing.T) {
 		p, err := policy.Parse([]byte(`{tiers: {t: {windows: [{limit: 100000, per: 1h}], concurrent: 5000}}, default_tier: t}`))
 		if err != nil {

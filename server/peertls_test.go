@@ -46,7 +46,7 @@ func gossiping(mode gossip.Mode) func(*server.Config) {
 // TLS between nodes, and the encryption of gossip, are turned on and off again in a running cluster: each step restarts one
 // node after the other. No call fails meanwhile, and no count or lease is lost.
 func TestEncryptionBetweenNodesIsTurnedOnAndOff(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
+	inParallelBubble(t, func(t *testing.T) {
 		authority, c := pkitest.New(t, "nodes"), newNodes(t)
 		names := []string{"a", "b"}
 		for _, name := range names {

@@ -289,7 +289,7 @@ func TestATierThatTheHolderLacks(t *testing.T) {
 // A node that announces a new policy waits for a timer while it holds locks. That must not stop
 // the clock of a bubble when changes overlap.
 func TestOverlappingPolicyChangesEnd(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
+	inParallelBubble(t, func(t *testing.T) {
 		c := newNodes(t)
 		a := c.start("a")
 		c.start("b")

@@ -46,7 +46,7 @@ func withProbes(c *server.Config) { c.Admin, c.HTTP = "127.0.0.1:0", "127.0.0.1:
 // /readyz fails until the node has joined and settled, and again when the node drains. It succeeds even if the other
 // nodes are gone. /livez always succeeds. Both ports give the same answers.
 func TestReady(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
+	inParallelBubble(t, func(t *testing.T) {
 		c := newNodes(t)
 		c.seeds = []string{closedPort(t)} // it waits for that one
 		waiting := c.launch("waiting", withProbes)

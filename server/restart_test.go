@@ -30,6 +30,7 @@ func TestAClusterForgetsNothing(t *testing.T) {
 func forgetsNothing(t *testing.T, names ...string) {
 	keep := keepIn(t.TempDir())
 	c := newNodes(t)
+	c.partitions = manyPartitions
 	defer c.stopAll() // a node that is killed may still write while its directory is removed
 	for _, name := range names {
 		c.start(name, keep)

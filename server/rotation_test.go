@@ -254,7 +254,7 @@ func (r *rotation) operator(ctx context.Context, name string, d secure.Dialer, t
 // Every certificate, authority and token is replaced in a running cluster, by the steps of docs/security.md: trust
 // both, use the new one, trust only the new one.
 func TestNoCallFailsWhileCertificatesAndTokensAreRotated(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
+	inParallelBubble(t, func(t *testing.T) {
 		r := newRotation(t)
 		ctx, stop := context.WithCancel(t.Context())
 		defer r.working.Wait()
@@ -303,7 +303,7 @@ func TestNoCallFailsWhileCertificatesAndTokensAreRotated(t *testing.T) {
 // cert-manager writes a certificate and its authority into the same Secret. Both change at once, but on each machine at
 // a different time.
 func TestNoCallFailsWhileNodesTrustDifferentAuthorities(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
+	inParallelBubble(t, func(t *testing.T) {
 		c := newNodes(t)
 		r := &rotation{t: t, nodes: c}
 		old, next := pkitest.New(t, "old"), pkitest.New(t, "new")
@@ -338,7 +338,7 @@ func TestNoCallFailsWhileNodesTrustDifferentAuthorities(t *testing.T) {
 
 // A node reads the gossip keys only when it starts. So docs/security.md changes them by three rolling restarts.
 func TestNoCallFailsWhileGossipKeysAreRotated(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
+	inParallelBubble(t, func(t *testing.T) {
 		oldKey, newKey := bytes.Repeat([]byte{1}, 32), bytes.Repeat([]byte{2}, 32)
 		c := newNodes(t)
 		with := func(keys ...[]byte) func(*server.Config) {

@@ -302,7 +302,7 @@ func TestClusterOverTLS(t *testing.T) {
 
 // No call fails while certificates are replaced, whether files or links to them change.
 func TestCertificatesAreReplacedUnderLoad(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
+	inParallelBubble(t, func(t *testing.T) {
 		f := newFortress(t, false)
 		gateway := f.authority.Issue("spiffe://test/gateway")
 		ctx, stop := context.WithCancel(t.Context())

@@ -17,7 +17,7 @@ import (
 // Many callers ask any of three nodes for several keys, which lie on different nodes. A key counts what was allowed, and never
 // more than its limit: what a call took before another key denied it is free again.
 func TestCheckAllOverSeveralNodes(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
+	inParallelBubble(t, func(t *testing.T) {
 		c, seeds := newNodes(t), testrand.New(t)
 		for _, name := range []string{"a", "b", "c"} {
 			c.launch(name)
@@ -71,7 +71,7 @@ func TestCheckAllOverSeveralNodes(t *testing.T) {
 
 // Runs of several keys on different nodes all get a slot, or none takes one.
 func TestAcquireAllOverSeveralNodes(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
+	inParallelBubble(t, func(t *testing.T) {
 		c, seeds := newNodes(t), testrand.New(t)
 		for _, name := range []string{"a", "b", "c"} {
 			c.launch(name)

@@ -40,6 +40,7 @@ func (c *nodes) awaitZoneNotes(want ...string) {
 
 func TestARollingRestartAddsZonesAndThenOneIsLost(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
+		c.partitions = manyPartitions
 		c, names, used := newNodes(t), []string{"a1", "a2", "b1", "b2"}, 0
 		hit := func(when string) {
 			t.Helper()

@@ -6,12 +6,14 @@ import (
 	"testing"
 
 	"github.com/overten/sluice/cluster/gossip/gossiptest"
+	"github.com/overten/sluice/internal/testhook"
 )
 
 // asSluice is the variable by which the test binary is the program itself: see process.
 const asSluice = "TEST_AS_SLUICE"
 
 func TestMain(m *testing.M) {
+	testhook.Partitions = 101 // most of a small cluster's work is the heartbeats for its partitions
 	if os.Getenv(asSluice) != "" {
 		main()
 		return

@@ -247,7 +247,7 @@ func TestAnImportedOrganizationThatThePolicyLacks(t *testing.T) {
 	c.says(2, `no such organization`, "inspect", "--organization", "org_17")
 	c.says(0, `420`, "usage", "set", "--organization", "org_17", "--used", "420", "--tier", "pro", "--renews-on", "17")
 	c.says(0, `(?s)^Not known.*no\s+request\s+counts\s+for\s+it.*warming up.*\b420 +580\b`, "inspect", "--organization", "org_17", "--tier", "pro")
-	c.says(0, `accepted the counts of all 1021 partitions`, "usage", "accept")
+	c.says(0, `accepted the counts of all 101 partitions`, "usage", "accept")
 	c.says(0, `(?s)exactness +exact\n.*\b420\b`, "inspect", "--organization", "org_17")
 	c.says(0, `usage cleared`, "reset", "--organization", "org_17")
 	c.says(2, `no such organization`, "reset", "--organization", "org_18")

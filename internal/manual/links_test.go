@@ -56,21 +56,29 @@ func links(t *testing.T, page string) (targets []string) {
 	return targets
 }
 
-// hasAnchor reports whether the text has a heading or an HTML anchor with that name.
-func hasAnchor(text, anchor string) bool {
-	headings := submatches(`(?m)^#+ (.+)$`, codeBlock.ReplaceAllString(text, ""))
-	return strings.Contains(text, `<a name="`+anchor+`">`) || slices.ContainsFunc(headings, func(heading string) bool {
-		return strings.ReplaceAll(notInSlug.ReplaceAllString(strings.ToLower(heading), ""), " ", "-") == anchor
-	})
+// anchorsOf returns the names of the headings and HTML anchors in the text.
+func anchorsOf(text string) []string {
+	names := submatches(`<a name="([^"]*)">`, text)
+	for _, heading := range submatches(`(?m)^#+ (.+)$`, codeBlock.ReplaceAllString(text, "")) {
+		names = append(names, strings.ReplaceAll(notInSlug.ReplaceAllString(strings.ToLower(heading), ""), " ", "-"))
+	}
+	return names
 }
 
 func TestLinksLeadSomewhere(t *testing.T) {
+	anchors := map[string][]string{} // by file
+	hasAnchor := func(file, anchor string) bool {
+		if anchors[file] == nil {
+			anchors[file] = anchorsOf(read(t, file))
+		}
+		return slices.Contains(anchors[file], anchor)
+	}
 	for _, page := range glob(t, "*.md", "docs/*.md", "docs/*/*.md", "bench/*.md", "deploy/*/*.md", "clients/*/*.md") {
 		for _, target := range links(t, page) {
 			file, anchor, _ := strings.Cut(target, "#")
 			if _, err := os.Stat(root + file); err != nil {
 				t.Errorf("%s links to %s, which doesn't exist", page, file)
-			} else if anchor != "" && !hasAnchor(read(t, file), anchor) {
+			} else if anchor != "" && !hasAnchor(file, anchor) {
 				t.Errorf("%s links to %s, which has no such heading", page, target)
 			}
 		}

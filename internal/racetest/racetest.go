@@ -4,6 +4,7 @@ package racetest
 
 import (
 	"runtime"
+	"runtime/debug"
 	"testing"
 	"testing/synctest"
 )
@@ -31,5 +32,14 @@ func Bubble(t *testing.T, f func(*testing.T)) {
 	if detecting {
 		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	}
+	defer debug.SetGCPercent(debug.SetGCPercent(400)) // with a test's small heap, the collector would run all the time
 	synctest.Test(t, f)
+}
+
+// BubbleOnOneProcessor is like Bubble, but always uses one processor. That saves the CPU time of waking
+// other threads at each step of the clock. Tests of concurrent calls should use Bubble.
+func BubbleOnOneProcessor(t *testing.T, f func(*testing.T)) {
+	t.Helper()
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	Bubble(t, f)
 }

@@ -3,6 +3,7 @@ package sickness
 import (
 	"fmt"
 	"math/rand/v2"
+	"runtime/debug"
 	"slices"
 	"sort"
 	"testing"
@@ -13,6 +14,11 @@ import (
 )
 
 const ms = time.Millisecond
+
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(1600) // the heap is tiny, and every event allocates
+	m.Run()
+}
 
 // A cluster runs detectors in virtual time. Messages arrive in order, as over TCP.
 type cluster struct {

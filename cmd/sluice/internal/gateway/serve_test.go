@@ -244,6 +244,7 @@ func TestUnparsedRequests(t *testing.T) {
 			}
 			b, err := io.ReadAll(res.Body)
 			res.Body.Close()
+			conn.Close() // or the gateway waits for the rest of the request before it stops
 			if err != nil || !res.Close || res.Header.Get("Access-Control-Allow-Origin") != "*" {
 				t.Errorf("%.60q: %v, %v", request, err, res.Header)
 			}

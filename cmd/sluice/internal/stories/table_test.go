@@ -22,7 +22,7 @@ func TestStories(t *testing.T) {
 			for _, hasFeed := range []bool{false, true} {
 				if nodes >= s.minNodes && (hasFeed || !s.needsFeed) {
 					t.Run(fmt.Sprintf("%s/nodes=%d/feed=%t", s.name, nodes, hasFeed), func(t *testing.T) {
-						racetest.Bubble(t, func(t *testing.T) { newWorld(t, &s, nodes, hasFeed).play() })
+						racetest.BubbleOnOneProcessor(t, func(t *testing.T) { newWorld(t, &s, nodes, hasFeed).play() })
 					})
 				}
 			}
