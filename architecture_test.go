@@ -78,6 +78,7 @@ var rules = []struct {
 	{"", "", module + "internal/racetest", "it is for tests"},
 	{"", "", module + "server/lookup/lookuptest", "it is for tests"},
 	{"", "", module + "server/internal/admission/admissiontest", "it is for tests"},
+	{"", "", module + "internal/shorttest", "it is for tests"},
 	{"", "", module + "internal/testlog", "it is for tests"},
 	{"", "", module + "internal/testrand", "it is for tests"},
 	{"", "internal/testlog cluster/gossip/gossiptest " + commands + "clitest", module + "internal/testwait", "it is for tests"},

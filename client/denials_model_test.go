@@ -12,6 +12,7 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
 	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/shorttest"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -96,6 +97,7 @@ func (l *naiveLimiter) decide(req *sluicev1.CheckRequest, now time.Time, count b
 // Random requests of two clients: each denial that one repeats is what the limiter would have answered. With one client
 // the key also changes between tiers.
 func TestRepeatedDenialsAreWhatTheLimiterWouldSay(t *testing.T) {
+	shorttest.Skip(t)
 	repeated, seeds := 0, racetest.Few(100)
 	for seed := range uint64(seeds) {
 		bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/internal/testwait"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
@@ -100,6 +101,7 @@ func TestDeadAddressIsPassedOver(t *testing.T) {
 // Over real connections, every check for a node that hangs is decided by the other node.
 // TestHangingNode covers the default timeout and how long the checks take.
 func TestHangingNodeOverLoopback(t *testing.T) {
+	shorttest.Skip(t)
 	cluster := fakelimiter.StartCluster(t, 2)
 	c := clusterClient(t, cluster.Target(), client.WithTimeout(testwait.Deadline))
 	key := cluster.Key(0)

@@ -16,12 +16,14 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
 	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/shorttest"
 )
 
 // Callers ask, cancel, panic, forget to release and close each other's client, while the limiter fails, is slow and
 // ends leases. Nothing panics, no goroutine is left, and no slot stays taken for longer than the time to live of its
 // lease.
 func TestEverythingAtRandom(t *testing.T) {
+	shorttest.Skip(t)
 	const callers, steps, seed = 8, 125, 1
 	bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
 		limiter.Units, limiter.Slots = 1_000_000, 20

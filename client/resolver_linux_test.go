@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/internal/testwait"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
@@ -121,6 +122,7 @@ func serveAt(t *testing.T, address string) (port string, stop func()) {
 // After all nodes behind a name have moved, the client finds them as soon as the name has the new address.
 // TestPausesBetweenLookups covers how often it looks.
 func TestNameIsLookedUpAgainWhenConnectionsFail(t *testing.T) {
+	shorttest.Skip(t)
 	t.Parallel()
 	names := startNameServer(t)
 	names.move("127.0.0.2")

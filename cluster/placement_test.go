@@ -12,6 +12,7 @@ import (
 	"github.com/overten/sluice/cluster/gossip"
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/internal/testrand"
 	"github.com/overten/sluice/limiter"
 )
@@ -26,6 +27,7 @@ import (
 // For a second, a cluster still treats the units of a call over several holders as reserved. So a
 // key gets one call in each round, and rounds are more than a second apart.
 func TestOneNodeAndThreeGiveTheSameAnswers(t *testing.T) {
+	shorttest.Skip(t)
 	names := [...]string{limiter.Closed: "closed", limiter.Open: "open", limiter.Displace: "displace"}
 	for _, mode := range []limiter.WhenFull{limiter.Open, limiter.Closed, limiter.Displace}[:racetest.Few(3)] {
 		t.Run(names[mode], func(t *testing.T) {

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"testing"
 	"time"
+
+	"github.com/overten/sluice/internal/shorttest"
 )
 
 // leaseModel does naively what a table does for acquisitions of several keys.
@@ -167,6 +169,7 @@ func someAcquisitions(r *rand.Rand) (keys []int, all []Acquisition, gap time.Dur
 // Acquisitions for several keys get the same answers as from a naive model, in which all get their leases or none does.
 // Between them runs end, and say what they really cost.
 func TestAcquireAllEqualsTheOracle(t *testing.T) {
+	shorttest.Skip(t)
 	inOneGoroutine(t)
 	const runs, stepsOfRun = 500, 250
 	var grantedCalls, denied, full, conflicts int

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/overten/sluice/internal/shorttest"
 )
 
 var calendarSteps = flags.Int("calendar-steps", 100_000, "the number of steps of the calendar's oracle")
@@ -129,6 +131,7 @@ type calendarLease struct {
 var calendarKey = Key{ID: Identity{0x1234_5678_9abc_def0, 1 << 62}}
 
 func TestCalendarWindowsEqualTheNaiveCalendar(t *testing.T) {
+	shorttest.Skip(t)
 	inOneGoroutine(t)
 	seen := map[string]int{}
 	for seed := uint64(0); seen["steps"] < *calendarSteps; seed++ {

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/overten/sluice/internal/shorttest"
 )
 
 // entries returns how many entries the history has.
@@ -111,6 +113,7 @@ func TestAShortHistoryReturnsToItsRecord(t *testing.T) {
 
 // However a history grows and is cut at its ends, it keeps its entries, and finds each by its time and by its units.
 func TestFindInHistoriesOfEveryHeight(t *testing.T) {
+	shorttest.Skip(t)
 	inOneGoroutine(t)
 	r, highest := rand.New(rand.NewPCG(1, 4)), 0
 	for range 8 {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/internal/testrand"
 )
 
@@ -176,6 +177,7 @@ func (m *retryModel) verify() {
 
 // Tries of the same requests overlap with each other, with undone counts and with changes of the leader.
 func TestRepeatsAndUndoneCountsEqualTheOracle(t *testing.T) {
+	shorttest.Skip(t)
 	r, seen := testrand.New(t), map[string]int{}
 	for _, per := range []time.Duration{time.Hour, CalendarMonth} {
 		tier, err := NewTier(TierSpec{Name: "t", Windows: []Window{{retryLimit, per}}, Meters: []MeterSpec{{"tokens", []Window{{retryTokens, per}}}}})

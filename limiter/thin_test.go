@@ -6,6 +6,8 @@ import (
 	"sort"
 	"testing"
 	"time"
+
+	"github.com/overten/sluice/internal/shorttest"
 )
 
 // quotaWindows are windows from a second to 30 days. Their limits let thousands of hits in.
@@ -203,6 +205,7 @@ func (q *quotaTest) bounded(table *Table) {
 // Old hits are kept less exactly, within the bounds that thin.go states: on a holder, on a copy, on a partition that moves
 // from clock to clock, and after merges.
 func TestQuotasEqualTheNaiveList(t *testing.T) {
+	shorttest.Skip(t)
 	inOneGoroutine(t)
 	for _, test := range []struct {
 		name                    string

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/overten/sluice/internal/shorttest"
 )
 
 // steadyTimeline returns a timeline with one unit in each of so many milliseconds, up to last.
@@ -182,6 +184,7 @@ func TestVeryLongHistoriesKeepTheirLimits(t *testing.T) {
 
 // Histories from another node, or merged from two, are bounded too.
 func TestReceivedHistoriesAreBounded(t *testing.T) {
+	shorttest.Skip(t)
 	inOneGoroutine(t)
 	key, now := Key{ID: Identity{1, 1}}, Instant(100*24*time.Hour)
 	of := func(p *timeline) []byte {

@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/overten/sluice/internal/shorttest"
 )
 
 // shadowTiers are stepTiers that deny nothing.
@@ -105,6 +107,7 @@ func someSteps(r *rand.Rand) []step {
 
 // Calls over several keys get the same answers as from a naive model, in which all keys are counted or none is.
 func TestCheckAllEqualsTheOracle(t *testing.T) {
+	shorttest.Skip(t)
 	inOneGoroutine(t)
 	const runs, stepsOfRun = 400, 300
 	var allowed, denied int

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/overten/sluice/internal/shorttest"
 )
 
 // At least 100,000 generated requests get the same answers from the engine and from a naive list of
@@ -75,6 +77,7 @@ func randomBytes(seed uint64, n int) []byte {
 // Histories that fill until their trees are three chunks high, and drain again, equal the naive list, with
 // entries of one word and of more.
 func TestDeepHistories(t *testing.T) {
+	shorttest.Skip(t)
 	inOneGoroutine(t)
 	tests := []struct {
 		Window

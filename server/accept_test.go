@@ -15,6 +15,7 @@ import (
 
 	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/cluster/ownership"
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/internal/testwait"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
@@ -94,6 +95,7 @@ func TestAcceptedCountsAreExactUntilTheNextFailure(t *testing.T) {
 }
 
 func TestAcceptEndsWhatALossHasImposed(t *testing.T) {
+	shorttest.Skip(t)
 	for lost, headline := range map[ownership.Lost]string{
 		ownership.LostOpen:   "healthy: the nodes work, but customers may be affected. Some counts were lost",
 		ownership.LostHalf:   "healthy: the nodes work, but customers are affected. Some limits are halved",

@@ -21,6 +21,7 @@ import (
 
 	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/internal/rpcerror"
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/limiter/policy"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
@@ -40,6 +41,7 @@ func onSlowNode(t *testing.T, test func(*testing.T, *slowNode)) {
 }
 
 func onSlowNodeWith(t *testing.T, change func(*testing.T, *server.Config), test func(*testing.T, *slowNode)) {
+	shorttest.Skip(t)
 	inBubble(t, func(t *testing.T) {
 		p, err := policy.Parse([]byte(`{tiers: {t: {windows: [{limit: 100000, per: 1h}], concurrent: 5000}}, default_tier: t}`))
 		if err != nil {

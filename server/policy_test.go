@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/internal/testlog"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter/policy"
@@ -94,6 +95,7 @@ func underLoad(t *testing.T, times int, nodes []*member, set func(i int)) {
 }
 
 func TestAThousandPoliciesUnderLoad(t *testing.T) {
+	shorttest.Skip(t)
 	path := filepath.Join(t.TempDir(), "policy.yaml")
 	write(t, path, lower)
 	// This node has no cluster. In a cluster, a node refuses calls for a while if the machine is too busy to run it.
@@ -105,6 +107,7 @@ func TestAThousandPoliciesUnderLoad(t *testing.T) {
 }
 
 func TestPoliciesChangeUnderLoadInACluster(t *testing.T) {
+	shorttest.Skip(t)
 	c := newNodes(t)
 	start := func(c *server.Config) { c.Policy = parsed(t, lower) }
 	for _, name := range []string{"a", "b", "c"} {

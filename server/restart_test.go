@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/internal/testlog"
 	"github.com/overten/sluice/internal/testwait"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
@@ -24,6 +25,7 @@ func TestALoneNodeForgetsNothing(t *testing.T) {
 
 // Nodes that are all stopped at once keep their counts.
 func TestAClusterForgetsNothing(t *testing.T) {
+	shorttest.Skip(t)
 	inBubble(t, func(t *testing.T) { forgetsNothing(t, "a", "b", "c") })
 }
 

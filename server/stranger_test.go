@@ -22,6 +22,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cluster"
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/internal/testlog"
 	"github.com/overten/sluice/internal/testwait"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
@@ -273,6 +274,7 @@ func TestServicesAreOnTheirPortOnly(t *testing.T) {
 
 // Nodes with certificates form a cluster with common counts. A node without a certificate cannot join.
 func TestClusterOverTLS(t *testing.T) {
+	shorttest.Skip(t)
 	t.Parallel()
 	authority := pkitest.New(t, "nodes")
 	c := newNodes(t)
@@ -302,6 +304,7 @@ func TestClusterOverTLS(t *testing.T) {
 
 // No call fails while certificates are replaced, whether files or links to them change.
 func TestCertificatesAreReplacedUnderLoad(t *testing.T) {
+	shorttest.Skip(t)
 	inParallelBubble(t, func(t *testing.T) {
 		f := newFortress(t, false)
 		gateway := f.authority.Issue("spiffe://test/gateway")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -30,6 +31,7 @@ type written struct {
 // Whatever happens to the partitions of a node, and wherever its last file is cut: the next process finds all that was written before,
 // and nothing that was not so.
 func TestCutAnywhere(t *testing.T) {
+	shorttest.Skip(t)
 	for seed := range uint64(racetest.Few(10)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 1))

@@ -13,6 +13,7 @@ import (
 
 	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -295,6 +296,7 @@ func TestADiskThatFails(t *testing.T) {
 
 // A disk that hangs costs no more memory than maxPending.
 func TestADiskThatHangs(t *testing.T) {
+	shorttest.Skip(t)
 	r := newRig(t, t.TempDir())
 	r.read()
 	r.hold(1, 5)

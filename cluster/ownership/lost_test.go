@@ -3,6 +3,8 @@ package ownership_test
 import (
 	"testing"
 	"time"
+
+	"github.com/overten/sluice/internal/shorttest"
 )
 
 // With LostClosed nobody decides for a partition whose counts were lost until they would have expired. That
@@ -38,6 +40,7 @@ func TestClosedPartitionStaysClosedAtLaterHolders(t *testing.T) {
 }
 
 func TestALossIsReportedOnlyWhileCountsAreMissing(t *testing.T) {
+	shorttest.Skip(t)
 	unrecovered := func(c *cluster) (sum int) {
 		for _, m := range c.up {
 			sum += m.UnrecoveredPartitions()

@@ -9,12 +9,14 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/keepalive"
 
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/internal/testwait"
 )
 
 // A node asks for new connections when its certificates were replaced. No call is lost by that: each is
 // answered, or was not sent and can be sent to another node.
 func TestNoCallIsLostOnGoAway(t *testing.T) {
+	shorttest.Skip(t)
 	a := realSockets.start(t, "a", 1)
 	b := realSockets.start(t, "b", 1, func(c *Config) {
 		c.ServerOptions = append(c.ServerOptions, grpc.KeepaliveParams(keepalive.ServerParameters{MaxConnectionAge: 300 * time.Millisecond}))

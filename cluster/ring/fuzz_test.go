@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/shorttest"
 )
 
 // FuzzBuild builds views of any members and any number of partitions. Build must not panic. Every partition must have
@@ -40,6 +41,7 @@ func FuzzBuild(f *testing.F) {
 
 // There may be more members than partitions.
 func TestOneToFiftyMembers(t *testing.T) {
+	shorttest.Skip(t)
 	racetest.InOneGoroutine(t)
 	for n := 1; n <= 50; n++ {
 		checkTable(t, build(t, cluster(n), 7), n)

@@ -11,6 +11,7 @@ import (
 	"github.com/dchest/siphash"
 
 	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/shorttest"
 )
 
 const production = 1021
@@ -59,6 +60,7 @@ func TestKeysAreSpread(t *testing.T) {
 
 // A join moves at most 1.7 times its fair share, whoever joins a cluster of up to 19.
 func TestJoinMovesItsShare(t *testing.T) {
+	shorttest.Skip(t)
 	racetest.InOneGoroutine(t)
 	worst := 0.0
 	for n := 1; n < 20; n++ {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/shorttest"
 )
 
 // inZones returns a cluster with one member for each letter, which is its zone. A blank means none.
@@ -23,6 +24,7 @@ func inZones(letters string) []Member {
 func sameSuccessors(a, b *View) bool { return slices.Equal(a.table.successors, b.table.successors) }
 
 func TestTheSuccessorOwnsThePartitionOnceTheZoneIsGone(t *testing.T) {
+	shorttest.Skip(t)
 	racetest.InOneGoroutine(t)
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 30 {

@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/overten/sluice/internal/shorttest"
 )
 
 var (
@@ -53,6 +55,7 @@ func TestRestarts(t *testing.T) {
 // runSeeds runs so many seeds, on all processors. run returns at least so many lines of the trace. It ends
 // after a few failures, and when it is interrupted: it then says from which seed on to continue.
 func runSeeds(t *testing.T, seeds uint64, run func(seed uint64, lines int) Result) {
+	seeds = shorttest.Seeds(seeds)
 	defer debug.SetGCPercent(debug.SetGCPercent(1600))
 	interrupted, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -128,6 +131,7 @@ func commandFor(t *testing.T, seed uint64) string {
 // TestSeedsThatFoundFaults runs seeds again that once found a fault. "A wrong check" was a fault of this
 // package.
 func TestSeedsThatFoundFaults(t *testing.T) {
+	shorttest.Skip(t)
 	for seed, fault := range map[uint64]string{
 		9506:     "snapshots on their way to a node that fell silent counted against its limit for good, and it got no more",
 		56216:    "a holder that woke had the other one merge what it had already, as a copy had been dropped long before",

@@ -21,6 +21,7 @@ import (
 	"github.com/overten/sluice/cmd/sluice/internal/clitest"
 	"github.com/overten/sluice/cmd/sluice/internal/demo"
 	"github.com/overten/sluice/cmd/sluice/internal/democluster"
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/internal/testlog"
 	"github.com/overten/sluice/internal/testwait"
 )
@@ -188,6 +189,7 @@ func planTestNodes(t *testing.T) (nodes democluster.Nodes, tempDir string) {
 }
 
 func TestClusterDemoRestartsANode(t *testing.T) {
+	shorttest.Skip(t)
 	nodes, tempDir := planTestNodes(t)
 	group, err := democluster.Start(t.Context(), nodes)
 	if err != nil {

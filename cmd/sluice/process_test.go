@@ -21,12 +21,14 @@ import (
 	"github.com/overten/sluice/cmd/sluice/internal/admincmd"
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/cmd/sluice/internal/clitest"
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/internal/testwait"
 )
 
 // process returns the program as a process of its own, which ends with the test at the latest.
 func process(t *testing.T, args ...string) *exec.Cmd {
 	t.Helper()
+	shorttest.Skip(t)
 	// It would inherit that SIGHUP is ignored, as where nohup runs the tests.
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)

@@ -21,6 +21,7 @@ import (
 
 	"github.com/overten/sluice/cmd/sluice/internal/clitest"
 	"github.com/overten/sluice/cmd/sluice/internal/servecmd"
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/internal/testlog"
 	"github.com/overten/sluice/internal/testwait"
 )
@@ -38,6 +39,7 @@ type replica struct {
 // startReplica starts a replica with env and free ports, and does not wait. It asks the replica with TLS unless proxy is nil.
 func startReplica(t *testing.T, proxy *tls.Config, env []string, args ...string) *replica {
 	t.Helper()
+	shorttest.Skip(t)
 	link := filepath.Join(t.TempDir(), servecmd.RatelimitName)
 	program, err := os.Executable()
 	if err == nil {

@@ -14,6 +14,7 @@ import (
 	"unicode/utf16"
 
 	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -148,6 +149,7 @@ func TestManyProblems(t *testing.T) {
 }
 
 func TestTooLarge(t *testing.T) {
+	shorttest.Skip(t)
 	for name, file := range map[string][]byte{
 		"the file is too large":       make([]byte, MaxFileSize+1),
 		"the file has too many value": []byte("[" + strings.Repeat("a,", maxSeparators) + "a]"),
@@ -175,6 +177,7 @@ func TestAliasesAreNotFollowed(t *testing.T) {
 }
 
 func TestLargeDirectory(t *testing.T) {
+	shorttest.Skip(t)
 	racetest.InOneGoroutine(t)
 	const n = 100_000
 	var file strings.Builder

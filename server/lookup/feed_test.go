@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/internal/testrand"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
@@ -57,6 +58,7 @@ func TestChangesArriveWithoutALookup(t *testing.T) {
 // The oracle is the application's database. Whatever has gone wrong before, the cache must agree with
 // it two seconds after the application has recovered, long before any refresh is due.
 func TestNoChangeIsMissed(t *testing.T) {
+	shorttest.Skip(t)
 	inRig(t, 0, func(r *rig) {
 		const keys = 40
 		random, truth := testrand.New(t), make([]string, keys)

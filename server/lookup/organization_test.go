@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/internal/testrand"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/lookup"
@@ -216,6 +217,7 @@ func TestOrganizationsFollowEvictions(t *testing.T) {
 
 // Each organization has one key that stays. Others come, move and go, on either cache.
 func TestOrganizationsAreFreshWhileKeysMove(t *testing.T) {
+	shorttest.Skip(t)
 	inRig(t, 0, func(r *rig) {
 		const ttl = time.Second
 		r.use(tiers, "ttl: 1s")

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/internal/testrand"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/lookup"
@@ -50,6 +51,7 @@ func TestBrokenServersBehindARoundRobinBalancer(t *testing.T) {
 }
 
 func TestAServerThatHangsBehindARoundRobinBalancer(t *testing.T) {
+	shorttest.Skip(t)
 	for _, withFeed := range []bool{false, true} {
 		inRig(t, 0, func(r *rig) {
 			var turn atomic.Int64
@@ -313,6 +315,7 @@ func TestAnIdleKeyIsNotTrustedRightAfterALongOutage(t *testing.T) {
 }
 
 func TestRequestsShrinkToWhatTheApplicationAccepts(t *testing.T) {
+	shorttest.Skip(t)
 	for name, refuse := range map[string]func() int{
 		"firewall": func() int { return http.StatusForbidden },
 		"database": func() int { return http.StatusInternalServerError },
@@ -356,6 +359,7 @@ func TestRequestsShrinkToWhatTheApplicationAccepts(t *testing.T) {
 }
 
 func TestRequestsGrowAgainWhenTheyHaveTo(t *testing.T) {
+	shorttest.Skip(t)
 	inRig(t, 0, func(r *rig) {
 		const keys = 8000
 		var limited atomic.Bool

@@ -7,11 +7,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/server/lookup"
 	"github.com/overten/sluice/server/lookup/lookuptest"
 )
 
 func TestRefreshesAreSpreadEvenly(t *testing.T) {
+	shorttest.Skip(t)
 	inRig(t, 0, func(r *rig) {
 		const keys, perSecond = 30_000, 1000
 		r.fill(keys, pro)
@@ -32,6 +34,7 @@ func TestRefreshesAreSpreadEvenly(t *testing.T) {
 }
 
 func TestRefreshesCatchUpGentlyAfterAnOutage(t *testing.T) {
+	shorttest.Skip(t)
 	inRig(t, 0, func(r *rig) {
 		const keys = 15_000
 		r.fill(keys, pro)
@@ -52,6 +55,7 @@ func TestRefreshesCatchUpGentlyAfterAnOutage(t *testing.T) {
 }
 
 func TestNewKeysDoNotWaitBehindRefreshes(t *testing.T) {
+	shorttest.Skip(t)
 	inRig(t, 0, func(r *rig) {
 		r.intercept(func(hashes []string) int {
 			time.Sleep(time.Duration(len(hashes)) * time.Millisecond)

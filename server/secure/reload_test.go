@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/internal/testlog"
 	"github.com/overten/sluice/server/secure"
 	"github.com/overten/sluice/server/secure/pkitest"
@@ -136,6 +137,7 @@ func TestACertificateThatOtherNodesRefuse(t *testing.T) {
 
 // A certificate that is not valid yet is taken when it is; one that has expired if the one before has too.
 func TestWhatIsNoWorseIsTaken(t *testing.T) {
+	shorttest.Skip(t)
 	racetest.Bubble(t, func(t *testing.T) {
 		a := pkitest.New(t, "ours")
 		own := a.Issue("node.test")

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -49,7 +50,7 @@ type node struct {
 // forSeeds runs a test on several clusters of a size, each of which has been well for a few seconds.
 func forSeeds(t *testing.T, size int, test func(c *cluster)) {
 	t.Helper()
-	for seed := range uint64(10) {
+	for seed := range shorttest.Seeds(10) {
 		t.Run(fmt.Sprintf("%d nodes, seed %d", size, seed), func(t *testing.T) { test(newCluster(t, size, seed)) })
 	}
 }

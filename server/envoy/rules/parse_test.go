@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/overten/sluice/internal/shorttest"
 )
 
 // In these, L stands for a good limit.
@@ -177,6 +179,7 @@ func TestADomainInTwoFiles(t *testing.T) {
 
 // Aliases of aliases would be ten billion values.
 func TestAliasesAreBounded(t *testing.T) {
+	shorttest.Skip(t)
 	text := "domain: d\nmetadata:\n  a0: &a0 x\n"
 	for i := 1; i <= 10; i++ {
 		text += fmt.Sprintf("  a%d: &a%d [%s]\n", i, i, strings.Repeat(fmt.Sprintf("*a%d, ", i-1), 10))

@@ -8,6 +8,7 @@ import (
 
 	rlsv3 "github.com/envoyproxy/go-control-plane/ratelimit/config/ratelimit/v3"
 
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/server/envoy/rules"
 )
 
@@ -62,6 +63,7 @@ func (load loader) memory() (allocated, kept float64) {
 }
 
 func TestManyRulesTakeAtMostTwiceTheMemoryOfFiles(t *testing.T) {
+	shorttest.Skip(t)
 	byXDS, byFile := loaders(t)
 	allocated, kept := byXDS.memory()
 	if ofFile, keptOfFile := byFile.memory(); allocated > 2*ofFile || kept > 2*keptOfFile {

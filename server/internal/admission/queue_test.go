@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/overten/sluice/internal/shorttest"
 )
 
 const ms = time.Millisecond
@@ -23,6 +25,7 @@ func wantServed(t *testing.T, callers []*caller, atLeast float64) {
 }
 
 func TestASurgeIsServedAtCapacity(t *testing.T) {
+	shorttest.Skip(t)
 	for _, timeout := range []time.Duration{50 * ms, 100 * ms, time.Second} {
 		for _, flows := range []int{1, 4, 64} {
 			for _, load := range []float64{2, 3} {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/server/secure"
 	"github.com/overten/sluice/server/secure/pkitest"
 )
@@ -22,6 +23,7 @@ import (
 // within a minute, those of nodes after the minutes that a Secret may take to reach all machines. It does not matter whether the
 // caller's handshake names a protocol.
 func TestAWithdrawnAuthorityEndsConnections(t *testing.T) {
+	shorttest.Skip(t)
 	for _, test := range []struct {
 		nodes         bool
 		after, before time.Duration

@@ -10,6 +10,7 @@ import (
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/cmd/sluice/internal/clitest"
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
@@ -205,6 +206,7 @@ func TestInspectALongHistory(t *testing.T) {
 
 // Of a key with thousands of runs people see the oldest and how many more there are, and scripts all.
 func TestInspectManyRuns(t *testing.T) {
+	shorttest.Skip(t)
 	o := busy()
 	o.Key.State.Leases = nil
 	for i := range 40_000 {

@@ -25,6 +25,7 @@ import (
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
@@ -42,6 +43,7 @@ const (
 // Fifty clients go through the gateway to three nodes. One key uses up its requests and one its credits,
 // in two months. A third has enough of both, so its requests are in flight when the month ends.
 func TestEachMonthAdmitsItsLimitAndTheLogAddsUp(t *testing.T) {
+	shorttest.Skip(t)
 	p := mustParse(t, fmt.Sprintf(`
 tiers:
   requests: {windows: [{limit: %d, per: calendar_month}], concurrent: 50, meters: {credits: [{limit: 1000000, per: calendar_month}]}}

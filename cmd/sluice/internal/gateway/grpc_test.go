@@ -26,6 +26,7 @@ import (
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/server/secure/pkitest"
 )
@@ -241,6 +242,7 @@ func TestGRPCCostInATrailer(t *testing.T) {
 }
 
 func TestLongGRPCStreamsAreNotCut(t *testing.T) {
+	shorttest.Skip(t)
 	overH2CAndTLS(t, setup{}, func(t *testing.T, r *grpcRig) {
 		feed := r.stream(t.Context(), t, free, "ticks")
 		feed.CloseSend()
@@ -278,6 +280,7 @@ func TestMaxBodyLimitsEachGRPCMessage(t *testing.T) {
 }
 
 func TestGRPCMediaTypeAloneLiftsNoLimit(t *testing.T) {
+	shorttest.Skip(t)
 	overH2CAndTLS(t, setup{}, func(t *testing.T, r *grpcRig) {
 		upload := func(path string, messages int, pause time.Duration) codes.Code {
 			stream, err := r.conn.NewStream(withKey(t.Context(), free), &grpc.StreamDesc{ClientStreams: true}, path)

@@ -23,6 +23,7 @@ import (
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -195,6 +196,7 @@ func isClosed(conn net.Conn) bool {
 }
 
 func TestUnusedConnectionsMakeRoomForNewOnes(t *testing.T) {
+	shorttest.Skip(t)
 	for name, test := range map[string]struct {
 		sent string
 		open int // of 40

@@ -15,6 +15,7 @@ import (
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -120,6 +121,7 @@ func TestAnswerBeforeTheUpload(t *testing.T) {
 
 // The answer of an upstream that closes the connection without reading the upload reaches the client.
 func TestAnswerOfAnUpstreamThatClosesBeforeTheUpload(t *testing.T) {
+	shorttest.Skip(t)
 	for _, scheme := range []string{"http", "https"} {
 		t.Run(scheme, func(t *testing.T) {
 			l, certificate := listen(t, loopback{}), serverCertificate(t)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/overten/sluice/cluster/gossip/gossiptest"
 	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/internal/testhook"
 	"github.com/overten/sluice/server/lookup/lookuptest"
 )
@@ -22,6 +23,9 @@ func TestStories(t *testing.T) {
 			for _, hasFeed := range []bool{false, true} {
 				if nodes >= s.minNodes && (hasFeed || !s.needsFeed) {
 					t.Run(fmt.Sprintf("%s/nodes=%d/feed=%t", s.name, nodes, hasFeed), func(t *testing.T) {
+						if nodes > 1 || hasFeed != s.needsFeed {
+							shorttest.Skip(t)
+						}
 						racetest.BubbleOnOneProcessor(t, func(t *testing.T) { newWorld(t, &s, nodes, hasFeed).play() })
 					})
 				}
