@@ -42,8 +42,8 @@ func (c *nodes) awaitZoneNotes(want ...string) {
 func TestARollingRestartAddsZonesAndThenOneIsLost(t *testing.T) {
 	shorttest.Skip(t)
 	inBubble(t, func(t *testing.T) {
-		c.partitions = manyPartitions
 		c, names, used := newNodes(t), []string{"a1", "a2", "b1", "b2"}, 0
+		c.partitions = manyPartitions
 		hit := func(when string) {
 			t.Helper()
 			used++
