@@ -65,8 +65,7 @@ type PingResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Whether you can send a slow call to this node again, with a longer deadline and the same
 	// `idempotency_key` or `run_id`. It is false if the node is overloaded, is still joining, or
-	// can't reach enough other nodes. It is also false while any member runs 0.3.0, which would count
-	// both tries.
+	// can't reach enough other nodes.
 	WorthWaiting  bool `protobuf:"varint,1,opt,name=worth_waiting,json=worthWaiting,proto3" json:"worth_waiting,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

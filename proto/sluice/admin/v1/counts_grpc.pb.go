@@ -39,8 +39,8 @@ type CountsAdminServiceClient interface {
 	//
 	// Errors:
 	//
-	//   - `FAILED_PRECONDITION`: The cluster is waiting for the counts on a node's disk, or a node runs
-	//     0.3.0. Nothing was accepted.
+	//   - `FAILED_PRECONDITION`: The cluster is waiting for the counts on a node's disk. Nothing was
+	//     accepted.
 	//   - `UNAVAILABLE`: A node didn't respond, or partitions are moving between nodes. Some counts may
 	//     have been accepted. Try again.
 	AcceptCounts(ctx context.Context, in *AcceptCountsRequest, opts ...grpc.CallOption) (*AcceptCountsResponse, error)
@@ -79,8 +79,8 @@ type CountsAdminServiceServer interface {
 	//
 	// Errors:
 	//
-	//   - `FAILED_PRECONDITION`: The cluster is waiting for the counts on a node's disk, or a node runs
-	//     0.3.0. Nothing was accepted.
+	//   - `FAILED_PRECONDITION`: The cluster is waiting for the counts on a node's disk. Nothing was
+	//     accepted.
 	//   - `UNAVAILABLE`: A node didn't respond, or partitions are moving between nodes. Some counts may
 	//     have been accepted. Try again.
 	AcceptCounts(context.Context, *AcceptCountsRequest) (*AcceptCountsResponse, error)
