@@ -213,15 +213,26 @@ func TestOddRequests(t *testing.T) {
 
 // Data that Go's server cannot parse as a request also gets the contract's errors.
 func TestUnparsedRequests(t *testing.T) {
-	r := newRig(t, setup{network: loopback{}})
-	for request, want := range map[string]contract.Code{
-		"nonsense\r\n\r\n":                                                            contract.InvalidRequest,
+	wantUnparsed(t, newRig(t, setup{network: loopback{}}), map[string]contract.Code{
+		"nothing-but-nonsense\r\n\r\n":                                                contract.InvalidRequest,
 		"GET / HTTP/1.1\r\n\r\n":                                                      contract.InvalidRequest, // no Host
 		"GET / HTTP/3.0\r\nHost: x\r\n\r\n":                                           contract.InvalidRequest,
 		"GET / HTTP/1.1\r\nHost: x\r\nExpect: wonders\r\n\r\n":                        contract.InvalidRequest,
 		"POST / HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: zip\r\n\r\n":                contract.NotImplemented,
 		"GET / HTTP/1.1\r\nHost: x\r\nX: " + strings.Repeat("x", 80<<10) + "\r\n\r\n": contract.InvalidRequest,
-	} {
+	})
+}
+
+// Go's server needs 14 bytes to rule out HTTP/2, and waits for them until its timeout.
+func TestAVeryShortUnparsedRequest(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
+		wantUnparsed(t, newRig(t, setup{}), map[string]contract.Code{"nonsense\r\n\r\n": contract.InvalidRequest})
+	})
+}
+
+// wantUnparsed sends each request on a new and on a used connection, and checks the error.
+func wantUnparsed(t *testing.T, r *rig, codes map[string]contract.Code) {
+	for request, want := range codes {
 		for _, before := range []string{"", "GET / HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer " + enterprise + "\r\n\r\n"} {
 			conn := r.dial(t)
 			in := bufio.NewReader(conn)
@@ -244,7 +255,6 @@ func TestUnparsedRequests(t *testing.T) {
 			}
 			b, err := io.ReadAll(res.Body)
 			res.Body.Close()
-			conn.Close() // or the gateway waits for the rest of the request before it stops
 			if err != nil || !res.Close || res.Header.Get("Access-Control-Allow-Origin") != "*" {
 				t.Errorf("%.60q: %v, %v", request, err, res.Header)
 			}
