@@ -88,7 +88,10 @@ connections from your API's clients.`,
 	f.DurationVar(&flags.drainTimeout, "drain-timeout", gateway.DefaultDrainTimeout, "how long to wait after SIGTERM for in-flight requests to finish and their costs to be settled")
 	flags.dial.Add(f, "")
 	flags.logs.add(cmd)
-	cmd.AddCommand(newGatewayCheck())
+	cmd.SetUsageFunc(cli.Usage(gatewayGroups...))
+	check := newGatewayCheck()
+	check.SetUsageFunc(cli.Usage()) // it would inherit the groups, but doesn't have their flags
+	cmd.AddCommand(check)
 	return cmd
 }
 

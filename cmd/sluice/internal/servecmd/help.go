@@ -2,13 +2,14 @@ package servecmd
 
 import "github.com/overten/sluice/cmd/sluice/internal/cli"
 
-// flagGroups are the sections of `sluice serve --help`. Every flag of a node must be in one.
-var flagGroups = []cli.FlagGroup{
+// serveGroups are the sections of `sluice serve --help`. Every flag of a node must be in one.
+var serveGroups = []cli.FlagGroup{
 	{Title: "Common flags", Flags: []string{
-		"policy", "grpc", "http", "admin", "name", "join", "key-file", "data-dir",
+		"policy", "grpc", "http", "admin", "data-dir",
 	}},
 	{Title: "Cluster", Flags: []string{
-		"peer", "gossip", "advertise", "zone", "label", "bootstrap-after", "min-members", "when-lost", "set-aside",
+		"name", "join", "key-file", "peer", "gossip", "advertise", "zone", "label",
+		"bootstrap-after", "min-members", "when-lost", "set-aside",
 	}},
 	{Title: "Memory and connections", Flags: []string{
 		"max-keys", "when-full", "max-lease-mib", "max-connections", "max-connection-age",
@@ -22,9 +23,7 @@ var flagGroups = []cli.FlagGroup{
 	{Title: "Security between nodes", Flags: []string{
 		"peer-tls-cert", "peer-tls-key", "peer-tls-ca", "peer-tls-mode", "peer-allow", "gossip-key-file", "gossip-key-mode",
 	}},
-	{Title: "Security for the admin port", Flags: []string{
-		"admin-tls-cert", "admin-tls-key", "admin-tls-ca", "admin-allow", "admin-token-file",
-	}},
+	adminSecurity,
 	{Title: "Envoy and other gateways", Flags: []string{
 		"http-ietf-headers", "envoy-authz", "envoy-ratelimit", "envoy-config",
 	}},
@@ -32,3 +31,24 @@ var flagGroups = []cli.FlagGroup{
 		"xds-server", "xds-node-id", "xds-wait", "xds-tls", "xds-tls-ca", "xds-tls-cert", "xds-tls-key", "xds-tls-name",
 	}},
 }
+
+// gatewayGroups are the sections of `sluice gateway --help`. Every flag of a gateway must be in one.
+var gatewayGroups = []cli.FlagGroup{
+	{Title: "Common flags", Flags: []string{
+		"upstream", "config", "listen", "admin",
+	}},
+	{Title: "Connections from your API's clients", Flags: []string{
+		"listen-tls-cert", "listen-tls-key", "max-connections", "drain-timeout",
+	}},
+	{Title: "Connections to the nodes", Flags: []string{
+		"tls", "tls-ca", "tls-name", "tls-cert", "tls-key", "token-file",
+	}},
+	{Title: "Logs", Flags: []string{
+		"log-level", "log-format", "access-log",
+	}},
+	adminSecurity,
+}
+
+var adminSecurity = cli.FlagGroup{Title: "Security for the admin port", Flags: []string{
+	"admin-tls-cert", "admin-tls-key", "admin-tls-ca", "admin-allow", "admin-token-file",
+}}

@@ -102,7 +102,7 @@ further lines and counts them.`,
 		},
 	}
 	f.addAll(cmd)
-	cmd.SetUsageFunc(cli.Usage(flagGroups...))
+	cmd.SetUsageFunc(cli.Usage(serveGroups...))
 	return cmd
 }
 
