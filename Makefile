@@ -449,6 +449,5 @@ test-alerts:
 
 # Record anew what healthy nodes tell, which no alert may fire on (two minutes).
 .PHONY: alerts-healthy
-alerts-healthy:
-	$(GO) build -o bin/sluice ./cmd/sluice
-	$(GO) run ./deploy/alerts bin/sluice > bin/healthy.yaml && mv bin/healthy.yaml deploy/alerts/testdata/healthy.yaml
+alerts-healthy: bin/clients/sluice
+	$(GO) run ./deploy/alerts $< > bin/healthy.yaml && mv bin/healthy.yaml deploy/alerts/testdata/healthy.yaml
