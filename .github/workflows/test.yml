@@ -32,5 +32,6 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26"
+          check-latest: true # tools.mod needs a recent patch release
           cache-dependency-path: "**/*.sum"
       - run: make ${{ matrix.targets }}
