@@ -204,6 +204,7 @@ func (r *rotation) raw(ctx context.Context) {
 func (r *rotation) http(ctx context.Context, name, url string, own *identity, header string, token func() string) {
 	transport := newTransport(r.t, r.ownConfig(own))
 	transport.ForceAttemptHTTP2 = strings.Contains(name, "HTTP/2")
+	transport.DisableCompression = true // compressing the metrics would take a tenth of the test's time
 	r.t.Cleanup(transport.CloseIdleConnections)
 	r.start(ctx, name, func(ctx context.Context) error {
 		req, err := http.NewRequestWithContext(ctx, "GET", url, nil)
