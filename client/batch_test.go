@@ -15,6 +15,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/internal/testwait"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
@@ -89,6 +90,7 @@ func TestCheckBatchWithoutTime(t *testing.T) {
 
 // The answer to a large batch is longer than grpc accepts by default.
 func TestCheckBatchLargeAnswer(t *testing.T) {
+	shorttest.Skip(t)
 	limiter := fakelimiter.Start(t)
 	c := newClient(t, limiter, client.WithTimeout(testwait.Deadline))
 	checks := make([]client.CheckRequest, 50_000)

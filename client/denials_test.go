@@ -10,6 +10,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
@@ -28,6 +29,7 @@ func exhaust(t *testing.T, c *client.Client, key string) client.Decision {
 }
 
 func TestAbusiveKeyCostsOneCallASecond(t *testing.T) {
+	shorttest.Skip(t)
 	for name, tt := range map[string]struct {
 		opts []client.Option
 		want int

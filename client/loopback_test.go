@@ -47,6 +47,7 @@ func load(t *testing.T, c *client.Client) (made func() int64, stop func()) {
 // Over real connections and under load no call fails when a node drains, leaves, is killed or hangs, and the other node
 // is asked.
 func TestNoCallFailsWhenANodeGoes(t *testing.T) {
+	shorttest.Skip(t)
 	for name, goes := range map[string]func(*testing.T, *fakelimiter.Cluster){
 		"drains and leaves": func(t *testing.T, cluster *fakelimiter.Cluster) {
 			cluster.Drain(0)

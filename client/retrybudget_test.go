@@ -13,9 +13,11 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
+	"github.com/overten/sluice/internal/shorttest"
 )
 
 func TestRetriesDoNotMultiplyTheLoad(t *testing.T) {
+	shorttest.Skip(t)
 	ways := maps.Clone(waysToCheck)
 	ways["Acquire"] = wayToCheck{"Acquire", func(ctx context.Context, c *client.Client, r client.CheckRequest) {
 		c.Acquire(ctx, client.AcquireRequest{Key: r.Key})

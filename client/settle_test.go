@@ -14,6 +14,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
+	"github.com/overten/sluice/internal/shorttest"
 )
 
 const settleKey = "sk_live_secret"
@@ -127,6 +128,7 @@ func TestSettlementSucceedsJustBeforeTheLeaseEnds(t *testing.T) {
 }
 
 func TestSettlementIsRetriedWhileNodesMayExtendTheLease(t *testing.T) {
+	shorttest.Skip(t)
 	settleBubble(t, func(t *testing.T, r *settleRig) {
 		leases := r.reserve(3)
 		r.settleInOutage(leases[0])

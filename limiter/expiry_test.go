@@ -8,6 +8,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/overten/sluice/internal/shorttest"
 )
 
 // A naiveLease is what the naive list knows of a lease that the table has granted.
@@ -29,6 +31,7 @@ func liveOf(all []naiveLease, now Instant) (live []*naiveLease) {
 // However many leases of a key have expired at one instant, and however few of them are forgotten yet, each answer is
 // that of a naive list: also after a crash, when renewals bring back leases that the partition never knew.
 func TestManyExpiredLeasesEqualANaiveList(t *testing.T) {
+	shorttest.Skip(t)
 	const limit, before, after = 10 * expireBatch, 7, 8
 	for seed := range uint64(few(8)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

@@ -6,11 +6,14 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/overten/sluice/internal/shorttest"
 )
 
 // The fast path decides and counts like the general path, for histories that grow, slide and expire, in the
 // record and in chunks, with fine and with coarse ticks.
 func TestFastPathEqualsTheGeneralPath(t *testing.T) {
+	shorttest.Skip(t)
 	inOneGoroutine(t)
 	for _, w := range []Window{{20, time.Second}, {40, 500 * time.Millisecond}, {600, time.Minute}, {9_000, 65 * time.Second}, {70_000, 66 * time.Second}, {20_000, 24 * time.Hour}} {
 		compareFastWithGeneral(t, w, false)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/internal/testrand"
 )
 
@@ -80,6 +81,7 @@ func liveHeap() int64 {
 }
 
 func TestLeaseMemoryIsCloseToTheHeap(t *testing.T) {
+	shorttest.Skip(t)
 	if !ownMemory {
 		t.Skip("the keys are in the heap too")
 	}

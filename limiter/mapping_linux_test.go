@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 	"unsafe"
+
+	"github.com/overten/sluice/internal/shorttest"
 )
 
 // A mapping returns aligned memory of zeros that nobody else has, and releases all of it.
@@ -86,6 +88,7 @@ func mapped(t *testing.T, region []byte) bool {
 
 // A table that gets no more memory denies new keys, and goes on counting for those that it has.
 func TestTableWithoutMemory(t *testing.T) {
+	shorttest.Skip(t)
 	const asChild = "SLUICE_TEST_LITTLE_MEMORY"
 	if os.Getenv(asChild) == "" {
 		c := exec.Command(os.Args[0], "-test.run=^TestTableWithoutMemory$")

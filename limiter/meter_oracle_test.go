@@ -8,6 +8,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/overten/sluice/internal/shorttest"
 )
 
 var meterSteps = flags.Int("meter-steps", 8000, "the number of steps in each scenario of the meters' oracle")
@@ -51,6 +53,7 @@ var (
 )
 
 func TestMetersEqualTheNaiveLists(t *testing.T) {
+	shorttest.Skip(t)
 	inOneGoroutine(t)
 	for _, scenario := range []meterScenario{
 		{name: "calls", checksReserved: true, covers: []string{

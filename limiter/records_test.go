@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/overten/sluice/internal/shorttest"
 )
 
 // A recordTable equals a map and keeps its invariants, also with many equal hashes.
@@ -62,6 +64,7 @@ func TestRecordsEqualAMap(t *testing.T) {
 // Records that are inserted in the order of their hashes, as from a snapshot, lie near their homes. If they
 // crowded at the start of the table, a state of 80,000 keys would take seconds.
 func TestRecordsThatComeInOrderDoNotCrowd(t *testing.T) {
+	shorttest.Skip(t)
 	inOneGoroutine(t)
 	// What is to come is guessed, so there are many of them.
 	for seed, n := range append([]int{1, 96, 97, 2000, 200_000}, slices.Repeat([]int{40_000}, 20)...) {

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/overten/sluice/internal/shorttest"
 )
 
 // without is history.remove done naively: it returns the entries of p without the oldest units that were admitted in
@@ -28,6 +30,7 @@ func (p *timeline) without(tick int64, units uint32) *timeline {
 // A history from which units are removed in place is the same as one that is written anew without them, whatever its
 // entries and its length, and goes on in the same way. No chunk of it is lost.
 func TestRemovedUnitsLeaveTheRest(t *testing.T) {
+	shorttest.Skip(t)
 	inOneGoroutine(t)
 	table, err := NewTable(Config{Partitions: 2, MaxKeys: 10})
 	if err != nil {

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"testing"
 	"time"
+
+	"github.com/overten/sluice/internal/shorttest"
 )
 
 // An oracleLease is a run or a reservation, as a naive list has it.
@@ -80,6 +82,7 @@ type exactHit struct {
 // A run that was settled has only taken what it cost, and its reservation counts as if it had never been: the answers are
 // those of a naive list from which its units were removed. All others leave a window up to a tick later, and never earlier.
 func TestSettledCostsEqualTheNaiveList(t *testing.T) {
+	shorttest.Skip(t)
 	inOneGoroutine(t)
 	counts, steps := map[string]int{}, 0
 	for seed := uint64(0); steps < 120_000; seed++ {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/overten/sluice/internal/shorttest"
 )
 
 // reserve asks for units of a key without a slot.
@@ -158,6 +160,7 @@ func TestLeaseWithoutCostIsNotSettled(t *testing.T) {
 
 // A key cannot have more reservations than runs, as each takes memory until it ends.
 func TestReservationsAreBounded(t *testing.T) {
+	shorttest.Skip(t)
 	inOneGoroutine(t)
 	b := newLeaseTest(t, TierSpec{Windows: []Window{{MaxLimit, time.Minute}}})
 	for i := range MaxConcurrent {

@@ -62,6 +62,7 @@ func TestHistoriesAreBounded(t *testing.T) {
 // However often a timeline is coarsened it has the same units. Its ticks grow, none moves to an earlier time
 // or much later, and recent ones stay.
 func TestCoarseningErrsLate(t *testing.T) {
+	shorttest.Skip(t)
 	inOneGoroutine(t)
 	r := rand.New(rand.NewPCG(7, 7))
 	for range 20 {

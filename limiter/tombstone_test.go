@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/internal/testrand"
 )
 
@@ -33,6 +34,7 @@ func TestTombstonesHaveNoPointers(t *testing.T) {
 }
 
 func TestTombstonesAreTheLatestThatHaveNotExpired(t *testing.T) {
+	shorttest.Skip(t)
 	r := testrand.New(t)
 	var got tombstones
 	var want []tombstone

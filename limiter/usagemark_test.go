@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/internal/testrand"
 )
 
@@ -107,6 +108,7 @@ const wholeMerge = 1 << 30 // batches
 
 // This is TestStoredStatesAddUpInAnyOrder with counts that are set lower, higher and to 0.
 func TestSetCountsSurviveDisksInAnyOrder(t *testing.T) {
+	shorttest.Skip(t)
 	r := testrand.New(t)
 	for range 10 * few(30) {
 		w := newQuotaWorld(t, r, 2, []uint32{5000, MaxLimit}[r.IntN(2)])

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cluster/diagnosis"
-	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/internal/testwait"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
@@ -25,7 +24,6 @@ type backedUp struct {
 const backedUpKeys = 40
 
 func newBackedUp(t *testing.T, whileRunning bool, names ...string) *backedUp {
-	shorttest.Skip(t)
 	c := &backedUp{newNodes(t), names, t.TempDir(), t.TempDir()}
 	c.startAll()
 	c.pass(10 * time.Minute) // the warm-up ends

@@ -18,7 +18,6 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cluster/diagnosis"
-	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/internal/testwait"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
@@ -114,7 +113,6 @@ func TestThePortForOperatorsHasNoMode(t *testing.T) {
 // TLS for gateways is turned on in a running cluster, with a rolling restart before the gateways change, and one after it. No call
 // fails meanwhile, and no count is lost.
 func TestTLSForGatewaysIsTurnedOn(t *testing.T) {
-	shorttest.Skip(t)
 	inParallelBubble(t, func(t *testing.T) {
 		authority, c := pkitest.New(t, "nodes"), newNodes(t)
 		pair := authority.Issue("node.test")

@@ -15,6 +15,7 @@ import (
 
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
@@ -47,6 +48,7 @@ type member struct {
 }
 
 func newNodes(t *testing.T) *nodes {
+	shorttest.Skip(t)
 	c := &nodes{t: t, by: make(map[string]*member), partitions: partitions}
 	t.Cleanup(func() {
 		var all sync.WaitGroup

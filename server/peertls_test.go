@@ -14,7 +14,6 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cluster/gossip"
-	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/internal/testlog"
 	"github.com/overten/sluice/internal/testwait"
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
@@ -47,7 +46,6 @@ func gossiping(mode gossip.Mode) func(*server.Config) {
 // TLS between nodes, and the encryption of gossip, are turned on and off again in a running cluster: each step restarts one
 // node after the other. No call fails meanwhile, and no count or lease is lost.
 func TestEncryptionBetweenNodesIsTurnedOnAndOff(t *testing.T) {
-	shorttest.Skip(t)
 	inParallelBubble(t, func(t *testing.T) {
 		authority, c := pkitest.New(t, "nodes"), newNodes(t)
 		names := []string{"a", "b"}

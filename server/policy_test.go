@@ -107,7 +107,6 @@ func TestAThousandPoliciesUnderLoad(t *testing.T) {
 }
 
 func TestPoliciesChangeUnderLoadInACluster(t *testing.T) {
-	shorttest.Skip(t)
 	c := newNodes(t)
 	start := func(c *server.Config) { c.Policy = parsed(t, lower) }
 	for _, name := range []string{"a", "b", "c"} {

@@ -22,7 +22,6 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/internal/racetest"
-	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/internal/testlog"
 	"github.com/overten/sluice/internal/testwait"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
@@ -74,7 +73,6 @@ type rotation struct {
 }
 
 func newRotation(t *testing.T) *rotation {
-	shorttest.Skip(t)
 	r := &rotation{
 		t: t, nodes: newNodes(t), gateways: newIdentity(t, "gateway"), operators: newIdentity(t, "operator"), peers: newIdentity(t, "peer"),
 		serving: newIdentity(t, "node"), grpcTokens: newSecret(t), httpTokens: newSecret(t), adminTokens: newSecret(t),

@@ -18,7 +18,7 @@ import (
 
 // Other nodes know the address of one that restarts, and may ask for its status while it starts. The race detector judges.
 func TestAStartingNodeAnswersForItsStatus(t *testing.T) {
-	address := closedPort(t)
+	all, address := newNodes(t), closedPort(t)
 	eager := grpc.ConnectParams{Backoff: backoff.Config{BaseDelay: 100 * time.Microsecond, Multiplier: 1, MaxDelay: time.Millisecond}, MinConnectTimeout: time.Minute}
 	conn := dialGRPC(t, address, grpc.WithConnectParams(eager))
 	ctx, cancel := context.WithTimeout(t.Context(), testwait.Deadline)
@@ -31,7 +31,7 @@ func TestAStartingNodeAnswersForItsStatus(t *testing.T) {
 			t.Errorf("the status is %v, %v", s, err)
 		}
 	})
-	newNodes(t).launch("a", func(c *server.Config) { c.Cluster.Peer = address })
+	all.launch("a", func(c *server.Config) { c.Cluster.Peer = address })
 	asking.Wait()
 }
 

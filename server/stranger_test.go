@@ -274,7 +274,6 @@ func TestServicesAreOnTheirPortOnly(t *testing.T) {
 
 // Nodes with certificates form a cluster with common counts. A node without a certificate cannot join.
 func TestClusterOverTLS(t *testing.T) {
-	shorttest.Skip(t)
 	t.Parallel()
 	authority := pkitest.New(t, "nodes")
 	c := newNodes(t)

@@ -9,7 +9,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/internal/testrand"
 	"github.com/overten/sluice/internal/testwait"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
@@ -132,7 +131,6 @@ func TestAcquireAllOverSeveralNodes(t *testing.T) {
 // No call over several keys fails as nodes join and stop, and none gets a key beyond its limit.
 // It uses real sockets and the real clock: in a bubble no call would be in flight during a handoff.
 func TestCheckAllAsNodesComeAndGo(t *testing.T) {
-	shorttest.Skip(t)
 	c, seeds := newNodes(t), testrand.New(t)
 	for _, name := range []string{"a", "b", "c"} {
 		c.launch(name)

@@ -16,7 +16,6 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/internal/testwait"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
@@ -116,7 +115,6 @@ func (g gatewaySpan) context(ctx context.Context, flags string) context.Context 
 
 // tracedNodes starts two nodes that send their spans to a new collector.
 func tracedNodes(t *testing.T) (*collector, *nodes) {
-	shorttest.Skip(t)
 	c := newCollector(t)
 	all := newNodes(t)
 	for _, name := range []string{"a", "b"} {
@@ -292,7 +290,6 @@ func TestOnlySampledCallsAreTraced(t *testing.T) {
 
 // If the collector does not answer, calls are decided all the same, and the node can still shut down.
 func TestACollectorMayBeGone(t *testing.T) {
-	shorttest.Skip(t)
 	t.Parallel()
 	lis := listen(t)
 	all := newNodes(t)

@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/internal/testwait"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	"github.com/overten/sluice/server"
@@ -40,7 +39,6 @@ func (c *nodes) awaitZoneNotes(want ...string) {
 }
 
 func TestARollingRestartAddsZonesAndThenOneIsLost(t *testing.T) {
-	shorttest.Skip(t)
 	inBubble(t, func(t *testing.T) {
 		c, names, used := newNodes(t), []string{"a1", "a2", "b1", "b2"}, 0
 		c.partitions = manyPartitions

@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter/policy"
 )
@@ -117,6 +118,7 @@ func (s *service) restart(t *testing.T) {
 // The policy of a gateway under load changes, and each node and the gateway restart. Only requests that find the
 // gateway's port closed may fail.
 func TestNoRequestFailsWhileAllIsChanged(t *testing.T) {
+	shorttest.Skip(t)
 	api := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { _, _ = io.Copy(io.Discard, r.Body) }))
 	defer api.Close()
 	dir := t.TempDir()

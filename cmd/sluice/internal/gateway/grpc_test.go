@@ -217,6 +217,7 @@ func TestGRPCCallsOfEveryKind(t *testing.T) {
 
 // A status without messages must reach the client in one frame. Whether it did depended on a timer.
 func TestGRPCStatusesOnRealSockets(t *testing.T) {
+	shorttest.Skip(t)
 	r := newGRPCRig(t, setup{network: loopback{}, config: func(c *config.Config) { c.LimitingOff = true }}, false)
 	for range 500 {
 		if _, err := r.unary(t.Context(), pro, "bad"); status.Code(err) != codes.NotFound {

@@ -13,6 +13,7 @@ import (
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/modelapi"
 	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/limiter/policy"
 )
 
@@ -208,6 +209,7 @@ func TestThePlainMeterLimitsToo(t *testing.T) {
 }
 
 func TestNoUnpricedModelReachesTheUpstream(t *testing.T) {
+	shorttest.Skip(t)
 	racetest.Bubble(t, func(t *testing.T) {
 		var calls atomic.Int64
 		r := pricedRig(t, setup{upstream: func(http.ResponseWriter, *http.Request) { calls.Add(1) }})

@@ -6,6 +6,7 @@ import (
 
 	"github.com/overten/sluice/internal/modelapi"
 	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/shorttest"
 )
 
 func TestThePromptsOfAKeyHaveBoundedMemory(t *testing.T) {
@@ -27,6 +28,7 @@ func TestThePromptsOfAKeyHaveBoundedMemory(t *testing.T) {
 }
 
 func TestAPromptCannotHide(t *testing.T) {
+	shorttest.Skip(t)
 	racetest.Bubble(t, func(t *testing.T) {
 		for _, c := range []struct {
 			body   string

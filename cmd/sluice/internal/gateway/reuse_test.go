@@ -16,6 +16,7 @@ import (
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/limiter/policy"
 )
 
@@ -88,6 +89,7 @@ func (r *rig) wantEcho(t *testing.T, path, body string) {
 }
 
 func TestNoRequestFollowsAStreamOnItsConnection(t *testing.T) {
+	shorttest.Skip(t)
 	const clients, rounds = 8, 5
 	paths := []string{"/buffered?stream", "/upload?stream", "/buffered", "/upload"}
 	for _, protocol := range []string{"http", "https"} {
