@@ -150,11 +150,8 @@ func TestReadyzNamesTheCertificateThatKeepsNodesApart(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		ours, theirs, c := pkitest.New(t, "ours"), pkitest.New(t, "theirs"), newNodes(t)
 		c.min = 2 // neither decides alone
-		with := func(pair pkitest.Pair) func(*server.Config) {
-			return func(c *server.Config) { c.Ports.Peer = secure.Port{Cert: pair.Cert, Key: pair.Key, CA: ours.File} }
-		}
-		a := c.launch("a", withAdmin, with(theirs.Issue("a.test")))
-		b := c.launch("b", withAdmin, with(ours.Issue("b.test")))
+		a := c.launch("a", withAdmin, withPeerCertificate(theirs.Issue("a.test"), ours.File))
+		b := c.launch("b", withAdmin, withPeerCertificate(ours.Issue("b.test"), ours.File))
 		for m, why := range map[*member]string{a: "this node's certificates are invalid", b: "no connection to a at " + a.Cluster().PeerAddr() + ": this node rejected the other node's certificate"} {
 			testwait.Until(t, "/readyz says: "+why, func() bool {
 				code, text := m.page("/readyz")
@@ -162,4 +159,21 @@ func TestReadyzNamesTheCertificateThatKeepsNodesApart(t *testing.T) {
 			})
 		}
 	})
+}
+
+func TestAServingNodeReportsAPeerThatItCannotReach(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c, ours, theirs := newNodes(t), pkitest.New(t, "ours"), pkitest.New(t, "theirs")
+		a := c.launch("a", withPeerCertificate(ours.Issue("a.test"), ours.File))
+		c.settle()
+		b := c.launch("b", withPeerCertificate(theirs.Issue("b.test"), ours.File))
+		want := "there is no connection to b at " + b.Cluster().PeerAddr()
+		testwait.Until(t, "the status says: "+want, func() bool {
+			return strings.Contains(strings.Join(a.Cluster().Status().Problems, "\n"), want)
+		})
+	})
+}
+
+func withPeerCertificate(pair pkitest.Pair, ca string) func(*server.Config) {
+	return func(c *server.Config) { c.Ports.Peer = secure.Port{Cert: pair.Cert, Key: pair.Key, CA: ca} }
 }
