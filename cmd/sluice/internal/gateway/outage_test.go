@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
@@ -18,7 +19,8 @@ import (
 	"github.com/overten/sluice/limiter/contract"
 )
 
-// outageRig returns a model rig that fails open, and a function that cuts it off from its node.
+// outageRig returns a model rig that fails open, and a function that cuts it off from its node. It
+// needs a bubble.
 func outageRig(t *testing.T, allowance *client.Allowance, changes ...func(*config.Config)) (r *rig, cut func()) {
 	t.Helper()
 	limiter, options := new(struct{ gateway.Limiter }), []client.Option(nil)
@@ -33,7 +35,7 @@ func outageRig(t *testing.T, allowance *client.Allowance, changes ...func(*confi
 		},
 		upstream: func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) },
 	})
-	connected, cut := context.WithCancel(t.Context())
+	connected, disconnect := context.WithCancel(t.Context())
 	dial := func(ctx context.Context, address string) (net.Conn, error) {
 		if connected.Err() != nil {
 			return nil, net.ErrClosed
@@ -50,7 +52,10 @@ func outageRig(t *testing.T, allowance *client.Allowance, changes ...func(*confi
 	}
 	t.Cleanup(func() { c.Close() })
 	limiter.Limiter = c
-	return r, cut
+	return r, func() {
+		disconnect()
+		synctest.Wait() // each connection is closed in a goroutine of its own
+	}
 }
 
 func TestKeyOverItsLimitStaysDeniedInAnOutage(t *testing.T) {
