@@ -18,8 +18,8 @@ type peer struct {
 	sick    limiter.Instant // when it last said that it is sick, or 0
 	aside   bool            // when it was last a member
 	trips   roundTrips
-	late    lateness
-	opinion Opinion // this node's
+	late    lateness // of all trips, as of the last tick
+	opinion Opinion  // this node's
 }
 
 // isHeard reports whether the latest probe of p, which may be nil, is still current.
@@ -33,6 +33,14 @@ func (p *peer) keepsBeingLate(now limiter.Instant) bool {
 	}
 	late, _ := p.trips.countSince(now.Add(-lately))
 	return late >= minLate/3
+}
+
+// latenessSince sums up the late probes to p from an instant on.
+func (p *peer) latenessSince(start limiter.Instant) lateness {
+	if trips := p.trips.since(start); len(trips) < len(p.trips) {
+		return trips.lateness()
+	}
+	return p.late
 }
 
 // An observer measures the other nodes, and keeps what they have said.
@@ -147,8 +155,8 @@ func (o *observer) compare(p, typical *peer, start limiter.Instant) Opinion {
 	if p.aside {
 		factor = asideContrast
 	}
-	late := p.trips.since(start).lateness()
-	usual := max(typical.trips.since(start).lateness().count, o.own.since(start).lateness().count)
+	late := p.latenessSince(start)
+	usual := max(typical.latenessSince(start).count, o.own.since(start).lateness().count)
 	if late.count < max(minLate, factor*usual) {
 		return Opinion{}
 	}

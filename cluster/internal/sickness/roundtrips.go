@@ -18,7 +18,7 @@ type roundTrip struct {
 	echoed bool
 }
 
-func (t roundTrip) isLate() bool { return t.took > t.limit }
+func (t *roundTrip) isLate() bool { return t.took > t.limit }
 
 // advance drops old probes, and updates the time of those that still wait for an echo.
 func (r *roundTrips) advance(now limiter.Instant) {
@@ -55,6 +55,11 @@ func (r roundTrips) since(start limiter.Instant) roundTrips {
 	return r[sort.Search(len(r), func(i int) bool { return r[i].sent >= start }):]
 }
 
+// until returns the probes that were sent up to and including an instant.
+func (r roundTrips) until(end limiter.Instant) roundTrips {
+	return r[:sort.Search(len(r), func(i int) bool { return r[i].sent > end })]
+}
+
 // unmeasured is longer than any round trip, and can be doubled.
 const unmeasured = time.Duration(math.MaxInt64 / 4)
 
@@ -75,25 +80,24 @@ type lateness struct {
 	slowest     time.Duration
 }
 
-func (r roundTrips) lateness() lateness {
-	var pause roundTrip
-	for _, t := range r {
-		if t.took > pause.took {
-			pause = t
+// lateness is most of the detector's work, so it reads the probes once, and doesn't copy them.
+func (r roundTrips) lateness() (l lateness) {
+	var pauseBegan limiter.Instant
+	for i := range r {
+		t := &r[i]
+		if t.took > l.slowest {
+			l.slowest, pauseBegan = t.took, t.sent
 		}
-	}
-	l := lateness{slowest: pause.took}
-	for _, t := range r {
-		if !t.isLate() {
-			continue
-		}
-		if l.first == 0 {
-			l.first = t.sent
-		}
-		l.last = t.sent
-		if t.sent < pause.sent || t.sent > pause.sent.Add(pause.took) {
+		if t.isLate() {
+			if l.count == 0 {
+				l.first = t.sent
+			}
+			l.last = t.sent
 			l.count++
 		}
+	}
+	if l.count > 0 {
+		l.count -= r.since(pauseBegan).until(pauseBegan.Add(l.slowest)).countLate()
 	}
 	return l
 }
@@ -106,10 +110,14 @@ func (r roundTrips) shareLate(since limiter.Instant) float64 {
 
 func (r roundTrips) countSince(since limiter.Instant) (late, all int) {
 	trips := r.since(since)
-	for _, t := range trips {
-		if t.isLate() {
+	return trips.countLate(), len(trips)
+}
+
+func (r roundTrips) countLate() (late int) {
+	for i := range r {
+		if r[i].isLate() {
 			late++
 		}
 	}
-	return late, len(trips)
+	return late
 }
