@@ -2,6 +2,8 @@ package secure
 
 import (
 	"log/slog"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -72,5 +74,34 @@ func TestACAThatIsDueDoesNotHideAnEarlierExpiry(t *testing.T) {
 	}
 	if e := g.Expiry(); e.At.After(time.Now()) || e.RenewBy.After(time.Now().Add(-time.Hour)) {
 		t.Errorf("got %+v, want the certificate's expiry and the CA's renewal", e)
+	}
+}
+
+// A node's certificate that was valid is judged again at other times, and when the CAs change.
+func TestAVerifiedCertificateBecomesInvalid(t *testing.T) {
+	t.Parallel()
+	ca, other := pkitest.NewUntil(t, "nodes", time.Hour), pkitest.New(t, "other")
+	pair := ca.IssueUntil(3*time.Hour, "node")
+	trusted := filepath.Join(t.TempDir(), "ca.pem")
+	pkitest.Copy(t, trusted, ca.File, other.File)
+	g, err := Open(Port{Name: "peer", Cert: pair.Cert, Key: pair.Key, CA: trusted, Nodes: true}, slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	isInvalidIn := func(d time.Duration) bool {
+		return slices.ContainsFunc(g.files.faults(time.Now().Add(d)), func(f Fault) bool { return f.Kind == CertificateInvalid })
+	}
+	if isInvalidIn(0) || isInvalidIn(30*time.Minute) {
+		t.Error("it is invalid while its CA is valid")
+	}
+	if !isInvalidIn(2 * time.Hour) {
+		t.Error("it is valid after its CA has expired")
+	}
+	pkitest.Copy(t, trusted, other.File)
+	if err := g.reload(true); err != nil {
+		t.Fatal(err)
+	}
+	if !isInvalidIn(30 * time.Minute) {
+		t.Error("it is valid after its CA was withdrawn")
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"encoding/pem"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 )
 
@@ -52,31 +53,55 @@ func pairPart(cert, key string) *part {
 	}
 }
 
-// nodePairPart returns the part for a node's certificate and key, at these paths of files in PEM, which are not read yet. The
-// part is invalid if the certificate is out of date, or if the port's own authorities refuse it for a server or a client: other
-// nodes have the same ones.
+// nodePairPart is pairPart for the port between nodes. The part is also invalid if the port's own CAs
+// reject the certificate for a server or a client, because other nodes have the same CAs.
 func nodePairPart(cert, key string) *part {
 	p := pairPart(cert, key)
 	outOfDate := p.invalid
+	var last atomic.Pointer[verification] // spares every status and scrape from checking signatures
 	p.invalid = func(m *material, now time.Time) error {
-		if err := outOfDate(m, now); err != nil || m.authorities == nil {
+		if err := outOfDate(m, now); err != nil || m.authorities == nil || last.Load().covers(m, now) {
 			return err
 		}
-		chain := make([]*x509.Certificate, len(m.certificate.Certificate))
-		for i, der := range m.certificate.Certificate {
-			var err error
-			if chain[i], err = x509.ParseCertificate(der); err != nil {
-				return fmt.Errorf("%s: %w", cert, err)
-			}
+		until, err := m.verifyAsNode(now)
+		if err != nil {
+			return fmt.Errorf("%s: %w", cert, err)
 		}
-		for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
-			if _, err := m.verify(chain, usage, now); err != nil {
-				return fmt.Errorf("%s: other nodes would reject the certificate of %q: %w", cert, nameOf(chain[0]), err)
-			}
-		}
+		last.Store(&verification{m, now.Round(0), until}) // certificates go by the wall clock
 		return nil
 	}
 	return p
+}
+
+// A verification is a time span in which a material's CAs accept its own certificate.
+type verification struct {
+	material    *material
+	from, until time.Time
+}
+
+func (v *verification) covers(m *material, now time.Time) bool {
+	return v != nil && v.material == m && !now.Before(v.from) && !now.After(v.until)
+}
+
+// verifyAsNode returns until when m's CAs accept its certificate for both a server and a client.
+func (m *material) verifyAsNode(now time.Time) (until time.Time, err error) {
+	chain := make([]*x509.Certificate, len(m.certificate.Certificate))
+	for i, der := range m.certificate.Certificate {
+		if chain[i], err = x509.ParseCertificate(der); err != nil {
+			return time.Time{}, err
+		}
+	}
+	until = chain[0].NotAfter
+	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
+		end, err := m.verify(chain, usage, now)
+		if err != nil {
+			return time.Time{}, fmt.Errorf("other nodes would reject the certificate of %q: %w", nameOf(chain[0]), err)
+		}
+		if end.Before(until) {
+			until = end
+		}
+	}
+	return until, nil
 }
 
 // authoritiesPart returns the part for the file in PEM at path, which is not read yet, with the authorities that sign the other
