@@ -26,7 +26,7 @@ type cluster struct {
 	*testing.T
 	rand   *rand.Rand
 	now    limiter.Instant
-	events []event // sorted by time
+	events []event // sorted by time, the next one last
 	nodes  []*node
 	delay  func(from, to *node) time.Duration // of a message, beyond the usual; may be nil
 }
@@ -73,15 +73,15 @@ func newCluster(t *testing.T, size int, seed uint64) *cluster {
 }
 
 func (c *cluster) at(at limiter.Instant, n *node, run func()) {
-	i := sort.Search(len(c.events), func(i int) bool { return c.events[i].at > at })
+	i := sort.Search(len(c.events), func(i int) bool { return c.events[i].at <= at })
 	c.events = slices.Insert(c.events, i, event{at, n, run})
 }
 
 func (c *cluster) run(d time.Duration) {
 	end := c.now.Add(d)
-	for c.events[0].at <= end {
-		e := c.events[0]
-		c.now, c.events = e.at, c.events[1:]
+	for c.events[len(c.events)-1].at <= end {
+		e := c.events[len(c.events)-1]
+		c.now, c.events = e.at, c.events[:len(c.events)-1]
 		if e.node != nil && e.node.resumes != nil && e.node.resumes(c.now) > c.now {
 			c.at(e.node.resumes(c.now), e.node, e.run)
 		} else {
@@ -91,7 +91,8 @@ func (c *cluster) run(d time.Duration) {
 	c.now = end
 }
 
-func (c *cluster) members(viewer *node) (members []Member) {
+func (c *cluster) members(viewer *node) []Member {
+	members := make([]Member, 0, len(c.nodes))
 	for _, n := range c.nodes {
 		if !n.dropped || n == viewer {
 			members = append(members, n.Member)

@@ -39,7 +39,7 @@ func (d *Detector) ReceiveEcho(now limiter.Instant, from string, boot uint64, se
 // Tick updates the Status, sends probes, and returns the time until the next tick. members include
 // this node, and load is its own.
 func (d *Detector) Tick(now limiter.Instant, members []Member, load Load, send func(to string, p Probe)) time.Duration {
-	s := situation{now: now, load: load, peers: d.observer.peers}
+	s := situation{now: now, load: load, peers: d.observer.peers, others: make([]Member, 0, len(members))}
 	for _, m := range members {
 		if m.Name == d.name {
 			s.self = m

@@ -95,7 +95,7 @@ func (o *observer) judge(others []Member, now limiter.Instant) {
 		}
 		p.late = p.trips.lateness()
 	}
-	var ranked []*peer
+	ranked := make([]*peer, 0, len(others))
 	for _, m := range others {
 		if p := o.peers[m.Name]; p != nil {
 			p.aside = m.WantsAside
