@@ -12,6 +12,7 @@ import (
 	"log"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"strings"
 
 	"golang.org/x/tools/go/packages"
@@ -22,6 +23,7 @@ var platforms = []string{"linux/arm64", "linux/arm", "linux/386", "darwin/arm64"
 
 func main() {
 	log.SetFlags(0)
+	debug.SetGCPercent(400) // saves a quarter of the time
 	root, err := filepath.Abs("../..")
 	if err != nil {
 		log.Fatal(err)
