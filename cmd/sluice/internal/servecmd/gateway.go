@@ -46,9 +46,10 @@ func NewGateway(version string) *cobra.Command {
 a Sluice node to check the API key and its limits. It enforces rate limits, concurrency limits and
 upload limits, and returns errors in the format that docs/contract.md describes.
 
-Without --config, the gateway calls the node at 127.0.0.1:7070 and enforces no concurrency limits.
-The configuration file sets the nodes, the routes, and whether to fail open or fail closed when no
-node responds. See docs/sluice-gateway.md.
+Clients send their API key as a bearer token or in X-Api-Key. Without --config, keys must begin with
+sk_live_, and the gateway calls the node at 127.0.0.1:7070 and enforces no concurrency limits. To
+change that, set key_prefixes, limiter and routes in the configuration file. The file also says
+whether to fail open or fail closed when no node responds. See docs/sluice-gateway.md.
 
 The gateway reloads its configuration and policy when the files change, and on SIGHUP. If a file is
 invalid, the gateway keeps the previous version. Changing these settings needs a restart: limiter,
