@@ -50,13 +50,20 @@ func parseConfig(data []byte, open namedFiles) (Config, []problem) {
 	return c, d.Problems
 }
 
+// topFields are the fields at the top level of the file.
+var topFields = []string{
+	"limiter", "fail", "allowance", "timeout", "lookup_timeout", "limiting", "policy", "key_prefixes", "anonymous",
+	"trusted_proxies", "cors", "refusals", "errors", "sync_ceiling", "memory", "upstream_key_file",
+	"upstream_key_header", "upstream_proxy", "models", "routes",
+}
+
 // flagsNotFields are flags of the gateway that people look for in its file.
 var flagsNotFields = []string{"upstream", "listen", "admin"}
 
 // config stores the fields of root, which is the whole file, in c. c must have the defaults. It reports what it cannot read as
 // problems of d, but does not validate c as a whole. open reads the policy and the upstream's key, if root names their files.
 func (d *decoder) config(c *Config, root field, open namedFiles) {
-	m, _ := d.Mapping(root, "limiter", "fail", "allowance", "timeout", "lookup_timeout", "limiting", "policy", "key_prefixes", "anonymous", "trusted_proxies", "cors", "refusals", "errors", "sync_ceiling", "memory", "upstream_key_file", "upstream_key_header", "upstream_proxy", "models", "routes")
+	m, _ := d.Mapping(root, topFields...)
 	for i, p := range d.Problems {
 		if slices.Contains(flagsNotFields, p.Field) {
 			d.Problems[i].Text = "is a flag of sluice gateway, not a field of this file: use --" + p.Field
