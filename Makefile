@@ -42,9 +42,9 @@ demo: ## Run a node, a gateway on 127.0.0.1:8080 and a sample API to try with cu
 build: ## Build bin/sluice
 	$(GO) build -trimpath -o bin/sluice ./cmd/sluice
 
-# The packages that take longest start first. The tests of cmd/sluice often wait, so they run next to the simulation, which uses
+# The packages that take longest start first. The tests of cmd/sluice often wait, so they run next to the simulations, which use
 # any idle processor.
-PACKAGES ?= ./cmd/sluice ./cluster/sim ./server ./cmd/sluice/internal/stories ./...
+PACKAGES ?= ./cmd/sluice ./cluster/sim ./cluster/internal/sickness ./server ./cmd/sluice/internal/stories ./...
 .PHONY: test
 test: ## Run all tests (ARGS=-short leaves out the slow ones, and ARGS=-count=1 ignores cached results)
 	$(GO) test $(PACKAGES) $(ARGS)

@@ -48,10 +48,14 @@ type node struct {
 }
 
 // forSeeds runs a test on several clusters of a size, each of which has been well for a few seconds.
+// The clusters run in parallel.
 func forSeeds(t *testing.T, size int, test func(c *cluster)) {
 	t.Helper()
 	for seed := range shorttest.Seeds(10) {
-		t.Run(fmt.Sprintf("%d nodes, seed %d", size, seed), func(t *testing.T) { test(newCluster(t, size, seed)) })
+		t.Run(fmt.Sprintf("%d nodes, seed %d", size, seed), func(t *testing.T) {
+			t.Parallel()
+			test(newCluster(t, size, seed))
+		})
 	}
 }
 
