@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -62,16 +61,6 @@ func (c *nodes) wantDegrees(when string, want ...string) {
 	}
 }
 
-// killTogether ends nodes at the same moment.
-func (c *nodes) killTogether(names ...string) {
-	var failure sync.WaitGroup
-	for _, name := range names {
-		failure.Go(c.by[name].kill)
-		delete(c.by, name)
-	}
-	failure.Wait()
-}
-
 func TestAcceptedCountsAreExactUntilTheNextFailure(t *testing.T) {
 	inLateCluster(t, func(c *lateNodes) {
 		c.wantDegrees("in a new cluster", "DEGRADED")
@@ -85,7 +74,7 @@ func TestAcceptedCountsAreExactUntilTheNextFailure(t *testing.T) {
 		c.startTogether("a", "b", "c", "d")
 		c.wantDegrees("after a restart from disk", "EXACT")
 
-		c.killTogether("d")
+		c.kill("d")
 		c.settle()
 		c.wantDegrees("after a crash", "EXACT", "RECOVERING")
 		c.by["a"].accept()
@@ -107,10 +96,9 @@ func TestAcceptEndsWhatALossHasImposed(t *testing.T) {
 			whenLost := func(c *server.Config) { c.Cluster.Lost = lost }
 			a := c.start("a", withAdmin, whenLost)
 			for range 2 { // the second loss is reported like the first
-				c.start("b", whenLost)
-				c.start("c", whenLost)
+				powerOff := c.startRack(whenLost, "b", "c")
 				a.awaitHeadline(unaffected)
-				c.killTogether("b", "c")
+				powerOff()
 				testwait.Until(t, "a has all partitions", func() bool { return a.Cluster().Status().Held == c.partitions })
 				c.launch("b", whenLost)
 				c.launch("c", whenLost)
@@ -252,10 +240,9 @@ func TestHalvedLimitsAreReportedAfterTheNodeThatLostThemHasLeft(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newNodes(t)
 		halve := func(c *server.Config) { c.Cluster.Lost = ownership.LostHalf }
-		for _, name := range []string{"a", "b", "c"} {
-			c.start(name, halve)
-		}
-		c.killTogether("b", "c")
+		c.start("a", halve)
+		powerOff := c.startRack(halve, "b", "c")
+		powerOff()
 		c.settle()
 		d := c.start("d", withAdmin, halve)
 		c.stop("a")

@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -35,16 +34,10 @@ func TestStatusReportsLostCountsWhileTheyMatter(t *testing.T) {
 					return nil
 				})
 			}
-			c.start("b", whenLost)
-			c.start("c", whenLost)
+			powerOff := c.startRack(whenLost, "b", "c")
 			headline("healthy: customers are not affected.")
 
-			var failure sync.WaitGroup
-			for _, name := range []string{"b", "c"} {
-				failure.Go(c.by[name].kill)
-				delete(c.by, name)
-			}
-			failure.Wait()
+			powerOff()
 			c.settle()
 			c.start("b", whenLost)
 			c.start("c", whenLost)

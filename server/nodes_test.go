@@ -86,6 +86,12 @@ func (m *member) kill() {
 	m.conn.Close()
 }
 
+// kill ends a node at once, and doesn't wait until the others notice.
+func (c *nodes) kill(name string) {
+	c.by[name].kill()
+	delete(c.by, name)
+}
+
 // start starts a node that joins the others, and waits until the cluster has settled.
 func (c *nodes) start(name string, change ...func(*server.Config)) *member {
 	c.t.Helper()

@@ -145,7 +145,7 @@ func TestTheStatusNotesARejectedNodeAndStaysHealthy(t *testing.T) {
 		c.launch("stranger", withNewSecret)
 		testwait.Until(t, "the note appears", func() bool { return a.noteOf(diagnosis.NodeRejected) != "" })
 		a.awaitHeadline(unaffected)
-		c.killTogether("stranger")
+		c.kill("stranger")
 		time.Sleep(diagnosis.RecentFor)
 		if note := a.noteOf(diagnosis.NodeRejected); note != "" {
 			t.Errorf("after the node has gone: %s", note)

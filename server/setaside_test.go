@@ -4,11 +4,9 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/http"
 	"regexp"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -16,7 +14,6 @@ import (
 	healthgrpc "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/overten/sluice/cluster/gossip"
 	"github.com/overten/sluice/internal/testlog"
 	"github.com/overten/sluice/internal/testwait"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
@@ -25,60 +22,17 @@ import (
 	"github.com/overten/sluice/server/admin/health"
 )
 
-// A slowLink is one node's network. While it is slow, it delays the node's writes, except for gossip.
-type slowLink struct {
-	gossip.Network
-	slow atomic.Bool
-}
-
-const linkDelay = 60 * time.Millisecond
-
-func (l *slowLink) Dial(ctx context.Context, address string) (net.Conn, error) {
-	return l.wrap(l.Network.Dial(ctx, address))
-}
-
-func (l *slowLink) Listen(address string) (net.Listener, error) {
-	lis, err := l.Network.Listen(address)
-	return slowLinkListener{lis, l}, err
-}
-
-func (l *slowLink) wrap(conn net.Conn, err error) (net.Conn, error) {
-	if err != nil {
-		return nil, err
-	}
-	return slowLinkConn{conn, l}, nil
-}
-
-type slowLinkListener struct {
-	net.Listener
-	link *slowLink
-}
-
-func (l slowLinkListener) Accept() (net.Conn, error) { return l.link.wrap(l.Listener.Accept()) }
-
-type slowLinkConn struct {
-	net.Conn
-	link *slowLink
-}
-
-func (c slowLinkConn) Write(p []byte) (int, error) {
-	if c.link.slow.Load() {
-		time.Sleep(linkDelay)
-	}
-	return c.Conn.Write(p)
-}
-
 // A slowCluster has the nodes a, b and c. The test can make c slow.
 type slowCluster struct {
 	*nodes
 	a, c        *member
-	link        *slowLink
+	link        *faultyLink
 	healthcheck string // the address of c's --healthcheck
 	admin       adminv1.AdminServiceClient
 }
 
 func newSlowCluster(t *testing.T, changeB ...func(*server.Config)) *slowCluster {
-	s := &slowCluster{nodes: newNodes(t), link: &slowLink{Network: memoryNetwork(t)}}
+	s := &slowCluster{nodes: newNodes(t), link: &faultyLink{Network: memoryNetwork(t)}}
 	t.Cleanup(func() { s.link.slow.Store(false) })
 	s.a = s.start("a", withProbes)
 	s.start("b", changeB...)
