@@ -66,7 +66,7 @@ func (n *node) start(alone bool) {
 	n.chooseZone()
 	n.request = asideRequest{known: make([]bool, len(w.nodes)), arrives: make([]moment, len(w.nodes))}
 	w.coverage.note(oldNodeStarted, n.isBase() && slices.ContainsFunc(w.nodes, (*node).isAside))
-	n.clock = clock{origin: limiter.Instant(w.between(time.Hour, 1000*time.Hour)), ppm: w.rand.Int64N(101) - 50}
+	n.clock = clock{origin: limiter.Instant(w.uptime + w.between(time.Hour, 1000*time.Hour)), ppm: w.rand.Int64N(101) - 50}
 	n.openDisk()
 	replicate := func() { n.machine.Replicate(n.local()) }
 	n.machine, n.store = n.version.start(n, rand.New(rand.NewPCG(w.rand.Uint64(), 1)), func() {

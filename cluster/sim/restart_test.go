@@ -49,11 +49,7 @@ func RunRestarts(seed uint64, o Options) Result {
 	}
 	w = newWorld(seed, nodes, 1+w.rand.IntN(2), t)
 	w.engine, w.window, w.retryWithin = true, diskWindow, 200*time.Millisecond
-	r := &restarts{w: w, writeEvery: w.between(20*time.Millisecond, 500*time.Millisecond)}
-	r.awaited, r.idleFrom, r.want = make([]bool, w.partitions), make([]moment, w.partitions), make([]limiter.Exactness, w.partitions)
-	r.wrote = make([]moment, w.partitions)
-	r.forks = forks{make(map[fork]moment), make(map[limiter.PartitionID]bool)}
-	w.restarts = r
+	r := w.useDisks()
 	least := 1 // of the times that all nodes end
 	if o.TwoVersions {
 		w.useTwoVersions(o.Slow)
@@ -64,7 +60,7 @@ func RunRestarts(seed uint64, o Options) Result {
 	}
 	const skew = 5 * 24 * 60 * wallMinute
 	for _, n := range w.nodes {
-		n.disk, n.wallSkew = newDisk(), w.between(0, skew)
+		n.wallSkew = w.between(0, skew)
 	}
 	if w.chance(0.1) {
 		w.anyNode().disk = nil
@@ -128,6 +124,19 @@ func RunRestarts(seed uint64, o Options) Result {
 		res.Trace = t.String()
 	}
 	return res
+}
+
+// useDisks gives each node an empty disk. No node may have started.
+func (w *world) useDisks() *restarts {
+	r := &restarts{w: w, writeEvery: w.between(20*time.Millisecond, 500*time.Millisecond)}
+	r.awaited, r.idleFrom, r.want = make([]bool, w.partitions), make([]moment, w.partitions), make([]limiter.Exactness, w.partitions)
+	r.wrote = make([]moment, w.partitions)
+	r.forks = forks{make(map[fork]moment), make(map[limiter.PartitionID]bool)}
+	for _, n := range w.nodes {
+		n.disk = newDisk()
+	}
+	w.restarts = r
+	return r
 }
 
 // restartApart kills node n, and starts it again while it reaches no other. So it begins with what its disk has, while the

@@ -37,6 +37,7 @@ type Result struct {
 	Full      int  // how many calls were denied because a table was full
 	Periods   int  // how many days or months had units
 	SetCounts int  // how often a count that was set before a restart was checked
+	Bills     int  // how many were compared with their customer's usage
 	BothWays  bool // a node was upgraded, and one went back
 	Coverage  coverage
 }

@@ -60,7 +60,7 @@ func runSeeds(t *testing.T, seeds uint64, run func(seed uint64, lines int) Resul
 	interrupted, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	var next, done, failed, bothWays atomic.Uint64
-	var answered, denied, undecided, leases, settled, metered, full, periods, setCounts atomic.Int64
+	var answered, denied, undecided, leases, settled, metered, full, periods, setCounts, bills atomic.Int64
 	var covered [situations]atomic.Int64
 	next.Store(*first - 1)
 	var mu sync.Mutex
@@ -87,6 +87,7 @@ func runSeeds(t *testing.T, seeds uint64, run func(seed uint64, lines int) Resul
 				full.Add(int64(r.Full))
 				periods.Add(int64(r.Periods))
 				setCounts.Add(int64(r.SetCounts))
+				bills.Add(int64(r.Bills))
 				for s, reached := range r.Coverage {
 					if reached {
 						covered[s].Add(1)
@@ -112,9 +113,9 @@ func runSeeds(t *testing.T, seeds uint64, run func(seed uint64, lines int) Resul
 		t.Errorf("interrupted: continue with -first %d -seeds %d", *first+done.Load(), left)
 	}
 	t.Logf("%s: %d units admitted, %d denied, %d waits, %d leases, %d reservations settled, %d settlements of meters, "+
-		"%d denials by a full table, %d calendar periods, %d set counts checked after a restart, %d seeds with an upgrade and a way back",
+		"%d denials by a full table, %d calendar periods, %d set counts checked after a restart, %d bills, %d seeds with an upgrade and a way back",
 		progress(), answered.Load(), denied.Load(), undecided.Load(), leases.Load(), settled.Load(), metered.Load(), full.Load(), periods.Load(),
-		setCounts.Load(), bothWays.Load())
+		setCounts.Load(), bills.Load(), bothWays.Load())
 	for s, name := range situationNames {
 		t.Logf("%d seeds in which %s", covered[s].Load(), name)
 	}

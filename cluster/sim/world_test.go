@@ -22,6 +22,7 @@ type world struct {
 
 	partitions     int
 	window         time.Duration // of the one limit that there is
+	uptime         time.Duration // the least that the clock of a new process shows
 	retryWithin    time.Duration // the longest time after which a call that waits at a node tries again
 	minMembers     int
 	lostClosed     bool // nobody decides for a partition whose state was lost

@@ -1,0 +1,289 @@
+package sim
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/overten/sluice/limiter"
+)
+
+// A biller is a store that keeps the accounts of customers. It decides at its node's present instant.
+type biller interface {
+	// charge counts a request, and reports whether it did.
+	charge(k key, cost int) bool
+	chargeEstimate(k key, run uint64, cost int) (nonce uint64, ok bool)
+	settleEstimate(k key, run, nonce uint64, cost int) (decided, settled bool)
+	// correct sets the monthly counts of a customer, or resets all its counts if used is resetAll.
+	correct(k key, used int) bool
+	bill(k key) (b bill, ok bool)
+	permitForEver(p partitionID)
+}
+
+const resetAll = -1
+
+// counts has one number for each of countNames. A request adds its cost to all of them.
+type counts [4]int
+
+var countNames = [...]string{"month", "30 days", "month's tokens", "30 days' tokens"}
+
+type bill struct {
+	counts counts
+	exact  bool
+}
+
+// The kinds of customers. Each partition has one of each, and its key has this number.
+const (
+	steadyCustomer    = iota // sends checks
+	otherCustomer            // the same, with the other plan
+	reservingCustomer        // also reserves an estimate, and settles it
+	correctedCustomer        // an operator sets or resets its counts between incidents
+	meddledCustomer          // the same, and also during incidents
+	customerKinds
+)
+
+const estimate = 500 // of each reservation
+
+// billing compares the counts of customers with what they have really used, after each incident:
+//
+//   - No count is above the earlier usage plus the requests that nodes have counted since. A reservation
+//     counts with its estimate only if its settlement wasn't confirmed before the network was split.
+//   - No count is below the earlier usage, or below what any node has shown meanwhile.
+//   - A count that lacks a confirmed request isn't reported as exact.
+//   - After an incident with a single fault, no confirmed request is missing.
+type billing struct {
+	w        *world
+	accounts []*account
+	sending  bool
+	split    bool // the network was split during this incident
+	lastRun  uint64
+	checked  int // how many bills were compared
+}
+
+// An account is what is known of one customer during an incident.
+type account struct {
+	key      key
+	earlier  counts           // the usage before the incident
+	requests []*billedRequest // since then
+	highest  int              // of the counts that were set during the incident
+	meddled  bool             // an operator has corrected it during the incident
+}
+
+// A billedRequest is a request that a node has counted.
+type billedRequest struct {
+	entry
+	least, most int    // what it may cost
+	shown       counts // what its node counted afterwards
+}
+
+func newBilling(w *world) *billing {
+	b := &billing{w: w}
+	for p := range partitionID(w.partitions) {
+		for kind := range uint8(customerKinds) {
+			b.accounts = append(b.accounts, &account{key: key{p, kind}})
+		}
+	}
+	return b
+}
+
+// useForWeeks gives the customers three weeks of usage at n, which must be the only node and hold all
+// partitions. Only the clock of n moves.
+func (b *billing) useForWeeks(n *node) {
+	const steps = 1200
+	for range steps {
+		n.clock.origin += limiter.Instant(b.w.between(0, 2*21*24*time.Hour/steps))
+		for _, a := range b.accounts {
+			n.store.(biller).permitForEver(a.key.p)
+			n.store.(biller).charge(a.key, 1+b.w.rand.IntN(9))
+		}
+		n.machine.Replicate(n.local())
+	}
+	n.machine.Tick(n.local()) // withdraws the permits, as after any pause
+	n.flush()
+}
+
+// holderOf returns the node that may decide for a customer in a settled cluster.
+func (b *billing) holderOf(a *account) *node {
+	for _, n := range b.w.nodes {
+		if n.mayDecide(int(a.key.p)) {
+			return n
+		}
+	}
+	b.w.fail("no node decides for partition %d", a.key.p)
+	return nil
+}
+
+// billOf returns what a settled cluster counts for a customer.
+func (b *billing) billOf(a *account) (got bill) {
+	if n := b.holderOf(a); n != nil {
+		got, _ = n.store.(biller).bill(a.key)
+	}
+	return got
+}
+
+func (b *billing) someCorrection() int {
+	if b.w.chance(0.4) {
+		return resetAll
+	}
+	return b.w.rand.IntN(4) * 3000
+}
+
+// begin corrects some counts of a settled cluster, accepts all, and starts the traffic of an incident.
+func (b *billing) begin() {
+	w := b.w
+	for _, a := range b.accounts {
+		if n := b.holderOf(a); n != nil && a.key.n >= correctedCustomer && w.chance(0.5) {
+			used := b.someCorrection()
+			w.logf("%s corrects %v to %d", n.name, a.key, used)
+			n.store.(biller).correct(a.key, used)
+		}
+	}
+	for _, n := range w.nodes {
+		if n.up {
+			n.machine.(interface{ acceptCounts(instant) }).acceptCounts(n.local())
+			n.flush()
+		}
+	}
+	w.run(w.now.add(600 * time.Millisecond)) // until the copies and the disks have that
+	for _, a := range b.accounts {
+		*a = account{key: a.key, earlier: b.billOf(a).counts}
+	}
+	b.sending, b.split = true, false
+	b.send()
+}
+
+// send sends requests until the incident ends.
+func (b *billing) send() {
+	if !b.sending {
+		return
+	}
+	w := b.w
+	a := b.accounts[w.rand.IntN(len(b.accounts))]
+	c := new(w.newCall(a.key.p))
+	switch {
+	case a.key.n == reservingCustomer && w.chance(0.5):
+		c.decide = func(n *node, _ instant, _ moment) bool { return b.reserve(c, n, a) }
+	case a.key.n == meddledCustomer && w.chance(0.01):
+		c.decide = func(n *node, _ instant, _ moment) bool { return b.meddle(n, a) }
+	default:
+		c.decide = func(n *node, _ instant, _ moment) bool { return b.charge(c, n, a) }
+	}
+	c.send()
+	w.schedule(w.now.add(w.between(0, 60*time.Millisecond)), b.send)
+}
+
+func (b *billing) charge(c *call, n *node, a *account) bool {
+	cost := 1 + b.w.rand.IntN(9)
+	if !n.store.(biller).charge(a.key, cost) {
+		return false
+	}
+	r := a.record(n, cost)
+	shown, _ := n.store.(biller).bill(a.key)
+	c.whenReplicated(n, func(safe bool) {
+		if r.answered = safe; safe && a.key.n != reservingCustomer {
+			r.shown = shown.counts
+		}
+	})
+	return true
+}
+
+func (b *billing) meddle(n *node, a *account) bool {
+	used := b.someCorrection()
+	if !n.store.(biller).correct(a.key, used) {
+		return false
+	}
+	b.w.logf("%s corrects %v to %d", n.name, a.key, used)
+	a.meddled, a.highest = true, max(a.highest, used)
+	return true
+}
+
+func (b *billing) reserve(c *call, n *node, a *account) bool {
+	w := b.w
+	b.lastRun++
+	run := b.lastRun
+	nonce, ok := n.store.(biller).chargeEstimate(a.key, run, estimate)
+	if !ok {
+		return false
+	}
+	r := a.record(n, estimate)
+	c.whenReplicated(n, func(safe bool) {
+		if r.answered = safe; safe {
+			w.schedule(w.now.add(w.between(0, maxTTL-time.Second)), func() { b.settle(a, r, run, nonce) })
+		}
+	})
+	return true
+}
+
+func (b *billing) settle(a *account, r *billedRequest, run, nonce uint64) {
+	c, cost := new(b.w.newCall(a.key.p)), b.w.rand.IntN(10)
+	c.decide = func(n *node, _ instant, _ moment) bool {
+		decided, settled := n.store.(biller).settleEstimate(a.key, run, nonce, cost)
+		if settled {
+			r.least = cost
+			c.whenReplicated(n, func(safe bool) {
+				if safe && !b.split && len(n.machine.RegisteredCopies(a.key.p)) > 0 {
+					r.most = cost
+				}
+			})
+		}
+		return decided
+	}
+	c.send()
+}
+
+func (a *account) record(n *node, cost int) *billedRequest {
+	r := &billedRequest{entry: entry{at: n.w.now, node: n, life: n.life}, least: cost, most: cost}
+	a.requests = append(a.requests, r)
+	return r
+}
+
+// noteEnd must be called before a process ends. If that destroys the only state of one side of a split,
+// the requests of that side are gone, and no other node can know that they existed.
+func (b *billing) noteEnd(n *node) {
+	for _, a := range b.accounts {
+		p := a.key.p
+		copied := n.hasCopiedTo(int(p), func(c *node) bool { return b.w.net.reaches(n, c) })
+		if !n.machine.HasUnmergedWrites() && (copied || !n.machine.Route(p).Held) {
+			continue
+		}
+		for _, r := range a.requests {
+			r.mayBeLost = true
+		}
+	}
+}
+
+// check compares the bills of a settled cluster with their bounds.
+func (b *billing) check(in *incident) {
+	for _, a := range b.accounts {
+		got := b.billOf(a)
+		for i, name := range countNames {
+			if err := a.verify(i, got, in); err != nil {
+				b.w.fail("after %s, customer %v has %d in the %s, and had %d before: %v", in.name, a.key, got.counts[i], name, a.earlier[i], err)
+			}
+		}
+		b.checked++
+	}
+}
+
+// verify checks count i of a bill.
+func (a *account) verify(i int, b bill, in *incident) error {
+	got, shown, confirmed, most := b.counts[i], a.earlier[i], a.earlier[i], max(a.earlier[i], a.highest)
+	for _, r := range a.requests {
+		if most += r.most; r.answered && !r.mayBeLost {
+			shown, confirmed = max(shown, r.shown[i]), confirmed+r.least
+		}
+	}
+	switch {
+	case got > most && !in.hadBase:
+		return fmt.Errorf("it has used %d at most", most)
+	case a.meddled:
+	case got < a.earlier[i]:
+		return fmt.Errorf("earlier usage is lost")
+	case got < shown:
+		return fmt.Errorf("one side had %d", shown)
+	case got < confirmed && in.isSimple:
+		return fmt.Errorf("it has used %d at least", confirmed)
+	case got < confirmed && b.exact:
+		return fmt.Errorf("it has used %d at least, and the count is called exact", confirmed)
+	}
+	return nil
+}
