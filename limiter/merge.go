@@ -3,6 +3,7 @@ package limiter
 import (
 	"errors"
 	"iter"
+	"math"
 	"math/bits"
 	"time"
 )
@@ -42,9 +43,10 @@ type Merged struct {
 // renewed or settled between two batches finds its reservations. A batch ends once its work has reached budget, which must be above 0. 20,000
 // take about a millisecond. Merge locks p for that time.
 //
-// After MarkStored it takes the sections that p lacks.
+// Units are added at their instants, so those that both holders know count twice. SetOverlap prevents that for lasting histories.
+// After MarkStored alone, Merge takes the sections that p lacks instead.
 //
-// Otherwise units are added at their instants; units that both holders know are counted twice. Leases are merged by their run. Of two live
+// Leases are merged by their run. Of two live
 // leases of a run the one that expires later stays. A tombstone ends the lease with its nonce. It also ends a lease of the same run
 // with another nonce that expires earlier: the answer that granted such a lease was lost, and the run acquired another one. But such
 // a lease stays if a holder is known to have granted it after the released one, or if it was granted in the partition's present
@@ -59,20 +61,47 @@ func (t *Table) Merge(p PartitionID, other *Decoded, budget int, now Instant) (M
 	now = part.advanceClock(now)
 	before, _ := part.recorder.takeInto(nil)
 	part.raiseLargest(other.state.largest, now)
-	keys, work, mergeHistories := part.records.n, 0, part.mergeHistories
-	if other.stored {
-		part.prepareStored(other, now)
-		mergeHistories = part.mergeStored
-	}
+	keys, work := part.records.n, 0
+	part.prepareMerge(other, now)
 	for ; len(other.leases) > 0 && work < budget; other.leases = other.leases[1:] {
 		l := other.leases[0]
 		part.mergeLeases(l.id, l.set, now)
 		work += keyWork * (1 + l.set.len())
 	}
-	more, done := mergeHistories(other, budget-work, now)
+	more, done := part.mergeHits(other, budget-work, now)
 	batch, _ := part.recorder.takeInto(nil)
 	t.keys.Add(int64(part.records.n) - int64(keys))
-	return Merged{before, batch, work + more, done && len(other.leases) == 0}, nil
+	return Merged{before, batch, work + more, done}, nil
+}
+
+// prepareMerge does what is needed before the first batch.
+func (p *partition) prepareMerge(other *Decoded, now Instant) {
+	switch {
+	case other.prepared:
+	case other.overlap != nil:
+		if p.prepareOverlap(other, now); other.stored {
+			other.leases = nil
+		}
+	case other.stored:
+		p.prepareStored(other, now)
+	}
+	other.prepared = true
+}
+
+// mergeHits merges the next histories, once no lease is left. done says that none is left either.
+func (p *partition) mergeHits(other *Decoded, budget int, now Instant) (work int, done bool) {
+	switch {
+	case len(other.leases) > 0:
+		return 0, false
+	case other.stored && other.overlap == nil:
+		return p.mergeStored(other, budget, now)
+	case !other.stored:
+		if work, done = p.mergeHistories(other, budget, now); !done || other.overlap == nil {
+			return work, done
+		}
+	}
+	more, done := p.mergeOverlap(other.overlap, budget-work, now)
+	return work + more, done
 }
 
 // addPieces adds the units in pieces to the histories of d, and their leases to d.leases. After an error d must be released. d
@@ -110,6 +139,18 @@ func (t *Table) addPieces(d *Decoded, pieces []Piece, shift time.Duration, now I
 		all := mergeTimelines(&known, hits)
 		all.bound(now)
 		h.rebuild(all)
+	}
+	return nil
+}
+
+// replayPieces sets d.replayed and d.since. The pieces must be valid, and there must be one.
+func (t *Table) replayPieces(d *Decoded, pieces []Piece, shift time.Duration, now Instant) error {
+	first := newReader(pieces[0].Bytes, formatChanges, shift, now)
+	d.replayed, d.since = new(t.newState()), first.ours(first.base)
+	for _, piece := range pieces {
+		if _, err := d.replayed.applyChanges(piece.Bytes, piece.From, piece.First, shift, now); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -165,7 +206,7 @@ func (s *state) scattered(from uint32) iter.Seq2[uint32, *record] {
 	}
 }
 
-// mergeHistories adds the next histories in other to those of p, until the work has reached budget, and records that for the
+// mergeHistories adds the next histories in other to those of p, apart from those of mergeOverlap, until the work has reached budget, and records that for the
 // copies. done says that none is left. The caller counts new records in Table.keys. A key adds keyWork to work, and each entry of
 // its two histories 1; the last key may exceed budget. other remembers where to go on. p must be locked. Pointers to its records
 // are void afterwards.
@@ -173,21 +214,33 @@ func (p *partition) mergeHistories(other *Decoded, budget int, now Instant) (wor
 	var theirs timeline
 	for place, r := range other.state.scattered(other.merged) {
 		h := other.state.history(r)
-		if h.copyTo(&theirs, 0); len(theirs.entries) == 0 {
+		if h.total == 0 || other.overlap.hasKey(p, r.id) {
 			continue
 		}
 		if work >= budget {
 			other.merged = place
 			return work, false
 		}
-		theirs.bound(now)
-		p.rememberMixed(&theirs, now)
-		work += keyWork + p.mergeHistory(p.findOrInsert(r.id), &theirs, now)
-		if p.recorder != nil {
-			p.recorder.merged(r.id, &theirs, now)
-		}
+		h.copyTo(&theirs, 0)
+		work += keyWork + p.addHits(r.id, &theirs, other.since, now)
 	}
+	other.merged = math.MaxUint32
 	return work, true
+}
+
+// addHits adds hits of another holder to the history of a key, and records that for the copies. since is
+// when that holder's requests begin, or 0. It returns how many entries it has read.
+func (p *partition) addHits(id Identity, hits *timeline, since, now Instant) (read int) {
+	if len(hits.entries) == 0 {
+		return 0
+	}
+	hits.bound(now)
+	p.rememberMixed(hits, since, now)
+	read = p.mergeHistory(p.findOrInsert(id), hits, now)
+	if p.recorder != nil {
+		p.recorder.merged(id, hits, now)
+	}
+	return read
 }
 
 // mergeHistory adds the entries of theirs to the history that is in r. Units that both have are counted twice. Entries that have

@@ -27,10 +27,6 @@ func (d *Decoded) MarkStored() { d.stored = true }
 // prepareStored must be called before the first batch of a merge of a stored state. It gives other a record for each key of the
 // partition, because a key that other lacks loses its hits in the sections that are replaced.
 func (p *partition) prepareStored(other *Decoded, now Instant) {
-	if other.prepared {
-		return
-	}
-	other.prepared = true
 	plan := planMerge(p.sections, other.state.sections)
 	if plan.fit != Missing {
 		other.leases = nil
@@ -62,9 +58,6 @@ func (s *state) returnSettled(stored keyLeases, living *leaseSet, now Instant) {
 // mergeStored is mergeHistories for a stored state. The sections and usage marks change with the last batch. If the merge is
 // given up before, the next one does all keys again, which leaves those of the earlier batches as they are.
 func (p *partition) mergeStored(other *Decoded, budget int, now Instant) (work int, done bool) {
-	if len(other.leases) > 0 {
-		return 0, false
-	}
 	plan := planMerge(p.sections, other.state.sections) // for each batch, as keys may be reset in between
 	if plan.fit != Missing {
 		return 0, true
@@ -148,7 +141,11 @@ func (t *takenSection) supersedes(key Identity, wasReset bool, mark markChoice, 
 			return at != 0
 		}
 	}
-	return part.total() >= own.between(t.had.start.floorMillis()-maxJitter, t.had.end.ceilMillis()+maxJitter).total()
+	var refunded uint64 // the most that t can have returned of the units in own
+	if t.end > t.had.end {
+		refunded = t.had.reserved
+	}
+	return part.total()+refunded >= own.between(t.had.start.floorMillis()-maxJitter, t.had.end.ceilMillis()+maxJitter).total()
 }
 
 // between returns a copy of p with only the entries after one tick, up to and including another.

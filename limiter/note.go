@@ -1,6 +1,10 @@
 package limiter
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+)
 
 // Snapshots and changes carry sections in notes. Their format has no field for that, and readers reject anything that they don't
 // know. So a note is encoded as a lease that has long expired, of the key notesKey, with the content in its RunID.
@@ -70,6 +74,11 @@ func (s Sections) append(b []byte) []byte {
 			b = appendString(b, node)
 		}
 	}
+	if slices.ContainsFunc(s, func(x section) bool { return x.reserved > 0 }) { // earlier releases ignore what follows the list
+		for i := range s {
+			b = binary.AppendUvarint(b, s[i].reserved)
+		}
+	}
 	return b
 }
 
@@ -111,6 +120,9 @@ func (r *reader) sections() Sections {
 			r.fail("section %d of %d is open", i+1, len(s))
 		}
 	}
+	for i := 0; i < len(s) && len(r.b) > 0; i++ {
+		s[i].reserved = r.number(0, math.MaxInt64, "reserved units")
+	}
 	return s
 }
 
@@ -134,10 +146,8 @@ func (r *reader) notes(s *state) {
 func (s *state) applyNote(n *note) {
 	switch n.kind {
 	case noteReset:
-		if len(s.sections) > 0 {
-			s.sections = s.sections.clone()
-			s.sections[len(s.sections)-1].addResets(reset{n.key, n.at})
-		}
+		s.sections = s.sections.clone()
+		s.sections[len(s.sections)-1].addResets(reset{n.key, n.at})
 	case noteRewrite:
 		if h := s.history(s.find(n.key)); h.record != nil {
 			h.clear()

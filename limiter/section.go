@@ -21,7 +21,8 @@ import (
 //   - A stored section replaces a closed one with the same id and a lower version, or fills a gap. So the newest version wins in
 //     any order of arrival, and a second merge of the same state changes nothing.
 //   - A higher version may come from the other side of a split, and lack hits of the living one. So it is not taken if it ended
-//     clearly earlier, and it lowers a key's count only if it has reset that key or set its count.
+//     clearly earlier, and it lowers a key's count only if it has reset that key, set its count, or may have settled its
+//     reservations.
 //   - The open section is never replaced. A disk that has it belongs to a node that left, or was cut off, while the partition
 //     lived on.
 //   - A section remembers which keys were reset in it. Their hits from earlier sections stay forgotten. Counts that were set
@@ -50,6 +51,8 @@ type section struct {
 	start   Instant // 0: before all hits
 	end     Instant // 0: it is open
 	version Version // at its end
+	// reserved is the most that the leases of any one key could still return at its end.
+	reserved uint64
 
 	awaited []string // the nodes whose disks were missing at its start, and may have newer counts
 	// mixedFrom is the instant of the oldest hit that was merged from another holder during this section, or 0. A stored section
@@ -179,6 +182,23 @@ func (s Sections) End() (end Instant) {
 	return end
 }
 
+// Has reports whether a closed section has come as far as v, in the same generation.
+func (s Sections) Has(v Version) bool {
+	return slices.ContainsFunc(s, func(x section) bool {
+		return x.version.Generation == v.Generation && x.version.Holder == v.Holder && x.version.Seq >= v.Seq
+	})
+}
+
+// LastVersion returns the version of the last closed section, or zero if there is none.
+func (s Sections) LastVersion() Version {
+	for _, x := range slices.Backward(s) {
+		if !x.isOpen() {
+			return x.version
+		}
+	}
+	return Version{}
+}
+
 // Sections returns those of p. Only nodes call it.
 func (t *Table) Sections(p PartitionID) Sections {
 	part := &t.partitions[p]
@@ -201,6 +221,7 @@ func (d *Decoded) Close(v Version) {
 	sections := d.state.sections.clone()
 	if last := &sections[len(sections)-1]; last.isOpen() {
 		last.end, last.version = max(d.state.replayed, d.state.lastAcquired(), last.start, 1), v
+		last.reserved = d.state.mostReserved()
 	}
 	d.state.sections = sections
 	d.state.endHitsAt(sections.End())
@@ -220,6 +241,15 @@ func (s *state) lastAcquired() (last Instant) {
 		}
 	}
 	return last
+}
+
+func (s *state) mostReserved() (units uint64) {
+	for _, set := range s.sets.sets {
+		if set != nil {
+			units = max(units, set.returnable())
+		}
+	}
+	return units
 }
 
 // endHitsAt moves the ticks that end after the given instant back to it. No hit may be later than that instant, so none expires
@@ -277,9 +307,12 @@ func (p *partition) setSections(kind byte, sections Sections, now Instant) {
 	}
 }
 
-// rememberReset notes in the open section, if there is one, that a key was reset.
+// rememberReset notes in the open section that a key was reset. A state without sections gets one only if the key has a lasting
+// history, which an outdated state could bring back: see mergeoverlap.go.
 func (p *partition) rememberReset(id Identity, now Instant) {
-	if len(p.sections) == 0 {
+	matters := len(p.sections) > 0
+	p.records.eachOfFamily(id, func(r *record) { matters = matters || isLasting(r) })
+	if !matters {
 		return
 	}
 	n := &note{kind: noteReset, key: id, at: now}
@@ -289,9 +322,10 @@ func (p *partition) rememberReset(id Identity, now Instant) {
 	}
 }
 
-// rememberMixed notes in the open section that hits of another holder were merged. hits must not be empty.
-func (p *partition) rememberMixed(hits *timeline, now Instant) {
-	n, oldest := len(p.sections), max(min(millis(hits.entries[0].tick), hits.lastHit), beforeAllHits)
+// rememberMixed notes in the open section that hits of another holder were merged. hits must not be empty. Their ticks
+// may be much later than the requests, so since says when that holder's requests begin, if that is known.
+func (p *partition) rememberMixed(hits *timeline, since, now Instant) {
+	n, oldest := len(p.sections), max(min(millis(hits.entries[0].tick), hits.lastHit, cmp.Or(since, forEver)), beforeAllHits)
 	if n == 0 || p.sections[n-1].mixedFrom != 0 && p.sections[n-1].mixedFrom <= oldest {
 		return
 	}

@@ -12,7 +12,14 @@ type Decoded struct {
 	leases []keyLeases // that Merge has not added yet. For each key: those of the snapshot, then those of changes in their order
 	merged uint32      // Merge has added the histories before this place: see scattered
 
-	stored, prepared bool // see MarkStored and prepareStored
+	// replayed has the changes applied one after the other, so that refunds and corrections take effect across pieces. since is
+	// when the first was made. Both are zero unless there are changes and no snapshot.
+	replayed *state
+	since    Instant
+
+	overlap *overlapMerge // see SetOverlap; or nil
+
+	stored, prepared bool // see MarkStored and prepareMerge
 }
 
 // Decode reads a snapshot. It takes no partition's lock and changes nothing that a decision sees, so a large one is read while the
@@ -35,7 +42,11 @@ func (t *Table) Decode(snapshot []byte, changes []Piece, shift time.Duration, no
 		}
 		d.leases = d.state.appendLeases(nil)
 	}
-	if err := t.addPieces(d, changes, shift, now); err != nil {
+	err := t.addPieces(d, changes, shift, now)
+	if err == nil && snapshot == nil && len(changes) > 0 {
+		err = t.replayPieces(d, changes, shift, now)
+	}
+	if err != nil {
 		d.Release()
 		return nil, fmt.Errorf("changes: %w", err)
 	}
@@ -48,6 +59,9 @@ func (d *Decoded) Release() {
 	if d != nil && d.state != nil {
 		d.state.release()
 		d.state = nil
+		if d.replayed != nil {
+			d.replayed.release()
+		}
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 
 // A merge goes in batches of whole keys, which copies get as ordinary changes. In one step a large one would let all calls of
 // holder and copy wait for up to seconds, and other nodes would take over. Only the last batch adds to the versions: if the holder
-// fails or yields before that, the next one merges all of the request, and the first batches count twice.
+// fails or yields before that, the next one merges all of the request. The first batches then count twice in short histories.
 
 const (
 	mergeBudget = 40_000 // the work of a batch: about 2 ms. An event begins no further batch after as much
@@ -29,11 +29,25 @@ type merging struct {
 	versions []Position // what the state includes after the last batch
 	offer    *Offer     // nil unless the state comes from a disk
 
+	// See overlap.go.
+	addsAll       bool // a node of 0.4.0 has sent its state since an instant, which can't be compared
+	overlapUntil  limiter.Instant
+	takesSections bool // the offered state is merged by its sections
+	isListed      bool // the request has only changes of reply.Gen
+	hasBegun      bool
+	unlistedUntil limiter.Instant // that of the partition before the first batch
+
 	bytes   int
 	decode  func()      // sets other and err, maybe in another goroutine; nil once it was passed on
 	decoded func() bool // reports whether decode has returned; nil before it was passed on
 	other   *limiter.Decoded
+	whole   *limiter.Decoded // of MergeRequest.Whole, or nil
 	err     error
+}
+
+func (g *merging) release() {
+	g.other.Release()
+	g.whole.Release()
 }
 
 // IsMerging reports whether merges are under way. The driver should then call ContinueMerges every few milliseconds.
@@ -49,8 +63,7 @@ func (m *Machine) ContinueMerges(now limiter.Instant) {
 // merge begins to add what r has and the state of a partition lacks, and reports whether the state has all of r now. If not,
 // mergeNextBatches answers node from later: but not if that is this node, if the store refuses r, or if another merge of the
 // partition was under way, in which case merge begins nothing. This node must hold the partition, and must not lack changes of
-// r.Gen before r.First. Of changes only the missing ones are added, but of a state all units: those that the partition has
-// already count twice then. offset is what to add to the sender's instants to make them this node's. After true the caller
+// r.Gen before r.First. offset is what to add to the sender's instants to make them this node's. After true the caller
 // answers. The merge keeps the bytes of r, which must not change.
 func (m *Machine) merge(pt *partition, from string, r *MergeRequest, offset time.Duration) (done bool) {
 	s := &m.merges.parts[pt.id]
@@ -59,23 +72,34 @@ func (m *Machine) merge(pt *partition, from string, r *MergeRequest, offset time
 		return all
 	}
 	m.trace(pt, "merges changes %d to %d of %v, and had %d", r.First, r.Last, r.Gen, has)
-	pieces, merged := m.missingWrites(pt, r, has)
-	g := &merging{from: from, reply: r.reply(false), versions: slices.Concat(merged, []Position{{r.Gen, r.Last}}, r.Versions)}
-	if r.State == nil && r.Captured == nil && len(pieces) == 0 {
+	g := &merging{from: from, reply: r.reply(false), overlapUntil: m.overlapUntil(pt, r)}
+	if r.hasWhole() && !r.hasState() && m.lacksAllChanges(pt, r, offset) { // an earlier holder has asked for it
+		r = r.withoutWhole()
+	}
+	g.addsAll = r.hasState() && r.First > 0 && !r.hasWhole()
+	g.isListed = !r.hasWhole() && (!r.hasState() || r.First == 0 && len(r.Versions) == 0 && !r.HasUnlisted)
+	g.versions = slices.Clone(r.Versions)
+	var pieces []limiter.Piece
+	for _, segment := range m.missingSegments(pt, r) {
+		pieces = append(pieces, limiter.Piece{Bytes: segment.Bytes, From: segment.First, First: has + 1})
+		g.versions, g.isListed = append(g.versions, segment.Merged), g.isListed && segment.Merged == Position{}
+	}
+	g.versions = append(g.versions, Position{r.Gen, r.Last})
+	if !r.hasState() && len(pieces) == 0 {
 		s.versions.add(g.versions...)
 		return true
 	}
 	return m.beginMerge(pt, g, r, pieces, offset)
 }
 
-// beginMerge makes g the merge of pt, with the state in r and the pieces, and reports whether it is done already.
+// beginMerge makes g the merge of pt, with the states in r and the pieces, and reports whether it is done already.
 func (m *Machine) beginMerge(pt *partition, g *merging, r *MergeRequest, pieces []limiter.Piece, offset time.Duration) (done bool) {
 	request, store, now := *r, m.Store, m.now
 	g.bytes = r.size()
 	g.decode = func() {
 		request.Encode()
-		if g.other, g.err = store.Decode(request.State, pieces, offset, now); g.err == nil && request.Offer != nil {
-			g.other.MarkStored()
+		if g.other, g.err = store.Decode(request.State, pieces, offset, now); g.err == nil && request.Whole != nil {
+			g.whole, g.err = store.Decode(request.Whole, nil, offset, now)
 		}
 	}
 	if m.merges.parts[pt.id].merging = g; len(m.merges.queue) < maxDecoded && m.mergeBatch(g) {
@@ -96,7 +120,7 @@ func (m *Machine) mergeNextBatches() {
 		wanted := m.merges.parts[pt.id].merging == g
 		switch {
 		case !wanted && (g.decode != nil || g.decoded()):
-			g.other.Release()
+			g.release()
 		case !wanted || pt.role() == roleFrozen || !m.mergeBatch(g):
 			i++
 			continue
@@ -131,41 +155,54 @@ func (m *Machine) mergeBatch(g *merging) (ended bool) {
 	if !g.decoded() {
 		return false
 	}
-	pt, s := &m.parts[g.reply.Partition], &m.merges.parts[g.reply.Partition]
-	var batch limiter.Merged
-	if g.err == nil {
-		m.logChanges(pt)
-		batch, g.err = m.Store.Merge(pt.id, g.other, mergeBudget, m.now)
-	}
-	m.merges.work += batch.Work
-	merged := partlyMerged
-	if g.offer != nil {
-		merged = storedMerged
-		m.noteStoredMerge(pt)
-	} else if batch.Done {
-		merged = Position{g.reply.Gen, g.reply.Last}
-		s.versions.add(g.versions...)
-	}
-	m.logMerged(pt, batch, merged)
-	if g.err != nil {
-		m.reportRejected(pt, g.from, g.err)
-	} else if !batch.Done {
+	pt := &m.parts[g.reply.Partition]
+	if g.err == nil && !m.applyBatch(pt, g) {
 		return false
 	}
-	g.other.Release()
-	s.merging = nil
-	if g.offer != nil && g.err == nil {
+	g.release()
+	m.merges.parts[pt.id].merging = nil
+	if g.err != nil {
+		m.reportRejected(pt, g.from, g.err)
+	} else if g.offer != nil {
 		m.disk.lateCounts.Merged++
 		m.outnumber(pt, g.offer.Position.Gen)
 	}
 	return true
 }
 
+// applyBatch merges the next batch of g, which is decoded, and sends it to the copies. It reports whether g has ended.
+func (m *Machine) applyBatch(pt *partition, g *merging) (ended bool) {
+	s := &m.merges.parts[pt.id]
+	if !g.hasBegun {
+		g.hasBegun, g.unlistedUntil = true, s.unlistedUntil
+		m.describeOverlap(pt, g)
+	}
+	m.logChanges(pt)
+	var batch limiter.Merged
+	batch, g.err = m.Store.Merge(pt.id, g.other, mergeBudget, m.now)
+	m.merges.work += batch.Work
+	if s.unlistedUntil = m.now; batch.Done && (g.isListed || g.takesSections) {
+		s.unlistedUntil = g.unlistedUntil
+	}
+	merged := partlyMerged
+	switch {
+	case g.takesSections:
+		merged = storedMerged
+		m.noteStoredMerge(pt)
+	case batch.Done:
+		merged = g.versions[len(g.versions)-1]
+		s.versions.add(g.versions...)
+	}
+	m.logMerged(pt, batch, merged)
+	return batch.Done || g.err != nil
+}
+
 // logMerged logs the changes that one call of Store.Merge has returned, and sends them to the copies. merged is partlyMerged,
 // storedMerged, or for the last batch the position that the merge has reached. This node must hold pt, and the caller must have called logChanges
 // before Store.Merge.
 func (m *Machine) logMerged(pt *partition, result limiter.Merged, merged Position) {
-	for _, s := range [...]LogSegment{{Changes: result.Before}, {Changes: result.Batch, Merged: merged}} {
+	unlisted := m.merges.parts[pt.id].unlistedUntil
+	for _, s := range [...]LogSegment{{Changes: result.Before}, {Changes: result.Batch, Merged: merged, UnlistedUntil: unlisted}} {
 		if s.Last > 0 {
 			pt.holding.log.append(s)
 		}

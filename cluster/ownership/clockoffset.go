@@ -75,6 +75,14 @@ func (o *ClockOffset) Min() time.Duration { return min(o.current, o.previous) }
 // the value means nothing.
 func (o *ClockOffset) upperBound() time.Duration { return o.Min() + offsetMargin }
 
+// convert returns an instant of p's clock as one of ours that is not too early. 0, which means never, stays 0.
+func (p *peer) convert(at limiter.Instant) limiter.Instant {
+	if at == 0 {
+		return 0
+	}
+	return max(at.Add(p.clockOffset.upperBound()), 1)
+}
+
 // ClockOffsetOf returns what to add to another node's instants to make them ours, for a driver that decodes a
 // snapshot before it passes the batch to ReceiveReplication. now is when the batch arrived, and stamp is its
 // Stamp. The result is never below the true difference of the clocks. The machine does not change.

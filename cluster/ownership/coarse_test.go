@@ -68,16 +68,16 @@ func TestASideFromADiskRepeatsNothing(t *testing.T) {
 	}
 }
 
-// A holder that admits more in a split than its log keeps sends its state since the split began, by whole ticks. So the units
-// of the tick in which the split began count twice, and no others do.
-func TestABusySplitRepeatsOneTickAtMost(t *testing.T) {
+// A holder that admits more in a split than its log keeps can't say which units the other side lacks. The higher
+// count then stays.
+func TestABusySplitCountsNothingTwice(t *testing.T) {
 	const limit, earlier, sameTick = 1_000_000_000, 1, 2
 	for name, test := range map[string]struct {
 		otherKeys uint64
-		twice     uint32
+		forgotten uint32
 	}{
 		"the log has all changes": {},
-		"the log is too short":    {otherKeys: 11_000, twice: sameTick},
+		"the log is too short":    {otherKeys: 11_000, forgotten: 4},
 	} {
 		t.Run(name, func(t *testing.T) {
 			tier := dayTier(t, limit)
@@ -97,7 +97,7 @@ func TestABusySplitRepeatsOneTickAtMost(t *testing.T) {
 			c.run(time.Second)
 			c.move("b", 0)
 			c.run(5 * time.Second)
-			if used, want := limit-c.remaining(p, tier), earlier+sameTick+4+8+test.twice; used != want {
+			if used, want := limit-c.remaining(p, tier), earlier+sameTick+4+8-test.forgotten; used != want {
 				t.Errorf("%d units count, want %d", used, want)
 			}
 		})

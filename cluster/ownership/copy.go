@@ -12,7 +12,7 @@ func (m *core) handleSnapshot(pt *partition, p *peer, s *Snapshot) {
 		m.reportRejected(pt, p.name, err)
 		return
 	}
-	if !m.hooks.allowsSnapshot(pt, state) {
+	if !m.hooks.allowsSnapshot(pt, s, state) {
 		state.Release()
 		return
 	}
@@ -45,7 +45,7 @@ func (m *core) handleDelta(pt *partition, p *peer, d *Delta) {
 		if pt.position.Seq = d.Changes.Last; d.decidedBySender() {
 			pt.lastDecided = m.now
 		}
-		m.hooks.changesApplied(pt, d)
+		m.hooks.changesApplied(pt, p, d)
 	}
 	p.acks.add(pt.id)
 }

@@ -13,6 +13,7 @@ type holding struct {
 	anyPledged     limiter.Instant // when it asked for the latest pledge or vote that any node gave; 0: there is none
 
 	copies          []*copyProgress
+	dropped         []string // the nodes that may still have a copy which this node no longer updates
 	log             changeLog
 	handoff         *handoff        // while the partition is frozen
 	noHandoffBefore limiter.Instant // the pause after a handoff that was cancelled
@@ -140,6 +141,19 @@ func (m *core) reviewCopies(pt *partition, wanted string) {
 			m.send(c.name, CopyRemoval{pt.id, pt.gen.Number})
 		}
 	}
+	if covered && pt.pledgesDue {
+		m.removeDroppedCopies(pt)
+	}
+}
+
+// removeDroppedCopies asks the nodes with a dropped copy to delete it. Otherwise such a copy could take over in a split
+// weeks later, with counts that have been refunded or corrected since.
+func (m *core) removeDroppedCopies(pt *partition) {
+	for _, name := range pt.holding.dropped {
+		if m.reachable(name) && pt.holding.findCopy(name) == nil {
+			m.send(name, CopyRemoval{pt.id, pt.gen.Number})
+		}
+	}
 }
 
 // guardsZone reports whether c must stay because it is in another zone and the wanted copy isn't, as when pt moves to an owner
@@ -180,6 +194,9 @@ func (m *core) lostCopies(pt *partition) []*copyProgress {
 func (m *core) dropCopy(pt *partition, c *copyProgress) {
 	m.logChanges(pt) // while c still counts as one that needs them
 	m.removeCopy(pt, c)
+	if h := pt.holding; !slices.Contains(h.dropped, c.name) {
+		h.dropped = append(h.dropped, c.name)
+	}
 	m.trace(pt, "drops the copy at %s, which had %d of %d changes", c.name, c.acked, pt.holding.log.last)
 	m.hooks.copyDropped(pt, c)
 }
@@ -192,8 +209,12 @@ func (m *core) removeCopy(pt *partition, c *copyProgress) {
 
 // handleRemovedCopy unregisters the copy that p has deleted; one that is wanted again starts anew. It ignores an outdated r.
 func (m *core) handleRemovedCopy(pt *partition, p *peer, r *RemovedCopy) {
+	if pt.holding == nil || r.Number != pt.gen.Number {
+		return
+	}
+	pt.holding.dropped = slices.DeleteFunc(pt.holding.dropped, func(name string) bool { return name == p.name })
 	c := pt.copyAt(p)
-	if c == nil || r.Number != pt.gen.Number {
+	if c == nil {
 		return
 	}
 	m.resetProgress(c)

@@ -6,7 +6,8 @@ import "github.com/overten/sluice/limiter"
 //
 //	history.go   when the sides of a split meet the later generation goes on, unless it began with nothing and the other did not
 //	merge.go     the holder that goes on adds what the other one admitted,
-//	batches.go   a few keys at a time
+//	batches.go   a few keys at a time,
+//	overlap.go   or keeps the higher count if it may have those requests already
 //	stored.go    a partition that no node has begins with the state on disk that has the latest generation and change,
 //	lost.go      or with none,
 //	offer.go     and gets what it lacks from disks that come later
@@ -31,7 +32,7 @@ type hooks interface {
 	// allowsHandoff to a node: usual, the core's answer. No during a merge. Closed partitions and minorities need no permit.
 	allowsHandoff(pt *partition, to string, usual bool) bool
 	// allowsSnapshot to replace what this node has: yes. No while the holder lacks counts that this node has from a disk.
-	allowsSnapshot(pt *partition, state *limiter.Decoded) bool
+	allowsSnapshot(pt *partition, s *Snapshot, state *limiter.Decoded) bool
 	// nextHolder: "", which means the owner. A minority names a node that sees enough members.
 	nextHolder(pt *partition) string
 	// keepsState, though a later generation is known: no. Yes if this node's state has the longer history.
@@ -62,7 +63,7 @@ type hooks interface {
 	// stateReplaced comes after that. s is nil if the copy was deleted. began is what Store.Replace has returned.
 	stateReplaced(pt *partition, from *peer, s *Snapshot, began limiter.Instant)
 	// changesApplied says that a copy has come further, by d.
-	changesApplied(pt *partition, d *Delta)
+	changesApplied(pt *partition, from *peer, d *Delta)
 	// copyDropped says that the holder goes on without a copy that may still exist.
 	copyDropped(pt *partition, c *copyProgress)
 	// yielding says that a holding is about to end without a handoff.

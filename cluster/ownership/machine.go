@@ -155,8 +155,8 @@ func (m beside) takesStep(pt *partition) bool {
 	return true
 }
 
-func (m beside) allowsSnapshot(pt *partition, state *limiter.Decoded) bool {
-	return m.acceptsState(pt, state)
+func (m beside) allowsSnapshot(pt *partition, s *Snapshot, state *limiter.Decoded) bool {
+	return m.acceptsState(pt, s, state)
 }
 
 func (m beside) snapshotScope(pt *partition) limiter.Scope {
@@ -197,6 +197,7 @@ func (m beside) sending(to string, msg any) {
 	case *Snapshot:
 		pt := &m.parts[msg.Partition]
 		msg.Versions, msg.Restored = slices.Clone(m.merges.parts[pt.id].versions), m.restoredAge(pt)
+		msg.UnlistedUntil = m.merges.parts[pt.id].unlistedUntil
 		msg.ClosedFor = max(m.losses.closedUntil[pt.id].Sub(m.now), 0)
 	}
 }
@@ -262,23 +263,24 @@ func (m beside) replacingState(pt *partition) {
 // began with nothing.
 func (m beside) stateReplaced(pt *partition, from *peer, s *Snapshot, began limiter.Instant) {
 	h, d, merge, closedUntil := &m.histories[pt.id], &m.disk.parts[pt.id], &m.merges.parts[pt.id], &m.losses.closedUntil[pt.id]
-	if h.began, d.restored, merge.versions, *closedUntil = 0, 0, nil, 0; s == nil {
+	if h.began, d.restored, merge.versions, merge.unlistedUntil, *closedUntil = 0, 0, nil, 0, 0; s == nil {
 		return
 	}
 	d.stored, d.restored = nil, m.instantOf(from, s.Restored)
 	m.setPosition(pt, s.Position)
 	h.began = max(began, d.restored)
 	m.learnHistory(pt, s.Position.Gen, h.began)
-	merge.versions = slices.Clone(s.Versions)
+	merge.versions, merge.unlistedUntil = slices.Clone(s.Versions), from.convert(s.UnlistedUntil)
 	if s.ClosedFor > 0 {
 		*closedUntil = m.now.Add(min(s.ClosedFor, m.LongestWindow))
 	}
 }
 
-func (m beside) changesApplied(pt *partition, d *Delta) {
+func (m beside) changesApplied(pt *partition, from *peer, d *Delta) {
 	m.setPosition(pt, pt.position)
 	if !d.decidedBySender() {
 		m.merges.parts[pt.id].versions.add(d.Merged)
+		m.merges.parts[pt.id].unlistedUntil = from.convert(d.UnlistedUntil)
 	}
 	if d.Merged == storedMerged {
 		m.noteStoredMerge(pt)

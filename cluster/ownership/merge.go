@@ -10,8 +10,7 @@ import (
 
 // During a split each side may admit the whole limit. When the sides meet, the holder that yields keeps what it admitted
 // until the other one has merged it. Each change is merged once. If it is not known whether the other one has counted a
-// request, that is counted again: a key may then get less than its limit, not more. So is the tick in which a state
-// that is sent since an instant begins, as an entry cannot be divided.
+// request, a short history counts it again, and a lasting one keeps the higher count: see overlap.go.
 
 // merges is what this node knows for merging.
 type merges struct {
@@ -23,10 +22,12 @@ type merges struct {
 
 // mergeState is the same for one partition.
 type mergeState struct {
-	versions versions        // what the state includes of generations before the present one
-	dropped  *droppedCopy    // of this node's present or last holding; or nil
-	unmerged *unmergedWrites // or nil
-	merging  *merging        // or nil. Only a holder has one
+	versions versions // what the state includes of generations before the present one
+	// unlistedUntil is until when the state may have merged requests that the versions don't list; 0: it has none.
+	unlistedUntil limiter.Instant
+	dropped       *droppedCopy    // of this node's present or last holding; or nil
+	unmerged      *unmergedWrites // or nil
+	merging       *merging        // or nil. Only a holder has one
 }
 
 // mergeLoad describes the merge requests for one node.
@@ -40,7 +41,7 @@ type mergeLoad struct {
 // lack, as after a split. This node keeps them until that holder has merged them. The docs and the metrics
 // call them a remainder.
 //
-// It sends as little as it can, as what both nodes have would count twice: first only the changes that were
+// It sends as little as it can, as what both nodes have would count twice in short histories: first only the changes that were
 // not replicated; if the holder lacks earlier ones too, the state since the first change that a dropped copy
 // lacks; and if that is not enough, the whole state. States stay in the store until they change there, as
 // they are large and seldom needed.
@@ -50,17 +51,20 @@ type mergeLoad struct {
 // alone, a long split would count twice all that was admitted before it.
 type unmergedWrites struct {
 	gen         Generation   // the earlier holding
-	parent      Position     // the state that it began with; zero if there was none, or that came from a disk
+	parent      Position     // the state that it began with; zero if there was none
 	first, last uint64       // its changes that the holder may lack
 	changes     []LogSegment // the same, with their content
 	versions    versions     // what the whole state includes of other generations
+	hasUnlisted bool         // it may include more
 
 	recentFrom  uint64           // the first change that a dropped copy lacks; 0 if there is none, or its age is not known
 	recentSince limiter.Instant  // not after that change was decided
 	recent      *limiter.Capture // the state since then; nil while it is in the store
-	state       *limiter.Capture // the whole state; nil while it is in the store
+	state       *limiter.Capture // the whole state, without what came from a disk; nil while it is in the store
+	whole       *limiter.Capture // the same, with what came from a disk
 
-	form mergeForm // what the next request carries
+	form      mergeForm // what the next request carries
+	withWhole bool      // the holder has asked for the whole state together with the changes
 	delivery
 
 	// earlier are the writes of an earlier holding that this node's own store refused to merge, or nil. They
@@ -128,11 +132,8 @@ func (m *Machine) keepUnmerged(pt *partition) {
 	s.merging = nil // the next holder gets all of the request
 	m.logChanges(pt)
 	u := &unmergedWrites{
-		gen: pt.gen, first: log.last + 1, last: log.last,
-		changes: slices.Clone(log.segments), versions: m.unmergedVersions(pt), earlier: s.unmerged,
-	}
-	if m.disk.parts[pt.id].restored == 0 {
-		u.parent = pt.parent
+		gen: pt.gen, parent: pt.parent, first: log.last + 1, last: log.last, changes: slices.Clone(log.segments),
+		versions: m.unmergedVersions(pt), hasUnlisted: s.unlistedUntil > 0, earlier: s.unmerged,
 	}
 	if len(u.changes) > 0 {
 		u.first = u.changes[0].First
@@ -170,18 +171,18 @@ func (m *Machine) unmergedVersions(pt *partition) versions {
 }
 
 // offerCopy deletes this node's copy and keeps its state as unmerged writes, for the present holder to merge. It is
-// for a copy that this holder does not use and that may have writes which the holder lacks. If it has such writes,
-// units that both nodes have count twice. This node must have the role of a copy. offerCopy does nothing while the
+// for a copy that this holder does not use and that may have writes which the holder lacks. This node must have the role of a copy. offerCopy does nothing while the
 // partition has other unmerged writes.
 func (m *Machine) offerCopy(pt *partition) {
-	if m.merges.parts[pt.id].unmerged != nil {
+	s := &m.merges.parts[pt.id]
+	if s.unmerged != nil {
 		return
 	}
-	u := &unmergedWrites{gen: pt.position.Gen, last: pt.position.Seq, versions: m.unmergedVersions(pt), form: sendWholeState}
-	u.state = m.captureUnmerged(pt)
+	s.unmerged = &unmergedWrites{
+		gen: pt.position.Gen, last: pt.position.Seq, versions: m.unmergedVersions(pt), hasUnlisted: s.unlistedUntil > 0, form: sendWholeState,
+	}
 	m.trace(pt, "offers its copy of %v/%d to %v", pt.position.Gen, pt.position.Seq, pt.holder.gen)
-	m.becomeNone(pt)
-	m.merges.parts[pt.id].unmerged = u
+	m.becomeNone(pt) // saves the state
 }
 
 // sendMergeRequest sends a partition's unmerged writes to its holder, if it is time to and there is room. If this node is the
@@ -199,7 +200,7 @@ func (m *Machine) sendMergeRequest(pt *partition, load *mergeLoad) {
 	if !m.reachable(to) || !u.due(to, m.now) || u.tries > load.minTries {
 		return
 	}
-	if u.form != sendChanges && u.state == nil {
+	if (u.form != sendChanges || u.withWhole) && u.state == nil {
 		if load.full {
 			return // the state stays in the store until there is room
 		}
@@ -257,14 +258,16 @@ func (m *Machine) saveUnmergedState(pt *partition) {
 	if u.recentFrom > 0 {
 		u.recent, _ = m.Store.Capture(pt.id, limiter.Scope{Since: u.recentSince - 1}) // includes that instant
 	}
-	u.state = m.captureUnmerged(pt)
+	u.whole = m.captureUnmerged(pt, limiter.Scope{})
+	u.state = u.whole
+	// A side that lived on has what came from a disk, and may have released its leases.
+	if restored := m.disk.parts[pt.id].restored; restored > 0 {
+		u.state = m.captureUnmerged(pt, limiter.Scope{Since: restored, OnlyNew: true})
+	}
 }
 
-// captureUnmerged returns what this node's state of a partition has and another holder may lack: of a state that came from a
-// disk only what was admitted since, as a side that lived on has all before. A lease in it may have been released there.
-func (m *Machine) captureUnmerged(pt *partition) *limiter.Capture {
-	restored := m.disk.parts[pt.id].restored
-	c, _ := m.Store.Capture(pt.id, limiter.Scope{Since: restored, OnlyNew: restored > 0})
+func (m *Machine) captureUnmerged(pt *partition, scope limiter.Scope) *limiter.Capture {
+	c, _ := m.Store.Capture(pt.id, scope)
 	m.merges.savedBytes += c.Size()
 	return c
 }
@@ -278,6 +281,9 @@ func (m *Machine) mergeOwnWrites(pt *partition) {
 	for m.merges.parts[pt.id].versions.lackStartOf(r) {
 		u.widen()
 		r = u.request(pt.id)
+	}
+	if m.needsWhole(pt, r, 0) {
+		r.CapturedWhole = u.whole
 	}
 	if m.merge(pt, m.Name, r, 0) {
 		m.merges.parts[pt.id].forgetUnmerged()
@@ -300,7 +306,7 @@ func (u *unmergedWrites) widen() {
 // form has a state that is still in the store, the request lacks that state: the caller must call saveUnmergedState
 // before it sends the request.
 func (u *unmergedWrites) request(p limiter.PartitionID) *MergeRequest {
-	r := &MergeRequest{Partition: p, Gen: u.gen, Last: u.last}
+	r := &MergeRequest{Partition: p, Gen: u.gen, Last: u.last, CanSendWhole: true, HasUnlisted: u.hasUnlisted}
 	switch u.form {
 	case sendChanges:
 		r.First, r.Changes = u.first, u.changes
@@ -311,6 +317,9 @@ func (u *unmergedWrites) request(p limiter.PartitionID) *MergeRequest {
 		r.First, r.Captured = u.recentFrom, u.recent
 	case sendWholeState:
 		r.Versions, r.Captured = u.versions, u.state
+	}
+	if u.form == sendChanges && u.withWhole || u.form != sendChanges && r.Captured != u.whole {
+		r.CapturedWhole = u.whole
 	}
 	return r
 }
@@ -328,28 +337,26 @@ func (m *Machine) handleMergeRequest(pt *partition, p *peer, r *MergeRequest) {
 		m.handleOffer(pt, p, r)
 		return
 	}
-	needsMore := s.versions.lackStartOf(r)
-	if needsMore || m.merge(pt, p.name, r, p.clockOffset.upperBound()) {
-		m.send(p.name, r.reply(needsMore))
+	reply, offset := r.reply(s.versions.lackStartOf(r)), p.clockOffset.upperBound()
+	reply.NeedsWhole = !reply.NeedsMore && m.needsWhole(pt, r, offset)
+	if reply.NeedsMore || reply.NeedsWhole || m.merge(pt, p.name, r, offset) {
+		m.send(p.name, reply)
 	}
 }
 
-// missingWrites returns the changes in r that the state of pt lacks, and changes nothing. has is the last change of
-// generation r.Gen that the state includes. merged are the
-// positions in other generations that the missing changes add to the state. Once the pieces are merged, the caller
-// must add merged to the versions, and also r.Versions and Position{r.Gen, r.Last}, which are not in merged.
-func (m *Machine) missingWrites(pt *partition, r *MergeRequest, has uint64) (pieces []limiter.Piece, merged []Position) {
+// missingSegments returns the segments of r with changes that the versions of pt lack.
+func (m *Machine) missingSegments(pt *partition, r *MergeRequest) (missing []LogSegment) {
 	included := slices.Clone(m.merges.parts[pt.id].versions)
+	has, _ := included.of(r.Gen)
 	for i, s := range r.Changes {
 		of := mergedBy(r.Changes[i:])
 		if n, known := included.of(of.Gen); s.Last <= has || of == storedMerged || known && n >= of.Seq {
 			continue // also if it was merged from another node
 		}
-		pieces = append(pieces, limiter.Piece{Bytes: s.Bytes, From: s.First, First: has + 1})
 		included.add(s.Merged)
-		merged = append(merged, s.Merged)
+		missing = append(missing, s)
 	}
-	return pieces, merged
+	return missing
 }
 
 // handleMergeReply forgets a partition's unmerged writes once the present holder has them. If that holder
@@ -364,6 +371,10 @@ func (m *Machine) handleMergeReply(pt *partition, p *peer, r *MergeReply) {
 	case r.NeedsMore:
 		if r.First == u.request(pt.id).First { // a reply that comes twice must not count twice
 			u.widen()
+		}
+	case r.NeedsWhole:
+		if !u.withWhole {
+			u.withWhole, u.tries = true, 0
 		}
 	case r.Last >= u.last:
 		m.merges.parts[pt.id].forgetUnmerged()

@@ -186,14 +186,14 @@ func TestBatchesOfOneMergeAreSkippedTogether(t *testing.T) {
 	third := Position{Generation{Number: 2, Name: "c", Boot: 1}, 9}
 	var r MergeRequest
 	for i, merged := range []Position{partlyMerged, {}, partlyMerged, third, partlyMerged} {
-		r.Changes = append(r.Changes, LogSegment{limiter.Changes{First: uint64(i + 1), Last: uint64(i + 1)}, merged})
+		r.Changes = append(r.Changes, LogSegment{Changes: limiter.Changes{First: uint64(i + 1), Last: uint64(i + 1)}, Merged: merged})
 	}
 	m := New(Config{Name: "a", Partitions: 1})
-	if pieces, _ := m.missingWrites(&m.parts[0], &r, 0); len(pieces) != 5 {
+	if pieces := m.missingSegments(&m.parts[0], &r); len(pieces) != 5 {
 		t.Errorf("%d segments are missing, want all 5", len(pieces))
 	}
 	m.merges.parts[0].versions.add(third)
-	if pieces, _ := m.missingWrites(&m.parts[0], &r, 0); len(pieces) != 2 || pieces[0].From != 2 || pieces[1].From != 5 {
+	if pieces := m.missingSegments(&m.parts[0], &r); len(pieces) != 2 || pieces[0].First != 2 || pieces[1].First != 5 {
 		t.Errorf("missing are %v, want the sender's own decisions and the merge that did not end", pieces)
 	}
 }

@@ -190,6 +190,8 @@ type Snapshot struct {
 	Decoded   *limiter.Decoded // decoded by the receiver's driver
 	ClosedFor time.Duration    // for how long nobody may decide, as counts were lost
 	Restored  HistoryAge       // how long ago the state came from a disk; 0: it did not, or that does not matter any more
+	// UnlistedUntil is an instant of the sender's clock. Up to then, the state may have merged requests that Versions doesn't list.
+	UnlistedUntil limiter.Instant
 }
 
 // Encode turns the captured state into an encoded one, in State, so that the snapshot can be sent. It does nothing if
@@ -206,7 +208,9 @@ type Delta struct {
 	Partition limiter.PartitionID
 	Number    uint64 // of the sender's generation
 	Changes   limiter.Changes
-	Merged    Position // as in a LogSegment
+	// These are as in a LogSegment. The instant is one of the sender's clock.
+	Merged        Position
+	UnlistedUntil limiter.Instant
 }
 
 // decidedBySender reports whether the changes are the sender's own decisions, and not what it has merged.
@@ -232,6 +236,13 @@ type MergeRequest struct {
 	Captured *limiter.Capture // as the sender's machine gives it out
 	State    []byte           // encoded
 
+	// The sender's whole state, in the same two forms, if the changes or the state above are only a part of
+	// it. Holders of 0.4.0 ignore it. With changes it is sent only after MergeReply.NeedsWhole.
+	CapturedWhole *limiter.Capture
+	Whole         []byte
+	CanSendWhole  bool // false for nodes of 0.4.0
+	HasUnlisted   bool // the state may have merged requests that Versions doesn't list
+
 	// Offer is set if the state comes from a disk. Of the other fields only Partition and the state are set then.
 	Offer *Offer
 }
@@ -241,6 +252,9 @@ type Offer struct {
 	Position Position // how far the state has come; zero if the sender has held the partition since
 	HasHits  bool     // it has hits that still count
 	Whole    bool     // the request has all of the state, and not only its sections
+	// HasLastingHits says that some of the hits are in calendar records or other lasting histories, and
+	// that the sender keeps the state until the holder has compared those. It is false for nodes of 0.4.0.
+	HasLastingHits bool
 }
 
 // A Verdict is a holder's answer to an Offer.
@@ -261,13 +275,26 @@ func (r *MergeRequest) Encode() {
 	if r.Captured != nil {
 		r.State, r.Captured = r.Captured.AppendTo(make([]byte, 0, r.Captured.Size())), nil
 	}
+	if r.CapturedWhole != nil {
+		r.Whole, r.CapturedWhole = r.CapturedWhole.AppendTo(nil), nil
+	}
+}
+
+func (r *MergeRequest) hasState() bool { return r.State != nil || r.Captured != nil }
+func (r *MergeRequest) hasWhole() bool { return r.Whole != nil || r.CapturedWhole != nil }
+
+func (r MergeRequest) withoutWhole() *MergeRequest {
+	r.CapturedWhole, r.Whole = nil, nil
+	return &r
 }
 
 // size returns about how many bytes the request takes on its way.
 func (r *MergeRequest) size() int {
-	n := len(r.State)
-	if r.Captured != nil {
-		n = r.Captured.Size()
+	n := len(r.State) + len(r.Whole)
+	for _, c := range [...]*limiter.Capture{r.Captured, r.CapturedWhole} {
+		if c != nil {
+			n += c.Size()
+		}
 	}
 	for i := range r.Changes {
 		n += len(r.Changes[i].Bytes)
@@ -286,6 +313,7 @@ type MergeReply struct {
 	Gen         Generation // this and the next two are as in the request
 	First, Last uint64
 	NeedsMore   bool    // nothing was merged, as changes before First are missing too
+	NeedsWhole  bool    // nothing was merged, as the sender of the reply may have some of the changes
 	Verdict     Verdict // answers an Offer; Gen is zero then
 }
 
@@ -294,6 +322,8 @@ type MergeReply struct {
 type LogSegment struct {
 	limiter.Changes
 	Merged Position
+	// UnlistedUntil is what mergeState.unlistedUntil was after the changes, if they came by a merge.
+	UnlistedUntil limiter.Instant
 }
 
 // size returns about how many bytes of memory the segment takes.

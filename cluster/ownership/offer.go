@@ -22,7 +22,8 @@ import (
 //   - After the merge the holder begins a generation above the stored one. Otherwise a disk that still has the stored state would win
 //     the next start of all nodes.
 //   - A holder that yields offers what it had from disks in the same way, as the other one may or may not have that.
-//   - If the holder can't use a state that has hits it may lack, it marks its answers as degraded, and the node counts a loss.
+//   - If the sections don't fit, as after a split, the holder keeps the higher count of each lasting history: see overlap.go.
+//   - If it can't use a state at all that has hits it may lack, it marks its answers as degraded, and the node counts a loss.
 
 // An offer is a state that this node has from a disk, and the holder may lack.
 type offer struct {
@@ -41,7 +42,8 @@ const confirmAfter = 3 * time.Second
 func (m *Machine) offerStored(p limiter.PartitionID, at Position) {
 	state := m.Files.State(p)
 	state.Close(limiter.Version{Generation: at.Gen.Number, Holder: at.Gen.hash(), Seq: at.Seq})
-	m.disk.offers[p] = &offer{Offer: Offer{Position: at, HasHits: state.HasHits(m.now)}, sections: state.Sections()}
+	o := Offer{Position: at, HasHits: state.HasHits(m.now), HasLastingHits: state.HasLastingHits(m.now)}
+	m.disk.offers[p] = &offer{Offer: o, sections: state.Sections()}
 }
 
 // offerRestored prepares the offer of what a yielding holder had from a disk. Its unmerged writes have only the hits since.
@@ -81,13 +83,15 @@ func (m *Machine) captureOffered(pt *partition, o *offer) bool {
 
 // acceptsState reports whether a snapshot with this state may replace what this node has of pt. If so, the offered state needn't
 // be kept any more.
-func (m *Machine) acceptsState(pt *partition, state *limiter.Decoded) bool {
+func (m *Machine) acceptsState(pt *partition, s *Snapshot, state *limiter.Decoded) bool {
 	o := m.disk.offers[pt.id]
 	if o == nil {
 		return true
 	}
 	hasState := o.inStore || o.state != nil || m.disk.parts[pt.id].stored != nil
-	if hasState && state.Sections().Fit(o.sections) == limiter.Missing {
+	end := o.sections.LastVersion()
+	isIncluded := versions(s.Versions).include(end) || versions{s.Position}.include(end) || state.Sections().Has(end)
+	if hasState && (state.Sections().Fit(o.sections) == limiter.Missing || o.HasLastingHits && o.mergedAt == 0 && !isIncluded) {
 		return false
 	}
 	o.inStore, o.state, o.Whole = false, nil, false
@@ -158,7 +162,7 @@ func (m *Machine) handleOffer(pt *partition, p *peer, r *MergeRequest) {
 // those hits would have expired.
 func (m *Machine) judge(pt *partition, o *Offer, sections limiter.Sections) Verdict {
 	fit := m.Store.Sections(pt.id).Fit(sections)
-	if fit == limiter.Missing {
+	if fit == limiter.Missing || m.mayLackOffered(pt, o, sections) {
 		return Wanted
 	}
 	if fit == limiter.Included {

@@ -136,7 +136,9 @@ func (m *core) sendDeltas(to string, pt *partition, segments []LogSegment) {
 	batch := m.outbox.batch(to)
 	batch.DelayAcks = batch.DelayAcks && m.outbox.delayAcks
 	for _, s := range segments {
-		batch.Deltas = append(batch.Deltas, Delta{Partition: pt.id, Number: pt.gen.Number, Changes: s.Changes, Merged: s.Merged})
+		batch.Deltas = append(batch.Deltas, Delta{
+			Partition: pt.id, Number: pt.gen.Number, Changes: s.Changes, Merged: s.Merged, UnlistedUntil: s.UnlistedUntil,
+		})
 	}
 }
 

@@ -1,18 +1,22 @@
 package ownership
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/overten/sluice/limiter"
+)
 
 // versions says what a state includes of each generation: all changes up to a number, as a version vector
 // does. So a change that comes from two sides of a split is merged once, and its key is not denied too early. The release
 // before needs them in snapshots, or it asks for whole states.
 type versions []Position
 
-// maxVersions is how many generations are remembered: the latest. What a node has from an earlier one counts
-// as unknown.
+// maxVersions is how many generations are remembered: the first, and those that were added last. The first
+// shows that two states have the same origin, however long they were apart.
 const maxVersions = 64
 
 // of returns the last change of generation g that the state includes. known is false if the state includes nothing of
-// g, or if g was forgotten, as only the latest 64 generations are kept.
+// g, or if g was forgotten.
 func (v versions) of(g Generation) (seq uint64, known bool) {
 	for _, p := range v {
 		if p.Gen == g {
@@ -20,6 +24,11 @@ func (v versions) of(g Generation) (seq uint64, known bool) {
 		}
 	}
 	return 0, false
+}
+
+// include reports whether the state has all changes of a section that ended at the given version.
+func (v versions) include(end limiter.Version) bool {
+	return slices.ContainsFunc(v, func(p Position) bool { return p.Gen.hash() == end.Holder && p.Seq >= end.Seq })
 }
 
 // lackStartOf reports whether the state lacks changes that come before those in r, so that r is not enough for a merge.
@@ -46,7 +55,7 @@ func (v *versions) add(positions ...Position) {
 }
 
 // addOne records that the state includes the changes of generation p.Gen up to number p.Seq. It ignores the zero
-// Position, and a number below the known one. Of more than maxVersions generations the earliest is forgotten.
+// Position, and a number below the known one.
 func (v *versions) addOne(p Position) {
 	if p.Gen == (Generation{}) {
 		return
@@ -59,7 +68,6 @@ func (v *versions) addOne(p Position) {
 	}
 	*v = append(*v, p)
 	if len(*v) > maxVersions {
-		slices.SortFunc(*v, func(a, b Position) int { return b.Compare(a) })
-		*v = (*v)[:maxVersions]
+		*v = slices.Delete(*v, 1, 2)
 	}
 }

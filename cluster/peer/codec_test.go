@@ -34,6 +34,9 @@ func normalize(v reflect.Value) {
 		if r, ok := v.Addr().Interface().(*ownership.MergeRequest); ok && r.Offer != nil {
 			*r = ownership.MergeRequest{Partition: r.Partition, State: r.State, Offer: r.Offer}
 		}
+		if s, ok := v.Addr().Interface().(*ownership.LogSegment); ok {
+			s.UnlistedUntil = 0 // only a Delta carries it
+		}
 		for i := range v.NumField() {
 			if v.Field(i).CanSet() {
 				normalize(v.Field(i))
@@ -166,6 +169,22 @@ func offersFrame() *ownership.Frame {
 		MergeRequests: []ownership.MergeRequest{{Partition: 3, State: []byte("st"), Offer: offer}},
 		MergeReplies:  []ownership.MergeReply{{Partition: 3, Verdict: ownership.Wanted}},
 	}
+}
+
+func overlapFrame() *ownership.Frame {
+	return &ownership.Frame{
+		MergeRequests: []ownership.MergeRequest{
+			{Partition: 3, Gen: gen(), First: 2, Last: 3, State: []byte("st"), Whole: []byte("wh"), CanSendWhole: true, HasUnlisted: true},
+			{Partition: 4, State: []byte("st"), Offer: &ownership.Offer{HasHits: true, HasLastingHits: true}},
+		},
+		MergeReplies: []ownership.MergeReply{{Partition: 3, Gen: gen(), First: 2, Last: 3, NeedsWhole: true}},
+	}
+}
+
+func unlistedBatch() *ownership.ReplicationBatch {
+	batch := goldenBatch()
+	batch.Snapshots[0].UnlistedUntil, batch.Deltas[0].UnlistedUntil = 88, 99
+	return batch
 }
 
 func goldenBatch() *ownership.ReplicationBatch {

@@ -56,6 +56,7 @@ func appendFrame(b []byte, f *ownership.Frame) []byte {
 	m.MergeReplies = toMessages(nil, f.MergeReplies, func(m *peerv1.MergeReply, r *ownership.MergeReply) {
 		m.Partition, m.Generation = uint32(r.Partition), e.generation(&r.Gen)
 		m.First, m.Last, m.NeedsMore, m.Verdict = r.First, r.Last, r.NeedsMore, uint32(r.Verdict)
+		m.NeedsWhole = r.NeedsWhole
 	})
 	m.PledgeRequests, m.PledgeReplies, m.Processes = e.requests, e.replies, e.processList()
 	return appendMessage(b, m.SizeVT(), m.MarshalToSizedBufferVT)
@@ -68,11 +69,12 @@ func (e *encoder) setMergeRequest(m *peerv1.MergeRequest, r *ownership.MergeRequ
 	encoded.Encode()
 	if o := r.Offer; o != nil {
 		m.Partition = uint32(r.Partition)
-		m.Offer = &peerv1.Offer{Position: e.position(&o.Position), HasHits: o.HasHits, Whole: o.Whole, State: encoded.State}
+		m.Offer = &peerv1.Offer{Position: e.position(&o.Position), HasHits: o.HasHits, HasLastingHits: o.HasLastingHits, Whole: o.Whole, State: encoded.State}
 		return
 	}
 	m.Partition, m.Generation, m.First, m.Last = uint32(r.Partition), e.generation(&r.Gen), r.First, r.Last
 	m.Versions, m.State = toMessages(nil, r.Versions, e.setPosition), encoded.State
+	m.Whole, m.CanSendWhole, m.HasUnlisted = encoded.Whole, r.CanSendWhole, r.HasUnlisted
 	m.Changes = toMessages(nil, r.Changes, func(m *peerv1.LogSegment, s *ownership.LogSegment) {
 		m.Changes, m.Merged = e.changesToProto(&s.Changes), e.position(&s.Merged)
 	})
@@ -181,6 +183,7 @@ func (d *frameDecoder) setFrame(m *peerv1.Frame) {
 	f.MergeReplies = fromMessages(nil, m.MergeReplies, func(r *ownership.MergeReply, m *peerv1.MergeReply) {
 		r.Partition, r.Gen = d.partition(m.Partition), d.generation(m.Generation)
 		r.First, r.Last, r.NeedsMore, r.Verdict = m.First, m.Last, m.NeedsMore, ownership.Verdict(clampUint8(m.Verdict))
+		r.NeedsWhole = m.NeedsWhole
 	})
 }
 
@@ -188,11 +191,12 @@ func (d *frameDecoder) setFrame(m *peerv1.Frame) {
 func (d *frameDecoder) setMergeRequest(r *ownership.MergeRequest, m *peerv1.MergeRequest) {
 	if o := m.Offer; o != nil {
 		r.Partition, r.State = d.partition(m.Partition), bytes.Clone(o.State)
-		r.Offer = &ownership.Offer{Position: d.position(o.Position), HasHits: o.HasHits, Whole: o.Whole}
+		r.Offer = &ownership.Offer{Position: d.position(o.Position), HasHits: o.HasHits, HasLastingHits: o.HasLastingHits, Whole: o.Whole}
 		return
 	}
 	r.Partition, r.Gen, r.First, r.Last = d.partition(m.Partition), d.generation(m.Generation), m.First, m.Last
 	r.Versions, r.State = d.positions(m.Versions), bytes.Clone(m.State)
+	r.Whole, r.CanSendWhole, r.HasUnlisted = bytes.Clone(m.Whole), m.CanSendWhole, m.HasUnlisted
 	r.Changes = fromMessages(nil, m.Changes, func(s *ownership.LogSegment, m *peerv1.LogSegment) {
 		s.Changes, s.Merged = changesOf(m.Changes), d.position(m.Merged)
 		s.Bytes = bytes.Clone(s.Bytes)

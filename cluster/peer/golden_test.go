@@ -70,6 +70,8 @@ func goldenFiles(t *testing.T) map[string]goldenFile {
 		"frame_histories":     {histories, new(peerv1.Frame)},
 		"frame_stored":        {stored, new(peerv1.Frame)},
 		"frame_offers":        {offers, new(peerv1.Frame)},
+		"frame_overlap":       {appendFrame(nil, overlapFrame()), new(peerv1.Frame)},
+		"copying_unlisted":    {appendBatch(nil, unlistedBatch()), new(peerv1.ReplicationBatch)},
 		"copying_restored":    {restored, new(peerv1.ReplicationBatch)},
 		"copying":             {copying, new(peerv1.ReplicationBatch)},
 		"copying_closed":      {closed, new(peerv1.ReplicationBatch)},
@@ -481,6 +483,12 @@ func TestGoldenMessagesAreUnderstood(t *testing.T) {
 	}
 	if f, err := decodeFrame(goldenBytes(t, "frame_offers")); err != nil || !reflect.DeepEqual(f, offersFrame()) {
 		t.Errorf("frame_offers: %+v, %v", f, err)
+	}
+	if f, err := decodeFrame(goldenBytes(t, "frame_overlap")); err != nil || !reflect.DeepEqual(f, overlapFrame()) {
+		t.Errorf("frame_overlap: %+v, %v", f, err)
+	}
+	if c, err := decodeBatch(goldenBytes(t, "copying_unlisted")); err != nil || !reflect.DeepEqual(c, unlistedBatch()) {
+		t.Errorf("copying_unlisted: %+v, %v", c, err)
 	}
 	if c, err := decodeBatch(goldenBytes(t, "copying_restored")); err != nil || c.Snapshots[0].Restored != 2000 {
 		t.Errorf("copying_restored: %+v, %v", c, err)

@@ -22,9 +22,11 @@ func appendBatch(b []byte, batch *ownership.ReplicationBatch) []byte {
 		encoded.Encode()
 		m.Partition, m.Position, m.Versions = uint32(s.Partition), e.position(&s.Position), toMessages(nil, s.Versions, e.setPosition)
 		m.State, m.ClosedForNs, m.RestoredMs = encoded.State, int64(s.ClosedFor), uint64(s.Restored)
+		m.UnlistedUntil = int64(s.UnlistedUntil)
 	})
 	e.deltas = toMessages(e.deltas, batch.Deltas, func(m *peerv1.Delta, d *ownership.Delta) {
 		m.Partition, m.Number, m.Changes, m.Merged = uint32(d.Partition), d.Number, e.changesToProto(&d.Changes), e.position(&d.Merged)
+		m.UnlistedUntil = int64(d.UnlistedUntil)
 	})
 	e.acks = toMessages(e.acks, batch.Acks, func(m *peerv1.Ack, a *ownership.Ack) {
 		m.Partition, m.Position, m.Gap = uint32(a.Partition), e.position(&a.Position), a.Gap
@@ -85,9 +87,11 @@ func (d *batchDecoder) setBatch(m *peerv1.ReplicationBatch) {
 	b.Snapshots = fromMessages(nil, m.Snapshots, func(s *ownership.Snapshot, m *peerv1.Snapshot) {
 		s.Partition, s.Position, s.Versions = d.partition(m.Partition), d.position(m.Position), d.positions(m.Versions)
 		s.State, s.ClosedFor, s.Restored = clip(m.State), time.Duration(m.ClosedForNs), ownership.HistoryAge(m.RestoredMs)
+		s.UnlistedUntil = limiter.Instant(m.UnlistedUntil)
 	})
 	b.Deltas = fromMessages(b.Deltas, m.Deltas, func(c *ownership.Delta, m *peerv1.Delta) {
 		c.Partition, c.Number, c.Changes, c.Merged = d.partition(m.Partition), m.Number, changesOf(m.Changes), d.position(m.Merged)
+		c.UnlistedUntil = limiter.Instant(m.UnlistedUntil)
 	})
 	b.Acks = fromMessages(b.Acks, m.Acks, func(a *ownership.Ack, m *peerv1.Ack) {
 		a.Partition, a.Position, a.Gap = d.partition(m.Partition), d.position(m.Position), m.Gap

@@ -55,9 +55,12 @@ func maxFrameSize(f *ownership.Frame) int {
 	}
 	for i := range f.MergeRequests {
 		r := &f.MergeRequests[i]
-		n += generationSize(r.Gen) + positionsSize(r.Versions) + len(r.State)
+		n += generationSize(r.Gen) + positionsSize(r.Versions) + len(r.State) + len(r.Whole)
 		if r.Captured != nil {
 			n += r.Captured.Size()
+		}
+		if r.CapturedWhole != nil {
+			n += r.CapturedWhole.Size()
 		}
 		if r.Offer != nil {
 			n += itemOverhead + generationSize(r.Offer.Position.Gen)

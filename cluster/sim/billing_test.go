@@ -46,7 +46,8 @@ const estimate = 500 // of each reservation
 // billing compares the counts of customers with what they have really used, after each incident:
 //
 //   - No count is above the earlier usage plus the requests that nodes have counted since. A reservation
-//     counts with its estimate only if its settlement wasn't confirmed before the network was split.
+//     counts with its estimate only if it was open when the network was cut or repaired, or when a node
+//     ended during a split.
 //   - No count is below the earlier usage, or below what any node has shown meanwhile.
 //   - A count that lacks a confirmed request isn't reported as exact.
 //   - After an incident with a single fault, no confirmed request is missing.
@@ -55,6 +56,7 @@ type billing struct {
 	accounts []*account
 	sending  bool
 	split    bool // the network was split during this incident
+	faults   int  // counts the cuts and repairs of the network, and the ends of processes after a cut
 	lastRun  uint64
 	checked  int // how many bills were compared
 }
@@ -72,6 +74,7 @@ type account struct {
 type billedRequest struct {
 	entry
 	least, most int    // what it may cost
+	faults      int    // billing.faults when it was reserved
 	shown       counts // what its node counted afterwards
 }
 
@@ -179,7 +182,7 @@ func (b *billing) charge(c *call, n *node, a *account) bool {
 	r := a.record(n, cost)
 	shown, _ := n.store.(biller).bill(a.key)
 	c.whenReplicated(n, func(safe bool) {
-		if r.answered = safe; safe && a.key.n != reservingCustomer {
+		if r.answered = safe; safe && a.key.n < reservingCustomer { // refunds and corrections lower the other counts
 			r.shown = shown.counts
 		}
 	})
@@ -205,6 +208,7 @@ func (b *billing) reserve(c *call, n *node, a *account) bool {
 		return false
 	}
 	r := a.record(n, estimate)
+	r.faults = b.faults
 	c.whenReplicated(n, func(safe bool) {
 		if r.answered = safe; safe {
 			w.schedule(w.now.add(w.between(0, maxTTL-time.Second)), func() { b.settle(a, r, run, nonce) })
@@ -217,10 +221,12 @@ func (b *billing) settle(a *account, r *billedRequest, run, nonce uint64) {
 	c, cost := new(b.w.newCall(a.key.p)), b.w.rand.IntN(10)
 	c.decide = func(n *node, _ instant, _ moment) bool {
 		decided, settled := n.store.(biller).settleEstimate(a.key, run, nonce, cost)
-		if settled {
+		if decided {
 			r.least = cost
+		}
+		if settled {
 			c.whenReplicated(n, func(safe bool) {
-				if safe && !b.split && len(n.machine.RegisteredCopies(a.key.p)) > 0 {
+				if safe && b.faults == r.faults && len(n.machine.RegisteredCopies(a.key.p)) > 0 {
 					r.most = cost
 				}
 			})
@@ -239,6 +245,9 @@ func (a *account) record(n *node, cost int) *billedRequest {
 // noteEnd must be called before a process ends. If that destroys the only state of one side of a split,
 // the requests of that side are gone, and no other node can know that they existed.
 func (b *billing) noteEnd(n *node) {
+	if b.split {
+		b.faults++
+	}
 	for _, a := range b.accounts {
 		p := a.key.p
 		copied := n.hasCopiedTo(int(p), func(c *node) bool { return b.w.net.reaches(n, c) })

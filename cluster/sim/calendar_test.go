@@ -168,7 +168,7 @@ func (c *calendar) settlement(ref limiter.LeaseRef, units []*periodUnit) *call {
 		call.whenReplicated(n, func(safe bool) {
 			c.confirm(more, safe && settled)
 			for _, u := range less {
-				if safe && settled {
+				if safe && settled && u.at >= w.ledger.inexactUntil { // otherwise it was open during a split
 					u.freedAt, u.returnUncopied = w.now, len(n.machine.RegisteredCopies(p)) == 0
 				}
 			}
@@ -208,7 +208,7 @@ func (c *calendar) checkCounts(n *node, table *limiter.Table, p limiter.Partitio
 		s := states[0]
 		end, fits = s.End, fits && s.Remaining >= uint32(cost)
 		least, most, newest := c.bounds(p, end)
-		if end < max(own, newest) || end > c.latest || int(s.Used) < least || int(s.Used) > most && c.isExact() {
+		if end < max(own, newest) || end > c.latest || int(s.Used) < least || int(s.Used) > most && !c.mayCountTwice() {
 			c.w.fail("%s counts %d units of %s in partition %d until %v, want %d to %d until %v at least",
 				n.name, s.Used, tier.Ref(), p, end.Time(), least, most, max(own, newest).Time())
 		}
@@ -216,8 +216,8 @@ func (c *calendar) checkCounts(n *node, table *limiter.Table, p limiter.Partitio
 	return end, fits
 }
 
-// isExact reports whether no unit can have been counted twice, or kept although it was returned.
-func (c *calendar) isExact() bool { return c.w.ledger.inexactUntil == 0 }
+// mayCountTwice reports whether a node of the release before may have merged a state, which adds all of it.
+func (c *calendar) mayCountTwice() bool { return c.w.base != nil && c.w.ledger.inexactUntil > 0 }
 
 // bounds returns how many units the period that ends on the given date must have, how many it may have,
 // and the end of the latest period that must have any.
@@ -232,7 +232,7 @@ func (c *calendar) bounds(p limiter.PartitionID, end limiter.Date) (least, most 
 		if u.end == end && required {
 			least++
 		}
-		if u.end == end && (u.freedAt == 0 || u.at <= l.keptUntil) {
+		if u.end == end && u.freedAt == 0 {
 			most++
 		}
 	}
@@ -260,9 +260,8 @@ func (c *calendar) noteCrash() {
 // noteRestart allows that the disks lack what a partition admitted after the moment until.
 func (c *calendar) noteRestart(p int, until moment) {
 	for _, e := range c.entries(p) {
-		if e.mayBeLost = e.mayBeLost || e.at > until; e.freedAt > until {
-			e.freedAt = 0
-		}
+		e.mayBeLost = e.mayBeLost || e.at > until
+		e.forgetRefundAfter(until)
 	}
 }
 

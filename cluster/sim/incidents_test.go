@@ -219,11 +219,13 @@ func (b *billing) cut(side func(*node) bool) {
 		}
 	}
 	b.split = true
+	b.faults++
 	b.w.net.split(side)
 }
 
 func (b *billing) heal() {
 	b.w.logf("the network heals")
+	b.faults++
 	b.w.net.heal()
 }
 

@@ -16,10 +16,11 @@ func (r *restarts) scheduleLateCheck(n *node, delay time.Duration) {
 	if n.disk.isBackup || slices.ContainsFunc(w.nodes, func(o *node) bool { return o.disk == nil }) {
 		return
 	}
-	onDisk := make(map[*entry]bool)
+	onDisk, refunded := make(map[*entry]bool), make(map[*entry]bool)
 	for k, es := range w.ledger.byKey {
 		for _, e := range es {
 			onDisk[e] = !e.mayBeLost && e.at <= r.had[n][k.p]
+			refunded[e] = w.base == nil && w.ledger.wasFreed(e, r.had[n][k.p]) // the release before may keep the reservation
 		}
 	}
 	w.schedule(w.now.add(delay+lateMergeTime), func() {
@@ -29,26 +30,26 @@ func (r *restarts) scheduleLateCheck(n *node, delay time.Duration) {
 		for _, holder := range w.nodes {
 			for k := range w.ledger.byKey {
 				if holder.mayDecide(int(k.p)) {
-					r.checkMerged(holder, k, func(e *entry) bool { return onDisk[e] || e.at > stopped && !e.mayBeLost })
+					r.checkMerged(holder, k, func(e *entry) bool { return onDisk[e] || e.at > stopped && !e.mayBeLost }, refunded)
 				}
 			}
 		}
 	})
 }
 
-// checkMerged fails the run if the holder lacks a unit of k that is required, or has more units than were admitted.
-func (r *restarts) checkMerged(holder *node, k key, required func(*entry) bool) {
+// checkMerged fails the run if the holder lacks a unit of k that is required, or has more units than were admitted
+// and not refunded.
+func (r *restarts) checkMerged(holder *node, k key, required func(*entry) bool, refunded map[*entry]bool) {
 	w, least, most := r.w, 0, 0
 	for _, e := range w.ledger.byKey[k] {
 		if required(e) && e.answered && !e.returned && e.at >= w.ledger.inexactUntil && w.now.since(e.at) < w.window-10*time.Millisecond {
 			least++
 		}
-		if w.now.since(e.decided) < w.window+w.net.maxLateExpiry() {
+		if w.now.since(e.decided) < w.window+w.net.maxLateExpiry() && !refunded[e] {
 			most++
 		}
 	}
-	exact := w.ledger.inexactUntil == 0 || w.now > w.ledger.inexactUntil.add(2*w.window)
-	if got := holder.store.units(k, holder.local()); got < min(least, limit) || exact && got > most {
+	if got := holder.store.units(k, holder.local()); got < min(least, limit) || got > most && !w.ledger.mayCountTwice(k) {
 		w.fail("after a late node came, %s counts %d units of key %d of partition %d, want %d to %d", holder.name, got, k.n, k.p, least, most)
 	}
 }

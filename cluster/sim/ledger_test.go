@@ -15,7 +15,6 @@ type ledger struct {
 
 	answered, denied, undecided int    // how many answers were yes and no, and how often a call had to wait
 	settled                     int    // how many reservations got their real cost, as clients know
-	keptUntil                   moment // reservations from before may keep their units, as a late node has them on its disk
 	inexactUntil                moment // until then units may be lost or count twice, as after a crash or in a split
 }
 
@@ -98,15 +97,18 @@ func (l *ledger) bounds(k key) (least, most int) {
 			most++
 		}
 	}
-	if l.mayCountTwice() {
+	if l.mayCountTwice(k) {
 		most = math.MaxInt
 	}
 	return min(least, limit), most
 }
 
-// mayCountTwice reports whether a window may still have units from a time when the ledger was inexact.
-func (l *ledger) mayCountTwice() bool {
-	return l.inexactUntil > 0 && l.w.now < l.inexactUntil.add(2*l.w.window)
+// mayCountTwice reports whether the window of k still has a unit that a split may have counted twice. That is
+// allowed for windows as short as these. billing and calendar have the bounds for longer ones.
+func (l *ledger) mayCountTwice(k key) bool {
+	return slices.ContainsFunc(l.byKey[k], func(e *entry) bool {
+		return e.decided < l.inexactUntil && l.w.now.since(e.decided) < l.w.window+max(expirySlack, l.w.net.maxLateExpiry())
+	})
 }
 
 // checkAdmitted records that the client has the answer: its unit was admitted. It fails the run if the key
@@ -148,7 +150,7 @@ func (l *ledger) mustCount(e *entry) bool {
 // read the clock after the pause.
 func (l *ledger) checkDenied(n *node, k key, units int, read moment) {
 	l.denied++
-	if l.mayCountTwice() {
+	if l.mayCountTwice(k) {
 		return
 	}
 	late := l.w.net.maxLateExpiry()
@@ -168,7 +170,7 @@ func (l *ledger) checkDenied(n *node, k key, units int, read moment) {
 // wasFreed reports whether a reservation had returned a unit by the moment at, so that it must not count any more. A unit
 // that is returned within the last millisecond of its window may stay until that is over.
 func (l *ledger) wasFreed(e *entry, at moment) bool {
-	return e.at > l.keptUntil && e.freedAt > 0 && e.freedAt <= at && e.freedAt.since(e.at) < l.w.window-time.Millisecond
+	return e.freedAt > 0 && e.freedAt <= at && e.freedAt.since(e.at) < l.w.window-time.Millisecond
 }
 
 // allowLoss allows that the units which a node admitted within a time before now are lost. With MinMembers
@@ -201,12 +203,10 @@ func (l *ledger) allEntries(yield func([]*entry) bool) {
 	}
 }
 
-// forgetReturned allows that all units count again which reservations did not need.
-func (l *ledger) forgetReturned() {
-	for es := range l.allEntries {
-		for _, e := range es {
-			e.freedAt = 0
-		}
+// forgetRefundAfter allows that the unit counts again if its reservation was still open at the given moment.
+func (e *entry) forgetRefundAfter(at moment) {
+	if e.freedAt > at {
+		e.freedAt = 0
 	}
 }
 

@@ -70,11 +70,7 @@ func RunRestarts(seed uint64, o Options) Result {
 	}
 	// Calls take most of the time of a run. These are enough to fill the windows of most keys.
 	w.scheduleChecks(w.between(12*time.Millisecond, 48*time.Millisecond), diskKeys, 1<<60)
-	// Runs with an operator have outdated disks. A reservation on such a disk can outweigh later hits, and
-	// the merge then keeps the older version of its key: see docs/design.md.
-	if !o.SetUsage {
-		w.scheduleReservations(w.between(20*time.Millisecond, 200*time.Millisecond), diskKeys, 1<<60)
-	}
+	w.scheduleReservations(w.between(20*time.Millisecond, 200*time.Millisecond), diskKeys, 1<<60)
 	w.scheduleRuns(w.between(80*time.Millisecond, 400*time.Millisecond), diskKeys/4, 1<<60)
 	w.hangingClients, w.repeatedRuns = w.chance(0.5), w.chance(0.5)
 	if o.Calendar {
@@ -294,7 +290,6 @@ func (r *restarts) startAll(clean bool) {
 				w.logf("%s is late", n.name)
 				delay = w.between(4*time.Second, 8*time.Second)
 				delete(r.returned, n)
-				w.ledger.keptUntil = w.now
 				r.exact = false
 			}
 		}
@@ -333,9 +328,6 @@ func (r *restarts) startAll(clean bool) {
 		}
 	}
 	w.leases.lastLoss = w.now
-	if !r.exact { // a disk may have a state from before a settlement
-		w.ledger.forgetReturned()
-	}
 }
 
 // disksName reports whether all other disks that name members name n. They do not if n had joined just before all nodes
@@ -438,6 +430,7 @@ func (r *restarts) checkBegun(n *node) {
 func (r *restarts) checkCounted(n *node, k key, es []*entry, until moment) {
 	w, want := r.w, 0
 	for _, e := range es {
+		e.forgetRefundAfter(until)
 		switch {
 		case e.mayBeLost || !e.answered || e.returned || e.at < w.ledger.inexactUntil:
 		case e.at > until:

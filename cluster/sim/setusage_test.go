@@ -160,7 +160,7 @@ func (o *operator) check(p partitionID) {
 			if got := int(u.Windows[0].Used); got < least || got > most {
 				w.fail("%s has %d in count %d of partition %d, want %d to %d as set at %v", n.name, got, count, p, least, most, time.Duration(setAt))
 			}
-			if most < math.MaxInt && setAt < w.restarts.ended {
+			if setAt != never && setAt < w.restarts.ended {
 				o.checked++
 			}
 		}
@@ -187,7 +187,10 @@ func (o *operator) bounds(p partitionID, count int) (least, most int, setAt mome
 			return least, most, c.at
 		}
 	}
-	return 0, math.MaxInt, never
+	if o.w.base != nil && o.w.ledger.inexactUntil > 0 { // the release before may have added a whole state
+		return 0, math.MaxInt, never
+	}
+	return 0, max(most, all), never
 }
 
 // entries returns the changes of all partitions.

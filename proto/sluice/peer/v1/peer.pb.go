@@ -1957,7 +1957,14 @@ type MergeRequest struct {
 	// The state instead, encoded by the engine; absent: there are changes.
 	State []byte `protobuf:"bytes,7,opt,name=state,proto3,oneof" json:"state,omitempty"`
 	// A state from a disk instead. Only partition is set beside it.
-	Offer         *Offer `protobuf:"bytes,8,opt,name=offer,proto3" json:"offer,omitempty"`
+	Offer *Offer `protobuf:"bytes,8,opt,name=offer,proto3" json:"offer,omitempty"`
+	// The sender's whole state, if the changes or the state above are only a part of it. The receiver
+	// compares calendar counts and histories of more than an hour with it, instead of adding them.
+	Whole []byte `protobuf:"bytes,9,opt,name=whole,proto3,oneof" json:"whole,omitempty"`
+	// Whether the sender understands needs_whole.
+	CanSendWhole bool `protobuf:"varint,10,opt,name=can_send_whole,json=canSendWhole,proto3" json:"can_send_whole,omitempty"`
+	// Whether the state may have merged requests that versions doesn't list.
+	HasUnlisted   bool `protobuf:"varint,11,opt,name=has_unlisted,json=hasUnlisted,proto3" json:"has_unlisted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2048,6 +2055,27 @@ func (x *MergeRequest) GetOffer() *Offer {
 	return nil
 }
 
+func (x *MergeRequest) GetWhole() []byte {
+	if x != nil {
+		return x.Whole
+	}
+	return nil
+}
+
+func (x *MergeRequest) GetCanSendWhole() bool {
+	if x != nil {
+		return x.CanSendWhole
+	}
+	return false
+}
+
+func (x *MergeRequest) GetHasUnlisted() bool {
+	if x != nil {
+		return x.HasUnlisted
+	}
+	return false
+}
+
 // Offer is a state from a disk, which the holder may lack.
 type Offer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2058,9 +2086,11 @@ type Offer struct {
 	// Whether state is all of it, and not only the list of its sections.
 	Whole bool `protobuf:"varint,3,opt,name=whole,proto3" json:"whole,omitempty"`
 	// The state, encoded by the engine.
-	State         []byte `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	State []byte `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
+	// Whether some of the hits are in calendar counts or histories of more than an hour.
+	HasLastingHits bool `protobuf:"varint,5,opt,name=has_lasting_hits,json=hasLastingHits,proto3" json:"has_lasting_hits,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Offer) Reset() {
@@ -2119,6 +2149,13 @@ func (x *Offer) GetState() []byte {
 		return x.State
 	}
 	return nil
+}
+
+func (x *Offer) GetHasLastingHits() bool {
+	if x != nil {
+		return x.HasLastingHits
+	}
+	return false
 }
 
 // LogSegment is changes, perhaps those of another generation.
@@ -2264,7 +2301,9 @@ type MergeReply struct {
 	First uint64 `protobuf:"varint,5,opt,name=first,proto3" json:"first,omitempty"`
 	// The answer to an offer. 1: the sender has all that it needs; 2: it wants the whole state; 3: it
 	// may lack hits, and can't merge them.
-	Verdict       uint32 `protobuf:"varint,6,opt,name=verdict,proto3" json:"verdict,omitempty"`
+	Verdict uint32 `protobuf:"varint,6,opt,name=verdict,proto3" json:"verdict,omitempty"`
+	// Whether nothing was taken, as the sender may have some of the changes, and needs the whole state.
+	NeedsWhole    bool `protobuf:"varint,7,opt,name=needs_whole,json=needsWhole,proto3" json:"needs_whole,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2339,6 +2378,13 @@ func (x *MergeReply) GetVerdict() uint32 {
 		return x.Verdict
 	}
 	return 0
+}
+
+func (x *MergeReply) GetNeedsWhole() bool {
+	if x != nil {
+		return x.NeedsWhole
+	}
+	return false
 }
 
 // ReplicationBatch is states and changes.
@@ -2449,7 +2495,9 @@ type Snapshot struct {
 	ClosedForNs int64 `protobuf:"varint,5,opt,name=closed_for_ns,json=closedForNs,proto3" json:"closed_for_ns,omitempty"`
 	// How long ago the state came from a disk, in milliseconds. 0: it did not, or that is longer ago
 	// than all windows.
-	RestoredMs    uint64 `protobuf:"varint,6,opt,name=restored_ms,json=restoredMs,proto3" json:"restored_ms,omitempty"`
+	RestoredMs uint64 `protobuf:"varint,6,opt,name=restored_ms,json=restoredMs,proto3" json:"restored_ms,omitempty"`
+	// Until when the state may have merged requests that versions doesn't list; 0: it has none.
+	UnlistedUntil int64 `protobuf:"varint,7,opt,name=unlisted_until,json=unlistedUntil,proto3" json:"unlisted_until,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2526,6 +2574,13 @@ func (x *Snapshot) GetRestoredMs() uint64 {
 	return 0
 }
 
+func (x *Snapshot) GetUnlistedUntil() int64 {
+	if x != nil {
+		return x.UnlistedUntil
+	}
+	return 0
+}
+
 // Delta is what changed in a partition.
 type Delta struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2536,7 +2591,9 @@ type Delta struct {
 	// The changes.
 	Changes *Changes `protobuf:"bytes,3,opt,name=changes,proto3" json:"changes,omitempty"`
 	// What the state has, with them, of another generation.
-	Merged        *Position `protobuf:"bytes,4,opt,name=merged,proto3" json:"merged,omitempty"`
+	Merged *Position `protobuf:"bytes,4,opt,name=merged,proto3" json:"merged,omitempty"`
+	// With merged: the same as in a Snapshot, after the changes.
+	UnlistedUntil int64 `protobuf:"varint,5,opt,name=unlisted_until,json=unlistedUntil,proto3" json:"unlisted_until,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2597,6 +2654,13 @@ func (x *Delta) GetMerged() *Position {
 		return x.Merged
 	}
 	return nil
+}
+
+func (x *Delta) GetUnlistedUntil() int64 {
+	if x != nil {
+		return x.UnlistedUntil
+	}
+	return 0
 }
 
 // Ack says how far a copy has come.
@@ -6398,7 +6462,7 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\"C\n" +
 	"\vRemovedCopy\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
-	"\x06number\x18\x02 \x01(\x04R\x06number\"\xd0\x02\n" +
+	"\x06number\x18\x02 \x01(\x04R\x06number\"\xbe\x03\n" +
 	"\fMergeRequest\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12:\n" +
 	"\n" +
@@ -6409,13 +6473,19 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\bversions\x18\x05 \x03(\v2\x18.sluice.peer.v1.PositionR\bversions\x124\n" +
 	"\achanges\x18\x06 \x03(\v2\x1a.sluice.peer.v1.LogSegmentR\achanges\x12\x19\n" +
 	"\x05state\x18\a \x01(\fH\x00R\x05state\x88\x01\x01\x12+\n" +
-	"\x05offer\x18\b \x01(\v2\x15.sluice.peer.v1.OfferR\x05offerB\b\n" +
-	"\x06_state\"\x84\x01\n" +
+	"\x05offer\x18\b \x01(\v2\x15.sluice.peer.v1.OfferR\x05offer\x12\x19\n" +
+	"\x05whole\x18\t \x01(\fH\x01R\x05whole\x88\x01\x01\x12$\n" +
+	"\x0ecan_send_whole\x18\n" +
+	" \x01(\bR\fcanSendWhole\x12!\n" +
+	"\fhas_unlisted\x18\v \x01(\bR\vhasUnlistedB\b\n" +
+	"\x06_stateB\b\n" +
+	"\x06_whole\"\xae\x01\n" +
 	"\x05Offer\x124\n" +
 	"\bposition\x18\x01 \x01(\v2\x18.sluice.peer.v1.PositionR\bposition\x12\x19\n" +
 	"\bhas_hits\x18\x02 \x01(\bR\ahasHits\x12\x14\n" +
 	"\x05whole\x18\x03 \x01(\bR\x05whole\x12\x14\n" +
-	"\x05state\x18\x04 \x01(\fR\x05state\"q\n" +
+	"\x05state\x18\x04 \x01(\fR\x05state\x12(\n" +
+	"\x10has_lasting_hits\x18\x05 \x01(\bR\x0ehasLastingHits\"q\n" +
 	"\n" +
 	"LogSegment\x121\n" +
 	"\achanges\x18\x01 \x01(\v2\x17.sluice.peer.v1.ChangesR\achanges\x120\n" +
@@ -6424,7 +6494,7 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x04R\x04last\x12\x19\n" +
 	"\bsince_at\x18\x03 \x01(\x03R\asinceAt\x12\x12\n" +
-	"\x04data\x18\x04 \x01(\fR\x04data\"\xc9\x01\n" +
+	"\x04data\x18\x04 \x01(\fR\x04data\"\xea\x01\n" +
 	"\n" +
 	"MergeReply\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12:\n" +
@@ -6435,7 +6505,9 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"needs_more\x18\x04 \x01(\bR\tneedsMore\x12\x14\n" +
 	"\x05first\x18\x05 \x01(\x04R\x05first\x12\x18\n" +
-	"\averdict\x18\x06 \x01(\rR\averdict\"\x8e\x02\n" +
+	"\averdict\x18\x06 \x01(\rR\averdict\x12\x1f\n" +
+	"\vneeds_whole\x18\a \x01(\bR\n" +
+	"needsWhole\"\x8e\x02\n" +
 	"\x10ReplicationBatch\x12\x14\n" +
 	"\x05stamp\x18\x01 \x01(\x03R\x05stamp\x125\n" +
 	"\tprocesses\x18\x02 \x03(\v2\x17.sluice.peer.v1.ProcessR\tprocesses\x126\n" +
@@ -6443,7 +6515,7 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x06deltas\x18\x04 \x03(\v2\x15.sluice.peer.v1.DeltaR\x06deltas\x12'\n" +
 	"\x04acks\x18\x05 \x03(\v2\x13.sluice.peer.v1.AckR\x04acks\x12\x1d\n" +
 	"\n" +
-	"delay_acks\x18\x06 \x01(\bR\tdelayAcks\"\xef\x01\n" +
+	"delay_acks\x18\x06 \x01(\bR\tdelayAcks\"\x96\x02\n" +
 	"\bSnapshot\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x124\n" +
 	"\bposition\x18\x02 \x01(\v2\x18.sluice.peer.v1.PositionR\bposition\x124\n" +
@@ -6451,12 +6523,14 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x05state\x18\x04 \x01(\fR\x05state\x12\"\n" +
 	"\rclosed_for_ns\x18\x05 \x01(\x03R\vclosedForNs\x12\x1f\n" +
 	"\vrestored_ms\x18\x06 \x01(\x04R\n" +
-	"restoredMs\"\xa2\x01\n" +
+	"restoredMs\x12%\n" +
+	"\x0eunlisted_until\x18\a \x01(\x03R\runlistedUntil\"\xc9\x01\n" +
 	"\x05Delta\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x121\n" +
 	"\achanges\x18\x03 \x01(\v2\x17.sluice.peer.v1.ChangesR\achanges\x120\n" +
-	"\x06merged\x18\x04 \x01(\v2\x18.sluice.peer.v1.PositionR\x06merged\"k\n" +
+	"\x06merged\x18\x04 \x01(\v2\x18.sluice.peer.v1.PositionR\x06merged\x12%\n" +
+	"\x0eunlisted_until\x18\x05 \x01(\x03R\runlistedUntil\"k\n" +
 	"\x03Ack\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x124\n" +
 	"\bposition\x18\x02 \x01(\v2\x18.sluice.peer.v1.PositionR\bposition\x12\x10\n" +

@@ -1358,6 +1358,33 @@ func (m *MergeRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.HasUnlisted {
+		i--
+		if m.HasUnlisted {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x58
+	}
+	if m.CanSendWhole {
+		i--
+		if m.CanSendWhole {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x50
+	}
+	if m.Whole != nil {
+		i -= len(m.Whole)
+		copy(dAtA[i:], m.Whole)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Whole)))
+		i--
+		dAtA[i] = 0x4a
+	}
 	if m.Offer != nil {
 		size, err := m.Offer.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
@@ -1456,6 +1483,16 @@ func (m *Offer) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.HasLastingHits {
+		i--
+		if m.HasLastingHits {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x28
 	}
 	if len(m.State) > 0 {
 		i -= len(m.State)
@@ -1635,6 +1672,16 @@ func (m *MergeReply) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.NeedsWhole {
+		i--
+		if m.NeedsWhole {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x38
+	}
 	if m.Verdict != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Verdict))
 		i--
@@ -1804,6 +1851,11 @@ func (m *Snapshot) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.UnlistedUntil != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.UnlistedUntil))
+		i--
+		dAtA[i] = 0x38
+	}
 	if m.RestoredMs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.RestoredMs))
 		i--
@@ -1880,6 +1932,11 @@ func (m *Delta) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.UnlistedUntil != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.UnlistedUntil))
+		i--
+		dAtA[i] = 0x28
 	}
 	if m.Merged != nil {
 		size, err := m.Merged.MarshalToSizedBufferVT(dAtA[:i])
@@ -4012,6 +4069,16 @@ func (m *MergeRequest) SizeVT() (n int) {
 		l = m.Offer.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.Whole != nil {
+		l = len(m.Whole)
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.CanSendWhole {
+		n += 2
+	}
+	if m.HasUnlisted {
+		n += 2
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -4035,6 +4102,9 @@ func (m *Offer) SizeVT() (n int) {
 	l = len(m.State)
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.HasLastingHits {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -4105,6 +4175,9 @@ func (m *MergeReply) SizeVT() (n int) {
 	}
 	if m.Verdict != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Verdict))
+	}
+	if m.NeedsWhole {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -4179,6 +4252,9 @@ func (m *Snapshot) SizeVT() (n int) {
 	if m.RestoredMs != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.RestoredMs))
 	}
+	if m.UnlistedUntil != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.UnlistedUntil))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -4202,6 +4278,9 @@ func (m *Delta) SizeVT() (n int) {
 	if m.Merged != nil {
 		l = m.Merged.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.UnlistedUntil != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.UnlistedUntil))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -8188,6 +8267,77 @@ func (m *MergeRequest) UnmarshalVTUnsafe(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 9:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Whole", wireType)
+			}
+			var byteLen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				byteLen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if byteLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + byteLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Whole = dAtA[iNdEx:postIndex]
+			iNdEx = postIndex
+		case 10:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field CanSendWhole", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.CanSendWhole = bool(v != 0)
+		case 11:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field HasUnlisted", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.HasUnlisted = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -8346,6 +8496,26 @@ func (m *Offer) UnmarshalVTUnsafe(dAtA []byte) error {
 			}
 			m.State = dAtA[iNdEx:postIndex]
 			iNdEx = postIndex
+		case 5:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field HasLastingHits", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.HasLastingHits = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -8791,6 +8961,26 @@ func (m *MergeReply) UnmarshalVTUnsafe(dAtA []byte) error {
 					break
 				}
 			}
+		case 7:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field NeedsWhole", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.NeedsWhole = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -9254,6 +9444,25 @@ func (m *Snapshot) UnmarshalVTUnsafe(dAtA []byte) error {
 					break
 				}
 			}
+		case 7:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field UnlistedUntil", wireType)
+			}
+			m.UnlistedUntil = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.UnlistedUntil |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -9415,6 +9624,25 @@ func (m *Delta) UnmarshalVTUnsafe(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 5:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field UnlistedUntil", wireType)
+			}
+			m.UnlistedUntil = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.UnlistedUntil |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

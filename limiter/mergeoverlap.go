@@ -1,0 +1,285 @@
+package limiter
+
+import (
+	"math"
+	"slices"
+	"time"
+)
+
+// This file merges the lasting histories of two leaders: calendar records, and histories that are kept
+// for more than an hour. Customers pay for those, so no request may count twice in them.
+//
+// The rule:
+//
+//	Hits are added only if the partition is known to have none of them.
+//	Otherwise the higher count stays, and the partition is marked as recovering.
+//
+// For a calendar record the higher count is the larger total. For a sliding history it is the larger count
+// since each instant. Single entries are never matched up, because ticks shift whenever a state moves and
+// each node thins by itself. Taking the higher count gives the same result in any order, however often it
+// is repeated. It forgets the requests that only the side with the lower count has seen.
+//
+// An outdated state can have the higher count, so what has lowered a count is applied to both sides first:
+//   - The other state loses the units that the partition has refunded to its reservations. A state from
+//     a disk loses all that it had reserved, as nobody may remember how those runs have ended.
+//   - If only one side has the latest reset or SetUsage of a count, the other loses its hits from before.
+//
+// Of a state with closed sections, only the open one is added or compared. The closed ones normally reach
+// the partition as a stored state: see mergestored.go. If they can't, the whole counts are compared too.
+//
+// Short histories are always added. A request that counts twice there is gone within the hour.
+
+// lastingRetention is the retention in milliseconds above which a history is lasting.
+const lastingRetention = int64(time.Hour / time.Millisecond)
+
+// An Overlap says what a partition may already have of another leader's state. Only nodes need it.
+type Overlap struct {
+	// Until says that the partition may have the requests which were admitted up to this instant. Merge
+	// also considers what the sections of both states tell.
+	Until Instant
+	// Diverged says that the state's closed sections may have requests that the partition lacks, and
+	// that it can't take them as a stored state.
+	Diverged bool
+	// Whole is the other leader's whole state, if the Decoded has only a part of it. The caller
+	// releases it after the merge.
+	Whole *Decoded
+}
+
+// SetOverlap tells Merge that the partition may have some of the requests in d. Merge then keeps the
+// higher count of each lasting history, unless it can rule that out. After MarkStored, it merges nothing else.
+// Changes without a whole state can't be compared, so they are added.
+func (d *Decoded) SetOverlap(o Overlap) {
+	d.overlap = &overlapMerge{Overlap: o, theirs: d.state}
+	if o.Whole != nil {
+		d.overlap.theirs = o.Whole.state
+	} else if d.replayed != nil {
+		d.overlap.theirs = d.replayed
+	}
+}
+
+// HasLastingHits reports whether any hit in a calendar record or another lasting history of d still counts.
+func (d *Decoded) HasLastingHits(now Instant) (found bool) {
+	d.state.forEach(func(r *record) {
+		if !found && isLasting(r) {
+			h := d.state.history(r)
+			found = h.total > 0 && h.counted(now) > 0
+		}
+	})
+	return found
+}
+
+func isLasting(r *record) bool { return r != nil && int64(r.retention) > lastingRetention }
+
+// An overlapMerge is the progress of a merge of lasting histories.
+type overlapMerge struct {
+	Overlap
+	theirs *state
+
+	// The recent part of theirs is its open section, or all of it if it has only changes.
+	recentAfter int64   // the last tick before that part
+	since       Instant // when that part began; 0: not known
+	disjoint    bool    // the partition has no hit of that part
+	mayLose     bool    // the partition is to be marked as recovering once the merge meets a hit
+
+	place   uint32 // see scattered
+	doubted bool
+}
+
+// prepareOverlap must be called before the first batch.
+func (p *partition) prepareOverlap(other *Decoded, now Instant) {
+	m := other.overlap
+	switch sections := m.theirs.sections; {
+	case other.stored:
+		m.recentAfter, m.mayLose = math.MaxInt64, true
+		m.theirs.returnAllReserved(now)
+	case m.theirs == other.replayed:
+		m.recentAfter, m.since, m.disjoint = other.since.floorMillis()-1, other.since, true
+	default:
+		m.recentAfter, m.since, m.disjoint = sections.boundary(len(sections)-2), m.theirs.began(), p.lacksAllOf(m.theirs, m.Until)
+		m.mayLose = !m.disjoint || m.Diverged || m.theirs.isRecoveringSince(m.since)
+	}
+	// A count that was corrected to 0 has no record there, and must still be visited.
+	for _, family := range m.theirs.correctedFamilies() {
+		p.records.eachOfFamily(family, func(r *record) { m.theirs.findOrInsert(r.id) })
+	}
+}
+
+// lacksAllOf reports whether s is known to have no hit of other's open section. until is Overlap.Until.
+func (s *state) lacksAllOf(other *state, until Instant) bool {
+	if n := len(other.sections); n > 0 {
+		open := &other.sections[n-1]
+		// Until tells nothing of what a state from a disk has merged.
+		if open.id != 0 && s.sections.index(open.id) >= 0 || n > 1 && open.mixedFrom != 0 {
+			return false
+		}
+	}
+	return other.began().Add(-maxJitter*time.Millisecond) > max(until, s.sections.End())
+}
+
+// began returns when the state's open section began, empty or from a disk. It is 0 if that is not known.
+func (s *state) began() Instant {
+	switch n := len(s.sections); {
+	case n > 0 && s.sections[n-1].id != 0:
+		return s.sections[n-1].start
+	case n <= 1 && s.doubts != nil:
+		return s.doubts[0].since
+	}
+	return 0
+}
+
+// hasKey reports whether the history of a key is lasting on either side, so that m merges it. m may be nil.
+func (m *overlapMerge) hasKey(p *partition, id Identity) bool {
+	return m != nil && (isLasting(m.theirs.find(id)) || isLasting(p.find(id)))
+}
+
+// mergeOverlap is mergeHistories for the lasting histories. The corrections of the other state are adopted with
+// the last batch, so a merge that is given up can be repeated.
+func (p *partition) mergeOverlap(m *overlapMerge, budget int, now Instant) (work int, done bool) {
+	for place, r := range m.theirs.scattered(m.place) {
+		if !m.hasKey(p, r.id) {
+			continue
+		}
+		if work >= budget {
+			m.place = place
+			return work, false
+		}
+		work += keyWork + p.mergeLasting(m, r.id, now)
+	}
+	return work + p.adoptCorrections(m, now), true
+}
+
+// mergeLasting merges the history of one record. It returns how many entries it has read.
+func (p *partition) mergeLasting(m *overlapMerge, id Identity, now Instant) (read int) {
+	m.theirs.applyRefunds(id, &p.state, now)
+	own, theirs := p.liveHits(id, now), m.theirs.liveHits(id, now)
+	read = len(own.entries) + len(theirs.entries)
+	kept, recent, all := m.applyCorrections(&p.state, id, own, theirs, now)
+	if m.mayLose && len(theirs.entries) > 0 || len(kept.entries) < len(own.entries) || m.disjoint && len(recent.entries) < len(m.recentOf(theirs).entries) {
+		p.doubtMerge(m, now)
+	}
+	if m.disjoint && kept == own && !m.Diverged {
+		p.addHits(id, recent, m.since, now)
+		return read
+	}
+	merged := m.withRecent(kept, recent)
+	if len(recent.entries) > 0 {
+		p.rememberMixed(recent, m.since, now)
+	}
+	if m.Diverged && all.total() > merged.total() {
+		merged = higherOf(merged, all)
+		p.rememberMixed(all, beforeAllHits, now)
+	}
+	if merged != own {
+		p.replaceHits(id, own, &timeline{}, merged, now)
+	}
+	return read
+}
+
+func (m *overlapMerge) recentOf(hits *timeline) *timeline {
+	return hits.between(m.recentAfter, math.MaxInt64)
+}
+
+// withRecent merges the recent hits of the other state into own. It returns own itself if that has enough.
+func (m *overlapMerge) withRecent(own, recent *timeline) *timeline {
+	if m.disjoint {
+		return mergeTimelines(own, recent)
+	}
+	if ownRecent := m.recentOf(own); recent.mayExceed(ownRecent) {
+		return mergeTimelines(own.between(math.MinInt64, m.recentAfter), higherOf(ownRecent, recent))
+	}
+	return own
+}
+
+// doubtMerge marks the partition as recovering, once in a merge.
+func (p *partition) doubtMerge(m *overlapMerge, now Instant) {
+	if m.doubted {
+		return
+	}
+	m.doubted = true
+	d := doubt{exactness: Recovering, since: now}
+	p.addDoubt(d)
+	if p.recorder != nil {
+		p.recorder.doubt(d, now)
+	}
+}
+
+// isRecoveringSince reports whether s has an open Recovering doubt from the given instant or later.
+func (s *state) isRecoveringSince(at Instant) bool {
+	return s.doubts != nil && s.doubts[1].exactness == Recovering && !s.doubts[1].accepted && s.doubts[1].since >= at
+}
+
+// liveHits returns the hits of a key that haven't expired.
+func (s *state) liveHits(id Identity, now Instant) *timeline {
+	hits := new(timeline)
+	if h := s.history(s.find(id)); h.record != nil {
+		h.copyTo(hits, 0)
+		hits.dropExpired(now)
+	}
+	return hits
+}
+
+// applyRefunds ends the leases of id's family in s that were settled in the state settled, and returns
+// their units.
+func (s *state) applyRefunds(id Identity, settled *state, now Instant) {
+	s.records.eachOfFamily(id, func(r *record) {
+		leases, ended := s.sets.get(r), settled.sets.get(settled.find(r.id))
+		if leases == nil || ended == nil {
+			return
+		}
+		for _, dead := range ended.tombstones.all {
+			if _, l := leases.leaseNamed(dead.run, dead.nonce); l != nil && dead.returned > 0 {
+				s.endLease(r, dead, now)
+			}
+		}
+	})
+}
+
+// returnAllReserved takes the units out of the histories that leases may still return.
+func (s *state) returnAllReserved(now Instant) {
+	for _, k := range s.appendLeases(nil) {
+		for _, list := range k.set.lists() {
+			for l := range list.liveAt(beforeAll) {
+				s.returnUnits(s.find(k.id), k.set, &l.granted, l.granted.returnable(), now)
+			}
+		}
+	}
+}
+
+// mayExceed reports whether any window may count more in p than in other.
+func (p *timeline) mayExceed(other *timeline) bool {
+	if isPeriodRetention(p.retention) {
+		return p.total() > other.total()
+	}
+	return len(p.entries) > 0
+}
+
+// higherOf returns a timeline that has, since each tick, as many units as the one of a and b with more.
+func higherOf(a, b *timeline) *timeline {
+	higher := &timeline{retention: max(a.retention, b.retention)}
+	var sinceA, sinceB, counted uint64
+	for x, y := a.entries, b.entries; len(x) > 0 || len(y) > 0; {
+		var e entry
+		if len(y) == 0 || len(x) > 0 && x[len(x)-1].tick >= y[len(y)-1].tick {
+			e, x = x[len(x)-1], x[:len(x)-1]
+			sinceA += uint64(e.units)
+		} else {
+			e, y = y[len(y)-1], y[:len(y)-1]
+			sinceB += uint64(e.units)
+		}
+		if more := max(sinceA, sinceB) - counted; more > 0 {
+			higher.entries, counted = append(higher.entries, entry{e.tick, uint32(more)}), counted+more
+		}
+	}
+	newestFirst := higher.entries
+	higher.entries = make([]entry, 0, len(newestFirst))
+	for _, e := range slices.Backward(newestFirst) {
+		higher.add(e)
+	}
+	for _, p := range [...]*timeline{a, b} {
+		if len(p.entries) > 0 {
+			higher.lastHit = max(higher.lastHit, p.lastHit)
+		}
+	}
+	higher.clampLastHit()
+	return higher
+}
