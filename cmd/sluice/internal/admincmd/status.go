@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -131,7 +130,7 @@ func unreachable(cmd *cobra.Command, err error) error {
 func (s StatusJSON) print(w io.Writer) {
 	fmt.Fprintln(w, s.headline)
 	for _, p := range s.Problems {
-		printProblem(w, p)
+		cli.PrintWrapped(w, "  - ", p)
 	}
 	for _, note := range s.Notes {
 		cli.PrintWrapped(w, "  note: ", note)
@@ -191,15 +190,4 @@ func (s StatusJSON) printZones(w io.Writer) {
 		cli.PrintWrapped(w, "No zone: ", strings.Join(without, ", "))
 	}
 	fmt.Fprintln(w)
-}
-
-// unbroken matches what people copy from a problem, or search for.
-var unbroken = regexp.MustCompile(`sluice forget \S+|line \d+`)
-
-// printProblem writes a problem as cli.PrintWrapped does, but breaks no line within a match of unbroken.
-func printProblem(w io.Writer, problem string) {
-	const glue = "\x00" // is no blank to cli.PrintWrapped
-	var lines strings.Builder
-	cli.PrintWrapped(&lines, "  - ", unbroken.ReplaceAllStringFunc(problem, func(s string) string { return strings.ReplaceAll(s, " ", glue) }))
-	fmt.Fprint(w, strings.ReplaceAll(lines.String(), glue, " "))
 }

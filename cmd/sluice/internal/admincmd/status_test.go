@@ -237,10 +237,10 @@ func TestStatusFitsATerminal(t *testing.T) {
 
 // A command or a line number stays on one line, wherever the problem is wrapped.
 func TestProblemsKeepCommandsWhole(t *testing.T) {
-	for _, whole := range []string{"sluice forget node-d", "line 12"} {
+	for _, whole := range []string{"sluice forget node-d", "sluice usage accept", "line 12"} {
 		for n := range cli.LineWidth {
 			var out strings.Builder
-			printProblem(&out, strings.Repeat("x", n)+" "+whole)
+			cli.PrintWrapped(&out, "  - ", strings.Repeat("x", n)+" "+whole)
 			if !strings.Contains(out.String(), whole) {
 				t.Fatalf("%q is broken:\n%s", whole, &out)
 			}

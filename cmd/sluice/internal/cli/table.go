@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -128,11 +129,18 @@ func withoutShared(names [][]rune, width int) [][]rune {
 	return short
 }
 
+// unbroken matches what people copy from a message, or search for.
+var unbroken = regexp.MustCompile(`sluice forget \S+|sluice usage accept|line \d+`)
+
 // PrintWrapped writes head and text to w, and breaks lines between words so that they have at most LineWidth columns,
-// unless a single word is longer. Further lines are indented by the length of head.
+// unless a single word is longer. Further lines are indented by the length of head. It breaks no
+// line within a match of unbroken.
 func PrintWrapped(w io.Writer, head, text string) {
+	const glue = "\x00" // is no blank to strings.Fields
+	text = unbroken.ReplaceAllStringFunc(text, func(s string) string { return strings.ReplaceAll(s, " ", glue) })
 	line := head
 	for i, word := range strings.Fields(text) {
+		word = strings.ReplaceAll(word, glue, " ")
 		switch {
 		case i == 0:
 			line += word
