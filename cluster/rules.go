@@ -49,6 +49,20 @@ func (r *Rules) policyAge() time.Duration {
 	return max(time.Since(r.changed), 1)
 }
 
+// reach returns how far back the windows count requests at the time wall. A calendar month always
+// counts as 31 days, because any day can be a customer's billing day.
+func (r *Rules) reach(wall time.Time) time.Duration {
+	const day = 24 * time.Hour
+	if !r.CalendarWindows || r.Horizon > day {
+		return r.Horizon
+	}
+	reach := wall.Sub(wall.Truncate(day)) // since 00:00 UTC
+	for _, per := range r.Periods {
+		reach = max(reach, per)
+	}
+	return reach
+}
+
 // tier returns the tier that counts for a call, nil if this node has no such tier.
 func (n *Node) tier(c *peer.Call) *limiter.Tier {
 	if c.Of != nil {

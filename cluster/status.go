@@ -84,7 +84,9 @@ func (n *Node) notes(former []peer.Former) (all []diagnosis.Message) {
 	if !n.hasJoined() {
 		return all
 	}
-	all = slices.Concat(all, n.missingCounts(), n.zoneNotes(), n.recent.Notes(), n.gossip.Notes(), n.transport.Notes())
+	losses := n.missingCounts()
+	inexact := n.inexactCounts(len(losses) > 0 || n.failedRestore() != "")
+	all = slices.Concat(all, losses, inexact, n.zoneNotes(), n.recent.Notes(), n.gossip.Notes(), n.transport.Notes())
 	if silent := n.absences.silent(former, n.hears); len(silent) > 0 {
 		if n.MinMembers > 1 {
 			return append(all, diagnosis.SilentPeers.Messages(diagnosis.Silent.Status(silent))...)
@@ -142,6 +144,41 @@ func (n *Node) missingCounts() (all []diagnosis.Message) {
 				"The other nodes had continued without those counts and cannot merge them. "+acceptAdvice, late.Dropped-accepted.Dropped, diagnosis.MayExceedLimits)
 		}
 	})
+	return all
+}
+
+// shortWindow is the longest window for which inexact counts get no note, because they soon expire.
+const shortWindow = time.Hour
+
+// inexactCounts returns a note for each exactness other than Exact among the partitions that this
+// node holds. It reads their doubts, which move with them and are stored on disk. The texts have no
+// figures, so that the status shows each one once for all nodes. lossReported leaves out the note
+// about degraded counts, because another message already explains them.
+func (n *Node) inexactCounts(lossReported bool) (all []diagnosis.Message) {
+	rules := n.rules.Load()
+	if rules.Horizon <= shortWindow {
+		return nil
+	}
+	reach := rules.reach(n.Wall())
+	found := make(map[limiter.Exactness]bool)
+	n.do(func(m *ownership.Machine, now limiter.Instant) {
+		for p := range limiter.PartitionID(n.Partitions) {
+			if m.Route(p).Held {
+				found[n.table.Exactness(p, reach, now)] = true
+			}
+		}
+	})
+	const ending = "This ends when those requests would have expired. " + acceptAdvice
+	if found[limiter.Degraded] && !lossReported {
+		all = append(all, diagnosis.CountsDegraded.Message("some counts are marked as not exact (warming up or degraded), "+
+			"which is normal in a new cluster. Requests from before a start without saved counts, "+
+			"or from before a failure, may be missing. "+ending))
+	}
+	if found[limiter.Recovering] {
+		all = append(all, diagnosis.CountsRecovering.Message("some counts are marked as not exact (recovering). "+
+			"The last requests before a failover, or requests that one side of a network partition allowed, "+
+			"may be missing. Nobody is charged for them. "+ending))
+	}
 	return all
 }
 

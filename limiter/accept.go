@@ -52,6 +52,15 @@ func (t *Table) IsHalved(p PartitionID, longest time.Duration, now Instant) bool
 	return part.doubts.active(longest, now).half
 }
 
+// Exactness returns the exactness that the open doubts of p give to a window that reaches back for
+// this long. Only nodes call it.
+func (t *Table) Exactness(p PartitionID, reach time.Duration, now Instant) Exactness {
+	part := &t.partitions[p]
+	part.mu.Lock()
+	defer part.mu.Unlock()
+	return max(Exact, part.doubts.active(reach, now).exactness)
+}
+
 // A doubtSet has bit i set for element i of doubts.
 type doubtSet byte
 

@@ -46,6 +46,7 @@ func TestStatusComparesWallClocks(t *testing.T) {
 		for _, m := range c.by {
 			m.SetPolicy(parsed(t, monthlyPlan))
 		}
+		c.by["c"].accept()
 		r := c.by["c"].healthReport(t)
 		if len(r.Problems) != 1 || !strings.Contains(r.Problems[0], want) {
 			t.Errorf("with calendar windows: %+v", r)

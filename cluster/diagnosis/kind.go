@@ -96,6 +96,10 @@ const (
 	NodePaused            // the process keeps being paused
 	TracesDropped         // spans don't reach the collector
 	LogDropped            // log lines can't be written
+
+	// Decisions are not exact, until an operator accepts the counts.
+	CountsRecovering // after a failover or a network partition
+	CountsDegraded   // after a first start, or a loss that the node doesn't report otherwise
 )
 
 // codes are part of the protocols and of sluice status -o json. Never change or reuse one.
@@ -179,6 +183,9 @@ var codes = [...]string{
 	NodePaused:            "node_paused",
 	TracesDropped:         "traces_dropped",
 	LogDropped:            "log_dropped",
+
+	CountsRecovering: "counts_recovering",
+	CountsDegraded:   "counts_degraded",
 }
 
 // Code returns the stable name of k, such as "key_table_full".

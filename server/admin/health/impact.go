@@ -321,6 +321,7 @@ func hasUnclassifiedNote(m *adminv1.Member) bool {
 		diagnosis.ReplicasInOneZone, diagnosis.ZoneHasQuorum,
 		diagnosis.CertificateExpiring, diagnosis.AllowListMissing, diagnosis.CallersRejected,
 		diagnosis.ConfigWarning, diagnosis.OrganizationUncounted, diagnosis.CallerMistake, diagnosis.NodeRejected,
-		diagnosis.NodePaused, diagnosis.TracesDropped, diagnosis.LogDropped)
+		diagnosis.NodePaused, diagnosis.TracesDropped, diagnosis.LogDropped,
+		diagnosis.CountsRecovering, diagnosis.CountsDegraded)
 	return len(slices.DeleteFunc(notesOf(m), harmless)) > 0
 }
