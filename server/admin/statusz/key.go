@@ -158,6 +158,9 @@ func verdictOf(v *adminv1.Verdict) *verdict {
 	return &verdict{v.GetOutcome() == adminv1.Outcome_OUTCOME_ALLOWED, sentences[0], sentences[1:]}
 }
 
+// Inexact reports whether requests may be missing from the count.
+func (c otherCount) Inexact() bool { return c.Key.GetExactness() > adminv1.Exactness_EXACTNESS_EXACT }
+
 func otherCounts(resp *adminv1.InspectResponse) (all []otherCount) {
 	if usage := resp.GetMemberOfUsage(); usage != nil {
 		all = append(all, otherCount{"Organization " + resp.GetMemberOf(), newKeyAnswer(usage)})

@@ -356,3 +356,19 @@ func TestKeyWithIncompleteCounts(t *testing.T) {
 		}
 	}
 }
+
+func TestRecoveringCountsOfAKeyAndItsOrganization(t *testing.T) {
+	r := newRig()
+	r.admin.inspect = func(*adminv1.InspectRequest) (*adminv1.InspectResponse, error) {
+		resp := explained()
+		resp.Exactness = adminv1.Exactness_EXACTNESS_RECOVERING
+		resp.MemberOfUsage = &adminv1.InspectResponse{Exactness: adminv1.Exactness_EXACTNESS_RECOVERING}
+		resp.UnverifiedUsage = &adminv1.InspectResponse{Exactness: adminv1.Exactness_EXACTNESS_EXACT}
+		return resp, nil
+	}
+	_, page := r.serve(form("key", key))
+	shows(t, page, "recovering <small>The last requests before a failover", "This count is recovering.", "sluice usage accept")
+	if strings.Contains(page, "This count is exact") {
+		t.Error("an exact count has an explanation")
+	}
+}

@@ -46,8 +46,10 @@ type accuracy struct{ Word, Meaning string }
 var exactness = map[adminv1.Exactness]accuracy{
 	adminv1.Exactness_EXACTNESS_UNSPECIFIED: {"unavailable", "No decision can be made for this key right now."},
 	adminv1.Exactness_EXACTNESS_EXACT:       {"exact", "The key's history is complete."},
-	adminv1.Exactness_EXACTNESS_RECOVERING:  {"recovering", "A node failed, so the last requests that it allowed may be missing."},
-	adminv1.Exactness_EXACTNESS_DEGRADED:    {"incomplete", "Earlier requests may be missing. The usual causes are a node failure or a full key table."},
+	adminv1.Exactness_EXACTNESS_RECOVERING: {"recovering", "The last requests before a failover, or requests that one side of a network partition allowed, " +
+		"may be missing. Nobody is charged for them. To go on with the current counts, run: sluice usage accept"},
+	adminv1.Exactness_EXACTNESS_DEGRADED: {"incomplete", "Earlier requests may be missing. The usual causes are a node failure or a full key table. " +
+		"To go on with the current counts after a failure, run: sluice usage accept"},
 }
 
 var keyStatus = map[adminv1.KeyStatus]string{

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/limiter"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
@@ -46,6 +47,9 @@ func printOtherCount(w io.Writer, title string, k *KeyJSON) {
 	fmt.Fprintf(w, "\n%s, with tier %s%s:\n%s", title, k.Tier, cli.TextUnless(!k.Shadow, cli.AsShadow), cli.Table("  ", rows))
 	if len(k.Quota) > 0 {
 		cli.PrintWrapped(w, "  ", "Custom quota: "+quotaText(k.Quota))
+	}
+	if k.Exactness == client.Recovering.String() || k.Exactness == client.Degraded.String() {
+		cli.PrintWrapped(w, "  ", "This count is "+cli.ExplainExactness(k.Exactness, cli.Millis(k.WarmUpMS), time.Now()))
 	}
 }
 

@@ -68,6 +68,8 @@ file can have up to 1,000,000 rows and 128 MiB. If any row is invalid, nothing i
 that may have lost digits, such as 4.2E+04, is invalid. So is a thousands separator that could be a
 decimal point.
 
+Setting a count doesn't mark it as exact. When all counts are right, run sluice usage accept.
+
 The exit code is 0 if every count was set, and otherwise 2.`
 
 // newUsageSet returns the command `sluice usage set`.

@@ -35,6 +35,29 @@ func TestFurtherCountsDontLookLikeTheKeysOwnRows(t *testing.T) {
 	}
 }
 
+func TestInspectExplainsInexactCounts(t *testing.T) {
+	const exact, recovering, degraded = adminv1.Exactness_EXACTNESS_EXACT, adminv1.Exactness_EXACTNESS_RECOVERING, adminv1.Exactness_EXACTNESS_DEGRADED
+	for _, c := range []struct {
+		key, organization adminv1.Exactness
+		warmUpMS          uint32
+		want              string
+	}{
+		{recovering, exact, 0, `exactness recovering: .*failover.*network partition.*sluice usage accept organization org_17`},
+		{exact, recovering, 0, `exactness exact organization org_17.*This count is recovering: .*sluice usage accept`},
+		{degraded, exact, 0, `exactness degraded: .*sluice usage accept organization org_17`},
+		{degraded, exact, 3_600_001, `exactness warming up .*sluice usage accept organization org_17`},
+		{degraded, exact, 3_600_000, `exactness warming up .*are missing\. organization org_17`},
+	} {
+		text := inspectText(&adminv1.InspectResponse{
+			Exactness: c.key, WarmUpMs: c.warmUpMS, MemberOf: "org_17", MemberOfUsage: &adminv1.InspectResponse{Exactness: c.organization},
+		})
+		words := strings.Join(strings.Fields(text), " ")
+		if !regexp.MustCompile(c.want).MatchString(words) || strings.Contains(words, "This count") != (c.organization != exact) {
+			t.Errorf("want %s in\n%s", c.want, text)
+		}
+	}
+}
+
 func TestUsageWithoutATierHasNoLimits(t *testing.T) {
 	resp := &adminv1.InspectResponse{
 		Found: true, Meters: []*adminv1.Meter{{Name: "tokens"}},

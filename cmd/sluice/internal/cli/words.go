@@ -71,14 +71,18 @@ func ClockTime(at, now time.Time) string {
 // ExplainExactness returns the text of the row "exactness". name is that of a client.Exactness. warmUp is
 // how long decisions stay degraded only because of a first start, or 0.
 func ExplainExactness(name string, warmUp time.Duration, now time.Time) string {
+	const accept = " To go on with the current counts, run: sluice usage accept"
 	switch {
 	case name == client.Degraded.String() && warmUp > 0:
 		return "warming up until " + ClockTime(now.Add(warmUp).Round(time.Second), now) +
-			". This is normal after a start: only requests from before Sluice started are missing."
+			". This is normal after a start: only requests from before Sluice started are missing." +
+			TextUnless(warmUp <= time.Hour, accept)
 	case name == client.Degraded.String():
-		return name + ": some requests may not be counted. The usual causes are a node failure or a full key table."
+		return name + ": some requests may not be counted. The usual causes are a node failure or a full key table." +
+			" To go on with the current counts after a failure, run: sluice usage accept"
 	case name == client.Recovering.String():
-		return name + ": a node failed, and the last requests that it allowed may not be counted."
+		return name + ": the last requests before a failover, or requests that one side of a network partition allowed, " +
+			"may not be counted. Nobody is charged for them." + accept
 	}
 	return name
 }
