@@ -110,7 +110,8 @@ const (
 	Undecided Exactness = iota
 	// Exact: decided from the key's complete history.
 	Exact
-	// Recovering: decided from a replica after a node has failed. It may lack the last requests that the node counted.
+	// Recovering: the count may lack the last requests before a failover, or requests that one side of a
+	// network partition allowed.
 	Recovering
 	// Degraded: decided from a history that is shorter than the tier's longest window, or without one, as the table is full.
 	Degraded

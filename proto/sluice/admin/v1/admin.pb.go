@@ -161,8 +161,8 @@ const (
 	Exactness_EXACTNESS_UNSPECIFIED Exactness = 0
 	// As far as the node knows, the count is complete.
 	Exactness_EXACTNESS_EXACT Exactness = 1
-	// A few requests may be missing. For example, the key's leader failed, and the replica that took
-	// over may not have the leader's last requests.
+	// The last requests before a failover, or requests that one side of a network partition allowed,
+	// may be missing from the count. Nobody is charged for them.
 	Exactness_EXACTNESS_RECOVERING Exactness = 2
 	// Any number of requests may be missing, because the node's counts don't cover the tier's longest
 	// window. For example, the cluster has just started without saved counts.
