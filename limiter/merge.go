@@ -268,7 +268,8 @@ func (p *partition) mergeLeases(id Identity, other *leaseSet, now Instant) {
 		set = new(leaseSet) // empty; there is a real one once something is added
 	}
 	for _, dead := range other.tombstones.all {
-		if dead.read = false; dead.expiry > now && set.acceptsTombstone(&dead, p.epoch) {
+		_, refunded := set.leaseNamed(dead.run, dead.nonce) // it may have been prolonged here
+		if dead.read = false; (dead.expiry > now || refunded != nil && dead.returned > 0) && set.acceptsTombstone(&dead, p.epoch) {
 			p.findOrInsert(id)
 			set = p.sets.get(p.recordEnd(id, dead, now))
 		}

@@ -34,22 +34,31 @@ func (p *partition) prepareStored(other *Decoded, now Instant) {
 	}
 	p.detachFromNewMarks(plan, other.state.marks, now)
 	for _, l := range other.leases {
-		other.state.returnSettled(l, p.sets.get(p.find(l.id)), now)
+		other.state.returnSettled(l, &p.state, now)
 	}
 	other.state.records.reserve(p.records.n)
 	p.forEach(func(r *record) { other.state.findOrInsert(r.id) })
 }
 
-// returnSettled takes the units out of s, a stored state, that its leases have returned in the living one. living is the same
-// key's set there, and may be nil.
-func (s *state) returnSettled(stored keyLeases, living *leaseSet, now Instant) {
-	if living == nil {
-		return
+// returnSettled takes the units out of s, a stored state, that its leases have returned in the living one. If the living
+// state has forgotten how a lease ended, the lasting histories lose all that it had reserved: see mergeoverlap.go.
+func (s *state) returnSettled(stored keyLeases, living *state, now Instant) {
+	r, known := s.find(stored.id), living.sets.get(living.find(stored.id))
+	if known == nil {
+		known = new(leaseSet)
 	}
 	for _, list := range stored.set.lists() {
 		for l := range list.liveAt(beforeAll) {
-			if dead := living.tombstones.find(l.granted.Run, l.granted.Nonce); dead != nil && dead.returned > 0 {
-				s.returnUnits(s.find(stored.id), stored.set, &l.granted, dead.returned, now)
+			lease := &l.granted
+			_, live := known.leaseNamed(lease.Run, lease.Nonce)
+			switch dead := known.tombstones.find(lease.Run, lease.Nonce); {
+			case dead != nil:
+				s.returnUnits(r, stored.set, lease, dead.returned, now)
+			case live != nil || lease.Acquired > living.sections.End():
+			case isLasting(r):
+				s.returnUnits(r, stored.set, lease, lease.returnable(), now)
+			case lease.Acquired > stored.set.resetAt:
+				s.returnToPeriods(r.id, lease, lease.returnable())
 			}
 		}
 	}

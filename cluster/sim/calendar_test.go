@@ -51,7 +51,8 @@ type calendar struct {
 // A periodUnit is a unit, and the end of the period in which it was taken.
 type periodUnit struct {
 	entry
-	end limiter.Date
+	end      limiter.Date
+	reserved bool // by a reservation
 }
 
 // scheduleCalendar lets clients ask until the given moment. The clocks stop at stopped.
@@ -136,6 +137,9 @@ func (c *calendar) request(p limiter.PartitionID) *call {
 			return true
 		}
 		units := c.record(n, p, end, int(cost), readAt)
+		for _, u := range units {
+			u.reserved = reserves
+		}
 		call.whenReplicated(n, func(safe bool) {
 			if c.confirm(units, safe); safe && reserves {
 				ref := limiter.LeaseRef{Key: a.Key, Run: a.Run, Nonce: g.Nonce, NoSlot: true}
@@ -180,7 +184,7 @@ func (c *calendar) settlement(ref limiter.LeaseRef, units []*periodUnit) *call {
 
 func (c *calendar) record(n *node, p limiter.PartitionID, end limiter.Date, count int, at moment) (units []*periodUnit) {
 	for range count {
-		units = append(units, &periodUnit{entry{at: at, node: n, life: n.life}, end})
+		units = append(units, &periodUnit{entry{at: at, node: n, life: n.life}, end, false})
 	}
 	c.units[p], c.periods[end] = append(c.units[p], units...), true
 	return units
@@ -254,6 +258,15 @@ func (c *calendar) entries(p int) (all []*entry) {
 func (c *calendar) noteCrash() {
 	if c != nil {
 		c.crashed = true
+	}
+}
+
+// noteLateDisk allows that the reservations are lost which a disk may have as open.
+func (c *calendar) noteLateDisk() {
+	for p := 0; c != nil && p < len(c.units); p++ {
+		for _, u := range c.units[p] {
+			u.mayBeLost = u.mayBeLost || u.reserved && c.w.restarts.ended.since(u.at) < maxTTL+time.Second
+		}
 	}
 }
 

@@ -20,7 +20,8 @@ func (r *restarts) scheduleLateCheck(n *node, delay time.Duration) {
 	for k, es := range w.ledger.byKey {
 		for _, e := range es {
 			onDisk[e] = !e.mayBeLost && e.at <= r.had[n][k.p]
-			refunded[e] = w.base == nil && w.ledger.wasFreed(e, r.had[n][k.p]) // the release before may keep the reservation
+			// The release before may keep a reservation, and so may a node that began from the same disk as n.
+			refunded[e] = w.base == nil && e.at > r.began && w.ledger.wasFreed(e, r.had[n][k.p])
 		}
 	}
 	w.schedule(w.now.add(delay+lateMergeTime), func() {

@@ -32,6 +32,7 @@ type entry struct {
 	forced         bool   // it was counted whether it fitted or not, as the reservation cost more
 	returned       bool   // a node has returned it: it need not count any more
 	freedAt        moment // when the client learned that; 0: never. It must not count from then on
+	mayStay        bool   // its reservation was open when all nodes ended, and a late disk may bring it back
 	returnUncopied bool   // there was no copy then
 }
 
@@ -170,7 +171,7 @@ func (l *ledger) checkDenied(n *node, k key, units int, read moment) {
 // wasFreed reports whether a reservation had returned a unit by the moment at, so that it must not count any more. A unit
 // that is returned within the last millisecond of its window may stay until that is over.
 func (l *ledger) wasFreed(e *entry, at moment) bool {
-	return e.freedAt > 0 && e.freedAt <= at && e.freedAt.since(e.at) < l.w.window-time.Millisecond
+	return !e.mayStay && e.freedAt > 0 && e.freedAt <= at && e.freedAt.since(e.at) < l.w.window-time.Millisecond
 }
 
 // allowLoss allows that the units which a node admitted within a time before now are lost. With MinMembers
@@ -201,6 +202,17 @@ func (l *ledger) allEntries(yield func([]*entry) bool) {
 	if yield(l.w.calendar.entries(-1)) {
 		yield(l.w.operator.entries())
 	}
+}
+
+// noteLateDisk excuses the reservations that are open while all nodes are down. When the disk comes, the
+// nodes may have forgotten how those ended. A short window then keeps their units, and a calendar window doesn't.
+func (l *ledger) noteLateDisk() {
+	for _, es := range l.byKey {
+		for _, e := range es {
+			e.mayStay = e.mayStay || e.freedAt == 0
+		}
+	}
+	l.w.calendar.noteLateDisk()
 }
 
 // forgetRefundAfter allows that the unit counts again if its reservation was still open at the given moment.

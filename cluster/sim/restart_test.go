@@ -15,6 +15,7 @@ type restarts struct {
 
 	ends  int    // how often all nodes have ended
 	ended moment // when they did last
+	began moment // when they were started last
 	forks forks
 
 	// Since the last time:
@@ -145,6 +146,13 @@ func (w *world) restartApart(n *node) {
 	w.disturb(apart)
 	w.ledger.allowErrors(apart + 4*time.Second)
 	n.kill()
+	for p := 0; n.disk != nil && p < w.partitions; p++ {
+		if s, ok := n.disk.states[limiter.PartitionID(p)]; ok {
+			for _, e := range w.calendar.entries(p) {
+				e.forgetRefundAfter(s.complete)
+			}
+		}
+	}
 	w.logf("%s starts apart from all others", n.name)
 	w.net.split(func(o *node) bool { return o == n })
 	n.start(false)
@@ -290,6 +298,7 @@ func (r *restarts) startAll(clean bool) {
 				w.logf("%s is late", n.name)
 				delay = w.between(4*time.Second, 8*time.Second)
 				delete(r.returned, n)
+				w.ledger.noteLateDisk()
 				r.exact = false
 			}
 		}
@@ -327,7 +336,7 @@ func (r *restarts) startAll(clean bool) {
 			r.awaited[p], r.idleFrom[p] = true, r.ended
 		}
 	}
-	w.leases.lastLoss = w.now
+	w.leases.lastLoss, r.began = w.now, w.now
 }
 
 // disksName reports whether all other disks that name members name n. They do not if n had joined just before all nodes
