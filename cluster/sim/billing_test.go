@@ -243,7 +243,7 @@ func (a *account) record(n *node, cost int) *billedRequest {
 }
 
 // noteEnd must be called before a process ends. If that destroys the only state of one side of a split,
-// the requests of that side are gone, and no other node can know that they existed.
+// the requests of that side may be gone, and no other node can know that they existed.
 func (b *billing) noteEnd(n *node) {
 	if b.split {
 		b.faults++

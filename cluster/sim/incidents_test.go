@@ -35,6 +35,8 @@ var incidents = []incident{
 	{name: "a pause", isSimple: true, happen: (*billing).pause},
 	{name: "a restart of all nodes", isSimple: true, needsDisks: true, happen: (*billing).restartAll},
 	{name: "a split", isSimple: true, happen: func(b *billing) { b.duringSplit(func() {}) }},
+	{name: "a busy split", happen: func(b *billing) { b.duringSplit(b.overflowLogs) }},
+	{name: "a restart of one side", needsDisks: true, happen: (*billing).restartSide},
 	{name: "a split into three", happen: (*billing).splitInThree},
 	{name: "a flapping link", happen: (*billing).flap},
 	{name: "a split and a restart", happen: func(b *billing) { b.duringSplit(func() { b.restart(b.anyUp()) }) }},
@@ -235,6 +237,39 @@ func (b *billing) duringSplit(secondFault func()) {
 	secondFault()
 	b.wait(0, 5*time.Second)
 	b.heal()
+}
+
+// overflowLogs has the leaders of one partition count more requests of another key than their logs keep.
+func (b *billing) overflowLogs() {
+	for _, n := range b.w.nodes {
+		if n.mayDecide(0) && b.w.chance(0.7) {
+			for range 2500 {
+				n.store.(biller).charge(key{0, customerKinds}, 1)
+			}
+		}
+	}
+}
+
+// restartSide stops all nodes of one side of a split. They start again before or after the network heals.
+func (b *billing) restartSide() {
+	w, side := b.w, b.someSides()
+	b.cut(side)
+	b.wait(time.Second, 6*time.Second)
+	b.faults++
+	for _, n := range w.nodes {
+		if n.up && side(n) {
+			n.draining = true
+			w.schedule(w.now.add(time.Second), n.stopCleanly)
+		}
+	}
+	b.wait(1500*time.Millisecond, 3*time.Second)
+	if w.chance(0.5) {
+		b.startMissing()
+		b.wait(0, 3*bootstrapAfter)
+	}
+	b.heal()
+	b.wait(0, 2*time.Second)
+	b.startMissing()
 }
 
 func (b *billing) flap() {
