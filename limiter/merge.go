@@ -32,6 +32,7 @@ type Merged struct {
 	Before, Batch Changes
 	Work          int  // how much of the budget was used, or more
 	Done          bool // this was the last batch
+	Replaces      bool // Batch replaces histories with the higher count, and must not be merged elsewhere as new requests
 }
 
 // Merge adds to p, which this node holds, the next batch of what another holder has admitted meanwhile. other comes from Decode
@@ -71,7 +72,7 @@ func (t *Table) Merge(p PartitionID, other *Decoded, budget int, now Instant) (M
 	more, done := part.mergeHits(other, budget-work, now)
 	batch, _ := part.recorder.takeInto(nil)
 	t.keys.Add(int64(part.records.n) - int64(keys))
-	return Merged{before, batch, work + more, done}, nil
+	return Merged{before, batch, work + more, done, other.overlap != nil && other.overlap.hasReplaced}, nil
 }
 
 // prepareMerge does what is needed before the first batch.

@@ -81,8 +81,9 @@ type overlapMerge struct {
 	disjoint    bool    // the partition has no hit of that part
 	mayLose     bool    // the partition is to be marked as recovering once the merge meets a hit
 
-	place   uint32 // see scattered
-	doubted bool
+	place       uint32 // see scattered
+	doubted     bool
+	hasReplaced bool // any history so far
 }
 
 // prepareOverlap must be called before the first batch.
@@ -170,6 +171,7 @@ func (p *partition) mergeLasting(m *overlapMerge, id Identity, now Instant) (rea
 		p.rememberMixed(all, beforeAllHits, now)
 	}
 	if merged != own {
+		m.hasReplaced = true
 		p.replaceHits(id, own, &timeline{}, merged, now)
 	}
 	return read

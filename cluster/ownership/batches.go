@@ -26,16 +26,9 @@ var storedMerged = Position{Seq: 2}
 type merging struct {
 	from     string     // the node that asked for it, which may be this one
 	reply    MergeReply // for that node
-	versions []Position // what the state includes after the last batch
+	versions []Position // what the state includes after the last batch; copies are told of the last one
 	offer    *Offer     // nil unless the state comes from a disk
-
-	// See overlap.go.
-	addsAll       bool // a node of 0.4.0 has sent its state since an instant, which can't be compared
-	overlapUntil  limiter.Instant
-	takesSections bool // the offered state is merged by its sections
-	isListed      bool // the request has only changes of reply.Gen
-	hasBegun      bool
-	unlistedUntil limiter.Instant // that of the partition before the first batch
+	overlap
 
 	bytes   int
 	decode  func()      // sets other and err, maybe in another goroutine; nil once it was passed on
@@ -72,17 +65,14 @@ func (m *Machine) merge(pt *partition, from string, r *MergeRequest, offset time
 		return all
 	}
 	m.trace(pt, "merges changes %d to %d of %v, and had %d", r.First, r.Last, r.Gen, has)
-	g := &merging{from: from, reply: r.reply(false), overlapUntil: m.overlapUntil(pt, r)}
 	if r.hasWhole() && !r.hasState() && m.lacksAllChanges(pt, r, offset) { // an earlier holder has asked for it
 		r = r.withoutWhole()
 	}
-	g.addsAll = r.hasState() && r.First > 0 && !r.hasWhole()
-	g.isListed = !r.hasWhole() && (!r.hasState() || r.First == 0 && len(r.Versions) == 0 && !r.HasUnlisted)
-	g.versions = slices.Clone(r.Versions)
+	g := &merging{from: from, reply: r.reply(false), versions: slices.Clone(r.Versions), overlap: m.overlapOf(pt, r)}
 	var pieces []limiter.Piece
 	for _, segment := range m.missingSegments(pt, r) {
 		pieces = append(pieces, limiter.Piece{Bytes: segment.Bytes, From: segment.First, First: has + 1})
-		g.versions, g.isListed = append(g.versions, segment.Merged), g.isListed && segment.Merged == Position{}
+		g.versions = append(g.versions, segment.Merged)
 	}
 	g.versions = append(g.versions, Position{r.Gen, r.Last})
 	if !r.hasState() && len(pieces) == 0 {
@@ -174,7 +164,6 @@ func (m *Machine) mergeBatch(g *merging) (ended bool) {
 func (m *Machine) applyBatch(pt *partition, g *merging) (ended bool) {
 	s := &m.merges.parts[pt.id]
 	if !g.hasBegun {
-		g.hasBegun, g.unlistedUntil = true, s.unlistedUntil
 		m.describeOverlap(pt, g)
 	}
 	m.logChanges(pt)
@@ -182,7 +171,7 @@ func (m *Machine) applyBatch(pt *partition, g *merging) (ended bool) {
 	batch, g.err = m.Store.Merge(pt.id, g.other, mergeBudget, m.now)
 	m.merges.work += batch.Work
 	if s.unlistedUntil = m.now; batch.Done && (g.isListed || g.takesSections) {
-		s.unlistedUntil = g.unlistedUntil
+		s.unlistedUntil = g.unlistedBefore
 	}
 	merged := partlyMerged
 	switch {
@@ -201,8 +190,8 @@ func (m *Machine) applyBatch(pt *partition, g *merging) (ended bool) {
 // storedMerged, or for the last batch the position that the merge has reached. This node must hold pt, and the caller must have called logChanges
 // before Store.Merge.
 func (m *Machine) logMerged(pt *partition, result limiter.Merged, merged Position) {
-	unlisted := m.merges.parts[pt.id].unlistedUntil
-	for _, s := range [...]LogSegment{{Changes: result.Before}, {Changes: result.Batch, Merged: merged, UnlistedUntil: unlisted}} {
+	batch := LogSegment{Changes: result.Batch, Merged: merged, Replaces: result.Replaces, UnlistedUntil: m.merges.parts[pt.id].unlistedUntil}
+	for _, s := range [...]LogSegment{{Changes: result.Before}, batch} {
 		if s.Last > 0 {
 			pt.holding.log.append(s)
 		}

@@ -146,7 +146,7 @@ func (m *core) reviewCopies(pt *partition, wanted string) {
 	}
 }
 
-// removeDroppedCopies asks the nodes with a dropped copy to delete it. Otherwise such a copy could take over in a split
+// removeDroppedCopies asks the nodes with a dropped copy to delete it. Otherwise such a copy could take over
 // weeks later, with counts that have been refunded or corrected since.
 func (m *core) removeDroppedCopies(pt *partition) {
 	for _, name := range pt.holding.dropped {

@@ -322,9 +322,14 @@ type MergeReply struct {
 type LogSegment struct {
 	limiter.Changes
 	Merged Position
+	// Replaces says that the changes replace whole histories. Holders of 0.4.0 would add those as new
+	// requests, so a merge request hides such a segment from them.
+	Replaces bool
 	// UnlistedUntil is what mergeState.unlistedUntil was after the changes, if they came by a merge.
 	UnlistedUntil limiter.Instant
 }
+
+func (s LogSegment) isMerged() bool { return s.Merged != Position{} }
 
 // size returns about how many bytes of memory the segment takes.
 func (s *LogSegment) size() int { return cap(s.Bytes) + 96 }

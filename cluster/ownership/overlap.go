@@ -39,14 +39,37 @@ func (m *Machine) lacksAllChanges(pt *partition, r *MergeRequest, offset time.Du
 		return true
 	}
 	known := max(m.merges.parts[pt.id].unlistedUntil, m.Store.Sections(pt.id).End())
-	return missing[0].Since.Add(offset-overlapMargin) > known &&
-		!slices.ContainsFunc(missing, func(s LogSegment) bool { return s.Merged != Position{} })
+	return missing[0].Since.Add(offset-overlapMargin) > known && !slices.ContainsFunc(missing, LogSegment.isMerged)
 }
 
 // needsWhole reports whether r can't be merged without the sender's whole state. Nodes of 0.4.0 can't send
 // that, so their changes are added in any case.
 func (m *Machine) needsWhole(pt *partition, r *MergeRequest, offset time.Duration) bool {
 	return r.CanSendWhole && !r.hasWhole() && !r.hasState() && !m.lacksAllChanges(pt, r, offset)
+}
+
+// An overlap is what a merge under way knows of the requests that both states have.
+type overlap struct {
+	until    limiter.Instant // for limiter.Overlap
+	addsAll  bool            // a node of 0.4.0 has sent its state since an instant, which can't be compared
+	isListed bool            // the request brings only changes of its own generation
+
+	// describeOverlap sets these.
+	hasBegun       bool
+	takesSections  bool            // an offered state is merged by its sections
+	unlistedBefore limiter.Instant // the partition's unlistedUntil before the first batch
+}
+
+func (m *Machine) overlapOf(pt *partition, r *MergeRequest) overlap {
+	o := overlap{until: m.overlapUntil(pt, r)}
+	switch {
+	case r.hasWhole():
+	case r.hasState():
+		o.addsAll, o.isListed = r.First > 0, r.First == 0 && len(r.Versions) == 0 && !r.HasUnlisted
+	default:
+		o.isListed = !slices.ContainsFunc(m.missingSegments(pt, r), LogSegment.isMerged)
+	}
+	return o
 }
 
 // overlapUntil returns up to when the state of pt may have the requests of the state in r.
@@ -64,12 +87,12 @@ func (m *Machine) overlapUntil(pt *partition, r *MergeRequest) limiter.Instant {
 
 // describeOverlap tells the store how to merge the decoded state of g. It must be called before the first batch.
 func (m *Machine) describeOverlap(pt *partition, g *merging) {
+	g.hasBegun, g.unlistedBefore = true, m.merges.parts[pt.id].unlistedUntil
 	sections := g.other.Sections()
 	if g.whole != nil {
 		sections = g.whole.Sections()
 	}
-	own := m.Store.Sections(pt.id)
-	fit := own.Fit(sections)
+	fit := m.Store.Sections(pt.id).Fit(sections)
 	switch {
 	case g.offer != nil:
 		g.other.MarkStored()
@@ -80,7 +103,7 @@ func (m *Machine) describeOverlap(pt *partition, g *merging) {
 		g.versions = []Position{g.offer.Position}
 	case !g.addsAll:
 		diverged := (fit == limiter.Unclear || fit == limiter.Conflicting) && !m.hasVersion(pt, sections.LastVersion())
-		g.other.SetOverlap(limiter.Overlap{Until: g.overlapUntil, Diverged: diverged, Whole: g.whole})
+		g.other.SetOverlap(limiter.Overlap{Until: g.until, Diverged: diverged, Whole: g.whole})
 	}
 	g.isListed = g.isListed && sections.End() == 0
 }

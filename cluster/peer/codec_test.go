@@ -175,6 +175,9 @@ func overlapFrame() *ownership.Frame {
 	return &ownership.Frame{
 		MergeRequests: []ownership.MergeRequest{
 			{Partition: 3, Gen: gen(), First: 2, Last: 3, State: []byte("st"), Whole: []byte("wh"), CanSendWhole: true, HasUnlisted: true},
+			{Partition: 5, Gen: gen(), First: 2, Last: 3, Changes: []ownership.LogSegment{
+				{Changes: limiter.Changes{First: 2, Last: 3, Bytes: []byte("ch")}, Merged: ownership.Position{Gen: gen(), Seq: 9}, Replaces: true},
+			}},
 			{Partition: 4, State: []byte("st"), Offer: &ownership.Offer{HasHits: true, HasLastingHits: true}},
 		},
 		MergeReplies: []ownership.MergeReply{{Partition: 3, Gen: gen(), First: 2, Last: 3, NeedsWhole: true}},

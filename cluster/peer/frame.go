@@ -2,6 +2,7 @@ package peer
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -77,6 +78,9 @@ func (e *encoder) setMergeRequest(m *peerv1.MergeRequest, r *ownership.MergeRequ
 	m.Whole, m.CanSendWhole, m.HasUnlisted = encoded.Whole, r.CanSendWhole, r.HasUnlisted
 	m.Changes = toMessages(nil, r.Changes, func(m *peerv1.LogSegment, s *ownership.LogSegment) {
 		m.Changes, m.Merged = e.changesToProto(&s.Changes), e.position(&s.Merged)
+		if s.Replaces {
+			m.Changes, m.Replacing = nil, m.Changes
+		}
 	})
 }
 
@@ -198,7 +202,7 @@ func (d *frameDecoder) setMergeRequest(r *ownership.MergeRequest, m *peerv1.Merg
 	r.Versions, r.State = d.positions(m.Versions), bytes.Clone(m.State)
 	r.Whole, r.CanSendWhole, r.HasUnlisted = bytes.Clone(m.Whole), m.CanSendWhole, m.HasUnlisted
 	r.Changes = fromMessages(nil, m.Changes, func(s *ownership.LogSegment, m *peerv1.LogSegment) {
-		s.Changes, s.Merged = changesOf(m.Changes), d.position(m.Merged)
+		s.Changes, s.Merged, s.Replaces = changesOf(cmp.Or(m.Replacing, m.Changes)), d.position(m.Merged), m.Replacing != nil
 		s.Bytes = bytes.Clone(s.Bytes)
 	})
 }

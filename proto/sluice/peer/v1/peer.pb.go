@@ -2164,7 +2164,10 @@ type LogSegment struct {
 	// The changes.
 	Changes *Changes `protobuf:"bytes,1,opt,name=changes,proto3" json:"changes,omitempty"`
 	// If they are the changes of another generation: up to where.
-	Merged        *Position `protobuf:"bytes,2,opt,name=merged,proto3" json:"merged,omitempty"`
+	Merged *Position `protobuf:"bytes,2,opt,name=merged,proto3" json:"merged,omitempty"`
+	// The changes instead, if they replace whole histories. Nodes of 0.4.0 would add those as new
+	// requests, and skip a segment without changes.
+	Replacing     *Changes `protobuf:"bytes,3,opt,name=replacing,proto3" json:"replacing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2209,6 +2212,13 @@ func (x *LogSegment) GetChanges() *Changes {
 func (x *LogSegment) GetMerged() *Position {
 	if x != nil {
 		return x.Merged
+	}
+	return nil
+}
+
+func (x *LogSegment) GetReplacing() *Changes {
+	if x != nil {
+		return x.Replacing
 	}
 	return nil
 }
@@ -6485,11 +6495,12 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\bhas_hits\x18\x02 \x01(\bR\ahasHits\x12\x14\n" +
 	"\x05whole\x18\x03 \x01(\bR\x05whole\x12\x14\n" +
 	"\x05state\x18\x04 \x01(\fR\x05state\x12(\n" +
-	"\x10has_lasting_hits\x18\x05 \x01(\bR\x0ehasLastingHits\"q\n" +
+	"\x10has_lasting_hits\x18\x05 \x01(\bR\x0ehasLastingHits\"\xa8\x01\n" +
 	"\n" +
 	"LogSegment\x121\n" +
 	"\achanges\x18\x01 \x01(\v2\x17.sluice.peer.v1.ChangesR\achanges\x120\n" +
-	"\x06merged\x18\x02 \x01(\v2\x18.sluice.peer.v1.PositionR\x06merged\"b\n" +
+	"\x06merged\x18\x02 \x01(\v2\x18.sluice.peer.v1.PositionR\x06merged\x125\n" +
+	"\treplacing\x18\x03 \x01(\v2\x17.sluice.peer.v1.ChangesR\treplacing\"b\n" +
 	"\aChanges\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x04R\x04last\x12\x19\n" +
@@ -7020,83 +7031,84 @@ var file_sluice_peer_v1_peer_proto_depIdxs = []int32{
 	13, // 34: sluice.peer.v1.Offer.position:type_name -> sluice.peer.v1.Position
 	28, // 35: sluice.peer.v1.LogSegment.changes:type_name -> sluice.peer.v1.Changes
 	13, // 36: sluice.peer.v1.LogSegment.merged:type_name -> sluice.peer.v1.Position
-	12, // 37: sluice.peer.v1.MergeReply.generation:type_name -> sluice.peer.v1.Generation
-	11, // 38: sluice.peer.v1.ReplicationBatch.processes:type_name -> sluice.peer.v1.Process
-	31, // 39: sluice.peer.v1.ReplicationBatch.snapshots:type_name -> sluice.peer.v1.Snapshot
-	32, // 40: sluice.peer.v1.ReplicationBatch.deltas:type_name -> sluice.peer.v1.Delta
-	33, // 41: sluice.peer.v1.ReplicationBatch.acks:type_name -> sluice.peer.v1.Ack
-	13, // 42: sluice.peer.v1.Snapshot.position:type_name -> sluice.peer.v1.Position
-	13, // 43: sluice.peer.v1.Snapshot.versions:type_name -> sluice.peer.v1.Position
-	28, // 44: sluice.peer.v1.Delta.changes:type_name -> sluice.peer.v1.Changes
-	13, // 45: sluice.peer.v1.Delta.merged:type_name -> sluice.peer.v1.Position
-	13, // 46: sluice.peer.v1.Ack.position:type_name -> sluice.peer.v1.Position
-	3,  // 47: sluice.peer.v1.ForwardRequest.hello:type_name -> sluice.peer.v1.Hello
-	36, // 48: sluice.peer.v1.ForwardRequest.calls:type_name -> sluice.peer.v1.Call
-	35, // 49: sluice.peer.v1.ForwardRequest.kept:type_name -> sluice.peer.v1.KeptLease
-	52, // 50: sluice.peer.v1.KeptLease.key:type_name -> sluice.peer.v1.Key
-	1,  // 51: sluice.peer.v1.Call.kind:type_name -> sluice.peer.v1.Kind
-	37, // 52: sluice.peer.v1.Call.meters:type_name -> sluice.peer.v1.Meter
-	3,  // 53: sluice.peer.v1.ForwardResponse.hello:type_name -> sluice.peer.v1.Hello
-	39, // 54: sluice.peer.v1.ForwardResponse.answers:type_name -> sluice.peer.v1.Answer
-	2,  // 55: sluice.peer.v1.Answer.outcome:type_name -> sluice.peer.v1.Outcome
-	41, // 56: sluice.peer.v1.Answer.decision:type_name -> sluice.peer.v1.Decision
-	42, // 57: sluice.peer.v1.Answer.windows:type_name -> sluice.peer.v1.WindowState
-	43, // 58: sluice.peer.v1.Answer.grant:type_name -> sluice.peer.v1.Grant
-	40, // 59: sluice.peer.v1.Answer.meters:type_name -> sluice.peer.v1.MeterAnswer
-	41, // 60: sluice.peer.v1.MeterAnswer.decision:type_name -> sluice.peer.v1.Decision
-	42, // 61: sluice.peer.v1.MeterAnswer.windows:type_name -> sluice.peer.v1.WindowState
-	41, // 62: sluice.peer.v1.Grant.decision:type_name -> sluice.peer.v1.Decision
-	51, // 63: sluice.peer.v1.StatusResponse.former:type_name -> sluice.peer.v1.FormerMember
-	48, // 64: sluice.peer.v1.StatusResponse.xds:type_name -> sluice.peer.v1.XdsStatus
-	47, // 65: sluice.peer.v1.StatusResponse.problem_details:type_name -> sluice.peer.v1.StatusMessage
-	47, // 66: sluice.peer.v1.StatusResponse.note_details:type_name -> sluice.peer.v1.StatusMessage
-	46, // 67: sluice.peer.v1.StatusResponse.stored_counts:type_name -> sluice.peer.v1.StoredCounts
-	73, // 68: sluice.peer.v1.StoredCounts.active_unix_ms:type_name -> sluice.peer.v1.StoredCounts.ActiveUnixMsEntry
-	52, // 69: sluice.peer.v1.InspectRequest.key:type_name -> sluice.peer.v1.Key
-	55, // 70: sluice.peer.v1.InspectResponse.history:type_name -> sluice.peer.v1.Entry
-	56, // 71: sluice.peer.v1.InspectResponse.leases:type_name -> sluice.peer.v1.Lease
-	52, // 72: sluice.peer.v1.Lease.key:type_name -> sluice.peer.v1.Key
-	52, // 73: sluice.peer.v1.LeasesRequest.key:type_name -> sluice.peer.v1.Key
-	56, // 74: sluice.peer.v1.LeasesResponse.leases:type_name -> sluice.peer.v1.Lease
-	52, // 75: sluice.peer.v1.ResetRequest.key:type_name -> sluice.peer.v1.Key
-	52, // 76: sluice.peer.v1.FindRequest.keys:type_name -> sluice.peer.v1.Key
-	52, // 77: sluice.peer.v1.FindRequest.name:type_name -> sluice.peer.v1.Key
-	65, // 78: sluice.peer.v1.FindResponse.keys:type_name -> sluice.peer.v1.FoundKey
-	52, // 79: sluice.peer.v1.FoundKey.key:type_name -> sluice.peer.v1.Key
-	66, // 80: sluice.peer.v1.FoundKey.answer:type_name -> sluice.peer.v1.CachedAnswer
-	67, // 81: sluice.peer.v1.CachedAnswer.key:type_name -> sluice.peer.v1.Account
-	67, // 82: sluice.peer.v1.CachedAnswer.organization:type_name -> sluice.peer.v1.Account
-	70, // 83: sluice.peer.v1.LimitedResponse.keys:type_name -> sluice.peer.v1.LimitedKey
-	3,  // 84: sluice.peer.v1.ProbeRequest.hello:type_name -> sluice.peer.v1.Hello
-	5,  // 85: sluice.peer.v1.PeerService.Frames:input_type -> sluice.peer.v1.FramesRequest
-	7,  // 86: sluice.peer.v1.PeerService.Copies:input_type -> sluice.peer.v1.CopiesRequest
-	34, // 87: sluice.peer.v1.PeerService.Forward:input_type -> sluice.peer.v1.ForwardRequest
-	44, // 88: sluice.peer.v1.PeerService.Status:input_type -> sluice.peer.v1.StatusRequest
-	61, // 89: sluice.peer.v1.PeerService.Forget:input_type -> sluice.peer.v1.ForgetRequest
-	53, // 90: sluice.peer.v1.PeerService.Inspect:input_type -> sluice.peer.v1.InspectRequest
-	57, // 91: sluice.peer.v1.PeerService.Leases:input_type -> sluice.peer.v1.LeasesRequest
-	63, // 92: sluice.peer.v1.PeerService.Find:input_type -> sluice.peer.v1.FindRequest
-	59, // 93: sluice.peer.v1.PeerService.Reset:input_type -> sluice.peer.v1.ResetRequest
-	68, // 94: sluice.peer.v1.PeerService.Limited:input_type -> sluice.peer.v1.LimitedRequest
-	49, // 95: sluice.peer.v1.PeerService.EnvoyRules:input_type -> sluice.peer.v1.EnvoyRulesRequest
-	71, // 96: sluice.peer.v1.PeerProbeService.Probe:input_type -> sluice.peer.v1.ProbeRequest
-	6,  // 97: sluice.peer.v1.PeerService.Frames:output_type -> sluice.peer.v1.FramesResponse
-	8,  // 98: sluice.peer.v1.PeerService.Copies:output_type -> sluice.peer.v1.CopiesResponse
-	38, // 99: sluice.peer.v1.PeerService.Forward:output_type -> sluice.peer.v1.ForwardResponse
-	45, // 100: sluice.peer.v1.PeerService.Status:output_type -> sluice.peer.v1.StatusResponse
-	62, // 101: sluice.peer.v1.PeerService.Forget:output_type -> sluice.peer.v1.ForgetResponse
-	54, // 102: sluice.peer.v1.PeerService.Inspect:output_type -> sluice.peer.v1.InspectResponse
-	58, // 103: sluice.peer.v1.PeerService.Leases:output_type -> sluice.peer.v1.LeasesResponse
-	64, // 104: sluice.peer.v1.PeerService.Find:output_type -> sluice.peer.v1.FindResponse
-	60, // 105: sluice.peer.v1.PeerService.Reset:output_type -> sluice.peer.v1.ResetResponse
-	69, // 106: sluice.peer.v1.PeerService.Limited:output_type -> sluice.peer.v1.LimitedResponse
-	50, // 107: sluice.peer.v1.PeerService.EnvoyRules:output_type -> sluice.peer.v1.EnvoyRulesResponse
-	72, // 108: sluice.peer.v1.PeerProbeService.Probe:output_type -> sluice.peer.v1.ProbeResponse
-	97, // [97:109] is the sub-list for method output_type
-	85, // [85:97] is the sub-list for method input_type
-	85, // [85:85] is the sub-list for extension type_name
-	85, // [85:85] is the sub-list for extension extendee
-	0,  // [0:85] is the sub-list for field type_name
+	28, // 37: sluice.peer.v1.LogSegment.replacing:type_name -> sluice.peer.v1.Changes
+	12, // 38: sluice.peer.v1.MergeReply.generation:type_name -> sluice.peer.v1.Generation
+	11, // 39: sluice.peer.v1.ReplicationBatch.processes:type_name -> sluice.peer.v1.Process
+	31, // 40: sluice.peer.v1.ReplicationBatch.snapshots:type_name -> sluice.peer.v1.Snapshot
+	32, // 41: sluice.peer.v1.ReplicationBatch.deltas:type_name -> sluice.peer.v1.Delta
+	33, // 42: sluice.peer.v1.ReplicationBatch.acks:type_name -> sluice.peer.v1.Ack
+	13, // 43: sluice.peer.v1.Snapshot.position:type_name -> sluice.peer.v1.Position
+	13, // 44: sluice.peer.v1.Snapshot.versions:type_name -> sluice.peer.v1.Position
+	28, // 45: sluice.peer.v1.Delta.changes:type_name -> sluice.peer.v1.Changes
+	13, // 46: sluice.peer.v1.Delta.merged:type_name -> sluice.peer.v1.Position
+	13, // 47: sluice.peer.v1.Ack.position:type_name -> sluice.peer.v1.Position
+	3,  // 48: sluice.peer.v1.ForwardRequest.hello:type_name -> sluice.peer.v1.Hello
+	36, // 49: sluice.peer.v1.ForwardRequest.calls:type_name -> sluice.peer.v1.Call
+	35, // 50: sluice.peer.v1.ForwardRequest.kept:type_name -> sluice.peer.v1.KeptLease
+	52, // 51: sluice.peer.v1.KeptLease.key:type_name -> sluice.peer.v1.Key
+	1,  // 52: sluice.peer.v1.Call.kind:type_name -> sluice.peer.v1.Kind
+	37, // 53: sluice.peer.v1.Call.meters:type_name -> sluice.peer.v1.Meter
+	3,  // 54: sluice.peer.v1.ForwardResponse.hello:type_name -> sluice.peer.v1.Hello
+	39, // 55: sluice.peer.v1.ForwardResponse.answers:type_name -> sluice.peer.v1.Answer
+	2,  // 56: sluice.peer.v1.Answer.outcome:type_name -> sluice.peer.v1.Outcome
+	41, // 57: sluice.peer.v1.Answer.decision:type_name -> sluice.peer.v1.Decision
+	42, // 58: sluice.peer.v1.Answer.windows:type_name -> sluice.peer.v1.WindowState
+	43, // 59: sluice.peer.v1.Answer.grant:type_name -> sluice.peer.v1.Grant
+	40, // 60: sluice.peer.v1.Answer.meters:type_name -> sluice.peer.v1.MeterAnswer
+	41, // 61: sluice.peer.v1.MeterAnswer.decision:type_name -> sluice.peer.v1.Decision
+	42, // 62: sluice.peer.v1.MeterAnswer.windows:type_name -> sluice.peer.v1.WindowState
+	41, // 63: sluice.peer.v1.Grant.decision:type_name -> sluice.peer.v1.Decision
+	51, // 64: sluice.peer.v1.StatusResponse.former:type_name -> sluice.peer.v1.FormerMember
+	48, // 65: sluice.peer.v1.StatusResponse.xds:type_name -> sluice.peer.v1.XdsStatus
+	47, // 66: sluice.peer.v1.StatusResponse.problem_details:type_name -> sluice.peer.v1.StatusMessage
+	47, // 67: sluice.peer.v1.StatusResponse.note_details:type_name -> sluice.peer.v1.StatusMessage
+	46, // 68: sluice.peer.v1.StatusResponse.stored_counts:type_name -> sluice.peer.v1.StoredCounts
+	73, // 69: sluice.peer.v1.StoredCounts.active_unix_ms:type_name -> sluice.peer.v1.StoredCounts.ActiveUnixMsEntry
+	52, // 70: sluice.peer.v1.InspectRequest.key:type_name -> sluice.peer.v1.Key
+	55, // 71: sluice.peer.v1.InspectResponse.history:type_name -> sluice.peer.v1.Entry
+	56, // 72: sluice.peer.v1.InspectResponse.leases:type_name -> sluice.peer.v1.Lease
+	52, // 73: sluice.peer.v1.Lease.key:type_name -> sluice.peer.v1.Key
+	52, // 74: sluice.peer.v1.LeasesRequest.key:type_name -> sluice.peer.v1.Key
+	56, // 75: sluice.peer.v1.LeasesResponse.leases:type_name -> sluice.peer.v1.Lease
+	52, // 76: sluice.peer.v1.ResetRequest.key:type_name -> sluice.peer.v1.Key
+	52, // 77: sluice.peer.v1.FindRequest.keys:type_name -> sluice.peer.v1.Key
+	52, // 78: sluice.peer.v1.FindRequest.name:type_name -> sluice.peer.v1.Key
+	65, // 79: sluice.peer.v1.FindResponse.keys:type_name -> sluice.peer.v1.FoundKey
+	52, // 80: sluice.peer.v1.FoundKey.key:type_name -> sluice.peer.v1.Key
+	66, // 81: sluice.peer.v1.FoundKey.answer:type_name -> sluice.peer.v1.CachedAnswer
+	67, // 82: sluice.peer.v1.CachedAnswer.key:type_name -> sluice.peer.v1.Account
+	67, // 83: sluice.peer.v1.CachedAnswer.organization:type_name -> sluice.peer.v1.Account
+	70, // 84: sluice.peer.v1.LimitedResponse.keys:type_name -> sluice.peer.v1.LimitedKey
+	3,  // 85: sluice.peer.v1.ProbeRequest.hello:type_name -> sluice.peer.v1.Hello
+	5,  // 86: sluice.peer.v1.PeerService.Frames:input_type -> sluice.peer.v1.FramesRequest
+	7,  // 87: sluice.peer.v1.PeerService.Copies:input_type -> sluice.peer.v1.CopiesRequest
+	34, // 88: sluice.peer.v1.PeerService.Forward:input_type -> sluice.peer.v1.ForwardRequest
+	44, // 89: sluice.peer.v1.PeerService.Status:input_type -> sluice.peer.v1.StatusRequest
+	61, // 90: sluice.peer.v1.PeerService.Forget:input_type -> sluice.peer.v1.ForgetRequest
+	53, // 91: sluice.peer.v1.PeerService.Inspect:input_type -> sluice.peer.v1.InspectRequest
+	57, // 92: sluice.peer.v1.PeerService.Leases:input_type -> sluice.peer.v1.LeasesRequest
+	63, // 93: sluice.peer.v1.PeerService.Find:input_type -> sluice.peer.v1.FindRequest
+	59, // 94: sluice.peer.v1.PeerService.Reset:input_type -> sluice.peer.v1.ResetRequest
+	68, // 95: sluice.peer.v1.PeerService.Limited:input_type -> sluice.peer.v1.LimitedRequest
+	49, // 96: sluice.peer.v1.PeerService.EnvoyRules:input_type -> sluice.peer.v1.EnvoyRulesRequest
+	71, // 97: sluice.peer.v1.PeerProbeService.Probe:input_type -> sluice.peer.v1.ProbeRequest
+	6,  // 98: sluice.peer.v1.PeerService.Frames:output_type -> sluice.peer.v1.FramesResponse
+	8,  // 99: sluice.peer.v1.PeerService.Copies:output_type -> sluice.peer.v1.CopiesResponse
+	38, // 100: sluice.peer.v1.PeerService.Forward:output_type -> sluice.peer.v1.ForwardResponse
+	45, // 101: sluice.peer.v1.PeerService.Status:output_type -> sluice.peer.v1.StatusResponse
+	62, // 102: sluice.peer.v1.PeerService.Forget:output_type -> sluice.peer.v1.ForgetResponse
+	54, // 103: sluice.peer.v1.PeerService.Inspect:output_type -> sluice.peer.v1.InspectResponse
+	58, // 104: sluice.peer.v1.PeerService.Leases:output_type -> sluice.peer.v1.LeasesResponse
+	64, // 105: sluice.peer.v1.PeerService.Find:output_type -> sluice.peer.v1.FindResponse
+	60, // 106: sluice.peer.v1.PeerService.Reset:output_type -> sluice.peer.v1.ResetResponse
+	69, // 107: sluice.peer.v1.PeerService.Limited:output_type -> sluice.peer.v1.LimitedResponse
+	50, // 108: sluice.peer.v1.PeerService.EnvoyRules:output_type -> sluice.peer.v1.EnvoyRulesResponse
+	72, // 109: sluice.peer.v1.PeerProbeService.Probe:output_type -> sluice.peer.v1.ProbeResponse
+	98, // [98:110] is the sub-list for method output_type
+	86, // [86:98] is the sub-list for method input_type
+	86, // [86:86] is the sub-list for extension type_name
+	86, // [86:86] is the sub-list for extension extendee
+	0,  // [0:86] is the sub-list for field type_name
 }
 
 func init() { file_sluice_peer_v1_peer_proto_init() }
