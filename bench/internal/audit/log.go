@@ -45,6 +45,8 @@ type Call struct {
 	Outcome Outcome
 	Err     error // if it failed
 	Cached  bool  // the gateway repeated an earlier denial, and sent nothing
+
+	Overloaded bool // a node rejected one of its tries, and said that it is overloaded
 }
 
 // A Log is what happened, as the gateways saw it. Its methods may be called from many

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/overten/sluice/bench/internal/audit"
 	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/internal/rpcerror"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -58,7 +60,7 @@ func (g *Aware) Check(ctx context.Context, key int) {
 	c := audit.Call{Key: key, Group: g.group, Units: 1, Began: began, Ended: g.Log.Now(), Cached: d.Cached, Err: err}
 	switch {
 	case err != nil:
-		c.Outcome = audit.Failed
+		c.Outcome, c.Overloaded = audit.Failed, errors.Is(err, client.ErrOverloaded)
 	case d.Allowed:
 		c.Outcome = audit.Allowed
 	default:
@@ -93,6 +95,7 @@ func (g *Plain) Check(ctx context.Context, key int) {
 			c.Outcome = audit.Failed // without an answer
 			return err
 		}
+		c.Overloaded = c.Overloaded || rpcerror.IsOverloaded(err)
 		var degraded bool
 		c.Outcome, degraded = outcomeOf(resp.GetDecision())
 		g.Log.Answer(try, c.Outcome, degraded)

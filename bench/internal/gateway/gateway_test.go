@@ -16,6 +16,7 @@ import (
 	"github.com/overten/sluice/bench/internal/audit"
 	"github.com/overten/sluice/internal/memnet"
 	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/internal/testwait"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
@@ -165,6 +166,35 @@ func TestImpatientGatewayFails(t *testing.T) {
 			t.Errorf("tries %+v, want one without an answer", d.Log.Tries())
 		}
 	})
+}
+
+func TestGatewaysNoteOverload(t *testing.T) {
+	var asked atomic.Int32
+	rejectsTwice := node{answer: func(ctx context.Context) (*sluicev1.Decision, error) {
+		if asked.Add(1) <= 2 {
+			return nil, rpcerror.Overloaded()
+		}
+		return allows.answer(ctx)
+	}}
+	addresses := serve(t, nil, rejectsTwice)
+	d := &Desk{Keys: NameKeys("key", 1), Log: audit.NewLog()}
+	aware, err := d.OpenAware(addresses[0], group, patient)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer aware.Close()
+	circle, err := Dial(addresses)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer circle.Close()
+	plain := d.OpenPlain(circle, group, patient)
+	for i, g := range []Gateway{aware, plain, plain} {
+		g.Check(t.Context(), 0)
+		if got := d.Log.Calls()[i]; got.Overloaded != (i < 2) {
+			t.Errorf("call %d is %+v, want only the first two to have met an overloaded node", i, got)
+		}
+	}
 }
 
 // All tries of the Go client are seen, although it sends them on streams of its own.

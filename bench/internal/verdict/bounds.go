@@ -61,7 +61,7 @@ type Bounds struct {
 	Leases   LeaseLoss
 
 	// MayOverload says that on a busy machine, the disturbance leaves a node so little CPU time that
-	// it rejects calls.
+	// it rejects calls. That explains only the calls that a node rejected as overloaded.
 	MayOverload bool
 
 	// A time of 0 is no bound.
@@ -110,8 +110,8 @@ func (b Bounds) Judge(r *Result) {
 	} else if b.Denials == DeniedNever && r.Early > 0 {
 		slow("falsely denied: %d units, though tries explain it that may have been counted", r.Early)
 	}
-	if n := r.Failed[gateway.Patient]; b.MayOverload && n > 0 {
-		slow("failed at 5 s: %d calls", n)
+	if n := r.Failed[gateway.Patient]; b.MayOverload && n > 0 && n == r.Overloaded {
+		slow("failed at 5 s: %d calls, which an overloaded node rejected", n)
 	} else if b.Failures != AllFail && n > 0 {
 		r.Break("failed at 5 s: %d calls", n)
 	}

@@ -124,11 +124,26 @@ func TestANodeThatIsSetAsideLate(t *testing.T) {
 	}
 }
 
-func TestOverloadExplainsFailedCalls(t *testing.T) {
-	r := Result{Failed: [...]int{1, 0}}
-	Bounds{MayOverload: true}.Judge(&r)
-	if len(r.Broken) != 0 || len(r.Slow) != 1 {
-		t.Errorf("broken: %q, slow: %q, want it to be slow", r.Broken, r.Slow)
+func TestOverloadExplainsOnlyRejectedCalls(t *testing.T) {
+	rejected, timedOut := audit.Call{Outcome: audit.Failed, Overloaded: true}, audit.Call{Outcome: audit.Failed}
+	impatient := audit.Call{Group: gateway.Impatient, Outcome: audit.Failed, Overloaded: true}
+	for _, c := range []struct {
+		name         string
+		mayOverload  bool
+		calls        []audit.Call
+		broken, slow int
+	}{
+		{"rejected", true, []audit.Call{rejected}, 0, 1},
+		{"rejected without a reason for overload", false, []audit.Call{rejected}, 1, 0},
+		{"another call timed out", true, []audit.Call{rejected, timedOut}, 1, 0},
+		{"only an impatient call was rejected", true, []audit.Call{impatient, timedOut}, 1, 0},
+	} {
+		var r Result
+		b := Bounds{MayOverload: c.mayOverload}
+		r.Add(gateway.Evidence{Keys: []gateway.KeyEvidence{{Calls: c.calls}}}, b, 0, audit.Never)
+		if b.Judge(&r); len(r.Broken) != c.broken || len(r.Slow) != c.slow {
+			t.Errorf("%s: broken: %q, slow: %q, want %d and %d", c.name, r.Broken, r.Slow, c.broken, c.slow)
+		}
 	}
 }
 

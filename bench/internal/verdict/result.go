@@ -26,6 +26,7 @@ type Result struct {
 	Overcounted uint64              `json:"counted_not_asked"`
 	Calls       int                 `json:"calls"`
 	Failed      [gateway.Groups]int `json:"failed"`
+	Overloaded  int                 `json:"failed_overloaded"` // of the failed calls with a deadline of 5 s
 	P99         time.Duration       `json:"p99_ns"`
 	Longest     time.Duration       `json:"longest_ns"`
 	Answered    time.Duration       `json:"all_answered_after_ns"`
@@ -76,6 +77,9 @@ func (r *Result) Add(e gateway.Evidence, b Bounds, from, to time.Duration) {
 			}
 			if c.Outcome != audit.Failed {
 				continue
+			}
+			if c.Overloaded && c.Group == gateway.Patient {
+				r.Overloaded++
 			}
 			allowed := b.Failures == AllFail || b.Failures == ImpatientFail && c.Group == gateway.Impatient
 			if r.Failed[c.Group]++; !allowed && r.Failed[c.Group] <= maxDetails {
