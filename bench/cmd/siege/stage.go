@@ -200,6 +200,9 @@ func (s *stage) disturb(ctx context.Context) error {
 	s.check(s.disturbance.play(ctx, s))
 	s.to = now() + byForm(s.options, 5*time.Second, 2*time.Second)
 	s.check(s.settle(ctx))
+	if s.disturbance.bounds.Over == verdict.Twice {
+		s.load.Split(s.from)
+	}
 	if len(s.marks) > 0 {
 		s.result.Agreed = now() - s.marks[len(s.marks)-1]
 	}

@@ -1,7 +1,6 @@
 package audit
 
 import (
-	"cmp"
 	"slices"
 	"time"
 )
@@ -22,13 +21,6 @@ type Count struct {
 	Used            uint64
 }
 
-// A Loss is what a limiter may forget: what it decided for some keys in a span of time.
-type Loss struct {
-	Keys     map[int]bool
-	From, To time.Duration
-	Starved  time.Duration // by how much the span begins earlier if the nodes had to wait for processors
-}
-
 // A Finding is what is certain of one key, in units.
 type Finding struct {
 	Key         int
@@ -43,7 +35,7 @@ type Finding struct {
 }
 
 // Judge returns the findings for keys 0 to len(counts)-1.
-func (r Rule) Judge(tries []Try, calls []Call, counts []Count, losses []Loss) []Finding {
+func (r Rule) Judge(tries []Try, calls []Call, counts []Count, faults Faults) []Finding {
 	triesOf, callsOf := make([][]Try, len(counts)), make([][]Call, len(counts))
 	for _, t := range tries {
 		triesOf[t.Key] = append(triesOf[t.Key], t)
@@ -53,13 +45,13 @@ func (r Rule) Judge(tries []Try, calls []Call, counts []Count, losses []Loss) []
 	}
 	out := make([]Finding, len(counts))
 	for k := range counts {
-		tries, calls := allowedOnce(triesOf[k]), callsOf[k]
+		tries, calls := countedOnce(k, triesOf[k], faults), callsOf[k]
 		told := asTries(calls) // these reveal a client that uses one idempotency key for two calls
 		f := Finding{Key: k, Over: max(r.over(tries), r.over(told))}
 		for _, t := range tries {
 			f.Degraded = f.Degraded || t.Degraded
 		}
-		f.Excused, f.Starved = excused(k, tries, losses)
+		f.Excused, f.Starved = excused(k, tries, faults.Losses)
 		f.Early, f.Denied = r.denied(tries, calls)
 		f.Uncounted, f.Overcounted = r.miscounted(tries, counts[k])
 		uncounted, _ := r.miscounted(told, counts[k])
@@ -67,31 +59,6 @@ func (r Rule) Judge(tries []Try, calls []Call, counts []Count, losses []Loss) []
 		out[k] = f
 	}
 	return out
-}
-
-// allowedOnce returns the tries of one key, with at most one allowed try for each idempotency key.
-// That is the first to be answered. It gets the time at which the call's first try was sent, because
-// it may be a repeat of that one. The others become Failed: they may or may not have been counted.
-func allowedOnce(tries []Try) []Try {
-	tries = slices.Clone(tries)
-	slices.SortStableFunc(tries, func(a, b Try) int { return cmp.Compare(a.Answered, b.Answered) })
-	firstSent := make(map[string]time.Duration)
-	for _, t := range tries {
-		if sent, ok := firstSent[t.IdempotencyKey]; !ok || t.Sent < sent {
-			firstSent[t.IdempotencyKey] = t.Sent
-		}
-	}
-	allowed := make(map[string]bool)
-	for i, t := range tries {
-		switch id := t.IdempotencyKey; {
-		case id == "" || t.Outcome != Allowed:
-		case allowed[id]:
-			tries[i].Outcome = Failed
-		default:
-			allowed[id], tries[i].Sent = true, firstSent[id]
-		}
-	}
-	return tries
 }
 
 // asTries returns one try for each call, which lasts as long as the call.

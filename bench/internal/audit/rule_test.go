@@ -58,8 +58,6 @@ func TestJudge(t *testing.T) {
 		{name: "a hit that may have been counted", tries: []Try{try(0, 1, Allowed), try(0, 1, Unanswered)}, used: 2},
 		{name: "a repeat counts nothing", tries: []Try{withID("a", try(0, 2, Allowed)), withID("a", try(1, 2, Allowed))},
 			calls: []Call{call(try(0, 2, Allowed))}, used: 2},
-		{name: "a repeat counts at a new leader", tries: []Try{withID("a", try(0, 1, Allowed)), withID("a", try(1, 1, Allowed))},
-			calls: []Call{call(try(0, 1, Allowed))}, used: 2},
 		{name: "a repeat leaves the window with the first try", calls: []Call{}, used: 3,
 			tries: []Try{withID("a", try(0, 3, Unanswered)), withID("a", try(sec, 3, Allowed)), try(at(60, 10), 3, Allowed)}},
 		{name: "two idempotency keys", tries: []Try{withID("a", try(0, 2, Allowed)), withID("b", try(1, 2, Allowed))},
@@ -79,7 +77,7 @@ func TestJudge(t *testing.T) {
 		for _, one := range c.tries {
 			asked = max(asked, one.Sent+2*time.Millisecond)
 		}
-		got := rule.Judge(c.tries, c.calls, []Count{{Asked: asked, Answered: asked + 1, Used: c.used}}, nil)
+		got := rule.Judge(c.tries, c.calls, []Count{{Asked: asked, Answered: asked + 1, Used: c.used}}, Faults{})
 		if len(got) != 1 || got[0] != c.want {
 			t.Errorf("%s: %+v, want %+v", c.name, got, c.want)
 		}
@@ -90,10 +88,10 @@ func TestJudgeTellsKeysApart(t *testing.T) {
 	tries := []Try{try(0, 3, Allowed), try(0, 3, Allowed), try(sec, 1, Allowed)}
 	tries[1].Key, tries[2].Key = 1, 1
 	count := Count{Asked: 2 * sec, Answered: 2 * sec, Used: 3}
-	got := rule.Judge(tries, nil, []Count{count, count}, []Loss{
+	got := rule.Judge(tries, nil, []Count{count, count}, Faults{Losses: []Loss{
 		{Keys: map[int]bool{1: true}, From: sec, To: 2 * sec},
 		{Keys: map[int]bool{0: true}, From: sec, To: 2 * sec}, // key 0 was answered before
-	})
+	}})
 	if want := (Finding{Key: 0}); got[0] != want {
 		t.Errorf("key 0: %+v, want %+v", got[0], want)
 	}
@@ -123,7 +121,7 @@ func TestWhatMayBeForgotten(t *testing.T) {
 		{"asked of others during the pause", 10*sec + ms, 10*sec + 600*ms, Allowed, 0, 0},
 	} {
 		tries := []Try{{Units: 1, Sent: c.sent, Answered: c.answered, Outcome: c.outcome}}
-		got := rule.Judge(tries, nil, []Count{{Asked: 30 * sec, Answered: 30 * sec, Used: 1}}, []Loss{paused, again})[0]
+		got := rule.Judge(tries, nil, []Count{{Asked: 30 * sec, Answered: 30 * sec, Used: 1}}, Faults{Losses: []Loss{paused, again}})[0]
 		if got.Excused != c.excused || got.Starved != c.starved {
 			t.Errorf("%s: %d units may be forgotten, and %d if nodes wait, want %d and %d", c.name, got.Excused, got.Starved, c.excused, c.starved)
 		}

@@ -44,8 +44,9 @@ func (l *Load) Audit(ctx context.Context, c *Circle, nodes []adminv1.AdminServic
 	if err != nil {
 		return e, err
 	}
+	noteMoves(l.faults.Moves, l.located, after)
 	rule := audit.Rule{Limit: Limit, Window: l.config.Window, Late: l.late()}
-	for k, key := range l.byKey(rule.Judge(l.Log.Tries(), l.Log.Calls(), countsOf(after), l.losses), after) {
+	for k, key := range l.byKey(rule.Judge(l.Log.Tries(), l.Log.Calls(), countsOf(after), l.faults), after) {
 		key.Before, key.Orphan = l.located[k], l.orphans[k]
 		e.Keys = append(e.Keys, key)
 	}

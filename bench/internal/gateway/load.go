@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"sync"
 	"time"
 
@@ -14,7 +13,6 @@ import (
 
 	"github.com/overten/sluice/bench/internal/audit"
 	"github.com/overten/sluice/client"
-	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
 // Groups of gateways. Each has one with the Go client and one without, and keys of its own: so what the time-outs of one group
@@ -84,7 +82,7 @@ type Load struct {
 
 	mu      sync.Mutex // lets Locate and Lose run at the same time
 	located []Sight    // by key: as Locate has found them
-	losses  []audit.Loss
+	faults  audit.Faults
 	orphans map[int]bool // keys whose holder and copies were lost together
 }
 
@@ -92,6 +90,7 @@ type Load struct {
 func Open(ctx context.Context, c Config) (_ *Load, err error) {
 	random := rand.New(rand.NewPCG(c.Seed, 0))
 	l := &Load{Desk: &Desk{Keys: NameKeys(c.Prefix, c.Keys), Log: audit.NewLog(), defaultTier: cmp.Or(c.DefaultTier, "checked")}, config: c, located: make([]Sight, c.Keys), orphans: map[int]bool{}}
+	l.faults.Moves = map[int][]audit.Span{}
 	if l.Circle, err = Dial(c.Addresses, c.DialOptions...); err != nil {
 		return nil, err
 	}
@@ -148,35 +147,4 @@ func (l *Load) Run(ctx context.Context) error {
 	}
 	_ = Wait(ctx, l.config.LeadIn) // if ctx ends, Release returns at once
 	return l.runs.Release(ctx)
-}
-
-// Locate asks nodes where each key is held now. Lose goes by that.
-func (l *Load) Locate(ctx context.Context, nodes []adminv1.AdminServiceClient) error {
-	located, err := l.Inspect(ctx, nodes)
-	if err == nil {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		l.located = located
-	}
-	return err
-}
-
-// starved is by how much earlier a node may have allowed what its copies lack, if it had to wait for processors. It stops
-// deciding for a partition when a copy lacks a change that is 200 ms old, and may stand like that for a while.
-const starved = 500 * time.Millisecond
-
-// Lose notes that the nodes with these names no longer run, or reach nobody. No other node may know what they have decided from
-// since, a time of the log's clock, until now.
-func (l *Load) Lose(since time.Duration, names ...string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	loss := audit.Loss{Keys: map[int]bool{}, From: since, To: l.Log.Now(), Starved: starved}
-	lives := func(name string) bool { return !slices.Contains(names, name) }
-	for k, at := range l.located {
-		if !lives(at.Holder) {
-			loss.Keys[k] = true
-			l.orphans[k] = l.orphans[k] || !slices.ContainsFunc(at.Copies, lives)
-		}
-	}
-	l.losses = append(l.losses, loss)
 }
