@@ -110,11 +110,11 @@ var chaos = []disturbance{
 	{name: "two-of-five", play: killTwo, bounds: bounds{Over: verdict.Orphans, Denials: verdict.DeniedAnyway}, nodes: 5},
 	{
 		name: "split", play: split, network: needed,
-		bounds: bounds{Over: verdict.Twice, Denials: verdict.DeniedAnyway, Failures: verdict.AllFail, Agreed: 15 * time.Second},
+		bounds: bounds{Over: verdict.Twice, Failures: verdict.AllFail, Agreed: 15 * time.Second},
 	},
 	{
 		name: "split-min-members", play: split, network: needed, minMembers: 2,
-		bounds: bounds{Denials: verdict.DeniedAnyway, Failures: verdict.AllFail, Agreed: 15 * time.Second},
+		bounds: bounds{Failures: verdict.AllFail, Agreed: 15 * time.Second},
 	},
 	{name: "reservations", play: comeAndGo, bounds: bounds{Over: verdict.LostAnswers}, spare: 1, reserves: true, short: true, long: true},
 	{name: "busy", play: busy, spare: 1, long: true},

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/netip"
 	"os"
 	"runtime"
@@ -129,22 +128,6 @@ func gone(_ context.Context, s *stage) error {
 func cutOff(ctx context.Context, s *stage) error {
 	n := s.victim()
 	return errors.Join(s.each("all cables are cut of", (*fleet.Node).Cut, n), gateway.Wait(ctx, cutFor), s.each("back is", (*fleet.Node).Mend, n))
-}
-
-// split separates one node from the others for a while. Gateways reach all of them. With --min-members the lone one must not decide.
-func split(ctx context.Context, s *stage) error {
-	const noticed = 6 * time.Second
-	lone := s.victim()
-	err := errors.Join(s.each("the other nodes lose", (*fleet.Node).CutPeers, lone), gateway.Wait(ctx, noticed))
-	if s.disturbance.minMembers > 1 {
-		decided, failure := s.probe.ask(ctx, lone, gateway.TryTimeout)
-		if decided > 0 {
-			err = errors.Join(err, fmt.Errorf("%s is alone, and decides for %d keys all the same", lone.Name, decided))
-		} else if !gateway.Undecided(failure) {
-			err = errors.Join(err, failure)
-		}
-	}
-	return errors.Join(err, gateway.Wait(ctx, cutFor-noticed), s.each("back is", (*fleet.Node).Mend, lone))
 }
 
 // comeAndGo lets nodes join, stop and die, each time when all agree.

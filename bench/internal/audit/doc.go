@@ -8,8 +8,8 @@
 //
 //   - over: units that were allowed beyond the limit within one window.
 //   - early: units that a key was denied though its callers had not been told of so many.
-//   - denied: of those, what tries without an answer, and answers that came for calls
-//     answered otherwise, cannot explain either.
+//   - denied: of those, what tries without an answer, answers that came for calls
+//     answered otherwise, and tries that both sides of a [Split] had cannot explain either.
 //   - uncounted: allowed units that the nodes do not know of.
 //   - overcounted: units that the nodes count though nobody has asked for them.
 package audit

@@ -29,6 +29,38 @@ type Loss struct {
 // key can have a leader on each side meanwhile.
 type Split struct {
 	Span
+	Cuts []Cut
+
+	// Loss is what a second fault lets the limiter forget. It is nil for a plain partition.
+	Loss *Loss
+}
+
+// A Cut is a part of a Split in which no packet passed between the sides.
+type Cut struct {
+	Span
+	Far    map[string]bool // the nodes of one side, as in Try.Node
+	Shared map[int]bool    // the keys that had their leader on one side and a replica on the other
+}
+
+// times returns how often a try for key k may count at the given time, in a window of an hour or
+// less. Each repair may add up two sides that both have the try. In a plain partition, both have it
+// only if it was replicated across the cut. After a second fault, they can share any earlier try.
+func (s Split) times(k int, t Try, at time.Duration) uint64 {
+	times := uint64(1)
+	for _, c := range s.Cuts {
+		if at >= c.To && (c.Shared[k] && t.Sent <= c.From || s.Loss != nil && t.Sent <= s.To) {
+			times *= 2
+		}
+	}
+	return times
+}
+
+// losses returns all that the limiter may forget.
+func (f Faults) losses() []Loss {
+	if f.Split.Loss == nil {
+		return f.Losses
+	}
+	return append(slices.Clone(f.Losses), *f.Split.Loss)
 }
 
 // oneLeader reports whether key k certainly had one and the same leader throughout s.

@@ -29,6 +29,7 @@ type Finding struct {
 	Denied      uint64
 	Uncounted   uint64 // of at most the limit: what is beyond need not be remembered
 	Overcounted uint64
+	Doubled     uint64 // of Overcounted, as a Split explains it
 	Excused     uint64 // of Over and of Uncounted, as a Loss allows it
 	Starved     uint64 // the same if the nodes had to wait for processors: at least Excused
 	Degraded    bool   // some answer said so
@@ -51,10 +52,12 @@ func (r Rule) Judge(tries []Try, calls []Call, counts []Count, faults Faults) []
 		for _, t := range tries {
 			f.Degraded = f.Degraded || t.Degraded
 		}
-		f.Excused, f.Starved = excused(k, tries, faults.Losses)
-		f.Early, f.Denied = r.denied(tries, calls)
-		f.Uncounted, f.Overcounted = r.miscounted(tries, counts[k])
-		uncounted, _ := r.miscounted(told, counts[k])
+		f.Excused, f.Starved = excused(k, tries, faults.losses())
+		f.Early, f.Denied = r.denied(k, tries, calls, faults.Split)
+		f.Uncounted, f.Overcounted = r.miscounted(k, tries, counts[k], Split{})
+		_, unexplained := r.miscounted(k, tries, counts[k], faults.Split)
+		f.Doubled = f.Overcounted - unexplained
+		uncounted, _ := r.miscounted(k, told, counts[k], Split{})
 		f.Uncounted = max(f.Uncounted, uncounted)
 		out[k] = f
 	}
@@ -109,7 +112,7 @@ func (r Rule) over(tries []Try) (worst uint64) {
 
 // denied is by how many units the calls of a key were denied too early: by what they had
 // been told, and by what may have been counted.
-func (r Rule) denied(tries []Try, calls []Call) (early, denied uint64) {
+func (r Rule) denied(k int, tries []Try, calls []Call, split Split) (early, denied uint64) {
 	for _, c := range calls {
 		if c.Outcome != Denied {
 			continue
@@ -123,7 +126,7 @@ func (r Rule) denied(tries []Try, calls []Call) (early, denied uint64) {
 		}
 		for _, t := range tries {
 			if t.Outcome != Denied && t.Sent <= c.Ended && t.Answered > from {
-				possible += uint64(t.Units)
+				possible += uint64(t.Units) * split.times(k, t, c.Ended)
 			}
 		}
 		need := uint64(r.Limit) + 1 // that a denial of these units takes
@@ -134,14 +137,14 @@ func (r Rule) denied(tries []Try, calls []Call) (early, denied uint64) {
 }
 
 // miscounted compares what the nodes have counted with what was allowed and asked.
-func (r Rule) miscounted(tries []Try, n Count) (uncounted, overcounted uint64) {
+func (r Rule) miscounted(k int, tries []Try, n Count, split Split) (uncounted, overcounted uint64) {
 	var certain, possible uint64
 	for _, t := range tries {
 		if t.Outcome == Allowed && t.Answered <= n.Asked && n.Answered-t.Sent < r.Window {
 			certain += uint64(t.Units)
 		}
 		if t.Outcome != Denied && t.Sent <= n.Answered && t.Answered > n.Asked-r.Window-r.Late {
-			possible += uint64(t.Units)
+			possible += uint64(t.Units) * split.times(k, t, n.Answered)
 		}
 	}
 	return beyond(min(certain, uint64(r.Limit)), n.Used), beyond(n.Used, possible)

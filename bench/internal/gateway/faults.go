@@ -48,6 +48,22 @@ func (l *Load) Split(since time.Duration) {
 	l.faults.Split.Span = audit.Span{From: since, To: l.Log.Now()}
 }
 
+// Cut notes that no packet has passed between some nodes and the others, from since until now. far
+// has the addresses of those nodes by name.
+func (l *Load) Cut(since time.Duration, far map[string]string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	cut := audit.Cut{Span: audit.Span{From: since, To: l.Log.Now()}, Far: map[string]bool{}, Shared: map[int]bool{}}
+	for _, address := range far {
+		cut.Far[address] = true
+	}
+	isFar := func(name string) bool { return far[name] != "" }
+	for k, at := range l.located {
+		cut.Shared[k] = slices.ContainsFunc(at.Copies, func(name string) bool { return isFar(name) != isFar(at.Holder) })
+	}
+	l.faults.Split.Cuts = append(l.faults.Split.Cuts, cut)
+}
+
 // noteMoves adds to moves the keys whose leader changed between two sights of them.
 func noteMoves(moves map[int][]audit.Span, before, after []Sight) {
 	for k, at := range after {
