@@ -12,4 +12,6 @@
 //     answered otherwise, and tries that both sides of a [Split] had cannot explain either.
 //   - uncounted: allowed units that the nodes do not know of.
 //   - overcounted: units that the nodes count though nobody has asked for them.
+//
+// [JudgeQuotas] finds the last two for long windows, which no fault may count twice.
 package audit

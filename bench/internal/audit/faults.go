@@ -25,6 +25,11 @@ type Loss struct {
 	Starved  time.Duration // by how much the span begins earlier if the nodes had to wait for processors
 }
 
+// covers reports whether t may have been decided in the span of l, if that begins so much earlier.
+func (l Loss) covers(t Try, earlier time.Duration) bool {
+	return t.Sent <= l.To && t.Answered >= l.From-earlier
+}
+
 // A Split is a network partition. It lasts from the first cut until all nodes agree again, and any
 // key can have a leader on each side meanwhile.
 type Split struct {

@@ -79,7 +79,7 @@ func asTries(calls []Call) []Try {
 func excused(k int, tries []Try, losses []Loss) (units, starved uint64) {
 	for _, t := range tries {
 		in := func(l Loss, earlier time.Duration) bool {
-			return l.Keys[k] && t.Outcome == Allowed && t.Sent <= l.To && t.Answered >= l.From-earlier
+			return l.Keys[k] && t.Outcome == Allowed && l.covers(t, earlier)
 		}
 		if slices.ContainsFunc(losses, func(l Loss) bool { return in(l, 0) }) {
 			units += uint64(t.Units)

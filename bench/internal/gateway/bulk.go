@@ -82,7 +82,11 @@ func (d *Desk) each(ctx context.Context, c *Circle, ask []int, units []uint32) (
 func (d *Desk) batch(ctx context.Context, c *Circle, turn int, part []int, units []uint32, outcomes map[int]audit.Outcome) (some error) {
 	req := &sluicev1.CheckBatchRequest{}
 	for _, k := range part {
-		req.Checks = append(req.Checks, &sluicev1.CheckRequest{Key: d.Keys.Names[k], Tier: d.Tier, Cost: &units[k]})
+		check := &sluicev1.CheckRequest{Key: d.Keys.Names[k], Tier: d.Tier, Cost: &units[k]}
+		if d.idempotent {
+			check.IdempotencyKey = check.Key
+		}
+		req.Checks = append(req.Checks, check)
 		outcomes[k] = audit.Failed
 	}
 	began := d.Log.Now()
@@ -96,7 +100,7 @@ func (d *Desk) batch(ctx context.Context, c *Circle, turn int, part []int, units
 	err := c.Ask(ctx, turn, func(ctx context.Context, address string, node sluicev1.RateLimiterServiceClient) error {
 		tries := make([]int, len(part))
 		for i, k := range part {
-			tries[i] = d.Log.Send(k, address, units[k])
+			tries[i] = d.Log.SendIdempotent(k, address, units[k], req.Checks[i].GetIdempotencyKey())
 		}
 		resp, err := node.CheckBatch(ctx, req)
 		if err == nil && len(resp.GetResults()) != len(part) {
@@ -121,6 +125,7 @@ const Bulk = -1
 // A Sight is the answer of the operators' service about a key.
 type Sight struct {
 	Count      audit.Count
+	Exact      bool
 	Partition  uint32
 	Holder     string
 	Generation string
@@ -166,6 +171,7 @@ func (d *Desk) inspectOne(ctx context.Context, admin adminv1.AdminServiceClient,
 		if err == nil && len(r.GetWindows()) == 1 && r.GetPlacement().GetHolder() != "" {
 			return Sight{
 				Count:     audit.Count{Asked: asked, Answered: d.Log.Now(), Used: r.GetWindows()[0].GetUsed()},
+				Exact:     r.GetExactness() == adminv1.Exactness_EXACTNESS_EXACT,
 				Partition: r.GetPlacement().GetPartition(), Holder: r.GetPlacement().GetHolder(), Generation: r.GetPlacement().GetGeneration(), Copies: r.GetPlacement().GetCopies(),
 			}, nil
 		}

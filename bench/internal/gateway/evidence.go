@@ -13,9 +13,10 @@ import (
 
 // Evidence is what an audit has found. Whether that is within the bounds is for others to say.
 type Evidence struct {
-	Keys     []KeyEvidence
-	Leases   Leases
-	Problems []string // what the cluster has failed to do during the audit
+	Keys      []KeyEvidence
+	Customers []KeyEvidence // with quotas
+	Leases    Leases
+	Problems  []string // what the cluster has failed to do during the audit
 }
 
 // KeyEvidence is what an audit has found of one key.
@@ -33,6 +34,11 @@ type KeyEvidence struct {
 func (l *Load) Audit(ctx context.Context, c *Circle, nodes []adminv1.AdminServiceClient) (e Evidence, err error) {
 	if l.workers != nil {
 		if err := l.auditReservations(ctx, c, nodes, &e); err != nil {
+			return e, err
+		}
+	}
+	if l.customers != nil {
+		if e.Customers, err = l.customers.audit(ctx, c, nodes, l.faults); err != nil {
 			return e, err
 		}
 	}

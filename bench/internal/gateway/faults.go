@@ -48,6 +48,18 @@ func (l *Load) Split(since time.Duration) {
 	l.faults.Split.Span = audit.Span{From: since, To: l.Log.Now()}
 }
 
+// LoseSplit notes that the split had a second fault. The nodes may forget what they allowed during
+// it, and in the time last before it. Call it after Split.
+func (l *Load) LoseSplit(last time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	split := &l.faults.Split
+	split.Loss = &audit.Loss{Keys: map[int]bool{}, From: split.From - last, To: split.To, Starved: starved}
+	for k := range l.located {
+		split.Loss.Keys[k] = true
+	}
+}
+
 // Cut notes that no packet has passed between some nodes and the others, from since until now. far
 // has the addresses of those nodes by name.
 func (l *Load) Cut(since time.Duration, far map[string]string) {

@@ -29,6 +29,7 @@ type Desk struct {
 	Log  *audit.Log
 
 	defaultTier string // Inspect names it, or the node would query all others for each key's tier
+	idempotent  bool   // Fill sends each key's name as the idempotency key, so a second Fill repeats the first
 }
 
 // Aware is a gateway with the Go client, which knows where keys are decided.

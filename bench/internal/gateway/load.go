@@ -64,6 +64,7 @@ type Config struct {
 	Rate      int           // checks a second
 	Impatient bool          // half of the checks are of that group
 	Reserves  bool          // workers reserve units besides, of keys of their own
+	Quotas    bool          // customers with quotas send checks too; the policy must end with QuotaPolicy
 	LeadIn    time.Duration // until the first lease is released
 	Seed      uint64
 }
@@ -79,6 +80,8 @@ type Load struct {
 	runs     *Runs
 	workers  *Workers // nil: nothing is reserved
 	reserved []audit.Reservation
+
+	customers *customers // nil: there are no quotas
 
 	mu      sync.Mutex // lets Locate and Lose run at the same time
 	located []Sight    // by key: as Locate has found them
@@ -116,6 +119,11 @@ func Open(ctx context.Context, c Config) (_ *Load, err error) {
 		desk := &Desk{Keys: NameKeys(reservedTier, reservedKeys), Tier: reservedTier, Log: l.Log.Sibling()}
 		l.workers = &Workers{Desk: desk, Client: l.clients[Patient].Client, Circle: l.Circle, Seed: c.Seed}
 	}
+	if c.Quotas {
+		if l.customers, err = l.openCustomers(ctx); err != nil {
+			return nil, err
+		}
+	}
 	if err := l.runs.Acquire(ctx); err != nil {
 		return nil, err
 	}
@@ -144,6 +152,9 @@ func (l *Load) Run(ctx context.Context) error {
 	all.Go(func() { l.runs.Hold(ctx) })
 	if l.workers != nil {
 		all.Go(func() { l.reserved = l.workers.Run(ctx) })
+	}
+	if l.customers != nil {
+		all.Go(func() { l.customers.traffic.Run(ctx) })
 	}
 	_ = Wait(ctx, l.config.LeadIn) // if ctx ends, Release returns at once
 	return l.runs.Release(ctx)

@@ -14,12 +14,16 @@ type Allowance int
 
 // The allowances.
 const (
-	Nothing     Allowance = iota
-	LostAnswers           // what the lost nodes decided in their last moments
-	LateAnswers           // the same of a node that fell silent, which still knows of it: no hit is forgotten
-	Orphans               // LostAnswers, and all if the key's holder and copies died together
-	Twice                 // the limit again, and no hit is forgotten
+	Nothing      Allowance = iota
+	LostAnswers            // what the lost nodes decided in their last moments
+	LateAnswers            // the same of a node that fell silent, which still knows of it: no hit is forgotten
+	Orphans                // LostAnswers, and all if the key's holder and copies died together
+	Twice                  // the limit again, and no hit is forgotten
+	SplitAnswers           // what the nodes decided during a split with a second fault, which they may also forget
 )
+
+// Splits reports whether a is for a cluster whose sides decide separately.
+func (a Allowance) Splits() bool { return a == Twice || a == SplitAnswers }
 
 // Denials say when a key may be denied before its callers were told of its whole limit.
 type Denials int
@@ -52,13 +56,16 @@ const (
 )
 
 // Bounds are what must hold in a disturbance. With the zero value only calls with a deadline of 50 ms may fail, and nothing may be
-// lost. No bounds allow nodes to count what nobody has asked for.
+// lost. No bounds allow a quota to count more than its customer has sent.
 type Bounds struct {
 	Over     Allowance
 	Forgets  uint64 // units of all keys together that may be forgotten besides, where nobody knows whose keys they are
 	Denials  Denials
 	Failures Failures
 	Leases   LeaseLoss
+
+	// Doubles says that a short window may still count requests twice that both sides of a split had.
+	Doubles bool
 
 	// MayOverload says that on a busy machine, the disturbance leaves a node so little CPU time that
 	// it rejects calls. That explains only the calls that a node rejected as overloaded.
@@ -78,7 +85,7 @@ func (b Bounds) excess(f audit.Finding, orphan bool) (over, uncounted uint64) {
 	switch {
 	case b.Over == Orphans && orphan && f.Degraded:
 		return 0, 0
-	case b.Over == Orphans, b.Over == LostAnswers:
+	case b.Over == Orphans, b.Over == LostAnswers, b.Over == SplitAnswers:
 		more, forgotten = f.Excused, f.Excused
 	case b.Over == LateAnswers:
 		more = f.Excused
@@ -105,6 +112,7 @@ func (b Bounds) Judge(r *Result) {
 	if r.Overcounted > 0 {
 		r.Break("counted out of nothing: %d units", r.Overcounted)
 	}
+	r.judgeQuotas()
 	if b.Denials != DeniedAnyway && r.Denied > 0 {
 		r.Break("falsely denied: %d units beyond tries that may have been counted", r.Denied)
 	} else if b.Denials == DeniedNever && r.Early > 0 {

@@ -25,6 +25,7 @@ func TestExcess(t *testing.T) {
 		{"a split doubles", Twice, audit.Finding{Over: gateway.Limit}, false, 0, 0},
 		{"and no more", Twice, audit.Finding{Over: gateway.Limit + 1}, false, 1, 0},
 		{"a split forgets nothing", Twice, audit.Finding{Uncounted: 1}, false, 0, 1},
+		{"a second fault may forget the split", SplitAnswers, audit.Finding{Over: 4, Uncounted: 5, Excused: 3}, false, 1, 2},
 		{"an orphan starts again", Orphans, audit.Finding{Over: 55, Uncounted: 20, Degraded: true}, true, 0, 0},
 		{"but says so", Orphans, audit.Finding{Over: 55, Uncounted: 20}, true, 55, 20},
 		{"no other key does", Orphans, audit.Finding{Over: 5, Uncounted: 2, Excused: 1, Degraded: true}, false, 4, 1},
@@ -94,6 +95,16 @@ func TestOnlyLastMomentsAreExplainedByABusyMachine(t *testing.T) {
 	}
 	if r := judge(starved, audit.Finding{Over: 1}); len(r.Broken) != 1 || len(r.Slow) != 0 {
 		t.Errorf("broken: %q, slow: %q, want it to be broken", r.Broken, r.Slow)
+	}
+}
+
+func TestOnlySomeSplitsMayLeaveRequestsDoubled(t *testing.T) {
+	for doubles, want := range map[bool]uint64{false: 5, true: 2} {
+		var r Result
+		key := gateway.KeyEvidence{Finding: audit.Finding{Overcounted: 5, Doubled: 3}}
+		if r.Add(gateway.Evidence{Keys: []gateway.KeyEvidence{key}}, Bounds{Doubles: doubles}, 0, audit.Never); r.Overcounted != want {
+			t.Errorf("Doubles %v: %d units are overcounted, want %d", doubles, r.Overcounted, want)
+		}
 	}
 }
 

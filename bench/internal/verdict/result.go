@@ -32,6 +32,7 @@ type Result struct {
 	Answered    time.Duration       `json:"all_answered_after_ns"`
 	Agreed      time.Duration       `json:"all_agreed_after_ns"`
 	Leases      gateway.Leases      `json:"leases"`
+	Quotas      Quotas              `json:"quotas,omitzero"`
 	Others      float64             `json:"processors_of_other_programs"` // a share; 0 also if it is not known
 	Stalled     time.Duration       `json:"machine_stood_still_ns"`       // at most; 0 or less if it is not known
 
@@ -87,6 +88,13 @@ func (r *Result) Add(e gateway.Evidence, b Bounds, from, to time.Duration) {
 			}
 		}
 	}
+	var customers []string
+	for _, k := range e.Customers {
+		if r.Quotas.add(k, b) {
+			customers = append(customers, fmt.Sprintf("%s: %+v; in the end %v, exact: %v", k.Name, k.Finding, k.After, k.After.Exact))
+		}
+	}
+	r.Details = append(r.Details, customers[:min(maxDetails, len(customers))]...)
 	slices.Sort(latencies)
 	r.P99, r.Longest = stat.Quantile(latencies, 0.99), stat.Quantile(latencies, 1)
 	r.Details = slices.Concat(r.Details, wrong[:min(maxDetails, len(wrong))], e.Leases.Problems[:min(maxDetails, len(e.Leases.Problems))])
@@ -101,6 +109,9 @@ func (r *Result) addKey(k gateway.KeyEvidence, b Bounds) (wrong bool) {
 	r.Over = Units{r.Over.All + k.Over, r.Over.Excess + over, r.Over.Starved + overStarved}
 	r.Uncounted = Units{r.Uncounted.All + k.Uncounted, r.Uncounted.Excess + uncounted, r.Uncounted.Starved + uncountedStarved}
 	r.Excused += k.Excused
+	if b.Doubles {
+		k.Overcounted -= k.Doubled
+	}
 	r.Overcounted += k.Overcounted
 	r.Early += k.Early
 	r.Denied += k.Denied
@@ -115,7 +126,8 @@ failed    calls with a deadline of 5 s / of 50 ms
 p99, max  how long calls with a deadline of 5 s took, from the disturbance on
 answered  until a sample of keys was answered again, and stayed so
 agreed    from the last change until all nodes agreed, and all partitions were held and copied
-counts    units that were allowed and not counted / counted and not asked for
+counts    units that were allowed and not counted / counted and not asked for, apart from what
+          a split may count twice
 leases    lost / doubled / left after all were released
 others    share of the processors that other programs had
 stalls    how long the machine ran nothing at all, at most: a call that began then took as long
@@ -142,6 +154,7 @@ func WriteTable(w io.Writer, results []Result) {
 			r.Uncounted.All, r.Overcounted, r.Leases.Lost, r.Leases.Doubled, r.Leases.Left, others, Span(max(r.Stalled, 0)), verdict)
 	}
 	t.Flush()
+	writeQuotas(w, results)
 	writeSickNodes(w, results)
 }
 
