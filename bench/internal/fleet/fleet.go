@@ -32,6 +32,7 @@ type Config struct {
 	Env        []string      // further variables, NAME=value
 	Wrapper    []string      // a command that replaces itself with the node, such as taskset; nil: none
 	MinMembers int           // 0: the node's default
+	Zones      int           // the nodes are in so many zones, in turn; 0: they have none
 	Kept       bool          // each node keeps its counts on disk, see Node.DataDir
 	Network    *Network      // nil: all nodes are on loopback, and keep their addresses
 	Standard   bool          // node N has the default ports at 127.0.0.N, as in deploy/gateways; call [OwnLoopback] first
@@ -71,6 +72,9 @@ func New(c Config) (_ *Fleet, err error) {
 			return f, err
 		}
 		n := &Node{Name: fmt.Sprintf("n%d", i+1), Binary: c.Binary, place: p, fleet: f, admin: admin}
+		if c.Zones > 0 {
+			n.Zone = fmt.Sprintf("z%d", i%c.Zones+1)
+		}
 		f.Nodes = append(f.Nodes, n)
 		if c.Tokens {
 			if err := n.writeOwnFiles(policy); err != nil {

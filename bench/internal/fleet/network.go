@@ -21,6 +21,8 @@ import (
 //
 //	this program ── bridge gateways ══ the nodes' namespaces ══ bridge peers
 //
+// The nodes of a zone that is cut off are on the bridge far instead of peers. Only one zone can be cut off at a time.
+//
 // Nodes find each other as pods do: by a name in DNS, which learns of a change late, and at a new address after each start.
 // All of it is inside the namespaces of [Isolated], so it changes nothing of the machine, and ends with the program.
 type Network struct {
@@ -62,7 +64,9 @@ func NewNetwork() (*Network, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := ip("link set lo up", "link add gateways up type bridge", "link add peers up type bridge", "addr add "+ownAddress+"/16 dev gateways"); err != nil {
+	err = ip("link set lo up", "link add gateways up type bridge", "link add peers up type bridge", "link add far up type bridge",
+		"addr add "+ownAddress+"/16 dev gateways")
+	if err != nil {
 		return nil, err
 	}
 	w := new(Network)
@@ -142,9 +146,14 @@ func (n *Node) Mislead(t nameserver.Trouble, lasts time.Duration) {
 	n.fleet.config.Network.dns.Trouble(netip.MustParseAddrPort(n.place.grpc).Addr(), t)
 }
 
-// CutPeers drops all packets between the node and the others, without an error for either side. Gateways still reach it.
+// CutPeers drops all packets between the node and the others, without an error for either side. Gateways still reach it, and so
+// do the other nodes of its zone that are cut off.
 func (n *Node) CutPeers() error {
+	n.cutOff.Store(true)
 	n.answers.Store(false)
+	if n.Zone != "" {
+		return ip("link set " + n.place.cable("peers") + " master far")
+	}
 	return ip("link set " + n.place.cable("peers") + " down")
 }
 
@@ -155,8 +164,9 @@ func (n *Node) Cut() error {
 
 // Mend ends CutPeers and Cut.
 func (n *Node) Mend() error {
-	err := ip("link set "+n.place.cable("peers")+" up", "link set "+n.place.cable("gateways")+" up")
-	n.answers.Store(err == nil)
+	err := ip("link set "+n.place.cable("peers")+" master peers up", "link set "+n.place.cable("gateways")+" up")
+	n.cutOff.Store(false)
+	n.answers.Store(err == nil && n.Runs())
 	return err
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -33,11 +34,13 @@ type place struct {
 // A Node is a node of a Fleet, running or not.
 type Node struct {
 	Name   string
+	Zone   string // "": none
 	Binary string // of sluice, for its next start; at first Config.Binary
 	place  place
 	fleet  *Fleet
 
 	answers atomic.Bool      // it runs, and is neither paused nor cut off
+	cutOff  atomic.Bool      // by CutPeers, also while it doesn't run
 	program *process.Program // nil: it never ran
 	spent   time.Duration    // processor time of its former processes
 	admin   *grpc.ClientConn
@@ -61,6 +64,9 @@ func (n *Node) Admin() adminv1.AdminServiceClient {
 // Answers reports whether the node runs and was not paused or cut off.
 func (n *Node) Answers() bool { return n.answers.Load() }
 
+// Runs reports whether the node has a process, even one that is paused or cut off.
+func (n *Node) Runs() bool { return !n.ended() }
+
 // LogFile is where what the node writes is kept.
 func (n *Node) LogFile() string { return filepath.Join(n.fleet.config.Dir, n.Name+".log") }
 
@@ -80,7 +86,7 @@ func (n *Node) Start(ctx context.Context) error {
 		state, err := n.state(ask)
 		cancel()
 		if state == adminv1.NodeState_NODE_STATE_SERVING || state == adminv1.NodeState_NODE_STATE_REFUSING {
-			n.answers.Store(true)
+			n.answers.Store(!n.cutOff.Load())
 			return nil
 		}
 		select {
@@ -91,6 +97,12 @@ func (n *Node) Start(ctx context.Context) error {
 		case <-time.After(20 * time.Millisecond):
 		}
 	}
+}
+
+// AcceptCounts runs `sluice usage accept` against the node.
+func (n *Node) AcceptCounts(ctx context.Context) error {
+	_, err := process.Output(exec.CommandContext(ctx, n.Binary, "usage", "accept", "--admin", n.place.admin))
+	return err
 }
 
 // QuickReconnect lets a connection find a node soon after that has started.
@@ -145,6 +157,9 @@ func (n *Node) args() []string {
 	args = append(args, n.joinArgs()...)
 	if c.Kept {
 		args = append(args, "--data-dir", n.DataDir())
+	}
+	if n.Zone != "" {
+		args = append(args, "--zone", n.Zone)
 	}
 	if c.MaxKeys > 0 {
 		args = append(args, "--max-keys", strconv.Itoa(c.MaxKeys))
