@@ -23,9 +23,12 @@ type disturbance struct {
 	network    networkUse
 	dns        nameserver.Trouble // of all nodes at their first start
 	kept       bool               // nodes keep their counts on disk
+	restored   bool               // all nodes restart before the load, so that their partitions come from disk
 	faultyDisk bool               // the first node's disk can hang; it is mounted in the network's namespaces
 	packetLoss bool               // the play drops packets
 	previous   bool               // nodes begin with the earlier build
+	zoned      bool               // nodes are in three zones
+	quotas     bool               // the load has customers with quotas too
 	reserves   bool               // the load has reservations too
 
 	short bool // it is part of the short form
@@ -91,31 +94,53 @@ var (
 	slowedAndKilled = bounds{Aside: slowed.Aside, Over: verdict.LostAnswers}
 )
 
+// A zone that is cut off counts every request. With a second fault, one side's requests may be
+// forgotten, and with them its leases and releases.
+var (
+	zoneCut     = bounds{Over: verdict.Twice, Doubles: true, Failures: verdict.AllFail, Agreed: 15 * time.Second}
+	secondFault = bounds{Over: verdict.SplitAnswers, Doubles: true, Failures: verdict.AllFail, Leases: verdict.LeasesLost, Agreed: zoneCut.Agreed}
+)
+
+// inZones completes a disturbance that cuts a zone off.
+func inZones(d disturbance) disturbance {
+	d.zoned, d.quotas, d.network, d.once = true, true, needed, true
+	return d
+}
+
 // chaos shows the bounds of docs/cluster.md.
 var chaos = []disturbance{
 	{name: "join-1-2", play: scale(2), bounds: planned, nodes: 1, spare: 1},
 	{name: "join-2-3", play: scale(3), bounds: planned, nodes: 2, spare: 1, short: true},
 	{name: "join-3-4", play: scale(4), bounds: planned, spare: 1},
-	{name: "stop", play: stop, bounds: planned, short: true},
-	{name: "rolling-restart", play: rollingRestart, bounds: planned},
-	{name: "kill", play: kill, bounds: bounds{Over: verdict.LostAnswers, Answered: time.Second}, short: true},
+	{name: "stop", play: stop, bounds: planned, quotas: true, short: true},
+	{name: "rolling-restart", play: rollingRestart, bounds: planned, quotas: true},
+	{name: "kill", play: kill, bounds: bounds{Over: verdict.LostAnswers, Answered: time.Second}, quotas: true, short: true},
 	{name: "kill-quiet", play: killQuiet, bounds: bounds{Answered: time.Second}},
-	{name: "kill-restart", play: killRestart, bounds: bounds{Over: verdict.LostAnswers, Answered: 2 * time.Second}},
-	{name: "pause", play: pause, bounds: bounds{Over: verdict.LateAnswers, Answered: 1500 * time.Millisecond}, short: true},
-	{name: "gone", play: gone, bounds: bounds{Over: verdict.LostAnswers, Answered: 2 * time.Second}, network: needed},
+	{name: "kill-restart", play: killRestart, bounds: bounds{Over: verdict.LostAnswers, Answered: 2 * time.Second}, quotas: true},
+	{name: "pause", play: pause, bounds: bounds{Over: verdict.LateAnswers, Answered: 1500 * time.Millisecond}, quotas: true, short: true},
+	{name: "gone", play: gone, bounds: bounds{Over: verdict.LostAnswers, Answered: 2 * time.Second}, network: needed, quotas: true},
 	{
 		name: "all", play: killAll, kept: true, short: true, long: true,
 		bounds: bounds{Over: verdict.LostAnswers, Denials: verdict.DeniedAnyway, Failures: verdict.AllFail, Leases: verdict.ReleasesForgotten},
 	},
 	{name: "two-of-five", play: killTwo, bounds: bounds{Over: verdict.Orphans, Denials: verdict.DeniedAnyway}, nodes: 5},
 	{
-		name: "split", play: split, network: needed,
+		name: "split", play: split, network: needed, quotas: true,
 		bounds: bounds{Over: verdict.Twice, Failures: verdict.AllFail, Agreed: 15 * time.Second},
 	},
 	{
-		name: "split-min-members", play: split, network: needed, minMembers: 2,
+		name: "split-min-members", play: split, network: needed, minMembers: 2, quotas: true,
 		bounds: bounds{Failures: verdict.AllFail, Agreed: 15 * time.Second},
 	},
+	inZones(disturbance{name: "split-zone", play: splitZone(), bounds: zoneCut, nodes: 6}),
+	inZones(disturbance{name: "flap", play: flap, bounds: secondFault}),
+	inZones(disturbance{name: "flap-disks", play: flap, bounds: secondFault, kept: true, restored: true}),
+	inZones(disturbance{name: "split-restart", play: splitZone(evict), bounds: secondFault, nodes: 6}),
+	inZones(disturbance{name: "split-restart-disks", play: splitZone(evict), bounds: secondFault, kept: true, restored: true}),
+	inZones(disturbance{name: "split-crash", play: splitZone(killRestart), bounds: secondFault, nodes: 6}),
+	inZones(disturbance{name: "split-crash-disks", play: splitZone(killRestart), bounds: secondFault, kept: true, restored: true}),
+	inZones(disturbance{name: "split-join", play: splitZone(joinSpares), bounds: secondFault, spare: 2, short: true}),
+	inZones(disturbance{name: "split-join-disks", play: splitZone(joinSpares), bounds: secondFault, spare: 2, kept: true}),
 	{name: "reservations", play: comeAndGo, bounds: bounds{Over: verdict.LostAnswers}, spare: 1, reserves: true, short: true, long: true},
 	{name: "busy", play: busy, spare: 1, long: true},
 	{name: "hostile", play: hostile, bounds: bounds{Longest: time.Second}, nodes: 1, long: true},

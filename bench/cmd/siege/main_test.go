@@ -50,7 +50,7 @@ func TestWindows(t *testing.T) {
 
 func TestDisturbancesAreBounded(t *testing.T) {
 	for _, d := range slices.Concat(chaos, rehearse) {
-		if d.bounds.Over == verdict.Twice && d.minMembers > 1 {
+		if d.bounds.Over.Splits() && d.minMembers > 1 {
 			t.Errorf("%s: a side that refuses admits nothing twice", d.name)
 		}
 		if d.bounds.Failures == verdict.AllFail && d.bounds.Agreed == 0 && !d.kept {
@@ -59,7 +59,7 @@ func TestDisturbancesAreBounded(t *testing.T) {
 		if (d.packetLoss || d.faultyDisk) && d.network != needed {
 			t.Errorf("%s would change the machine's own firewall or mounts", d.name)
 		}
-		if d.short && d.network == needed {
+		if d.short && d.network == needed && !d.bounds.Over.Splits() { // there is no other way to split a cluster
 			t.Errorf("%s is part of the short form, and is left out on machines without namespaces", d.name)
 		}
 	}

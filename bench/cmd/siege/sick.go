@@ -191,7 +191,7 @@ func (s *stage) awaitAllServing(ctx context.Context, timeout time.Duration) erro
 
 // checkOnlySickAside applies to every disturbance, including those that make no node sick.
 func (s *stage) checkOnlySickAside() {
-	var sick []string
+	sick := names(s.flapping)
 	if s.sick != nil {
 		sick = append(sick, s.sick.Name)
 	}

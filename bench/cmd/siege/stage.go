@@ -34,8 +34,9 @@ type stage struct {
 
 	network  *fleet.Network // nil: nodes are on loopback
 	fleet    *fleet.Fleet
-	sick     *fleet.Node // nil: no node was made slow
-	disk     *disk.Disk  // the first node's, if the disturbance has faultyDisk
+	sick     *fleet.Node   // nil: no node was made slow
+	flapping []*fleet.Node // their link keeps failing, so they may be set aside too
+	disk     *disk.Disk    // the first node's, if the disturbance has faultyDisk
 	load     *gateway.Load
 	probe    *probe
 	marks    []time.Duration // when something was done to nodes, by the clock of the load's log
@@ -112,6 +113,12 @@ func (s *stage) run(ctx context.Context) (err error) {
 		Binary: o.binary, Dir: s.dir(), Nodes: cmp.Or(d.nodes, 3) + d.spare, Policy: gateway.Policy(s.window),
 		MinMembers: max(d.minMembers, o.minMembers), Network: s.network, Kept: d.kept, Ready: startTimeout,
 	}
+	if d.zoned {
+		config.Zones = zones
+	}
+	if s.hasQuotas() {
+		config.Policy += gateway.QuotaPolicy(time.Now())
+	}
 	if d.previous {
 		config.Binary = o.previous
 		config.Policy += "call_limits: {}\n" // only here, as it makes each Inspect ask all nodes
@@ -132,10 +139,18 @@ func (s *stage) run(ctx context.Context) (err error) {
 	if err := s.assemble(ctx, s.fleet.Nodes[:config.Nodes-d.spare]); err != nil {
 		return fmt.Errorf("the first start: %w", err)
 	}
+	if d.restored {
+		if err := s.restart(ctx, s.fleet.Answering()...); err != nil {
+			return fmt.Errorf("the restart before the load: %w", err)
+		}
+	}
 	if s.load, err = s.openLoad(ctx); err != nil {
 		return fmt.Errorf("before the disturbance: %w", err)
 	}
 	defer s.load.Close()
+	if err := s.acceptCounts(ctx); err != nil {
+		return fmt.Errorf("before the disturbance: %w", err)
+	}
 	if s.probe, err = newProbe(s.fleet, s.load, s.random); err != nil {
 		return err
 	}
@@ -162,6 +177,20 @@ func (s *stage) closeFleet() error {
 // are degraded, and only the counter lostPartitions shows what was lost.
 func (s *stage) covered() bool { return s.window <= time.Minute }
 
+// hasQuotas reports whether the load has customers with quotas. It has none with a covered window, because nodes merge counts
+// differently if their histories cover the policy's longest window, and that must be tested too.
+func (s *stage) hasQuotas() bool { return s.disturbance.quotas && !s.covered() }
+
+// acceptCounts makes the quotas exact, so that the audit sees whether a loss is reported. A new cluster's counts are degraded.
+func (s *stage) acceptCounts(ctx context.Context) error {
+	if !s.hasQuotas() {
+		return nil
+	}
+	return poll(ctx, settleTimeout, func() error {
+		return errors.Join(s.fleet.Nodes[0].AcceptCounts(ctx), s.load.CheckQuotasExact(ctx, admins(s.fleet.Answering())))
+	})
+}
+
 // leadIn returns for how long there is load before the disturbance.
 func (s *stage) leadIn() time.Duration { return byForm(s.options, 2*time.Second, time.Second/2) }
 
@@ -171,7 +200,7 @@ func (s *stage) openLoad(ctx context.Context) (*gateway.Load, error) {
 	c := gateway.Config{
 		Target: strings.Join(nodes, ","), Addresses: nodes, DialOptions: []grpc.DialOption{fleet.QuickReconnect},
 		Prefix: "key", Keys: s.options.keys, Window: s.window, Rate: s.options.rate, Impatient: true, Reserves: s.disturbance.reserves,
-		LeadIn: s.leadIn(), Seed: s.random.Uint64(),
+		Quotas: s.hasQuotas(), LeadIn: s.leadIn(), Seed: s.random.Uint64(),
 	}
 	if s.covered() {
 		// So few keys that the load keeps them at their limit.
@@ -200,9 +229,7 @@ func (s *stage) disturb(ctx context.Context) error {
 	s.check(s.disturbance.play(ctx, s))
 	s.to = now() + byForm(s.options, 5*time.Second, 2*time.Second)
 	s.check(s.settle(ctx))
-	if s.disturbance.bounds.Over == verdict.Twice {
-		s.load.Split(s.from)
-	}
+	s.noteSplit()
 	if len(s.marks) > 0 {
 		s.result.Agreed = now() - s.marks[len(s.marks)-1]
 	}
@@ -266,7 +293,7 @@ func (s *stage) audit(ctx context.Context, empty uint64) error {
 	b.Judge(r)
 	s.checkHonest(evidence.Keys)
 	emptyNow, err := s.fleet.Counter(ctx, lostPartitions)
-	if emptyNow > empty && b.Over != verdict.Orphans && b.Over != verdict.Twice {
+	if emptyNow > empty && b.Over != verdict.Orphans && !b.Over.Splits() {
 		r.Break("%d partitions were begun with nothing, though a holder or a copy of each lived", emptyNow-empty)
 	}
 	if len(r.Broken)+len(r.Slow) == 0 {
@@ -282,7 +309,7 @@ func (s *stage) checkHonest(keys []gateway.KeyEvidence) {
 	var needless, silent []string
 	over := s.disturbance.bounds.Over
 	for _, k := range keys {
-		if k.Degraded && !k.Orphan && s.covered() && over != verdict.Twice {
+		if k.Degraded && !k.Orphan && s.covered() && !over.Splits() {
 			needless = append(needless, k.Name)
 		}
 		if !k.Degraded && k.Orphan && over == verdict.Orphans {
