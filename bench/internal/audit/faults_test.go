@@ -38,3 +38,13 @@ func TestWhatASplitMayCountTwice(t *testing.T) {
 		t.Errorf("counted three times: %+v, want %+v", got, want)
 	}
 }
+
+func TestOnlyASecondFaultMayForgetASplit(t *testing.T) {
+	tries := []Try{try(5*sec, 1, Allowed), try(15*sec, 2, Allowed)}
+	for loss, want := range map[*Loss]uint64{nil: 0, {Keys: map[int]bool{0: true}, From: 10 * sec, To: 22 * sec}: 2} {
+		faults := Faults{Split: Split{Span: Span{10 * sec, 22 * sec}, Loss: loss}}
+		if got := rule.Judge(tries, nil, []Count{{Asked: 25 * sec, Answered: 25 * sec, Used: 1}}, faults)[0]; got.Excused != want {
+			t.Errorf("loss %+v: %d units may be forgotten, want %d", loss, got.Excused, want)
+		}
+	}
+}
