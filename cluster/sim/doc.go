@@ -24,7 +24,9 @@
 //   - A count that an operator has set is neither undone nor added to the old one, in whichever order the disks come back.
 //   - A table reports that it is full only if it is, and no settlement takes it beyond its limit on keys.
 //
-// During a split, and for a while after it, some of this need not hold: see ledger.allowErrors.
+// During a split, and for a while after it, some of this need not hold: see ledger.allowErrors. But no split
+// counts a unit twice in a calendar window or a long one. TestBilling checks that for customers with weeks of
+// usage, while links flap and nodes restart, crash and join.
 //
 // A run is given by its seed: the same seed always gives the same run, and a failure prints it. Most seeds
 // use a naive store, which can name each unit that is lost or counted twice. The others use the limiter.Table
@@ -53,11 +55,12 @@
 //
 // Only the files today_* call machines, tables and codecs. Each of their top-level names begins with "today". The script
 // testdata/base/prepare takes the same files of BASE, renames those to "base", and builds them on the packages of BASE. So no
-// change of today's code reaches the old side. If the simulation needs more of a version than the
-// files of BASE offer, a folder in testdata/base that is named after the commit has replacements.
+// change of today's code reaches the old side. Only a file that BASE lacks is taken from today.
+// If others must differ, a folder in testdata/base that is named after the commit has replacements.
 //
-// Both versions must keep the same promises. Only today's nodes get calls for calendar windows, but the
-// old side must carry those counts exactly.
+// Both versions must keep the same promises, except that the old one may count a unit twice after a split.
+// Outside TestBilling only today's nodes get calls for calendar windows, but the old side must carry those
+// counts exactly.
 //
 // # Files
 //
@@ -79,6 +82,7 @@
 //	restart, disk, forks   nodes with disks, which all end at once and start again
 //	late                   what a node that starts late must bring
 //	setusage               an operator who sets counts, and what is checked of them after restarts
+//	billing, incidents     customers with weeks of usage, the incidents of a month, and the bounds of their bills
 //	trace                  the last lines of what happened
 //
 // The stories in testdata are scripts of single clusters, with what happens in them: see TestStories.
