@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
@@ -281,13 +282,15 @@ func (a *account) verify(i int, b bill, in *incident) error {
 			shown, confirmed = max(shown, r.shown[i]), confirmed+r.least
 		}
 	}
+	onlyChecks := a.key.n < reservingCustomer
 	switch {
-	case got > most && !in.hadBase:
+	case in.hadBase && !onlyChecks: // the release before may lose refunds and corrections
+	case got > most && (!in.hadBase || in.isSimple):
 		return fmt.Errorf("it has used %d at most", most)
 	case a.meddled:
 	case got < a.earlier[i]:
-		return fmt.Errorf("earlier usage is lost")
-	case got < shown:
+		return errors.New("earlier usage is lost")
+	case got < shown && !in.hadBase:
 		return fmt.Errorf("one side had %d", shown)
 	case got < confirmed && in.isSimple:
 		return fmt.Errorf("it has used %d at least", confirmed)

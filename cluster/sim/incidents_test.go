@@ -25,7 +25,7 @@ type incident struct {
 	isSimple   bool // it has a single fault, and must lose no confirmed request
 	happen     func(*billing)
 
-	hadBase bool // a node of the release before took part, which may count anything twice
+	hadBase bool // a node has run the release before, which may count anything twice after a second fault
 }
 
 var incidents = []incident{
@@ -100,16 +100,13 @@ func (b *billing) suffer(in incident) {
 		return
 	}
 	w.logf("next: %s", in.name)
-	hasBase := func() bool { return slices.ContainsFunc(w.nodes, (*node).isBase) }
-	in.hadBase = hasBase()
-	changes := w.upgrades + w.waysBack
 	b.begin()
 	b.wait(200*time.Millisecond, 2*time.Second)
 	in.happen(b)
 	b.wait(0, time.Second)
 	b.sending = false
 	b.awaitCalm("after " + in.name)
-	in.hadBase = in.hadBase || w.upgrades+w.waysBack > changes
+	in.hadBase = w.upgrades > 0 || slices.ContainsFunc(w.nodes, (*node).isBase)
 	b.check(&in)
 }
 
