@@ -2,6 +2,7 @@ package ownership
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"github.com/overten/sluice/limiter"
@@ -11,45 +12,52 @@ import (
 // meet, that one gets exactly what it lacks: otherwise the requests around the moment of the drop would count twice.
 // For several dropped copies it describes the one that lacks most.
 type droppedCopy struct {
-	node         string          // of the copy that was dropped last
 	acked        uint64          // the last change that it is known to have
 	missingSince limiter.Instant // not after the first change that it lacks was decided; 0: not known
 	until        limiter.Instant // when all those changes have expired. Limits that only calls bring may still count them
+	lastAcked    uint64          // acked of the copy that was dropped last
 }
 
 // maxDroppedLog is how many bytes of a partition's log are kept for a dropped copy.
 const maxDroppedLog = 256 << 10
 
-// rememberDropped records what the node of c lacks, whose copy the holder has just dropped. It keeps that, combined with earlier
-// dropped copies, for the longest window and a minute, and for as long as that node stays away. This node must hold pt.
+// rememberDropped records what the node of c lacks, whose copy the holder is about to list as dropped. This node must hold pt.
 func (m *Machine) rememberDropped(pt *partition, c *copyProgress) {
 	s := &m.merges.parts[pt.id]
 	d := &droppedCopy{
-		node: c.name, acked: c.acked, missingSince: pt.holding.log.oldestRequestAfter(c.acked, m.now),
+		acked: c.acked, lastAcked: c.acked, missingSince: pt.holding.log.oldestRequestAfter(c.acked, m.now),
 		until: m.now.Add(m.LongestWindow + time.Minute),
 	}
-	if earlier := s.dropped; earlier != nil && !m.hasExpired(earlier) {
-		d.acked, d.missingSince = min(d.acked, earlier.acked), min(d.missingSince, earlier.missingSince)
+	if m.hasDroppedCopy(pt) {
+		d.acked, d.missingSince = min(d.acked, s.dropped.acked), min(d.missingSince, s.dropped.missingSince)
 	}
 	s.dropped = d
 }
 
-func (m *Machine) hasExpired(d *droppedCopy) bool { return m.now > d.until && m.reachable(d.node) }
+// hasDroppedCopy reports whether a dropped copy may still exist, and matter. It does for the longest window and a minute, and
+// for as long as its node stays away. This node must hold pt.
+func (m *Machine) hasDroppedCopy(pt *partition) bool {
+	d, nodes := m.merges.parts[pt.id].dropped, pt.holding.dropped
+	isAway := func(name string) bool { return !m.reachable(name) }
+	return d != nil && len(nodes) > 0 && (m.now <= d.until || slices.ContainsFunc(nodes, isAway))
+}
 
 // keepsForDropped reports whether a holder must log its changes for a dropped copy, or for the holder that it has replaced, and
-// after which number it must keep them. Once they take more than maxDroppedLog it keeps none. seq is MaxUint64 then, with keeps
-// true. This node must hold pt.
+// after which number it must keep them. Once they take more than maxDroppedLog it keeps only those for the copy that was
+// dropped last, and then none. seq is MaxUint64 then, with keeps true. This node must hold pt.
 func (m *Machine) keepsForDropped(pt *partition) (seq uint64, keeps bool) {
 	d, log := m.merges.parts[pt.id].dropped, &pt.holding.log
-	switch {
+	switch fits := log.bytes <= maxDroppedLog; {
 	case m.keepsForParent(pt):
 		return 0, true
-	case d == nil || m.hasExpired(d):
+	case !m.hasDroppedCopy(pt):
 		return 0, false
-	case log.bytes > maxDroppedLog || !log.hasAllAfter(d.acked):
-		return math.MaxUint64, true
+	case fits && log.hasAllAfter(d.acked):
+		return d.acked, true
+	case log.hasAllAfter(d.lastAcked) && (fits || log.segments[0].Last <= d.lastAcked):
+		return d.lastAcked, true
 	}
-	return d.acked, true
+	return math.MaxUint64, true
 }
 
 // keepsForParent reports whether a holder must keep all changes of its generation, because the holder that it has replaced

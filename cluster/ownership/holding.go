@@ -39,6 +39,10 @@ func (pt *partition) copyAt(p *peer) *copyProgress {
 	return nil
 }
 
+func (h *holding) forgetDropped(node string) {
+	h.dropped = slices.DeleteFunc(h.dropped, func(name string) bool { return name == node })
+}
+
 func (h *holding) hasRegisteredCopy() bool {
 	return slices.ContainsFunc(h.copies, func(c *copyProgress) bool { return c.registered })
 }
@@ -194,11 +198,10 @@ func (m *core) lostCopies(pt *partition) []*copyProgress {
 func (m *core) dropCopy(pt *partition, c *copyProgress) {
 	m.logChanges(pt) // while c still counts as one that needs them
 	m.removeCopy(pt, c)
-	if h := pt.holding; !slices.Contains(h.dropped, c.name) {
-		h.dropped = append(h.dropped, c.name)
-	}
 	m.trace(pt, "drops the copy at %s, which had %d of %d changes", c.name, c.acked, pt.holding.log.last)
 	m.hooks.copyDropped(pt, c)
+	pt.holding.forgetDropped(c.name)
+	pt.holding.dropped = append(pt.holding.dropped, c.name)
 }
 
 // removeCopy takes c off the holder's list.
@@ -212,7 +215,7 @@ func (m *core) handleRemovedCopy(pt *partition, p *peer, r *RemovedCopy) {
 	if pt.holding == nil || r.Number != pt.gen.Number {
 		return
 	}
-	pt.holding.dropped = slices.DeleteFunc(pt.holding.dropped, func(name string) bool { return name == p.name })
+	pt.holding.forgetDropped(p.name)
 	c := pt.copyAt(p)
 	if c == nil {
 		return
@@ -226,7 +229,9 @@ func (m *core) handleRemovedCopy(pt *partition, p *peer, r *RemovedCopy) {
 }
 
 func (m *core) setRegistered(pt *partition, c *copyProgress, registered bool) {
-	c.registered = registered
+	if c.registered = registered; registered {
+		pt.holding.forgetDropped(c.name)
+	}
 	m.enqueue(pt)
 	m.markRouteChanged(pt)
 }

@@ -138,7 +138,7 @@ func (m *Machine) keepUnmerged(pt *partition) {
 	if len(u.changes) > 0 {
 		u.first = u.changes[0].First
 	}
-	if d := s.dropped; d != nil && !log.hasAllAfter(d.acked) && d.missingSince > 0 {
+	if d := s.dropped; m.hasDroppedCopy(pt) && !log.hasAllAfter(d.acked) && d.missingSince > 0 {
 		u.recentFrom, u.recentSince = d.acked+1, d.missingSince
 	}
 	if u.last == 0 && pt.parent.Gen != (Generation{}) {

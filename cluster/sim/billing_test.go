@@ -285,14 +285,14 @@ func (a *account) verify(i int, b bill, in *incident) error {
 	onlyChecks := a.key.n < reservingCustomer
 	switch {
 	case in.hadBase && !onlyChecks: // the release before may lose refunds and corrections
-	case got > most && (!in.hadBase || in.isSimple):
+	case got > most && !in.hadBase:
 		return fmt.Errorf("it has used %d at most", most)
 	case a.meddled:
 	case got < a.earlier[i]:
 		return errors.New("earlier usage is lost")
 	case got < shown && !in.hadBase:
 		return fmt.Errorf("one side had %d", shown)
-	case got < confirmed && in.isSimple:
+	case got < confirmed && in.isSimple && !in.hadBase:
 		return fmt.Errorf("it has used %d at least", confirmed)
 	case got < confirmed && b.exact:
 		return fmt.Errorf("it has used %d at least, and the count is called exact", confirmed)

@@ -25,7 +25,7 @@ type incident struct {
 	isSimple   bool // it has a single fault, and must lose no confirmed request
 	happen     func(*billing)
 
-	hadBase bool // a node has run the release before, which may count anything twice after a second fault
+	hadBase bool // a node has run the release before, which may count anything twice
 }
 
 var incidents = []incident{
@@ -100,6 +100,9 @@ func (b *billing) suffer(in incident) {
 		return
 	}
 	w.logf("next: %s", in.name)
+	if w.chance(0.2) {
+		b.overflowLogs() // as ordinary traffic does between two incidents
+	}
 	b.begin()
 	b.wait(200*time.Millisecond, 2*time.Second)
 	in.happen(b)
