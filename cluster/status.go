@@ -148,7 +148,7 @@ func (n *Node) missingCounts() (all []diagnosis.Message) {
 }
 
 // shortWindow is the longest window for which inexact counts get no note, because they soon expire.
-const shortWindow = time.Hour
+const shortWindow = limiter.ShortHistory
 
 // inexactCounts returns a note for each exactness other than Exact among the partitions that this
 // node holds. It reads their doubts, which move with them and are stored on disk. The texts have no

@@ -12,6 +12,7 @@ import (
 type Piece struct {
 	Bytes       []byte
 	From, First uint64
+	Shift       time.Duration // what to add to its instants to make them the sender's, if a third node has made the changes
 }
 
 // keyLeases are the leases and tombstones that another holder has of one key.
@@ -116,7 +117,7 @@ func (t *Table) addPieces(d *Decoded, pieces []Piece, shift time.Duration, now I
 	for _, piece := range pieces {
 		s := t.newState()
 		s.onlyRequests = true
-		_, err := s.applyChanges(piece.Bytes, piece.From, piece.First, shift, now)
+		_, err := s.applyChanges(piece.Bytes, piece.From, piece.First, shift+piece.Shift, now)
 		d.state.largest = max(d.state.largest, s.largest)
 		d.leases = s.appendLeases(d.leases)
 		s.forEach(func(r *record) {
@@ -146,10 +147,10 @@ func (t *Table) addPieces(d *Decoded, pieces []Piece, shift time.Duration, now I
 
 // replayPieces sets d.replayed and d.since. The pieces must be valid, and there must be one.
 func (t *Table) replayPieces(d *Decoded, pieces []Piece, shift time.Duration, now Instant) error {
-	first := newReader(pieces[0].Bytes, formatChanges, shift, now)
+	first := newReader(pieces[0].Bytes, formatChanges, shift+pieces[0].Shift, now)
 	d.replayed, d.since = new(t.newState()), first.ours(first.base)
 	for _, piece := range pieces {
-		if _, err := d.replayed.applyChanges(piece.Bytes, piece.From, piece.First, shift, now); err != nil {
+		if _, err := d.replayed.applyChanges(piece.Bytes, piece.From, piece.First, shift+piece.Shift, now); err != nil {
 			return err
 		}
 	}

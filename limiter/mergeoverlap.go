@@ -29,8 +29,8 @@ import (
 //
 // Short histories are always added. A request that counts twice there is gone within the hour.
 
-// lastingRetention is the retention in milliseconds above which a history is lasting.
-const lastingRetention = int64(time.Hour / time.Millisecond)
+// ShortHistory is the longest retention of a history that is not lasting. Only nodes need it.
+const ShortHistory = time.Hour
 
 // An Overlap says what a partition may already have of another leader's state. Only nodes need it.
 type Overlap struct {
@@ -68,7 +68,7 @@ func (d *Decoded) HasLastingHits(now Instant) (found bool) {
 	return found
 }
 
-func isLasting(r *record) bool { return r != nil && int64(r.retention) > lastingRetention }
+func isLasting(r *record) bool { return r != nil && int64(r.retention) > ShortHistory.Milliseconds() }
 
 // An overlapMerge is the progress of a merge of lasting histories.
 type overlapMerge struct {

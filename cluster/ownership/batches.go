@@ -71,10 +71,12 @@ func (m *Machine) merge(pt *partition, from string, r *MergeRequest, offset time
 	g := &merging{from: from, reply: r.reply(false), versions: slices.Clone(r.Versions), overlap: m.overlapOf(pt, r)}
 	var pieces []limiter.Piece
 	for _, segment := range m.missingSegments(pt, r) {
-		pieces = append(pieces, limiter.Piece{Bytes: segment.Bytes, From: segment.First, First: has + 1})
+		pieces = append(pieces, limiter.Piece{Bytes: segment.Bytes, From: segment.First, First: segment.has + 1, Shift: segment.shift})
 		g.versions = append(g.versions, segment.Merged)
 	}
-	g.versions = append(g.versions, Position{r.Gen, r.Last})
+	for _, l := range r.logs() {
+		g.versions = append(g.versions, Position{l.Gen, l.Last})
+	}
 	if !r.hasState() && len(pieces) == 0 {
 		s.versions.add(g.versions...)
 		return true

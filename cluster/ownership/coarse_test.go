@@ -103,3 +103,26 @@ func TestABusySplitCountsNothingTwice(t *testing.T) {
 		})
 	}
 }
+
+// The partition moves within the side that will yield. That side's requests are added all the same.
+func TestAMoveDuringASplitLosesNothing(t *testing.T) {
+	const limit = 400
+	tier := dayTier(t, limit)
+	c := newCluster(t, 31, 1, "a", "b", "c", "z")
+	p := c.partitionOf("a", "z")
+	c.admit("a", p, tier, 1)
+	c.run(time.Second)
+	c.move("z", 1)
+	c.run(5 * time.Second)
+	c.admit("a", p, tier, 2)
+	c.admit("z", p, tier, 4)
+	c.draining["a"] = true
+	c.updateViews()
+	c.run(5 * time.Second)
+	c.admit(c.holder(p, 0), p, tier, 8)
+	c.move("z", 0)
+	c.run(5 * time.Second)
+	if used := limit - c.remaining(p, tier); used != 1+2+4+8 {
+		t.Errorf("%d units count, want 15", used)
+	}
+}

@@ -60,12 +60,12 @@ func (m *Machine) keepsForDropped(pt *partition) (seq uint64, keeps bool) {
 	return math.MaxUint64, true
 }
 
-// keepsForParent reports whether a holder must keep all changes of its generation, because the holder that it has replaced
-// may go on with the state that this generation began with. After a handoff that is possible until there is a registered
-// copy. The limits are those for a dropped copy.
+// keepsForParent reports whether a holder must keep all changes of its generation. It must while its state may have forked,
+// and until it has a registered copy. Until then the holder that it has replaced can take the partition back, with the state
+// that this generation began with. The limits are those for a dropped copy.
 func (m *Machine) keepsForParent(pt *partition) bool {
 	h := pt.holding
-	return pt.parent != (Position{}) && h.log.hasAllAfter(0) && !(pt.handedOver && h.hasRegisteredCopy()) &&
+	return m.mayBeForked(pt) || pt.parent != (Position{}) && h.log.hasAllAfter(0) && !h.hasRegisteredCopy() &&
 		h.log.bytes <= maxDroppedLog && m.now.Sub(pt.holdingBegan) <= m.LongestWindow+time.Minute
 }
 

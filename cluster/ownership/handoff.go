@@ -139,6 +139,7 @@ func (m *core) commitHandoff(pt *partition) {
 	if pledged > 0 {
 		commit.Pledged = p.lastStamp.Add(pledged.Sub(p.lastHeard))
 	}
+	m.hooks.handingOver(pt, &commit)
 	pt.commit = &sentCommit{HandoffCommit: commit, to: h.handoff.to, boot: h.handoff.boot, firstSent: m.now, lastSent: m.now}
 	m.becomeCopy(pt, commit.Position, m.now)
 	pt.pledgeTo(pt.commit.to, pt.commit.boot).holderUntil = m.now.Add(PledgeDuration)
@@ -171,6 +172,7 @@ func (m *core) handleHandoffCommit(pt *partition, p *peer, c *HandoffCommit) {
 		memory.AdoptChecks(pt.id, c.Checks, m.now)
 	}
 	m.becomeHolder(pt, pt.latestGen.Number+1, c.Position, true, c.Epoch)
+	m.hooks.handedOver(pt, p, c)
 	pt.receivedFrom = p.name
 	for _, name := range c.Copies {
 		if at := m.peers[name]; at != nil {

@@ -7,6 +7,7 @@ import "github.com/overten/sluice/limiter"
 //	history.go   when the sides of a split meet the later generation goes on, unless it began with nothing and the other did not
 //	merge.go     the holder that goes on adds what the other one admitted,
 //	batches.go   a few keys at a time,
+//	fork.go      also if it has changed hands meanwhile,
 //	overlap.go   or keeps the higher count if it may have those requests already
 //	stored.go    a partition that no node has begins with the state on disk that has the latest generation and change,
 //	lost.go      or with none,
@@ -66,6 +67,10 @@ type hooks interface {
 	changesApplied(pt *partition, from *peer, d *Delta)
 	// copyDropped says that the holder goes on without a copy that may still exist.
 	copyDropped(pt *partition, c *copyProgress)
+	// handingOver says that a holding is about to end with this commit, which the parts may add to.
+	handingOver(pt *partition, c *HandoffCommit)
+	// handedOver says that this node has just become the holder by the commit of another one.
+	handedOver(pt *partition, from *peer, c *HandoffCommit)
 	// yielding says that a holding is about to end without a handoff.
 	yielding(pt *partition)
 	// evaluated says that the core has done what was due. The parts then do the same, and may enqueue partitions.

@@ -254,6 +254,9 @@ func (m beside) generationBegins(pt *partition, parent Position, g Generation) {
 }
 
 func (m beside) replacingState(pt *partition) {
+	if m.isOrphaned(pt) {
+		m.keepCopy(pt)
+	}
 	m.saveUnmergedState(pt)
 	m.saveOffered(pt)
 }
@@ -288,6 +291,10 @@ func (m beside) changesApplied(pt *partition, from *peer, d *Delta) {
 }
 
 func (m beside) copyDropped(pt *partition, c *copyProgress) { m.rememberDropped(pt, c) }
+
+func (m beside) handingOver(pt *partition, c *HandoffCommit) { m.passOnFork(pt, c) }
+
+func (m beside) handedOver(pt *partition, from *peer, c *HandoffCommit) { m.takeOverFork(pt, from, c) }
 
 func (m beside) yielding(pt *partition) {
 	m.keepUnmerged(pt)

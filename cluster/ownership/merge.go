@@ -25,6 +25,7 @@ type mergeState struct {
 	versions versions // what the state includes of generations before the present one
 	// unlistedUntil is until when the state may have merged requests that the versions don't list; 0: it has none.
 	unlistedUntil limiter.Instant
+	fork          fork            // of this node's present or last holding
 	dropped       *droppedCopy    // of this node's present or last holding; or nil
 	unmerged      *unmergedWrites // or nil
 	merging       *merging        // or nil. Only a holder has one
@@ -50,12 +51,10 @@ type mergeLoad struct {
 // a copy got and did not acknowledge, so with that form alone they count twice, even after a mere pause. With the changes
 // alone, a long split would count twice all that was admitted before it.
 type unmergedWrites struct {
-	gen         Generation   // the earlier holding
-	parent      Position     // the state that it began with; zero if there was none
-	first, last uint64       // its changes that the holder may lack
-	changes     []LogSegment // the same, with their content
-	versions    versions     // what the whole state includes of other generations
-	hasUnlisted bool         // it may include more
+	log         GenerationLog   // the changes of the earlier holding that the holder may lack
+	before      []GenerationLog // those of the holdings that led to it: see fork.go
+	versions    versions        // what the whole state includes of other generations
+	hasUnlisted bool            // it may include more
 
 	recentFrom  uint64           // the first change that a dropped copy lacks; 0 if there is none, or its age is not known
 	recentSince limiter.Instant  // not after that change was decided
@@ -131,19 +130,16 @@ func (m *Machine) keepUnmerged(pt *partition) {
 	}
 	s.merging = nil // the next holder gets all of the request
 	m.logChanges(pt)
-	u := &unmergedWrites{
-		gen: pt.gen, parent: pt.parent, first: log.last + 1, last: log.last, changes: slices.Clone(log.segments),
-		versions: m.unmergedVersions(pt), hasUnlisted: s.unlistedUntil > 0, earlier: s.unmerged,
-	}
-	if len(u.changes) > 0 {
-		u.first = u.changes[0].First
+	u := &unmergedWrites{log: pt.generationLog(), versions: m.unmergedVersions(pt), hasUnlisted: s.unlistedUntil > 0, earlier: s.unmerged}
+	if m.mayBeForked(pt) {
+		u.before = s.fork.logs
 	}
 	if d := s.dropped; m.hasDroppedCopy(pt) && !log.hasAllAfter(d.acked) && d.missingSince > 0 {
 		u.recentFrom, u.recentSince = d.acked+1, d.missingSince
 	}
-	if u.last == 0 && pt.parent.Gen != (Generation{}) {
+	if u.log.Last == 0 && pt.parent.Gen != (Generation{}) && len(u.before) == 0 {
 		// It admitted nothing, so its whole state is that of its parent, which the other node mostly has.
-		u.gen, u.first, u.last, u.form = pt.parent.Gen, 0, pt.parent.Seq, sendWholeState
+		u.log, u.form = GenerationLog{Gen: pt.parent.Gen, Last: pt.parent.Seq}, sendWholeState
 	}
 	s.unmerged = u
 }
@@ -153,12 +149,15 @@ func (m *Machine) keepUnmerged(pt *partition) {
 // role, and before the state changes in the store.
 func (m *Machine) inherit(pt *partition, parent Position, g Generation) {
 	s, holds := &m.merges.parts[pt.id], pt.holding != nil
-	if u := s.unmerged; u != nil && (holds && u.gen == parent.Gen || !holds && u.state == nil && g == pt.latestGen) {
+	if u := s.unmerged; u != nil && (holds && u.log.Gen == parent.Gen || !holds && u.state == nil && g == pt.latestGen) {
 		s.forgetUnmerged()
 	}
 	m.saveUnmergedState(pt)
 	s.versions.add(parent)
-	s.dropped = nil
+	s.dropped, s.fork = nil, fork{}
+	if holds && !pt.handedOver && parent != (Position{}) {
+		s.fork = fork{away: m.silentPeers(), lastAway: m.now}
+	}
 }
 
 // unmergedVersions returns what the whole state of pt includes of other generations, as far as others are sent it: of a
@@ -170,19 +169,33 @@ func (m *Machine) unmergedVersions(pt *partition) versions {
 	return slices.Clone(m.merges.parts[pt.id].versions)
 }
 
-// offerCopy deletes this node's copy and keeps its state as unmerged writes, for the present holder to merge. It is
-// for a copy that this holder does not use and that may have writes which the holder lacks. This node must have the role of a copy. offerCopy does nothing while the
-// partition has other unmerged writes.
-func (m *Machine) offerCopy(pt *partition) {
+// keepCopy keeps the state of this node's copy as unmerged writes, for the present holder to merge. It is for a copy that
+// this holder does not use and that may have writes which the holder lacks. The copy must be deleted or replaced next, and the
+// partition must have no other unmerged writes.
+func (m *Machine) keepCopy(pt *partition) {
 	s := &m.merges.parts[pt.id]
-	if s.unmerged != nil {
-		return
-	}
 	s.unmerged = &unmergedWrites{
-		gen: pt.position.Gen, last: pt.position.Seq, versions: m.unmergedVersions(pt), hasUnlisted: s.unlistedUntil > 0, form: sendWholeState,
+		log:      GenerationLog{Gen: pt.position.Gen, Last: pt.position.Seq},
+		versions: m.unmergedVersions(pt), hasUnlisted: s.unlistedUntil > 0, form: sendWholeState,
 	}
+	m.offerRestored(pt)
 	m.trace(pt, "offers its copy of %v/%d to %v", pt.position.Gen, pt.position.Seq, pt.holder.gen)
-	m.becomeNone(pt) // saves the state
+}
+
+// offerCopy deletes this node's copy after keepCopy. It does nothing while the partition has other unmerged writes.
+func (m *Machine) offerCopy(pt *partition) {
+	if m.merges.parts[pt.id].unmerged == nil {
+		m.keepCopy(pt)
+		m.becomeNone(pt)
+	}
+}
+
+// isOrphaned reports whether this node's copy may be all that is left of one side of a split, because its holder has gone
+// before the sides met. That is only worth a merge if there are lasting histories: short ones would count twice.
+func (m *Machine) isOrphaned(pt *partition) bool {
+	g := pt.position.Gen
+	return pt.hasCopy && g != pt.latestGen && m.merges.parts[pt.id].unmerged == nil && m.LongestWindow > limiter.ShortHistory &&
+		g.Name != m.Name && !(m.sameProcess(g.Name, g.Boot) && m.reachable(g.Name))
 }
 
 // sendMergeRequest sends a partition's unmerged writes to its holder, if it is time to and there is room. If this node is the
@@ -306,18 +319,17 @@ func (u *unmergedWrites) widen() {
 // form has a state that is still in the store, the request lacks that state: the caller must call saveUnmergedState
 // before it sends the request.
 func (u *unmergedWrites) request(p limiter.PartitionID) *MergeRequest {
-	r := &MergeRequest{Partition: p, Gen: u.gen, Last: u.last, CanSendWhole: true, HasUnlisted: u.hasUnlisted}
+	r := &MergeRequest{Gen: u.log.Gen, Last: u.log.Last}
 	switch u.form {
 	case sendChanges:
-		r.First, r.Changes = u.first, u.changes
-		if u.first == 1 && u.parent != (Position{}) {
-			r.Versions = []Position{u.parent}
-		}
+		r = u.log.request()
+		r.Earlier = u.before
 	case sendRecentState:
 		r.First, r.Captured = u.recentFrom, u.recent
 	case sendWholeState:
 		r.Versions, r.Captured = u.versions, u.state
 	}
+	r.Partition, r.CanSendWhole, r.HasUnlisted = p, true, u.hasUnlisted
 	if u.form == sendChanges && u.withWhole || u.form != sendChanges && r.Captured != u.whole {
 		r.CapturedWhole = u.whole
 	}
@@ -344,17 +356,33 @@ func (m *Machine) handleMergeRequest(pt *partition, p *peer, r *MergeRequest) {
 	}
 }
 
+// A missingSegment has changes that a state lacks.
+type missingSegment struct {
+	LogSegment
+	gen   Generation    // whose log it is from
+	has   uint64        // the last change of gen that the state has
+	shift time.Duration // see GenerationLog
+}
+
+func (s missingSegment) isMerged() bool { return s.Merged != Position{} }
+
 // missingSegments returns the segments of r with changes that the versions of pt lack.
-func (m *Machine) missingSegments(pt *partition, r *MergeRequest) (missing []LogSegment) {
+func (m *Machine) missingSegments(pt *partition, r *MergeRequest) (missing []missingSegment) {
 	included := slices.Clone(m.merges.parts[pt.id].versions)
-	has, _ := included.of(r.Gen)
-	for i, s := range r.Changes {
-		of := mergedBy(r.Changes[i:])
-		if n, known := included.of(of.Gen); s.Last <= has || of == storedMerged || known && n >= of.Seq {
-			continue // also if it was merged from another node
+	logs := r.logs()
+	for len(logs) > 1 && slices.ContainsFunc(logs[1:], func(l GenerationLog) bool { _, known := included.of(l.Gen); return known }) {
+		logs = logs[1:] // a generation includes those that led to it
+	}
+	for _, l := range logs {
+		has, _ := included.of(l.Gen)
+		for i, s := range l.Changes {
+			of := mergedBy(l.Changes[i:])
+			if n, known := included.of(of.Gen); s.Last <= has || of == storedMerged || known && n >= of.Seq {
+				continue // also if it was merged from another node
+			}
+			included.add(s.Merged)
+			missing = append(missing, missingSegment{s, l.Gen, has, l.Shift})
 		}
-		included.add(s.Merged)
-		missing = append(missing, s)
 	}
 	return missing
 }
@@ -367,7 +395,7 @@ func (m *Machine) handleMergeReply(pt *partition, p *peer, r *MergeReply) {
 	case r.Gen == Generation{}:
 		m.handleVerdict(pt, p, r.Verdict)
 		m.capacityFreed = true
-	case u == nil || u.gen != r.Gen:
+	case u == nil || u.log.Gen != r.Gen:
 	case r.NeedsMore:
 		if r.First == u.request(pt.id).First { // a reply that comes twice must not count twice
 			u.widen()
@@ -376,7 +404,7 @@ func (m *Machine) handleMergeReply(pt *partition, p *peer, r *MergeReply) {
 		if !u.withWhole {
 			u.withWhole, u.tries = true, 0
 		}
-	case r.Last >= u.last:
+	case r.Last >= u.log.Last:
 		m.merges.parts[pt.id].forgetUnmerged()
 		m.capacityFreed = true // for another merge request
 	}

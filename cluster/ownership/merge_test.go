@@ -19,7 +19,7 @@ func TestMergeRequestWidens(t *testing.T) {
 		"no copy was dropped":                   {0, []mergeForm{sendChanges, sendWholeState, sendWholeState}, []uint64{91, 0, 0}},
 		"a dropped copy had changes up to nine": {10, []mergeForm{sendChanges, sendRecentState, sendWholeState}, []uint64{91, 10, 0}},
 	} {
-		u := &unmergedWrites{first: 91, last: 100, changes: []LogSegment{last}, recent: limiter.CaptureOf([]byte("since 10")), recentFrom: c.recentFrom, state: limiter.CaptureOf([]byte("all"))}
+		u := &unmergedWrites{log: GenerationLog{First: 91, Last: 100, Changes: []LogSegment{last}}, recent: limiter.CaptureOf([]byte("since 10")), recentFrom: c.recentFrom, state: limiter.CaptureOf([]byte("all"))}
 		for i, want := range c.forms {
 			r := u.request(0)
 			if changes := want == sendChanges; u.form != want || r.First != c.firsts[i] || r.Last != 100 || (r.Changes != nil) != changes || (r.Captured != nil) == changes {
@@ -35,7 +35,7 @@ func TestMergeRequestWidens(t *testing.T) {
 func TestDuplicateMergeReplyWidensOnce(t *testing.T) {
 	m := New(Config{Name: "a", Partitions: 1})
 	gen := Generation{Number: 3, Name: "a", Boot: 1}
-	u := &unmergedWrites{gen: gen, first: 91, last: 100, recent: limiter.CaptureOf([]byte("since 10")), recentFrom: 10, state: limiter.CaptureOf([]byte("all"))}
+	u := &unmergedWrites{log: GenerationLog{Gen: gen, First: 91, Last: 100}, recent: limiter.CaptureOf([]byte("since 10")), recentFrom: 10, state: limiter.CaptureOf([]byte("all"))}
 	m.merges.parts[0].unmerged = u
 	needsMore := MergeReply{Gen: gen, First: 91, Last: 100, NeedsMore: true}
 	m.handleMergeReply(&m.parts[0], nil, &needsMore)
@@ -59,7 +59,7 @@ func TestOwnWritesThatCannotBeMergedAreReported(t *testing.T) {
 	m := New(Config{Name: "a", Partitions: 1, Store: table, OnRejected: func(_ limiter.PartitionID, from string, _ error) { reported = from }})
 	pt := &m.parts[0]
 	pt.holding = new(holding)
-	m.merges.parts[pt.id].unmerged = &unmergedWrites{gen: Generation{Number: 3, Name: "a", Boot: 1}, last: 100, form: sendWholeState, state: limiter.CaptureOf([]byte("garbled"))}
+	m.merges.parts[pt.id].unmerged = &unmergedWrites{log: GenerationLog{Gen: Generation{Number: 3, Name: "a", Boot: 1}, Last: 100}, form: sendWholeState, state: limiter.CaptureOf([]byte("garbled"))}
 	m.mergeOwnWrites(pt)
 	if reported != "a" || m.merges.parts[pt.id].unmerged == nil {
 		t.Errorf("reported for %q, kept: %v", reported, m.merges.parts[pt.id].unmerged != nil)
@@ -92,7 +92,7 @@ func newUnmerged(t *testing.T, partitions int) (*Machine, *largeTable) {
 		pt := &m.parts[i]
 		pt.hasCopy, pt.position = true, Position{Generation{Number: 3, Name: "a", Boot: 1}, 100}
 		pt.holder = knownHolder{name: "b", lastHeard: m.now}
-		m.merges.parts[pt.id].unmerged = &unmergedWrites{gen: pt.position.Gen, first: 101, last: 100, form: sendWholeState}
+		m.merges.parts[pt.id].unmerged = &unmergedWrites{log: GenerationLog{Gen: pt.position.Gen, First: 101, Last: 100}, form: sendWholeState}
 	}
 	return m, store
 }
@@ -170,13 +170,13 @@ func TestRefusedWritesSurviveAYield(t *testing.T) {
 	pt := &m.parts[0]
 	m.becomeHolder(pt, 5, Position{}, false, 0)
 	held, refused := pt.gen, Generation{Number: 3, Name: "a", Boot: 1}
-	m.merges.parts[pt.id].unmerged = &unmergedWrites{gen: refused, last: 100, form: sendWholeState, state: limiter.CaptureOf([]byte("garbled"))}
+	m.merges.parts[pt.id].unmerged = &unmergedWrites{log: GenerationLog{Gen: refused, Last: 100}, form: sendWholeState, state: limiter.CaptureOf([]byte("garbled"))}
 	m.learnGeneration(pt, Generation{Number: 6, Name: "b", Boot: 1})
-	if u := m.merges.parts[pt.id].unmerged; u == nil || u.gen != held || u.earlier == nil || u.earlier.gen != refused {
+	if u := m.merges.parts[pt.id].unmerged; u == nil || u.log.Gen != held || u.earlier == nil || u.earlier.log.Gen != refused {
 		t.Fatalf("after the yield these are unmerged: %+v", u)
 	}
 	m.handleMergeReply(&m.parts[0], nil, &MergeReply{Gen: held, First: 1})
-	if u := m.merges.parts[pt.id].unmerged; u == nil || u.gen != refused {
+	if u := m.merges.parts[pt.id].unmerged; u == nil || u.log.Gen != refused {
 		t.Errorf("once the new writes are merged these are left: %+v", u)
 	}
 }

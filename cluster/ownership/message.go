@@ -1,6 +1,7 @@
 package ownership
 
 import (
+	"slices"
 	"time"
 
 	"github.com/overten/sluice/limiter"
@@ -165,6 +166,19 @@ type HandoffCommit struct {
 	Pledged limiter.Instant
 	Epoch   limiter.Epoch         // of the partition's leases; 0 if the sender knows none
 	Checks  []limiter.RecentCheck // the sender has counted them, and retries may follow
+
+	// Away names the silent nodes that may have an earlier version of the state, and Logs has the changes since.
+	Away []string
+	Logs []GenerationLog
+}
+
+// A GenerationLog has the last changes of one generation.
+type GenerationLog struct {
+	Gen         Generation
+	Parent      Position // the state that it began with; zero if there was none
+	First, Last uint64
+	Changes     []LogSegment
+	Shift       time.Duration // what to add to the instants in Changes to make them the sender's
 }
 
 // A CopyRemoval asks the receiver to delete its copy, which the sender, the holder, does not need any more.
@@ -231,6 +245,8 @@ type MergeRequest struct {
 	First, Last uint64       // the changes of it that this covers; First 0: all that there were
 	Versions    []Position   // with a whole state: what it includes of other generations; with First 1: what Gen began with, or nothing
 	Changes     []LogSegment // in order
+	// Earlier has the changes of the generations that led to Gen, the oldest first. Holders of 0.4.0 ignore it.
+	Earlier []GenerationLog
 
 	// The state, in one of two forms. To encode a large one takes long, so the driver does it while its machine handles other events.
 	Captured *limiter.Capture // as the sender's machine gives it out
@@ -296,10 +312,17 @@ func (r *MergeRequest) size() int {
 			n += c.Size()
 		}
 	}
-	for i := range r.Changes {
-		n += len(r.Changes[i].Bytes)
+	for _, l := range r.logs() {
+		for i := range l.Changes {
+			n += len(l.Changes[i].Bytes)
+		}
 	}
 	return n
+}
+
+// logs returns all changes in the request, the oldest first. The last log is that of r.Gen, and has no parent.
+func (r *MergeRequest) logs() []GenerationLog {
+	return append(slices.Clip(r.Earlier), GenerationLog{Gen: r.Gen, First: r.First, Last: r.Last, Changes: r.Changes})
 }
 
 // reply returns the answer to the request.
@@ -328,8 +351,6 @@ type LogSegment struct {
 	// UnlistedUntil is what mergeState.unlistedUntil was after the changes, if they came by a merge.
 	UnlistedUntil limiter.Instant
 }
-
-func (s LogSegment) isMerged() bool { return s.Merged != Position{} }
 
 // size returns about how many bytes of memory the segment takes.
 func (s *LogSegment) size() int { return cap(s.Bytes) + 96 }

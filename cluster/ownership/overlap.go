@@ -22,7 +22,7 @@ import (
 // merges are those that are under way or were given up, and those that bring more than one generation,
 // because copies are told of only one.
 //
-// Only a generation's own changes, and a state that began empty or from a disk, can pass this test.
+// Only the changes that holders made themselves, and a state that began empty or from a disk, can pass this test.
 // What a node has merged from others is never added a second time, unless the versions skip it anyway.
 
 // overlapMargin covers the error of an instant that another node has sent.
@@ -39,7 +39,7 @@ func (m *Machine) lacksAllChanges(pt *partition, r *MergeRequest, offset time.Du
 		return true
 	}
 	known := max(m.merges.parts[pt.id].unlistedUntil, m.Store.Sections(pt.id).End())
-	return missing[0].Since.Add(offset-overlapMargin) > known && !slices.ContainsFunc(missing, LogSegment.isMerged)
+	return missing[0].Since.Add(missing[0].shift+offset-overlapMargin) > known && !slices.ContainsFunc(missing, missingSegment.isMerged)
 }
 
 // needsWhole reports whether r can't be merged without the sender's whole state. Nodes of 0.4.0 can't send
@@ -67,7 +67,7 @@ func (m *Machine) overlapOf(pt *partition, r *MergeRequest) overlap {
 	case r.hasState():
 		o.addsAll, o.isListed = r.First > 0, r.First == 0 && len(r.Versions) == 0 && !r.HasUnlisted
 	default:
-		o.isListed = !slices.ContainsFunc(m.missingSegments(pt, r), LogSegment.isMerged)
+		o.isListed = !slices.ContainsFunc(m.missingSegments(pt, r), func(s missingSegment) bool { return s.isMerged() || s.gen != r.Gen })
 	}
 	return o
 }

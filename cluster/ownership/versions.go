@@ -34,6 +34,14 @@ func (v versions) include(end limiter.Version) bool {
 // lackStartOf reports whether the state lacks changes that come before those in r, so that r is not enough for a merge.
 // It is false if r has a whole state. Before the first change of a generation comes the state that it began with.
 func (v versions) lackStartOf(r *MergeRequest) bool {
+	if len(r.Earlier) > 0 {
+		v = slices.Clone(v)
+	}
+	for _, l := range r.Earlier {
+		if !v.lackStartOf(l.request()) {
+			v.add(Position{l.Gen, l.Last})
+		}
+	}
 	if has, known := v.of(r.Gen); known {
 		return r.First > has+1 && has < r.Last
 	}

@@ -172,12 +172,16 @@ func offersFrame() *ownership.Frame {
 }
 
 func overlapFrame() *ownership.Frame {
+	at := ownership.Position{Gen: gen(), Seq: 9}
+	logs := []ownership.GenerationLog{{
+		Gen: gen(), Parent: at, First: 2, Last: 3, Shift: -5,
+		Changes: []ownership.LogSegment{{Changes: limiter.Changes{First: 2, Last: 3, Bytes: []byte("ch")}, Merged: at, Replaces: true}},
+	}}
 	return &ownership.Frame{
+		Commits: []ownership.HandoffCommit{{Partition: 3, Position: at, Away: []string{"n3"}, Logs: logs}},
 		MergeRequests: []ownership.MergeRequest{
 			{Partition: 3, Gen: gen(), First: 2, Last: 3, State: []byte("st"), Whole: []byte("wh"), CanSendWhole: true, HasUnlisted: true},
-			{Partition: 5, Gen: gen(), First: 2, Last: 3, Changes: []ownership.LogSegment{
-				{Changes: limiter.Changes{First: 2, Last: 3, Bytes: []byte("ch")}, Merged: ownership.Position{Gen: gen(), Seq: 9}, Replaces: true},
-			}},
+			{Partition: 5, Gen: gen(), First: 1, Earlier: logs},
 			{Partition: 4, State: []byte("st"), Offer: &ownership.Offer{HasHits: true, HasLastingHits: true}},
 		},
 		MergeReplies: []ownership.MergeReply{{Partition: 3, Gen: gen(), First: 2, Last: 3, NeedsWhole: true}},

@@ -46,6 +46,7 @@ func appendFrame(b []byte, f *ownership.Frame) []byte {
 		m.Partition, m.Position, m.Copies = uint32(c.Partition), e.position(&c.Position), c.Copies
 		m.PledgedAt, m.Epoch = int64(c.Pledged), uint32(c.Epoch)
 		m.Checks = toMessages(nil, c.Checks, setRecentCheckMessage)
+		m.Away, m.Logs = c.Away, toMessages(nil, c.Logs, e.setGenerationLog)
 	})
 	m.CopyRemovals = toMessages(nil, f.CopyRemovals, func(m *peerv1.CopyRemoval, r *ownership.CopyRemoval) {
 		m.Partition, m.Number = uint32(r.Partition), r.Number
@@ -76,12 +77,19 @@ func (e *encoder) setMergeRequest(m *peerv1.MergeRequest, r *ownership.MergeRequ
 	m.Partition, m.Generation, m.First, m.Last = uint32(r.Partition), e.generation(&r.Gen), r.First, r.Last
 	m.Versions, m.State = toMessages(nil, r.Versions, e.setPosition), encoded.State
 	m.Whole, m.CanSendWhole, m.HasUnlisted = encoded.Whole, r.CanSendWhole, r.HasUnlisted
-	m.Changes = toMessages(nil, r.Changes, func(m *peerv1.LogSegment, s *ownership.LogSegment) {
-		m.Changes, m.Merged = e.changesToProto(&s.Changes), e.position(&s.Merged)
-		if s.Replaces {
-			m.Changes, m.Replacing = nil, m.Changes
-		}
-	})
+	m.Changes, m.Earlier = toMessages(nil, r.Changes, e.setLogSegment), toMessages(nil, r.Earlier, e.setGenerationLog)
+}
+
+func (e *encoder) setLogSegment(m *peerv1.LogSegment, s *ownership.LogSegment) {
+	m.Changes, m.Merged = e.changesToProto(&s.Changes), e.position(&s.Merged)
+	if s.Replaces {
+		m.Changes, m.Replacing = nil, m.Changes
+	}
+}
+
+func (e *encoder) setGenerationLog(m *peerv1.GenerationLog, l *ownership.GenerationLog) {
+	m.Generation, m.Parent, m.First, m.Last = e.generation(&l.Gen), e.position(&l.Parent), l.First, l.Last
+	m.Changes, m.ShiftNs = toMessages(nil, l.Changes, e.setLogSegment), int64(l.Shift)
 }
 
 func setRecentCheckMessage(m *peerv1.RecentCheck, c *limiter.RecentCheck) {
@@ -176,6 +184,10 @@ func (d *frameDecoder) setFrame(m *peerv1.Frame) {
 		for _, name := range m.Copies {
 			c.Copies = append(c.Copies, d.name(name, ""))
 		}
+		for _, name := range m.Away {
+			c.Away = append(c.Away, d.name(name, ""))
+		}
+		c.Logs = fromMessages(nil, m.Logs, d.setGenerationLog)
 	})
 	f.CopyRemovals = fromMessages(nil, m.CopyRemovals, func(r *ownership.CopyRemoval, m *peerv1.CopyRemoval) {
 		r.Partition, r.Number = d.partition(m.Partition), m.Number
@@ -201,10 +213,17 @@ func (d *frameDecoder) setMergeRequest(r *ownership.MergeRequest, m *peerv1.Merg
 	r.Partition, r.Gen, r.First, r.Last = d.partition(m.Partition), d.generation(m.Generation), m.First, m.Last
 	r.Versions, r.State = d.positions(m.Versions), bytes.Clone(m.State)
 	r.Whole, r.CanSendWhole, r.HasUnlisted = bytes.Clone(m.Whole), m.CanSendWhole, m.HasUnlisted
-	r.Changes = fromMessages(nil, m.Changes, func(s *ownership.LogSegment, m *peerv1.LogSegment) {
-		s.Changes, s.Merged, s.Replaces = changesOf(cmp.Or(m.Replacing, m.Changes)), d.position(m.Merged), m.Replacing != nil
-		s.Bytes = bytes.Clone(s.Bytes)
-	})
+	r.Changes, r.Earlier = fromMessages(nil, m.Changes, d.setLogSegment), fromMessages(nil, m.Earlier, d.setGenerationLog)
+}
+
+func (d *frameDecoder) setLogSegment(s *ownership.LogSegment, m *peerv1.LogSegment) {
+	s.Changes, s.Merged, s.Replaces = changesOf(cmp.Or(m.Replacing, m.Changes)), d.position(m.Merged), m.Replacing != nil
+	s.Bytes = bytes.Clone(s.Bytes)
+}
+
+func (d *frameDecoder) setGenerationLog(l *ownership.GenerationLog, m *peerv1.GenerationLog) {
+	l.Gen, l.Parent, l.First, l.Last = d.generation(m.Generation), d.position(m.Parent), m.First, m.Last
+	l.Changes, l.Shift = fromMessages(nil, m.Changes, d.setLogSegment), time.Duration(m.ShiftNs)
 }
 
 // purpose returns p as a Purpose. If p is not known it sets d.err, and the result is of no use.

@@ -122,10 +122,11 @@ func (o *outbox) addFrameLocked(f *ownership.Frame) {
 		return
 	}
 	head := ownership.Frame{Stamp: f.Stamp, ReceivesNothing: f.ReceivesNothing}
-	rest, requests, replies, merges := *f, head, head, head
-	rest.PledgeRequests, rest.PledgeReplies, rest.MergeRequests = nil, nil, nil
+	rest, commits, requests, replies, merges := *f, head, head, head, head
+	rest.Commits, rest.PledgeRequests, rest.PledgeReplies, rest.MergeRequests = nil, nil, nil, nil
+	commits.Commits = f.Commits
 	requests.PledgeRequests, replies.PledgeReplies, merges.MergeRequests = f.PledgeRequests, f.PledgeReplies, f.MergeRequests
-	for _, part := range []*ownership.Frame{&rest, &requests, &replies, &merges} {
+	for _, part := range []*ownership.Frame{&rest, &commits, &requests, &replies, &merges} {
 		m := message{frame: part, size: maxFrameSize(part)}
 		switch {
 		case m.size <= itemOverhead: // it is empty

@@ -1,6 +1,8 @@
 package peer
 
 import (
+	"slices"
+
 	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/limiter"
 )
@@ -17,6 +19,20 @@ func generationSize(g ownership.Generation) int { return len(g.Name) + 48 }
 
 // changesSize returns an upper bound of the encoded size of c, in bytes.
 func changesSize(c *limiter.Changes) int { return itemOverhead + len(c.Bytes) }
+
+func segmentsSize(segments []ownership.LogSegment) (n int) {
+	for i := range segments {
+		n += changesSize(&segments[i].Changes) + generationSize(segments[i].Merged.Gen)
+	}
+	return n
+}
+
+func logsSize(logs []ownership.GenerationLog) (n int) {
+	for i := range logs {
+		n += itemOverhead + generationSize(logs[i].Gen) + generationSize(logs[i].Parent.Gen) + segmentsSize(logs[i].Changes)
+	}
+	return n
+}
 
 // positionsSize returns an upper bound of the encoded size of ps in bytes, with their processes.
 func positionsSize(ps []ownership.Position) int {
@@ -48,8 +64,8 @@ func maxFrameSize(f *ownership.Frame) int {
 		n += generationSize(f.VoteReplies[i].Latest)
 	}
 	for i := range f.Commits {
-		n += generationSize(f.Commits[i].Position.Gen) + recentCheckSize*len(f.Commits[i].Checks)
-		for _, name := range f.Commits[i].Copies {
+		n += generationSize(f.Commits[i].Position.Gen) + recentCheckSize*len(f.Commits[i].Checks) + logsSize(f.Commits[i].Logs)
+		for _, name := range slices.Concat(f.Commits[i].Copies, f.Commits[i].Away) {
 			n += len(name) + 4
 		}
 	}
@@ -65,9 +81,7 @@ func maxFrameSize(f *ownership.Frame) int {
 		if r.Offer != nil {
 			n += itemOverhead + generationSize(r.Offer.Position.Gen)
 		}
-		for j := range r.Changes {
-			n += changesSize(&r.Changes[j].Changes) + generationSize(r.Changes[j].Merged.Gen)
-		}
+		n += segmentsSize(r.Changes) + logsSize(r.Earlier)
 	}
 	for i := range f.MergeReplies {
 		n += generationSize(f.MergeReplies[i].Gen)

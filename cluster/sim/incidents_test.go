@@ -54,7 +54,7 @@ func RunIncidents(seed uint64, o Options) Result {
 	}
 	w := newWorld(seed, 3+int(seed%5), 2, t)
 	w.engine, w.mergesSlowly, w.window, w.retryWithin = true, w.chance(0.5), limiter.MaxPer, 200*time.Millisecond
-	w.uptime, w.meters.maxKeys = 100*24*time.Hour, 1000
+	w.uptime, w.meters.maxKeys, w.reshuffles = 100*24*time.Hour, 1000, w.chance(0.5)
 	if o.TwoVersions {
 		w.useTwoVersions(false)
 	}

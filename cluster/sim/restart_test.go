@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -361,8 +362,8 @@ func (r *restarts) mustHave(p int) moment {
 // checkRestored fails the run if a node restores a partition from its disk while another one has it.
 func (r *restarts) checkRestored(n *node, p limiter.PartitionID) {
 	for _, o := range r.w.nodes {
-		if o == n || !o.up || o.paused || !r.w.net.reaches(n, o) {
-			continue
+		if o == n || !o.up || o.paused || !r.w.net.reaches(n, o) || r.w.now.since(r.w.net.cutChanged[n.index][o.index]) < ownership.FailoverTimeout {
+			continue // a round may have begun before a cut was repaired
 		}
 		if _, ok := o.positionOf(p); ok {
 			r.w.fail("%s restores partition %d from its disk, and %s has it", n.name, p, o.name)

@@ -99,7 +99,7 @@ func (a todayNaive) Decode(snapshot []byte, changes []limiter.Piece, shift time.
 		if o.Bytes == nil {
 			continue
 		}
-		if err := all.decode(o.Bytes, o.From, o.First, shift); err != nil {
+		if err := all.decode(o.Bytes, o.From, o.First, shift+o.Shift); err != nil {
 			return nil, err
 		}
 	}

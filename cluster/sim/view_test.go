@@ -23,6 +23,9 @@ func (w *world) viewOf(members []ring.Member) *ring.View {
 		for _, m := range members {
 			if !m.Draining && !m.Aside {
 				h := uint64(p+1) * 0x9e3779b97f4a7c15
+				if w.reshuffles {
+					h *= uint64(2*len(members) + 1)
+				}
 				for _, c := range m.Name {
 					h = (h ^ uint64(c)) * 0x100000001b3
 					h ^= h >> 29

@@ -28,6 +28,7 @@ type world struct {
 	lostClosed     bool // nobody decides for a partition whose state was lost
 	engine         bool // nodes keep their state in a limiter.Table, not in a naiveStore
 	mergesSlowly   bool // each key is a batch of its own, and requests take time to decode
+	reshuffles     bool // each change of the members moves many partitions, as the real ring's limit on load does with some
 	hangingClients bool // some clients stop for longer than their leases live, and renew them then
 	repeatedRuns   bool // each run begins once again after its release
 

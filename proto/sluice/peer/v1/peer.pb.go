@@ -1688,7 +1688,11 @@ type HandoffCommit struct {
 	// goes on with it.
 	Epoch uint32 `protobuf:"varint,5,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	// Some of the latest checks that the sender has counted, so that their retries count nothing.
-	Checks        []*RecentCheck `protobuf:"bytes,6,rep,name=checks,proto3" json:"checks,omitempty"`
+	Checks []*RecentCheck `protobuf:"bytes,6,rep,name=checks,proto3" json:"checks,omitempty"`
+	// The names of the silent nodes that may have an earlier version of the state.
+	Away []string `protobuf:"bytes,7,rep,name=away,proto3" json:"away,omitempty"`
+	// The changes since that version, the oldest first.
+	Logs          []*GenerationLog `protobuf:"bytes,8,rep,name=logs,proto3" json:"logs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1765,6 +1769,111 @@ func (x *HandoffCommit) GetChecks() []*RecentCheck {
 	return nil
 }
 
+func (x *HandoffCommit) GetAway() []string {
+	if x != nil {
+		return x.Away
+	}
+	return nil
+}
+
+func (x *HandoffCommit) GetLogs() []*GenerationLog {
+	if x != nil {
+		return x.Logs
+	}
+	return nil
+}
+
+// GenerationLog is the last changes of one generation.
+type GenerationLog struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The generation.
+	Generation *Generation `protobuf:"bytes,1,opt,name=generation,proto3" json:"generation,omitempty"`
+	// What it began with.
+	Parent *Position `protobuf:"bytes,2,opt,name=parent,proto3" json:"parent,omitempty"`
+	// The first of its changes that this covers.
+	First uint64 `protobuf:"varint,3,opt,name=first,proto3" json:"first,omitempty"`
+	// The last of them.
+	Last uint64 `protobuf:"varint,4,opt,name=last,proto3" json:"last,omitempty"`
+	// The changes.
+	Changes []*LogSegment `protobuf:"bytes,5,rep,name=changes,proto3" json:"changes,omitempty"`
+	// What to add to their instants to make them the sender's, in nanoseconds.
+	ShiftNs       int64 `protobuf:"varint,6,opt,name=shift_ns,json=shiftNs,proto3" json:"shift_ns,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GenerationLog) Reset() {
+	*x = GenerationLog{}
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GenerationLog) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GenerationLog) ProtoMessage() {}
+
+func (x *GenerationLog) ProtoReflect() protoreflect.Message {
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GenerationLog.ProtoReflect.Descriptor instead.
+func (*GenerationLog) Descriptor() ([]byte, []int) {
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *GenerationLog) GetGeneration() *Generation {
+	if x != nil {
+		return x.Generation
+	}
+	return nil
+}
+
+func (x *GenerationLog) GetParent() *Position {
+	if x != nil {
+		return x.Parent
+	}
+	return nil
+}
+
+func (x *GenerationLog) GetFirst() uint64 {
+	if x != nil {
+		return x.First
+	}
+	return 0
+}
+
+func (x *GenerationLog) GetLast() uint64 {
+	if x != nil {
+		return x.Last
+	}
+	return 0
+}
+
+func (x *GenerationLog) GetChanges() []*LogSegment {
+	if x != nil {
+		return x.Changes
+	}
+	return nil
+}
+
+func (x *GenerationLog) GetShiftNs() int64 {
+	if x != nil {
+		return x.ShiftNs
+	}
+	return 0
+}
+
 // RecentCheck is a check with an idempotency key.
 type RecentCheck struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1780,7 +1889,7 @@ type RecentCheck struct {
 
 func (x *RecentCheck) Reset() {
 	*x = RecentCheck{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[19]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1792,7 +1901,7 @@ func (x *RecentCheck) String() string {
 func (*RecentCheck) ProtoMessage() {}
 
 func (x *RecentCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[19]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1805,7 +1914,7 @@ func (x *RecentCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecentCheck.ProtoReflect.Descriptor instead.
 func (*RecentCheck) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{19}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RecentCheck) GetHashHi() uint64 {
@@ -1842,7 +1951,7 @@ type CopyRemoval struct {
 
 func (x *CopyRemoval) Reset() {
 	*x = CopyRemoval{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[20]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1854,7 +1963,7 @@ func (x *CopyRemoval) String() string {
 func (*CopyRemoval) ProtoMessage() {}
 
 func (x *CopyRemoval) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[20]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1867,7 +1976,7 @@ func (x *CopyRemoval) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyRemoval.ProtoReflect.Descriptor instead.
 func (*CopyRemoval) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{20}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *CopyRemoval) GetPartition() uint32 {
@@ -1897,7 +2006,7 @@ type RemovedCopy struct {
 
 func (x *RemovedCopy) Reset() {
 	*x = RemovedCopy{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[21]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1909,7 +2018,7 @@ func (x *RemovedCopy) String() string {
 func (*RemovedCopy) ProtoMessage() {}
 
 func (x *RemovedCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[21]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1922,7 +2031,7 @@ func (x *RemovedCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovedCopy.ProtoReflect.Descriptor instead.
 func (*RemovedCopy) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{21}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RemovedCopy) GetPartition() uint32 {
@@ -1964,14 +2073,16 @@ type MergeRequest struct {
 	// Whether the sender understands needs_whole.
 	CanSendWhole bool `protobuf:"varint,10,opt,name=can_send_whole,json=canSendWhole,proto3" json:"can_send_whole,omitempty"`
 	// Whether the state may have merged requests that versions doesn't list.
-	HasUnlisted   bool `protobuf:"varint,11,opt,name=has_unlisted,json=hasUnlisted,proto3" json:"has_unlisted,omitempty"`
+	HasUnlisted bool `protobuf:"varint,11,opt,name=has_unlisted,json=hasUnlisted,proto3" json:"has_unlisted,omitempty"`
+	// With changes: those of the generations that led to this one, the oldest first.
+	Earlier       []*GenerationLog `protobuf:"bytes,12,rep,name=earlier,proto3" json:"earlier,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MergeRequest) Reset() {
 	*x = MergeRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[22]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1983,7 +2094,7 @@ func (x *MergeRequest) String() string {
 func (*MergeRequest) ProtoMessage() {}
 
 func (x *MergeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[22]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1996,7 +2107,7 @@ func (x *MergeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergeRequest.ProtoReflect.Descriptor instead.
 func (*MergeRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{22}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *MergeRequest) GetPartition() uint32 {
@@ -2076,6 +2187,13 @@ func (x *MergeRequest) GetHasUnlisted() bool {
 	return false
 }
 
+func (x *MergeRequest) GetEarlier() []*GenerationLog {
+	if x != nil {
+		return x.Earlier
+	}
+	return nil
+}
+
 // Offer is a state from a disk, which the holder may lack.
 type Offer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2095,7 +2213,7 @@ type Offer struct {
 
 func (x *Offer) Reset() {
 	*x = Offer{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[23]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2107,7 +2225,7 @@ func (x *Offer) String() string {
 func (*Offer) ProtoMessage() {}
 
 func (x *Offer) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[23]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2120,7 +2238,7 @@ func (x *Offer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Offer.ProtoReflect.Descriptor instead.
 func (*Offer) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{23}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Offer) GetPosition() *Position {
@@ -2174,7 +2292,7 @@ type LogSegment struct {
 
 func (x *LogSegment) Reset() {
 	*x = LogSegment{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[24]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2186,7 +2304,7 @@ func (x *LogSegment) String() string {
 func (*LogSegment) ProtoMessage() {}
 
 func (x *LogSegment) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[24]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2199,7 +2317,7 @@ func (x *LogSegment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogSegment.ProtoReflect.Descriptor instead.
 func (*LogSegment) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{24}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *LogSegment) GetChanges() *Changes {
@@ -2240,7 +2358,7 @@ type Changes struct {
 
 func (x *Changes) Reset() {
 	*x = Changes{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[25]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2252,7 +2370,7 @@ func (x *Changes) String() string {
 func (*Changes) ProtoMessage() {}
 
 func (x *Changes) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[25]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2265,7 +2383,7 @@ func (x *Changes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Changes.ProtoReflect.Descriptor instead.
 func (*Changes) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{25}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Changes) GetFirst() uint64 {
@@ -2320,7 +2438,7 @@ type MergeReply struct {
 
 func (x *MergeReply) Reset() {
 	*x = MergeReply{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[26]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2332,7 +2450,7 @@ func (x *MergeReply) String() string {
 func (*MergeReply) ProtoMessage() {}
 
 func (x *MergeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[26]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2345,7 +2463,7 @@ func (x *MergeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergeReply.ProtoReflect.Descriptor instead.
 func (*MergeReply) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{26}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *MergeReply) GetPartition() uint32 {
@@ -2420,7 +2538,7 @@ type ReplicationBatch struct {
 
 func (x *ReplicationBatch) Reset() {
 	*x = ReplicationBatch{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[27]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2432,7 +2550,7 @@ func (x *ReplicationBatch) String() string {
 func (*ReplicationBatch) ProtoMessage() {}
 
 func (x *ReplicationBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[27]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2445,7 +2563,7 @@ func (x *ReplicationBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationBatch.ProtoReflect.Descriptor instead.
 func (*ReplicationBatch) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{27}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ReplicationBatch) GetStamp() int64 {
@@ -2514,7 +2632,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[28]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2526,7 +2644,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[28]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2539,7 +2657,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{28}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Snapshot) GetPartition() uint32 {
@@ -2610,7 +2728,7 @@ type Delta struct {
 
 func (x *Delta) Reset() {
 	*x = Delta{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[29]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2622,7 +2740,7 @@ func (x *Delta) String() string {
 func (*Delta) ProtoMessage() {}
 
 func (x *Delta) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[29]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2635,7 +2753,7 @@ func (x *Delta) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delta.ProtoReflect.Descriptor instead.
 func (*Delta) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{29}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Delta) GetPartition() uint32 {
@@ -2688,7 +2806,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[30]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2700,7 +2818,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[30]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2713,7 +2831,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{30}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Ack) GetPartition() uint32 {
@@ -2755,7 +2873,7 @@ type ForwardRequest struct {
 
 func (x *ForwardRequest) Reset() {
 	*x = ForwardRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[31]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2767,7 +2885,7 @@ func (x *ForwardRequest) String() string {
 func (*ForwardRequest) ProtoMessage() {}
 
 func (x *ForwardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[31]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2780,7 +2898,7 @@ func (x *ForwardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardRequest.ProtoReflect.Descriptor instead.
 func (*ForwardRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{31}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ForwardRequest) GetHello() *Hello {
@@ -2830,7 +2948,7 @@ type KeptLease struct {
 
 func (x *KeptLease) Reset() {
 	*x = KeptLease{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[32]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2842,7 +2960,7 @@ func (x *KeptLease) String() string {
 func (*KeptLease) ProtoMessage() {}
 
 func (x *KeptLease) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[32]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2855,7 +2973,7 @@ func (x *KeptLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptLease.ProtoReflect.Descriptor instead.
 func (*KeptLease) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{32}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *KeptLease) GetKey() *Key {
@@ -2977,7 +3095,7 @@ type Call struct {
 
 func (x *Call) Reset() {
 	*x = Call{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[33]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2989,7 +3107,7 @@ func (x *Call) String() string {
 func (*Call) ProtoMessage() {}
 
 func (x *Call) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[33]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3002,7 +3120,7 @@ func (x *Call) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Call.ProtoReflect.Descriptor instead.
 func (*Call) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{33}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Call) GetId() uint64 {
@@ -3244,7 +3362,7 @@ type Meter struct {
 
 func (x *Meter) Reset() {
 	*x = Meter{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[34]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3256,7 +3374,7 @@ func (x *Meter) String() string {
 func (*Meter) ProtoMessage() {}
 
 func (x *Meter) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[34]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3269,7 +3387,7 @@ func (x *Meter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Meter.ProtoReflect.Descriptor instead.
 func (*Meter) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{34}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Meter) GetName() string {
@@ -3306,7 +3424,7 @@ type ForwardResponse struct {
 
 func (x *ForwardResponse) Reset() {
 	*x = ForwardResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[35]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3318,7 +3436,7 @@ func (x *ForwardResponse) String() string {
 func (*ForwardResponse) ProtoMessage() {}
 
 func (x *ForwardResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[35]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3331,7 +3449,7 @@ func (x *ForwardResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardResponse.ProtoReflect.Descriptor instead.
 func (*ForwardResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{35}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ForwardResponse) GetHello() *Hello {
@@ -3387,7 +3505,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[36]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3399,7 +3517,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[36]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3412,7 +3530,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{36}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Answer) GetId() uint64 {
@@ -3530,7 +3648,7 @@ type MeterAnswer struct {
 
 func (x *MeterAnswer) Reset() {
 	*x = MeterAnswer{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[37]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3542,7 +3660,7 @@ func (x *MeterAnswer) String() string {
 func (*MeterAnswer) ProtoMessage() {}
 
 func (x *MeterAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[37]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3555,7 +3673,7 @@ func (x *MeterAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MeterAnswer.ProtoReflect.Descriptor instead.
 func (*MeterAnswer) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{37}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *MeterAnswer) GetDecision() *Decision {
@@ -3615,7 +3733,7 @@ type Decision struct {
 
 func (x *Decision) Reset() {
 	*x = Decision{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[38]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3627,7 +3745,7 @@ func (x *Decision) String() string {
 func (*Decision) ProtoMessage() {}
 
 func (x *Decision) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[38]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3640,7 +3758,7 @@ func (x *Decision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decision.ProtoReflect.Descriptor instead.
 func (*Decision) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{38}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Decision) GetAllowed() bool {
@@ -3738,7 +3856,7 @@ type WindowState struct {
 
 func (x *WindowState) Reset() {
 	*x = WindowState{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[39]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3750,7 +3868,7 @@ func (x *WindowState) String() string {
 func (*WindowState) ProtoMessage() {}
 
 func (x *WindowState) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[39]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3763,7 +3881,7 @@ func (x *WindowState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WindowState.ProtoReflect.Descriptor instead.
 func (*WindowState) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{39}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *WindowState) GetLimit() uint32 {
@@ -3849,7 +3967,7 @@ type Grant struct {
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[40]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3861,7 +3979,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[40]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3874,7 +3992,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{40}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Grant) GetGranted() bool {
@@ -3949,7 +4067,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[41]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3961,7 +4079,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[41]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3974,7 +4092,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{41}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{42}
 }
 
 // StatusResponse says how a node is.
@@ -4052,7 +4170,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[42]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4064,7 +4182,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[42]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4077,7 +4195,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{42}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *StatusResponse) GetName() string {
@@ -4327,7 +4445,7 @@ type StoredCounts struct {
 
 func (x *StoredCounts) Reset() {
 	*x = StoredCounts{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[43]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4339,7 +4457,7 @@ func (x *StoredCounts) String() string {
 func (*StoredCounts) ProtoMessage() {}
 
 func (x *StoredCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[43]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4352,7 +4470,7 @@ func (x *StoredCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredCounts.ProtoReflect.Descriptor instead.
 func (*StoredCounts) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{43}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *StoredCounts) GetAsOfUnixMs() int64 {
@@ -4392,7 +4510,7 @@ type StatusMessage struct {
 
 func (x *StatusMessage) Reset() {
 	*x = StatusMessage{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[44]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4404,7 +4522,7 @@ func (x *StatusMessage) String() string {
 func (*StatusMessage) ProtoMessage() {}
 
 func (x *StatusMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[44]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4417,7 +4535,7 @@ func (x *StatusMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusMessage.ProtoReflect.Descriptor instead.
 func (*StatusMessage) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{44}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *StatusMessage) GetCode() string {
@@ -4462,7 +4580,7 @@ type XdsStatus struct {
 
 func (x *XdsStatus) Reset() {
 	*x = XdsStatus{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[45]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4474,7 +4592,7 @@ func (x *XdsStatus) String() string {
 func (*XdsStatus) ProtoMessage() {}
 
 func (x *XdsStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[45]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4487,7 +4605,7 @@ func (x *XdsStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use XdsStatus.ProtoReflect.Descriptor instead.
 func (*XdsStatus) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{45}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *XdsStatus) GetConnected() bool {
@@ -4543,7 +4661,7 @@ type EnvoyRulesRequest struct {
 
 func (x *EnvoyRulesRequest) Reset() {
 	*x = EnvoyRulesRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[46]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4555,7 +4673,7 @@ func (x *EnvoyRulesRequest) String() string {
 func (*EnvoyRulesRequest) ProtoMessage() {}
 
 func (x *EnvoyRulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[46]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4568,7 +4686,7 @@ func (x *EnvoyRulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnvoyRulesRequest.ProtoReflect.Descriptor instead.
 func (*EnvoyRulesRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{46}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *EnvoyRulesRequest) GetNodeId() string {
@@ -4589,7 +4707,7 @@ type EnvoyRulesResponse struct {
 
 func (x *EnvoyRulesResponse) Reset() {
 	*x = EnvoyRulesResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[47]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4601,7 +4719,7 @@ func (x *EnvoyRulesResponse) String() string {
 func (*EnvoyRulesResponse) ProtoMessage() {}
 
 func (x *EnvoyRulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[47]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4614,7 +4732,7 @@ func (x *EnvoyRulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnvoyRulesResponse.ProtoReflect.Descriptor instead.
 func (*EnvoyRulesResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{47}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *EnvoyRulesResponse) GetResponse() []byte {
@@ -4641,7 +4759,7 @@ type FormerMember struct {
 
 func (x *FormerMember) Reset() {
 	*x = FormerMember{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4653,7 +4771,7 @@ func (x *FormerMember) String() string {
 func (*FormerMember) ProtoMessage() {}
 
 func (x *FormerMember) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4666,7 +4784,7 @@ func (x *FormerMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerMember.ProtoReflect.Descriptor instead.
 func (*FormerMember) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{48}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *FormerMember) GetName() string {
@@ -4712,7 +4830,7 @@ type Key struct {
 
 func (x *Key) Reset() {
 	*x = Key{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[49]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4724,7 +4842,7 @@ func (x *Key) String() string {
 func (*Key) ProtoMessage() {}
 
 func (x *Key) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[49]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4737,7 +4855,7 @@ func (x *Key) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Key.ProtoReflect.Descriptor instead.
 func (*Key) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{49}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Key) GetPartition() uint32 {
@@ -4774,7 +4892,7 @@ type InspectRequest struct {
 
 func (x *InspectRequest) Reset() {
 	*x = InspectRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[50]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4786,7 +4904,7 @@ func (x *InspectRequest) String() string {
 func (*InspectRequest) ProtoMessage() {}
 
 func (x *InspectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[50]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4799,7 +4917,7 @@ func (x *InspectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectRequest.ProtoReflect.Descriptor instead.
 func (*InspectRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{50}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *InspectRequest) GetKey() *Key {
@@ -4849,7 +4967,7 @@ type InspectResponse struct {
 
 func (x *InspectResponse) Reset() {
 	*x = InspectResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[51]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4861,7 +4979,7 @@ func (x *InspectResponse) String() string {
 func (*InspectResponse) ProtoMessage() {}
 
 func (x *InspectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[51]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4874,7 +4992,7 @@ func (x *InspectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectResponse.ProtoReflect.Descriptor instead.
 func (*InspectResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{51}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *InspectResponse) GetNode() string {
@@ -4974,7 +5092,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[52]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4986,7 +5104,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[52]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4999,7 +5117,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{52}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Entry) GetAgeNs() int64 {
@@ -5051,7 +5169,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[53]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5063,7 +5181,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[53]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5076,7 +5194,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{53}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Lease) GetKey() *Key {
@@ -5183,7 +5301,7 @@ type LeasesRequest struct {
 
 func (x *LeasesRequest) Reset() {
 	*x = LeasesRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[54]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5195,7 +5313,7 @@ func (x *LeasesRequest) String() string {
 func (*LeasesRequest) ProtoMessage() {}
 
 func (x *LeasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[54]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5208,7 +5326,7 @@ func (x *LeasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeasesRequest.ProtoReflect.Descriptor instead.
 func (*LeasesRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{54}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *LeasesRequest) GetKey() *Key {
@@ -5238,7 +5356,7 @@ type LeasesResponse struct {
 
 func (x *LeasesResponse) Reset() {
 	*x = LeasesResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[55]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5250,7 +5368,7 @@ func (x *LeasesResponse) String() string {
 func (*LeasesResponse) ProtoMessage() {}
 
 func (x *LeasesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[55]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5263,7 +5381,7 @@ func (x *LeasesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeasesResponse.ProtoReflect.Descriptor instead.
 func (*LeasesResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{55}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *LeasesResponse) GetLeases() []*Lease {
@@ -5291,7 +5409,7 @@ type ResetRequest struct {
 
 func (x *ResetRequest) Reset() {
 	*x = ResetRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[56]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5303,7 +5421,7 @@ func (x *ResetRequest) String() string {
 func (*ResetRequest) ProtoMessage() {}
 
 func (x *ResetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[56]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5316,7 +5434,7 @@ func (x *ResetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRequest.ProtoReflect.Descriptor instead.
 func (*ResetRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{56}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ResetRequest) GetKey() *Key {
@@ -5337,7 +5455,7 @@ type ResetResponse struct {
 
 func (x *ResetResponse) Reset() {
 	*x = ResetResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[57]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5349,7 +5467,7 @@ func (x *ResetResponse) String() string {
 func (*ResetResponse) ProtoMessage() {}
 
 func (x *ResetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[57]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5362,7 +5480,7 @@ func (x *ResetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetResponse.ProtoReflect.Descriptor instead.
 func (*ResetResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{57}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ResetResponse) GetFound() bool {
@@ -5383,7 +5501,7 @@ type ForgetRequest struct {
 
 func (x *ForgetRequest) Reset() {
 	*x = ForgetRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[58]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5395,7 +5513,7 @@ func (x *ForgetRequest) String() string {
 func (*ForgetRequest) ProtoMessage() {}
 
 func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[58]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5408,7 +5526,7 @@ func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetRequest.ProtoReflect.Descriptor instead.
 func (*ForgetRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{58}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ForgetRequest) GetName() string {
@@ -5429,7 +5547,7 @@ type ForgetResponse struct {
 
 func (x *ForgetResponse) Reset() {
 	*x = ForgetResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[59]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5441,7 +5559,7 @@ func (x *ForgetResponse) String() string {
 func (*ForgetResponse) ProtoMessage() {}
 
 func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[59]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5454,7 +5572,7 @@ func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetResponse.ProtoReflect.Descriptor instead.
 func (*ForgetResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{59}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ForgetResponse) GetKnown() bool {
@@ -5490,7 +5608,7 @@ type FindRequest struct {
 
 func (x *FindRequest) Reset() {
 	*x = FindRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[60]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5502,7 +5620,7 @@ func (x *FindRequest) String() string {
 func (*FindRequest) ProtoMessage() {}
 
 func (x *FindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[60]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5515,7 +5633,7 @@ func (x *FindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindRequest.ProtoReflect.Descriptor instead.
 func (*FindRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{60}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *FindRequest) GetPrefix() string {
@@ -5571,7 +5689,7 @@ type FindResponse struct {
 
 func (x *FindResponse) Reset() {
 	*x = FindResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[61]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5583,7 +5701,7 @@ func (x *FindResponse) String() string {
 func (*FindResponse) ProtoMessage() {}
 
 func (x *FindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[61]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5596,7 +5714,7 @@ func (x *FindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindResponse.ProtoReflect.Descriptor instead.
 func (*FindResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{61}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *FindResponse) GetKeys() []*FoundKey {
@@ -5623,7 +5741,7 @@ type FoundKey struct {
 
 func (x *FoundKey) Reset() {
 	*x = FoundKey{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[62]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5635,7 +5753,7 @@ func (x *FoundKey) String() string {
 func (*FoundKey) ProtoMessage() {}
 
 func (x *FoundKey) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[62]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5648,7 +5766,7 @@ func (x *FoundKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundKey.ProtoReflect.Descriptor instead.
 func (*FoundKey) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{62}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *FoundKey) GetKey() *Key {
@@ -5691,7 +5809,7 @@ type CachedAnswer struct {
 
 func (x *CachedAnswer) Reset() {
 	*x = CachedAnswer{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[63]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5703,7 +5821,7 @@ func (x *CachedAnswer) String() string {
 func (*CachedAnswer) ProtoMessage() {}
 
 func (x *CachedAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[63]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5716,7 +5834,7 @@ func (x *CachedAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CachedAnswer.ProtoReflect.Descriptor instead.
 func (*CachedAnswer) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{63}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *CachedAnswer) GetKey() *Account {
@@ -5771,7 +5889,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[64]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5783,7 +5901,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[64]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5796,7 +5914,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{64}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Account) GetName() string {
@@ -5842,7 +5960,7 @@ type LimitedRequest struct {
 
 func (x *LimitedRequest) Reset() {
 	*x = LimitedRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[65]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5854,7 +5972,7 @@ func (x *LimitedRequest) String() string {
 func (*LimitedRequest) ProtoMessage() {}
 
 func (x *LimitedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[65]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5867,7 +5985,7 @@ func (x *LimitedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedRequest.ProtoReflect.Descriptor instead.
 func (*LimitedRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{65}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *LimitedRequest) GetMost() uint32 {
@@ -5912,7 +6030,7 @@ type LimitedResponse struct {
 
 func (x *LimitedResponse) Reset() {
 	*x = LimitedResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[66]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5924,7 +6042,7 @@ func (x *LimitedResponse) String() string {
 func (*LimitedResponse) ProtoMessage() {}
 
 func (x *LimitedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[66]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5937,7 +6055,7 @@ func (x *LimitedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedResponse.ProtoReflect.Descriptor instead.
 func (*LimitedResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{66}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *LimitedResponse) GetKeys() []*LimitedKey {
@@ -6013,7 +6131,7 @@ type LimitedKey struct {
 
 func (x *LimitedKey) Reset() {
 	*x = LimitedKey{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[67]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6025,7 +6143,7 @@ func (x *LimitedKey) String() string {
 func (*LimitedKey) ProtoMessage() {}
 
 func (x *LimitedKey) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[67]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6038,7 +6156,7 @@ func (x *LimitedKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedKey.ProtoReflect.Descriptor instead.
 func (*LimitedKey) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{67}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *LimitedKey) GetIdentityHi() uint64 {
@@ -6158,7 +6276,7 @@ type ProbeRequest struct {
 
 func (x *ProbeRequest) Reset() {
 	*x = ProbeRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[68]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6170,7 +6288,7 @@ func (x *ProbeRequest) String() string {
 func (*ProbeRequest) ProtoMessage() {}
 
 func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[68]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6183,7 +6301,7 @@ func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeRequest.ProtoReflect.Descriptor instead.
 func (*ProbeRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{68}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ProbeRequest) GetSentAt() int64 {
@@ -6302,7 +6420,7 @@ type ProbeResponse struct {
 
 func (x *ProbeResponse) Reset() {
 	*x = ProbeResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[69]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6314,7 +6432,7 @@ func (x *ProbeResponse) String() string {
 func (*ProbeResponse) ProtoMessage() {}
 
 func (x *ProbeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[69]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6327,7 +6445,7 @@ func (x *ProbeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeResponse.ProtoReflect.Descriptor instead.
 func (*ProbeResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{69}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ProbeResponse) GetSentAt() int64 {
@@ -6454,7 +6572,7 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"Withdrawal\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x14\n" +
-	"\x05round\x18\x02 \x01(\x04R\x05round\"\xe5\x01\n" +
+	"\x05round\x18\x02 \x01(\x04R\x05round\"\xac\x02\n" +
 	"\rHandoffCommit\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x124\n" +
 	"\bposition\x18\x02 \x01(\v2\x18.sluice.peer.v1.PositionR\bposition\x12\x16\n" +
@@ -6462,7 +6580,18 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"pledged_at\x18\x04 \x01(\x03R\tpledgedAt\x12\x14\n" +
 	"\x05epoch\x18\x05 \x01(\rR\x05epoch\x123\n" +
-	"\x06checks\x18\x06 \x03(\v2\x1b.sluice.peer.v1.RecentCheckR\x06checks\"Q\n" +
+	"\x06checks\x18\x06 \x03(\v2\x1b.sluice.peer.v1.RecentCheckR\x06checks\x12\x12\n" +
+	"\x04away\x18\a \x03(\tR\x04away\x121\n" +
+	"\x04logs\x18\b \x03(\v2\x1d.sluice.peer.v1.GenerationLogR\x04logs\"\xf8\x01\n" +
+	"\rGenerationLog\x12:\n" +
+	"\n" +
+	"generation\x18\x01 \x01(\v2\x1a.sluice.peer.v1.GenerationR\n" +
+	"generation\x120\n" +
+	"\x06parent\x18\x02 \x01(\v2\x18.sluice.peer.v1.PositionR\x06parent\x12\x14\n" +
+	"\x05first\x18\x03 \x01(\x04R\x05first\x12\x12\n" +
+	"\x04last\x18\x04 \x01(\x04R\x04last\x124\n" +
+	"\achanges\x18\x05 \x03(\v2\x1a.sluice.peer.v1.LogSegmentR\achanges\x12\x19\n" +
+	"\bshift_ns\x18\x06 \x01(\x03R\ashiftNs\"Q\n" +
 	"\vRecentCheck\x12\x17\n" +
 	"\ahash_hi\x18\x01 \x01(\x06R\x06hashHi\x12\x17\n" +
 	"\ahash_lo\x18\x02 \x01(\x06R\x06hashLo\x12\x10\n" +
@@ -6472,7 +6601,7 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\"C\n" +
 	"\vRemovedCopy\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
-	"\x06number\x18\x02 \x01(\x04R\x06number\"\xbe\x03\n" +
+	"\x06number\x18\x02 \x01(\x04R\x06number\"\xf7\x03\n" +
 	"\fMergeRequest\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12:\n" +
 	"\n" +
@@ -6487,7 +6616,8 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x05whole\x18\t \x01(\fH\x01R\x05whole\x88\x01\x01\x12$\n" +
 	"\x0ecan_send_whole\x18\n" +
 	" \x01(\bR\fcanSendWhole\x12!\n" +
-	"\fhas_unlisted\x18\v \x01(\bR\vhasUnlistedB\b\n" +
+	"\fhas_unlisted\x18\v \x01(\bR\vhasUnlisted\x127\n" +
+	"\aearlier\x18\f \x03(\v2\x1d.sluice.peer.v1.GenerationLogR\aearlierB\b\n" +
 	"\x06_stateB\b\n" +
 	"\x06_whole\"\xae\x01\n" +
 	"\x05Offer\x124\n" +
@@ -6916,7 +7046,7 @@ func file_sluice_peer_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_sluice_peer_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_sluice_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 71)
+var file_sluice_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 72)
 var file_sluice_peer_v1_peer_proto_goTypes = []any{
 	(Purpose)(0),               // 0: sluice.peer.v1.Purpose
 	(Kind)(0),                  // 1: sluice.peer.v1.Kind
@@ -6940,175 +7070,181 @@ var file_sluice_peer_v1_peer_proto_goTypes = []any{
 	(*VoteReply)(nil),          // 19: sluice.peer.v1.VoteReply
 	(*Withdrawal)(nil),         // 20: sluice.peer.v1.Withdrawal
 	(*HandoffCommit)(nil),      // 21: sluice.peer.v1.HandoffCommit
-	(*RecentCheck)(nil),        // 22: sluice.peer.v1.RecentCheck
-	(*CopyRemoval)(nil),        // 23: sluice.peer.v1.CopyRemoval
-	(*RemovedCopy)(nil),        // 24: sluice.peer.v1.RemovedCopy
-	(*MergeRequest)(nil),       // 25: sluice.peer.v1.MergeRequest
-	(*Offer)(nil),              // 26: sluice.peer.v1.Offer
-	(*LogSegment)(nil),         // 27: sluice.peer.v1.LogSegment
-	(*Changes)(nil),            // 28: sluice.peer.v1.Changes
-	(*MergeReply)(nil),         // 29: sluice.peer.v1.MergeReply
-	(*ReplicationBatch)(nil),   // 30: sluice.peer.v1.ReplicationBatch
-	(*Snapshot)(nil),           // 31: sluice.peer.v1.Snapshot
-	(*Delta)(nil),              // 32: sluice.peer.v1.Delta
-	(*Ack)(nil),                // 33: sluice.peer.v1.Ack
-	(*ForwardRequest)(nil),     // 34: sluice.peer.v1.ForwardRequest
-	(*KeptLease)(nil),          // 35: sluice.peer.v1.KeptLease
-	(*Call)(nil),               // 36: sluice.peer.v1.Call
-	(*Meter)(nil),              // 37: sluice.peer.v1.Meter
-	(*ForwardResponse)(nil),    // 38: sluice.peer.v1.ForwardResponse
-	(*Answer)(nil),             // 39: sluice.peer.v1.Answer
-	(*MeterAnswer)(nil),        // 40: sluice.peer.v1.MeterAnswer
-	(*Decision)(nil),           // 41: sluice.peer.v1.Decision
-	(*WindowState)(nil),        // 42: sluice.peer.v1.WindowState
-	(*Grant)(nil),              // 43: sluice.peer.v1.Grant
-	(*StatusRequest)(nil),      // 44: sluice.peer.v1.StatusRequest
-	(*StatusResponse)(nil),     // 45: sluice.peer.v1.StatusResponse
-	(*StoredCounts)(nil),       // 46: sluice.peer.v1.StoredCounts
-	(*StatusMessage)(nil),      // 47: sluice.peer.v1.StatusMessage
-	(*XdsStatus)(nil),          // 48: sluice.peer.v1.XdsStatus
-	(*EnvoyRulesRequest)(nil),  // 49: sluice.peer.v1.EnvoyRulesRequest
-	(*EnvoyRulesResponse)(nil), // 50: sluice.peer.v1.EnvoyRulesResponse
-	(*FormerMember)(nil),       // 51: sluice.peer.v1.FormerMember
-	(*Key)(nil),                // 52: sluice.peer.v1.Key
-	(*InspectRequest)(nil),     // 53: sluice.peer.v1.InspectRequest
-	(*InspectResponse)(nil),    // 54: sluice.peer.v1.InspectResponse
-	(*Entry)(nil),              // 55: sluice.peer.v1.Entry
-	(*Lease)(nil),              // 56: sluice.peer.v1.Lease
-	(*LeasesRequest)(nil),      // 57: sluice.peer.v1.LeasesRequest
-	(*LeasesResponse)(nil),     // 58: sluice.peer.v1.LeasesResponse
-	(*ResetRequest)(nil),       // 59: sluice.peer.v1.ResetRequest
-	(*ResetResponse)(nil),      // 60: sluice.peer.v1.ResetResponse
-	(*ForgetRequest)(nil),      // 61: sluice.peer.v1.ForgetRequest
-	(*ForgetResponse)(nil),     // 62: sluice.peer.v1.ForgetResponse
-	(*FindRequest)(nil),        // 63: sluice.peer.v1.FindRequest
-	(*FindResponse)(nil),       // 64: sluice.peer.v1.FindResponse
-	(*FoundKey)(nil),           // 65: sluice.peer.v1.FoundKey
-	(*CachedAnswer)(nil),       // 66: sluice.peer.v1.CachedAnswer
-	(*Account)(nil),            // 67: sluice.peer.v1.Account
-	(*LimitedRequest)(nil),     // 68: sluice.peer.v1.LimitedRequest
-	(*LimitedResponse)(nil),    // 69: sluice.peer.v1.LimitedResponse
-	(*LimitedKey)(nil),         // 70: sluice.peer.v1.LimitedKey
-	(*ProbeRequest)(nil),       // 71: sluice.peer.v1.ProbeRequest
-	(*ProbeResponse)(nil),      // 72: sluice.peer.v1.ProbeResponse
-	nil,                        // 73: sluice.peer.v1.StoredCounts.ActiveUnixMsEntry
+	(*GenerationLog)(nil),      // 22: sluice.peer.v1.GenerationLog
+	(*RecentCheck)(nil),        // 23: sluice.peer.v1.RecentCheck
+	(*CopyRemoval)(nil),        // 24: sluice.peer.v1.CopyRemoval
+	(*RemovedCopy)(nil),        // 25: sluice.peer.v1.RemovedCopy
+	(*MergeRequest)(nil),       // 26: sluice.peer.v1.MergeRequest
+	(*Offer)(nil),              // 27: sluice.peer.v1.Offer
+	(*LogSegment)(nil),         // 28: sluice.peer.v1.LogSegment
+	(*Changes)(nil),            // 29: sluice.peer.v1.Changes
+	(*MergeReply)(nil),         // 30: sluice.peer.v1.MergeReply
+	(*ReplicationBatch)(nil),   // 31: sluice.peer.v1.ReplicationBatch
+	(*Snapshot)(nil),           // 32: sluice.peer.v1.Snapshot
+	(*Delta)(nil),              // 33: sluice.peer.v1.Delta
+	(*Ack)(nil),                // 34: sluice.peer.v1.Ack
+	(*ForwardRequest)(nil),     // 35: sluice.peer.v1.ForwardRequest
+	(*KeptLease)(nil),          // 36: sluice.peer.v1.KeptLease
+	(*Call)(nil),               // 37: sluice.peer.v1.Call
+	(*Meter)(nil),              // 38: sluice.peer.v1.Meter
+	(*ForwardResponse)(nil),    // 39: sluice.peer.v1.ForwardResponse
+	(*Answer)(nil),             // 40: sluice.peer.v1.Answer
+	(*MeterAnswer)(nil),        // 41: sluice.peer.v1.MeterAnswer
+	(*Decision)(nil),           // 42: sluice.peer.v1.Decision
+	(*WindowState)(nil),        // 43: sluice.peer.v1.WindowState
+	(*Grant)(nil),              // 44: sluice.peer.v1.Grant
+	(*StatusRequest)(nil),      // 45: sluice.peer.v1.StatusRequest
+	(*StatusResponse)(nil),     // 46: sluice.peer.v1.StatusResponse
+	(*StoredCounts)(nil),       // 47: sluice.peer.v1.StoredCounts
+	(*StatusMessage)(nil),      // 48: sluice.peer.v1.StatusMessage
+	(*XdsStatus)(nil),          // 49: sluice.peer.v1.XdsStatus
+	(*EnvoyRulesRequest)(nil),  // 50: sluice.peer.v1.EnvoyRulesRequest
+	(*EnvoyRulesResponse)(nil), // 51: sluice.peer.v1.EnvoyRulesResponse
+	(*FormerMember)(nil),       // 52: sluice.peer.v1.FormerMember
+	(*Key)(nil),                // 53: sluice.peer.v1.Key
+	(*InspectRequest)(nil),     // 54: sluice.peer.v1.InspectRequest
+	(*InspectResponse)(nil),    // 55: sluice.peer.v1.InspectResponse
+	(*Entry)(nil),              // 56: sluice.peer.v1.Entry
+	(*Lease)(nil),              // 57: sluice.peer.v1.Lease
+	(*LeasesRequest)(nil),      // 58: sluice.peer.v1.LeasesRequest
+	(*LeasesResponse)(nil),     // 59: sluice.peer.v1.LeasesResponse
+	(*ResetRequest)(nil),       // 60: sluice.peer.v1.ResetRequest
+	(*ResetResponse)(nil),      // 61: sluice.peer.v1.ResetResponse
+	(*ForgetRequest)(nil),      // 62: sluice.peer.v1.ForgetRequest
+	(*ForgetResponse)(nil),     // 63: sluice.peer.v1.ForgetResponse
+	(*FindRequest)(nil),        // 64: sluice.peer.v1.FindRequest
+	(*FindResponse)(nil),       // 65: sluice.peer.v1.FindResponse
+	(*FoundKey)(nil),           // 66: sluice.peer.v1.FoundKey
+	(*CachedAnswer)(nil),       // 67: sluice.peer.v1.CachedAnswer
+	(*Account)(nil),            // 68: sluice.peer.v1.Account
+	(*LimitedRequest)(nil),     // 69: sluice.peer.v1.LimitedRequest
+	(*LimitedResponse)(nil),    // 70: sluice.peer.v1.LimitedResponse
+	(*LimitedKey)(nil),         // 71: sluice.peer.v1.LimitedKey
+	(*ProbeRequest)(nil),       // 72: sluice.peer.v1.ProbeRequest
+	(*ProbeResponse)(nil),      // 73: sluice.peer.v1.ProbeResponse
+	nil,                        // 74: sluice.peer.v1.StoredCounts.ActiveUnixMsEntry
 }
 var file_sluice_peer_v1_peer_proto_depIdxs = []int32{
-	3,  // 0: sluice.peer.v1.Greeting.hello:type_name -> sluice.peer.v1.Hello
-	3,  // 1: sluice.peer.v1.FramesRequest.hello:type_name -> sluice.peer.v1.Hello
-	3,  // 2: sluice.peer.v1.FramesResponse.hello:type_name -> sluice.peer.v1.Hello
-	14, // 3: sluice.peer.v1.FramesResponse.frames:type_name -> sluice.peer.v1.Frame
-	10, // 4: sluice.peer.v1.FramesResponse.chunk:type_name -> sluice.peer.v1.Chunk
-	3,  // 5: sluice.peer.v1.CopiesRequest.hello:type_name -> sluice.peer.v1.Hello
-	3,  // 6: sluice.peer.v1.CopiesResponse.hello:type_name -> sluice.peer.v1.Hello
-	30, // 7: sluice.peer.v1.CopiesResponse.batches:type_name -> sluice.peer.v1.ReplicationBatch
-	10, // 8: sluice.peer.v1.CopiesResponse.chunk:type_name -> sluice.peer.v1.Chunk
-	10, // 9: sluice.peer.v1.Envelope.chunk:type_name -> sluice.peer.v1.Chunk
-	11, // 10: sluice.peer.v1.Frame.processes:type_name -> sluice.peer.v1.Process
-	15, // 11: sluice.peer.v1.Frame.heartbeat:type_name -> sluice.peer.v1.Heartbeat
-	16, // 12: sluice.peer.v1.Frame.pledge_requests:type_name -> sluice.peer.v1.PledgeRequest
-	17, // 13: sluice.peer.v1.Frame.pledge_replies:type_name -> sluice.peer.v1.PledgeReply
-	18, // 14: sluice.peer.v1.Frame.vote_requests:type_name -> sluice.peer.v1.VoteRequest
-	19, // 15: sluice.peer.v1.Frame.vote_replies:type_name -> sluice.peer.v1.VoteReply
-	20, // 16: sluice.peer.v1.Frame.withdrawals:type_name -> sluice.peer.v1.Withdrawal
-	21, // 17: sluice.peer.v1.Frame.commits:type_name -> sluice.peer.v1.HandoffCommit
-	23, // 18: sluice.peer.v1.Frame.copy_removals:type_name -> sluice.peer.v1.CopyRemoval
-	24, // 19: sluice.peer.v1.Frame.removed_copies:type_name -> sluice.peer.v1.RemovedCopy
-	25, // 20: sluice.peer.v1.Frame.merge_requests:type_name -> sluice.peer.v1.MergeRequest
-	29, // 21: sluice.peer.v1.Frame.merge_replies:type_name -> sluice.peer.v1.MergeReply
-	13, // 22: sluice.peer.v1.PledgeRequest.parent:type_name -> sluice.peer.v1.Position
-	12, // 23: sluice.peer.v1.PledgeReply.latest:type_name -> sluice.peer.v1.Generation
-	0,  // 24: sluice.peer.v1.VoteRequest.purpose:type_name -> sluice.peer.v1.Purpose
-	13, // 25: sluice.peer.v1.VoteRequest.position:type_name -> sluice.peer.v1.Position
-	13, // 26: sluice.peer.v1.VoteRequest.stored:type_name -> sluice.peer.v1.Position
-	12, // 27: sluice.peer.v1.VoteReply.latest:type_name -> sluice.peer.v1.Generation
-	13, // 28: sluice.peer.v1.HandoffCommit.position:type_name -> sluice.peer.v1.Position
-	22, // 29: sluice.peer.v1.HandoffCommit.checks:type_name -> sluice.peer.v1.RecentCheck
-	12, // 30: sluice.peer.v1.MergeRequest.generation:type_name -> sluice.peer.v1.Generation
-	13, // 31: sluice.peer.v1.MergeRequest.versions:type_name -> sluice.peer.v1.Position
-	27, // 32: sluice.peer.v1.MergeRequest.changes:type_name -> sluice.peer.v1.LogSegment
-	26, // 33: sluice.peer.v1.MergeRequest.offer:type_name -> sluice.peer.v1.Offer
-	13, // 34: sluice.peer.v1.Offer.position:type_name -> sluice.peer.v1.Position
-	28, // 35: sluice.peer.v1.LogSegment.changes:type_name -> sluice.peer.v1.Changes
-	13, // 36: sluice.peer.v1.LogSegment.merged:type_name -> sluice.peer.v1.Position
-	28, // 37: sluice.peer.v1.LogSegment.replacing:type_name -> sluice.peer.v1.Changes
-	12, // 38: sluice.peer.v1.MergeReply.generation:type_name -> sluice.peer.v1.Generation
-	11, // 39: sluice.peer.v1.ReplicationBatch.processes:type_name -> sluice.peer.v1.Process
-	31, // 40: sluice.peer.v1.ReplicationBatch.snapshots:type_name -> sluice.peer.v1.Snapshot
-	32, // 41: sluice.peer.v1.ReplicationBatch.deltas:type_name -> sluice.peer.v1.Delta
-	33, // 42: sluice.peer.v1.ReplicationBatch.acks:type_name -> sluice.peer.v1.Ack
-	13, // 43: sluice.peer.v1.Snapshot.position:type_name -> sluice.peer.v1.Position
-	13, // 44: sluice.peer.v1.Snapshot.versions:type_name -> sluice.peer.v1.Position
-	28, // 45: sluice.peer.v1.Delta.changes:type_name -> sluice.peer.v1.Changes
-	13, // 46: sluice.peer.v1.Delta.merged:type_name -> sluice.peer.v1.Position
-	13, // 47: sluice.peer.v1.Ack.position:type_name -> sluice.peer.v1.Position
-	3,  // 48: sluice.peer.v1.ForwardRequest.hello:type_name -> sluice.peer.v1.Hello
-	36, // 49: sluice.peer.v1.ForwardRequest.calls:type_name -> sluice.peer.v1.Call
-	35, // 50: sluice.peer.v1.ForwardRequest.kept:type_name -> sluice.peer.v1.KeptLease
-	52, // 51: sluice.peer.v1.KeptLease.key:type_name -> sluice.peer.v1.Key
-	1,  // 52: sluice.peer.v1.Call.kind:type_name -> sluice.peer.v1.Kind
-	37, // 53: sluice.peer.v1.Call.meters:type_name -> sluice.peer.v1.Meter
-	3,  // 54: sluice.peer.v1.ForwardResponse.hello:type_name -> sluice.peer.v1.Hello
-	39, // 55: sluice.peer.v1.ForwardResponse.answers:type_name -> sluice.peer.v1.Answer
-	2,  // 56: sluice.peer.v1.Answer.outcome:type_name -> sluice.peer.v1.Outcome
-	41, // 57: sluice.peer.v1.Answer.decision:type_name -> sluice.peer.v1.Decision
-	42, // 58: sluice.peer.v1.Answer.windows:type_name -> sluice.peer.v1.WindowState
-	43, // 59: sluice.peer.v1.Answer.grant:type_name -> sluice.peer.v1.Grant
-	40, // 60: sluice.peer.v1.Answer.meters:type_name -> sluice.peer.v1.MeterAnswer
-	41, // 61: sluice.peer.v1.MeterAnswer.decision:type_name -> sluice.peer.v1.Decision
-	42, // 62: sluice.peer.v1.MeterAnswer.windows:type_name -> sluice.peer.v1.WindowState
-	41, // 63: sluice.peer.v1.Grant.decision:type_name -> sluice.peer.v1.Decision
-	51, // 64: sluice.peer.v1.StatusResponse.former:type_name -> sluice.peer.v1.FormerMember
-	48, // 65: sluice.peer.v1.StatusResponse.xds:type_name -> sluice.peer.v1.XdsStatus
-	47, // 66: sluice.peer.v1.StatusResponse.problem_details:type_name -> sluice.peer.v1.StatusMessage
-	47, // 67: sluice.peer.v1.StatusResponse.note_details:type_name -> sluice.peer.v1.StatusMessage
-	46, // 68: sluice.peer.v1.StatusResponse.stored_counts:type_name -> sluice.peer.v1.StoredCounts
-	73, // 69: sluice.peer.v1.StoredCounts.active_unix_ms:type_name -> sluice.peer.v1.StoredCounts.ActiveUnixMsEntry
-	52, // 70: sluice.peer.v1.InspectRequest.key:type_name -> sluice.peer.v1.Key
-	55, // 71: sluice.peer.v1.InspectResponse.history:type_name -> sluice.peer.v1.Entry
-	56, // 72: sluice.peer.v1.InspectResponse.leases:type_name -> sluice.peer.v1.Lease
-	52, // 73: sluice.peer.v1.Lease.key:type_name -> sluice.peer.v1.Key
-	52, // 74: sluice.peer.v1.LeasesRequest.key:type_name -> sluice.peer.v1.Key
-	56, // 75: sluice.peer.v1.LeasesResponse.leases:type_name -> sluice.peer.v1.Lease
-	52, // 76: sluice.peer.v1.ResetRequest.key:type_name -> sluice.peer.v1.Key
-	52, // 77: sluice.peer.v1.FindRequest.keys:type_name -> sluice.peer.v1.Key
-	52, // 78: sluice.peer.v1.FindRequest.name:type_name -> sluice.peer.v1.Key
-	65, // 79: sluice.peer.v1.FindResponse.keys:type_name -> sluice.peer.v1.FoundKey
-	52, // 80: sluice.peer.v1.FoundKey.key:type_name -> sluice.peer.v1.Key
-	66, // 81: sluice.peer.v1.FoundKey.answer:type_name -> sluice.peer.v1.CachedAnswer
-	67, // 82: sluice.peer.v1.CachedAnswer.key:type_name -> sluice.peer.v1.Account
-	67, // 83: sluice.peer.v1.CachedAnswer.organization:type_name -> sluice.peer.v1.Account
-	70, // 84: sluice.peer.v1.LimitedResponse.keys:type_name -> sluice.peer.v1.LimitedKey
-	3,  // 85: sluice.peer.v1.ProbeRequest.hello:type_name -> sluice.peer.v1.Hello
-	5,  // 86: sluice.peer.v1.PeerService.Frames:input_type -> sluice.peer.v1.FramesRequest
-	7,  // 87: sluice.peer.v1.PeerService.Copies:input_type -> sluice.peer.v1.CopiesRequest
-	34, // 88: sluice.peer.v1.PeerService.Forward:input_type -> sluice.peer.v1.ForwardRequest
-	44, // 89: sluice.peer.v1.PeerService.Status:input_type -> sluice.peer.v1.StatusRequest
-	61, // 90: sluice.peer.v1.PeerService.Forget:input_type -> sluice.peer.v1.ForgetRequest
-	53, // 91: sluice.peer.v1.PeerService.Inspect:input_type -> sluice.peer.v1.InspectRequest
-	57, // 92: sluice.peer.v1.PeerService.Leases:input_type -> sluice.peer.v1.LeasesRequest
-	63, // 93: sluice.peer.v1.PeerService.Find:input_type -> sluice.peer.v1.FindRequest
-	59, // 94: sluice.peer.v1.PeerService.Reset:input_type -> sluice.peer.v1.ResetRequest
-	68, // 95: sluice.peer.v1.PeerService.Limited:input_type -> sluice.peer.v1.LimitedRequest
-	49, // 96: sluice.peer.v1.PeerService.EnvoyRules:input_type -> sluice.peer.v1.EnvoyRulesRequest
-	71, // 97: sluice.peer.v1.PeerProbeService.Probe:input_type -> sluice.peer.v1.ProbeRequest
-	6,  // 98: sluice.peer.v1.PeerService.Frames:output_type -> sluice.peer.v1.FramesResponse
-	8,  // 99: sluice.peer.v1.PeerService.Copies:output_type -> sluice.peer.v1.CopiesResponse
-	38, // 100: sluice.peer.v1.PeerService.Forward:output_type -> sluice.peer.v1.ForwardResponse
-	45, // 101: sluice.peer.v1.PeerService.Status:output_type -> sluice.peer.v1.StatusResponse
-	62, // 102: sluice.peer.v1.PeerService.Forget:output_type -> sluice.peer.v1.ForgetResponse
-	54, // 103: sluice.peer.v1.PeerService.Inspect:output_type -> sluice.peer.v1.InspectResponse
-	58, // 104: sluice.peer.v1.PeerService.Leases:output_type -> sluice.peer.v1.LeasesResponse
-	64, // 105: sluice.peer.v1.PeerService.Find:output_type -> sluice.peer.v1.FindResponse
-	60, // 106: sluice.peer.v1.PeerService.Reset:output_type -> sluice.peer.v1.ResetResponse
-	69, // 107: sluice.peer.v1.PeerService.Limited:output_type -> sluice.peer.v1.LimitedResponse
-	50, // 108: sluice.peer.v1.PeerService.EnvoyRules:output_type -> sluice.peer.v1.EnvoyRulesResponse
-	72, // 109: sluice.peer.v1.PeerProbeService.Probe:output_type -> sluice.peer.v1.ProbeResponse
-	98, // [98:110] is the sub-list for method output_type
-	86, // [86:98] is the sub-list for method input_type
-	86, // [86:86] is the sub-list for extension type_name
-	86, // [86:86] is the sub-list for extension extendee
-	0,  // [0:86] is the sub-list for field type_name
+	3,   // 0: sluice.peer.v1.Greeting.hello:type_name -> sluice.peer.v1.Hello
+	3,   // 1: sluice.peer.v1.FramesRequest.hello:type_name -> sluice.peer.v1.Hello
+	3,   // 2: sluice.peer.v1.FramesResponse.hello:type_name -> sluice.peer.v1.Hello
+	14,  // 3: sluice.peer.v1.FramesResponse.frames:type_name -> sluice.peer.v1.Frame
+	10,  // 4: sluice.peer.v1.FramesResponse.chunk:type_name -> sluice.peer.v1.Chunk
+	3,   // 5: sluice.peer.v1.CopiesRequest.hello:type_name -> sluice.peer.v1.Hello
+	3,   // 6: sluice.peer.v1.CopiesResponse.hello:type_name -> sluice.peer.v1.Hello
+	31,  // 7: sluice.peer.v1.CopiesResponse.batches:type_name -> sluice.peer.v1.ReplicationBatch
+	10,  // 8: sluice.peer.v1.CopiesResponse.chunk:type_name -> sluice.peer.v1.Chunk
+	10,  // 9: sluice.peer.v1.Envelope.chunk:type_name -> sluice.peer.v1.Chunk
+	11,  // 10: sluice.peer.v1.Frame.processes:type_name -> sluice.peer.v1.Process
+	15,  // 11: sluice.peer.v1.Frame.heartbeat:type_name -> sluice.peer.v1.Heartbeat
+	16,  // 12: sluice.peer.v1.Frame.pledge_requests:type_name -> sluice.peer.v1.PledgeRequest
+	17,  // 13: sluice.peer.v1.Frame.pledge_replies:type_name -> sluice.peer.v1.PledgeReply
+	18,  // 14: sluice.peer.v1.Frame.vote_requests:type_name -> sluice.peer.v1.VoteRequest
+	19,  // 15: sluice.peer.v1.Frame.vote_replies:type_name -> sluice.peer.v1.VoteReply
+	20,  // 16: sluice.peer.v1.Frame.withdrawals:type_name -> sluice.peer.v1.Withdrawal
+	21,  // 17: sluice.peer.v1.Frame.commits:type_name -> sluice.peer.v1.HandoffCommit
+	24,  // 18: sluice.peer.v1.Frame.copy_removals:type_name -> sluice.peer.v1.CopyRemoval
+	25,  // 19: sluice.peer.v1.Frame.removed_copies:type_name -> sluice.peer.v1.RemovedCopy
+	26,  // 20: sluice.peer.v1.Frame.merge_requests:type_name -> sluice.peer.v1.MergeRequest
+	30,  // 21: sluice.peer.v1.Frame.merge_replies:type_name -> sluice.peer.v1.MergeReply
+	13,  // 22: sluice.peer.v1.PledgeRequest.parent:type_name -> sluice.peer.v1.Position
+	12,  // 23: sluice.peer.v1.PledgeReply.latest:type_name -> sluice.peer.v1.Generation
+	0,   // 24: sluice.peer.v1.VoteRequest.purpose:type_name -> sluice.peer.v1.Purpose
+	13,  // 25: sluice.peer.v1.VoteRequest.position:type_name -> sluice.peer.v1.Position
+	13,  // 26: sluice.peer.v1.VoteRequest.stored:type_name -> sluice.peer.v1.Position
+	12,  // 27: sluice.peer.v1.VoteReply.latest:type_name -> sluice.peer.v1.Generation
+	13,  // 28: sluice.peer.v1.HandoffCommit.position:type_name -> sluice.peer.v1.Position
+	23,  // 29: sluice.peer.v1.HandoffCommit.checks:type_name -> sluice.peer.v1.RecentCheck
+	22,  // 30: sluice.peer.v1.HandoffCommit.logs:type_name -> sluice.peer.v1.GenerationLog
+	12,  // 31: sluice.peer.v1.GenerationLog.generation:type_name -> sluice.peer.v1.Generation
+	13,  // 32: sluice.peer.v1.GenerationLog.parent:type_name -> sluice.peer.v1.Position
+	28,  // 33: sluice.peer.v1.GenerationLog.changes:type_name -> sluice.peer.v1.LogSegment
+	12,  // 34: sluice.peer.v1.MergeRequest.generation:type_name -> sluice.peer.v1.Generation
+	13,  // 35: sluice.peer.v1.MergeRequest.versions:type_name -> sluice.peer.v1.Position
+	28,  // 36: sluice.peer.v1.MergeRequest.changes:type_name -> sluice.peer.v1.LogSegment
+	27,  // 37: sluice.peer.v1.MergeRequest.offer:type_name -> sluice.peer.v1.Offer
+	22,  // 38: sluice.peer.v1.MergeRequest.earlier:type_name -> sluice.peer.v1.GenerationLog
+	13,  // 39: sluice.peer.v1.Offer.position:type_name -> sluice.peer.v1.Position
+	29,  // 40: sluice.peer.v1.LogSegment.changes:type_name -> sluice.peer.v1.Changes
+	13,  // 41: sluice.peer.v1.LogSegment.merged:type_name -> sluice.peer.v1.Position
+	29,  // 42: sluice.peer.v1.LogSegment.replacing:type_name -> sluice.peer.v1.Changes
+	12,  // 43: sluice.peer.v1.MergeReply.generation:type_name -> sluice.peer.v1.Generation
+	11,  // 44: sluice.peer.v1.ReplicationBatch.processes:type_name -> sluice.peer.v1.Process
+	32,  // 45: sluice.peer.v1.ReplicationBatch.snapshots:type_name -> sluice.peer.v1.Snapshot
+	33,  // 46: sluice.peer.v1.ReplicationBatch.deltas:type_name -> sluice.peer.v1.Delta
+	34,  // 47: sluice.peer.v1.ReplicationBatch.acks:type_name -> sluice.peer.v1.Ack
+	13,  // 48: sluice.peer.v1.Snapshot.position:type_name -> sluice.peer.v1.Position
+	13,  // 49: sluice.peer.v1.Snapshot.versions:type_name -> sluice.peer.v1.Position
+	29,  // 50: sluice.peer.v1.Delta.changes:type_name -> sluice.peer.v1.Changes
+	13,  // 51: sluice.peer.v1.Delta.merged:type_name -> sluice.peer.v1.Position
+	13,  // 52: sluice.peer.v1.Ack.position:type_name -> sluice.peer.v1.Position
+	3,   // 53: sluice.peer.v1.ForwardRequest.hello:type_name -> sluice.peer.v1.Hello
+	37,  // 54: sluice.peer.v1.ForwardRequest.calls:type_name -> sluice.peer.v1.Call
+	36,  // 55: sluice.peer.v1.ForwardRequest.kept:type_name -> sluice.peer.v1.KeptLease
+	53,  // 56: sluice.peer.v1.KeptLease.key:type_name -> sluice.peer.v1.Key
+	1,   // 57: sluice.peer.v1.Call.kind:type_name -> sluice.peer.v1.Kind
+	38,  // 58: sluice.peer.v1.Call.meters:type_name -> sluice.peer.v1.Meter
+	3,   // 59: sluice.peer.v1.ForwardResponse.hello:type_name -> sluice.peer.v1.Hello
+	40,  // 60: sluice.peer.v1.ForwardResponse.answers:type_name -> sluice.peer.v1.Answer
+	2,   // 61: sluice.peer.v1.Answer.outcome:type_name -> sluice.peer.v1.Outcome
+	42,  // 62: sluice.peer.v1.Answer.decision:type_name -> sluice.peer.v1.Decision
+	43,  // 63: sluice.peer.v1.Answer.windows:type_name -> sluice.peer.v1.WindowState
+	44,  // 64: sluice.peer.v1.Answer.grant:type_name -> sluice.peer.v1.Grant
+	41,  // 65: sluice.peer.v1.Answer.meters:type_name -> sluice.peer.v1.MeterAnswer
+	42,  // 66: sluice.peer.v1.MeterAnswer.decision:type_name -> sluice.peer.v1.Decision
+	43,  // 67: sluice.peer.v1.MeterAnswer.windows:type_name -> sluice.peer.v1.WindowState
+	42,  // 68: sluice.peer.v1.Grant.decision:type_name -> sluice.peer.v1.Decision
+	52,  // 69: sluice.peer.v1.StatusResponse.former:type_name -> sluice.peer.v1.FormerMember
+	49,  // 70: sluice.peer.v1.StatusResponse.xds:type_name -> sluice.peer.v1.XdsStatus
+	48,  // 71: sluice.peer.v1.StatusResponse.problem_details:type_name -> sluice.peer.v1.StatusMessage
+	48,  // 72: sluice.peer.v1.StatusResponse.note_details:type_name -> sluice.peer.v1.StatusMessage
+	47,  // 73: sluice.peer.v1.StatusResponse.stored_counts:type_name -> sluice.peer.v1.StoredCounts
+	74,  // 74: sluice.peer.v1.StoredCounts.active_unix_ms:type_name -> sluice.peer.v1.StoredCounts.ActiveUnixMsEntry
+	53,  // 75: sluice.peer.v1.InspectRequest.key:type_name -> sluice.peer.v1.Key
+	56,  // 76: sluice.peer.v1.InspectResponse.history:type_name -> sluice.peer.v1.Entry
+	57,  // 77: sluice.peer.v1.InspectResponse.leases:type_name -> sluice.peer.v1.Lease
+	53,  // 78: sluice.peer.v1.Lease.key:type_name -> sluice.peer.v1.Key
+	53,  // 79: sluice.peer.v1.LeasesRequest.key:type_name -> sluice.peer.v1.Key
+	57,  // 80: sluice.peer.v1.LeasesResponse.leases:type_name -> sluice.peer.v1.Lease
+	53,  // 81: sluice.peer.v1.ResetRequest.key:type_name -> sluice.peer.v1.Key
+	53,  // 82: sluice.peer.v1.FindRequest.keys:type_name -> sluice.peer.v1.Key
+	53,  // 83: sluice.peer.v1.FindRequest.name:type_name -> sluice.peer.v1.Key
+	66,  // 84: sluice.peer.v1.FindResponse.keys:type_name -> sluice.peer.v1.FoundKey
+	53,  // 85: sluice.peer.v1.FoundKey.key:type_name -> sluice.peer.v1.Key
+	67,  // 86: sluice.peer.v1.FoundKey.answer:type_name -> sluice.peer.v1.CachedAnswer
+	68,  // 87: sluice.peer.v1.CachedAnswer.key:type_name -> sluice.peer.v1.Account
+	68,  // 88: sluice.peer.v1.CachedAnswer.organization:type_name -> sluice.peer.v1.Account
+	71,  // 89: sluice.peer.v1.LimitedResponse.keys:type_name -> sluice.peer.v1.LimitedKey
+	3,   // 90: sluice.peer.v1.ProbeRequest.hello:type_name -> sluice.peer.v1.Hello
+	5,   // 91: sluice.peer.v1.PeerService.Frames:input_type -> sluice.peer.v1.FramesRequest
+	7,   // 92: sluice.peer.v1.PeerService.Copies:input_type -> sluice.peer.v1.CopiesRequest
+	35,  // 93: sluice.peer.v1.PeerService.Forward:input_type -> sluice.peer.v1.ForwardRequest
+	45,  // 94: sluice.peer.v1.PeerService.Status:input_type -> sluice.peer.v1.StatusRequest
+	62,  // 95: sluice.peer.v1.PeerService.Forget:input_type -> sluice.peer.v1.ForgetRequest
+	54,  // 96: sluice.peer.v1.PeerService.Inspect:input_type -> sluice.peer.v1.InspectRequest
+	58,  // 97: sluice.peer.v1.PeerService.Leases:input_type -> sluice.peer.v1.LeasesRequest
+	64,  // 98: sluice.peer.v1.PeerService.Find:input_type -> sluice.peer.v1.FindRequest
+	60,  // 99: sluice.peer.v1.PeerService.Reset:input_type -> sluice.peer.v1.ResetRequest
+	69,  // 100: sluice.peer.v1.PeerService.Limited:input_type -> sluice.peer.v1.LimitedRequest
+	50,  // 101: sluice.peer.v1.PeerService.EnvoyRules:input_type -> sluice.peer.v1.EnvoyRulesRequest
+	72,  // 102: sluice.peer.v1.PeerProbeService.Probe:input_type -> sluice.peer.v1.ProbeRequest
+	6,   // 103: sluice.peer.v1.PeerService.Frames:output_type -> sluice.peer.v1.FramesResponse
+	8,   // 104: sluice.peer.v1.PeerService.Copies:output_type -> sluice.peer.v1.CopiesResponse
+	39,  // 105: sluice.peer.v1.PeerService.Forward:output_type -> sluice.peer.v1.ForwardResponse
+	46,  // 106: sluice.peer.v1.PeerService.Status:output_type -> sluice.peer.v1.StatusResponse
+	63,  // 107: sluice.peer.v1.PeerService.Forget:output_type -> sluice.peer.v1.ForgetResponse
+	55,  // 108: sluice.peer.v1.PeerService.Inspect:output_type -> sluice.peer.v1.InspectResponse
+	59,  // 109: sluice.peer.v1.PeerService.Leases:output_type -> sluice.peer.v1.LeasesResponse
+	65,  // 110: sluice.peer.v1.PeerService.Find:output_type -> sluice.peer.v1.FindResponse
+	61,  // 111: sluice.peer.v1.PeerService.Reset:output_type -> sluice.peer.v1.ResetResponse
+	70,  // 112: sluice.peer.v1.PeerService.Limited:output_type -> sluice.peer.v1.LimitedResponse
+	51,  // 113: sluice.peer.v1.PeerService.EnvoyRules:output_type -> sluice.peer.v1.EnvoyRulesResponse
+	73,  // 114: sluice.peer.v1.PeerProbeService.Probe:output_type -> sluice.peer.v1.ProbeResponse
+	103, // [103:115] is the sub-list for method output_type
+	91,  // [91:103] is the sub-list for method input_type
+	91,  // [91:91] is the sub-list for extension type_name
+	91,  // [91:91] is the sub-list for extension extendee
+	0,   // [0:91] is the sub-list for field type_name
 }
 
 func init() { file_sluice_peer_v1_peer_proto_init() }
@@ -7116,16 +7252,16 @@ func file_sluice_peer_v1_peer_proto_init() {
 	if File_sluice_peer_v1_peer_proto != nil {
 		return
 	}
-	file_sluice_peer_v1_peer_proto_msgTypes[22].OneofWrappers = []any{}
-	file_sluice_peer_v1_peer_proto_msgTypes[33].OneofWrappers = []any{}
+	file_sluice_peer_v1_peer_proto_msgTypes[23].OneofWrappers = []any{}
 	file_sluice_peer_v1_peer_proto_msgTypes[34].OneofWrappers = []any{}
+	file_sluice_peer_v1_peer_proto_msgTypes[35].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_sluice_peer_v1_peer_proto_rawDesc), len(file_sluice_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   71,
+			NumMessages:   72,
 			NumExtensions: 0,
 			NumServices:   2,
 		},
