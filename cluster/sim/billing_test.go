@@ -3,6 +3,7 @@ package sim
 import (
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/overten/sluice/limiter"
@@ -17,7 +18,7 @@ type biller interface {
 	// correct sets the monthly counts of a customer, or resets all its counts if used is resetAll.
 	correct(k key, used int) bool
 	bill(k key) (b bill, ok bool)
-	permitForEver(p partitionID)
+	permit(p partitionID, until instant)
 }
 
 const resetAll = -1
@@ -96,7 +97,7 @@ func (b *billing) useForWeeks(n *node) {
 	for range steps {
 		n.clock.origin += limiter.Instant(b.w.between(0, 2*21*24*time.Hour/steps))
 		for _, a := range b.accounts {
-			n.store.(biller).permitForEver(a.key.p)
+			n.store.(biller).permit(a.key.p, math.MaxInt64)
 			n.store.(biller).charge(a.key, 1+b.w.rand.IntN(9))
 		}
 		n.machine.Replicate(n.local())
@@ -261,6 +262,18 @@ func (b *billing) noteEnd(n *node) {
 	}
 }
 
+// forgetOpenReservations allows that reservations cost nothing if they are still open. After a late disk
+// nobody may know how they have ended.
+func (b *billing) forgetOpenReservations() {
+	for _, a := range b.accounts {
+		for _, r := range a.requests {
+			if r.least == estimate {
+				r.least = 0
+			}
+		}
+	}
+}
+
 // check compares the bills of a settled cluster with their bounds.
 func (b *billing) check(in *incident) {
 	for _, a := range b.accounts {
@@ -270,7 +283,24 @@ func (b *billing) check(in *incident) {
 				b.w.fail("after %s, customer %v has %d in the %s, and had %d before: %v", in.name, a.key, got.counts[i], name, a.earlier[i], err)
 			}
 		}
+		b.checkCopy(a, got)
 		b.checked++
+	}
+}
+
+// checkCopy fails the run unless the copy in a settled cluster has the same counts as the holder.
+func (b *billing) checkCopy(a *account, want bill) {
+	holder := b.holderOf(a)
+	if holder == nil {
+		return
+	}
+	for _, name := range holder.machine.RegisteredCopies(a.key.p) {
+		store := b.w.byName[name].store.(biller)
+		store.permit(a.key.p, math.MaxInt64)
+		got, _ := store.bill(a.key)
+		if store.permit(a.key.p, 0); got.counts != want.counts {
+			b.w.fail("customer %v has %v at %s, and %v at its copy %s", a.key, want.counts, holder.name, got.counts, name)
+		}
 	}
 }
 

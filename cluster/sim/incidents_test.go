@@ -195,6 +195,9 @@ func (b *billing) restartAll() {
 	w := b.w
 	down := slices.DeleteFunc(slices.Clone(w.nodes), func(n *node) bool { return n.up || n.boot == 0 })
 	w.restarts.stopAll()
+	if len(down) > 0 {
+		b.forgetOpenReservations()
+	}
 	b.wait(time.Second, 2*time.Second)
 	for _, n := range down {
 		n.start(false)
