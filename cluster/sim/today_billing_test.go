@@ -83,6 +83,8 @@ func (e todayEngine) bill(k key) (b bill, ok bool) {
 	return b, true
 }
 
-func (e todayEngine) permit(p partitionID, until instant) { e.Permit(limiter.PartitionID(p), limiter.Instant(until)) }
+func (e todayEngine) permit(p partitionID, until instant) {
+	e.Permit(limiter.PartitionID(p), limiter.Instant(until))
+}
 
 func (m *todayMachine) acceptCounts(now instant) { m.AcceptCounts(limiter.Instant(now)) }
