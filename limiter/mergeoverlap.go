@@ -155,7 +155,8 @@ func (p *partition) mergeLasting(m *overlapMerge, id Identity, now Instant) (rea
 	own, theirs := p.liveHits(id, now), m.theirs.liveHits(id, now)
 	read = len(own.entries) + len(theirs.entries)
 	kept, recent, all := m.applyCorrections(&p.state, id, own, theirs, now)
-	if m.mayLose && len(theirs.entries) > 0 || len(kept.entries) < len(own.entries) || m.disjoint && len(recent.entries) < len(m.recentOf(theirs).entries) {
+	dropsHits := len(kept.entries) < len(own.entries) || len(recent.entries) < len(m.recentOf(theirs).entries)
+	if dropsHits || m.mayLose && len(theirs.entries) > 0 {
 		p.doubtMerge(m, now)
 	}
 	if m.disjoint && kept == own && !m.Diverged {

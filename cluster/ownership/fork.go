@@ -18,6 +18,7 @@ type fork struct {
 	away     []string        // the nodes that may be on that side
 	lastAway limiter.Instant // when one of them was last unreachable
 	logs     []GenerationLog // the changes of earlier holders since the fork, the oldest first
+	bytes    int             // about how much memory they take
 }
 
 const (
@@ -25,15 +26,6 @@ const (
 	rejoinTime  = 15 * time.Second
 	maxForkLogs = 8
 )
-
-func (f *fork) bytes() (n int) {
-	for _, l := range f.logs {
-		for i := range l.Changes {
-			n += l.Changes[i].size()
-		}
-	}
-	return n
-}
 
 // silentPeers returns the nodes that may still run, but that this one doesn't reach.
 func (m *Machine) silentPeers() (names []string) {
@@ -56,7 +48,7 @@ func (m *Machine) mayBeForked(pt *partition) bool {
 	if !m.reachesAll(f.away, func(*peer) bool { return true }) {
 		f.lastAway = m.now
 	}
-	if log := &pt.holding.log; m.now.Sub(f.lastAway) > rejoinTime || !log.hasAllAfter(0) || log.bytes+f.bytes() > maxDroppedLog {
+	if log := &pt.holding.log; m.now.Sub(f.lastAway) > rejoinTime || !log.hasAllAfter(0) || log.bytes+f.bytes > maxDroppedLog {
 		*f = fork{}
 	}
 	return len(f.away) > 0
@@ -80,6 +72,9 @@ func (m *Machine) takeOverFork(pt *partition, p *peer, c *HandoffCommit) {
 	f := fork{away: c.Away, lastAway: m.now, logs: slices.Clone(c.Logs)}
 	for i := range f.logs {
 		f.logs[i].Shift += p.clockOffset.upperBound()
+		for _, s := range f.logs[i].Changes {
+			f.bytes += s.size()
+		}
 	}
 	m.merges.parts[pt.id].fork = f
 }
