@@ -173,7 +173,6 @@ func (p *partition) mergeLasting(m *overlapMerge, id Identity, now Instant) (rea
 	}
 	if merged != own {
 		m.hasReplaced = true
-		p.keepAfterLeases(id, merged)
 		p.replaceHits(id, own, &timeline{}, merged, now)
 	}
 	return read
@@ -192,19 +191,6 @@ func (m *overlapMerge) withRecent(own, recent *timeline) *timeline {
 		return mergeTimelines(own.between(math.MinInt64, m.recentAfter), higherOf(ownRecent, recent))
 	}
 	return own
-}
-
-// keepAfterLeases delays hits a little if leases may return units of the record id. A copy converts the new
-// history with another estimate of the clock offset than it had for those leases, and a lease only finds
-// units that are not older than itself.
-func (s *state) keepAfterLeases(id Identity, hits *timeline) {
-	if r := s.find(id); r == nil || s.leasesOf(r) == nil || s.leasesOf(r).returnable() == 0 {
-		return
-	}
-	for i := range hits.entries {
-		hits.entries[i].tick += maxJitter
-	}
-	hits.lastHit += millis(maxJitter)
 }
 
 // doubtMerge marks the partition as recovering, once in a merge.

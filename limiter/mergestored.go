@@ -183,6 +183,7 @@ func (p *partition) replaceHits(id Identity, own, kept, taken *timeline, now Ins
 		if taken = mergeTimelines(kept, taken); slices.EqualFunc(own.entries, taken.entries, sameEntry) {
 			return
 		}
+		p.keepAfterLeases(p.find(id), taken)
 		p.recordRewrite(id, now)
 	}
 	if len(taken.entries) == 0 {
@@ -193,4 +194,30 @@ func (p *partition) replaceHits(id Identity, own, kept, taken *timeline, now Ins
 	if p.recorder != nil {
 		p.recorder.merged(id, taken, now)
 	}
+}
+
+// keepAfterLeases delays those of hits, the new history of r, that a lease may return. A copy converts the new history with
+// another estimate of the clock offset than it had for the lease, which only finds units that are not older than itself.
+// Short histories stay as they are, because their windows need exact times.
+func (s *state) keepAfterLeases(r *record, hits *timeline) {
+	if !isLasting(r) || s.leasesOf(r) == nil {
+		return
+	}
+	oldest := forEver
+	for _, list := range s.leasesOf(r).lists() {
+		for l := range list.liveAt(beforeAll) {
+			if l.granted.returnable() > 0 {
+				oldest = min(oldest, l.granted.Acquired)
+			}
+		}
+	}
+	for i := range hits.entries {
+		if millis(hits.entries[i].tick) >= oldest {
+			hits.entries[i].tick += maxJitter
+		}
+	}
+	if hits.lastHit >= oldest { // a coarse tick can move back to it: see refineNewest
+		hits.lastHit += millis(maxJitter)
+	}
+	hits.clampLastHit()
 }
