@@ -51,7 +51,9 @@ func (s *state) correctedFamilies() (families []Identity) {
 }
 
 // covers reports whether an instant is in the part of the other state that m merges.
-func (m *overlapMerge) covers(at Instant) bool { return m.Diverged || at.ceilMillis() > m.recentAfter }
+func (m *overlapMerge) covers(at Instant) bool {
+	return m.comparesAll || at.ceilMillis() > m.recentAfter
+}
 
 // applyCorrections returns what still counts of own and theirs, the two histories of the record id: of
 // theirs both the recent part and all. kept is own itself unless the other state has corrected the count.

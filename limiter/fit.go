@@ -75,7 +75,8 @@ func (plan *mergePlan) take(x section, index int) Fit {
 	switch later := s[to:]; {
 	case len(later) == 0, x.isOpaque() && x.end >= later[0].start:
 		return Unclear
-	case slices.ContainsFunc(later, func(l section) bool { return l.mayHaveMerged(&x) }):
+	case slices.ContainsFunc(later, func(l section) bool { return l.mayHaveMerged(&x) }),
+		x.mixedFrom != 0 && x.end > later[0].start && taken.had == nil: // x went on meanwhile, and may have merged the later one
 		return Conflicting
 	}
 	plan.result, plan.taken = slices.Replace(s, from, to, x), append(plan.taken, taken)

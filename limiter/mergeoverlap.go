@@ -20,12 +20,12 @@ import (
 // is repeated. It forgets the requests that only the side with the lower count has seen.
 //
 // An outdated state can have the higher count, so what has lowered a count is applied to both sides first:
-//   - The other state loses the units that the partition has refunded to its reservations. A state from
-//     a disk loses all that it had reserved, as nobody may remember how those runs have ended.
+//   - Each state loses the units that the other has refunded to its reservations. A state from a disk
+//     loses all that it had reserved, as nobody may remember how those runs have ended.
 //   - If only one side has the latest reset or SetUsage of a count, the other loses its hits from before.
 //
-// Of a state with closed sections, only the open one is added or compared. The closed ones normally reach
-// the partition as a stored state: see mergestored.go. If they can't, the whole counts are compared too.
+// Of a state with closed sections, only the last one is added or compared. The others normally reach the
+// partition as a stored state: see mergestored.go. If they can't, the whole counts are compared too.
 //
 // Short histories are always added. A request that counts twice there is gone within the hour.
 
@@ -37,8 +37,8 @@ type Overlap struct {
 	// Until says that the partition may have the requests which were admitted up to this instant. Merge
 	// also considers what the sections of both states tell.
 	Until Instant
-	// Diverged says that the state's closed sections may have requests that the partition lacks, and
-	// that it can't take them as a stored state.
+	// Diverged says that the state's closed sections are known to have changes that the partition lacks,
+	// and that it can't take those sections.
 	Diverged bool
 	// Whole is the other leader's whole state, if the Decoded has only a part of it. The caller
 	// releases it after the merge.
@@ -75,10 +75,11 @@ type overlapMerge struct {
 	Overlap
 	theirs *state
 
-	// The recent part of theirs is its open section, or all of it if it has only changes.
+	// The recent part of theirs is its last section, or all of it if it has only changes.
 	recentAfter int64   // the last tick before that part
 	since       Instant // when that part began; 0: not known
 	disjoint    bool    // the partition has no hit of that part
+	comparesAll bool    // the totals of whole histories are compared too
 	mayLose     bool    // the partition is to be marked as recovering once the merge meets a hit
 
 	place       uint32 // see scattered
@@ -89,15 +90,22 @@ type overlapMerge struct {
 // prepareOverlap must be called before the first batch.
 func (p *partition) prepareOverlap(other *Decoded, now Instant) {
 	m := other.overlap
-	switch sections := m.theirs.sections; {
-	case other.stored:
-		m.recentAfter, m.mayLose = math.MaxInt64, true
-		m.theirs.returnAllReserved(now)
-	case m.theirs == other.replayed:
+	sections := m.theirs.sections
+	if m.theirs == other.replayed {
 		m.recentAfter, m.since, m.disjoint = other.since.floorMillis()-1, other.since, true
-	default:
+	} else {
 		m.recentAfter, m.since, m.disjoint = sections.boundary(len(sections)-2), m.theirs.began(), p.lacksAllOf(m.theirs, m.Until)
-		m.mayLose = !m.disjoint || m.Diverged || m.theirs.isRecoveringSince(m.since)
+		m.comparesAll, m.mayLose = m.Diverged, !m.disjoint || m.Diverged || m.theirs.isRecoveringSince(m.since)
+		p.takeRefunds(m.theirs, now)
+	}
+	if other.stored {
+		m.theirs.returnAllReserved(now)
+		if m.comparesAll, m.mayLose = true, m.Diverged; !m.disjoint {
+			m.recentAfter = math.MaxInt64 // most such disks are merely outdated, and change nothing
+		}
+	}
+	if m.Diverged && p.sections.Fit(sections) == Conflicting {
+		p.noteMixed(sections.firstUnknownTo(p.sections), now) // so that they are not reported as lost
 	}
 	// A count that was corrected to 0 has no record there, and must still be visited.
 	for _, family := range m.theirs.correctedFamilies() {
@@ -105,19 +113,23 @@ func (p *partition) prepareOverlap(other *Decoded, now Instant) {
 	}
 }
 
-// lacksAllOf reports whether s is known to have no hit of other's open section. until is Overlap.Until.
+// lacksAllOf reports whether s is known to have no hit of other's last section. until is Overlap.Until.
 func (s *state) lacksAllOf(other *state, until Instant) bool {
 	if n := len(other.sections); n > 0 {
-		open := &other.sections[n-1]
-		// Until tells nothing of what a state from a disk has merged.
-		if open.id != 0 && s.sections.index(open.id) >= 0 || n > 1 && open.mixedFrom != 0 {
+		last := &other.sections[n-1]
+		isFromDisk := n > 1 || !last.isOpen() // until tells nothing of what such a state has merged
+		if last.id != 0 && s.sections.index(last.id) >= 0 || isFromDisk && (last.mixedFrom != 0 || last.isOpaque()) {
+			return false
+		}
+		mayHaveMerged := func(x section) bool { return x.isOpaque() || x.mayHaveMerged(last) }
+		if !last.isOpen() && slices.ContainsFunc(s.sections.clone(), mayHaveMerged) { // a disk can be older than until remembers
 			return false
 		}
 	}
 	return other.began().Add(-maxJitter*time.Millisecond) > max(until, s.sections.End())
 }
 
-// began returns when the state's open section began, empty or from a disk. It is 0 if that is not known.
+// began returns when the state's last section began, empty or from a disk. It is 0 if that is not known.
 func (s *state) began() Instant {
 	switch n := len(s.sections); {
 	case n > 0 && s.sections[n-1].id != 0:
@@ -159,7 +171,7 @@ func (p *partition) mergeLasting(m *overlapMerge, id Identity, now Instant) (rea
 	if dropsHits || m.mayLose && len(theirs.entries) > 0 {
 		p.doubtMerge(m, now)
 	}
-	if m.disjoint && kept == own && !m.Diverged {
+	if m.disjoint && kept == own && !m.comparesAll {
 		p.addHits(id, recent, m.since, now)
 		return read
 	}
@@ -167,7 +179,8 @@ func (p *partition) mergeLasting(m *overlapMerge, id Identity, now Instant) (rea
 	if len(recent.entries) > 0 {
 		p.rememberMixed(recent, m.since, now)
 	}
-	if m.Diverged && all.total() > merged.total() {
+	if m.comparesAll && all.total() > merged.total() {
+		p.doubtMerge(m, now)
 		merged = higherOf(merged, all)
 		p.rememberMixed(all, beforeAllHits, now)
 	}
@@ -237,12 +250,29 @@ func (s *state) applyRefunds(id Identity, settled *state, now Instant) {
 	})
 }
 
-// returnAllReserved takes the units out of the histories that leases may still return.
+// takeRefunds ends the partition's leases that were settled in other, and returns their units. The leases
+// that Merge gets leave out what a state has from a disk.
+func (p *partition) takeRefunds(other *state, now Instant) {
+	for _, k := range other.appendLeases(nil) {
+		set := p.sets.get(p.find(k.id))
+		for i := 0; set != nil && i < len(k.set.tombstones.all); i++ {
+			dead := k.set.tombstones.all[i]
+			if _, l := set.leaseNamed(dead.run, dead.nonce); l != nil && dead.returned > 0 && set.acceptsTombstone(&dead, p.epoch) {
+				dead.read = false
+				p.recordEnd(k.id, dead, now)
+			}
+		}
+	}
+}
+
+// returnAllReserved ends the leases that were live when s was stored, and returns all units that they may.
 func (s *state) returnAllReserved(now Instant) {
 	for _, k := range s.appendLeases(nil) {
 		for _, list := range k.set.lists() {
-			for l := range list.liveAt(beforeAll) {
-				s.returnUnits(s.find(k.id), k.set, &l.granted, l.granted.returnable(), now)
+			for _, l := range slices.Collect(list.liveAt(s.sections.End())) {
+				dead := l.granted.tombstone()
+				dead.returned = l.granted.returnable()
+				s.endLease(s.find(k.id), dead, now)
 			}
 		}
 	}

@@ -343,6 +343,11 @@ func TestALateDiskAndAnOutdatedOne(t *testing.T) {
 
 // A node stops during a split, with an open reservation, and comes back after the others have gone on.
 func TestADiskThatDoesNotFitIsCompared(t *testing.T) {
+	t.Run("the leader remembers the settlement", func(t *testing.T) { compareDiskAfter(t, time.Second) })
+	t.Run("it has forgotten", func(t *testing.T) { compareDiskAfter(t, oneDay) })
+}
+
+func compareDiskAfter(t *testing.T, absence time.Duration) {
 	w := newSplitMonth(t)
 	leader := w.leader(nil)
 	leader.BeginSection(0, 1, nil, w.now)
@@ -351,13 +356,71 @@ func TestADiskThatDoesNotFitIsCompared(t *testing.T) {
 	stopped := w.leader(leader)
 	w.use(stopped, 900)
 	w.settle(leader, open, 0)
-	w.now = w.now.Add(oneDay)
-	leader.Sweep(w.now, 1000) // forgets the settlement
+	w.now = w.now.Add(absence)
+	leader.Sweep(w.now, 1000)
 	w.use(leader, 3)
 	d := w.disk(leader, stopped, 2)
 	d.MarkStored()
-	w.merge(leader, d, Overlap{Diverged: true})
+	w.merge(leader, d, Overlap{Until: forEver, Diverged: true})
 	if u := w.usage(leader); u.Windows[monthWindow].Used != 1300 || u.Windows[weekWindow].Used != 1300 || u.Exactness != Recovering {
 		t.Errorf("the usage is %+v, want 1300 units in both windows, as recovering", u)
+	}
+}
+
+// One side of a split began empty. Its disk is added to the other side's counts, unless those have it already.
+func TestADiskThatBeganEmptyCountsOnce(t *testing.T) {
+	w := newSplitMonth(t)
+	leader := w.leader(nil)
+	leader.BeginSection(0, 1, nil, w.now)
+	w.use(leader, 400)
+	cutOff := w.leader(nil)
+	cutOff.BeginSection(0, 7, nil, w.now)
+	w.use(cutOff, 5000)
+	d := w.disk(leader, cutOff, 2)
+	d.MarkStored()
+	w.merge(leader, d, Overlap{Diverged: true})
+	w.use(leader, 1)
+	if got := w.usage(leader).Windows[monthWindow].Used; got != 5401 {
+		t.Fatalf("the month has %d units, want 5401", got)
+	}
+
+	restarted := w.restart(cutOff, 2)
+	late := w.disk(restarted, leader, 3)
+	if fit := restarted.Sections(0).Fit(late.Sections()); fit != Conflicting {
+		t.Errorf("the fit is %d, but the late disk has the hits of the first", fit)
+	}
+	late.MarkStored()
+	w.merge(restarted, late, Overlap{Diverged: true})
+	if got := w.usage(restarted).Windows[monthWindow].Used; got != 5401 {
+		t.Errorf("after a restart from the outdated disk the month has %d units, want 5401", got)
+	}
+}
+
+func TestAnOutdatedDiskLeavesCountsExact(t *testing.T) {
+	w := newSplitMonth(t)
+	first := w.leader(nil)
+	first.BeginSection(0, 1, nil, w.now)
+	w.use(first, 400)
+	last := w.leader(first)
+	w.use(last, 3)
+	leader := w.restart(last, 2)
+	d := w.disk(leader, first, 1)
+	d.MarkStored()
+	w.merge(leader, d, Overlap{})
+	if u := w.usage(leader); u.Windows[monthWindow].Used != 403 || u.Exactness != Exact {
+		t.Errorf("the usage is %+v, want exactly 403 units", u)
+	}
+}
+
+func TestAResetHoldsOnASideThatBeganEmpty(t *testing.T) {
+	w := newSplitMonth(t)
+	one := w.leader(nil)
+	w.use(one, 1000)
+	other := w.leader(nil)
+	w.reset(other)
+	w.use(other, 20)
+	w.merge(one, w.state(one, other), Overlap{})
+	if got := w.usage(one).Windows[monthWindow].Used; got != 20 {
+		t.Errorf("the month has %d units, want 20", got)
 	}
 }

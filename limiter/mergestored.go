@@ -54,7 +54,7 @@ func (s *state) returnSettled(stored keyLeases, living *state, now Instant) {
 			switch dead := known.tombstones.find(lease.Run, lease.Nonce); {
 			case dead != nil:
 				s.returnUnits(r, stored.set, lease, dead.returned, now)
-			case live != nil || lease.Acquired > living.sections.End():
+			case live != nil || lease.Acquired > living.sections.End() || list.expiry(l) <= s.sections.End():
 			case isLasting(r):
 				s.returnUnits(r, stored.set, lease, lease.returnable(), now)
 			case lease.Acquired > stored.set.resetAt:

@@ -189,6 +189,24 @@ func (s Sections) Has(v Version) bool {
 	})
 }
 
+// firstUnknownTo returns the start of the first section that other lacks, or else of the last. There must be one.
+func (s Sections) firstUnknownTo(other Sections) Instant {
+	for i := range s {
+		if other.index(s[i].id) < 0 {
+			return s[i].start
+		}
+	}
+	return s.Start()
+}
+
+// LastID returns the id of the last section, or 0 if there is none.
+func (s Sections) LastID() uint64 {
+	if len(s) == 0 {
+		return 0
+	}
+	return s[len(s)-1].id
+}
+
 // LastVersion returns the version of the last closed section, or zero if there is none.
 func (s Sections) LastVersion() Version {
 	for _, x := range slices.Backward(s) {
@@ -307,10 +325,10 @@ func (p *partition) setSections(kind byte, sections Sections, now Instant) {
 	}
 }
 
-// rememberReset notes in the open section that a key was reset. A state without sections gets one only if the key has a lasting
-// history, which an outdated state could bring back: see mergeoverlap.go.
+// rememberReset notes in the open section that a key was reset. A state without sections gets one only if another state could
+// bring a lasting history back: if the key has one here, or is unknown to a state that began empty. See mergeoverlap.go.
 func (p *partition) rememberReset(id Identity, now Instant) {
-	matters := len(p.sections) > 0
+	matters := len(p.sections) > 0 || p.began() > 0 && !p.knowsFamily(id)
 	p.records.eachOfFamily(id, func(r *record) { matters = matters || isLasting(r) })
 	if !matters {
 		return
@@ -325,7 +343,11 @@ func (p *partition) rememberReset(id Identity, now Instant) {
 // rememberMixed notes in the open section that hits of another holder were merged. hits must not be empty. Their ticks
 // may be much later than the requests, so since says when that holder's requests begin, if that is known.
 func (p *partition) rememberMixed(hits *timeline, since, now Instant) {
-	n, oldest := len(p.sections), max(min(millis(hits.entries[0].tick), hits.lastHit, cmp.Or(since, forEver)), beforeAllHits)
+	p.noteMixed(min(millis(hits.entries[0].tick), hits.lastHit, cmp.Or(since, forEver)), now)
+}
+
+func (p *partition) noteMixed(from, now Instant) {
+	n, oldest := len(p.sections), max(from, beforeAllHits)
 	if n == 0 || p.sections[n-1].mixedFrom != 0 && p.sections[n-1].mixedFrom <= oldest {
 		return
 	}

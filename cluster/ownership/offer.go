@@ -91,11 +91,18 @@ func (m *Machine) acceptsState(pt *partition, s *Snapshot, state *limiter.Decode
 	hasState := o.inStore || o.state != nil || m.disk.parts[pt.id].stored != nil
 	end := o.sections.LastVersion()
 	isIncluded := versions(s.Versions).include(end) || versions{s.Position}.include(end) || state.Sections().Has(end)
-	if hasState && (state.Sections().Fit(o.sections) == limiter.Missing || o.HasLastingHits && o.mergedAt == 0 && !isIncluded) {
+	fit := state.Sections().Fit(o.sections)
+	if hasState && (fit == limiter.Missing || fit == limiter.Conflicting && m.awaitsMerge(pt, o) || o.HasLastingHits && o.mergedAt == 0 && !isIncluded) {
 		return false
 	}
 	o.inStore, o.state, o.Whole = false, nil, false
 	return true
+}
+
+// awaitsMerge reports whether o is what a yielding holder had from a disk, and must wait for that holder's unmerged writes.
+// Those bring the lasting histories if the sections don't fit, so the disk must keep them until then.
+func (m *Machine) awaitsMerge(pt *partition, o *offer) bool {
+	return o.Position == Position{} && m.merges.parts[pt.id].unmerged != nil && m.LongestWindow > limiter.ShortHistory
 }
 
 // sendOffers sends the offers that are due, with about maxMergeBytes on their way to each holder.
@@ -113,7 +120,7 @@ func (m *Machine) sendOffers() {
 		pt := &m.parts[i]
 		o, to := m.disk.offers[pt.id], pt.holder.name
 		switch {
-		case o == nil || o.mergedAt > 0 && m.now.Sub(o.mergedAt) < confirmAfter:
+		case o == nil || m.awaitsMerge(pt, o) || o.mergedAt > 0 && m.now.Sub(o.mergedAt) < confirmAfter:
 		case pt.role() == roleHolder:
 			m.endOffer(pt, m.judge(pt, &o.Offer, o.sections))
 		case m.reachable(to) && o.due(to, m.now) && load[to] < maxMergeBytes:

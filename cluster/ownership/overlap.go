@@ -99,13 +99,25 @@ func (m *Machine) describeOverlap(pt *partition, g *merging) {
 		if g.takesSections = fit == limiter.Missing || !m.mayLackOffered(pt, g.offer, sections); g.takesSections {
 			return
 		}
-		g.other.SetOverlap(limiter.Overlap{Diverged: true})
+		g.other.SetOverlap(m.offerOverlap(pt, g.offer, sections, fit))
 		g.versions = []Position{g.offer.Position}
 	case !g.addsAll:
 		diverged := (fit == limiter.Unclear || fit == limiter.Conflicting) && !m.hasVersion(pt, sections.LastVersion())
 		g.other.SetOverlap(limiter.Overlap{Until: g.until, Diverged: diverged, Whole: g.whole})
 	}
 	g.isListed = g.isListed && sections.End() == 0
+}
+
+// offerOverlap describes what the state of pt may have of an offered state whose sections it can't take.
+func (m *Machine) offerOverlap(pt *partition, o *Offer, sections limiter.Sections, fit limiter.Fit) limiter.Overlap {
+	s := &m.merges.parts[pt.id]
+	_, isKnown := s.versions.of(o.Position.Gen) // but not up to that position
+	overlap := limiter.Overlap{Until: s.unlistedUntil.Add(overlapMargin), Diverged: isKnown || fit != limiter.Included}
+	// A section has the id of its first generation.
+	if isKnown || slices.ContainsFunc(s.versions, func(p Position) bool { return p.Gen.hash() == sections.LastID() }) {
+		overlap.Until = always
+	}
+	return overlap
 }
 
 // mayLackOffered reports whether an offered state may have lasting hits that the state of pt, which this

@@ -59,7 +59,7 @@ that Sluice doesn't know yet, --tier is required, and for a month also --renews-
 
 With --renews-on, the count is for the month that ends on that day. To correct a wrong billing day,
 set each of the customer's counts again with the right one. Like a reset, a count that is set during
-a network partition may be undone when the partition heals, or be added to the other side's count.
+a network partition may miss, or include twice, what the other side has allowed meanwhile.
 
 A file needs a header row with the columns organization (or key, or hash) and used. The columns
 meter, period, tier and renews_on are optional, and other columns are ignored. The flags with these
