@@ -122,6 +122,7 @@
 //	capture, snapshot          how a state leaves a table, and how it enters one
 //	apply, merge               changes for a copy; what two holders admitted at the same time
 //	mergeoverlap, correction   the same, where the two may have counted the same requests
+//	refund                     how their reservations are made comparable
 //	section, note              which parts of a partition's history a state has, and how that is encoded
 //	fit, mergestored           the counts of a disk that arrives after the partition has begun
 //	encoding, leasetext        all of this as bytes

@@ -25,9 +25,13 @@ const (
 // Fit compares the closed sections of a stored state with s, those of the living state.
 func (s Sections) Fit(stored Sections) Fit { return planMerge(s, stored).fit }
 
+// Skips reports whether a merge of the stored state would leave out a section that s may lack. Only nodes call it.
+func (s Sections) Skips(stored Sections) bool { return planMerge(s, stored).skips }
+
 // A mergePlan says which sections of a stored state a living one takes.
 type mergePlan struct {
 	fit    Fit
+	skips  bool // some section is Unclear or Conflicting
 	stored Sections
 	result Sections
 	taken  []takenSection
@@ -46,7 +50,8 @@ func planMerge(living, stored Sections) *mergePlan {
 	plan := &mergePlan{stored: stored, result: living.clone()}
 	for i, x := range stored {
 		if !x.isOpen() {
-			plan.fit = max(plan.fit, plan.take(x, i))
+			fit := plan.take(x, i)
+			plan.fit, plan.skips = max(plan.fit, fit), plan.skips || fit == Unclear || fit == Conflicting
 		}
 	}
 	return plan

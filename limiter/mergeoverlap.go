@@ -19,9 +19,12 @@ import (
 // each node thins by itself. Taking the higher count gives the same result in any order, however often it
 // is repeated. It forgets the requests that only the side with the lower count has seen.
 //
-// An outdated state can have the higher count, so what has lowered a count is applied to both sides first:
+// An outdated state can have the higher count, so what lowers a count is applied to both sides first. See
+// refund.go and correction.go:
 //   - Each state loses the units that the other has refunded to its reservations. A state from a disk
 //     loses all that it had reserved, as nobody may remember how those runs have ended.
+//   - The other state gains the open reservations that only the partition has. Otherwise their refunds
+//     would later take the higher count's units.
 //   - If only one side has the latest reset or SetUsage of a count, the other loses its hits from before.
 //
 // Of a state with closed sections, only the last one is added or compared. The others normally reach the
@@ -104,7 +107,7 @@ func (p *partition) prepareOverlap(other *Decoded, now Instant) {
 			m.recentAfter = math.MaxInt64 // most such disks are merely outdated, and change nothing
 		}
 	}
-	if m.Diverged && p.sections.Fit(sections) == Conflicting {
+	if m.Diverged && p.sections.Fit(sections) >= Conflicting {
 		p.noteMixed(sections.firstUnknownTo(p.sections), now) // so that they are not reported as lost
 	}
 	// A count that was corrected to 0 has no record there, and must still be visited.
@@ -175,11 +178,15 @@ func (p *partition) mergeLasting(m *overlapMerge, id Identity, now Instant) (rea
 		p.addHits(id, recent, m.since, now)
 		return read
 	}
-	merged := m.withRecent(kept, recent)
 	if len(recent.entries) > 0 {
 		p.rememberMixed(recent, m.since, now)
 	}
-	if m.comparesAll && all.total() > merged.total() {
+	reserved := p.reservedWithout(m.theirs, id, now)
+	if !m.disjoint {
+		recent = mergeTimelines(recent, m.recentOf(reserved))
+	}
+	merged := m.withRecent(kept, recent)
+	if all = mergeTimelines(all, reserved); m.comparesAll && all.total() > merged.total() {
 		p.doubtMerge(m, now)
 		merged = higherOf(merged, all)
 		p.rememberMixed(all, beforeAllHits, now)
@@ -232,50 +239,6 @@ func (s *state) liveHits(id Identity, now Instant) *timeline {
 		hits.dropExpired(now)
 	}
 	return hits
-}
-
-// applyRefunds ends the leases of id's family in s that were settled in the state settled, and returns
-// their units.
-func (s *state) applyRefunds(id Identity, settled *state, now Instant) {
-	s.records.eachOfFamily(id, func(r *record) {
-		leases, ended := s.sets.get(r), settled.sets.get(settled.find(r.id))
-		if leases == nil || ended == nil {
-			return
-		}
-		for _, dead := range ended.tombstones.all {
-			if _, l := leases.leaseNamed(dead.run, dead.nonce); l != nil && dead.returned > 0 {
-				s.endLease(r, dead, now)
-			}
-		}
-	})
-}
-
-// takeRefunds ends the partition's leases that were settled in other, and returns their units. The leases
-// that Merge gets leave out what a state has from a disk.
-func (p *partition) takeRefunds(other *state, now Instant) {
-	for _, k := range other.appendLeases(nil) {
-		set := p.sets.get(p.find(k.id))
-		for i := 0; set != nil && i < len(k.set.tombstones.all); i++ {
-			dead := k.set.tombstones.all[i]
-			if _, l := set.leaseNamed(dead.run, dead.nonce); l != nil && dead.returned > 0 && set.acceptsTombstone(&dead, p.epoch) {
-				dead.read = false
-				p.recordEnd(k.id, dead, now)
-			}
-		}
-	}
-}
-
-// returnAllReserved ends the leases that were live when s was stored, and returns all units that they may.
-func (s *state) returnAllReserved(now Instant) {
-	for _, k := range s.appendLeases(nil) {
-		for _, list := range k.set.lists() {
-			for _, l := range slices.Collect(list.liveAt(s.sections.End())) {
-				dead := l.granted.tombstone()
-				dead.returned = l.granted.returnable()
-				s.endLease(s.find(k.id), dead, now)
-			}
-		}
-	}
 }
 
 // mayExceed reports whether any window may count more in p than in other.

@@ -102,7 +102,7 @@ func (m *Machine) describeOverlap(pt *partition, g *merging) {
 		g.other.SetOverlap(m.offerOverlap(pt, g.offer, sections, fit))
 		g.versions = []Position{g.offer.Position}
 	case !g.addsAll:
-		diverged := (fit == limiter.Unclear || fit == limiter.Conflicting) && !m.hasVersion(pt, sections.LastVersion())
+		diverged := m.Store.Sections(pt.id).Skips(sections) && !m.hasVersion(pt, sections.LastVersion())
 		g.other.SetOverlap(limiter.Overlap{Until: g.until, Diverged: diverged, Whole: g.whole})
 	}
 	g.isListed = g.isListed && sections.End() == 0

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -14,6 +15,19 @@ func TestBilling(t *testing.T) {
 	runSeeds(t, max(1, *seeds/4), func(seed uint64, lines int) Result {
 		return RunIncidents(seed, Options{Lines: lines, TwoVersions: newBaseVersion != nil})
 	})
+}
+
+func TestIncidentsThatFoundFaults(t *testing.T) {
+	shorttest.Skip(t)
+	for seed, fault := range map[uint64]string{
+		2347: "a side that had restarted twice got only its oldest section merged",
+		2545: "a copy missed a refund, as a merge had rewritten the reservation with an earlier tick",
+		3752: "the refund of a reservation that a late disk lacked took that disk's units",
+	} {
+		if r := RunIncidents(seed, Options{}); r.Err != nil {
+			t.Errorf("%v\nthe fault was: %s", r, fault)
+		}
+	}
 }
 
 const incidentsInARun = 3
