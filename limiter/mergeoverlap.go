@@ -23,8 +23,8 @@ import (
 // refund.go and correction.go:
 //   - Each state loses the units that the other has refunded to its reservations. A state from a disk
 //     loses all that it had reserved, as nobody may remember how those runs have ended.
-//   - The other state gains the open reservations that only the partition has. Otherwise their refunds
-//     would later take the higher count's units.
+//   - A state from a disk gains the reservations that the partition has granted since. Otherwise their
+//     refunds would later take that disk's units.
 //   - If only one side has the latest reset or SetUsage of a count, the other loses its hits from before.
 //
 // Of a state with closed sections, only the last one is added or compared. The others normally reach the
@@ -181,12 +181,11 @@ func (p *partition) mergeLasting(m *overlapMerge, id Identity, now Instant) (rea
 	if len(recent.entries) > 0 {
 		p.rememberMixed(recent, m.since, now)
 	}
-	reserved := p.reservedWithout(m.theirs, id, now)
-	if !m.disjoint {
-		recent = mergeTimelines(recent, m.recentOf(reserved))
-	}
 	merged := m.withRecent(kept, recent)
-	if all = mergeTimelines(all, reserved); m.comparesAll && all.total() > merged.total() {
+	if m.comparesAll && (m.disjoint || m.recentAfter == math.MaxInt64) { // it has nothing of the partition's that is later
+		all = mergeTimelines(all, p.reservedWithout(m.theirs, id, now))
+	}
+	if m.comparesAll && all.total() > merged.total() {
 		p.doubtMerge(m, now)
 		merged = higherOf(merged, all)
 		p.rememberMixed(all, beforeAllHits, now)

@@ -425,16 +425,18 @@ func TestAResetHoldsOnASideThatBeganEmpty(t *testing.T) {
 	}
 }
 
-// The other side has the higher count. The refund of a reservation that it never saw must not lower that.
+// A disk has the higher count. The refund of a reservation that it never saw must not lower that.
 func TestARefundAfterAMergeTakesOnlyItsOwnUnits(t *testing.T) {
 	w := newSplitMonth(t)
 	other := w.leader(nil)
-	w.use(other, 400)
-	one := w.leader(other)
-	one.SetEpoch(0, 2)
+	other.BeginSection(0, 1, nil, w.now)
+	one := w.leader(nil)
+	one.BeginSection(0, 7, nil, w.now)
+	w.use(other, 1300)
 	open := w.reserve(one, 5000)
-	w.use(other, 900)
-	w.merge(one, w.state(one, other), Overlap{Until: forEver})
+	d := w.disk(one, other, 1)
+	d.MarkStored()
+	w.merge(one, d, Overlap{Until: forEver, Diverged: true})
 	w.settle(one, open, 100)
 	if u := w.usage(one).Windows; u[monthWindow].Used != 1400 || u[weekWindow].Used != 1400 {
 		t.Errorf("the counts are %d and %d, want 1400", u[monthWindow].Used, u[weekWindow].Used)

@@ -3,6 +3,7 @@ package limiter
 import (
 	"cmp"
 	"slices"
+	"time"
 )
 
 // This file makes the reservations of two states comparable, before mergeoverlap.go keeps the higher count.
@@ -56,7 +57,7 @@ func (s *state) returnAllReserved(now Instant) {
 }
 
 // reservedWithout returns the units that the partition's leases may still return to the record id, and that
-// other is known to lack.
+// the closed sections of other are known to lack.
 func (p *partition) reservedWithout(other *state, id Identity, now Instant) *timeline {
 	var entries []entry
 	p.records.eachOfFamily(id, func(r *record) {
@@ -66,7 +67,7 @@ func (p *partition) reservedWithout(other *state, id Identity, now Instant) *tim
 		}
 		for _, list := range set.lists() {
 			for l := range list.liveAt(now) {
-				if l := &l.granted; l.returnable() > 0 && l.Acquired > set.resetAt && l.countsIn(r.id, id) && p.isUnknownTo(other, r.id, l) {
+				if l := &l.granted; l.returnable() > 0 && l.Acquired > set.resetAt && l.countsIn(r.id, id) && other.lacksUnitsOf(r.id, l) {
 					entries = append(entries, entry{l.Acquired.ceilMillis(), l.returnable()})
 				}
 			}
@@ -88,20 +89,13 @@ func (l *Lease) countsIn(key, id Identity) bool {
 	return id == key || all[unit].end != 0 && id == key.ofPeriod(unit, all[unit])
 }
 
-// isUnknownTo reports whether other lacks the units of l, a lease of the key id in the partition. A state
-// forgets a lease that has expired there, so that alone proves nothing.
-func (p *partition) isUnknownTo(other *state, id Identity, l *Lease) bool {
-	if set := other.sets.get(other.find(id)); set != nil {
+// lacksUnitsOf reports whether the closed sections of s are known to lack the units of l, a lease of the key id.
+// That s doesn't have the lease proves nothing, as it may have expired there.
+func (s *state) lacksUnitsOf(id Identity, l *Lease) bool {
+	if set := s.sets.get(s.find(id)); set != nil {
 		if dead := set.tombstones.find(l.Run, l.Nonce); dead != nil {
 			return dead.returned == l.returnable()
 		}
-		_, live := set.leaseNamed(l.Run, l.Nonce)
-		if _, _, ended := set.findEnded(l.Run, l.Nonce); ended || live != nil {
-			return false
-		}
 	}
-	if n := len(other.sections); n > 0 && !other.sections[n-1].isOpen() && l.Acquired > other.sections.End() {
-		return true
-	}
-	return p.epoch != 0 && epochOf(l.Nonce) == p.epoch
+	return l.Acquired.Sub(s.sections.End()) > maxJitter*time.Millisecond
 }
