@@ -51,6 +51,7 @@ func (m *core) handlePledgeRequest(pt *partition, p *peer, r *PledgeRequest) {
 	}
 	if r.Copy && pt.role() == roleCopy && pt.position.Gen != g && pt.position == r.Parent {
 		pt.position = Position{Gen: g}
+		m.Store.SetEpoch(pt.id, 0) // as after a snapshot: the epoch of this node's last holding may have ended
 		m.hooks.generationBegins(pt, r.Parent, g)
 	}
 	reply := PledgeReply{Partition: pt.id, Asked: p.lastStamp, Number: r.Number, Latest: pt.latestGen}

@@ -173,6 +173,17 @@ func TestHolderFreezesBeforeItMissesItsCopy(t *testing.T) {
 	}
 }
 
+// In this run, a holder wakes and follows its successor by the log, without a snapshot. It must remember
+// the leases of its own epoch that expire then, or a renewal brings one back.
+func TestAFormerHolderFollowsWithoutASnapshot(t *testing.T) {
+	const seed = 5017
+	o := optionsOf(seed)
+	o.Meters, o.Slow = true, hasSlowNodes(seed)
+	if r := Run(seed, o); r.Err != nil {
+		t.Error(r)
+	}
+}
+
 // In these runs, a node stops hearing another one while partitions are moving. Calls must not wait
 // longer than they would in a settled cluster.
 func TestALinkFailsInOneDirectionDuringAMove(t *testing.T) {
