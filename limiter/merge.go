@@ -67,7 +67,7 @@ func (t *Table) Merge(p PartitionID, other *Decoded, budget int, now Instant) (M
 	part.prepareMerge(other, now)
 	for ; len(other.leases) > 0 && work < budget; other.leases = other.leases[1:] {
 		l := other.leases[0]
-		part.mergeLeases(l.id, l.set, now)
+		part.mergeLeases(l.id, l.set, other.overlap, now)
 		work += keyWork * (1 + l.set.len())
 	}
 	more, done := part.mergeHits(other, budget-work, now)
@@ -262,9 +262,9 @@ func (s *state) mergeHistory(r *record, theirs *timeline, now Instant) (read int
 }
 
 // mergeLeases merges other, the live leases and tombstones that another holder has of the key id, with those of the partition,
-// and records what changes for the copies. other stays as it is. mergeLeases may insert a record for the key: the caller must add
-// it to Table.keys, and pointers to other records are void then. p.sets must have room for one more set. p must be locked.
-func (p *partition) mergeLeases(id Identity, other *leaseSet, now Instant) {
+// and records what changes for the copies. m may be nil. It may insert a record for the key, which invalidates pointers to
+// other records. p.sets must have room for one more set.
+func (p *partition) mergeLeases(id Identity, other *leaseSet, m *overlapMerge, now Instant) {
 	set := p.sets.get(p.find(id))
 	if set == nil {
 		set = new(leaseSet) // empty; there is a real one once something is added
@@ -279,13 +279,19 @@ func (p *partition) mergeLeases(id Identity, other *leaseSet, now Instant) {
 	for _, of := range other.lists() {
 		for live := range of.liveAt(now) {
 			l := of.current(live)
-			l.Taken.Kept = l.Taken.Units > 0 // unless set has the same lease
-			if set.acceptsLease(&l) {
-				set = p.sets.getOrCreate(p.findOrInsert(id))
-				set.replaceRun(l)
-				if p.recorder != nil {
-					p.recorder.renewed(id, l, now)
-				}
+			refundable := m.addsUnitsOf(&p.state, id, &l, now)
+			l.Taken.Kept = l.Taken.Units > 0 && !refundable // unless set has the same lease
+			if !set.acceptsLease(&l) {
+				continue
+			}
+			set = p.sets.getOrCreate(p.findOrInsert(id))
+			set.replaceRun(l)
+			switch {
+			case p.recorder == nil:
+			case refundable:
+				p.recorder.lease(id, &l, now)
+			default:
+				p.recorder.renewed(id, l, now)
 			}
 		}
 	}

@@ -82,8 +82,8 @@ func (w *splitMonth) state(to, from *Table) *Decoded {
 	return d
 }
 
-// merge merges d into a table, one key at a time, and checks that a copy ends up with the same counts.
-func (w *splitMonth) merge(into *Table, d *Decoded, o Overlap) {
+// merge merges d into a table, one key at a time. It returns a copy, which must end up with the same counts.
+func (w *splitMonth) merge(into *Table, d *Decoded, o Overlap) *Table {
 	w.t.Helper()
 	defer d.Release()
 	into.TakeInto(nil, 0)
@@ -101,6 +101,7 @@ func (w *splitMonth) merge(into *Table, d *Decoded, o Overlap) {
 	if got, want := w.usage(replica), w.usage(into); got.Windows[monthWindow].Used != want.Windows[monthWindow].Used || got.Exactness != want.Exactness {
 		w.t.Fatalf("the copy has %+v, and its leader %+v", got, want)
 	}
+	return replica
 }
 
 func (w *splitMonth) usage(table *Table) KeyUsage {
@@ -275,6 +276,32 @@ func TestLoggedChangesAreAddedWithTheirRefunds(t *testing.T) {
 	w.merge(one, d, Overlap{})
 	if u := w.usage(one); u.Windows[monthWindow].Used != 503 || u.Windows[weekWindow].Used != 503 || u.Exactness != Exact {
 		t.Errorf("the usage is %+v, want exactly 503 units in both windows", u)
+	}
+}
+
+func TestAReservationOfTheOtherSideIsSettledAfterTheMerge(t *testing.T) {
+	for name, test := range map[string]struct {
+		until   Instant
+		settled bool
+		used    uint32
+	}{
+		"its units were added":      {settled: true, used: 500},
+		"the higher count was kept": {until: forEver, used: 5000},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newSplitMonth(t)
+			one := w.leader(nil)
+			w.use(one, 400)
+			other := w.leader(nil)
+			open := w.reserve(other, 5000)
+			replica := w.merge(one, w.state(one, other), Overlap{Until: test.until})
+			for _, table := range []*Table{one, one, replica} { // a repeated release gets the same result
+				_, settled, _ := table.Settle(open, new(Cost(100)), w.now)
+				if u := w.usage(table).Windows; settled != test.settled || u[monthWindow].Used != test.used || u[weekWindow].Used != test.used {
+					t.Errorf("settled is %v and the usage %+v, want %v and %d units", settled, u, test.settled, test.used)
+				}
+			}
+		})
 	}
 }
 

@@ -175,7 +175,7 @@ func (t *Table) settleMeter(p *partition, k Key, l *Lease, tier *Tier, m *Meter,
 		if more := p.settle(meter.ID, ended, &m.Cost, now); more > 0 {
 			t.settleInPeriods(p, meter.ID, &ended, limits, more, now)
 		}
-		return !ended.Taken.Kept || uint32(m.Cost) >= ended.Taken.Units
+		return ended.canSettle(m.Cost)
 	}
 	if dead := p.tombstoneIn(meter, l.Run, l.Nonce); dead != nil {
 		if !l.reservedNothingOf(m.Name) { // a merge has brought half of a release

@@ -183,8 +183,8 @@ func (r *recorder) renewed(id Identity, l Lease, now Instant) {
 	r.lease(id, &l, now)
 }
 
-// lease records l, a live lease of the key id, for the copies, with what it has taken. Call it for a lease granted at now, before
-// its units are counted; for an older one call renewed. It does not add l to the partition, which must be locked.
+// lease records l, a live lease of the key id, for the copies, with what it has taken. Call it just before the units
+// of l are counted or merged. Later, call renewed.
 func (r *recorder) lease(id Identity, l *Lease, now Instant) {
 	kind := byte(changeLease)
 	if l.hasCost() {

@@ -6,20 +6,28 @@ import (
 	"time"
 )
 
-// This file makes the reservations of two states comparable, before mergeoverlap.go keeps the higher count.
+// This file handles reservations for mergeoverlap.go. Above all it makes those of two states comparable, before
+// the higher count is kept.
+
+// refundsIn returns the tombstones in other that return units of a lease which s still has. Either may be nil.
+func (s *leaseSet) refundsIn(other *leaseSet) (refunds []tombstone) {
+	if s == nil || other == nil {
+		return nil
+	}
+	for _, dead := range other.tombstones.all {
+		if _, l := s.leaseNamed(dead.run, dead.nonce); l != nil && dead.returned > 0 {
+			refunds = append(refunds, dead)
+		}
+	}
+	return refunds
+}
 
 // applyRefunds ends the leases of id's family in s that were settled in the state settled, and returns
 // their units.
 func (s *state) applyRefunds(id Identity, settled *state, now Instant) {
 	s.records.eachOfFamily(id, func(r *record) {
-		leases, ended := s.sets.get(r), settled.sets.get(settled.find(r.id))
-		if leases == nil || ended == nil {
-			return
-		}
-		for _, dead := range ended.tombstones.all {
-			if _, l := leases.leaseNamed(dead.run, dead.nonce); l != nil && dead.returned > 0 {
-				s.endLease(r, dead, now)
-			}
+		for _, dead := range s.sets.get(r).refundsIn(settled.sets.get(settled.find(r.id))) {
+			s.endLease(r, dead, now)
 		}
 	})
 }
@@ -29,10 +37,8 @@ func (s *state) applyRefunds(id Identity, settled *state, now Instant) {
 func (p *partition) takeRefunds(other *state, now Instant) {
 	for _, k := range other.appendLeases(nil) {
 		set := p.sets.get(p.find(k.id))
-		for i := 0; set != nil && i < len(k.set.tombstones.all); i++ {
-			dead := k.set.tombstones.all[i]
-			if _, l := set.leaseNamed(dead.run, dead.nonce); l != nil && dead.returned > 0 && set.acceptsTombstone(&dead, p.epoch) {
-				dead.read = false
+		for _, dead := range set.refundsIn(k.set) {
+			if dead.read = false; set.acceptsTombstone(&dead, p.epoch) {
 				p.recordEnd(k.id, dead, now)
 			}
 		}
@@ -80,6 +86,22 @@ func (p *partition) reservedWithout(other *state, id Identity, now Instant) *tim
 		reserved.lastHit = millis(e.tick)
 	}
 	return reserved
+}
+
+// addsUnitsOf reports whether m adds the units of l, a live lease of the key id in the other state, to own. Only
+// then may l still return them. m may be nil.
+func (m *overlapMerge) addsUnitsOf(own *state, id Identity, l *Lease, now Instant) bool {
+	if m == nil || !m.disjoint || m.comparesAll || !m.covers(l.Acquired) {
+		return false
+	}
+	set := m.theirs.sets.get(m.theirs.find(id))
+	if set == nil || l.Acquired <= set.resetAt {
+		return false
+	}
+	_, granted := set.leaseNamed(l.Run, l.Nonce)
+	adds := granted != nil && granted.granted.returnable() > 0
+	m.theirs.records.eachOfFamily(id, func(r *record) { adds = adds && own.lastCorrection(r.id, now).at <= m.since })
+	return adds
 }
 
 // countsIn reports whether l, a lease of the given key, has its units in the record id.

@@ -1,6 +1,9 @@
 package limiter
 
-import "errors"
+import (
+	"errors"
+	"slices"
+)
 
 // This file corrects what a run has taken of its windows, once its real cost is known.
 //
@@ -9,7 +12,7 @@ import "errors"
 //     holder, its copies, and a holder that merges the release each return them once, and never for a lease that they do
 //     not have.
 //   - A lease returns nothing if the history may not have its units any more, as others would lose theirs: if it was reset,
-//     if they have expired, or if the lease came by a merge. See Taken.Kept.
+//     if they have expired, or if the lease came by a merge that may not have added them. See Taken.Kept.
 //   - Units are taken out from the instant of the acquisition on, the oldest first: see remove.go.
 //   - Until a lease has ended, trim keeps as many units more as the lease may return. So what is left still fills every
 //     window that was full, whichever units were trimmed. For that a lease is added before its units are counted.
@@ -30,8 +33,8 @@ func (t *Table) KeepsCosts() bool { return true }
 // stays. Calendar windows count either difference in the period of the acquisition.
 //
 // released is what Release returns. settled reports whether the cost counts: by this call or, if the lease was released
-// before, by that release. It is false for a lease that has expired or is not known, and for one that was granted beside
-// a node that knew no costs: then what was taken stays.
+// before, by that release. It is false for a lease that has expired or is not known, for one that was granted by
+// a node that knew no costs, and for a refund that Taken.Kept prevents. Then what was taken stays.
 func (t *Table) Settle(ref LeaseRef, cost *Cost, now Instant) (released, settled bool, err error) {
 	return t.SettleMeters(ref, cost, nil, now)
 }
@@ -51,8 +54,8 @@ func (t *Table) Settle(ref LeaseRef, cost *Cost, now Instant) (released, settled
 //   - an earlier release ended the lease without it; or
 //   - the run used less than it reserved, and the rest can't be given back: see Taken.Kept.
 //
-// Then settled is false, and the meter's Exactness in used is set to Degraded, which tells the
-// caller that cost does count. Nothing else in used is changed.
+// Then settled is false. If cost does count, the meter's Exactness in used is set to Degraded to
+// tell the caller so. Nothing else in used is changed.
 //
 // The error is ErrUndecided if the partition may not be decided for at now; nothing has changed then.
 func (t *Table) SettleMeters(ref LeaseRef, cost *Cost, used Meters, now Instant) (released, settled bool, err error) {
@@ -108,6 +111,9 @@ func (t *Table) settleLease(p *partition, ref LeaseRef, ended Lease, cost *Cost,
 	if more := p.settle(ref.Key.ID, ended, cost, now); more > 0 {
 		t.settleInPeriods(p, ref.Key.ID, &ended, t.tierOf(&ended), more, now)
 	}
+	if cost != nil && !ended.canSettle(*cost) {
+		cost, counted = nil, slices.Clone(counted) // a mark in used would say that the cost counts
+	}
 	outcome := t.settleMeters(p, ref.Key, &ended, counted, now)
 	if cost == nil {
 		return false
@@ -117,12 +123,12 @@ func (t *Table) settleLease(p *partition, ref LeaseRef, ended Lease, cost *Cost,
 }
 
 // settle ends a live lease of the key id, leaves a tombstone, and records that for the copies. ended is the lease as
-// leases.current returns it. If *cost is less than the lease took, the rest leaves the history, as far as it may be returned; if
-// it is more, the difference is counted at now, whatever the limits. If cost is nil, what was taken stays; it must be nil if
-// ended.Taken.Period is 0. The caller settles the lease's meters, and passes the difference, which is the result, to settleInPeriods. p must be locked.
+// leases.current returns it. If *cost is less than the lease took, the rest leaves the history. If it is more, the difference
+// is counted at now, whatever the limits, and returned for settleInPeriods. If cost is nil or can't be settled, what was
+// taken stays. cost must be nil if ended.Taken.Period is 0.
 func (p *partition) settle(id Identity, ended Lease, cost *Cost, now Instant) (more uint32) {
 	taken, dead := ended.Taken, ended.tombstone()
-	if cost != nil {
+	if cost != nil && ended.canSettle(*cost) {
 		real := uint32(min(*cost, MaxCost))
 		dead.settled = true
 		dead.returned, more = taken.Units-min(taken.Units, real), real-min(taken.Units, real)
@@ -133,6 +139,9 @@ func (p *partition) settle(id Identity, ended Lease, cost *Cost, now Instant) (m
 	}
 	return more
 }
+
+// canSettle reports whether cost can count in place of what l has taken.
+func (l *Lease) canSettle(cost Cost) bool { return !l.Taken.Kept || cost >= Cost(l.Taken.Units) }
 
 // recordEnd calls endLease on the record of id, which must exist, and records that for the copies. It
 // returns the record.
