@@ -221,9 +221,10 @@ func (m *Machine) roundExactness(pt *partition, r *round) limiter.Exactness {
 }
 
 // allStop reports whether all members drain, and this node has Files. Then no node begins with a partition, nor takes one
-// over: the last holder's files have more of it than a copy may have.
+// over: the last holder's files have more of it than a copy may have. A view that waits after a pause counts too.
 func (m *Machine) allStop(pt *partition) bool {
-	return m.Files != nil && m.view.Owner(int(pt.id)) == ""
+	hasNoOwner := func(v *ring.View) bool { return v != nil && v.Owner(int(pt.id)) == "" }
+	return m.Files != nil && (hasNoOwner(m.view) || hasNoOwner(m.pendingView))
 }
 
 // mayBeginStored reports whether this node has a state on disk with which a partition may begin, also if it should not
