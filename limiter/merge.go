@@ -38,12 +38,12 @@ type Merged struct {
 
 // Merge adds to p, which this node holds, the next batch of what another holder has admitted meanwhile. other comes from Decode
 // of this table, and remembers how far the merge has come. p needs no permit. The error says that too many keys have leases; then
-// this call has changed nothing, and no call has added units. The caller calls Merge again until the result is Done, never after
+// this call has changed nothing. The caller calls Merge again until the result is Done, never after
 // that, and then releases other. Only nodes call it.
 //
 // A batch has whole keys: first the reservations of meters, then the other leases, then the histories. So a lease that is
-// renewed or settled between two batches finds its reservations. A batch ends once its work has reached budget, which must be above 0. 20,000
-// take about a millisecond. Merge locks p for that time.
+// renewed or settled between two batches finds its reservations. One that can return units brings its histories along.
+// A batch ends once its work has reached budget, which must be above 0. 20,000 take about a millisecond. Merge locks p for that time.
 //
 // Units are added at their instants, so those that both holders know count twice. SetOverlap prevents that for lasting histories.
 // After MarkStored alone, Merge takes the sections that p lacks instead.
@@ -67,7 +67,9 @@ func (t *Table) Merge(p PartitionID, other *Decoded, budget int, now Instant) (M
 	part.prepareMerge(other, now)
 	for ; len(other.leases) > 0 && work < budget; other.leases = other.leases[1:] {
 		l := other.leases[0]
-		part.mergeLeases(l.id, l.set, other.overlap, now)
+		if part.mergeLeases(l.id, l.set, other.overlap, now) {
+			work += part.mergeFamilyNow(other, l.id, now)
+		}
 		work += keyWork * (1 + l.set.len())
 	}
 	more, done := part.mergeHits(other, budget-work, now)
@@ -216,7 +218,7 @@ func (p *partition) mergeHistories(other *Decoded, budget int, now Instant) (wor
 	var theirs timeline
 	for place, r := range other.state.scattered(other.merged) {
 		h := other.state.history(r)
-		if h.total == 0 || other.overlap.hasKey(p, r.id) {
+		if h.total == 0 || other.overlap.hasKey(p, r.id) || other.overlap.hasMerged(r.id) {
 			continue
 		}
 		if work >= budget {
@@ -263,8 +265,9 @@ func (s *state) mergeHistory(r *record, theirs *timeline, now Instant) (read int
 
 // mergeLeases merges other, the live leases and tombstones that another holder has of the key id, with those of the partition,
 // and records what changes for the copies. m may be nil. It may insert a record for the key, which invalidates pointers to
-// other records. p.sets must have room for one more set.
-func (p *partition) mergeLeases(id Identity, other *leaseSet, m *overlapMerge, now Instant) {
+// other records. p.sets must have room for one more set. The result says that a lease can return its units, so the
+// caller must add those at once.
+func (p *partition) mergeLeases(id Identity, other *leaseSet, m *overlapMerge, now Instant) (anyRefundable bool) {
 	set := p.sets.get(p.find(id))
 	if set == nil {
 		set = new(leaseSet) // empty; there is a real one once something is added
@@ -280,20 +283,29 @@ func (p *partition) mergeLeases(id Identity, other *leaseSet, m *overlapMerge, n
 		for live := range of.liveAt(now) {
 			l := of.current(live)
 			refundable := m.addsUnitsOf(&p.state, id, &l, now)
-			l.Taken.Kept = l.Taken.Units > 0 && !refundable // unless set has the same lease
-			if !set.acceptsLease(&l) {
-				continue
-			}
-			set = p.sets.getOrCreate(p.findOrInsert(id))
-			set.replaceRun(l)
-			switch {
-			case p.recorder == nil:
-			case refundable:
-				p.recorder.lease(id, &l, now)
-			default:
-				p.recorder.renewed(id, l, now)
-			}
+			p.mergeLease(id, l, refundable, now)
+			anyRefundable = anyRefundable || refundable
 		}
+	}
+	return anyRefundable
+}
+
+// mergeLease merges a live lease of another holder. refundable says that the merge adds its units.
+func (p *partition) mergeLease(id Identity, l Lease, refundable bool, now Instant) {
+	if l.Taken.Kept = l.Taken.Units > 0 && !refundable; refundable {
+		// A refund only finds units that are not older than the lease, and ticks shift when they move.
+		l.Acquired -= millis(maxJitter)
+	}
+	if set := p.sets.get(p.find(id)); set != nil && !set.acceptsLease(&l) {
+		return
+	}
+	p.sets.getOrCreate(p.findOrInsert(id)).replaceRun(l)
+	switch {
+	case p.recorder == nil:
+	case refundable:
+		p.recorder.lease(id, &l, now)
+	default:
+		p.recorder.renewed(id, l, now)
 	}
 }
 

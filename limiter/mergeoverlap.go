@@ -85,7 +85,8 @@ type overlapMerge struct {
 	comparesAll bool    // the totals of whole histories are compared too
 	mayLose     bool    // the partition is to be marked as recovering once the merge meets a hit
 
-	place       uint32 // see scattered
+	place       uint32            // see scattered
+	early       map[Identity]bool // the records that mergeFamilyNow has merged
 	doubted     bool
 	hasReplaced bool // any history so far
 }
@@ -152,7 +153,7 @@ func (m *overlapMerge) hasKey(p *partition, id Identity) bool {
 // the last batch, so a merge that is given up can be repeated.
 func (p *partition) mergeOverlap(m *overlapMerge, budget int, now Instant) (work int, done bool) {
 	for place, r := range m.theirs.scattered(m.place) {
-		if !m.hasKey(p, r.id) {
+		if !m.hasKey(p, r.id) || m.hasMerged(r.id) {
 			continue
 		}
 		if work >= budget {
@@ -162,6 +163,29 @@ func (p *partition) mergeOverlap(m *overlapMerge, budget int, now Instant) (work
 		work += keyWork + p.mergeLasting(m, r.id, now)
 	}
 	return work + p.adoptCorrections(m, now), true
+}
+
+// hasMerged reports whether the history of a record was merged ahead of its turn. m may be nil.
+func (m *overlapMerge) hasMerged(id Identity) bool { return m != nil && m.early[id] }
+
+// mergeFamilyNow merges all histories of a key ahead of their turn, so that no release can refund a lease
+// before its units have arrived.
+func (p *partition) mergeFamilyNow(other *Decoded, key Identity, now Instant) (work int) {
+	m := other.overlap
+	if m.early == nil {
+		m.early = make(map[Identity]bool)
+	}
+	m.theirs.records.eachOfFamily(key, func(r *record) {
+		switch {
+		case m.early[r.id]:
+		case m.hasKey(p, r.id):
+			work += keyWork + p.mergeLasting(m, r.id, now)
+		default:
+			work += keyWork + p.addHits(r.id, other.state.liveHits(r.id, now), other.since, now)
+		}
+		m.early[r.id] = true
+	})
+	return work
 }
 
 // mergeLasting merges the history of one record. It returns how many entries it has read.

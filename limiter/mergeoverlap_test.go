@@ -305,6 +305,27 @@ func TestAReservationOfTheOtherSideIsSettledAfterTheMerge(t *testing.T) {
 	}
 }
 
+func TestAReservationIsSettledBetweenTwoBatches(t *testing.T) {
+	w := newSplitMonth(t)
+	one := w.leader(nil)
+	w.use(one, 400)
+	other := w.leader(nil)
+	open := w.reserve(other, 5000)
+	d := w.state(one, other)
+	defer d.Release()
+	d.SetOverlap(Overlap{})
+	for done := false; !done; {
+		merged, err := one.Merge(0, d, 1, w.now)
+		if done = merged.Done; err != nil {
+			t.Fatal(err)
+		}
+		w.settle(one, open, 100) // only the first release counts
+	}
+	if u := w.usage(one).Windows; u[monthWindow].Used != 500 || u[weekWindow].Used != 500 {
+		t.Errorf("the counts are %d and %d, want 500", u[monthWindow].Used, u[weekWindow].Used)
+	}
+}
+
 // disk returns the state of a table as a node reads it from its disk.
 func (w *splitMonth) disk(to, from *Table, generation uint64) *Decoded {
 	d := w.state(to, from)
