@@ -48,19 +48,36 @@ const estimate = 500 // of each reservation
 // billing compares the counts of customers with what they have really used, after each incident:
 //
 //   - No count is above the earlier usage plus the requests that nodes have counted since. A reservation
-//     counts with its estimate only if it was open when the network was cut or repaired, or when a node
-//     ended during a split.
+//     that is reported as settled counts with its real cost, unless it was open when the network was cut.
+//     With several faults, the repair and the end of a node during a split are exceptions too.
 //   - No count is below the earlier usage, or below what any node has shown meanwhile.
 //   - A count that lacks a confirmed request isn't reported as exact.
 //   - After an incident with a single fault, no confirmed request is missing.
+//
+// Nodes of the release before are excused for the faults in baseFaults, and for no others.
 type billing struct {
 	w        *world
 	accounts []*account
+	incident incident // the present one
+	base     baseFaults
 	sending  bool
 	split    bool // the network was split during this incident
+	paused   bool // a node was paused during it
 	faults   int  // counts the cuts and repairs of the network, and the ends of processes after a cut
 	lastRun  uint64
 	checked  int // how many bills were compared
+}
+
+// baseFaults says which faults of the release before may have shown. A cluster that runs only that release
+// has each of them too.
+type baseFaults struct {
+	// Two leaders may have met, in this incident or an earlier one. That release then counts requests twice and
+	// loses refunds and corrections. Where it sends too little to add, today's nodes keep the higher count.
+	metLeader bool
+	// One of its nodes has dropped a state from its disk, which may have been the only one.
+	droppedDisk bool
+	// All nodes have restarted, after which its disks can bring a settled reservation back.
+	restartedAll bool
 }
 
 // An account is what is known of one customer during an incident.
@@ -77,6 +94,7 @@ type billedRequest struct {
 	entry
 	least, most int    // what it may cost
 	faults      int    // billing.faults when it was reserved
+	afterCut    bool   // it was reserved after the network was cut
 	shown       counts // what its node counted afterwards
 }
 
@@ -152,7 +170,7 @@ func (b *billing) begin() {
 	for _, a := range b.accounts {
 		*a = account{key: a.key, earlier: b.billOf(a).counts}
 	}
-	b.sending, b.split = true, false
+	b.sending, b.split, b.paused = true, false, false
 	b.send()
 }
 
@@ -210,7 +228,7 @@ func (b *billing) reserve(c *call, n *node, a *account) bool {
 		return false
 	}
 	r := a.record(n, estimate)
-	r.faults = b.faults
+	r.faults, r.afterCut = b.faults, b.split
 	c.whenReplicated(n, func(safe bool) {
 		if r.answered = safe; safe {
 			w.schedule(w.now.add(w.between(0, maxTTL-time.Second)), func() { b.settle(a, r, run, nonce) })
@@ -228,7 +246,7 @@ func (b *billing) settle(a *account, r *billedRequest, run, nonce uint64) {
 		}
 		if settled {
 			c.whenReplicated(n, func(safe bool) {
-				if safe && b.faults == r.faults && len(n.machine.RegisteredCopies(a.key.p)) > 0 {
+				if safe && (b.faults == r.faults || b.incident.isSimple && r.afterCut) && len(n.machine.RegisteredCopies(a.key.p)) > 0 {
 					r.most = cost
 				}
 			})
@@ -275,12 +293,12 @@ func (b *billing) forgetOpenReservations() {
 }
 
 // check compares the bills of a settled cluster with their bounds.
-func (b *billing) check(in *incident) {
+func (b *billing) check() {
 	for _, a := range b.accounts {
 		got := b.billOf(a)
 		for i, name := range countNames {
-			if err := a.verify(i, got, in); err != nil {
-				b.w.fail("after %s, customer %v has %d in the %s, and had %d before: %v", in.name, a.key, got.counts[i], name, a.earlier[i], err)
+			if err := b.verify(a, i, got); err != nil {
+				b.w.fail("after %s, customer %v has %d in the %s, and had %d before: %v", b.incident.name, a.key, got.counts[i], name, a.earlier[i], err)
 			}
 		}
 		b.checkCopy(a, got)
@@ -291,7 +309,7 @@ func (b *billing) check(in *incident) {
 // checkCopy fails the run unless the copy in a settled cluster has the same counts as the holder.
 func (b *billing) checkCopy(a *account, want bill) {
 	holder := b.holderOf(a)
-	if holder == nil {
+	if holder == nil || b.base.metLeader && a.key.n == reservingCustomer {
 		return
 	}
 	for _, name := range holder.machine.RegisteredCopies(a.key.p) {
@@ -305,27 +323,28 @@ func (b *billing) checkCopy(a *account, want bill) {
 }
 
 // verify checks count i of a bill.
-func (a *account) verify(i int, b bill, in *incident) error {
-	got, shown, confirmed, most := b.counts[i], a.earlier[i], a.earlier[i], max(a.earlier[i], a.highest)
+func (b *billing) verify(a *account, i int, actual bill) error {
+	got, shown, confirmed, most := actual.counts[i], a.earlier[i], a.earlier[i], max(a.earlier[i], a.highest)
 	for _, r := range a.requests {
 		if most += r.most; r.answered && !r.mayBeLost {
 			shown, confirmed = max(shown, r.shown[i]), confirmed+r.least
 		}
 	}
-	onlyChecks := a.key.n < reservingCustomer
+	mayBeTooHigh := b.base.metLeader || b.base.restartedAll && a.key.n == reservingCustomer
+	mayBeTooLow := b.base.droppedDisk || b.base.metLeader && a.key.n >= reservingCustomer
 	switch {
-	case in.hadBase && !onlyChecks: // the release before may lose refunds and corrections
-	case got > most && !in.hadBase:
+	case got > most && !mayBeTooHigh:
 		return fmt.Errorf("it has used %d at most", most)
 	case a.meddled:
+	case got < confirmed && actual.exact:
+		return fmt.Errorf("it has used %d at least, and the count is called exact", confirmed)
+	case mayBeTooLow:
 	case got < a.earlier[i]:
 		return errors.New("earlier usage is lost")
-	case got < shown && !in.hadBase:
+	case got < shown && (b.incident.isSimple || !b.base.metLeader):
 		return fmt.Errorf("one side had %d", shown)
-	case got < confirmed && in.isSimple && !in.hadBase:
+	case got < confirmed && b.incident.isSimple && !b.base.metLeader:
 		return fmt.Errorf("it has used %d at least", confirmed)
-	case got < confirmed && b.exact:
-		return fmt.Errorf("it has used %d at least, and the count is called exact", confirmed)
 	}
 	return nil
 }
