@@ -276,7 +276,7 @@ func (p *partition) mergeLeases(id Identity, other *leaseSet, m *overlapMerge, n
 		_, refunded := set.leaseNamed(dead.run, dead.nonce) // it may have been prolonged here
 		if dead.read = false; (dead.expiry > now || refunded != nil && dead.returned > 0) && set.acceptsTombstone(&dead, p.epoch) {
 			p.findOrInsert(id)
-			set = p.sets.get(p.recordEnd(id, dead, now))
+			set = p.sets.get(p.recordMergedEnd(id, dead, m, now))
 		}
 	}
 	for _, of := range other.lists() {

@@ -100,10 +100,12 @@ func (p *partition) prepareOverlap(other *Decoded, now Instant) {
 	} else {
 		m.recentAfter, m.since, m.disjoint = sections.boundary(len(sections)-2), m.theirs.began(), p.lacksAllOf(m.theirs, m.Until)
 		m.comparesAll, m.mayLose = m.Diverged, !m.disjoint || m.Diverged || m.theirs.isRecoveringSince(m.since)
-		p.takeRefunds(m.theirs, now)
+		p.takeRefunds(m, now)
+	}
+	if other.stored || m.Diverged && m.Whole != nil { // the partition won't get those leases
+		m.theirs.returnStoredLeases(now)
 	}
 	if other.stored {
-		m.theirs.returnAllReserved(now)
 		if m.comparesAll, m.mayLose = true, m.Diverged; !m.disjoint {
 			m.recentAfter = math.MaxInt64 // most such disks are merely outdated, and change nothing
 		}

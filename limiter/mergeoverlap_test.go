@@ -2,6 +2,7 @@ package limiter
 
 import (
 	"math"
+	"slices"
 	"testing"
 	"time"
 
@@ -58,7 +59,7 @@ func newSplitMonth(t *testing.T) *splitMonth {
 
 // leader returns a table that has the state of another one, or begins empty if that is nil.
 func (w *splitMonth) leader(from *Table) *Table {
-	table, err := NewTable(Config{Partitions: 1, MaxKeys: 100})
+	table, err := NewTable(Config{Partitions: 1, MaxKeys: 100, Tier: func(string) *Tier { return w.tier }})
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -302,6 +303,62 @@ func TestAReservationOfTheOtherSideIsSettledAfterTheMerge(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// A side that began empty restores a lease, and counts its whole cost. The estimate must not count too.
+func TestALeaseIsRestoredAndSettledOnTheOtherSide(t *testing.T) {
+	w := newSplitMonth(t)
+	windows := []Window{{MaxLimit, CalendarMonth}, {MaxLimit, 7 * oneDay}}
+	tier, err := NewTier(TierSpec{Name: "t", Windows: windows, Meters: []MeterSpec{{Name: "tokens", Windows: windows}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.tier = tier
+	one := w.leader(nil)
+	a := Acquisition{
+		Key: monthKey, Tier: tier, Run: RunHashOf(1, 0), TTL: time.Minute, Nonce: 1, NoSlot: true,
+		Cost: new(Cost(5000)), Meters: &Meters{{Name: "tokens", Cost: 5000}},
+	}
+	g, err := one.Acquire(&a, w.now)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ref := LeaseRef{Key: monthKey, Run: a.Run, Nonce: g.Nonce, NoSlot: true}
+	w.now = w.now.Add(time.Second)
+	other := w.leader(nil)
+	other.CheckMeters(KeyCheck{Key: monthKey, Tier: tier, Cost: 1}, Meters{{Name: "tokens", Cost: 1}}, w.now)
+	if _, err := other.Renew(ref, time.Minute, tier, w.now); err != nil {
+		t.Fatal(err)
+	}
+	if _, settled, err := other.SettleMeters(ref, new(Cost(300)), Meters{{Name: "tokens", Cost: 300}}, w.now); !settled {
+		t.Fatalf("the lease was not settled: %v", err)
+	}
+	w.merge(one, w.state(one, other), Overlap{})
+	u := w.usage(one)
+	for _, window := range slices.Concat(u.Windows, u.Meters[0]) {
+		if window.Used != 301 || u.Exactness != Recovering {
+			t.Fatalf("the usage is %+v, want 301 units in all windows, and recovering", u)
+		}
+	}
+}
+
+// The other leader has restarted during the split, so the partition gets none of the leases on its disk.
+func TestAReservationOnTheDiskOfTheOtherLeaderIsNotCharged(t *testing.T) {
+	w := newSplitMonth(t)
+	one := w.leader(nil)
+	one.BeginSection(0, 7, nil, w.now)
+	w.use(one, 1000)
+	other := w.leader(nil)
+	other.BeginSection(0, 1, nil, w.now)
+	w.reserve(other, 5000)
+	w.now = w.now.Add(time.Second)
+	restarted := w.leader(nil)
+	restarted.Replace(0, w.disk(restarted, other, 1), w.now)
+	restarted.BeginSection(0, 2, nil, w.now)
+	w.merge(one, w.state(one, w.leader(nil)), Overlap{Diverged: true, Whole: w.state(one, restarted)})
+	if u := w.usage(one).Windows; u[monthWindow].Used != 1000 || u[weekWindow].Used != 1000 {
+		t.Errorf("the counts are %d and %d, want 1000", u[monthWindow].Used, u[weekWindow].Used)
 	}
 }
 

@@ -102,6 +102,8 @@ func (t *Table) settleMeters(p *partition, k Key, l *Lease, used Meters, now Ins
 	for i := range used {
 		if !t.settleMeter(p, k, l, tier, &used[i], used, now) {
 			used[i].Exactness, outcome.failed = Degraded, true
+		} else if l.Adopted && tier != nil {
+			t.returnLostReservation(p, k, l, tier, used[i].Name, used, now)
 		}
 	}
 	end := func(name string) {
@@ -127,6 +129,20 @@ func (t *Table) settleMeters(p *partition, k Key, l *Lease, used Meters, now Ins
 		outcome.partial = true
 	}
 	return outcome
+}
+
+// returnLostReservation leaves a tombstone for what the adopted lease l may have reserved of a meter, whose
+// whole cost has just been counted. See tombstone.returnsAll.
+func (t *Table) returnLostReservation(p *partition, k Key, l *Lease, tier *Tier, name string, used Meters, now Instant) {
+	meter, limits := meterKey(k, tier, name), tier.Meter(name)
+	if limits == nil || p.sets.isFull() || p.tombstoneIn(meter, l.Run, l.Nonce) != nil {
+		return
+	}
+	if t.recordToSettle(p, k, meter.ID, limits, used, now) != nil {
+		dead := l.tombstone()
+		dead.settled, dead.returned = true, maxReturnable
+		p.recordEnd(meter.ID, dead, now)
+	}
 }
 
 // endUnusedMeter ends the reservation of l in a meter of which the release reports no units, and

@@ -32,28 +32,40 @@ func (s *state) applyRefunds(id Identity, settled *state, now Instant) {
 	})
 }
 
-// takeRefunds ends the partition's leases that were settled in other, and returns their units. The leases
+// recordMergedEnd is recordEnd for a tombstone of another leader. m may be nil. If that leader had lost the lease,
+// it may not have known in which calendar period to count the real cost, so the partition is marked as recovering.
+func (p *partition) recordMergedEnd(id Identity, dead tombstone, m *overlapMerge, now Instant) *record {
+	if set := p.sets.get(p.find(id)); m != nil && set != nil && dead.returnsAll() {
+		if _, l := set.leaseNamed(dead.run, dead.nonce); l != nil && l.granted.returnable() > 0 {
+			p.doubtMerge(m, now)
+		}
+	}
+	return p.recordEnd(id, dead, now)
+}
+
+// takeRefunds ends the partition's leases that were settled in the other state, and returns their units. The leases
 // that Merge gets leave out what a state has from a disk.
-func (p *partition) takeRefunds(other *state, now Instant) {
-	for _, k := range other.appendLeases(nil) {
+func (p *partition) takeRefunds(m *overlapMerge, now Instant) {
+	for _, k := range m.theirs.appendLeases(nil) {
 		set := p.sets.get(p.find(k.id))
 		for _, dead := range set.refundsIn(k.set) {
 			if dead.read = false; set.acceptsTombstone(&dead, p.epoch) {
-				p.recordEnd(k.id, dead, now)
+				p.recordMergedEnd(k.id, dead, m, now)
 			}
 		}
 	}
 }
 
-// returnAllReserved ends the leases that were live when s was stored, and returns all units that they may.
-func (s *state) returnAllReserved(now Instant) {
+// returnStoredLeases ends the leases that s has from a disk, and returns all units that they may.
+func (s *state) returnStoredLeases(now Instant) {
 	for _, k := range s.appendLeases(nil) {
 		var ended []tombstone // ending a lease moves the others
 		for _, list := range k.set.lists() {
 			for l := range list.liveAt(s.sections.End()) {
-				dead := l.granted.tombstone()
-				dead.returned = l.granted.returnable()
-				ended = append(ended, dead)
+				if dead := l.granted.tombstone(); !s.isAfterStored(&l.granted) {
+					dead.returned = l.granted.returnable()
+					ended = append(ended, dead)
+				}
 			}
 		}
 		for _, dead := range ended {
@@ -119,5 +131,10 @@ func (s *state) lacksUnitsOf(id Identity, l *Lease) bool {
 			return dead.returned == l.returnable()
 		}
 	}
+	return s.isAfterStored(l)
+}
+
+// isAfterStored reports whether l is known to have been granted after the closed sections of s.
+func (s *state) isAfterStored(l *Lease) bool {
 	return l.Acquired.Sub(s.sections.End()) > maxJitter*time.Millisecond
 }

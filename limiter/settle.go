@@ -132,6 +132,9 @@ func (p *partition) settle(id Identity, ended Lease, cost *Cost, now Instant) (m
 		real := uint32(min(*cost, MaxCost))
 		dead.settled = true
 		dead.returned, more = taken.Units-min(taken.Units, real), real-min(taken.Units, real)
+		if ended.Adopted {
+			dead.returned = maxReturnable
+		}
 	}
 	r := p.recordEnd(id, dead, now)
 	if more > 0 {

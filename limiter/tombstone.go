@@ -12,13 +12,17 @@ type tombstone struct {
 	run      RunHash // of a run's latest lease; an earlier one has RunHash.former
 	nonce    uint64
 	expiry   Instant // when the lease would have expired
-	returned uint32  // how many units the release gave back
+	returned uint32  // how many units the release gives back, or all that the lease has if those are fewer
 	settled  bool    // the release said what the run really cost
 	read     bool    // it came with a whole state: see Scope.OnlyNew
 }
 
 // tombstone returns the tombstone that l leaves if it ends without a settlement.
 func (l *Lease) tombstone() tombstone { return tombstone{run: l.Run, nonce: l.Nonce, expiry: l.Expiry} }
+
+// returnsAll reports whether t gives back as many units as any lease can have. The settlement of an adopted
+// lease does, because it counts the whole cost. That matters if the lost lease turns up again.
+func (t *tombstone) returnsAll() bool { return t.returned == maxReturnable }
 
 // maxTombstones limits the tombstones of one key: its runs may be short and its leases long.
 const maxTombstones = 1024
