@@ -48,10 +48,14 @@ type calendar struct {
 	periods map[limiter.Date]bool
 }
 
-// A periodUnit is a unit, and the end of the period in which it was taken.
+// periodEnds are the ends of the current periods of the meter and of the key. They differ if a merge has
+// brought the next period of only one so far.
+type periodEnds [2]limiter.Date
+
+// A periodUnit is a unit, and the ends of the periods in which it was taken.
 type periodUnit struct {
 	entry
-	end      limiter.Date
+	ends     periodEnds
 	reserved bool // by a reservation
 }
 
@@ -118,8 +122,8 @@ func (c *calendar) request(p limiter.PartitionID) *call {
 		if table == nil {
 			return false
 		}
-		end, fits := c.checkCounts(n, table, p, own, cost, read)
-		if end == 0 {
+		ends, fits := c.checkCounts(n, table, p, own, cost, read)
+		if ends == (periodEnds{}) {
 			return false
 		}
 		meters := limiter.Meters{{Name: "tokens", Cost: cost}}
@@ -136,7 +140,7 @@ func (c *calendar) request(p limiter.PartitionID) *call {
 		if !g.Granted {
 			return true
 		}
-		units := c.record(n, p, end, int(cost), readAt)
+		units := c.record(n, p, ends, int(cost), readAt)
 		for _, u := range units {
 			u.reserved = reserves
 		}
@@ -165,7 +169,7 @@ func (c *calendar) settlement(ref limiter.LeaseRef, units []*periodUnit) *call {
 		if !released {
 			return err == nil
 		}
-		more, less := c.record(n, p, units[0].end, cost-len(units), readAt), units[min(cost, len(units)):]
+		more, less := c.record(n, p, units[0].ends, cost-len(units), readAt), units[min(cost, len(units)):]
 		for _, u := range less {
 			u.returned = true
 		}
@@ -182,11 +186,11 @@ func (c *calendar) settlement(ref limiter.LeaseRef, units []*periodUnit) *call {
 	return call
 }
 
-func (c *calendar) record(n *node, p limiter.PartitionID, end limiter.Date, count int, at moment) (units []*periodUnit) {
+func (c *calendar) record(n *node, p limiter.PartitionID, ends periodEnds, count int, at moment) (units []*periodUnit) {
 	for range count {
-		units = append(units, &periodUnit{entry{at: at, node: n, life: n.life}, end, false})
+		units = append(units, &periodUnit{entry{at: at, node: n, life: n.life}, ends, false})
 	}
-	c.units[p], c.periods[end] = append(c.units[p], units...), true
+	c.units[p], c.periods[ends[1]] = append(c.units[p], units...), true
 	return units
 }
 
@@ -196,47 +200,47 @@ func (c *calendar) confirm(units []*periodUnit, safe bool) {
 	}
 }
 
-// checkCounts compares what a node counts with what clients got. It returns the end of the current
-// period, or 0 if the node may not decide, and whether cost fits.
-func (c *calendar) checkCounts(n *node, table *limiter.Table, p limiter.PartitionID, own limiter.Date, cost limiter.Cost, now instant) (end limiter.Date, fits bool) {
+// checkCounts compares what a node counts with what clients got. It returns the ends of the current
+// periods, or zero if the node may not decide, and whether cost fits.
+func (c *calendar) checkCounts(n *node, table *limiter.Table, p limiter.PartitionID, own limiter.Date, cost limiter.Cost, now instant) (ends periodEnds, fits bool) {
 	fits = true
-	for _, tier := range []*limiter.Tier{c.tier.Meter("tokens"), c.tier} {
+	for i, tier := range []*limiter.Tier{c.tier.Meter("tokens"), c.tier} {
 		key := calendarKey(p)
 		if tier != c.tier {
 			key = key.Meter("tokens")
 		}
 		_, states := table.Explain(key, tier, 0, now)
 		if states == nil {
-			return 0, false
+			return periodEnds{}, false
 		}
-		s := states[0]
-		end, fits = s.End, fits && s.Remaining >= uint32(cost)
-		least, most, newest := c.bounds(p, end)
+		s, end := states[0], states[0].End
+		ends[i], fits = end, fits && s.Remaining >= uint32(cost)
+		least, most, newest := c.bounds(p, i, end)
 		if end < max(own, newest) || end > c.latest || int(s.Used) < least || int(s.Used) > most && !c.mayCountTwice() {
 			c.w.fail("%s counts %d units of %s in partition %d until %v, want %d to %d until %v at least",
 				n.name, s.Used, tier.Ref(), p, end.Time(), least, most, max(own, newest).Time())
 		}
 	}
-	return end, fits
+	return ends, fits
 }
 
 // mayCountTwice reports whether a node of the release before may have merged a state, which adds all of it.
 func (c *calendar) mayCountTwice() bool { return c.w.base != nil && c.w.ledger.inexactUntil > 0 }
 
 // bounds returns how many units the period that ends on the given date must have, how many it may have,
-// and the end of the latest period that must have any.
-func (c *calendar) bounds(p limiter.PartitionID, end limiter.Date) (least, most int, newest limiter.Date) {
+// and the end of the latest period that must have any. count is an index of periodEnds.
+func (c *calendar) bounds(p limiter.PartitionID, count int, end limiter.Date) (least, most int, newest limiter.Date) {
 	l := &c.w.ledger
 	merged := !c.crashed && c.w.restarts == nil && c.w.now.since(c.stopped) > settleTime // so even the units of a split count
 	for _, u := range c.units[p] {
 		required := l.mustCount(&u.entry) || merged && u.answered && !u.returned
 		if required {
-			newest = max(newest, u.end)
+			newest = max(newest, u.ends[count])
 		}
-		if u.end == end && required {
+		if u.ends[count] == end && required {
 			least++
 		}
-		if u.end == end && u.freedAt == 0 {
+		if u.ends[count] == end && u.freedAt == 0 {
 			most++
 		}
 	}
