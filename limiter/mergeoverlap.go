@@ -103,7 +103,9 @@ func (p *partition) prepareOverlap(other *Decoded, now Instant) {
 		p.takeRefunds(m, now)
 	}
 	if other.stored || m.Diverged && m.Whole != nil { // the partition won't get those leases
-		m.theirs.returnStoredLeases(now)
+		if m.theirs.returnStoredLeases(now) && m.Diverged {
+			p.doubtMerge(m, now)
+		}
 	}
 	if other.stored {
 		if m.comparesAll, m.mayLose = true, m.Diverged; !m.disjoint {

@@ -343,6 +343,24 @@ func TestALeaseIsRestoredAndSettledOnTheOtherSide(t *testing.T) {
 	}
 }
 
+func TestARestoredLeaseWithoutACostKeepsItsEstimate(t *testing.T) {
+	w := newSplitMonth(t)
+	one := w.leader(nil)
+	open := w.reserve(one, 5000)
+	w.now = w.now.Add(time.Second)
+	other := w.leader(nil)
+	if _, err := other.Renew(open, time.Minute, w.tier, w.now); err != nil {
+		t.Fatal(err)
+	}
+	if released, _, err := other.SettleMeters(open, nil, Meters{{Name: "tokens", Cost: 300}}, w.now); !released {
+		t.Fatalf("the lease was not released: %v", err)
+	}
+	w.merge(one, w.state(one, other), Overlap{})
+	if got := w.usage(one).Windows[monthWindow].Used; got != 5000 {
+		t.Errorf("the month has %d units, want 5000", got)
+	}
+}
+
 // The other leader has restarted during the split, so the partition gets none of the leases on its disk.
 func TestAReservationOnTheDiskOfTheOtherLeaderIsNotCharged(t *testing.T) {
 	w := newSplitMonth(t)
@@ -357,8 +375,8 @@ func TestAReservationOnTheDiskOfTheOtherLeaderIsNotCharged(t *testing.T) {
 	restarted.Replace(0, w.disk(restarted, other, 1), w.now)
 	restarted.BeginSection(0, 2, nil, w.now)
 	w.merge(one, w.state(one, w.leader(nil)), Overlap{Diverged: true, Whole: w.state(one, restarted)})
-	if u := w.usage(one).Windows; u[monthWindow].Used != 1000 || u[weekWindow].Used != 1000 {
-		t.Errorf("the counts are %d and %d, want 1000", u[monthWindow].Used, u[weekWindow].Used)
+	if u := w.usage(one); u.Windows[monthWindow].Used != 1000 || u.Windows[weekWindow].Used != 1000 || u.Exactness != Recovering {
+		t.Errorf("the usage is %+v, want 1000 units, and recovering", u)
 	}
 }
 

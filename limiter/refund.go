@@ -57,7 +57,8 @@ func (p *partition) takeRefunds(m *overlapMerge, now Instant) {
 }
 
 // returnStoredLeases ends the leases that s has from a disk, and returns all units that they may.
-func (s *state) returnStoredLeases(now Instant) {
+// It reports whether there were any such units.
+func (s *state) returnStoredLeases(now Instant) (hadUnits bool) {
 	for _, k := range s.appendLeases(nil) {
 		var ended []tombstone // ending a lease moves the others
 		for _, list := range k.set.lists() {
@@ -70,8 +71,10 @@ func (s *state) returnStoredLeases(now Instant) {
 		}
 		for _, dead := range ended {
 			s.endLease(s.find(k.id), dead, now)
+			hadUnits = hadUnits || dead.returned > 0
 		}
 	}
+	return hadUnits
 }
 
 // reservedWithout returns the units that the partition's leases may still return to the record id, and that

@@ -98,6 +98,8 @@ func (t *Table) Cancel(ref LeaseRef, meters Meters, now Instant) (released, sett
 
 // settleLease is SettleMeters for the live lease that ref names.
 func (t *Table) settleLease(p *partition, ref LeaseRef, ended Lease, cost *Cost, used Meters, now Instant) (settled bool) {
+	own := ended
+	own.Adopted = ended.Adopted && cost != nil // without a cost, the estimate of the lost lease stays
 	switch {
 	case ended.Taken.Period == 0:
 		cost, used = nil, nil
@@ -108,7 +110,7 @@ func (t *Table) settleLease(p *partition, ref LeaseRef, ended Lease, cost *Cost,
 	if ended.uncounted && cost != nil {
 		cost, counted = new(Cost), used.withoutCosts()
 	}
-	if more := p.settle(ref.Key.ID, ended, cost, now); more > 0 {
+	if more := p.settle(ref.Key.ID, own, cost, now); more > 0 {
 		t.settleInPeriods(p, ref.Key.ID, &ended, t.tierOf(&ended), more, now)
 	}
 	if cost != nil && !ended.canSettle(*cost) {
