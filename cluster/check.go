@@ -130,16 +130,16 @@ func (r *request) decide() {
 		}
 	}
 	changed := n.routesChanged.Load()
-	if waiting := r.tryInTurn(pending, now); len(waiting) > 0 {
-		n.counts.waited.Add(uint64(len(waiting)))
-		r.tryLater(changed, waiting...)
+	var waiting waitList
+	if r.tryInTurn(pending, now, &waiting); len(waiting.calls) > 0 {
+		n.counts.waited.Add(uint64(len(waiting.calls)))
+		r.tryLater(changed, waiting.calls...)
 	}
 }
 
-// try answers or forwards each call in pending, which has indexes in r.calls. It returns those for which it can do neither yet:
-// the caller must pass them to tryLater. It waits for no other node. The caller must not hold Node.mu, and must not change
-// pending afterwards.
-func (r *request) try(pending []int, now limiter.Instant) (waiting []int) {
+// try answers or forwards each call in pending, which has indexes in r.calls, or else adds it to waiting. It waits for no other
+// node. The caller must not hold Node.mu, and must not change pending afterwards.
+func (r *request) try(pending []int, now limiter.Instant, waiting *waitList) {
 	type share struct {
 		holder string
 		calls  []int
@@ -147,9 +147,9 @@ func (r *request) try(pending []int, now limiter.Instant) (waiting []int) {
 	forward := make([]share, 0, 4) // a map would be the largest allocation of a forwarded call
 	pending = r.decideGroups(pending)
 	for j, i := range pending {
-		switch next, holder := r.take(i, now); next {
+		switch next, holder := r.take(i, now, waiting); next {
 		case wait:
-			waiting = append(waiting, i)
+			waiting.add(r, i)
 		case toHolder:
 			at := slices.IndexFunc(forward, func(s share) bool { return s.holder == holder })
 			if at < 0 {
@@ -161,12 +161,11 @@ func (r *request) try(pending []int, now limiter.Instant) (waiting []int) {
 	}
 	for _, s := range forward {
 		if apart := r.node.transport.UnreachableFor(s.holder); apart > 0 {
-			waiting = append(waiting, r.detour(s.holder, s.calls, apart)...)
+			waiting.add(r, r.detour(s.holder, s.calls, apart)...)
 			continue
 		}
 		r.forward(s.holder, s.holder, s.calls)
 	}
-	return waiting
 }
 
 // A step says what happens next to a call.
@@ -181,6 +180,7 @@ const (
 // take decides which way a call goes. Every call that Node.Check has not decided comes here, from a gateway or from another
 // node, and comes again after each wait:
 //
+//   - If an earlier call for the partition is in waiting, the call waits behind it.
 //   - If this node holds the partition and has a permit, its table decides, and take answers the call.
 //   - If another node holds it, the call is to be forwarded there. holder is "" if no node has said for a heartbeat
 //     that it holds it: then any other node may know more.
@@ -191,16 +191,16 @@ const (
 // take answers a call as Undecided after its deadline or the end of r.ctx, and a forwarded one where it could only go back or on
 // for ever. It may also repeat a holder's denial. Unless next is answered, the caller must forward r.calls[i] or try it again.
 // The caller must not hold Node.mu.
-func (r *request) take(i int, now limiter.Instant) (next step, holder string) {
+func (r *request) take(i int, now limiter.Instant, waiting *waitList) (next step, holder string) {
 	n, c := r.node, r.calls[i]
-	route := n.route(c.Key.Partition)
+	route, behind := n.route(c.Key.Partition), waiting.partitions.Has(c.Key.Partition)
 	switch {
 	case now >= c.Deadline || r.ctx.Err() != nil:
 		r.answer(i, peer.Answer{Undecided: true, Holder: route.Holder})
 		return answered, ""
-	case route.permitted && r.decideHere(i, route, now) || r.repeatDenial(i, route, now):
+	case !behind && route.permitted && r.decideHere(i, route, now) || r.repeatDenial(i, route, now):
 		return answered, ""
-	case route.Held && (c.Hops > 0 || !n.unheard.Load()):
+	case behind, route.Held && (c.Hops > 0 || !n.unheard.Load()):
 		return wait, ""
 	case route.Held: // others may have replaced this node without its knowing
 		return toHolder, ""

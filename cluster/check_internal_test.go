@@ -93,6 +93,44 @@ func TestASlowCallDelaysNoOther(t *testing.T) {
 	})
 }
 
+func TestWaitingCallsAreNotOvertakenIfAPermitArrivesBetweenThem(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
+		tier, err := limiter.NewTier(limiter.TierSpec{Name: "t", Windows: []limiter.Window{{Limit: 1, Per: time.Minute}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		clock := newClock()
+		later := clock().Add(time.Hour)
+		n := &Node{Config: Config{Name: "me", Partitions: 2, Clock: clock, MinMembers: 1}, routes: make([]atomic.Pointer[route], 2)}
+		n.rules.Store(&Rules{Tier: func(string) *limiter.Tier { return tier }})
+		n.announceRoutes()
+		n.pauses.ticked.Store(int64(later))
+		if n.table, err = limiter.NewTable(limiter.Config{Partitions: 2, MaxKeys: 10, Shared: true}); err != nil {
+			t.Fatal(err)
+		}
+		permit := func(p limiter.PartitionID) {
+			n.table.Permit(p, later)
+			n.routes[p].Store(&route{Holder: "me", Held: true, permitted: true})
+		}
+		n.routes[0].Store(&route{Holder: "me", Held: true})
+		permit(1)
+
+		var calls []*peer.Call
+		for _, p := range []limiter.PartitionID{0, 1, 0} {
+			calls = append(calls, &peer.Call{Kind: peer.Check, Key: limiter.Key{Partition: p}, Of: tier, Cost: 1, HasCost: true, Deadline: later})
+		}
+		allowed := [3]chan bool{make(chan bool, 1), make(chan bool, 1), make(chan bool, 1)}
+		r := &request{node: n, ctx: t.Context(), calls: calls, respond: func(i int, a peer.Answer) {
+			permit(0) // the second call is answered first
+			allowed[i] <- a.Decision.Allowed
+		}}
+		r.decide()
+		if first, last := <-allowed[0], <-allowed[2]; !first || last {
+			t.Errorf("with a limit of 1, the key's first check is allowed: %t, and its second: %t", first, last)
+		}
+	})
+}
+
 // A route that changes after a call was tried, and before it waits, wakes it at once.
 func TestWaitingCallsMissNoChange(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {

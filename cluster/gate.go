@@ -34,12 +34,13 @@ func (n *Node) SetGate(g Gate) { n.gate.Store(&g) }
 
 // tryInTurn blocks until the calls have their turn at the Gate, answers or forwards those that it can, and leaves the turn.
 // Checks that the node has no time for are answered with ErrOverloaded. Calls about leases are not, as they are few, and
-// releasing a lease lets others in. pending and waiting are indexes in r.calls; the caller must pass waiting to tryLater. Without
+// releasing a lease lets others in. pending has indexes in r.calls. Calls that must wait are added to waiting. Without
 // a Gate, or with fewer than TurnCalls calls, it needs no turn.
-func (r *request) tryInTurn(pending []int, now limiter.Instant) (waiting []int) {
+func (r *request) tryInTurn(pending []int, now limiter.Instant, waiting *waitList) {
 	gate := r.node.gate.Load()
 	if gate == nil || len(pending) < TurnCalls {
-		return r.try(pending, now)
+		r.try(pending, now, waiting)
+		return
 	}
 	var deadline limiter.Instant
 	for _, i := range pending {
@@ -47,16 +48,17 @@ func (r *request) tryInTurn(pending []int, now limiter.Instant) (waiting []int) 
 	}
 	turn := (*gate).Enter(len(pending), deadline)
 	if turn == nil {
-		return r.try(r.refuseChecks(pending), r.node.Clock())
+		r.try(r.refuseChecks(pending), r.node.Clock(), waiting)
+		return
 	}
 	defer turn.Leave()
 	for len(pending) > TurnCalls {
 		end := r.endOfGroup(pending, TurnCalls)
-		waiting = append(waiting, r.try(pending[:end], r.node.Clock())...)
+		r.try(pending[:end], r.node.Clock(), waiting)
 		pending = pending[end:]
 		turn.Share()
 	}
-	return append(waiting, r.try(pending, r.node.Clock())...)
+	r.try(pending, r.node.Clock(), waiting)
 }
 
 // arrivedTooLate reports whether a forwarded call was delayed so long that its answer would probably

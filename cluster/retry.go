@@ -3,6 +3,9 @@ package cluster
 import (
 	"sync"
 	"time"
+
+	"github.com/overten/sluice/internal/bitset"
+	"github.com/overten/sluice/limiter"
 )
 
 // A call that can neither be decided nor forwarded tries again when a route has changed, or else after firstRetry, and
@@ -17,6 +20,20 @@ const (
 
 // slower returns the delay of the try after one that came after delay.
 func slower(delay time.Duration) time.Duration { return min(2*delay, slowestRetry) }
+
+// A waitList collects the calls of one try that must go to tryLater. A permit or a route can arrive
+// at any moment, so later calls for the same partitions wait too, to keep those of a key in order.
+type waitList struct {
+	calls      []int // indexes in request.calls
+	partitions bitset.Set[limiter.PartitionID]
+}
+
+func (w *waitList) add(r *request, calls ...int) {
+	w.calls = append(w.calls, calls...)
+	for _, i := range calls {
+		w.partitions.Add(r.calls[i].Key.Partition)
+	}
+}
 
 // retries has the calls of a request that wait for their next try. They are tried together, so that those of one holder share a
 // message, and none waits for calls that are still at other nodes.
@@ -53,8 +70,9 @@ func (r *request) retry(changed *chan struct{}, delay time.Duration) {
 	s.waiting, s.pausing = nil, false
 	s.mu.Unlock()
 	changed = n.routesChanged.Load()
-	if waiting := r.try(calls, n.Clock()); len(waiting) > 0 {
-		r.tryLater(changed, waiting...)
+	var waiting waitList
+	if r.try(calls, n.Clock(), &waiting); len(waiting.calls) > 0 {
+		r.tryLater(changed, waiting.calls...)
 	}
 }
 

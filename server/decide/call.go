@@ -43,9 +43,9 @@ type Call struct {
 	rejection error              // nil unless it was rejected, wholly or in part
 
 	resolver resolver
-	deferred []deferred  // items that the cluster is to decide
-	pooled   *[]deferred // the memory of deferred; nil until it is needed
-	permits  permits     // of the decisions of this node
+	deferred []deferred    // items that the cluster is to decide
+	pooled   *deferredList // the memory of deferred; nil until it is needed
+	permits  permits       // of the decisions of this node
 
 	span     Span // nil: the call is not traced
 	stripe   metrics.Stripe

@@ -148,6 +148,9 @@ func (c *Call) decideHere(it *resolved, item *Item, r *Result, now limiter.Insta
 		return
 	case it.refused != limiter.ReasonNone:
 		it.refuse(r)
+	case c.pooled != nil && c.pooled.undecided.Has(it.key.Partition):
+		c.deferItem(it, item)
+		return
 	case it.fingerprint.isSet() && len(it.meters) == 0 && !it.explain && c.service.idempotent != nil:
 		r.Decision = c.service.idempotent.CheckIdempotent(it.key, it.tier, it.cost, it.checkID(), now)
 	case it.fingerprint.isSet() || len(it.meters) > 0:
@@ -162,6 +165,7 @@ func (c *Call) decideHere(it *resolved, item *Item, r *Result, now limiter.Insta
 	if it.refused == limiter.ReasonNone {
 		if r.Exactness == limiter.Undecided {
 			c.deferItem(it, item)
+			c.pooled.undecided.Add(it.key.Partition)
 			return
 		}
 		r.partition = it.key.Partition

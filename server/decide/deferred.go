@@ -8,6 +8,7 @@ import (
 	grpcpeer "google.golang.org/grpc/peer"
 
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/internal/bitset"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -19,8 +20,15 @@ type deferred struct {
 	second    bool   // it is about the organization's part of a paired lease, and no item of the call
 }
 
-// deferredLists has the memory of Call.deferred, which End gives back for later calls.
-var deferredLists = sync.Pool{New: func() any { return new([]deferred) }}
+// A deferredList has the memory of Call.deferred, which End gives back for later calls.
+type deferredList struct {
+	items []deferred
+	// undecided has the partitions for which this node could not decide a check. It may get a permit
+	// at any moment, so later checks are deferred too, to keep those of a key in order.
+	undecided bitset.Set[limiter.PartitionID]
+}
+
+var deferredLists = sync.Pool{New: func() any { return new(deferredList) }}
 
 // maxPooledItems is the capacity up to which a list is reused.
 const maxPooledItems = 2048
@@ -35,17 +43,17 @@ func (c *Call) deferItem(it *resolved, item *Item) {
 // addDeferred appends an item to c.deferred. The result is valid until the next one is added.
 func (c *Call) addDeferred(it *resolved) *deferred {
 	if c.pooled == nil {
-		c.pooled = deferredLists.Get().(*[]deferred)
+		c.pooled = deferredLists.Get().(*deferredList)
 	}
-	*c.pooled = append((*c.pooled)[:len(c.deferred)], deferred{resolved: *it})
-	c.deferred = *c.pooled
+	c.pooled.items = append(c.pooled.items[:len(c.deferred)], deferred{resolved: *it})
+	c.deferred = c.pooled.items
 	return &c.deferred[len(c.deferred)-1]
 }
 
 func (c *Call) releaseDeferred() {
-	if list := c.pooled; list != nil && cap(*list) <= maxPooledItems {
-		clear(*list)
-		*list = (*list)[:0]
+	if list := c.pooled; list != nil && cap(list.items) <= maxPooledItems {
+		clear(list.items)
+		list.items, list.undecided = list.items[:0], list.undecided[:0]
 		deferredLists.Put(list)
 	}
 	c.pooled, c.deferred = nil, nil

@@ -3,11 +3,11 @@ package decide
 import (
 	"context"
 	"math"
-	"math/bits"
 	"slices"
 	"time"
 
 	"github.com/overten/sluice/cluster"
+	"github.com/overten/sluice/internal/bitset"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -16,9 +16,9 @@ const permitInterval = 50 * time.Millisecond
 
 // permits says until when a call may return this node's decisions. To decide a large batch can take longer than a permit lasts.
 type permits struct {
-	until      limiter.Instant // the end of the first permit
-	looked     limiter.Instant // when renewPermits last looked; 0: it has not
-	partitions []uint64        // those with such decisions, a bit each; nil in a small batch, which needs no renewal
+	until      limiter.Instant                 // the end of the first permit
+	looked     limiter.Instant                 // when renewPermits last looked; 0: it has not
+	partitions bitset.Set[limiter.PartitionID] // those with such decisions; nil in a small batch, which needs no renewal
 }
 
 // add notes that the call has a decision for a partition, which may be returned only before the instant permit. It lowers p.until
@@ -29,13 +29,9 @@ func (p *permits) add(partition limiter.PartitionID, permit limiter.Instant) {
 		return
 	}
 	p.until = min(p.until, permit)
-	if p.partitions == nil {
-		return
+	if p.partitions != nil {
+		p.partitions.Add(partition)
 	}
-	for len(p.partitions) <= int(partition/64) {
-		p.partitions = append(p.partitions, 0)
-	}
-	p.partitions[partition/64] |= 1 << (partition % 64)
 }
 
 // renewPermits extends c.permits.until to the earliest end of the permits that the node now has for the partitions of the call's
@@ -52,11 +48,9 @@ func (c *Call) renewPermits(now limiter.Instant) {
 	}
 	p.looked = now
 	until := limiter.Instant(math.MaxInt64)
-	for i, word := range p.partitions {
-		for ; word != 0; word &= word - 1 {
-			permit, _ := c.service.Table.PermitOf(limiter.PartitionID(64*i + bits.TrailingZeros64(word)))
-			until = min(until, permit)
-		}
+	for partition := range p.partitions.All() {
+		permit, _ := c.service.Table.PermitOf(partition)
+		until = min(until, permit)
 	}
 	if c.isPermitted(p.until) { // read the clock after the permits: the node may be paused in between
 		p.until = max(p.until, until)
