@@ -77,7 +77,9 @@ type Server struct {
 // nothing: add further services, then call [Server.Serve], and end it with [Server.Shutdown].
 func NewServer(c Config) *Server {
 	service := newService(c.Decider)
+	var usesTLS *bool // custom options may add TLS
 	if len(c.Options) == 0 {
+		usesTLS = new(c.Guard != nil && c.Guard.Encrypted())
 		c.Options = securerpc.ServerOptionsWithTap(c.Guard, service.tap)
 	}
 	options := append(Options(), grpc.StreamInterceptor(service.endReflection), keepaliveOption(c.MaxConnectionAge))
@@ -92,7 +94,7 @@ func NewServer(c Config) *Server {
 	healthgrpc.RegisterHealthServer(s, portHealth{names: c.Names, readiness: s.Health(), routing: s.serveHealth(s.routing)})
 	if c.Topology != nil {
 		sluicev1.RegisterTopologyServiceServer(s, &topologyServer{
-			topology: c.Topology, routingKey: c.Decider.Hasher.RoutingKey(), draining: service.draining, log: c.Decider.Log,
+			topology: c.Topology, routingKey: c.Decider.Hasher.RoutingKey(), usesTLS: usesTLS, draining: service.draining, log: c.Decider.Log,
 		})
 	}
 	reflection.Register(registrar{s.grpc, s.guard})

@@ -46,6 +46,7 @@ type topologyServer struct {
 	sluicev1.UnimplementedTopologyServiceServer
 	topology   Topology
 	routingKey []byte
+	usesTLS    *bool // nil: not known
 	draining   <-chan struct{}
 	log        *slog.Logger
 	watching   atomic.Int64 // clients
@@ -139,7 +140,7 @@ func pause(ctx context.Context, d time.Duration) bool {
 // not known. It needs no lock.
 func (t *topologyServer) response(s TopologyState) *sluicev1.WatchResponse {
 	resp := &sluicev1.WatchResponse{
-		ViewId: s.ViewID, RoutingKey: t.routingKey, AnsweredBy: s.AnsweredBy, ApiRevision: apiRevision,
+		ViewId: s.ViewID, RoutingKey: t.routingKey, AnsweredBy: s.AnsweredBy, ApiRevision: apiRevision, RequiresTls: t.usesTLS,
 		Nodes: make([]*sluicev1.Node, len(s.Nodes)), Holders: make([]uint32, len(s.Holders)),
 	}
 	place := make(map[string]uint32, len(s.Nodes)) // the index in Nodes, plus one

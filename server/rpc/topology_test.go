@@ -80,6 +80,7 @@ func TestWatchSendsTheTopology(t *testing.T) {
 			ViewId:  7,
 			Nodes:   []*sluicev1.Node{{Name: "a", Address: "10.0.0.1:7070", SetAside: true}, {Name: "b", Address: "10.0.0.2:7070", Draining: true}},
 			Holders: []uint32{1, 2, 0, 0, 2, 1, 1}, RoutingKey: c.Hasher.RoutingKey(), AnsweredBy: "b", ApiRevision: 1,
+			RequiresTls: new(false),
 		}
 		if !proto.Equal(got, want) {
 			t.Errorf("sent %v, want %v", got, want)

@@ -86,7 +86,11 @@ type WatchResponse struct {
 	// Which additions to the API the responding node supports. It is 0 before 0.4.0. From 1 on, the
 	// node recognizes `CheckRequest.idempotency_key` and `CheckBatchRequest.skip_lookup_wait`, and
 	// sets `Decision.partition`. Added in 0.4.0.
-	ApiRevision   uint32 `protobuf:"varint,6,opt,name=api_revision,json=apiRevision,proto3" json:"api_revision,omitempty"`
+	ApiRevision uint32 `protobuf:"varint,6,opt,name=api_revision,json=apiRevision,proto3" json:"api_revision,omitempty"`
+	// Whether the responding node's gRPC port uses TLS. If that differs from your own connection, you
+	// reach the node through a proxy that adds or removes TLS, so don't connect to the members
+	// directly. Added in 0.5.0, and not set by older nodes.
+	RequiresTls   *bool `protobuf:"varint,7,opt,name=requires_tls,json=requiresTls,proto3,oneof" json:"requires_tls,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -161,6 +165,13 @@ func (x *WatchResponse) GetApiRevision() uint32 {
 		return x.ApiRevision
 	}
 	return 0
+}
+
+func (x *WatchResponse) GetRequiresTls() bool {
+	if x != nil && x.RequiresTls != nil {
+		return *x.RequiresTls
+	}
+	return false
 }
 
 // A member of the cluster.
@@ -243,7 +254,7 @@ var File_sluice_v1_topology_proto protoreflect.FileDescriptor
 const file_sluice_v1_topology_proto_rawDesc = "" +
 	"\n" +
 	"\x18sluice/v1/topology.proto\x12\tsluice.v1\"\x0e\n" +
-	"\fWatchRequest\"\xce\x01\n" +
+	"\fWatchRequest\"\x87\x02\n" +
 	"\rWatchResponse\x12\x17\n" +
 	"\aview_id\x18\x01 \x01(\x04R\x06viewId\x12%\n" +
 	"\x05nodes\x18\x02 \x03(\v2\x0f.sluice.v1.NodeR\x05nodes\x12\x18\n" +
@@ -252,7 +263,9 @@ const file_sluice_v1_topology_proto_rawDesc = "" +
 	"routingKey\x12\x1f\n" +
 	"\vanswered_by\x18\x05 \x01(\tR\n" +
 	"answeredBy\x12!\n" +
-	"\fapi_revision\x18\x06 \x01(\rR\vapiRevision\"m\n" +
+	"\fapi_revision\x18\x06 \x01(\rR\vapiRevision\x12&\n" +
+	"\frequires_tls\x18\a \x01(\bH\x00R\vrequiresTls\x88\x01\x01B\x0f\n" +
+	"\r_requires_tls\"m\n" +
 	"\x04Node\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x1a\n" +
@@ -295,6 +308,7 @@ func file_sluice_v1_topology_proto_init() {
 	if File_sluice_v1_topology_proto != nil {
 		return
 	}
+	file_sluice_v1_topology_proto_msgTypes[1].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -24,7 +24,7 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x18sluice/v1/topology.proto\x12\tsluice.v1\"\x0e\n\x0cWatchRequest\"\x91\x01\n\rWatchResponse\x12\x0f\n\x07view_id\x18\x01 \x01(\x04\x12\x1e\n\x05nodes\x18\x02 \x03(\x0b\x32\x0f.sluice.v1.Node\x12\x0f\n\x07holders\x18\x03 \x03(\r\x12\x13\n\x0brouting_key\x18\x04 \x01(\x0c\x12\x13\n\x0b\x61nswered_by\x18\x05 \x01(\t\x12\x14\n\x0c\x61pi_revision\x18\x06 \x01(\r\"J\n\x04Node\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0f\n\x07\x61\x64\x64ress\x18\x02 \x01(\t\x12\x10\n\x08\x64raining\x18\x03 \x01(\x08\x12\x11\n\tset_aside\x18\x04 \x01(\x08\x32O\n\x0fTopologyService\x12<\n\x05Watch\x12\x17.sluice.v1.WatchRequest\x1a\x18.sluice.v1.WatchResponse0\x01\x42\x34Z2github.com/overten/sluice/proto/sluice/v1;sluicev1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x18sluice/v1/topology.proto\x12\tsluice.v1\"\x0e\n\x0cWatchRequest\"\xbd\x01\n\rWatchResponse\x12\x0f\n\x07view_id\x18\x01 \x01(\x04\x12\x1e\n\x05nodes\x18\x02 \x03(\x0b\x32\x0f.sluice.v1.Node\x12\x0f\n\x07holders\x18\x03 \x03(\r\x12\x13\n\x0brouting_key\x18\x04 \x01(\x0c\x12\x13\n\x0b\x61nswered_by\x18\x05 \x01(\t\x12\x14\n\x0c\x61pi_revision\x18\x06 \x01(\r\x12\x19\n\x0crequires_tls\x18\x07 \x01(\x08H\x00\x88\x01\x01\x42\x0f\n\r_requires_tls\"J\n\x04Node\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0f\n\x07\x61\x64\x64ress\x18\x02 \x01(\t\x12\x10\n\x08\x64raining\x18\x03 \x01(\x08\x12\x11\n\tset_aside\x18\x04 \x01(\x08\x32O\n\x0fTopologyService\x12<\n\x05Watch\x12\x17.sluice.v1.WatchRequest\x1a\x18.sluice.v1.WatchResponse0\x01\x42\x34Z2github.com/overten/sluice/proto/sluice/v1;sluicev1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -35,9 +35,9 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_WATCHREQUEST']._serialized_start=39
   _globals['_WATCHREQUEST']._serialized_end=53
   _globals['_WATCHRESPONSE']._serialized_start=56
-  _globals['_WATCHRESPONSE']._serialized_end=201
-  _globals['_NODE']._serialized_start=203
-  _globals['_NODE']._serialized_end=277
-  _globals['_TOPOLOGYSERVICE']._serialized_start=279
-  _globals['_TOPOLOGYSERVICE']._serialized_end=358
+  _globals['_WATCHRESPONSE']._serialized_end=245
+  _globals['_NODE']._serialized_start=247
+  _globals['_NODE']._serialized_end=321
+  _globals['_TOPOLOGYSERVICE']._serialized_start=323
+  _globals['_TOPOLOGYSERVICE']._serialized_end=402
 # @@protoc_insertion_point(module_scope)
