@@ -33,6 +33,7 @@ func (e *oldEnvironment) setPorts() {
 	e.set("envoy-authz", "false", "")
 	e.setAddress("grpc", "GRPC_HOST", "GRPC_PORT", "8081")
 	e.setAddress("healthcheck", "HOST", "PORT", "8080")
+	e.copy("max-connection-age", "GRPC_MAX_CONNECTION_AGE", "24h")
 	if e.isTrue("USE_PROMETHEUS") {
 		e.copy("metrics", "PROMETHEUS_ADDR", ":9090")
 	}
