@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,8 @@ type RunRequest struct {
 	// Cost of the run as a request, in units, as in CheckRequest. nil: 1. Cost(0): the run starts only if a cost of 1
 	// would be allowed, and takes no units.
 	Cost *uint32
+	// AlreadyCounted says that a check has allowed this request. The run then ignores Cost and the request limits.
+	AlreadyCounted bool `json:",omitzero"`
 	// Meters are the units that the run reserves of the key's meters. They stay counted unless Lease.SettleMeters says what
 	// it really used, for which you need Start.
 	Meters Meters `json:",omitzero"`
@@ -48,9 +51,9 @@ type RunRequest struct {
 // Start blocks for the client's timeout ([WithTimeout]) at most, and for up to twice as long while another call for the
 // same run is under way.
 func (c *Client) Start(ctx context.Context, req RunRequest) (Grant, error) {
-	cost := req.Cost
-	if cost == nil {
-		cost = Cost(1)
+	var cost *uint32
+	if !req.AlreadyCounted {
+		cost = cmp.Or(req.Cost, Cost(1))
 	}
 	return c.Acquire(ctx, AcquireRequest{
 		Key: req.Key, Tier: req.Tier, Limits: req.Limits, RunID: req.ID, NoJoin: true, TaskID: req.TaskID, TTL: req.TTL,

@@ -18,6 +18,17 @@ import (
 	"github.com/overten/sluice/limiter/contract"
 )
 
+func TestTheRunOfARequestThatTookTheLastUnitStarts(t *testing.T) {
+	bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
+		limiter.Units = 1
+		c := newClient(t, limiter)
+		mustCheck(t, c, "k")
+		if g, err := c.Start(t.Context(), client.RunRequest{Key: "k", AlreadyCounted: true}); err != nil || !g.Granted || limiter.Used() != 1 {
+			t.Errorf("%+v, %v, and %d units are counted", g, err, limiter.Used())
+		}
+	})
+}
+
 // A run also counts as a request: it takes a slot and a unit.
 func TestStartWithNothingButAKey(t *testing.T) {
 	bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
