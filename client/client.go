@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -24,8 +25,9 @@ import (
 //
 // Each key is held by one node of the cluster. The client learns from the nodes which, and sends a request straight
 // there. Any other node would answer too, but more slowly. So the nodes must be reachable under the addresses that they
-// advertise, and with TLS their certificates must be valid for these. A node that is out of reach is passed over.
-// So is a node that the cluster has set aside because it is slow, unless no other node responds. For a key that has only
+// advertise, and with TLS their certificates must be valid for these. A node that is out of reach is passed over,
+// and so is an address that leads to another cluster. [WithTargetOnly] turns these connections off. The client also avoids
+// a node that the cluster has set aside because it is slow, unless no other node responds. For a key that has only
 // its organization's limits, the client learns the right node from the first response.
 //
 // Checks that are made at the same time for one node share messages on a long-lived stream, which is several times
@@ -66,10 +68,10 @@ type Client struct {
 	budget     *retryBudget
 	room       *waitingRoom // nil: calls never wait beyond their timeout
 
-	dial     []grpc.DialOption
-	seeds    []*node          // that the target names
-	known    map[string]*node // seeds and members by address; only watchTopology uses it while the client is open
-	topology atomic.Pointer[topology]
+	dial       []grpc.DialOption
+	seeds      []*node // that the target names
+	membership *membership
+	topology   atomic.Pointer[topology]
 
 	idleCalls sync.Pool // of *pendingCall, to be used again
 
@@ -131,9 +133,9 @@ func New(target string, opts ...Option) (*Client, error) {
 		allowances: newAllowances(o.allowance),
 		queues:     newKeyQueues(),
 		dial:       append(dialDefaults(), o.dial...),
-		known:      map[string]*node{},
 		ended:      make(chan struct{}),
 	}
+	c.membership = newMembership(c, o.targetOnly)
 	if o.denials {
 		c.denials = newDenials()
 	}
@@ -159,15 +161,14 @@ func New(target string, opts ...Option) (*Client, error) {
 // it, before watchTopology runs.
 func (c *Client) connect(addresses []string) error {
 	for _, address := range addresses {
-		if c.known[address] != nil {
+		if slices.ContainsFunc(c.seeds, func(n *node) bool { return n.address == address }) {
 			continue
 		}
-		n, err := newNode(address, c.dial)
+		n, err := c.membership.dial(address)
 		if err != nil {
 			_ = c.closeConnections()
 			return fmt.Errorf("client: target %q: %w", address, err)
 		}
-		c.known[address] = n
 		c.seeds = append(c.seeds, n)
 	}
 	c.topology.Store(&topology{nodes: c.seeds, members: len(c.seeds), routes: new(routes.Table)})

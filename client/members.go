@@ -18,7 +18,7 @@ import (
 // A topology is the nodes that may be asked, and which of them holds which key. It never changes; a new one replaces
 // it. It is a hint only: every node answers for every key.
 type topology struct {
-	nodes   []*node // the members, then those that only the target names
+	nodes   []*node // the members that the client can call, then those that only the target names
 	members int     // how many of nodes are members; until the members are known, all
 	holders []*node // of each partition; nil: not known. Empty: partitions are not known
 	k0, k1  uint64  // the key of the hash that assigns keys to partitions
@@ -140,8 +140,8 @@ func (t *topology) hasUsable(p *pendingCall, n *node) bool {
 	return slices.ContainsFunc(t.nodes[:t.members], func(o *node) bool { return o != n && o.isUsable() && !p.excludes(o) })
 }
 
-// readTopology checks res, and returns the two halves of its routing key. It does not make a topology: applyTopology
-// does. The error names the field of res that is wrong. Without an error each node has an address, and each holder is 0
+// readTopology checks res, and returns the two halves of its routing key.
+// The error names the field of res that is wrong. Without an error each node has an address, and each holder is 0
 // or the number of a node, counted from 1.
 func readTopology(res *sluicev1.WatchResponse) (k0, k1 uint64, err error) {
 	if len(res.GetNodes()) == 0 {

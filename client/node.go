@@ -45,7 +45,7 @@ type node struct {
 	pinging   atomic.Bool // a ping is in flight, or has just got a no
 	confirmed lastTime    // it said yes to a ping
 
-	endWatch atomic.Pointer[context.CancelFunc] // ends the subscription to its topology; nil: there is none
+	endWatch atomic.Pointer[context.CancelFunc] // ends the last subscription to its topology; nil: there was none
 
 	lookupCalls chan struct{} // has an element for each call that waits for a key lookup
 

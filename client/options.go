@@ -34,6 +34,7 @@ type options struct {
 	denials bool // rate denials are remembered
 
 	hasTimeout bool // the user has set timeout
+	targetOnly bool
 
 	allowance *Allowance // nil: failing open has no limit
 
@@ -127,6 +128,10 @@ func WithLogger(l *slog.Logger) Option {
 // every request of the tier that needs at least as much of the same limit. Up to 65,536 denials are kept, by hashes of
 // their keys. With this option, a denied key also fails open when an overloaded node rejects its call.
 func WithoutDenyCache() Option { return func(o *options) { o.denials = false } }
+
+// WithTargetOnly makes the client connect only to the addresses in its target, and not to the other members of their cluster. Use
+// it if all calls must pass through a proxy. Nodes then forward most calls to the key's leader, which takes one more hop.
+func WithTargetOnly() Option { return func(o *options) { o.targetOnly = true } }
 
 // WithTLS encrypts the connections to the nodes, which are plain text otherwise. Each node's certificate must be valid
 // for the address that the node advertises, or for config.ServerName. With nil the defaults of crypto/tls count.

@@ -78,17 +78,13 @@ func (c *Client) closeWithin(settleFor time.Duration) error {
 	return c.closeConnections()
 }
 
-// closeConnections closes the connections of all known nodes, and returns the first error. Calls under way fail. It
-// reads c.known, so call it only while watchTopology is not running. It waits for the nodes' goroutines, and needs no lock. Call
-// it once.
+// closeConnections closes all connections, and returns the first error. Calls under way fail. Call it once, while none of the
+// client's goroutines is running.
 func (c *Client) closeConnections() error {
-	var first error
-	for _, n := range c.known {
-		if err := n.close(); err != nil && first == nil {
-			first = fmt.Errorf("client: %w", err)
-		}
+	if err := c.membership.close(); err != nil {
+		return fmt.Errorf("client: %w", err)
 	}
-	return first
+	return nil
 }
 
 // unfreed are slots that no run of this client uses any more, but that no call could free. Each stays taken until its
