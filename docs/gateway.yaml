@@ -11,6 +11,10 @@
 #     limiter: [sluice-0:7070, sluice-1:7070]
 limiter: 127.0.0.1:7070
 
+# With `true`, the gateway connects only to `limiter`, and not to the other nodes of
+# that cluster. Use it if all calls must pass through a proxy.
+target_only: false
+
 # What happens to a request when no node makes a decision in time.
 # With `closed`, the request gets 503. With `open`, the request passes.
 #

@@ -195,7 +195,7 @@ func TestOnlyStartupSettingsRestartTheGateway(t *testing.T) {
 	before, _ := gatewayPod(t, objectsOf(t, gatewayWith("")))
 	for config, restarts := range map[string]bool{
 		"fail: open": true, "allowance: {total: 5}": true, "timeout: 1s": true, "upstream_proxy: environment": true,
-		"routes: [{pattern: /}]": false, "limiting: off": false,
+		"target_only: true": true, "routes: [{pattern: /}]": false, "limiting: off": false,
 	} {
 		if after, _ := gatewayPod(t, objectsOf(t, gatewayWith("config: {"+config+"}"))); reflect.DeepEqual(before, after) == restarts {
 			t.Errorf("%s: restarts the pods: %t, want %t", config, !restarts, restarts)

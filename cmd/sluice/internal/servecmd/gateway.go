@@ -53,8 +53,8 @@ whether to fail open or fail closed when no node responds. See docs/sluice-gatew
 
 The gateway reloads its configuration and policy when the files change, and on SIGHUP. If a file is
 invalid, the gateway keeps the previous version. Changing these settings needs a restart: limiter,
-fail, allowance, timeout and upstream_proxy. To reload all files and see the result, run sluice
-reload.
+target_only, fail, allowance, timeout and upstream_proxy. To reload all files and see the result,
+run sluice reload.
 
 To turn off all limits in an emergency, add the line "limiting: off" to the configuration.
 

@@ -26,7 +26,7 @@ spec:
         {{- end }}
       annotations:
         # A gateway reads these settings only when it starts, so a change must replace the pods.
-        sluice/startup-settings: {{ pick $gateway.config "fail" "allowance" "timeout" "upstream_proxy" | toJson | sha256sum | quote }}
+        sluice/startup-settings: {{ pick $gateway.config "target_only" "fail" "allowance" "timeout" "upstream_proxy" | toJson | sha256sum | quote }}
         {{- with $gateway.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}

@@ -42,6 +42,8 @@ type Config struct {
 	Fail      client.Policy
 	Allowance *client.Allowance
 	Timeout   time.Duration
+	// TargetOnly keeps the client from connecting to other nodes than those of Limiter.
+	TargetOnly bool
 	// HasTimeout says that the user has set Timeout. Otherwise the client's default applies, with which
 	// requests that would fail closed wait for a slow cluster.
 	HasTimeout bool
@@ -152,6 +154,9 @@ func (c *Config) ClientOptions() []client.Option {
 	options := []client.Option{
 		client.WithPolicy(c.Fail),
 		client.WithDialOptions(grpc.WithPerRPCCredentials(lookedUpMetadata{lookedup.Metadata: "1"})),
+	}
+	if c.TargetOnly {
+		options = append(options, client.WithTargetOnly())
 	}
 	if c.HasTimeout {
 		options = append(options, client.WithTimeout(c.Timeout))

@@ -52,7 +52,7 @@ func parseConfig(data []byte, open namedFiles) (Config, []problem) {
 
 // topFields are the fields at the top level of the file.
 var topFields = []string{
-	"limiter", "fail", "allowance", "timeout", "lookup_timeout", "limiting", "policy", "key_prefixes", "anonymous",
+	"limiter", "target_only", "fail", "allowance", "timeout", "lookup_timeout", "limiting", "policy", "key_prefixes", "anonymous",
 	"trusted_proxies", "cors", "refusals", "errors", "sync_ceiling", "memory", "upstream_key_file",
 	"upstream_key_header", "upstream_proxy", "models", "routes",
 }
@@ -70,6 +70,7 @@ func (d *decoder) config(c *Config, root field, open namedFiles) {
 		}
 	}
 	d.addresses(m.Get("limiter"), &c.Limiter)
+	c.TargetOnly = d.Bool(m.Get("target_only"))
 	d.failPolicy(m.Get("fail"), &c.Fail)
 	c.Allowance = d.allowance(m.Get("allowance"))
 	d.duration(m.Get("timeout"), &c.Timeout)

@@ -12,6 +12,9 @@ func (c *Config) KeepFixed(old *Config) (kept []string) {
 	if c.Limiter != old.Limiter {
 		kept = append(kept, "limiter")
 	}
+	if c.TargetOnly != old.TargetOnly {
+		kept = append(kept, "target_only")
+	}
 	if c.Fail != old.Fail {
 		kept = append(kept, "fail")
 	}
@@ -25,7 +28,7 @@ func (c *Config) KeepFixed(old *Config) (kept []string) {
 		kept = append(kept, "upstream_proxy")
 	}
 	c.UpstreamProxy = old.UpstreamProxy
-	c.Limiter, c.Fail, c.Allowance = old.Limiter, old.Fail, old.Allowance
+	c.Limiter, c.TargetOnly, c.Fail, c.Allowance = old.Limiter, old.TargetOnly, old.Fail, old.Allowance
 	c.Timeout, c.HasTimeout = old.Timeout, old.HasTimeout
 	return kept
 }
