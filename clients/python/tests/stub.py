@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import heapq
 import itertools
-from collections.abc import Callable
+from collections.abc import Callable, Coroutine
 from concurrent.futures import Future
-from types import SimpleNamespace
 from typing import Any, Literal
 
 import grpc
@@ -21,7 +20,7 @@ from sluice.v1.liveness_pb2 import PingRequest
 
 
 class Clock:
-    """Stands in for the module `time`, and for the event loop of the client's background thread."""
+    """Stands in for the module `time`, and for the client's background thread."""
 
     def __init__(self) -> None:
         self.now = 1000.0
@@ -41,8 +40,17 @@ class Clock:
     def call_later(self, delay: float, function: Callable[[], object]) -> None:
         self.call_at(self.now + delay, function)
 
-    def call_soon_threadsafe(self, function: Callable[..., object], *arguments: object) -> None:
-        function(*arguments)
+    def call_soon(self, function: Callable[[], object]) -> None:
+        function()
+
+    def wait(self, start: Callable[[], Future[Any]]) -> Any:
+        return start().result()
+
+    def start(self) -> None:
+        pass
+
+    def run(self, work: Coroutine[Any, Any, Any]) -> None:
+        work.close()  # these tests have no leases
 
     def idle(self, seconds: float, cpu_share: float = 0.0) -> None:
         """Lets time pass while all timers are on time."""
@@ -135,8 +143,9 @@ class Stub:
         self.pings: list[Try] = []
         for module in ("batch", "call", "client", "deadline", "engine", "jobs", "node", "nodes", "queues", "waiting"):
             monkeypatch.setattr(f"sluice.{module}.time", clock)
-        monkeypatch.setattr("sluice.engine._engines", [])
-        monkeypatch.setattr("sluice.engine.Background", lambda: SimpleNamespace(loop=clock, call_at=clock.call_at))
+        monkeypatch.setattr("sluice.engine.open_engines", set())
+        monkeypatch.setattr("sluice.members.Members.refresh", lambda _: None)
+        monkeypatch.setattr("sluice.engine.Background", lambda: clock)
         monkeypatch.setattr("sluice.client.Credentials", lambda *_: _Limiter(None, None))
         self.limiter = SyncSluice(target, fail=fail, timeout=timeout)
         self.engine = self.limiter._engines.get()

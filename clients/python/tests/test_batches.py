@@ -1,6 +1,7 @@
 """Which checks share a call, and where they go, with nodes that the test plays."""
 
 import asyncio
+import copy
 import time
 
 import pytest
@@ -38,7 +39,7 @@ def connect(played):
 
     yield connect
     for engine in engines:
-        engine.end()
+        engine.end().result()
 
 
 def check_all(limiter, keys):
@@ -81,7 +82,7 @@ def test_a_slow_leader_and_a_new_key_hold_up_no_other_check(played, connect, beh
     if behind_load_balancer:
         for member in played.topology.nodes:
             member.address = free_address()
-    limiter = connect(played.nodes[0].address, members=0 if behind_load_balancer else 3)
+    limiter = connect(played.nodes[0].address, members=1 if behind_load_balancer else 3)
     held = played.keys_of(1, 3) + played.keys_of(0, 1, "new")
     played.held.update(held)
 
@@ -191,18 +192,23 @@ def test_a_blocking_check_tries_another_node_with_the_same_idempotency_key(playe
     assert not nodes.calls and nodes.retry_budget._in_flight == 0
 
 
-@pytest.mark.parametrize("impostor", ["another cluster", "another member"])
+def topologies_of(members):
+    return [each.topology for each in members._subscriptions() if each.topology is not None]
+
+
+@pytest.mark.parametrize("impostor", ["another key", "the same key", "another member"])
 def test_an_address_that_leads_elsewhere_gets_no_calls(played, connect, impostor):
     stranger = played.nodes[2]
-    if impostor == "another cluster":
-        stranger.topology = type(played.topology)()
-        stranger.topology.MergeFrom(played.topology)
+    stranger.topology = copy.copy(played.topology)
+    if impostor == "another key":
         stranger.topology.routing_key = b"another cluster!"
+    elif impostor == "the same key":
+        stranger.topology.view_id = 2
     else:
         stranger.name = "node-1"
     limiter = connect(played.nodes[0].address, members=2)
     known = limiter._engines.get().nodes.members
-    wait_until(lambda: len(known._topologies) == 3, "the stranger has sent no topology")
+    wait_until(lambda: len(topologies_of(known)) == 3, "the stranger has sent no topology")
     assert all(d.allowed for d in check_all(limiter, played.keys_of(2, 4)))
     assert not stranger.calls
 
@@ -213,7 +219,7 @@ def test_a_node_that_is_cut_off_is_outvoted_and_one_that_is_set_aside_gets_no_ca
     alone = type(played.topology)(view_id=2, routing_key=bytes(16), holders=[1, 1, 1], nodes=played.topology.nodes[:1])
     played.topology.nodes[1].set_aside = True
     played.nodes[0].topology = alone
-    wait_until(lambda: known.cluster.unwanted and any(t.view_id == 2 for t in list(known._topologies.values())), "")
+    wait_until(lambda: known.cluster.unwanted and any(t.view_id == 2 for t in topologies_of(known)), "")
     one, two = played.keys_of(1, 1), played.keys_of(2, 1)
     check_all(limiter, one + two)
     assert not played.nodes[1].calls and two[0] in played.nodes[2].keys()

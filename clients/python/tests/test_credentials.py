@@ -9,7 +9,7 @@ import trustme
 from cluster import Cluster, free_address, wait_until
 
 from sluice import TLS, SluiceError, SyncSluice, Undecided
-from sluice.members import Members
+from sluice.subscription import Subscription
 from sluice.v1.topology_pb2 import WatchResponse
 
 
@@ -112,9 +112,16 @@ def test_the_error_for_an_expired_client_certificate_names_the_certificate(secur
 
 @pytest.mark.parametrize("was_accepted", [True, False])
 def test_a_watch_is_reopened_at_once_only_if_its_token_was_removed(was_accepted):
-    node, stream, background = MagicMock(is_closed=False), MagicMock(), MagicMock()
+    def messages():
+        yield from [WatchResponse()] if was_accepted else []
+        error = grpc.RpcError()
+        error.code = lambda: grpc.StatusCode.UNAUTHENTICATED
+        raise error
+
+    node, background = MagicMock(is_closed=False), MagicMock(call_soon=lambda function: function())
     node.watch.return_value = None
-    stream.__iter__.return_value = [WatchResponse()] if was_accepted else []
-    stream.code.return_value = grpc.StatusCode.UNAUTHENTICATED
-    Members([node], MagicMock(), background, MagicMock())._follow(node, stream)
-    assert (node.watch.called, background.call_at.called) == (was_accepted, not was_accepted)
+    subscription = Subscription(node, MagicMock(), background, MagicMock(), MagicMock())
+    subscription._stream = messages()
+    subscription._read(subscription._stream)
+    subscription.refresh()
+    assert node.watch.called == was_accepted

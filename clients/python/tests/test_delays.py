@@ -5,7 +5,7 @@ import pytest
 from stub import Stub
 
 from sluice import Undecided
-from sluice.background import Background
+from sluice.client import _ping
 
 
 @pytest.fixture
@@ -81,7 +81,7 @@ def test_a_long_timeout_stays_as_it_is(monkeypatch):
 
 
 def test_the_timeout_of_ready_is_the_callers_deadline(stub):
-    call = stub.limiter._ping(0.2)
+    call = _ping(stub.engine, 0.2)
     stub.clock.stall(0.201)
     assert failed(call)
 
@@ -159,19 +159,6 @@ def test_the_timer_is_off_while_there_are_no_calls(stub):
     stub.tries[0].allow()
     stub.clock.idle(10)
     assert stub.engine.nodes.delays.ticks == 2
-
-
-def test_earlier_alarms_leave_no_timers_behind():
-    background = Background()
-
-    async def count_timers():
-        for earlier in range(10):
-            background.call_at(background.loop.time() + 1000 - earlier, print)
-            background._ring()
-        return sum(not timer.cancelled() for timer in background.loop._scheduled)
-
-    assert background.run(count_timers()).result(60) == 1
-    background.stop()
 
 
 @pytest.mark.parametrize("timeout, patience", [(0.05, 40), (0.9, 300)])

@@ -37,7 +37,7 @@ class Script:
     def ask(self, method: str, request: Any, timeout: float, metadata: list[tuple[str, str]]) -> Try:
         sent = Try("node", request, timeout, metadata)
         if method == "Ping":
-            self.rig.loop.call_later(0.001, sent.respond, PingResponse(worth_waiting=True))
+            self.rig.background.call_later(0.001, sent.respond, PingResponse(worth_waiting=True))
             return sent
         if method == "Release":
             cost = request.cost if request.HasField("cost") else None
@@ -48,7 +48,7 @@ class Script:
         self.runs += runs
         step = self.steps.pop(0) if self.steps else GRANTED
         if step == SILENT:
-            self.rig.loop.call_later(timeout, sent.end, grpc.StatusCode.DEADLINE_EXCEEDED)
+            self.rig.background.call_later(timeout, sent.end, grpc.StatusCode.DEADLINE_EXCEEDED)
         elif step == BROKEN:
             sent.end(grpc.StatusCode.UNAVAILABLE)
         else:
@@ -60,7 +60,7 @@ class Script:
         self.steps += steps
         fields: dict[str, Any] = {"run_id": "run", "ttl_ms": 30_000, "request_cost": 7, "meters": {"tokens": 100}}
         runs, rig = [pb.AcquireRequest(key=key, **fields) for key in keys], self.rig
-        deadline = Deadline(rig.nodes.delays, rig.loop.now, 0.3, 0.3)
+        deadline = Deadline(rig.nodes.delays, rig.background.now, 0.3, 0.3)
         with suppress(Undecided):
             rig.run(rig.leases.acquire(runs, [Key(key) for key in keys], deadline, "", lambda: fails_open))
 
@@ -86,8 +86,6 @@ def script(monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture) ->
         monkeypatch.setattr(node, "ask", script.ask)
     yield script
     rig.run(rig.leases.close())
-    rig.wait(0)
-    rig.loop.close()
 
 
 @pytest.mark.parametrize("first", [SILENT, BROKEN])

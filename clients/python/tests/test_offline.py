@@ -5,6 +5,7 @@ import contextlib
 import json
 import threading
 import time
+from concurrent.futures import Future
 
 import pytest
 from django.conf import settings
@@ -30,6 +31,7 @@ from sluice import (
     bearer,
 )
 from sluice.jobs import Acquisition, Run
+from sluice.tasks import until
 
 settings.configure()
 API_KEY = {"Authorization": "Bearer sk_live_abc"}
@@ -249,8 +251,9 @@ def test_a_run_that_is_going_on_is_refused_by_the_deadline_of_the_call():
         return answer
 
     async def never_released(slot):
-        await engine.leases._closing.wait()
+        await until(closing)
 
+    closing = Future()
     limiter._memory._acquireall = joined
     engine = limiter._engines.get()
     engine.leases._release = never_released
@@ -260,6 +263,7 @@ def test_a_run_that_is_going_on_is_refused_by_the_deadline_of_the_call():
         acquisition = Acquisition(engine, Run([Key("k"), Key("org")], 1, True, 30, "report-17", "", "")).begin()
         assert isinstance(acquisition.exception(60), AlreadyRunning)
     finally:
+        closing.cancel()
         limiter.close()
 
 

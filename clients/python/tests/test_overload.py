@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Callable
 from typing import Any
 
@@ -108,10 +107,9 @@ def test_only_a_lost_response_needs_a_clean_up(
         response(sent)
         with monkeypatch.context() as patch, pytest.raises(Undecided):
             patch.setattr(rig.nodes.all[0], "ask", lambda *_: sent)
-            await rig.leases.acquire([run], [Key("key")], Deadline(rig.nodes.delays, rig.loop.now, 0.05), "")
+            await rig.leases.acquire([run], [Key("key")], Deadline(rig.nodes.delays, rig.background.now, 0.05), "")
 
     for response in responses:
-        rig.loop.run_until_complete(acquire(response))
-    rig.loop.run_until_complete(asyncio.sleep(5))
-    rig.loop.close()
+        rig.run(acquire(response))
+    rig.wait(5)
     assert len(rig.releases) == releases

@@ -163,7 +163,7 @@ def test_runs_that_have_waited_get_their_slots_or_a_denial():
             return False
 
     async def main():
-        limiter._engines.get().background.loop.call_soon_threadsafe(queued.wait, 60)
+        limiter._engines.get().background.call_soon(lambda: queued.wait(60))
         runs = [asyncio.create_task(run()) for _ in range(100)]
         await asyncio.sleep(0)
         waiting = len(limiter._engines.get().queues._queues["k",].waiting)

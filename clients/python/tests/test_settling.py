@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-import asyncio
 import logging
+import queue
+from collections import deque
 from collections.abc import Sequence
 from types import SimpleNamespace
 
 import pytest
 
+from sluice.background import Background
 from sluice.deadline import Deadline
 from sluice.decision import Key
 from sluice.denials import Denials
@@ -16,26 +18,37 @@ from sluice.errors import Undecided
 from sluice.fake import _Limiter
 from sluice.leases import Leases
 from sluice.nodes import Nodes
+from sluice.tasks import sleep
 from sluice.v1 import rate_limiter_pb2 as pb
 
 KEY = "sk_live_secret"
 TIMEOUT = 0.05
 
 
-class VirtualLoop(asyncio.SelectorEventLoop):
-    """Jumps to the next timer instead of waiting for it."""
+class VirtualBackground(Background):
+    """Has no thread, and jumps to the next alarm instead of waiting for it."""
 
     def __init__(self) -> None:
         super().__init__()
         self.now = 1000.0
-        self._selector.select = self._skip
+        functions = deque()
 
-    def time(self) -> float:
-        return self.now
+        def get(timeout):
+            if functions:
+                return functions.popleft()
+            self.now += timeout
+            raise queue.Empty
 
-    def _skip(self, timeout: float) -> list[object]:
-        self.now += timeout
-        return []
+        self._inbox = SimpleNamespace(put=functions.append, get=get)
+
+    def call_later(self, delay, function, *arguments):
+        self.call_at(self.now + delay, lambda: function(*arguments))
+
+    def finish(self, work):
+        task = self.run(work)
+        while not task.done():
+            self._turn()
+        return task.result()
 
 
 class Rig:
@@ -44,13 +57,13 @@ class Rig:
     def __init__(
         self, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture, addresses: Sequence[str] = ("a:7070",)
     ) -> None:
-        self.loop = loop = VirtualLoop()
-        clock = SimpleNamespace(monotonic=loop.time, process_time=lambda: 0.0)
-        for module in ("call", "deadline", "leases", "node", "nodes", "releases"):
+        self.background = background = VirtualBackground()
+        clock = SimpleNamespace(monotonic=lambda: background.now, process_time=lambda: 0.0)
+        for module in ("background", "call", "deadline", "leases", "node", "nodes", "releases", "tasks"):
             monkeypatch.setattr(f"sluice.{module}.time", clock)
         monkeypatch.setattr("sluice.deadline.DelayMonitor._on_timer", lambda _: None)  # it would tick every 5 ms
         monkeypatch.setattr("sluice.deadline.DelayMonitor._total_locked", lambda *_: 0.0)
-        background = SimpleNamespace(loop=loop, call_at=lambda when, function, **_: loop.call_at(when, function))
+        monkeypatch.setattr("sluice.members.Members.refresh", lambda _: None)
         self.node = _Limiter(None, None)
         self.nodes = Nodes(list(addresses), self.node, background)
         self.leases = Leases(self.nodes, background, Denials(0), TIMEOUT)
@@ -69,24 +82,24 @@ class Rig:
         monkeypatch.setattr(self.nodes.all[0], "ask", record)
 
     def run(self, work):
-        return self.loop.run_until_complete(work)
+        return self.background.finish(work)
 
     def wait(self, seconds: float) -> None:
-        self.run(asyncio.sleep(seconds))
+        self.run(sleep(seconds))
 
     def reserve(self, *keys: str):
         fields = {"run_id": "run", "ttl_ms": 30_000, "without_slot": True, "meters": {"tokens": 32_000}}
         runs = [pb.AcquireRequest(key=key, **fields) for key in keys]
-        deadline = Deadline(self.nodes.delays, self.loop.now, TIMEOUT)
+        deadline = Deadline(self.nodes.delays, self.background.now, TIMEOUT)
         return self.run(self.leases.acquire(runs, [Key(key) for key in keys], deadline, ""))[1]
 
     def settle_in_outage(self, slots) -> None:
         self.node.down = True
         for slot in slots:
             slot.meters = {"tokens": 130}
-        begun = self.loop.now
+        begun = self.background.now
         self.run(self.leases.release(slots))
-        assert self.loop.now - begun == pytest.approx(TIMEOUT)
+        assert self.background.now - begun == pytest.approx(TIMEOUT)
 
     def tokens_after_outage(self) -> dict[str, int]:
         self.node.down = False
@@ -104,8 +117,6 @@ def rig(monkeypatch, caplog):
     rig = Rig(monkeypatch, caplog)
     yield rig
     rig.run(rig.leases.close())
-    rig.wait(0)
-    rig.loop.close()
 
 
 @pytest.mark.parametrize("outage", [6, 29, 620])
@@ -160,8 +171,8 @@ def test_many_pending_settlements_take_turns(rig):
 def test_closing_reports_what_stays_unsettled(rig):
     rig.settle_in_outage([rig.reserve(KEY)[0] for _ in range(40)])
     rig.wait(10)
-    begun = rig.loop.now
+    begun = rig.background.now
     rig.run(rig.leases.close())
-    assert rig.loop.now - begun == pytest.approx(3)
+    assert rig.background.now - begun == pytest.approx(3)
     assert rig.unsettled() == [40]
     assert rig.leases.idle()

@@ -4,15 +4,14 @@ import asyncio
 import contextlib
 import json
 import re
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
 from cluster import new_key
 
-from sluice import FakeSluice, Lease, LimitReached, Sluice, SluiceError, Usage, refusal, reserve_usage
+from sluice import FakeSluice, LimitReached, Sluice, SluiceError, Usage, refusal, reserve_usage
 from sluice.estimate import ModelRequest, Need
-from sluice.jobs import Run
+from sluice.jobs import FlexibleMeters
 
 TEXT = (Path(__file__).parents[2] / "usage-cases.json").read_text(encoding="utf-8")
 CASES = json.loads(re.sub(r"<(\d+)>", lambda match: "x" * int(match[1]), TEXT))
@@ -74,10 +73,11 @@ def test_reservations(case, nodes, older_node: bool):
     path = "/v1/completions" if case["answers"] else "/v1/embeddings"
 
     class Spy(Sluice):
-        def _hold(self, run: Run) -> contextlib.AbstractAsyncContextManager[Lease]:
-            if run.min_meters:
-                asks.append(run.meters["tokens"])
-            return super()._hold(replace(run, min_meters={}) if older_node else run)  # such a node ignores them
+        def reserve(self, key, cost=1, *, tier="", meters=None, also=(), ttl=30.0, request_id=""):
+            if isinstance(meters, FlexibleMeters):
+                asks.append(meters["tokens"])
+            meters = dict(meters) if older_node else meters  # such a node ignores the minimums
+            return super().reserve(key, cost, tier=tier, meters=meters, also=also, ttl=ttl, request_id=request_id)
 
     async def play():
         limiter = Spy(nodes.target, timeout=5)

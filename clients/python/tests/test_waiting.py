@@ -303,7 +303,7 @@ def test_the_tries_of_a_lagging_caller_can_time_out_in_any_order(stub: Stub, ord
 def test_every_call_ends_whatever_the_nodes_do(monkeypatch: pytest.MonkeyPatch, target: str) -> None:
     stub, rng = Stub(monkeypatch, None, "closed", target), random.Random(1)
     for module in ("call", "waiting"):
-        monkeypatch.setattr(f"sluice.{module}.random", rng)
+        monkeypatch.setattr(f"sluice.{module}.rng", rng)
     codes = [UNAVAILABLE, UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.CANCELLED]
     faults = [Try.reject, lambda sent: sent.respond(PENDING)]
     faults += 6 * [lambda sent: sent.end(rng.choice(codes), rng.choice(["", "no leader"]))]

@@ -1,106 +1,142 @@
-"""A thread that renews leases and watches the time, whatever the application does, and how its loops wait for that."""
+"""The client's own thread, which renews leases and runs timers whatever the application does.
+
+It doesn't use asyncio. Under gevent this thread is a greenlet, and an event loop in it would count as running in all of
+the application's greenlets too. Django would then refuse to use its database.
+"""
 
 from __future__ import annotations
 
-import asyncio
 import heapq
 import itertools
+import logging
 import math
+import os
+import queue
 import threading
 import time
 from collections.abc import Callable, Coroutine
 from concurrent.futures import Future
+from contextvars import copy_context
+from functools import partial
 from typing import Any, Protocol, TypeVar
+
+from .tasks import Task
+
+log = logging.getLogger("sluice")
 
 T = TypeVar("T")
 
-_STOP_AFTER = 10.0
 
-
-class Task(Protocol):
+class Work(Protocol):
     def done(self) -> bool: ...
 
 
 class Background:
-    """An event loop in a daemon thread. Its methods may be called from any thread, and do not block."""
+    """Runs functions and coroutines in a daemon thread, one at a time. Its methods may be called from any thread."""
 
     def __init__(self) -> None:
-        self.loop = asyncio.new_event_loop()
+        self._inbox: queue.SimpleQueue[Callable[[], object]] = queue.SimpleQueue()
+        self._pid = os.getpid()
+        self._is_stopping = False
+        self._running = threading.Lock()  # held by the thread
         self._lock = threading.Lock()  # guards what follows
-        self._alarms: list[tuple[float, int, Callable[[], object], Task | None]] = []
+        self._alarms: list[tuple[float, int, Callable[[], object], Work | None]] = []
         self._numbers = itertools.count()
-        self._rings_at = math.inf
-        self._timer: asyncio.TimerHandle | None = None  # for the first alarm; only the thread uses it
-        threading.Thread(target=self._run_loop, name="sluice", daemon=True).start()
+        self._wakes_at = math.inf
+
+    def start(self) -> None:
+        threading.Thread(target=self._run, name="sluice", daemon=True).start()
 
     def stop(self) -> None:
-        """Ends the thread a little later, as leases may be given back at this moment."""
-        self.loop.call_soon_threadsafe(self.loop.call_later, _STOP_AFTER, self.loop.stop)
+        """Drops the alarms that no work is waiting for, and ends the thread once it is idle. Later calls still run."""
+        self._is_stopping = True
+        self._inbox.put(_nothing)
 
-    def run(self, work: Coroutine[Any, Any, T]) -> Future[T]:
-        return asyncio.run_coroutine_threadsafe(work, self.loop)
+    def call_soon(self, function: Callable[[], object]) -> None:
+        """Takes no lock, so it is safe in a finalizer, and an exception from a signal handler can't leave one held."""
+        self._inbox.put(function)
+        if self._is_stopping:
+            self.start()
 
-    def call_at(self, when: float, function: Callable[[], object], unless_done: Task | None = None) -> None:
-        """Calls the function in the thread, at a time of time.monotonic().
+    def call_at(self, when: float, function: Callable[[], object], unless_done: Work | None = None) -> None:
+        """Calls the function at a time of time.monotonic().
 
         Once `unless_done` is done the alarm may be dropped, which saves waking the thread for each call that has ended.
         """
         with self._lock:
             heapq.heappush(self._alarms, (when, next(self._numbers), function, unless_done))
-            if when >= self._rings_at:
-                return  # the thread wakes before, and sees it then
-            self._rings_at = when
-        self.loop.call_soon_threadsafe(self._ring)
+            if when < self._wakes_at:
+                self.call_soon(_nothing)
+                self._wakes_at = when
 
-    def _run_loop(self) -> None:
-        self.loop.run_forever()
-        if left := asyncio.all_tasks(self.loop):
-            for task in left:
-                task.cancel()
-            self.loop.run_until_complete(asyncio.gather(*left, return_exceptions=True))
-        self.loop.close()
+    def run(self, work: Coroutine[Any, Any, T]) -> Task[T]:
+        """Starts a coroutine, which may await only what the module `tasks` has."""
+        return Task(self, work)
 
-    def _ring(self) -> None:
+    def wait(self, start: Callable[[], Future[T]]) -> T:
+        """Calls `start` in the thread, blocks until its future is done, and returns the result.
+
+        The caller never touches the future. If a signal handler raised an exception while the caller held a future's
+        lock, the lock would stay held, and this thread would hang on it.
+        """
+        outcome: queue.SimpleQueue[tuple[Any, BaseException | None]] = queue.SimpleQueue()
+
+        def report(future: Future[T]) -> None:
+            error = future.exception()
+            outcome.put((None if error else future.result(), error))
+
+        def begin() -> None:
+            try:
+                start().add_done_callback(report)
+            except Exception as error:
+                outcome.put((None, error))
+
+        self.call_soon(partial(copy_context().run, begin))
+        result, error = outcome.get()
+        if error is not None:
+            raise error
+        return result  # type: ignore[no-any-return]
+
+    def _run(self) -> None:
+        with self._running:
+            while self._turn():
+                pass
+
+    def _turn(self) -> bool:
+        """Runs the alarms that are due, or else waits for one function. Returns False if the thread should end."""
+        due = self._take_due()
+        if not due:
+            if self._is_stopping and self._wakes_at == math.inf and self._inbox.empty():
+                return False
+            pause = None if self._wakes_at == math.inf else max(self._wakes_at - time.monotonic(), 0)
+            try:
+                due.append(self._inbox.get(timeout=pause))
+            except queue.Empty:
+                pass
+        if os.getpid() != self._pid:  # a greenlet survives a fork, but the work is the parent's
+            return False
+        for function in due:
+            try:
+                function()
+            except Exception:  # a bug in this package must not stop all timers
+                log.exception("unexpected error in the client's thread")
+        return True
+
+    def _take_due(self) -> list[Callable[[], object]]:
         due = []
         now = time.monotonic()
-        if self._timer is not None:
-            self._timer.cancel()
         with self._lock:
             while self._alarms:
                 when, _, function, unless_done = self._alarms[0]
-                if when <= now:
-                    due.append(function)
-                elif unless_done is None or not unless_done.done():
+                is_needed = not self._is_stopping if unless_done is None else not unless_done.done()
+                if is_needed and when > now:
                     break
                 heapq.heappop(self._alarms)
-            self._rings_at = self._alarms[0][0] if self._alarms else math.inf
-            if self._alarms:
-                self._timer = self.loop.call_later(self._rings_at - now, self._ring)
-        for function in due:
-            function()
+                if is_needed:
+                    due.append(function)
+            self._wakes_at = self._alarms[0][0] if self._alarms else math.inf
+        return due
 
 
-async def wait_for(future: Future[T], if_canceled: Callable[[Future[T]], object] = lambda _: None) -> T:
-    """Returns the future's result. Calls the function if the caller is canceled before."""
-    loop = asyncio.get_running_loop()
-    done: asyncio.Future[None] = loop.create_future()
-    future.add_done_callback(lambda _: tell(loop, done, None))
-    try:
-        await done
-    except asyncio.CancelledError:
-        if_canceled(future)
-        raise
-    return future.result()
-
-
-def tell(loop: asyncio.AbstractEventLoop, waiter: asyncio.Future[T], result: T) -> None:
-    """Sets the result in the waiter's loop, unless that is closed."""
-
-    def set_result() -> None:
-        if not waiter.done():
-            waiter.set_result(result)
-
-    try:
-        loop.call_soon_threadsafe(set_result)
-    except RuntimeError:
-        pass
+def _nothing() -> None:
+    pass

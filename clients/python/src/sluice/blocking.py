@@ -16,6 +16,7 @@ import grpc
 
 from .deadline import Deadline, Stopwatch, without_delay
 from .errors import from_call, undecided
+from .host import release_conditions
 from .jobs import Check
 from .node import Node
 from .tries import Reply, Terms, Try, is_lookup_pending, silence_of
@@ -23,22 +24,40 @@ from .waiting import SLOW_AFTER, WaitingRoom
 
 
 def run_check(check: Check) -> Any:
-    """Returns the response to a check, or raises SluiceError."""
-    nodes, queues = check.engine.nodes, check.engine.queues
-    check.prepare()
-    node = nodes.pick((), None if check.route is None else check.route.partition)
-    if node is None or not node.is_quick or not nodes.members.cluster.is_upgraded:
-        return check.begin().result()
-    if (queue := queues.enter(check.keys)) is None:
-        return check.begin().result()
-    response = None
-    nodes.calls.add(check)
+    """Returns the response to a check, or raises SluiceError.
+
+    A signal handler may raise an exception anywhere in the caller's thread. So that thread does only the first try, and
+    leaves retries, and the calls that are queued behind this one, to the client's own thread.
+    """
+    engine = check.engine
     try:
-        response = _try(check, node)
+        engine.nodes.calls.add(check)
+        response = _run(check)
+        if check.place is None or not check.place.waiting:
+            _leave(check, response)
+        else:
+            engine.background.call_soon(partial(_leave, check, response))
         return response
-    finally:
-        nodes.calls.discard(check)
-        queues.leave(queue, check, response)
+    except BaseException as error:
+        release_conditions(error)
+        engine.background.call_soon(partial(_leave, check, None))
+        raise
+
+
+def _leave(check: Check, response: Any) -> None:
+    check.engine.nodes.calls.discard(check)
+    check.engine.queues.leave(check, response)
+
+
+def _run(check: Check) -> Any:
+    engine, nodes = check.engine, check.engine.nodes
+    check.prepare()
+    # Under gevent, each blocking call would take one of the threads that do the application's DNS lookups.
+    if nodes.members.cluster.is_upgraded and not engine.uses_gevent:
+        node = nodes.pick((), None if check.route is None else check.route.partition)
+        if node is not None and node.is_quick and engine.queues.enter(check.keys, check):
+            return _try(check, node)
+    return engine.background.wait(check.begin)
 
 
 def _try(check: Check, node: Node) -> Any:
@@ -61,7 +80,7 @@ def _try(check: Check, node: Node) -> Any:
             nodes.retry_budget.count_call()
             return response
         reply = Reply(response)
-    return _take_over(check, node, silence, reply).result()
+    return engine.background.wait(partial(_take_over, check, node, silence, reply))
 
 
 def _take_over(check: Check, node: Node, silence: float | None, reply: Reply) -> Future[Any]:

@@ -18,7 +18,6 @@ grows to gRPC's deadline at once, and it sends a new try that tells the node so.
 
 from __future__ import annotations
 
-import random
 import threading
 import time
 from collections.abc import Callable, Sequence
@@ -27,6 +26,7 @@ from typing import Any
 
 from .deadline import Deadline
 from .errors import Overloaded, SluiceError, Undecided, undecided
+from .host import rng
 from .node import Node
 from .nodes import Nodes
 from .retry_budget import RetryBudget
@@ -173,7 +173,7 @@ class Call:
         excluded = {*self._tries, *self._failed}
         if self._phase is Phase.WAITING and (live := [n for n in self._live_nodes() if n not in excluded]):
             leader = self._nodes.leader(self._partition)
-            return leader if leader in live else random.choice(live)
+            return leader if leader in live else rng.choice(live)
         return self._nodes.pick(excluded, self._partition)
 
     def _live_nodes(self) -> Sequence[Node]:
@@ -198,7 +198,7 @@ class Call:
         """
         leader = self._nodes.leader(self._partition)
         node = min(
-            self._live_nodes(), key=lambda n: (n in self._tries, n in self._failed, n is not leader, random.random())
+            self._live_nodes(), key=lambda n: (n in self._tries, n in self._failed, n is not leader, rng.random())
         )
         if (earlier := self._tries.get(node)) is not None:
             if now < earlier.terms.expires:
@@ -430,7 +430,7 @@ class Call:
         """Lets the nodes have a little time. The lock must be held."""
         self._pause = min(max(2 * self._pause, _MIN_PAUSE), _MAX_PAUSE)
         now = time.monotonic()
-        pause, left = self._pause * random.uniform(0.5, 1), self._deadline.left(now)
+        pause, left = self._pause * rng.uniform(0.5, 1), self._deadline.left(now)
         self._retry_at(now + (pause if left - pause >= _MIN_RETRY_TIME else left))
 
     def _retry_at(self, when: float) -> None:

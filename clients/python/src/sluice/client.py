@@ -8,7 +8,6 @@ from concurrent.futures import Future
 from contextlib import AbstractAsyncContextManager, AbstractContextManager, asynccontextmanager, closing, contextmanager
 from typing import Any, Literal
 
-from .background import wait_for
 from .blocking import run_check
 from .call import Call
 from .credentials import TLS, Credentials, Path
@@ -17,10 +16,12 @@ from .decision import Decision, Key, Keys, Meters, key_list, requests_of_check
 from .engine import Engine, Engines
 from .errors import KeyBusy, LimitReached, Overloaded, Undecided
 from .held import Lease, SyncLease
-from .jobs import Acquisition, Check, LimiterJob, Run
-from .leases import Slot
+from .host import is_uwsgi_parent, release_conditions
+from .jobs import Acquisition, Attachment, Check, LimiterJob, Run
+from .loops import wait_for
 from .organization import Organization
 from .organization_usage import UsageResult
+from .process import end_idle_engines
 from .turns import LoopCheck
 from .usage_reader import USAGE_TIMEOUT, UsageReader
 from .v1 import rate_limiter_pb2 as pb
@@ -40,6 +41,7 @@ class _Client:
         timeout: float | None = None,
         tls: TLS | None = None,
         token_file: Path | None = None,
+        target_only: bool = False,
     ) -> None:
         """Does not connect yet.
 
@@ -51,6 +53,7 @@ class _Client:
             waits for up to one second if the cluster shows that it is alive.
         tls: files for encrypted connections; None: plain text.
         token_file: a file with the token that nodes ask for.
+        target_only: connect only to the addresses in `target`, and not to the other members of their cluster.
         """
         if fail not in ("closed", "open"):
             raise ValueError(f'fail is {fail!r}, must be "closed" or "open"')
@@ -59,12 +62,7 @@ class _Client:
         if not 0 < timeout <= MAX_TIMEOUT:
             raise ValueError(f"timeout is {timeout} seconds, must be above 0 and at most {MAX_TIMEOUT}; 50 ms are 0.05")
         self._open = fail == "open"
-        self._engines = Engines(target, Credentials(tls, token_file), timeout, waits=waits)
-
-    def _ping(self, timeout: float) -> Future[Any]:
-        nodes = self._engines.get().nodes
-        deadline = Deadline(nodes.delays, time.monotonic(), timeout, at_most=timeout)
-        return Call(nodes, "CheckBatch", pb.CheckBatchRequest(), deadline).future
+        self._engines = Engines(target, Credentials(tls, token_file), timeout, waits=waits, target_only=target_only)
 
     def _pass(self, error: Undecided, job: LimiterJob | None = None) -> Decision:
         """Returns the decision if no node made one, or raises the error."""
@@ -75,6 +73,11 @@ class _Client:
         if self._open and not closed and not isinstance(error, KeyBusy):
             return Decision(allowed=True)
         raise error
+
+
+def _ping(engine: Engine, timeout: float) -> Future[Any]:
+    deadline = Deadline(engine.nodes.delays, time.monotonic(), timeout, at_most=timeout)
+    return Call(engine.nodes, "CheckBatch", pb.CheckBatchRequest(), deadline).future
 
 
 def _require(decision: Decision, what: str = "request") -> Decision:
@@ -91,12 +94,15 @@ class Sluice(_Client):
 
         In the last case a client with fail="open" only logs that, so that the program starts during an outage too.
         """
+        ping = _ping(self._engines.get(), timeout)
         try:
-            await wait_for(self._ping(timeout), Future.cancel)
+            await wait_for(ping)
         except Overloaded:
             pass  # a node has answered
         except Undecided as error:
             self._pass(error)
+        finally:
+            ping.cancel()
 
     async def require(
         self,
@@ -154,13 +160,17 @@ class Sluice(_Client):
         run_id: str = "",
         task_id: str = "",
         request_id: str = "",
+        already_counted: bool = False,
     ) -> AbstractAsyncContextManager[Lease]:
         """Holds one of the key's slots for a job. Raises LimitReached if there is none, or too few units are left.
 
         The slot is renewed until the job ends. If this process dies, it comes free after `ttl` seconds. A `run_id` that
         is going on already raises AlreadyRunning; empty: a new one. `task_id` is for operators.
+
+        Set `already_counted` if a check has allowed this request. The run then ignores `cost` and the request limits.
         """
-        return self._hold(Run([Key(key, tier), *key_list(also)], cost, True, ttl, run_id, task_id, request_id, meters))
+        keys, cost = [Key(key, tier), *key_list(also)], 0 if already_counted else cost
+        return self._hold(Run(keys, cost, True, ttl, run_id, task_id, request_id, meters, already_counted))
 
     def reserve(
         self,
@@ -179,13 +189,16 @@ class Sluice(_Client):
     @asynccontextmanager
     async def attach(self, detached: str, *, ttl: float = 30.0) -> AsyncIterator[Lease]:
         """Goes on with a run that another process has left by Lease.detach."""
-        engine = self._engines.get()
-        _, slots = await wait_for(engine.background.run(engine.leases.attach(detached, ttl)), _free_later(engine))
-        lease = Lease(engine, slots, "", Decision(allowed=True))
+        job = Attachment(self._engines.get(), detached, ttl)
+        try:
+            lease = Lease(job.engine, await wait_for(job.begin()), "", Decision(True))
+        except BaseException:
+            job.abandon()
+            raise
         try:
             yield lease
         finally:
-            await wait_for(lease._release())
+            await lease._end()
 
     async def usage(
         self, organizations: Iterable[Organization], *, timeout: float = USAGE_TIMEOUT, request_id: str = ""
@@ -208,26 +221,25 @@ class Sluice(_Client):
     async def close(self) -> None:
         """Frees all slots, waits up to a second for checks in flight, and ends the connections."""
         if (engine := self._engines.take()) is not None:
-            await wait_for(engine.background.run(engine.wind_down()))
-            engine.end()
+            await wait_for(engine.close())
 
     @asynccontextmanager
     async def _hold(self, run: Run) -> AsyncIterator[Lease]:
-        engine = self._engines.get()
-        job = Acquisition(engine, run, self._open)
-        slots: list[Slot] = []
-        with _abandoned_on_error(job):
+        job = Acquisition(self._engines.get(), run, self._open)
+        try:
             try:
                 answer, slots = await wait_for(job.begin())
                 decision = job.read(answer)
             except Undecided as error:
-                decision = self._pass(error, job)
-            lease = Lease(engine, slots, job.run_id, _require(decision, "run"))
+                decision, slots = self._pass(error, job), []
+            lease = Lease(job.engine, slots, job.run_id, _require(decision, "run"))
+        except BaseException:
+            job.abandon()
+            raise
         try:
             yield lease
         finally:
-            if slots:
-                await wait_for(lease._release())
+            await lease._end()
 
 
 class SyncSluice(_Client):
@@ -241,12 +253,16 @@ class SyncSluice(_Client):
 
         In the last case a client with fail="open" only logs that, so that the program starts during an outage too.
         """
+        engine = self._engines.get(ends_before_fork=True)
         try:
-            self._ping(timeout).result()
+            engine.background.wait(lambda: _ping(engine, timeout))
         except Overloaded:
             pass  # a node has answered
         except Undecided as error:
             self._pass(error)
+        finally:
+            if is_uwsgi_parent():
+                end_idle_engines()
 
     def require(
         self,
@@ -295,9 +311,11 @@ class SyncSluice(_Client):
         run_id: str = "",
         task_id: str = "",
         request_id: str = "",
+        already_counted: bool = False,
     ) -> AbstractContextManager[SyncLease]:
         """Holds one of the key's slots for a job: see Sluice.run."""
-        return self._hold(Run([Key(key, tier), *key_list(also)], cost, True, ttl, run_id, task_id, request_id, meters))
+        keys, cost = [Key(key, tier), *key_list(also)], 0 if already_counted else cost
+        return self._hold(Run(keys, cost, True, ttl, run_id, task_id, request_id, meters, already_counted))
 
     def reserve(
         self,
@@ -316,13 +334,8 @@ class SyncSluice(_Client):
     @contextmanager
     def attach(self, detached: str, *, ttl: float = 30.0) -> Iterator[SyncLease]:
         """Goes on with a run that another process has left by SyncLease.detach."""
-        engine = self._engines.get()
-        _, slots = engine.background.run(engine.leases.attach(detached, ttl)).result()
-        lease = SyncLease(engine, slots, "", Decision(allowed=True))
-        try:
-            yield lease
-        finally:
-            lease._release().result()
+        job = Attachment(self._engines.get(), detached, ttl)
+        yield from _held(job, lambda: SyncLease(job.engine, job.engine.background.wait(job.begin), "", Decision(True)))
 
     def usage(
         self, organizations: Iterable[Organization], *, timeout: float = USAGE_TIMEOUT, request_id: str = ""
@@ -330,50 +343,46 @@ class SyncSluice(_Client):
         """Reads how much of their limits organizations have used: see Sluice.usage."""
         reader = UsageReader(self._engines, organizations, timeout, request_id)
         with closing(reader.steps()) as steps:
-            for step in steps:
-                step.result()
+            try:
+                for step in steps:
+                    step.result()
+            except BaseException as error:
+                release_conditions(error)
+                raise
         return reader.results
 
     def close(self) -> None:
         """Frees all slots, waits up to a second for checks in flight, and ends the connections."""
         if (engine := self._engines.take()) is not None:
-            engine.background.run(engine.wind_down()).result()
-            engine.end()
+            engine.background.wait(engine.close)
 
     @contextmanager
     def _hold(self, run: Run) -> Iterator[SyncLease]:
-        engine = self._engines.get()
-        job = Acquisition(engine, run, self._open)
-        slots: list[Slot] = []
-        with _abandoned_on_error(job):
-            try:
-                answer, slots = job.begin().result()
-                decision = job.read(answer)
-            except Undecided as error:
-                decision = self._pass(error, job)
-            lease = SyncLease(engine, slots, job.run_id, _require(decision, "run"))
+        job = Acquisition(self._engines.get(), run, self._open)
+        yield from _held(job, lambda: self._acquire(job))
+
+    def _acquire(self, job: Acquisition) -> SyncLease:
+        try:
+            answer, slots = job.engine.background.wait(job.begin)
+            decision = job.read(answer)
+        except Undecided as error:
+            decision, slots = self._pass(error, job), []
+        return SyncLease(job.engine, slots, job.run_id, _require(decision, "run"))
+
+
+def _held(job: Acquisition | Attachment, take: Callable[[], SyncLease]) -> Iterator[SyncLease]:
+    """Yields the lease, and ends it even if a signal handler raises an exception somewhere in between."""
+    lease = None
+    try:
+        lease = take()
         try:
             yield lease
-        finally:
-            if slots:
-                lease._release().result()
-
-
-@contextmanager
-def _abandoned_on_error(job: Acquisition) -> Iterator[None]:
-    try:
-        yield
-    except BaseException:  # also a cancellation, or KeyboardInterrupt
-        job.abandon()
+        except BaseException as error:
+            # The garbage collector may close the generator, in a thread that the release depends on.
+            if not isinstance(error, GeneratorExit):
+                lease._end()
+            raise
+        lease._end()
+    except BaseException:
+        job.engine.background.call_soon(job.abandon if lease is None else lease._release)  # it may be repeated
         raise
-
-
-def _free_later(engine: Engine) -> Callable[[Future[Any]], None]:
-    """Returns a function that frees the leases of an `attach` whose caller does not wait for it any more."""
-
-    def free(attaching: Future[Any]) -> None:
-        if attaching.exception() is None:
-            _, slots = attaching.result()
-            engine.background.run(engine.leases.release(slots))
-
-    return lambda attaching: attaching.add_done_callback(free)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import math
 import os
-import random
 import re
 import time
 from collections.abc import Callable, Mapping
@@ -14,6 +13,7 @@ from typing import Protocol
 
 from .credentials import REQUEST_ID
 from .errors import AlreadyRunning, DeferredRequest, LimitReached, PromptTooLarge, SluiceError, Undecided
+from .host import rng
 from .outcome import Decision, Meter
 from .outcome import rate_limit_headers as rate_limit_headers
 
@@ -78,7 +78,7 @@ class Refusal:
         if isinstance(self.cause, Decision) and self.cause.reason == "lookup_pending":
             self.headers["Retry-After"] = "1"
         elif self.status == 503:  # at random, so that not all clients return at once
-            self.headers["Retry-After"] = str(random.randint(30, 60))
+            self.headers["Retry-After"] = str(rng.randint(30, 60))
         error = {"success": False, "error": self.code, "message": self.message}
         self.body = self.body or json.dumps(error, separators=(",", ":")).encode()
 

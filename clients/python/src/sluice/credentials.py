@@ -9,6 +9,8 @@ from dataclasses import dataclass
 
 import grpc
 
+from .host import opening_channel
+
 Path = str | os.PathLike[str]
 
 #: A request id that nodes and the API contract accept.
@@ -57,6 +59,7 @@ class Credentials:
         changed, self._pem = pem != self._pem, pem
         return changed
 
+    @opening_channel()
     def channel(self, address: str, options: list[tuple[str, str | int]], name: str = "") -> grpc.Channel:
         """Opens a channel. The certificate must have the name of the TLS options, or else `name`, or else the host."""
         if self.tls is None:

@@ -42,7 +42,7 @@ class DelayMonitor:
 
     def __init__(self, background: Background, has_calls: Callable[[], bool]) -> None:
         self.ticks = 0
-        self._loop = background.loop
+        self._background = background
         self._has_calls = has_calls
         self._lock = threading.Lock()  # guards what follows
         self._total = 0.0  # seconds of delay up to the last tick
@@ -59,7 +59,7 @@ class DelayMonitor:
             if self._ticked_at is not None:
                 return self._total_locked(now)
             self._ticked_at, self._cpu_time, total = now, time.process_time(), self._total
-        self._loop.call_soon_threadsafe(self._loop.call_at, now + _TICK, self._on_timer)
+        self._background.call_at(now + _TICK, self._on_timer)
         return total
 
     def total(self, now: float) -> float:
@@ -88,8 +88,8 @@ class DelayMonitor:
             return stays_on
 
     def _on_timer(self) -> None:
-        if self._tick(time.monotonic(), time.process_time()):
-            self._loop.call_later(_TICK, self._on_timer)
+        if self._tick(now := time.monotonic(), time.process_time()):
+            self._background.call_at(now + _TICK, self._on_timer)
 
     def _total_locked(self, now: float) -> float:
         elapsed = 0.0 if self._ticked_at is None else now - self._ticked_at

@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
-import asyncio
-import atexit
 import logging
 import os
 import re
-import threading
 import time
-from concurrent.futures import TimeoutError as NotInTime
+from concurrent.futures import Future
 
 from .background import Background
 from .credentials import Credentials
@@ -17,10 +14,13 @@ from .deadline import MAX_EXTENDED, Deadline
 from .denials import MAX_DENIED_KEYS, Denials
 from .denied_keys import DeniedKeys
 from .errors import Overloaded, SluiceError
+from .host import uses_gevent
 from .idempotency import IdempotencyKeys
 from .leases import Leases
 from .nodes import Nodes
+from .process import engines_lock, open_engines, require_grpc
 from .queues import Queues
+from .tasks import result_of, sleep
 from .waiting import WaitingRoom
 
 log = logging.getLogger("sluice")
@@ -30,9 +30,6 @@ _CONNECT_FOR = 1.0
 
 _LOG_EVERY = 10.0
 
-# How long gRPC's threads may take to end after its last connection.
-_GRPC_ENDS_WITHIN = 0.5
-
 # A single name may stand for several nodes, as a Service of Kubernetes does. With several connections one of them can
 # hang, and others are asked.
 _CONNECTIONS_TO_A_NAME = 3
@@ -40,22 +37,30 @@ _CONNECTIONS_TO_A_NAME = 3
 
 class Engine:
     def __init__(
-        self, addresses: list[str], credentials: Credentials, timeout: float, denied_keys: int, waits: bool
+        self,
+        addresses: list[str],
+        credentials: Credentials,
+        timeout: float,
+        denied_keys: int,
+        waits: bool,
+        target_only: bool,
     ) -> None:
+        self.pid = os.getpid()
+        self.uses_gevent = uses_gevent()
         self.born = time.monotonic()
         self.timeout = timeout
         self.background = Background()
-        self.nodes = Nodes(addresses, credentials, self.background)
+        self.nodes = Nodes(addresses, credentials, self.background, target_only)
         self.waiting_room = WaitingRoom(self.nodes) if waits else None
         self.queues = Queues(self.nodes.delays, self.background, self.waiting_room)
         self.denials = Denials(denied_keys)
         self.denied_keys = DeniedKeys(denied_keys, self.denials.hash)
         self.leases = Leases(self.nodes, self.background, self.denials, timeout, self.waiting_room)
         self.idempotency_keys = IdempotencyKeys()
-        self.ended = False
+        self._has_ended = False
         self._undecided = 0  # since the last line of the log
         self._log_at = 0.0
-        _engines.append(self)
+        open_engines.add(self)
 
     def note_undecided(self, error: SluiceError) -> None:
         """Notes that no node has decided a call, and logs that every ten seconds at most."""
@@ -76,19 +81,34 @@ class Engine:
         now = time.monotonic()
         return Deadline(self.nodes.delays, now, self.deadline() - now)
 
-    async def wind_down(self) -> None:
-        """Frees all slots, and lets the calls in flight get their decisions. Run it in the background thread."""
+    def is_usable(self) -> bool:
+        return not self._has_ended and self.pid == os.getpid()
+
+    def is_idle(self) -> bool:
+        return not self.nodes.calls and self.leases.idle()
+
+    def free_slots(self) -> Future[None]:
+        return self.background.run(self.leases.close())
+
+    def close(self) -> Future[None]:
+        """Frees all slots, lets the calls in flight get their decisions, and ends the engine."""
+        return self.background.run(self._close())
+
+    def end(self) -> Future[None]:
+        """Ends the connections and the thread."""
+        self._has_ended = True
+        return self.background.run(self._end())
+
+    async def _close(self) -> None:
         await self.leases.close()
         until = time.monotonic() + MAX_EXTENDED
         while self.nodes.calls and time.monotonic() < until:
-            await asyncio.sleep(0.005)
+            await sleep(0.005)
+        await result_of(self.end())
 
-    def end(self) -> None:
-        """Ends connections and the thread, once the leases are closed."""
-        self.ended = True
-        if self in _engines:
-            _engines.remove(self)
+    async def _end(self) -> None:
         self.nodes.close()
+        open_engines.discard(self)
         self.background.stop()
 
 
@@ -102,92 +122,39 @@ class Engines:
         timeout: float,
         denied_keys: int = MAX_DENIED_KEYS,
         waits: bool = False,
+        target_only: bool = False,
     ) -> None:
         self._addresses = addresses(target, credentials.tls is not None)
         self._credentials = credentials
         self._timeout = timeout
         self._denied_keys = denied_keys
         self._waits = waits
-        self._by_process: dict[int, Engine] = {}  # inherited ones stay, as gRPC must not end them here
+        self._target_only = target_only
+        self._engine: Engine | None = None
 
-    def get(self) -> Engine:
-        engine = self._by_process.get(_forks)
-        if engine is None or engine.ended:
-            with _lock:
-                engine = self._by_process.get(_forks)
-                if engine is None or engine.ended:
-                    if _grpc_is_broken:
-                        raise SluiceError(_BROKEN, "internal_error", "FAILED_PRECONDITION")
-                    engine = Engine(self._addresses, self._credentials, self._timeout, self._denied_keys, self._waits)
-                    self._by_process[_forks] = engine
+    def get(self, ends_before_fork: bool = False) -> Engine:
+        engine = self._engine
+        if engine is not None and engine.is_usable():
+            return engine
+        with engines_lock:
+            if (engine := self._engine) is None or not engine.is_usable():
+                require_grpc(ends_before_fork)
+                engine = self._engine = Engine(
+                    self._addresses, self._credentials, self._timeout, self._denied_keys, self._waits, self._target_only
+                )
+                try:  # only now, as starting a thread lets other greenlets run
+                    engine.background.start()
+                except BaseException:
+                    engine.background.stop()  # so that `end` gets a thread of its own
+                    engine.end()
+                    raise
         return engine
 
     def take(self) -> Engine | None:
         """Returns the engine of this process to end it. The next call makes another one."""
-        with _lock:
-            return self._by_process.pop(_forks, None)
-
-
-_BROKEN = (
-    "this process was forked while its parent asked the limiter or held a lease, so gRPC does not work here: "
-    'start it by "spawn", or set GRPC_ENABLE_FORK_SUPPORT=1 in the environment'
-)
-
-_lock = threading.RLock()  # guards that engines are made, and no process forks meanwhile
-_forks = 0  # between the first process and this one
-_grpc_is_broken = False
-_engines: list[Engine] = []  # of this process that have not ended
-
-
-def _before_fork() -> None:
-    """Ends the connections that nobody uses at this moment, as a child can use gRPC only if its parent does not."""
-    _lock.acquire()
-    idle = [engine for engine in _engines if not engine.nodes.calls and engine.leases.idle()]
-    if idle and not _grpc_can_fork():
-        for engine in idle:
-            engine.end()
-        until = time.monotonic() + _GRPC_ENDS_WITHIN
-        while _native_threads() > 0 and time.monotonic() < until:
-            time.sleep(0.005)
-
-
-def _after_fork_in_child() -> None:
-    global _forks, _grpc_is_broken
-    _forks += 1
-    _grpc_is_broken = _grpc_is_broken or bool(_engines) and not _grpc_can_fork()
-    _engines.clear()
-    _lock.release()
-
-
-# gRPC's own handlers for forks make one child in ten crash while a thread of the parent is inside gRPC. They are off if
-# this says so when gRPC is first used.
-os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "0")
-
-
-def _grpc_can_fork() -> bool:
-    return os.environ.get("GRPC_ENABLE_FORK_SUPPORT", "").lower() in ("1", "true", "yes")
-
-
-def _native_threads() -> int:
-    """Returns how many threads there are beside those of Python; 1 if the system does not say."""
-    try:
-        return len(os.listdir("/proc/self/task")) - threading.active_count()
-    except OSError:
-        return 1
-
-
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(before=_before_fork, after_in_parent=_lock.release, after_in_child=_after_fork_in_child)
-
-
-@atexit.register
-def _free_slots() -> None:
-    """Frees the slots of runs that the end of the process has interrupted."""
-    for closing in [engine.background.run(engine.leases.close()) for engine in _engines]:
-        try:
-            closing.result(timeout=4)
-        except NotInTime:
-            pass
+        with engines_lock:
+            engine, self._engine = self._engine, None
+        return engine if engine is not None and engine.is_usable() else None
 
 
 def addresses(target: str, tls: bool) -> list[str]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copyreg
 import re
 from typing import Any
 
@@ -9,6 +10,11 @@ import grpc
 from google.rpc import error_details_pb2, status_pb2
 
 from .outcome import Decision
+
+
+def _reduce(error: Exception) -> tuple[Any, ...]:
+    """Lets pickle and copy skip the constructor, whose arguments are not the exception's `args`."""
+    return copyreg.__newobj__, (type(error), *error.args), vars(error)  # type: ignore[attr-defined]
 
 
 class LimitReached(Exception):
@@ -21,6 +27,8 @@ class LimitReached(Exception):
         by = f" ({decision.denied_by})" if decision.denied_by else ""
         super().__init__(f"the limiter denied the {what}: {reason}{by}")
         self.decision = decision
+
+    __reduce__ = _reduce
 
 
 class PromptTooLarge(LimitReached):

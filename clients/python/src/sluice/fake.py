@@ -105,7 +105,10 @@ class _Limiter(Credentials):
 
     def _acquireall(self, request: pb.AcquireAllRequest) -> pb.AcquireAllResponse:
         checks = [pb.CheckRequest(key=run.key, cost=run.request_cost, meters=run.meters) for run in request.runs]
-        answer = self._checkall(pb.CheckAllRequest(checks=checks))
+        if any(run.HasField("request_cost") or run.meters or run.key in self.denied for run in request.runs):
+            answer = self._checkall(pb.CheckAllRequest(checks=checks))
+        else:
+            answer = pb.CheckAllResponse(allowed=True, decisions=[pb.Decision(allowed=True) for _ in checks])
         results = []
         for run, decision in zip(request.runs, answer.decisions):
             result = pb.AcquireResponse(granted=decision.allowed, decision=decision, exactness=pb.EXACTNESS_EXACT)

@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import asyncio
+import os
 import threading
 from collections.abc import Mapping
 from concurrent.futures import Future
 from types import MappingProxyType
 from typing import Any
 
-from .background import tell, wait_for
 from .decision import Decision, Meters, check_cost, check_meters
 from .engine import Engine
+from .host import setup_error
 from .leases import Slot
+from .loops import tell, wait_for, wait_out
 
 
 class _Lease:
@@ -76,6 +78,14 @@ class _Lease:
     def _release(self) -> Future[None]:
         return self._engine.background.run(self._engine.leases.release(self._slots))
 
+    def _is_held_here(self) -> bool:
+        """A child process can inherit a lease, but the lease stays its parent's."""
+        return bool(self._slots) and self._engine.pid == os.getpid()
+
+    def _check_process(self) -> None:
+        if self._engine.pid != os.getpid():
+            raise setup_error("the lease belongs to the parent process: call detach() there, and attach() here")
+
     def _detach(self) -> Future[str]:
         return self._engine.background.run(self._engine.leases.detach(self._slots))
 
@@ -93,7 +103,13 @@ class Lease(_Lease):
 
     async def detach(self) -> str:
         """Leaves the slot to a worker in another process, and returns the name by which that can `attach` it."""
+        self._check_process()
         return await wait_for(self._detach())
+
+    async def _end(self) -> None:
+        """Waits even if the caller is canceled, so that its retry finds the slot free."""
+        if self._is_held_here():
+            await wait_out(self._release())
 
 
 class SyncLease(_Lease):
@@ -108,4 +124,9 @@ class SyncLease(_Lease):
 
     def detach(self) -> str:
         """Leaves the slot to a worker in another process, and returns the name by which that can `attach` it."""
-        return self._detach().result()
+        self._check_process()
+        return self._engine.background.wait(self._detach)
+
+    def _end(self) -> None:
+        if self._is_held_here():
+            self._engine.background.wait(self._release)

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import time
 import uuid
-from collections.abc import Hashable, Iterable, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Sequence
 from concurrent.futures import Future, InvalidStateError
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
 from .batch import Batchable, add_to_batch
@@ -46,8 +47,19 @@ class Run:
     task_id: str
     request_id: str
     meters: Meters | None = None
-    #: The smallest reservations that will do, by the index of the key.
-    min_meters: Mapping[int, Meters] = field(default_factory=dict)
+    #: Keys without a cost of their own neither count a request, nor need room for one.
+    already_counted: bool = False
+
+
+class FlexibleMeters(dict[str, int]):
+    """Meters of which the key's leader may reserve less, down to `minimums`.
+
+    As meters, these pass through a subclass's `reserve` or `run`, which knows of no further argument.
+    """
+
+    def __init__(self, wanted: Meters, minimums: Meters) -> None:
+        super().__init__(wanted)
+        self.minimums = minimums
 
 
 class LimiterJob(Job):
@@ -210,6 +222,10 @@ class Acquisition(LimiterJob):
         self.run_id = run.run_id or uuid.uuid4().hex
         self._run = run
         self._ttl_ms = milliseconds(run.ttl)
+        meters = (run.meters if key.meters is None else key.meters for key in run.keys)
+        self._minimums = [each.minimums if isinstance(each, FlexibleMeters) else {} for each in meters]
+        # Remembered denials are about limits that such a run doesn't touch.
+        self._is_slot_only = run.already_counted and not any(r.cost or r.meters for r in self.requests)
         self._may_run = fails_open  # without a decision
         self._result: Future[tuple[Any, list[Slot]]] | None = None
 
@@ -237,12 +253,12 @@ class Acquisition(LimiterJob):
                 run_id=self.run_id,
                 task_id=self._run.task_id,
                 ttl_ms=self._ttl_ms,
-                request_cost=request.cost,
+                request_cost=None if self._run.already_counted and key.cost is None else request.cost,
                 meters=request.meters,
-                min_meters=self._run.min_meters.get(i),
+                min_meters=minimums,
                 without_slot=not self._run.slot,
             )
-            for i, request in enumerate(self.requests)
+            for key, request, minimums in zip(self._run.keys, self.requests, self._minimums)
         ]
         engine = self.engine
         call = engine.leases.acquire(runs, self._run.keys, self.deadline, self.request_id, lambda: self._may_run)
@@ -250,8 +266,14 @@ class Acquisition(LimiterJob):
 
     def signature(self) -> Hashable:
         # A run that the caller has named may be going on already, and then it is not denied.
-        minimums = tuple((i, *sorted(meters.items())) for i, meters in self._run.min_meters.items())
-        return super().signature(), self._run.slot, self._run.run_id, minimums
+        minimums = tuple(tuple(sorted(meters.items())) for meters in self._minimums)
+        return super().signature(), self._run.slot, self._run.run_id, self._run.already_counted, minimums
+
+    def remembered(self) -> Decision | None:
+        return None if self._is_slot_only else super().remembered()
+
+    def _note(self, decision: Decision) -> Decision:
+        return decision if self._is_slot_only and decision.allowed else super()._note(decision)
 
     def is_denial(self, result: Any) -> bool:
         return not result[0].granted
@@ -265,6 +287,28 @@ class Acquisition(LimiterJob):
         if isinstance(answer, pb.AcquireResponse):
             return self._note(read_grant(answer))
         return self._note(together([read_grant(r) for r in answer.results], answer.granted, _wait(answer)))
+
+
+class Attachment:
+    """Takes over the leases that another process has detached. Its result is their slots."""
+
+    def __init__(self, engine: Engine, detached: str, ttl: float) -> None:
+        self.engine = engine
+        self._attach = partial(engine.leases.attach, detached, ttl)
+        self._result: Future[list[Slot]] | None = None
+
+    def begin(self) -> Future[list[Slot]]:
+        self._result = self.engine.background.run(self._attach())
+        return self._result
+
+    def abandon(self) -> None:
+        """Frees the leases once they are attached, because the caller no longer waits for them."""
+        if self._result is not None:
+            self._result.add_done_callback(self._free)
+
+    def _free(self, result: Future[list[Slot]]) -> None:
+        if result.exception() is None:
+            self.engine.background.run(self.engine.leases.release(result.result()))
 
 
 def _wait(answer: Any) -> float | None:

@@ -6,9 +6,8 @@ and so on by Background.run.
 
 from __future__ import annotations
 
-import asyncio
 import logging
-import random
+import math
 import time
 from collections.abc import Callable, Coroutine, Sequence
 from concurrent.futures import Future
@@ -21,8 +20,10 @@ from .deadline import MAX_EXTENDED, Deadline
 from .decision import Key, check_text, require_meters
 from .denials import Denials
 from .errors import AlreadyRunning, Overloaded, SluiceError, Undecided, from_status, incomplete, undecided
+from .host import rng
 from .nodes import Nodes
 from .releases import FAILOVER_TIME, MAX_LEASE_EXTENSION, Release, Releases
+from .tasks import Task, result_of, sleep, until, until_all
 from .v1 import rate_limiter_pb2 as pb
 from .waiting import WaitingRoom
 
@@ -90,7 +91,7 @@ class Slot:
         self.failures = min(self.failures + 1, 16)
         self.error = error
         now = time.monotonic()
-        self.due = now + min(pause * random.uniform(0.8, 1.2), max((self.expires - now) / 2, self.ttl * _LAST_TRY))
+        self.due = now + min(pause * rng.uniform(0.8, 1.2), max((self.expires - now) / 2, self.ttl * _LAST_TRY))
 
 
 @dataclass(eq=False)
@@ -99,7 +100,8 @@ class _Orphan:
 
     attempt: int
     may_run: Callable[[], bool]  # whether the client lets the request run without a decision
-    busy: asyncio.Lock = field(default_factory=asyncio.Lock)  # held while it is being settled
+    trying: Future[bool] | None = None  # the last try to free it
+    pause: Future[None] = field(default_factory=Future)  # between two tries; closing the client ends it
     taken: bool = False  # by a new call for the same run
 
 
@@ -120,11 +122,11 @@ class Leases:
         self._releases = Releases(nodes, denials, timeout)
         self._slots: set[Slot] = set()
         self._orphans: dict[tuple[str, str], _Orphan] = {}
-        self._tasks: set[asyncio.Task[Any]] = set()  # that close waits for
-        self._renewing: asyncio.Task[None] | None = None
-        self._wake = asyncio.Event()
+        self._tasks: set[Task[Any]] = set()  # that close waits for
+        self._wake: Future[None] = Future()  # ends the renewing task's sleep
         self._sleeps_until = 0.0  # when the renewing task looks at the slots again by itself
-        self._closing = asyncio.Event()
+        self._is_closing = False
+        self._renewing = background.run(self._renew_all())
 
     async def acquire(
         self,
@@ -160,7 +162,7 @@ class Leases:
                 waiting_room=self._waiting_room,
                 partition=None if route is None else route.partition,
             )
-            answer = await asyncio.wrap_future(call.future)
+            answer = await result_of(call.future)
             results = [answer] if single else list(answer.results)
             if len(results) != len(runs) or not all(
                 r.exactness and (r.lease_id or not answer.granted) for r in results
@@ -201,7 +203,7 @@ class Leases:
             self._keep(slot)
         return answer, slots
 
-    async def attach(self, detached: str, ttl: float) -> tuple[None, list[Slot]]:
+    async def attach(self, detached: str, ttl: float) -> list[Slot]:
         """Renews the leases that another process has detached, and keeps them here."""
         check_text("/lease_id", detached, 8 * 129 + 6)
         milliseconds(ttl)
@@ -213,7 +215,7 @@ class Leases:
             raise error
         for slot in slots:
             self._keep(slot)
-        return None, slots
+        return slots
 
     async def release(self, slots: list[Slot]) -> None:
         """Frees the slots. It returns when that is done, or the timeout is over: then it goes on in the background."""
@@ -235,14 +237,15 @@ class Leases:
 
     async def close(self) -> None:
         """Frees all slots, waits for that for three seconds at most, and logs what stays unsettled."""
-        self._closing.set()
-        if self._renewing is not None:
-            self._renewing.cancel()
+        self._is_closing = True
+        self._renewing.stop()
+        for orphan in self._orphans.values():
+            orphan.pause.cancel()
         for slot in list(self._slots):
             self._end(slot)
-        if self._tasks:
-            await asyncio.wait(self._tasks, timeout=FAILOVER_TIME)
-        await self._releases.close(list(self._tasks))
+        await until_all(self._tasks, FAILOVER_TIME)
+        pending, self._tasks = self._tasks, set()
+        self._releases.close(pending)
 
     def _drop(self, slots: list[Slot]) -> None:
         for slot in slots:
@@ -258,13 +261,11 @@ class Leases:
 
     def _keep(self, slot: Slot) -> None:
         self._slots.add(slot)
-        if self._closing.is_set():
+        if self._is_closing:
             self._end(slot)
             return
         if min(slot.due, slot.expires) < self._sleeps_until:  # waking it costs a look at all slots
-            self._wake.set()
-        if self._renewing is None:
-            self._renewing = self._background.loop.create_task(self._renew_all())
+            self._wake.cancel()
 
     async def _renew_all(self) -> None:
         """Renews all slots in time, until the client is closed."""
@@ -273,7 +274,7 @@ class Leases:
                 await self._renew_next()
             except Exception:  # a fault of this package must not end the renewal of all leases
                 log.exception("could not renew leases")
-                await asyncio.sleep(1)
+                await sleep(1)
 
     async def _renew_next(self) -> None:
         """Waits until slots are due, or a new one is due earlier, and renews those that are due."""
@@ -282,14 +283,10 @@ class Leases:
             reason = slot.error or "it was not renewed in time"
             self._lose(slot, SluiceError(f"the lease has expired: {reason}", "gone", "FAILED_PRECONDITION"))
             slot.lapsed = True
-        next_at = min((min(s.due, s.expires) for s in self._slots), default=now + 3600)
+        next_at = min((min(s.due, s.expires) for s in self._slots), default=math.inf)
         if next_at > now:
-            self._wake.clear()
-            self._sleeps_until = next_at
-            try:
-                await asyncio.wait_for(self._wake.wait(), next_at - now)
-            except asyncio.TimeoutError:
-                pass
+            self._wake, self._sleeps_until = Future(), next_at
+            await until(self._wake, next_at - now)
             return
         due = [s for s in self._slots if s.due - s.ttl * _EARLY <= now][:_MAX_RENEWALS]
         shortest = min(s.expires - now for s in self._slots)
@@ -304,7 +301,7 @@ class Leases:
         )
         last: SluiceError | None = None
         try:
-            answer = await asyncio.wrap_future(Call(self._nodes, "Renew", request, deadline, once=True).future)
+            answer = await result_of(Call(self._nodes, "Renew", request, deadline, once=True).future)
             if len(answer.results) != len(slots):
                 raise incomplete("Renew")
         except SluiceError as error:
@@ -326,22 +323,21 @@ class Leases:
         if slot in self._slots:
             self._slots.remove(slot)
             slot.lost.set_result(error)
-            if not self._closing.is_set():
+            if not self._is_closing:
                 log.warning("the lease of run %s is lost: %s", slot.run_id or "of another process", error)
 
     # Release
 
     async def _release_all(self, slots: list[Slot], timeout: float) -> None:
         """Frees the slots, and waits for that for `timeout` seconds at most."""
-        if tasks := [self._spawn(self._release(slot)) for slot in slots]:
-            await asyncio.wait(tasks, timeout=timeout)
+        await until_all([self._spawn(self._release(slot)) for slot in slots], timeout)
 
     async def _release(self, slot: Slot) -> None:
         await self._releases.send(slot.release())
 
     async def _ask(self, method: str, request: Any, timeout: float) -> Any:
         deadline = Deadline(self._nodes.delays, time.monotonic(), timeout)
-        return await asyncio.wrap_future(Call(self._nodes, method, request, deadline).future)
+        return await result_of(Call(self._nodes, method, request, deadline).future)
 
     # Acquisitions whose answers were lost
 
@@ -350,12 +346,10 @@ class Leases:
         orphan = self._orphans.get((run.key, run.run_id))
         if orphan is None:
             return _new_attempt()
-        try:
-            await asyncio.wait_for(orphan.busy.acquire(), deadline.left(time.monotonic()))
-        except asyncio.TimeoutError:
-            raise undecided("the lease of an earlier call for this run is being released") from None
+        while orphan.trying is not None and not orphan.trying.done():
+            if not await until(orphan.trying, deadline.left(time.monotonic())):
+                raise undecided("the lease of an earlier call for this run is being released")
         orphan.taken = True
-        orphan.busy.release()
         self._forget(run, orphan)
         return orphan.attempt or _new_attempt()
 
@@ -383,15 +377,14 @@ class Leases:
             refunds = run.without_slot or run.meters or (run.request_cost and not orphan.may_run())
             if time.monotonic() >= expires + (MAX_LEASE_EXTENSION if refunds else 0):
                 break
-            try:
-                await asyncio.wait_for(self._closing.wait(), pause)
-                last = True
-            except asyncio.TimeoutError:
-                pause = min(2 * pause, _MAX_SETTLE_PAUSE)
-            async with orphan.busy:
-                if orphan.taken:
-                    return
-                free = await self._free_once(again, orphan, dict.fromkeys(run.meters, 0))
+            if not self._is_closing:
+                orphan.pause = Future()
+                await until(orphan.pause, pause)
+            last, pause = self._is_closing, min(2 * pause, _MAX_SETTLE_PAUSE)
+            if orphan.taken:
+                return
+            orphan.trying = self._spawn(self._free_once(again, orphan, dict.fromkeys(run.meters, 0)))
+            free = await result_of(orphan.trying)
         self._forget(run, orphan)
 
     async def _free_once(self, again: pb.AcquireRequest, orphan: _Orphan, meters: dict[str, int]) -> bool:
@@ -412,11 +405,16 @@ class Leases:
         if self._orphans.get((run.key, run.run_id)) is orphan:
             del self._orphans[run.key, run.run_id]
 
-    def _spawn(self, work: Coroutine[Any, Any, Any]) -> asyncio.Task[Any]:
-        task = self._background.loop.create_task(work)
+    def _spawn(self, work: Coroutine[Any, Any, Any]) -> Task[Any]:
+        task = self._background.run(work)
         self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
+        task.add_done_callback(lambda _: self._finish(task))
         return task
+
+    def _finish(self, task: Task[Any]) -> None:
+        self._tasks.discard(task)
+        if (error := task.exception()) is not None:
+            log.error("could not release a lease", exc_info=error)
 
 
 # The groups of leases in the text of a detached run, by Slot.group.
@@ -448,7 +446,7 @@ def _parse_detached(detached: str, ttl: float) -> list[Slot]:
 
 
 def _new_attempt() -> int:
-    return random.getrandbits(64) or 1
+    return rng.getrandbits(64) or 1
 
 
 def milliseconds(ttl: float) -> int:

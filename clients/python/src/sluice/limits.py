@@ -23,6 +23,8 @@ from .errors import SluiceError, Undecided, from_call, undecided
 
 log = logging.getLogger("sluice")
 
+_OPTIONS = ("timeout", "fail", "tls", "token_file", "target_only")
+
 
 class SluiceStorage(Storage, MovingWindowSupport):
     """Moving windows in the nodes of a URI such as sluice://a:7070,b:7070. Each call brings its limit.
@@ -43,8 +45,8 @@ class SluiceStorage(Storage, MovingWindowSupport):
         **options: Any,
     ) -> None:
         super().__init__(uri, wrap_exceptions=wrap_exceptions)
-        if unknown := ", ".join(sorted(options.keys() - {"timeout", "fail", "tls", "token_file"})):
-            raise TypeError(f"storage_options: remove {unknown}; Sluice has timeout, fail, tls and token_file")
+        if unknown := ", ".join(sorted(options.keys() - set(_OPTIONS))):
+            raise TypeError(f"storage_options: remove {unknown}; Sluice has {', '.join(_OPTIONS)}")
         self._limiter = SyncSluice(uri.partition("://")[2].rstrip("/"), **options)
         self._admin = admin
         self._admin_credentials = Credentials(admin_tls, admin_token_file)

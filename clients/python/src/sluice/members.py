@@ -8,28 +8,29 @@ credentials is never used, and a client that can reach only a load balancer stay
 from __future__ import annotations
 
 import ipaddress
-import threading
 import time
-from collections.abc import Callable, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any
-
-import grpc
 
 from .background import Background
 from .credentials import Credentials
 from .node import Node
 from .routes import Routes
-from .topology import choose, is_valid
+from .subscription import Subscription
+from .topology import choose
 from .v1.topology_pb2 import WatchResponse
 
 #: How long a connection that is no longer needed stays open for its calls in flight.
 CLOSE_AFTER = 5.0
 
-_WATCH_AGAIN_AFTER = 0.25
-_WATCH_REFUSED_FOR = 10.0  # a proxy doesn't pass the service on, or the token is wrong
-_REFUSALS = (grpc.StatusCode.UNIMPLEMENTED, grpc.StatusCode.UNAUTHENTICATED, grpc.StatusCode.PERMISSION_DENIED)
+_REFRESH_EVERY = 0.1
+_SEEDS_RESPOND_WITHIN = 1.0
+
+# How a member that was never reached is tried. The longest pause lets the nodes' alert about rejected callers end.
+_DIAL_FOR = 3.0
+_MIN_DIAL_PAUSE = 1.0
+_DIAL_PAUSE_FACTOR = 4
+_MAX_DIAL_PAUSE = 1800.0
 
 
 @dataclass(frozen=True)
@@ -58,7 +59,7 @@ class Cluster:
 
 
 class Members:
-    """Keeps `cluster` up to date. Its methods may be called from any thread.
+    """Keeps `cluster` up to date. Other threads may read that, but only the client's own thread calls the methods.
 
     `on_lost` is called when a node's subscription breaks, as it does when the node shuts down.
     """
@@ -69,137 +70,167 @@ class Members:
         credentials: Credentials,
         background: Background,
         on_lost: Callable[[Node], None],
+        target_only: bool,
     ) -> None:
         self.cluster = Cluster(seeds)
-        self._seeds = seeds
         self._credentials = credentials
         self._background = background
         self._on_lost = on_lost
-        self._lock = threading.RLock()  # guards what follows, and changes of `cluster`
-        self._found: dict[str, Node] = {}  # the members that aren't seeds, by address
+        self._target_only = target_only
+        self._started = time.monotonic()
+        self._seeds = [self._subscribe(seed) for seed in seeds]
+        self._others: dict[str, _Member] = {}  # the members that aren't seeds, by address
         self._leaving: set[Node] = set()  # former members that are still open
-        self._topologies: dict[Node, WatchResponse] = {}  # of open subscriptions, the oldest first
+        self._topology: WatchResponse | None = None  # it stays while no node sends one, as the seeds may be gone
         self._is_closed = False
 
-    def start(self) -> None:
-        for seed in self._seeds:
-            self._watch(seed)
+    def refresh(self) -> None:
+        """Connects in the background wherever that is due, and repeats this until the client is closed."""
+        if self._is_closed:
+            return
+        now = time.monotonic()
+        self._background.call_at(now + _REFRESH_EVERY, self.refresh)
+        self._dial(now)
+        for subscription in self._subscriptions():
+            subscription.refresh()
 
     def connected(self) -> list[Node]:
         """Returns all nodes that have a channel, except former members."""
-        with self._lock:
-            return [*self._seeds, *self._found.values()]
+        return [subscription.node for subscription in self._subscriptions()]
 
     def close(self) -> None:
-        with self._lock:
-            self._is_closed = True
-            nodes = [*self.connected(), *self._leaving]
-        for node in nodes:
+        self._is_closed = True
+        for node in [*self.connected(), *self._leaving]:
             node.close()
 
     def update(self) -> None:
         """Chooses the topology again. That of an avoided node may be out of date, so it is the last resort."""
-        with self._lock:
-            trusted = {node: topology for node, topology in self._topologies.items() if self._trusts(node, topology)}
-            fresh = [topology for node, topology in trusted.items() if not node.avoided] or list(trusted.values())
-            if self._is_closed:
-                return
-            if not fresh:  # the members stay connected, as the seeds may never come back
-                self.cluster = Cluster(self._seeds, routes=self.cluster.routes)
-                return
-            topology = choose(fresh)
-            added = self._connect_to(topology)
-            self.cluster = self._cluster_of(topology, all(t.api_revision >= 1 for t in trusted.values()))
-        for node in added:
-            self._watch(node)
+        if self._is_closed:
+            return
+        seeds = [seed.node for seed in self._seeds]
+        for member in self._others.values():
+            member.note_loss()
+        if not self._trusted():  # as after a restart of all nodes, there is no view to compare with
+            for member in self._others.values():
+                member.is_verified = member.was_reached
+        if not (trusted := self._trusted()):
+            self.cluster = Cluster(seeds, routes=self.cluster.routes)
+            return
+        fresh = [topology for node, topology in trusted.items() if not node.avoided]
+        topology = self._topology = choose(fresh or list(trusted.values()))
+        self._follow(topology)
+        self.cluster = _cluster_of(topology, self._trusted(), seeds, self.cluster.routes)
 
-    def _trusts(self, node: Node, topology: WatchResponse) -> bool:
-        """Reports whether a topology is about this cluster. The address of a former member may lead to another."""
-        routes = self.cluster.routes
-        return node in self._seeds or routes is not None and routes.routing_key == topology.routing_key
+    def _subscribe(self, node: Node) -> Subscription:
+        return Subscription(node, self._credentials, self._background, self.update, self._on_lost)
 
-    def _connect_to(self, topology: WatchResponse) -> list[Node]:
-        """Opens channels to new members and returns them. Those of former members are closed a little later."""
-        addresses = {member.address for member in topology.nodes} - {seed.address for seed in self._seeds}
-        for address in self._found.keys() - addresses:
-            self._retire(self._found.pop(address))
-        if len(topology.nodes) == 1:  # the client reaches that node already
+    def _subscriptions(self) -> list[Subscription]:
+        return [*self._seeds, *(member.subscription for member in self._others.values() if member.subscription)]
+
+    def _trusted(self) -> dict[Node, WatchResponse]:
+        """Returns the topologies that are about this cluster, the oldest first."""
+        key = None if self._topology is None else self._topology.routing_key
+        members = [member.subscription for member in self._others.values() if member.is_verified]
+        return {
+            each.node: each.topology
+            for each in sorted(filter(None, [*self._seeds, *members]), key=lambda each: each.changed_at)
+            if each.topology is not None and (each in self._seeds or each.topology.routing_key == key)
+        }
+
+    def _follow(self, topology: WatchResponse) -> None:
+        """Notes new members, verifies those that have responded, and retires former ones."""
+        addresses = {member.address for member in topology.nodes} - {seed.node.address for seed in self._seeds}
+        for address in self._others.keys() - addresses:
+            if (subscription := self._others.pop(address).subscription) is not None:
+                self._retire(subscription.node)
+        for address in addresses:
+            self._others.setdefault(address, _Member()).verify(topology)
+
+    def _dial(self, now: float) -> None:
+        addresses = self._addresses_to_dial(now)
+        for address, member in self._others.items():
+            member.hang_up_if_unreached(now)
+            if member.is_due(now) and address in addresses:
+                name = _expected_name(address, self._seeds[0].node.address)
+                member.connect(self._subscribe(Node(address, self._credentials, name)), now)
+
+    def _addresses_to_dial(self, now: float) -> list[str]:
+        topology = self._topology
+        if self._target_only or topology is None or len(topology.nodes) == 1:
             return []
-        added = [
-            Node(address, self._credentials, _expected_name(address, self._seeds[0].address))
-            for address in addresses - self._found.keys()
-        ]
-        self._found.update((node.address, node) for node in added)
-        return added
+        if topology.HasField("requires_tls") and topology.requires_tls != (self._credentials.tls is not None):
+            return []  # the target is a proxy that adds or removes TLS
+        # A target with several addresses lists nodes, perhaps by the only names that their certificates have.
+        is_list = len({seed.node.address for seed in self._seeds}) > 1
+        listed = {seed.name for seed in self._seeds} if is_list else set()
+        if "" in listed and now < self._started + _SEEDS_RESPOND_WITHIN:
+            return []
+        return [member.address for member in topology.nodes if member.name not in listed]
 
     def _retire(self, node: Node) -> None:
         def close() -> None:
             node.close()
-            with self._lock:
-                self._leaving.discard(node)
+            self._leaving.discard(node)
 
-        self._topologies.pop(node, None)
         self._leaving.add(node)
         self._background.call_at(time.monotonic() + CLOSE_AFTER, close)
 
-    def _cluster_of(self, topology: WatchResponse, is_upgraded: bool) -> Cluster:
-        reached = {
-            (own.answered_by, node.address): node
-            for node, own in self._topologies.items()
-            if own.routing_key == topology.routing_key
-        }
-        by_number = [None, *(reached.get((member.name, member.address)) for member in topology.nodes)]
-        members = [node for node in by_number if node is not None]
-        names = {member.name for member in topology.nodes if member.draining or member.set_aside}
-        routes, partitions = self.cluster.routes, len(topology.holders)
-        if routes is None or (routes.routing_key, routes.partitions) != (topology.routing_key, partitions):
-            routes = Routes(topology.routing_key, partitions)
-        return Cluster(
-            nodes=[*members, *(seed for seed in self._seeds if seed not in members)],
-            members=frozenset(members),
-            unwanted=frozenset(node for node in members if self._topologies[node].answered_by in names),
-            routes=routes,
-            leader_numbers=list(topology.holders),
-            by_number=by_number,
-            is_upgraded=is_upgraded,
-        )
 
-    def _watch(self, node: Node) -> None:
-        """Subscribes to a node's topology. Without such an open call, grpc would also start a thread for each call."""
-        try:
-            stream = node.watch(self._credentials.metadata(""))
-        except ValueError:  # the channel is closed
-            if not node.is_closed:  # and has just been replaced
-                self._watch_later(node, _WATCH_AGAIN_AFTER)
-            return
-        if stream is not None:
-            threading.Thread(target=self._follow, args=(node, stream), name="sluice-topology", daemon=True).start()
+class _Member:
+    """The address that a member advertises. Until that has led to this cluster, it is tried less and less often."""
 
-    def _follow(self, node: Node, stream: Any) -> None:
-        was_accepted = False
-        with suppress(grpc.RpcError):
-            for topology in stream:
-                was_accepted = True
-                self._set_topology(node, topology if is_valid(topology) else None)
-        if node.is_closed:
-            return
-        if was_accepted and stream.code() is grpc.StatusCode.UNAUTHENTICATED:
-            self._watch(node)  # the stream's token was removed, but the file may have a newer one
-            return
-        self._set_topology(node, None)
-        if stream.code() is grpc.StatusCode.UNAVAILABLE:
-            self._on_lost(node)
-        self._watch_later(node, _WATCH_REFUSED_FOR if stream.code() in _REFUSALS else _WATCH_AGAIN_AFTER)
+    def __init__(self) -> None:
+        self.subscription: Subscription | None = None
+        self.is_verified = False  # for the present subscription
+        self.was_reached = False
+        self._until = 0.0  # the end of the present try or pause
+        self._pause = _MIN_DIAL_PAUSE
 
-    def _watch_later(self, node: Node, pause: float) -> None:
-        self._background.call_at(time.monotonic() + pause, lambda: self._watch(node))
+    def is_due(self, now: float) -> bool:
+        return self.subscription is None and now >= self._until
 
-    def _set_topology(self, node: Node, topology: WatchResponse | None) -> None:
-        with self._lock:
-            self._topologies.pop(node, None)
-            if topology is not None and node not in self._leaving:
-                self._topologies[node] = topology
-        self.update()
+    def connect(self, subscription: Subscription, now: float) -> None:
+        self.subscription, self._until = subscription, now + _DIAL_FOR
+
+    def verify(self, topology: WatchResponse) -> None:
+        """Compares views, which differ even between two clusters with the same key and the same node names."""
+        if self.subscription is not None and (own := self.subscription.topology) is not None:
+            self.is_verified |= (own.routing_key, own.view_id) == (topology.routing_key, topology.view_id)
+            self.was_reached |= self.is_verified
+
+    def note_loss(self) -> None:
+        if self.subscription is not None and self.subscription.topology is None:
+            self.is_verified = False
+
+    def hang_up_if_unreached(self, now: float) -> None:
+        if self.subscription is not None and not self.was_reached and now >= self._until:
+            self.subscription.node.close()
+            self.subscription, self._until = None, now + self._pause
+            self._pause = min(_DIAL_PAUSE_FACTOR * self._pause, _MAX_DIAL_PAUSE)
+
+
+def _cluster_of(
+    topology: WatchResponse, trusted: Mapping[Node, WatchResponse], seeds: Sequence[Node], routes: Routes | None
+) -> Cluster:
+    """A member that can't be reached at its own address may still be reached through a seed."""
+    names = {node: own.answered_by for node, own in trusted.items() if own.routing_key == topology.routing_key}
+    direct = {(name, node.address): node for node, name in names.items()}
+    by_seed = {names[seed]: seed for seed in seeds if seed in names}
+    by_number = [None, *(direct.get((each.name, each.address)) or by_seed.get(each.name) for each in topology.nodes)]
+    members = [node for node in by_number if node is not None]
+    unwanted = {member.name for member in topology.nodes if member.draining or member.set_aside}
+    partitions = len(topology.holders)
+    if routes is None or (routes.routing_key, routes.partitions) != (topology.routing_key, partitions):
+        routes = Routes(topology.routing_key, partitions)
+    return Cluster(
+        nodes=[*members, *(seed for seed in seeds if seed not in members)],
+        members=frozenset(members),
+        unwanted=frozenset(node for node in members if names[node] in unwanted),
+        routes=routes,
+        leader_numbers=list(topology.holders),
+        by_number=by_number,
+        is_upgraded=all(own.api_revision >= 1 for own in trusted.values()),
+    )
 
 
 def _expected_name(member: str, seed: str) -> str:

@@ -9,6 +9,8 @@ from contextlib import suppress
 from operator import methodcaller
 from typing import Any
 
+import grpc
+
 from .credentials import Credentials
 from .v1 import liveness_pb2, topology_pb2, usage_pb2
 from .v1 import rate_limiter_pb2 as pb
@@ -16,6 +18,7 @@ from .v1 import rate_limiter_pb2 as pb
 Metadata = Sequence[tuple[str, str]]
 
 _PROBE_TIMEOUT = 1.0
+_READY = grpc.ChannelConnectivity.READY.value[0]
 
 _OPTIONS: list[tuple[str, str | int]] = [
     # Nodes end connections that ping more often.
@@ -28,7 +31,7 @@ _OPTIONS: list[tuple[str, str | int]] = [
     ("grpc.min_reconnect_backoff_ms", 1_000),
     ("grpc.max_reconnect_backoff_ms", 1_000),
     ("grpc.dns_min_time_between_resolutions_ms", 1_000),
-    # Each connection to a name goes to one of its addresses at random, and stays open while nobody asks.
+    # Each connection to a name goes to one of its addresses at random.
     ("grpc.service_config", '{"loadBalancingConfig":[{"pick_first":{"shuffleAddressList":true}}]}'),
     ("grpc.use_local_subchannel_pool", 1),
     ("grpc.client_idle_timeout_ms", 2**31 - 1),
@@ -71,11 +74,13 @@ class Node:
         self.confirmed_at = -math.inf  # it said in response to a ping that slow calls should wait
         self.pings_paused_until = -math.inf
         self.is_closed = False
+        self.was_disconnected = False  # set by is_connected
         self._name = name
         self.connect(credentials)
 
     def connect(self, credentials: Credentials) -> None:
         self.channel: Any = credentials.channel(self.address, _OPTIONS, self._name)
+        self._bare: Any = _without_interceptors(self.channel)
         self._methods: dict[str, Any] = {
             name: self.channel.unary_unary(
                 f"/sluice.v1.{_SERVICES.get(name, 'RateLimiterService')}/{name}",
@@ -89,6 +94,21 @@ class Node:
         self.is_closed = True
         self.channel.close()
 
+    def is_connected(self) -> bool:
+        """Reports whether a call can be sent without a handshake. An idle channel starts to connect.
+
+        grpcio's public API for this needs a thread for each channel, and blocks when the channel is closed.
+        """
+        try:
+            is_ready: bool = self._bare._channel.check_connectivity_state(True) == _READY
+        except AttributeError:
+            return True
+        except ValueError:  # the channel is closed
+            return False
+        if not is_ready:
+            self.was_disconnected = True
+        return is_ready
+
     def ask(self, method: str, request: Any, timeout: float, metadata: Metadata) -> Any:
         """Begins a call and returns it as grpc has it: a future, a context and perhaps an error."""
         return self._methods[method].future(request, timeout=timeout, metadata=metadata)
@@ -97,19 +117,26 @@ class Node:
         """Makes a call in this thread, and returns the response. Raises grpc.RpcError."""
         return self._methods[method](request, timeout=timeout, metadata=metadata)
 
-    def watch(self, metadata: Metadata) -> Any:
+    def watch(self, metadata: Metadata, timeout: float | None) -> Any:
         """Subscribes to the node's topology as soon as it is connected, and returns the stream."""
-        method = self.channel.unary_stream(
+        method = self._bare.unary_stream(
             "/sluice.v1.TopologyService/Watch", response_deserializer=topology_pb2.WatchResponse.FromString
         )
-        return method(b"", metadata=metadata, wait_for_ready=True)
+        return method(b"", timeout=timeout, metadata=metadata, wait_for_ready=True)
 
     def check_health(self, on_end: Callable[[Any], None]) -> None:
         """Starts a health check, unless the channel is closed."""
         with suppress(ValueError):
-            check = self.channel.unary_unary("/grpc.health.v1.Health/Check")
+            check = self._bare.unary_unary("/grpc.health.v1.Health/Check")
             check.future(b"", timeout=_PROBE_TIMEOUT).add_done_callback(on_end)
 
     def note_answer(self) -> None:
         self.answered_at = time.monotonic()
         self.misses = 0
+
+
+def _without_interceptors(channel: Any) -> Any:
+    """Returns the channel that a tracing library has wrapped. Its streams would be endless spans, and lack `cancel`."""
+    while isinstance(inner := getattr(channel, "_channel", None), grpc.Channel):
+        channel = inner
+    return channel

@@ -30,7 +30,9 @@ _SILENT = (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED)
 class Nodes:
     """The nodes that a target names, and the members of their cluster. Its methods may be called from any thread."""
 
-    def __init__(self, addresses: list[str], credentials: Credentials, background: Background) -> None:
+    def __init__(
+        self, addresses: list[str], credentials: Credentials, background: Background, target_only: bool = False
+    ) -> None:
         self.credentials = credentials
         self.background = background
         self.calls: set[object] = set()  # that are under way
@@ -38,10 +40,13 @@ class Nodes:
         self.retry_budget = RetryBudget()
         self.decided_at = 0.0  # when a call was last answered, and not only a probe
         self._turns = itertools.count()
-        self._lock = threading.Lock()  # guards changes of Node.avoided, and new connections
+        self._lock = threading.Lock()  # guards changes of Node.avoided
         seeds = [Node(address, credentials) for address in addresses]
-        self.members = Members(seeds, credentials, background, self.avoid)
-        self.members.start()
+        self.members = Members(seeds, credentials, background, self.avoid, target_only)
+        background.call_soon(lambda: self._start(seeds))
+
+    def _start(self, seeds: list[Node]) -> None:
+        self.members.refresh()
         for seed in seeds:  # the first call of each finds a connection
             self._probe(seed)
             if len(seeds) > 1:
@@ -60,7 +65,7 @@ class Nodes:
         """Returns the leader of a partition if it is known, reachable and healthy."""
         cluster = self.members.cluster
         node = cluster.leader(partition)
-        return None if node is None or node.avoided or node in cluster.unwanted else node
+        return None if node is None or node.avoided or node in cluster.unwanted or not node.is_connected() else node
 
     def pick(self, excluded: Container[Node], partition: int | None = None) -> Node | None:
         """Returns the partition's leader, or else the best nodes in turn. None: all are excluded."""
@@ -70,8 +75,10 @@ class Nodes:
         cluster = self.members.cluster
         candidates = [node for node in cluster.nodes if node not in excluded]
         healthy = [node for node in candidates if not node.avoided and node not in cluster.unwanted]
+        connected = [node for node in healthy if node.is_connected()]
         best = (
-            [node for node in healthy if node in cluster.members]  # a seed can lead to any member, even a sick one
+            [node for node in connected if node in cluster.members]  # a seed can lead to any member, even a sick one
+            or connected
             or healthy
             or [node for node in candidates if not node.unreachable]
             or candidates
@@ -81,7 +88,7 @@ class Nodes:
     def refresh_credentials(self) -> None:
         """Picks up a replaced token or certificate."""
         if self.credentials.refresh():
-            self._connect_again()
+            self.background.call_soon(self._connect_again)
 
     def note_decision(self, node: Node, sent_at: float) -> None:
         """Notes that the node has responded to a call, and not only to a probe."""
@@ -110,7 +117,7 @@ class Nodes:
             changed, node.avoided = node.avoided != avoided, avoided
         if changed:
             node.is_quick = False
-            self.members.update()
+            self.background.call_soon(self.members.update)
         return changed
 
     def _probe(self, node: Node) -> None:
@@ -155,11 +162,10 @@ class Nodes:
 
     def _connect_again(self) -> None:
         """Makes new connections with new certificates. The old ones stay open for the calls under way."""
-        nodes = self.members.connected()
-        with self._lock:
-            old = [node.channel for node in nodes]
-            for node in nodes:
-                node.connect(self.credentials)
+        nodes = [node for node in self.members.connected() if not node.is_closed]
+        old = [node.channel for node in nodes]
+        for node in nodes:
+            node.connect(self.credentials)
         self._after(CLOSE_AFTER, lambda: [channel.close() for channel in old])
 
 

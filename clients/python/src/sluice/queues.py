@@ -52,6 +52,8 @@ class Job(ABC):
     """A check, a run or a reservation, as a queue sees it."""
 
     deadline: Deadline
+    #: The queue in which the call has a place, as it is in flight.
+    place: Queue | None = None
 
     @abstractmethod
     def send(self) -> Future[Any]:
@@ -120,24 +122,26 @@ class Queues:
                 self._review_later(queue)
                 return waiter.future
             queue.in_flight += 1
+            job.place = queue
         sent = _send(job)
-        self.leave_after(queue, job, sent)
+        self.leave_after(job, sent)
         return sent
 
-    def enter(self, keys: Hashable) -> Queue | None:
+    def enter(self, keys: Hashable, job: Job) -> bool:
         """Takes a place for a call that the caller sends itself, unless it would have to wait.
 
-        The caller must then call `leave` or `leave_after`.
+        Returns whether it did. The caller must then call `leave` or `leave_after`.
         """
         with self._lock:
             queue = self._queue_of(keys)
             if queue.waiting or queue.in_flight >= queue.max_in_flight:
-                return None
+                return False
             queue.in_flight += 1
-            return queue
+            job.place = queue
+            return True
 
-    def leave_after(self, queue: Queue, job: Job, sent: Future[Any]) -> None:
-        sent.add_done_callback(lambda _: self.leave(queue, job, _result_of(sent)))
+    def leave_after(self, job: Job, sent: Future[Any]) -> None:
+        sent.add_done_callback(lambda _: self.leave(job, _result_of(sent)))
 
     def _queue_of(self, keys: Hashable) -> Queue:
         """The lock must be held."""
@@ -172,8 +176,10 @@ class Queues:
             self._room.admit_queued(deadline, waiter.future)
         return deadline.left(now) <= 0
 
-    def leave(self, queue: Queue, job: Job, result: Any) -> None:
+    def leave(self, job: Job, result: Any) -> None:
         """Gives the place of a call that has ended to those that wait. `result` is None if it got no response."""
+        if (queue := job.place) is None:
+            return
         queue.answered = result is not None
         if result is not None:
             now = self._answered_at = time.monotonic()
@@ -182,7 +188,10 @@ class Queues:
             if queue.waiting:
                 queue.since_answer = Stopwatch(self._delays, now)
         with self._lock:
+            if job.place is None:  # a blocked caller leaves too, as soon as it has its result
+                return
             queue.in_flight -= 1
+            job.place = None
             if queue.draining:  # also keeps calls that end at once from recursing
                 return
             if not queue.waiting:
@@ -223,6 +232,7 @@ class Queues:
             silence = undecided(_NO_ANSWER, "DEADLINE_EXCEEDED")
             self._fail(waiter, KeyBusy(_TIME_RAN_OUT) if queue.answered else silence)
             return False
+        job.place = queue
         sent = _send(job)
         waiter.future.add_done_callback(lambda future: sent.cancel() if future.cancelled() else None)
         sent.add_done_callback(lambda _: self._deliver(queue, waiter, sent, now))
@@ -240,7 +250,7 @@ class Queues:
             waiter.future.cancel()
         else:
             self._fail(waiter, sent.exception())
-        self.leave(queue, waiter.job, result)
+        self.leave(waiter.job, result)
 
     def _fail(self, waiter: _Waiter, error: BaseException | None) -> None:
         # Responses in the first half of the wait don't count: an outage may have begun since.

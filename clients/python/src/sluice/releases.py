@@ -8,20 +8,22 @@ Nodes settle a lease only once, so a release whose response was lost is safe to 
 
 from __future__ import annotations
 
-import asyncio
 import logging
-import random
 import time
 from collections import deque
 from collections.abc import Collection
+from concurrent.futures import Future
 from dataclasses import dataclass
 from typing import Any
 
+from .background import Background
 from .call import Call
 from .deadline import Deadline
 from .denials import REQUESTS, Denials
 from .errors import SluiceError, Undecided
+from .host import rng
 from .nodes import Nodes
+from .tasks import Task, result_of, sleep, until
 from .v1 import rate_limiter_pb2 as pb
 
 log = logging.getLogger("sluice")
@@ -66,8 +68,8 @@ class Releases:
         self._denials = denials
         self._timeout = timeout
         self._gate = _RetryGate()
-        self._unsettled = _FailureLog(_NOT_SETTLED)
-        self._unreleased = _FailureLog(_NOT_RELEASED)
+        self._unsettled = _FailureLog(_NOT_SETTLED, nodes.background)
+        self._unreleased = _FailureLog(_NOT_RELEASED, nodes.background)
         self._closed = False
 
     async def send(self, release: Release) -> None:
@@ -85,7 +87,7 @@ class Releases:
         deadline = Deadline(self._nodes.delays, time.monotonic(), timeout)
         call = Call(self._nodes, "Release", request, deadline, once=once, partition=release.partition)
         try:
-            answer = await asyncio.wrap_future(call.future)
+            answer = await result_of(call.future)
         except SluiceError as error:
             if error.status == "INVALID_ARGUMENT" and request.meters:  # the slot must come free all the same
                 log.error("the meters of run %s are not settled, so its reservation counts: %s", release.run_id, error)
@@ -100,14 +102,13 @@ class Releases:
             self._unsettled.add(release.run_id, "the lease had ended, so its cost does not count")
         return None
 
-    async def close(self, pending: Collection[asyncio.Task[Any]]) -> None:
-        """Cancels the tasks, and logs what stays unsettled or unreleased. Later releases are not retried."""
+    def close(self, pending: Collection[Task[Any]]) -> None:
+        """Stops the tasks, and logs what stays unsettled or unreleased. Later releases are not retried."""
         self._closed = True
         self._unsettled.hold()
         self._unreleased.hold()
         for task in pending:
-            task.cancel()
-        await asyncio.gather(*pending, return_exceptions=True)
+            task.stop()
         self._unsettled.flush()
         self._unreleased.flush()
 
@@ -116,7 +117,7 @@ class Releases:
         expired = begun + release.ttl + MAX_LEASE_EXTENSION
         error = await self.try_once(release, self._timeout)
         if isinstance(error, Undecided):
-            await asyncio.sleep(_pause(0))
+            await sleep(_pause(0))
         while isinstance(error, Undecided) and not self._closed and not self._gate.is_full():
             await self._gate.enter(urgent=time.monotonic() - begun < FAILOVER_TIME)
             try:
@@ -124,7 +125,7 @@ class Releases:
                     break
                 error = await self.try_once(release, max(self._timeout, _RETRY_TIMEOUT), once=True)
                 if isinstance(error, Undecided):
-                    await asyncio.sleep(_pause(time.monotonic() - begun))
+                    await sleep(_pause(time.monotonic() - begun))
             finally:
                 self._gate.leave()
         return error
@@ -132,15 +133,15 @@ class Releases:
 
 def _pause(age: float) -> float:
     """Returns the pause for a release that has been failing for `age` seconds. So pauses double up to their cap."""
-    return min(max(age, _MIN_PAUSE), _MAX_PAUSE) * random.uniform(0.5, 1)
+    return min(max(age, _MIN_PAUSE), _MAX_PAUSE) * rng.uniform(0.5, 1)
 
 
 class _RetryGate:
-    """Lets failed releases take turns. Only the end of the client may cancel `enter`, as that can lose a turn."""
+    """Lets failed releases take turns. Only the end of the client may stop `enter`, as that can lose a turn."""
 
     def __init__(self) -> None:
         self._retrying = 0
-        self._waiting: deque[asyncio.Future[None]] = deque()
+        self._waiting: deque[Future[None]] = deque()
 
     def is_full(self) -> bool:
         return len(self._waiting) >= _MAX_WAITING
@@ -149,43 +150,41 @@ class _RetryGate:
         if self._retrying < _MAX_RETRYING:
             self._retrying += 1
             return
-        turn: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        turn: Future[None] = Future()
         (self._waiting.appendleft if urgent else self._waiting.append)(turn)
-        await turn
+        await until(turn)
 
     def leave(self) -> None:
-        while self._waiting:
-            turn = self._waiting.popleft()
-            if not turn.cancelled():
-                turn.set_result(None)
-                return
-        self._retrying -= 1
+        if self._waiting:
+            self._waiting.popleft().set_result(None)
+        else:
+            self._retrying -= 1
 
 
 class _FailureLog:
     """Logs the first failure at once, and sums up those that follow."""
 
-    def __init__(self, message: str) -> None:
+    def __init__(self, message: str, background: Background) -> None:
+        self._background = background
         self._message = message
         self._count = 0  # since the last line
         self._last: tuple[str, object] = ("", "")
-        self._pause: asyncio.TimerHandle | None = None  # until the next line may be written
+        self._is_holding = False
 
     def add(self, run_id: str, reason: object) -> None:
         self._count += 1
         self._last = (run_id or "of another process", reason)
-        if self._pause is None:
+        if not self._is_holding:
             self.flush()
 
     def hold(self) -> None:
         """Keeps further failures for the next line."""
-        if self._pause is None:
-            self._pause = asyncio.get_running_loop().call_later(_LOG_EVERY, self.flush)
+        if not self._is_holding:
+            self._is_holding = True
+            self._background.call_at(time.monotonic() + _LOG_EVERY, self.flush)
 
     def flush(self) -> None:
-        if self._pause is not None:
-            self._pause.cancel()
-            self._pause = None
+        self._is_holding = False
         if self._count:
             log.warning(self._message, self._count, *self._last)
             self._count = 0

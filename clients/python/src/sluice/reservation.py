@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import logging
-import random
 from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager, AsyncExitStack
 from dataclasses import replace
@@ -13,12 +12,12 @@ from .decision import Decision, Key, Meter, Meters
 from .errors import LimitReached, PromptTooLarge, SluiceError, Undecided
 from .estimate import Need
 from .held import Lease
-from .jobs import Run
+from .host import rng
+from .jobs import FlexibleMeters
 
 log = logging.getLogger("sluice")
 
 _MAX_ASKS = 4
-_TTL = 30.0  # seconds
 
 
 class Reservation:
@@ -108,14 +107,17 @@ class Reservation:
         return self._lease.decision
 
     def _hold(self, need: Need) -> AbstractAsyncContextManager[Lease]:
+        def meters_of(tokens: int) -> Meters:
+            return FlexibleMeters({**self._meters, self._meter: tokens}, {self._meter: need.prompt})
+
         first, *also = (
-            replace(key, meters={**self._meters, self._meter: self.amounts[i]}) if i in self.amounts else key
+            replace(key, meters=meters_of(self.amounts[i])) if i in self.amounts else key
             for i, key in enumerate(self._keys)
         )
-        keys = [Key(first.key, first.tier), *also]
-        minimums = {i: {self._meter: need.prompt} for i in self.amounts}
-        run = Run(keys, self._cost, self._run, _TTL, "", "", self._request_id, first.meters, minimums)
-        return self._limiter._hold(run)
+        hold = self._limiter.run if self._run else self._limiter.reserve
+        return hold(
+            first.key, tier=first.tier, cost=self._cost, meters=first.meters, also=also, request_id=self._request_id
+        )
 
     async def _give_back(self) -> None:
         if (lease := self._lease) is not None:
@@ -143,7 +145,7 @@ class Reservation:
 
     def _with_early_retry(self, decision: Decision, need: Need) -> Decision:
         """Shortens the wait to 10 to 20 s if only reservations are in the way, as most of those come back soon."""
-        soon = random.uniform(10, 20)
+        soon = rng.uniform(10, 20)
 
         def wait_of(key: Key, own: Decision) -> float:
             state = own.meters.get(self._meter, Meter())

@@ -6,11 +6,11 @@ the right partition in its response. A wrong partition costs one more hop betwee
 
 from __future__ import annotations
 
-import random
 import struct
 from array import array
 from collections.abc import Sequence
 
+from .host import rng
 from .siphash import siphash, siphash_all
 from .v1 import rate_limiter_pb2 as pb
 
@@ -63,7 +63,7 @@ class Routes:
             entry = self._entries[index]
             if not entry or entry >> 16 == tag:
                 return Route(self, index, tag, entry & 0xFFFF, entry != 0)
-        return Route(self, first + random.randrange(_WAYS), tag, 0, False)
+        return Route(self, first + rng.randrange(_WAYS), tag, 0, False)
 
     def store(self, route: Route) -> None:
         self._entries[route.index] = route.tag << 16 | route.partition

@@ -16,7 +16,6 @@ from .burst import Burst, wake
 from .deadline import Deadline
 from .engine import Engine
 from .jobs import Check
-from .queues import Queue
 from .tries import Try
 
 # While other checks are in flight, new ones let the loop run a few more turns, but never sleep. Callers that are about
@@ -31,7 +30,6 @@ class LoopCheck(Check):
     """A check that needs neither a future nor a deadline of its own, as long as it has room and its batch is quick."""
 
     _waiter: asyncio.Future[None]
-    _queue: Queue  # in which it has a place, while it is in a batch
     _result: Any = None
     _future: Future[Any] | None = None
 
@@ -54,8 +52,8 @@ class LoopCheck(Check):
     def start(self, burst: Burst, deadline: Deadline) -> None:
         if self._waiter.cancelled():
             return
-        if len(self.keys) == 1 and (queue := self.engine.queues.enter(self.keys)) is not None:
-            self._queue, self.deadline, self.begun = queue, deadline, deadline.begun
+        if len(self.keys) == 1 and self.engine.queues.enter(self.keys, self):
+            self.deadline, self.begun = deadline, deadline.begun
             self.prepare()
             self.join_batch(burst, self)
             return
@@ -66,13 +64,13 @@ class LoopCheck(Check):
 
     def succeed(self, result: Any) -> None:
         self._result = result
-        self.engine.queues.leave(self._queue, self, result)
+        self.engine.queues.leave(self, result)
         wake(self._waiter)
 
     def continue_alone(self, first: Try | None) -> None:
         self.deadline = copy.copy(self.deadline)
         future: Future[Any] = Future()
-        self.engine.queues.leave_after(self._queue, self, future)
+        self.engine.queues.leave_after(self, future)
         self._await(future)
         self.call_into(future, first)
 

@@ -6,7 +6,6 @@ It doesn't use Call, because Call updates the health of nodes, and a slow report
 from __future__ import annotations
 
 import itertools
-import random
 import re
 import time
 from collections.abc import Generator, Iterable, Mapping
@@ -18,6 +17,7 @@ import grpc
 from .call import never_sent
 from .engine import Engines
 from .errors import SluiceError, Undecided, from_call, from_status, incomplete, undecided
+from .host import rng
 from .node import Node
 from .nodes import Nodes
 from .organization import Organization, id_of, to_message
@@ -77,7 +77,7 @@ class UsageReader:
         nodes = self._engines.get().nodes
         nodes.refresh_credentials()
         end = time.monotonic() + self._timeout
-        candidates = sorted(nodes.all, key=lambda node: (node.avoided, node is not self._last, random.random()))
+        candidates = sorted(nodes.all, key=lambda node: (node.avoided, node is not self._last, rng.random()))
         unreadable: pb.UsageResponse | None = None  # is returned unless another node does better
         failures: list[SluiceError] = []
         for node in candidates:

@@ -7,7 +7,6 @@ worthwhile if it is neither overloaded nor cut off, and all members recognize id
 from __future__ import annotations
 
 import math
-import random
 import threading
 import time
 from concurrent.futures import Future
@@ -17,6 +16,7 @@ from typing import Any
 import grpc
 
 from .deadline import Deadline
+from .host import rng
 from .node import Node
 from .nodes import Nodes
 from .v1 import liveness_pb2
@@ -60,7 +60,7 @@ class Liveness:
             if now < self._pinged_at + _PING_INTERVAL or self.confirmed_by(since):
                 return
             idle = [node for node in self._nodes.all if node not in self._in_flight and now >= node.pings_paused_until]
-            chosen = sorted(idle, key=lambda node: (node.avoided, random.random()))[:_PINGED_NODES]
+            chosen = sorted(idle, key=lambda node: (node.avoided, rng.random()))[:_PINGED_NODES]
             self._in_flight.update(chosen)
             self._pinged_at = now
         for node in chosen:
