@@ -10,14 +10,12 @@ import { Routes, type Route } from './routes.js'
 export class Cluster {
   /** Undefined until a node has sent its topology. */
   routes: Routes | undefined
-  /** The addresses of all members. They stay while no node sends a topology, as the target's nodes may never come back. */
-  addresses: string[] = []
+  /** It stays while no node sends one, as the target's nodes may never come back. */
+  topology: Topology | undefined
   /** The members that the client can reach. */
   members = new Set<Node>()
   /** Those that are draining or set aside. */
   unwanted = new Set<Node>()
-  /** For each partition, its leader's number from 1 on, or 0 if it has no known leader. */
-  private leaderNumbers: number[] = []
   private byNumber: (Node | undefined)[] = []
   /** Whether all nodes that the client knows of run 0.4.0 or later. */
   private isUpgraded = false
@@ -25,30 +23,38 @@ export class Cluster {
   /** Takes in the topologies that the nodes have now. The target names the seeds. */
   update(nodes: Node[], isSeed: (node: Node) => boolean): void {
     // The address of a former member may lead to another cluster.
-    const trusted = nodes.filter(node => node.topology && (isSeed(node) || this.routes?.routingKey.equals(node.topology.routingKey)))
+    const isTrusted = (node: Node) => node.topology && (isSeed(node) || (node.isVerified && this.topology?.routingKey.equals(node.topology.routingKey)))
+    // After a restart of all nodes, there is no view to compare with.
+    if (!nodes.some(isTrusted)) for (const node of nodes) node.isVerified = node.wasReached && node.topology !== undefined
+    const trusted = nodes.filter(isTrusted)
     const fresh = trusted.filter(node => !node.isAvoided)
     const topology = choose(fresh.length > 0 ? fresh : trusted)
     const members = topology?.nodes ?? []
-    this.byNumber = members.map(member => nodes.find(node => isMember(node, member, topology!)))
+    const ours = nodes.filter(node => topology && node.topology?.routingKey.equals(topology.routingKey))
+    // Views differ even between two clusters with the same key and the same node names.
+    for (const node of ours) if (isSeed(node) || node.topology!.viewId === topology!.viewId) node.isVerified = node.wasReached = true
+    this.byNumber = members.map(({ name, address }) => {
+      const own = ours.filter(node => node.isVerified && node.memberName === name)
+      return own.find(node => node.address === address || node.name === address) ?? own.find(isSeed)
+    })
     this.members = new Set(this.byNumber.flatMap(node => node ?? []))
     this.unwanted = new Set(members.flatMap((member, i) => (member.draining || member.setAside ? (this.byNumber[i] ?? []) : [])))
     if (!topology) return
     const { routingKey, holders } = topology
     if (!this.routes?.routingKey.equals(routingKey) || this.routes.partitions !== holders.length) this.routes = new Routes(routingKey, holders.length)
-    this.addresses = members.map(member => member.address)
-    this.leaderNumbers = holders
-    this.isUpgraded = trusted.every(node => node.topology!.apiRevision >= 1)
+    this.topology = topology
+    this.isUpgraded = nodes.filter(isTrusted).every(node => node.topology!.apiRevision >= 1)
   }
 
   /** Returns the leader of a partition if it is known and reachable. */
   leaderOf(partition: number | undefined): Node | undefined {
-    const number = partition === undefined ? 0 : this.leaderNumbers[partition]
+    const number = partition === undefined ? 0 : this.topology?.holders[partition]
     return number ? this.byNumber[number - 1] : undefined
   }
 
   /** Returns a number that is equal for keys which certainly have the same leader, or 0. Nodes before 0.4.0 correct no route. */
   groupOf(route: Route | undefined): number {
-    return route?.isKnown && this.isUpgraded ? (this.leaderNumbers[route.partition] ?? 0) : 0
+    return route?.isKnown && this.isUpgraded ? (this.topology?.holders[route.partition] ?? 0) : 0
   }
 }
 
@@ -58,8 +64,4 @@ function choose(nodes: Node[]): Topology | undefined {
   const voters = new Map<string, Set<string>>()
   for (const { viewId, answeredBy } of topologies) voters.set(viewId, (voters.get(viewId) ?? new Set()).add(answeredBy))
   return topologies.sort((a, b) => voters.get(b.viewId)!.size - voters.get(a.viewId)!.size)[0]
-}
-
-function isMember({ address, name, topology: own }: Node, member: Topology['nodes'][number], { routingKey }: Topology): boolean {
-  return (address === member.address || name === member.address) && own?.answeredBy === member.name && own.routingKey.equals(routingKey)
 }

@@ -1,6 +1,8 @@
 // Certificates and tokens, which come from files and are read again when these change.
 import { readFileSync } from 'node:fs'
-import { credentials, type ChannelCredentials } from '@grpc/grpc-js'
+import { isIP } from 'node:net'
+import { checkServerIdentity } from 'node:tls'
+import { credentials, type ChannelCredentials, type ChannelOptions } from '@grpc/grpc-js'
 import { firstToken, type TLSFiles } from './options.js'
 
 /** How often the files are looked at. */
@@ -25,7 +27,7 @@ export class Credentials {
       const before = this.files
       try {
         this.files = this.read()
-        this.channel()
+        this.channel('')
       } catch {
         this.files = before // a file is being replaced, or its new content is wrong
         return
@@ -46,17 +48,18 @@ export class Credentials {
     }
   }
 
-  /** Returns the credentials for a new connection. */
-  channel(): ChannelCredentials {
-    const [ca, key, cert] = this.files.tls
-    return this.tls ? credentials.createSsl(ca, key, cert) : credentials.createInsecure()
+  get usesTLS(): boolean {
+    return this.tls !== undefined
   }
 
-  /** Returns the options by which grpc compares a node's certificate with the right name, and not with its IP address. */
-  nameToExpect(address: string): Record<string, string> {
-    if (!this.tls) return {}
-    const name = this.tls.name ?? address.replace(/:\d+$/, '').replace(/^\[|\]$/g, '')
-    return { 'grpc.ssl_target_name_override': name }
+  /** Returns the credentials and options for a new connection. Its certificate must have `tls.name`, or else this host. */
+  channel(host: string): [ChannelCredentials, ChannelOptions] {
+    if (!this.tls) return [credentials.createInsecure(), {}]
+    const [ca, key, cert] = this.files.tls
+    const name = this.tls.name ?? host
+    // grpc always sends a server name, and Node.js 25 and later reject an IP address there.
+    const options = { 'grpc.ssl_target_name_override': isIP(name) ? 'sluice.invalid' : name }
+    return [credentials.createSsl(ca, key, cert, { checkServerIdentity: (_, peer) => checkServerIdentity(name, peer) }), options]
   }
 
   token(): string {

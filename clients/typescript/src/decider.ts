@@ -63,13 +63,14 @@ export class Decider {
       deadline: options.deadline,
       wait,
       send: () => this.sendRuns(runs, { ...options, budget, wait }, mayRun, letExpire),
-      signature: () => JSON.stringify(runs.map(run => [checkOf(run), run.withoutSlot, run.minMeters])),
+      signature: () => JSON.stringify(runs.map(run => [checkOf(run), run.requestCost, run.withoutSlot, run.minMeters])),
       isDenial: response => !response.granted && !response.results.some(r => r.joined),
     })
     if (wait) this.liveness.end(wait)
     if (!failure) return { answer }
     const failsClosed = this.failsClosed(runs, failure)
-    const decisions = this.recall(runs.map(checkOf), failure)
+    const isSlotOnly = runs.every(run => run.requestCost === undefined && !run.meters) // no remembered denial is about that
+    const decisions = isSlotOnly ? undefined : this.recall(runs.map(checkOf), failure)
     passes &&= isUndecided(failure) && !failure.isKeyBusy && !failsClosed && !decisions
     return decisions ? { answer: { granted: false, results: decisions.map(resultOfRun) }, inPlaceOf: failure } : { failure: { ...failure, failsClosed } }
   }
@@ -176,7 +177,7 @@ function queueOf(keys: Key[]): string {
 
 /** Returns what a run asks of its key's windows and meters. */
 function checkOf({ key, tier, requestCost, meters }: AcquireRequest): CheckRequest {
-  return { key, tier, cost: requestCost, meters }
+  return { key, tier, cost: requestCost ?? 0, meters }
 }
 
 function resultOfRun(decision: Decision): AcquireResponse {

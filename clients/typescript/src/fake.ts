@@ -119,7 +119,7 @@ export class FakeSluice extends Sluice {
   }
 
   #settle(run: AcquireRequest, { cost, meters = {} }: ReleaseRequest): void {
-    if (cost !== undefined) this.#count(run.key, 'requests', cost - run.requestCost!)
+    if (cost !== undefined) this.#count(run.key, 'requests', cost - (run.requestCost ?? 0))
     for (const [name, units] of Object.entries(meters)) this.#count(run.key, name, units - unitsOf(run, name))
   }
 
@@ -128,17 +128,18 @@ export class FakeSluice extends Sluice {
   }
 
   #grant(run: AcquireRequest): AcquireResponse {
-    const decision = this.#decide(run.key, run.requestCost!, run.meters)
+    const decision = this.#decide(run.key, run.requestCost ?? 0, run.meters)
+    const hasRoom = decision.allowed || (run.requestCost === undefined && !run.meters && !this.#denied.has(run.key))
     const others = [...this.#leases.values()].filter(r => r.key === run.key && !r.withoutSlot)
-    const isFull = decision.allowed && !run.withoutSlot && others.length >= this.#limit
+    const isFull = hasRoom && !run.withoutSlot && others.length >= this.#limit
     return {
-      granted: decision.allowed && !isFull,
+      granted: hasRoom && !isFull,
       leaseId: '',
       expiresInMs: run.ttlMs,
       inUse: others.length,
       limit: this.#limit,
-      reason: isFull ? 'CONCURRENCY_LIMITED' : decision.reason,
-      retryAfterMs: isFull ? 1000 : decision.retryAfterMs,
+      reason: isFull ? 'CONCURRENCY_LIMITED' : hasRoom ? 0 : decision.reason,
+      retryAfterMs: isFull ? 1000 : hasRoom ? undefined : decision.retryAfterMs,
       exactness: 'EXACT',
       decision,
       joined: this.#leases.has(nameOf(run)),
@@ -148,7 +149,7 @@ export class FakeSluice extends Sluice {
   #hold(run: AcquireRequest, result: AcquireResponse): void {
     result.leaseId = nameOf(run)
     this.#leases.set(result.leaseId, run)
-    this.#take(run.key, run.requestCost!, run.meters, result.decision!)
+    this.#take(run.key, run.requestCost ?? 0, run.meters, result.decision!)
   }
 }
 

@@ -54,6 +54,8 @@ interface Orphan {
 }
 
 export class Leases {
+  /** Is called when the client has nothing left to renew or release. */
+  onIdle = (): void => {}
   private readonly held = new Map<string, Held>()
   private readonly orphans = new Map<string, Orphan>()
   private readonly lastCalls = new Set<Promise<unknown>>()
@@ -74,6 +76,10 @@ export class Leases {
     warn: (message: string) => void,
   ) {
     this.releases = new Releases(nodes, lag, warn)
+  }
+
+  get isIdle(): boolean {
+    return this.held.size === 0 && this.lastCalls.size === 0
   }
 
   /**
@@ -209,7 +215,10 @@ export class Leases {
 
   private remember(work: Promise<unknown>): void {
     this.lastCalls.add(work)
-    void work.finally(() => this.lastCalls.delete(work))
+    void work.finally(() => {
+      this.lastCalls.delete(work)
+      if (this.isIdle) this.onIdle()
+    })
   }
 
   /** Releases everything, and waits for that for waitMs at most. Returns how many leases stay unsettled and are not logged yet. */
@@ -284,6 +293,7 @@ export class Leases {
   private lose(leaseId: string, why: Failure): void {
     this.held.delete(leaseId)
     this.lost(leaseId, why)
+    if (this.isIdle) this.onIdle()
   }
 
   /** Returns the number for a new acquisition: that of a call for the same run whose answer was lost, which it continues. */

@@ -203,6 +203,8 @@ export interface Topology {
   routingKey: Buffer
   answeredBy: string
   apiRevision: number
+  /** Absent before 0.5.0. */
+  requiresTls?: boolean
 }
 
 /** The calls of the services: what is sent, and what comes back. */

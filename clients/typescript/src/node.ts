@@ -38,6 +38,11 @@ export class Node {
   /** What the node says about its cluster, and since when. Undefined while it has no subscription. */
   topology: Topology | undefined
   topologyAt = -Infinity
+  /** The name of the member that sent the last topology. */
+  memberName = ''
+  /** Whether it has sent the same view as the nodes that the client trusts: in this subscription, and ever. */
+  isVerified = false
+  wasReached = false
   private readonly watches = [this.healthWatch(), this.topologyWatch()]
   private readonly checks = new CheckStreams({ open: () => this.openStream(), sendAlone: (check, done) => this.sendAlone(check, done) })
   private misses = 0
@@ -65,11 +70,8 @@ export class Node {
   private connect(): Client {
     const family = isIP(partsOf(this.address).host)
     const scheme = family ? `ipv${family}` : 'dns'
-    const client = new Client(`${scheme}:${this.address}`, this.credentials.channel(), {
-      ...options,
-      'grpc.default_authority': this.name,
-      ...this.credentials.nameToExpect(this.name),
-    })
+    const [credentials, tlsOptions] = this.credentials.channel(partsOf(this.name).host)
+    const client = new Client(`${scheme}:${this.address}`, credentials, { ...options, ...tlsOptions, 'grpc.default_authority': this.name })
     const follow = () => {
       if (this.client !== client) return // it was replaced
       const channel = client.getChannel()
@@ -140,6 +142,8 @@ export class Node {
       if (!topology && !this.topology) return
       this.topology = topology
       this.topologyAt = performance.now()
+      if (!topology) this.isVerified = false
+      this.memberName = topology?.answeredBy ?? this.memberName
       this.changed()
     }
     return new Watch({

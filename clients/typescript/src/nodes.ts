@@ -17,6 +17,12 @@ export function afterReading(): Promise<void> {
 /** How long the connection of a node that is gone stays open for its calls in flight. */
 const closeAfterMs = 5000
 
+/** How a member that was never reached is tried. The longest pause lets the nodes' alert about rejected callers end. */
+const dialForMs = 3000
+const minDialPauseMs = 1000
+const dialPauseFactor = 4
+const maxDialPauseMs = 1_800_000
+
 /** The nodes that the target names (the seeds), and the members of their cluster. */
 export class Nodes {
   /** Resolves when each name of the target has been looked up once. */
@@ -28,6 +34,10 @@ export class Nodes {
   private readonly known = new Map<string, Node>()
   /** The addresses that each name of the target stands for. */
   private readonly resolved = new Map<string, Set<string>>()
+  /** The last try to reach each member that isn't a seed, and the pause after it. */
+  private readonly dials = new Map<string, { endsAt: number; pauseMs: number }>()
+  private readonly seedsRespondBy = performance.now() + 1000
+  private isLookingUp = false
   private next = Math.floor(Math.random() * 1000)
   private waiting = new Set<() => void>()
   private readonly timer: NodeJS.Timeout
@@ -37,6 +47,7 @@ export class Nodes {
   constructor(
     private readonly target: string[],
     private readonly credentials: Credentials,
+    private readonly targetOnly = false,
   ) {
     this.firstLookUp = Promise.all(target.map(name => this.lookUp(name)))
     this.timer = setInterval(() => this.lookForMissing(), lookUpEveryMs)
@@ -66,30 +77,62 @@ export class Nodes {
 
   /** Connects to new members, and closes the nodes that are neither seeds nor members any more. */
   private followMembers(): void {
-    const { cluster, known, target } = this
+    const { cluster, known, dials } = this
     cluster.update([...known.values()], this.isSeed)
-    for (const node of known.values()) {
-      if (this.isSeed(node) || cluster.addresses.includes(node.address)) continue
-      known.delete(node.address)
-      setTimeout(() => node.close(), closeAfterMs).unref()
-    }
-    if (cluster.addresses.length > 1) { // or else the client reaches the only member already
-      for (const address of cluster.addresses.filter(a => !target.includes(a))) this.connect(address, nameOfMember(address, target[0]!))
-    }
+    const addresses = cluster.topology?.nodes.map(member => member.address) ?? []
+    for (const node of known.values()) if (!this.isSeed(node) && !addresses.includes(node.address)) this.retire(node)
+    for (const address of dials.keys()) if (!addresses.includes(address)) dials.delete(address)
+    for (const address of this.addressesToDial()) this.dial(address)
     this.all = [...known.values()].filter(node => cluster.members.has(node) || this.isSeed(node))
   }
 
-  private connect(address: string, name: string): void {
-    if (!this.known.has(address)) this.known.set(address, new Node(address, name, this.credentials, this.changed))
+  private addressesToDial(): string[] {
+    const { topology } = this.cluster
+    if (this.targetOnly || !topology || topology.nodes.length === 1) return []
+    if (topology.requiresTls === !this.credentials.usesTLS) return [] // the target is a proxy that adds or removes TLS
+    // A target with several addresses lists nodes, perhaps by the only names that their certificates have.
+    const listed = this.target.length > 1 ? [...this.known.values()].filter(this.isSeed).map(seed => seed.memberName) : []
+    const isIncomplete = listed.includes('') || this.resolved.size < this.target.length
+    if (isIncomplete && performance.now() < this.seedsRespondBy) return []
+    return topology.nodes.flatMap(({ name, address }) => (listed.includes(name) || this.target.includes(address) ? [] : address))
   }
 
-  /** Looks up the names whose nodes may have moved, and whether the network has come back. */
+  /** Connects to a member, unless it was never reached and it is too early for another try. */
+  private dial(address: string): void {
+    const now = performance.now()
+    const last = this.dials.get(address)
+    if (this.known.has(address) || (last && now < last.endsAt + last.pauseMs)) return
+    const pauseMs = last ? Math.min(dialPauseFactor * last.pauseMs, maxDialPauseMs) : minDialPauseMs
+    this.dials.set(address, { endsAt: now + dialForMs, pauseMs })
+    this.known.set(address, new Node(address, nameOfMember(address, this.target[0]!), this.credentials, this.changed))
+  }
+
+  private retire(node: Node): void {
+    this.known.delete(node.address)
+    if (node.wasReached || this.all.includes(node)) setTimeout(() => node.close(), closeAfterMs).unref()
+    else setImmediate(() => node.close())
+  }
+
+  /** Gives up on members that weren't reached in time. Looks for nodes that have moved, and whether the network has come back. */
   private lookForMissing(): void {
+    for (const [address, { endsAt }] of this.dials) {
+      const node = this.known.get(address)
+      if (node && !node.wasReached && !this.isSeed(node) && performance.now() >= endsAt) this.retire(node)
+    }
+    this.followMembers()
     this.known.forEach(n => n.isConnected || n.probe())
+    if (!this.isLookingUp) void this.lookUpAgain()
+  }
+
+  /** Looks up one name at a time, because a slow lookup blocks one of the few threads that the application's lookups need too. */
+  private async lookUpAgain(): Promise<void> {
+    this.isLookingUp = true
+    await this.firstLookUp
     for (const name of this.target) {
       const nodes = [...(this.resolved.get(name) ?? [])].map(address => this.known.get(address)!)
-      if (nodes.length === 0 || nodes.some(n => !n.isConnected || n.isAvoided)) void this.lookUp(name)
+      if (nodes.length === 0 || nodes.some(n => !n.isConnected || n.isAvoided)) await this.lookUp(name)
     }
+    this.isLookingUp = false
   }
 
   /** Finds the addresses of a name. Those that are new are connected, and those that are gone are closed. */
@@ -106,7 +149,12 @@ export class Nodes {
     if (this.isClosed) return
     const addresses = new Set(found.map(ip => (isIPv6(ip) ? `[${ip}]:${port}` : `${ip}:${port}`)))
     this.resolved.set(name, addresses)
-    for (const address of addresses) this.connect(address, name)
+    for (const address of addresses) {
+      const known = this.known.get(address)
+      if (known && (known.wasReached || !this.dials.delete(address))) continue
+      if (known) this.retire(known) // it was dialed as a member, perhaps with a name that its certificate lacks
+      this.known.set(address, new Node(address, name, this.credentials, this.changed))
+    }
     this.followMembers()
   }
 

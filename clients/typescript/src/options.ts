@@ -31,6 +31,8 @@ export interface SluiceOptions {
   tls?: TLSFiles
   /** A file with a token for nodes that ask for one. It is read again within seconds when it changes. */
   tokenFile?: string
+  /** Connects only to the addresses in the target, and not to the other members of their cluster. Default: false. */
+  targetOnly?: boolean
   /** Gets a line when an outage begins or ends and when a lease is lost, and never a key. Default: `console`. */
   log?: { warn(message: string): void; info(message: string): void }
 }
@@ -74,6 +76,8 @@ export interface RunOptions extends Omit<CheckOptions, 'explain'>, AttachOptions
   runId?: string
   /** Is shown to operators with the run. */
   taskId?: string
+  /** Set it if a check has allowed this request. The run then ignores `cost` and the request limits. */
+  alreadyCounted?: boolean
 }
 
 export function wrong(field: string, problem: string): SluiceError {
@@ -140,9 +144,10 @@ export function runsOf(key: string, o: RunOptions, withoutSlot: boolean, newId: 
   const runId = checkText('runId', o.runId ?? newId(), 1, 256)
   const taskId = checkText('taskId', o.taskId ?? '', 0, 256)
   const ttlMs = checkTTL(o.ttlMs)
-  return checksOf(key, o).map(c => {
+  return checksOf(key, o.alreadyCounted ? { ...o, cost: 0 } : o).map((c, i) => {
     if (withoutSlot && c.cost === 0 && !c.meters) throw wrong('cost', 'is 0, and there is nothing to reserve')
-    return { key: c.key, tier: c.tier, runId, taskId, ttlMs, requestCost: c.cost, withoutSlot, meters: c.meters }
+    const skipsWindows = o.alreadyCounted && (i === 0 || keyOf(o.also![i - 1]!).cost === undefined)
+    return { key: c.key, tier: c.tier, runId, taskId, ttlMs, requestCost: skipsWindows ? undefined : c.cost, withoutSlot, meters: c.meters }
   })
 }
 
@@ -256,6 +261,7 @@ export function checkLimiter(limiter: { check: unknown } | undefined): void {
 /** Throws an error that names the option that is wrong. */
 export function checkOptions(o: SluiceOptions): void {
   if (o.fail !== undefined && o.fail !== 'open' && o.fail !== 'closed') throw wrong('fail', `is ${String(o.fail)}, must be open or closed`)
+  if (o.targetOnly !== undefined && typeof o.targetOnly !== 'boolean') throw wrong('targetOnly', 'must be true or false')
   checkNumber('timeoutMs', o.timeoutMs ?? 50, 1, 600_000)
   const files = { 'tls.ca': o.tls?.ca, 'tls.cert': o.tls?.cert, 'tls.key': o.tls?.key, tokenFile: o.tokenFile }
   for (const [field, path] of Object.entries(files)) {

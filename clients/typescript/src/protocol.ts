@@ -59,4 +59,10 @@ export type Packed = (string | number)[]
 
 export type ToThread = (Call & { number: number }) | { abort: number } | Packed
 
-export type FromThread = Packed | { results: [number: number, result: Result<keyof Calls>][] } | { lost: string[]; why: Failure } | { problem: string }
+/** The results of calls that aren't packed. The thread also sends this without any, when its last lease has ended. */
+export interface Results {
+  results: [number: number, result: Result<keyof Calls>][]
+  hasLeases: boolean
+}
+
+export type FromThread = Packed | Results | { lost: string[]; why: Failure } | { problem: string }

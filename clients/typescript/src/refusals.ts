@@ -1,4 +1,5 @@
 // The statuses and bodies of the API contract for requests that may not pass (docs/contract.md).
+import { randomInt } from 'node:crypto'
 import type { Decision } from './decision.js'
 import { headersOf, setWait } from './headers.js'
 
@@ -34,7 +35,7 @@ const periods: Partial<Record<string, string>> = { calendar_day: 'daily', calend
 export function refuse(code: keyof typeof messages, headers: Record<string, string> = {}, message: string = messages[code][1]): Refusal {
   const all: Record<string, string> = { ...headers, 'Content-Type': 'application/json', 'Cache-Control': 'no-store' }
   if (code === 'invalid_api_key') all['WWW-Authenticate'] = 'Bearer realm="api"'
-  if (code === 'service_unavailable') setWait(all, 30 + Math.floor(31 * Math.random())) // so that not all return at once
+  if (code === 'service_unavailable') setWait(all, randomInt(30, 61)) // so that not all return at once
   return { status: messages[code][0], headers: all, body: { success: false, error: code, message } }
 }
 

@@ -1,4 +1,5 @@
 // Reserves the tokens of a request for each of its keys.
+import { randomInt } from 'node:crypto'
 import type { Denial } from './contract.js'
 import type { Decision, Meter, Window } from './decision.js'
 import { LimitReached, Undecided } from './errors.js'
@@ -127,7 +128,7 @@ function explain(denial: Decision, meter: string, { prompt }: Need, amounts: Amo
   const limit = smallestLimit(denial.meters[meter]!)
   if (denial.reason === 'cost_exceeds_limit' && prompt > limit) return Object.assign(denial, { oversizedPrompt: { tokens: prompt, limit } })
   if (denial.reason !== 'rate_limited') return denial
-  const shortWaitMs = Math.round(reservedWaitMs * (1 + Math.random())) // so that not all return at once
+  const shortWaitMs = randomInt(reservedWaitMs, 2 * reservedWaitMs + 1) // so that not all return at once
   const waits = denial.each.map((each, i) => {
     const state = stateOf(each, meter)
     const waitMs = each.retryAfterMs ?? 0

@@ -61,7 +61,7 @@ export class Sluice {
     this.terms = { timeoutMs: options.timeoutMs ?? 50, failsOpen, mayWait: !failsOpen && !options.timeoutMs }
     this.log = options.log ?? console
     this.outage = new Outage(this.log, options.fail ?? 'closed')
-    const data = { target: targetsOf(target), tls: options.tls, tokenFile: options.tokenFile }
+    const data = { target: targetsOf(target), tls: options.tls, tokenFile: options.tokenFile, targetOnly: options.targetOnly }
     const problem = (message: string) => this.log.warn(`sluice: ${message}`)
     this.ask = new Thread(data, { lost: (why, ids) => this.lose(why, ids), problem }).ask
   }

@@ -1,10 +1,13 @@
 // Starts the client's own thread and speaks to it.
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import { setImmediate } from 'node:timers'
 import { Worker } from 'node:worker_threads'
-import { closed, unsettledMessage } from './errors.js'
+import { closed, unsettledMessage, type Failure } from './errors.js'
+import { cancelAtExit, runAtExit, runsAtExit } from './exit.js'
 import { packCheck, packTerms, unpackResults } from './packing.js'
 import type { Call, Calls, Events, FromThread, Packed, Result } from './protocol.js'
-import type { WorkerData } from './worker.js'
+import type { WorkerData } from './sluice-worker.js'
 
 /** How long the process waits at its end until slots are free. */
 const exitWaitMs = 1000
@@ -12,11 +15,13 @@ const exitWaitMs = 1000
 /** How much longer the thread may take to report what stays unsettled. */
 const exitReportMs = 250
 
-/** An application's tests may replace the global with a fake that never fires. */
+/** An application's tests may replace the global, or the module's export, with a fake that never fires. */
 const nextTurn = setImmediate
 
-/** The threads that may hold leases. */
-const open = new Set<Thread>()
+/** A bundler leaves this file out. Its name is one that no file of the application has. */
+const workerFile = 'sluice-worker.js'
+
+const leaseCalls = new Set<keyof Calls>(['attach', 'giveUp', 'release'])
 
 export class Thread {
   private worker: Worker | undefined
@@ -27,6 +32,10 @@ export class Thread {
   private unsent: Packed | undefined
   /** Whether several calls were under way when the last results came, so that several new ones are likely to follow. */
   private isBusy = false
+  /** The numbers of the calls in flight that take or end a lease. */
+  private readonly leaseCalls = new Set<number>()
+  /** Whether the thread held or was releasing any lease when it last sent results. */
+  private hasLeases = false
 
   /** Starts nothing: the first call does. */
   constructor(
@@ -39,11 +48,18 @@ export class Thread {
     if (this.isClosed) return Promise.resolve({ failure: closed })
     this.isClosed = call.call === 'close'
     if (this.isClosed && !this.worker) return Promise.resolve({ answer: {} })
-    const worker = (this.worker ??= this.start())
-    if ((call.call === 'acquire' && !('letExpire' in call)) || call.call === 'attach') freeSlotsAtExit(this)
+    try {
+      this.worker ??= this.start()
+    } catch (error) {
+      return Promise.resolve({ failure: cannotStart(error) })
+    }
+    const number = ++this.last
+    if (call.call === 'acquire' ? !('letExpire' in call) : leaseCalls.has(call.call)) {
+      this.leaseCalls.add(number)
+      runAtExit(this.closeNow)
+    }
     return new Promise(resolve => {
-      if (this.waiting.size === 0) worker.ref()
-      const number = ++this.last
+      if (this.waiting.size === 0) this.worker!.ref()
       this.waiting.set(number, signal ? this.withSignal(number, signal, resolve) : resolve)
       this.post(call as unknown as Call, number)
     })
@@ -82,36 +98,57 @@ export class Thread {
     this.waiting.delete(number)
   }
 
+  /** Throws an error if the thread can't start. */
   private start(): Worker {
+    const file = typeof __dirname === 'string' ? join(__dirname, workerFile) : ''
+    if (!existsSync(file)) throw new Error(`${workerFile} is missing`)
     // Preloaded modules of the application, as for tracing, are not for this thread.
     const { NODE_OPTIONS: _, ...env } = process.env
-    const worker = new Worker(join(__dirname, 'worker.js'), { workerData: this.data, execArgv: [], env, name: 'sluice' })
+    const worker = new Worker(file, { workerData: this.data, execArgv: [], env, name: 'sluice' })
     worker.unref()
-    worker.on('message', (message: FromThread) => {
-      if ('lost' in message) return this.events.lost(message.why, message.lost)
-      if ('problem' in message) return this.events.problem(message.problem)
-      const before = this.waiting.size
-      if (Array.isArray(message)) unpackResults(message, this.settle)
-      else for (const [number, result] of message.results) this.settle(number, result)
-      this.isBusy = before > 1
-      if (this.waiting.size === 0) worker.unref()
-    })
+    worker.on('message', this.receive)
     let failure = closed
-    worker.on('error', error => (failure = { ...closed, message: `the client's thread has failed: ${String(error)}` }))
+    worker.on('error', (error: NodeJS.ErrnoException) => {
+      // Once its modules are loaded, the thread catches all other errors.
+      failure = error.code === 'ERR_WORKER_OUT_OF_MEMORY' ? { ...closed, message: `the client's thread has failed: ${String(error)}` } : cannotStart(error)
+    })
     worker.on('exit', () => {
-      if (this.worker === worker) this.worker = undefined // the next call starts another
-      this.unsent = undefined
-      open.delete(this)
+      this.worker = this.unsent = undefined // the next call starts another
+      this.leaseCalls.clear()
+      cancelAtExit(this.closeNow)
       this.events.lost(failure)
-      const waiting = [...this.waiting.values()]
-      this.waiting.clear()
-      waiting.forEach(resolve => resolve({ failure }))
+      for (const number of [...this.waiting.keys()]) this.settle(number, { failure })
     })
     return worker
   }
 
+  private readonly receive = (message: FromThread): void => {
+    if ('lost' in message) return this.events.lost(message.why, message.lost)
+    if ('problem' in message) return this.events.problem(message.problem)
+    if (Array.isArray(message)) return this.deliver(() => unpackResults(message, this.settle))
+    for (const [number] of message.results) this.leaseCalls.delete(number)
+    this.hasLeases = message.hasLeases
+    const finish = () => {
+      if (!this.needsCleanup()) cancelAtExit(this.closeNow)
+      this.deliver(() => message.results.forEach(([number, result]) => this.settle(number, result)))
+    }
+    // Node.js drops a signal that is pending when its last listener is removed, so the event loop polls for signals once more.
+    if (runsAtExit(this.closeNow) && !this.needsCleanup()) nextTurn(() => nextTurn(finish))
+    else finish()
+  }
+
+  private needsCleanup(): boolean {
+    return this.hasLeases || this.leaseCalls.size > 0
+  }
+
+  private deliver(settleAll: () => void): void {
+    this.isBusy = this.waiting.size > 1
+    settleAll()
+    if (this.waiting.size === 0) this.worker?.unref()
+  }
+
   /** Releases all leases while the event loop stands still, as at the end of the process. */
-  closeNow(): void {
+  private readonly closeNow = (): void => {
     const hasClosed = this.isClosed && this.waiting.size === 0
     if (!this.worker || hasClosed) return
     const running = -1
@@ -123,27 +160,8 @@ export class Thread {
   }
 }
 
-function freeSlots(): void {
-  for (const thread of open) thread.closeNow()
-  open.clear()
-}
-
-let isListening = false
-
-function freeSlotsAtExit(thread: Thread): void {
-  open.add(thread)
-  if (isListening) return
-  isListening = true
-  process.on('exit', freeSlots)
-  for (const signal of signals) process.on(signal, sluiceFreesSlots)
-}
-
-const signals = ['SIGTERM', 'SIGINT', 'SIGHUP'] as const
-
-/** Node.js ends at these signals without an event, unless somebody listens. If the application does, it ends by itself. */
-function sluiceFreesSlots(signal: NodeJS.Signals): void {
-  if (process.listeners(signal).some(l => l.name !== sluiceFreesSlots.name)) return
-  freeSlots()
-  process.removeListener(signal, sluiceFreesSlots)
-  process.kill(process.pid, signal)
+/** The same call would fail again, so this is no outage and never fails open. */
+function cannotStart(error: unknown): Failure {
+  const fix = 'If you use a bundler, mark @overten/sluice as external. In Next.js, add it to serverExternalPackages'
+  return { grpc: 'FAILED_PRECONDITION', info: 'INTERNAL_ERROR', message: `the client's thread can't start: ${String(error).split('\n')[0]}. ${fix}` }
 }

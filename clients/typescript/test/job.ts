@@ -1,13 +1,30 @@
-// A process that holds both slots of a key until it is ended: by a signal, process.exit, or an error that nobody catches.
+// A process that holds both slots of a key until it is ended. Its second argument says how it treats signals and messages.
 import { Sluice } from '@overten/sluice'
 
 const [, , target, way] = process.argv
 const limiter = new Sluice(target!, { timeoutMs: 2000 })
+
+/** Exits with 5 after a call that needs the client's thread. */
+function shutDown(): void {
+  void limiter.require('key', { cost: 0 }).then(() => process.exit(5))
+}
+
+/** Acts as signal-exit does: it ends the process only if nobody else listens. */
+function yieldToOthers(): void {
+  if (process.listenerCount('SIGTERM') > 1) return
+  process.off('SIGTERM', yieldToOthers)
+  process.kill(process.pid, 'SIGTERM')
+}
+
+if (way === 'once') process.once('SIGTERM', shutDown)
+if (way === 'signal-exit') process.on('SIGTERM', yieldToOthers)
 await limiter.ready()
-await limiter.acquire('key', { ttlMs: 600_000 })
-await limiter.acquire('key', { ttlMs: 600_000 })
+const leases = [await limiter.acquire('key', { ttlMs: 600_000 }), await limiter.acquire('key', { ttlMs: 600_000 })]
+if (way === 'prependOnce') process.prependOnceListener('SIGTERM', shutDown)
 process.once('message', () => {
   if (way === 'exit') process.exit(3)
   throw new Error('nobody catches this')
 })
-process.send!('holds')
+if (way === 'busy') await Promise.all(leases.map(lease => lease.release()))
+process.send!('ready')
+if (way === 'busy') Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)

@@ -21,6 +21,7 @@ export interface WorkerData {
   target: string[]
   tls?: TLSFiles
   tokenFile?: string
+  targetOnly?: boolean
 }
 
 /** The first connection may take longer than a check: until a node has answered, calls of this first time have all of it. */
@@ -29,9 +30,10 @@ const firstMs = 1000
 const data = workerData as WorkerData
 const port = parentPort!
 const credentials = new Credentials(data.tls, data.tokenFile)
-const nodes = new Nodes(data.target, credentials)
+const nodes = new Nodes(data.target, credentials, data.targetOnly)
 const lag = new LagMonitor()
 const leases = new Leases(nodes, lag, (id, why) => send({ lost: [id], why }), problem => send({ problem }))
+leases.onIdle = () => setImmediate(sendResults)
 const denials = new Denials()
 const decider = new Decider(nodes, leases, new KeyQueues(lag), denials)
 const firstUntil = performance.now() + firstMs
@@ -103,9 +105,6 @@ async function otherCallsEnded(): Promise<void> {
   for (const until = performance.now() + extendedMs; inFlight > 1 && performance.now() < until; ) await sleep(5)
 }
 
-// grpc gives TLS an IP address as a name, which Node.js ignores and warns of.
-Object.assign(process, { noDeprecation: true })
-
 // All leases would be lost with this thread. A call that an error has interrupted ends at its deadline.
 process.on('uncaughtException', error => send({ problem: String(error.stack) }))
 
@@ -113,17 +112,22 @@ process.on('uncaughtException', error => send({ problem: String(error.stack) }))
 let packed: Packed = []
 let others: [number, Result<keyof Calls>][] = []
 let inFlight = 0
+let hadLeases = false
 
 function reply(number: number, result: Result<keyof Calls>, isCheck: boolean): void {
   const isFirst = packed.length + others.length === 0
   if (!isCheck || !packResult(packed, number, result as Result<'check'>)) others.push([number, result])
-  if (inFlight === 0) sendResults()
+  if (inFlight === 0 && isCheck) sendResults()
   else if (isFirst) setImmediate(sendResults)
 }
 
 function sendResults(): void {
   if (packed.length > 0) send(packed)
-  if (others.length > 0) send({ results: others })
+  const hasLeases = !leases.isIdle
+  if (others.length > 0 || (hadLeases && !hasLeases)) {
+    send({ results: others, hasLeases })
+    hadLeases = hasLeases
+  }
   packed = []
   others = []
 }
