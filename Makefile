@@ -65,7 +65,7 @@ check: lint race stale test-bench test-python ## Run the linters, the race detec
 
 # Each of these needs a long build or a large download of its own.
 .PHONY: check-release
-check-release: build test-deploy test-browser compare-ratelimit ## Run the pre-release checks that CI doesn't run
+check-release: build test-all-hosts test-deploy test-browser compare-ratelimit ## Run the pre-release checks that CI doesn't run
 
 .PHONY: lint
 lint: ## Lint the Go code and the protos
@@ -341,6 +341,18 @@ test-client-python: bin/clients/sluice
 test-client-typescript: bin/clients/sluice
 	command -v npm >/dev/null || $(call install,nodejs npm)
 	SLUICE_BINARY=$(CURDIR)/$< clients/typescript/test/run $(ARGS)
+
+# The clients are installed as for test-flood. ARGS are for pytest, as in ARGS='-k celery'.
+.PHONY: test-hosts test-all-hosts
+test-hosts: bin/clients/sluice ## Run the clients inside Gunicorn, uWSGI and node:cluster
+	set -e; if [ -z "$$TEST_DIR" ]; then TEST_DIR=$$(mktemp -d); export TEST_DIR; trap 'rm -rf "$$TEST_DIR"' EXIT; fi; \
+		$(MAKE) --assume-old=bin/clients/sluice test-client-python test-client-typescript ARGS=--prepare; \
+		SLUICE_BINARY=$(CURDIR)/$< "$$TEST_DIR/python/venv/bin/pytest" -p no:cacheprovider clients/hosts $(ARGS)
+
+# Run the clients in every host, with the oldest and the newest Python and Node.js. micromamba installs those.
+test-all-hosts:
+	command -v redis-server >/dev/null || $(call install,redis-server)
+	$(MAKE) test-hosts ARGS='--all $(ARGS)'
 
 # Call sluice gateway with OpenAI's and Anthropic's clients, which it installs, before a fake model server.
 .PHONY: test-ai

@@ -1,0 +1,1 @@
+module.exports = { serverExternalPackages: process.env.BUNDLES ? [] : ['@overten/sluice'] }
