@@ -25,4 +25,4 @@ while not all(check.ready() for check in checks):
     most = max(most, len(pool))
     gevent.sleep(0.0005)
 assert all(check.get().allowed for check in checks)
-assert most <= 1 + len(nodes), f"{most} calls wanted a thread"
+assert most < pool.maxsize, f"{most} calls wanted a thread"
