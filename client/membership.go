@@ -43,10 +43,12 @@ type membership struct {
 	k0, k1  uint64             // the halves of its routing key
 	members map[string]*member // those that aren't seeds, by address
 	open    map[*node]bool     // all nodes that must be closed in the end
+	unsure  context.CancelFunc // non-nil while members are called whose view no seed has confirmed
 }
 
 // A subscription is a stream of topologies.
 type subscription struct {
+	node    *node
 	end     context.CancelFunc
 	usesTLS bool
 	endedAt atomic.Pointer[time.Time]
@@ -90,7 +92,8 @@ func (m *membership) close() (first error) {
 	return first
 }
 
-// apply makes res the client's topology, unless it is invalid.
+// apply makes res the client's topology, unless it is invalid. If the client no longer calls the
+// node that sent it, apply ends the subscription instead.
 func (m *membership) apply(res *sluicev1.WatchResponse, source *subscription) error {
 	k0, k1, err := readTopology(res)
 	if err != nil {
@@ -98,13 +101,12 @@ func (m *membership) apply(res *sluicev1.WatchResponse, source *subscription) er
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.last, m.source, m.k0, m.k1 = res, source, k0, k1
-	for address, former := range m.members {
-		if !slices.ContainsFunc(res.GetNodes(), func(n *sluicev1.Node) bool { return n.GetAddress() == address }) {
-			former.leave()
-			delete(m.members, address)
-		}
+	if !slices.Contains(m.client.topology.Load().nodes, source.node) {
+		source.end()
+		return nil
 	}
+	m.last, m.source, m.k0, m.k1 = res, source, k0, k1
+	m.removeAllButLocked(res.GetNodes())
 	behindTLSProxy := res.RequiresTls != nil && res.GetRequiresTls() != source.usesTLS
 	dials := !m.targetOnly && !behindTLSProxy && len(res.GetNodes()) > 1
 	for _, each := range res.GetNodes() {
@@ -115,6 +117,15 @@ func (m *membership) apply(res *sluicev1.WatchResponse, source *subscription) er
 	}
 	m.publishLocked()
 	return nil
+}
+
+func (m *membership) removeAllButLocked(stay []*sluicev1.Node) {
+	for address, former := range m.members {
+		if !slices.ContainsFunc(stay, func(n *sluicev1.Node) bool { return n.GetAddress() == address }) {
+			former.leave()
+			delete(m.members, address)
+		}
+	}
 }
 
 func (m *membership) addLocked(address string) {
@@ -236,13 +247,44 @@ func (m *membership) hasOurView(res *sluicev1.WatchResponse) bool {
 }
 
 // isBack is for an address that has led to this cluster before. If no node has a view to compare
-// with, as after a restart of all nodes, the key is enough.
+// with, as after a restart of all nodes, the key is enough until a seed is back.
 func (m *membership) isBack(res *sluicev1.WatchResponse) bool {
+	if m.hasOurView(res) {
+		return true
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	endedAt := m.source.endedAt.Load()
-	isStale := endedAt != nil && time.Since(*endedAt) > staleAfter
-	return bytes.Equal(res.GetRoutingKey(), m.last.GetRoutingKey()) && (isStale || res.GetViewId() == m.last.GetViewId())
+	if endedAt == nil || time.Since(*endedAt) < staleAfter || !bytes.Equal(res.GetRoutingKey(), m.last.GetRoutingKey()) {
+		return false
+	}
+	if m.unsure == nil {
+		var ctx context.Context
+		ctx, m.unsure = context.WithCancel(m.client.background)
+		for _, seed := range m.client.seeds {
+			m.client.spawn(func() { m.verify(ctx, seed, m.confirm) })
+		}
+	}
+	return true
+}
+
+// confirm takes the topology of a seed that is back. If the members disagree with it, the client
+// starts again from its seeds.
+func (m *membership) confirm(res *sluicev1.WatchResponse) bool {
+	agrees := m.hasOurView(res)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.unsure == nil {
+		return true
+	}
+	m.unsure()
+	m.unsure = nil
+	if !agrees {
+		m.removeAllButLocked(nil)
+		m.publishLocked()
+		m.source.end()
+	}
+	return true
 }
 
 // firstTopology waits until n is connected, and returns its present topology.

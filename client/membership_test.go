@@ -18,26 +18,27 @@ import (
 
 // A misrouted network leads to the first node of ours, and from all other addresses to the cluster in others.
 type misrouted struct {
-	ours   *fakelimiter.Cluster
+	ours   atomic.Pointer[fakelimiter.Cluster]
 	others atomic.Pointer[fakelimiter.Cluster]
 	dials  atomic.Int32 // of the other addresses
 }
 
 func newMisrouted(ours, others *fakelimiter.Cluster) *misrouted {
-	m := &misrouted{ours: ours}
+	m := new(misrouted)
+	m.ours.Store(ours)
 	m.others.Store(others)
 	return m
 }
 
 func (m *misrouted) client(t *testing.T, opts ...client.Option) *client.Client {
 	dial := grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
-		if address == m.ours.Nodes[0].Address {
-			return m.ours.DialNode(ctx, address)
+		if ours := m.ours.Load(); address == ours.Nodes[0].Address {
+			return ours.DialNode(ctx, address)
 		}
 		m.dials.Add(1)
 		return m.others.Load().DialNode(ctx, address)
 	})
-	return clusterClient(t, m.ours.Target(0), append(opts, client.WithDialOptions(dial))...)
+	return clusterClient(t, m.ours.Load().Target(0), append(opts, client.WithDialOptions(dial))...)
 }
 
 // otherClusters are changes to a topology. Each change also makes a new view.
@@ -107,6 +108,26 @@ func TestAMemberIsCalledAgainIfNoOtherNodeIsLeft(t *testing.T) {
 		ours.Nodes[1].Stop()
 		pass(5 * time.Second)
 		mustCheck(t, c, ours.Key(1))
+	})
+}
+
+func TestTheTargetOverrulesMembersThatCameBackWithAnotherView(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
+		ours, others, moved := fakelimiter.StartClusterInMemory(t, 2), fakelimiter.StartClusterInMemory(t, 2), fakelimiter.StartClusterInMemory(t, 1)
+		others.ChangeTopology(otherClusters["same key"])
+		network := newMisrouted(ours, ours)
+		c := network.client(t)
+		pass(time.Second)
+		network.others.Store(others)
+		ours.Nodes[0].Stop()
+		ours.Nodes[1].Stop()
+		pass(5 * time.Second)
+		network.ours.Store(moved)
+		pass(5 * time.Second)
+		checkForAMinute(t, c, ours.Key(1))
+		if others.Used() != 0 {
+			t.Errorf("the other cluster counted %d requests", others.Used())
+		}
 	})
 }
 

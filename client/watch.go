@@ -83,7 +83,7 @@ func (c *Client) subscribe(n *node) (received bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	source := &subscription{end: cancel, usesTLS: usesTLS(updates)}
+	source := &subscription{node: n, end: cancel, usesTLS: usesTLS(updates)}
 	defer func() { source.endedAt.Store(new(time.Now())) }()
 	for leaving := false; ; {
 		res, err := updates.Recv()
