@@ -89,6 +89,22 @@ def test_the_client_reconnects_after_a_goaway_without_any_call(tmp_path):
         cluster.stop()
 
 
+def test_members_that_return_with_another_view_are_called_only_until_the_seed_is_back(played):
+    limiter = SyncSluice(played.nodes[0].address, timeout=10)
+    members = members_after_refresh(limiter)
+    wait_until(lambda: len(members.cluster.members) == 3, "the members are not reached")
+    for node in played.nodes:
+        node.topology = WatchResponse()  # which is invalid, and counts as a lost subscription
+    wait_until(lambda: not members.cluster.members, "the members are not lost")
+    other = copy.deepcopy(played.topology)
+    other.view_id = 2
+    played.nodes[1].topology = played.nodes[2].topology = other
+    wait_until(lambda: len(members.cluster.members) == 2, "the members are not called")
+    played.nodes[0].topology = None
+    wait_until(lambda: members.cluster.members == {members._seeds[0].node}, "the seed is outvoted")
+    limiter.close()
+
+
 def test_another_cluster_with_the_same_key_does_not_take_over_the_address_of_a_member(played):
     limiter = SyncSluice(played.nodes[0].address, timeout=10)
     members, taken = members_after_refresh(limiter), played.nodes[2]

@@ -115,7 +115,7 @@ while interrupted(run, step):
     step += 1
 assert step > 20
 engine.background.wait(lambda: engine.background.run(sluice.tasks.sleep(0)))
-wait_until(lambda: engine.is_idle() and not engine.queues._queues)
+wait_until(lambda: not engine.nodes.calls and engine.leases.idle() and not engine.queues._queues)
 for step in range(step):
     run()
 """
@@ -139,7 +139,54 @@ for step in range(1, 150):
     with limiter.run(key, tier=tier):  # the client's own thread uses the same channel
         pass
 assert not is_interrupted
-wait_until(lambda: engine.is_idle() and not engine.queues._queues)
+wait_until(lambda: not engine.nodes.calls and engine.leases.idle() and not engine.queues._queues)
+"""
+    run_program(nodes, INTERRUPTS + program)
+
+
+def test_an_exception_from_a_signal_handler_is_never_swallowed(nodes):
+    program = """
+def raise_after_conversion(frame, event, function):
+    if event == "c_return" and function.__name__ in ("SerializeToString", "FromString"):
+        raise KeyError
+
+sys.setprofile(raise_after_conversion)
+try:
+    sluice.blocking._try(sluice.jobs.Check(engine, [sluice.jobs.pb.CheckRequest(key=key)], ""), engine.nodes.all[0])
+    raise AssertionError
+except KeyError:
+    pass
+"""
+    run_program(nodes, INTERRUPTS + program)
+
+
+def test_a_child_of_a_process_whose_check_was_interrupted_names_the_fix(nodes):
+    program = """
+def interrupt(*_, **__):
+    raise TimeLimit
+
+sluice.node.Node.ask_and_wait = interrupt
+while not engine.has_leaked_call:
+    interrupted(lambda: limiter.check(key, tier=tier), -1)
+limiter.close()
+if (child := os.fork()) == 0:
+    try:
+        limiter.check(key)
+    except sluice.SluiceError as error:
+        sys.exit(0 if "spawn" in str(error) else 1)
+    sys.exit(1)
+assert os.waitpid(child, 0)[1] == 0
+"""
+    run_program(nodes, INTERRUPTS + program)
+
+
+def test_no_thread_stays_after_a_fork_has_ended_the_connections(nodes):
+    program = """
+with limiter.run(key, tier=tier, ttl=600):
+    pass
+if os.fork() == 0:
+    os._exit(0)
+wait_until(lambda: len(sys._current_frames()) == 1)
 """
     run_program(nodes, INTERRUPTS + program)
 

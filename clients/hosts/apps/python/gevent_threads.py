@@ -1,4 +1,4 @@
-"""Fails if the client keeps threads of gevent's pool while it is idle, or takes one for each check in flight."""
+"""Fails if the client keeps threads of gevent's pool, takes one for each check in flight, or doesn't work in one."""
 
 from gevent import monkey
 
@@ -26,3 +26,4 @@ while not all(check.ready() for check in checks):
     gevent.sleep(0.0005)
 assert all(check.get().allowed for check in checks)
 assert most < pool.maxsize, f"{most} calls wanted a thread"
+assert pool.apply(limiter.check, ["gevent-pool"]).allowed

@@ -11,11 +11,12 @@ import itertools
 import logging
 import math
 import os
-import queue
 import threading
 import time
+from collections import deque
 from collections.abc import Callable, Coroutine
 from concurrent.futures import Future
+from contextlib import suppress
 from contextvars import copy_context
 from functools import partial
 from typing import Any, Protocol, TypeVar
@@ -26,16 +27,39 @@ log = logging.getLogger("sluice")
 
 T = TypeVar("T")
 
+_LONGEST_WAIT = 60.0
+
 
 class Work(Protocol):
     def done(self) -> bool: ...
+
+
+class _Wakeup:
+    """Wakes one waiting thread or greenlet.
+
+    An Event or a Future would stay locked if a signal handler raised an exception inside it, and gevent's queues don't
+    work between threads. A plain lock has neither problem.
+    """
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._lock.acquire()
+
+    def set(self) -> None:
+        with suppress(RuntimeError):  # it is set already
+            self._lock.release()
+
+    def wait(self, until: float) -> None:
+        """May return early. Without a timeout, gevent would raise LoopExit in a thread that has no other greenlet."""
+        self._lock.acquire(timeout=min(max(until - time.monotonic(), 0), _LONGEST_WAIT))
 
 
 class Background:
     """Runs functions and coroutines in a daemon thread, one at a time. Its methods may be called from any thread."""
 
     def __init__(self) -> None:
-        self._inbox: queue.SimpleQueue[Callable[[], object]] = queue.SimpleQueue()
+        self._inbox: deque[Callable[[], object]] = deque()
+        self._wakeup = _Wakeup()
         self._pid = os.getpid()
         self._is_stopping = False
         self._running = threading.Lock()  # held by the thread
@@ -50,11 +74,12 @@ class Background:
     def stop(self) -> None:
         """Drops the alarms that no work is waiting for, and ends the thread once it is idle. Later calls still run."""
         self._is_stopping = True
-        self._inbox.put(_nothing)
+        self._wakeup.set()
 
     def call_soon(self, function: Callable[[], object]) -> None:
-        """Takes no lock, so it is safe in a finalizer, and an exception from a signal handler can't leave one held."""
-        self._inbox.put(function)
+        """Never blocks, so it is safe in a finalizer and in a signal handler."""
+        self._inbox.append(function)
+        self._wakeup.set()
         if self._is_stopping:
             self.start()
 
@@ -73,26 +98,32 @@ class Background:
         """Starts a coroutine, which may await only what the module `tasks` has."""
         return Task(self, work)
 
-    def wait(self, start: Callable[[], Future[T]]) -> T:
-        """Calls `start` in the thread, blocks until its future is done, and returns the result.
+    def wait(self, start: Callable[[], Future[T]], timeout: float = math.inf) -> T:
+        """Calls `start` in the thread, blocks until its future is done, and returns the result or raises TimeoutError.
 
-        The caller never touches the future. If a signal handler raised an exception while the caller held a future's
-        lock, the lock would stay held, and this thread would hang on it.
+        The caller never touches the future, because a signal handler may interrupt it anywhere.
         """
-        outcome: queue.SimpleQueue[tuple[Any, BaseException | None]] = queue.SimpleQueue()
+        outcome: list[tuple[Any, BaseException | None]] = []
+        wakeup, until = _Wakeup(), time.monotonic() + timeout
 
         def report(future: Future[T]) -> None:
             error = future.exception()
-            outcome.put((None if error else future.result(), error))
+            outcome.append((None if error else future.result(), error))
+            wakeup.set()
 
         def begin() -> None:
             try:
                 start().add_done_callback(report)
             except Exception as error:
-                outcome.put((None, error))
+                outcome.append((None, error))
+                wakeup.set()
 
         self.call_soon(partial(copy_context().run, begin))
-        result, error = outcome.get()
+        while not outcome and time.monotonic() < until:
+            wakeup.wait(until)
+        if not outcome:
+            raise TimeoutError
+        result, error = outcome.pop()
         if error is not None:
             raise error
         return result  # type: ignore[no-any-return]
@@ -103,16 +134,14 @@ class Background:
                 pass
 
     def _turn(self) -> bool:
-        """Runs the alarms that are due, or else waits for one function. Returns False if the thread should end."""
+        """Runs the alarms that are due, or else one function, or else waits. Returns False if the thread should end."""
         due = self._take_due()
+        if not due and self._inbox:
+            due.append(self._inbox.popleft())
         if not due:
-            if self._is_stopping and self._wakes_at == math.inf and self._inbox.empty():
+            if self._is_stopping and self._wakes_at == math.inf:
                 return False
-            pause = None if self._wakes_at == math.inf else max(self._wakes_at - time.monotonic(), 0)
-            try:
-                due.append(self._inbox.get(timeout=pause))
-            except queue.Empty:
-                pass
+            self._wakeup.wait(self._wakes_at)
         if os.getpid() != self._pid:  # a greenlet survives a fork, but the work is the parent's
             return False
         for function in due:

@@ -13,6 +13,7 @@ from functools import partial
 from typing import Any
 
 import grpc
+from google.protobuf.message import DecodeError
 
 from .deadline import Deadline, Stopwatch, without_delay
 from .errors import from_call, undecided
@@ -74,6 +75,11 @@ def _try(check: Check, node: Node) -> Any:
         reply = Reply(None, *from_call(error))
     except ValueError:
         reply = Reply(None, undecided("the client is closed", "CANCELLED"))
+    except DecodeError:
+        reply = Reply(None, undecided("the response is not a message of Sluice", "INTERNAL"))
+    except BaseException:
+        engine.has_leaked_call = True
+        raise
     else:
         if not is_lookup_pending(response):
             nodes.note_decision(node, begun)

@@ -5,13 +5,20 @@ from __future__ import annotations
 import time
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator
 from concurrent.futures import Future
-from contextlib import AbstractAsyncContextManager, AbstractContextManager, asynccontextmanager, closing, contextmanager
+from contextlib import (
+    AbstractAsyncContextManager,
+    AbstractContextManager,
+    asynccontextmanager,
+    closing,
+    contextmanager,
+    suppress,
+)
 from typing import Any, Literal
 
 from .blocking import run_check
 from .call import Call
 from .credentials import TLS, Credentials, Path
-from .deadline import Deadline
+from .deadline import MAX_EXTENDED, Deadline
 from .decision import Decision, Key, Keys, Meters, key_list, requests_of_check
 from .engine import Engine, Engines
 from .errors import KeyBusy, LimitReached, Overloaded, Undecided
@@ -21,7 +28,7 @@ from .jobs import Acquisition, Attachment, Check, LimiterJob, Run
 from .loops import wait_for
 from .organization import Organization
 from .organization_usage import UsageResult
-from .process import end_idle_engines
+from .process import EXIT_WITHIN, end_idle_engines
 from .turns import LoopCheck
 from .usage_reader import USAGE_TIMEOUT, UsageReader
 from .v1 import rate_limiter_pb2 as pb
@@ -354,7 +361,8 @@ class SyncSluice(_Client):
     def close(self) -> None:
         """Frees all slots, waits up to a second for checks in flight, and ends the connections."""
         if (engine := self._engines.take()) is not None:
-            engine.background.wait(engine.close)
+            with suppress(TimeoutError):  # a signal handler may have interrupted a check that holds a lock of gRPC
+                engine.background.wait(engine.close, EXIT_WITHIN + MAX_EXTENDED)
 
     @contextmanager
     def _hold(self, run: Run) -> Iterator[SyncLease]:

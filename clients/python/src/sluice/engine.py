@@ -57,6 +57,8 @@ class Engine:
         self.denied_keys = DeniedKeys(denied_keys, self.denials.hash)
         self.leases = Leases(self.nodes, self.background, self.denials, timeout, self.waiting_room)
         self.idempotency_keys = IdempotencyKeys()
+        #: gRPC never ends a call that a signal has interrupted, so its threads stay, and no child can use it.
+        self.has_leaked_call = False
         self._has_ended = False
         self._undecided = 0  # since the last line of the log
         self._log_at = 0.0
@@ -82,10 +84,11 @@ class Engine:
         return Deadline(self.nodes.delays, now, self.deadline() - now)
 
     def is_usable(self) -> bool:
-        return not self._has_ended and self.pid == os.getpid()
+        """Its threads can't wake greenlets if gevent has patched the process since they began."""
+        return not self._has_ended and self.pid == os.getpid() and self.uses_gevent == uses_gevent()
 
     def is_idle(self) -> bool:
-        return not self.nodes.calls and self.leases.idle()
+        return not self.has_leaked_call and not self.nodes.calls and self.leases.idle()
 
     def free_slots(self) -> Future[None]:
         return self.background.run(self.leases.close())
@@ -107,8 +110,10 @@ class Engine:
         await result_of(self.end())
 
     async def _end(self) -> None:
+        self.leases.stop_renewing()
         self.nodes.close()
-        open_engines.discard(self)
+        if not self.has_leaked_call:
+            open_engines.discard(self)
         self.background.stop()
 
 

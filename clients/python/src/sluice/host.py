@@ -66,10 +66,16 @@ def _check_greenlets() -> None:
     eventlet = sys.modules.get("eventlet.patcher")
     if eventlet is not None and eventlet.is_monkey_patched("thread"):
         raise setup_error("gRPC does not work with eventlet: use gevent or threads instead")
-    if uses_gevent() and not getattr(sys.modules.get("grpc._cython.cygrpc"), "g_gevent_activated", True):
+    if not uses_gevent():
+        return
+    grpc = sys.modules.get("grpc._cython.cygrpc")
+    if not getattr(grpc, "g_gevent_activated", True):
         raise setup_error(
             "gRPC would block all greenlets: call grpc.experimental.gevent.init_gevent() before you use the client"
         )
+    pool = getattr(grpc, "g_gevent_threadpool", None)
+    if pool is not None and pool.hub is not sys.modules["gevent"].get_hub():
+        raise setup_error("gRPC can't connect from gevent's thread pool: call ready() in a greenlet first")
 
 
 def release_conditions(error: BaseException) -> None:

@@ -235,10 +235,14 @@ class Leases:
     def idle(self) -> bool:
         return not self._slots and not self._tasks
 
+    def stop_renewing(self) -> None:
+        self._renewing.stop()
+        self._wake.cancel()  # or the thread would stay until the next renewal
+
     async def close(self) -> None:
         """Frees all slots, waits for that for three seconds at most, and logs what stays unsettled."""
         self._is_closing = True
-        self._renewing.stop()
+        self.stop_renewing()
         for orphan in self._orphans.values():
             orphan.pause.cancel()
         for slot in list(self._slots):

@@ -110,9 +110,6 @@ class Members:
         seeds = [seed.node for seed in self._seeds]
         for member in self._others.values():
             member.note_loss()
-        if not self._trusted():  # as after a restart of all nodes, there is no view to compare with
-            for member in self._others.values():
-                member.is_verified = member.was_reached
         if not (trusted := self._trusted()):
             self.cluster = Cluster(seeds, routes=self.cluster.routes)
             return
@@ -128,9 +125,16 @@ class Members:
         return [*self._seeds, *(member.subscription for member in self._others.values() if member.subscription)]
 
     def _trusted(self) -> dict[Node, WatchResponse]:
-        """Returns the topologies that are about this cluster, the oldest first."""
+        """After a restart of all nodes there is no view to compare with, so the key is enough until a seed is back."""
+        return self._verified() or self._topologies(lambda member: member.was_reached)
+
+    def _verified(self) -> dict[Node, WatchResponse]:
+        return self._topologies(lambda member: member.is_verified)
+
+    def _topologies(self, pred: Callable[[_Member], bool]) -> dict[Node, WatchResponse]:
+        """Returns the topologies of the seeds, and of these members if they have the right key, the oldest first."""
         key = None if self._topology is None else self._topology.routing_key
-        members = [member.subscription for member in self._others.values() if member.is_verified]
+        members = [member.subscription for member in self._others.values() if pred(member)]
         return {
             each.node: each.topology
             for each in sorted(filter(None, [*self._seeds, *members]), key=lambda each: each.changed_at)
@@ -143,8 +147,9 @@ class Members:
         for address in self._others.keys() - addresses:
             if (subscription := self._others.pop(address).subscription) is not None:
                 self._retire(subscription.node)
+        is_verified = bool(self._verified())
         for address in addresses:
-            self._others.setdefault(address, _Member()).verify(topology)
+            self._others.setdefault(address, _Member()).compare(topology, is_verified)
 
     def _dial(self, now: float) -> None:
         addresses = self._addresses_to_dial(now)
@@ -181,7 +186,8 @@ class _Member:
 
     def __init__(self) -> None:
         self.subscription: Subscription | None = None
-        self.is_verified = False  # for the present subscription
+        #: This subscription has sent the same view as a seed, or as another verified member.
+        self.is_verified = False
         self.was_reached = False
         self._until = 0.0  # the end of the present try or pause
         self._pause = _MIN_DIAL_PAUSE
@@ -192,11 +198,12 @@ class _Member:
     def connect(self, subscription: Subscription, now: float) -> None:
         self.subscription, self._until = subscription, now + _DIAL_FOR
 
-    def verify(self, topology: WatchResponse) -> None:
+    def compare(self, topology: WatchResponse, is_verified: bool) -> None:
         """Compares views, which differ even between two clusters with the same key and the same node names."""
         if self.subscription is not None and (own := self.subscription.topology) is not None:
-            self.is_verified |= (own.routing_key, own.view_id) == (topology.routing_key, topology.view_id)
-            self.was_reached |= self.is_verified
+            is_same = (own.routing_key, own.view_id) == (topology.routing_key, topology.view_id)
+            self.was_reached |= is_same
+            self.is_verified |= is_same and is_verified
 
     def note_loss(self) -> None:
         if self.subscription is not None and self.subscription.topology is None:

@@ -83,12 +83,13 @@ class Node:
         self._bare: Any = _without_interceptors(self.channel)
         self._methods: dict[str, Any] = {
             name: self.channel.unary_unary(
-                f"/sluice.v1.{_SERVICES.get(name, 'RateLimiterService')}/{name}",
+                _path_of(name),
                 request_serializer=methodcaller("SerializeToString"),
                 response_deserializer=response.FromString,
             )
             for name, response in _RESPONSES.items()
         }
+        self._raw_methods: dict[str, Any] = {name: self.channel.unary_unary(_path_of(name)) for name in _RESPONSES}
 
     def close(self) -> None:
         self.is_closed = True
@@ -114,8 +115,12 @@ class Node:
         return self._methods[method].future(request, timeout=timeout, metadata=metadata)
 
     def ask_and_wait(self, method: str, request: Any, timeout: float, metadata: Metadata) -> Any:
-        """Makes a call in this thread, and returns the response. Raises grpc.RpcError."""
-        return self._methods[method](request, timeout=timeout, metadata=metadata)
+        """Makes a call in this thread, and returns the response. Raises grpc.RpcError or DecodeError.
+
+        If gRPC converted the messages, it would swallow an exception that a signal handler raises meanwhile.
+        """
+        response = self._raw_methods[method](request.SerializeToString(), timeout=timeout, metadata=metadata)
+        return _RESPONSES[method].FromString(response)
 
     def watch(self, metadata: Metadata, timeout: float | None) -> Any:
         """Subscribes to the node's topology as soon as it is connected, and returns the stream."""
@@ -133,6 +138,10 @@ class Node:
     def note_answer(self) -> None:
         self.answered_at = time.monotonic()
         self.misses = 0
+
+
+def _path_of(method: str) -> str:
+    return f"/sluice.v1.{_SERVICES.get(method, 'RateLimiterService')}/{method}"
 
 
 def _without_interceptors(channel: Any) -> Any:

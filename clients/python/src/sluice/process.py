@@ -16,10 +16,11 @@ from typing import Protocol
 from .host import grpc_can_fork, is_uwsgi_parent, native_threads, setup_error
 
 _GRPC_ENDS_WITHIN = 0.5  # after its last channel
-_EXIT_WITHIN = 4.0
+EXIT_WITHIN = 4.0
 
 _FORKED_WHILE_BUSY = (
-    "this process was forked while its parent called the limiter or held a lease, so gRPC does not work here: "
+    "this process was forked while its parent called the limiter or held a lease, or after a signal had interrupted a "
+    "check, so gRPC does not work here: "
     'start it with the "spawn" method, or set GRPC_ENABLE_FORK_SUPPORT=1 in the environment'
 )
 _UWSGI_PARENT = (
@@ -55,7 +56,7 @@ def require_grpc(ends_before_fork: bool) -> None:
 def end_idle_engines() -> None:
     """Ends the connections that nobody uses at this moment, and waits for their threads."""
     if ending := [engine.end() for engine in _own_engines() if engine.is_idle()]:
-        wait(ending, _EXIT_WITHIN)
+        wait(ending, EXIT_WITHIN)
         until = time.monotonic() + _GRPC_ENDS_WITHIN
         while native_threads() > 0 and time.monotonic() < until:
             time.sleep(0.005)
@@ -83,4 +84,4 @@ if hasattr(os, "register_at_fork"):
 @atexit.register
 def _free_slots() -> None:
     """Frees the slots of runs that the end of the process has interrupted."""
-    wait([engine.free_slots() for engine in _own_engines()], _EXIT_WITHIN)
+    wait([engine.free_slots() for engine in _own_engines()], EXIT_WITHIN)
