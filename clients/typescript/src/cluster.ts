@@ -23,18 +23,23 @@ export class Cluster {
   /** Takes in the topologies that the nodes have now. The target names the seeds. */
   update(nodes: Node[], isSeed: (node: Node) => boolean): void {
     // The address of a former member may lead to another cluster.
-    const isTrusted = (node: Node) => node.topology && (isSeed(node) || (node.isVerified && this.topology?.routingKey.equals(node.topology.routingKey)))
-    // After a restart of all nodes, there is no view to compare with.
-    if (!nodes.some(isTrusted)) for (const node of nodes) node.isVerified = node.wasReached && node.topology !== undefined
+    const hasOurKey = (node: Node) => node.topology && this.topology?.routingKey.equals(node.topology.routingKey)
+    const isVerified = (node: Node) => (isSeed(node) ? node.topology : node.isVerified && hasOurKey(node))
+    // After a restart of all nodes there is no view to compare with. The key must be enough until a seed is back.
+    const isTrusted = nodes.some(isVerified) ? isVerified : (node: Node) => node.wasReached && hasOurKey(node)
     const trusted = nodes.filter(isTrusted)
     const fresh = trusted.filter(node => !node.isAvoided)
     const topology = choose(fresh.length > 0 ? fresh : trusted)
-    const members = topology?.nodes ?? []
-    const ours = nodes.filter(node => topology && node.topology?.routingKey.equals(topology.routingKey))
+    this.topology = topology ?? this.topology
     // Views differ even between two clusters with the same key and the same node names.
-    for (const node of ours) if (isSeed(node) || node.topology!.viewId === topology!.viewId) node.isVerified = node.wasReached = true
+    for (const node of nodes.filter(node => hasOurKey(node) && node.topology!.viewId === topology?.viewId)) {
+      node.wasReached = true
+      node.isVerified ||= isTrusted === isVerified
+    }
+    const ours = nodes.filter(node => isTrusted(node) && hasOurKey(node))
+    const members = topology?.nodes ?? []
     this.byNumber = members.map(({ name, address }) => {
-      const own = ours.filter(node => node.isVerified && node.memberName === name)
+      const own = ours.filter(node => node.memberName === name)
       return own.find(node => node.address === address || node.name === address) ?? own.find(isSeed)
     })
     this.members = new Set(this.byNumber.flatMap(node => node ?? []))
@@ -42,7 +47,6 @@ export class Cluster {
     if (!topology) return
     const { routingKey, holders } = topology
     if (!this.routes?.routingKey.equals(routingKey) || this.routes.partitions !== holders.length) this.routes = new Routes(routingKey, holders.length)
-    this.topology = topology
     this.isUpgraded = nodes.filter(isTrusted).every(node => node.topology!.apiRevision >= 1)
   }
 

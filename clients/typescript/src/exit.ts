@@ -18,6 +18,11 @@ export function runAtExit(cleanup: Cleanup): void {
     process.on('newListener', stayFirst)
   }
   cleanups.add(cleanup)
+  listen()
+}
+
+function listen(): void {
+  if (cleanups.size === 0) return
   for (const signal of signals) if (!isListening(signal)) process.prependListener(signal, sluiceFreesSlots)
 }
 
@@ -49,11 +54,20 @@ function stayFirst(event: string | symbol, listener: { name: string }): void {
 }
 
 /**
- * Runs before all other listeners, and removes itself: some, such as signal-exit, end the process only if they are alone.
+ * Runs before all other listeners, and is absent while they run: some, such as signal-exit, end the process only if they are alone.
  * Listeners with this name belong to other copies of this package.
  */
-function sluiceFreesSlots(signal: NodeJS.Signals): void {
-  if (process.listeners(signal).every(listener => listener.name === sluiceFreesSlots.name)) cleanUp()
+function sluiceFreesSlots(signal: NodeJS.Signals, number?: number): void {
+  if (number === undefined) return // process.emit() sends no signal
+  const others = process.listeners(signal).filter(listener => listener.name !== sluiceFreesSlots.name)
+  if (others.length === 0 || others.length === signalExitListeners()) cleanUp()
   process.off(signal, sluiceFreesSlots)
   if (process.listenerCount(signal) === 0) process.kill(process.pid, signal)
+  process.nextTick(listen)
+}
+
+/** Versions 4 and 3 of signal-exit, which execa uses, publish their number of listeners to tell whether they are alone. */
+function signalExitListeners(): number {
+  const emitters = [Reflect.get(globalThis, Symbol.for('signal-exit emitter')), Reflect.get(process, '__signal_exit_emitter__')] as ({ count?: number } | undefined)[]
+  return emitters.reduce((sum, emitter) => sum + (emitter?.count ?? 0), 0)
 }

@@ -40,8 +40,9 @@ export class Node {
   topologyAt = -Infinity
   /** The name of the member that sent the last topology. */
   memberName = ''
-  /** Whether it has sent the same view as the nodes that the client trusts: in this subscription, and ever. */
+  /** Whether this subscription has sent the same view as a seed, or as another verified node. */
   isVerified = false
+  /** Whether it has ever sent the view that the client had then. */
   wasReached = false
   private readonly watches = [this.healthWatch(), this.topologyWatch()]
   private readonly checks = new CheckStreams({ open: () => this.openStream(), sendAlone: (check, done) => this.sendAlone(check, done) })
@@ -73,10 +74,9 @@ export class Node {
     const [credentials, tlsOptions] = this.credentials.channel(partsOf(this.name).host)
     const client = new Client(`${scheme}:${this.address}`, credentials, { ...options, ...tlsOptions, 'grpc.default_authority': this.name })
     const follow = () => {
-      if (this.client !== client) return // it was replaced
+      if (this.client !== client || this.isClosed) return // asking for its state would make even a closed channel connect
       const channel = client.getChannel()
       const state = channel.getConnectivityState(true) // and connects if it was idle
-      if (state === connectivityState.SHUTDOWN) return
       this.isConnected = state === connectivityState.READY
       if (this.isConnected) this.endAvoidance() // it may be a new process
       this.checks.reset() // after a GOAWAY, streams would keep the old connection open

@@ -144,6 +144,7 @@ export function runsOf(key: string, o: RunOptions, withoutSlot: boolean, newId: 
   const runId = checkText('runId', o.runId ?? newId(), 1, 256)
   const taskId = checkText('taskId', o.taskId ?? '', 0, 256)
   const ttlMs = checkTTL(o.ttlMs)
+  if (withoutSlot && o.alreadyCounted) throw wrong('alreadyCounted', 'is only for runs, as a reservation always counts')
   return checksOf(key, o.alreadyCounted ? { ...o, cost: 0 } : o).map((c, i) => {
     if (withoutSlot && c.cost === 0 && !c.meters) throw wrong('cost', 'is 0, and there is nothing to reserve')
     const skipsWindows = o.alreadyCounted && (i === 0 || keyOf(o.also![i - 1]!).cost === undefined)

@@ -101,7 +101,7 @@ export class Thread {
   /** Throws an error if the thread can't start. */
   private start(): Worker {
     const file = typeof __dirname === 'string' ? join(__dirname, workerFile) : ''
-    if (!existsSync(file)) throw new Error(`${workerFile} is missing`)
+    if (!existsSync(file)) throw Object.assign(new Error(`${workerFile} is missing`), { code: 'MODULE_NOT_FOUND' })
     // Preloaded modules of the application, as for tracing, are not for this thread.
     const { NODE_OPTIONS: _, ...env } = process.env
     const worker = new Worker(file, { workerData: this.data, execArgv: [], env, name: 'sluice' })
@@ -162,6 +162,7 @@ export class Thread {
 
 /** The same call would fail again, so this is no outage and never fails open. */
 function cannotStart(error: unknown): Failure {
-  const fix = 'If you use a bundler, mark @overten/sluice as external. In Next.js, add it to serverExternalPackages'
-  return { grpc: 'FAILED_PRECONDITION', info: 'INTERNAL_ERROR', message: `the client's thread can't start: ${String(error).split('\n')[0]}. ${fix}` }
+  const isMissing = (error as NodeJS.ErrnoException).code === 'MODULE_NOT_FOUND'
+  const fix = isMissing ? '. If you use a bundler, mark @overten/sluice as external. In Next.js, add it to serverExternalPackages' : ''
+  return { grpc: 'FAILED_PRECONDITION', info: 'INTERNAL_ERROR', message: `the client's thread can't start: ${String(error).split('\n')[0]}${fix}` }
 }

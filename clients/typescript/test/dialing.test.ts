@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
+import { setImmediate } from 'node:timers/promises'
 import { Sluice } from '@overten/sluice'
 import { Cluster, until } from './nodes.js'
 import { PlayedCluster } from './played.js'
@@ -75,6 +76,34 @@ test('another cluster with the same key does not take over the address of a memb
   assert.equal(cluster.members.size, 2)
   send({})
   await until('the member is back', () => cluster.members.size === 3)
+})
+
+test('members that return with another view are called only until the seed is back', async t => {
+  const played = await PlayedCluster.start(t)
+  const { cluster } = await nodesOf(t, [played.nodes[0]!.address])
+  const send = (seed: object, others: object) => {
+    played.nodes.forEach((node, i) => (node.own = i === 0 ? seed : others))
+    played.events.emit('change')
+  }
+  await until('all three are members', () => cluster.members.size === 3)
+  send({ nodes: [] }, { nodes: [] })
+  await until('all are lost', () => cluster.members.size === 0)
+  send({ nodes: [] }, { viewId: 2 })
+  await until('the others are called', () => cluster.members.size === 2)
+  send({}, { viewId: 2 })
+  await until('only the seed is called', () => cluster.members.size === 1)
+  assert.equal([...cluster.members][0]!.address, played.nodes[0]!.address)
+})
+
+test('a node that was closed does not connect again', async t => {
+  const played = await PlayedCluster.start(t)
+  const { address } = played.nodes[0]!
+  const node = make<{ isConnected: boolean; close(): void; client: { getChannel(): { getConnectivityState: () => number } } }>('node', 'Node', address, address, make('credentials', 'Credentials'), () => {})
+  await until('it is connected', () => node.isConnected)
+  const asked = t.mock.method(node.client.getChannel(), 'getConnectivityState') // which starts a connection
+  node.close()
+  await setImmediate()
+  assert.equal(asked.mock.callCount(), 0)
 })
 
 test('TLS to an IP address verifies that address', async t => {

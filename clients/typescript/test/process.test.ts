@@ -11,16 +11,18 @@ import { fileURLToPath } from 'node:url'
 import { FakeSluice, LimitReached, Sluice, Undecided } from '@overten/sluice'
 import { Cluster, connect, until } from './nodes.js'
 
-const endings = { once: [5, null], prependOnce: [5, null], 'signal-exit': [null, 'SIGTERM'], busy: [null, 'SIGTERM'] }
+const killed = [null, 'SIGTERM']
+const endings = { once: [5, null], prependOnce: [5, null], 'signal-exit': killed, raiseLater: killed, emit: killed, busy: killed }
 for (const [way, ending] of Object.entries(endings)) {
-  test(`SIGTERM does what it does without the client: ${way}`, { timeout: 120_000 }, async t => {
+  test(`SIGTERM frees the slots, and otherwise does what it does without the client: ${way}`, { timeout: 120_000 }, async t => {
     const cluster = await Cluster.start(t, 1)
-    await connect(t, cluster.target)
+    const limiter = await connect(t, cluster.target)
     const job = fork(fileURLToPath(new URL('job.js', import.meta.url)), [cluster.target, way], { stdio: 'ignore' })
     t.after(() => job.kill('SIGKILL'))
     await once(job, 'message')
     job.kill('SIGTERM')
     assert.deepEqual(await once(job, 'exit'), ending)
+    await limiter.run('key', () => {}) // which needs a free slot
   })
 }
 
@@ -75,5 +77,6 @@ test('the run of a request that took the last unit starts', async t => {
     assert.equal((await limiter.require('last', { tier })).remaining, 0)
     assert.ok(await limiter.run('last', { tier, alreadyCounted: true }, (_, lease) => lease.decision?.decided))
     await assert.rejects(limiter.acquire('last', { tier, cost: 0 }), LimitReached)
+    await assert.rejects(limiter.reserve('last', 1, { tier, alreadyCounted: true }, () => {}), /alreadyCounted: is only for runs/)
   }
 })
