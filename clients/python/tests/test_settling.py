@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import logging
-import queue
-from collections import deque
 from collections.abc import Sequence
 from types import SimpleNamespace
 
@@ -31,15 +29,11 @@ class VirtualBackground(Background):
     def __init__(self) -> None:
         super().__init__()
         self.now = 1000.0
-        functions = deque()
 
-        def get(timeout):
-            if functions:
-                return functions.popleft()
-            self.now += timeout
-            raise queue.Empty
+        def wait(until):
+            self.now = max(self.now, until)
 
-        self._inbox = SimpleNamespace(put=functions.append, get=get)
+        self._wakeup = SimpleNamespace(set=lambda: None, wait=wait)
 
     def call_later(self, delay, function, *arguments):
         self.call_at(self.now + delay, lambda: function(*arguments))
