@@ -35,7 +35,7 @@ func (n *Node) followMembers(ctx context.Context) {
 	if len(n.Join) == 0 {
 		alone.Reset(soloAfter)
 	}
-	for {
+	for n.claimName(ctx) {
 		if bootstrap || n.gossip.Joined() {
 			n.updateView()
 		}
@@ -84,6 +84,9 @@ func (n *Node) updateView() {
 	n.viewing.Lock()
 	defer n.viewing.Unlock()
 	members := n.gossip.Members()
+	if !n.mayUseName(members) {
+		return
+	}
 	n.riseAbove(n.gossip.Highest(n.Name))
 	n.reportOlder()
 	peers := make([]peer.Address, 0, len(members)) // also those whose process has ended, as it may start again
@@ -169,7 +172,7 @@ func (n *Node) announce() {
 	if g == nil {
 		return // it is starting, and Start announces afterwards
 	}
-	if err := g.Update(n.meta()); err != nil && !errors.Is(err, gossip.ErrStopped) {
+	if err := g.Update(n.announcedMeta()); err != nil && !errors.Is(err, gossip.ErrStopped) {
 		n.Log.Warn("could not announce this node's new state to the other nodes", "error", err)
 	}
 }

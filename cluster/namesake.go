@@ -9,6 +9,7 @@ import (
 
 // Names are unique in a cluster. Each process of a name has a boot number, and the others listen to the highest only: so a node
 // that starts again takes its name over from its earlier process. Of two nodes that run with one name, the older one ends.
+// inherit.go has the exception.
 
 // ErrSuperseded is the reason why a node ends when a younger one has its name.
 var ErrSuperseded = errors.New("another node has the name of this one, and is younger: give each node a --name of its own")
@@ -58,16 +59,20 @@ func (n *Node) namesake() string {
 		return "" // it is starting
 	}
 	if others := g.Namesakes(); len(others) > 0 {
-		return others[0].String()
+		return others[0].Addr.String()
 	}
 	return ""
 }
 
-// yield closes n.superseded, once, and logs that the younger node at the address other has this one's name. other may be "".
+// yield closes n.superseded, once, and logs that the node at the address other has this one's name. other may be "".
 func (n *Node) yield(other string) {
 	n.supersede.Do(func() {
-		n.Log.Error("this node is shutting down because a newer node has the same name: give each node a unique --name",
-			"name", n.Name, "this", n.GossipAddr(), "other", cmp.Or(other, "unknown"))
+		attrs := []any{"name", n.Name, "this", n.GossipAddr(), "other", cmp.Or(other, "unknown")}
+		if n.NameInherited {
+			n.Log.Warn("a running node has the name that is in this node's data directory, which is probably a copy", attrs...)
+		} else {
+			n.Log.Error("this node is shutting down because a newer node has the same name: give each node a unique --name", attrs...)
+		}
 		close(n.superseded)
 	})
 }

@@ -66,6 +66,7 @@ type Node struct {
 
 	// Other processes with this name: see namesake.go.
 	boot          atomic.Uint64 // changes only before there is a machine
+	provisional   atomic.Bool   // see inherit.go
 	olderReported bool          // guarded by viewing
 	supersede     sync.Once
 	superseded    chan struct{} // closed when a younger process with this node's name was seen
@@ -130,6 +131,7 @@ func Start(c Config) (_ *Node, err error) {
 	ctx, stop := context.WithCancel(context.Background())
 	n.stop = stop
 	n.boot.Store(firstBoot())
+	n.provisional.Store(c.NameInherited)
 	n.pauses.ticked.Store(int64(c.Clock()))
 	lis, err := c.Listen(c.Peer)
 	if err != nil {
@@ -147,7 +149,7 @@ func Start(c Config) (_ *Node, err error) {
 	n.mu.Unlock()
 	n.transport.SetBoot(n.Boot())
 	started, err := gossip.Start(gossip.Config{
-		Meta: n.meta(), Bind: c.Gossip, Advertise: c.Advertise, Seeds: c.Join, Label: c.Label,
+		Meta: n.announcedMeta(), Bind: c.Gossip, Advertise: c.Advertise, Seeds: c.Join, Label: c.Label,
 		Keys: c.GossipKeys, KeyMode: c.GossipKeyMode, Log: c.Log, Network: c.Network,
 	})
 	if err != nil {
@@ -202,7 +204,7 @@ func (n *Node) Table() *limiter.Table { return n.table }
 func (n *Node) PeerAddr() string   { return n.Peer }
 func (n *Node) GossipAddr() string { return n.gossip.Addr() }
 
-// meta returns what gossip is to say of this node.
+// meta describes this node as a member.
 func (n *Node) meta() gossip.Meta {
 	return gossip.Meta{
 		Name: n.Name, Boot: n.Boot(), Draining: n.draining.Load(), Peer: n.Peer, GRPC: n.GRPC, Admin: n.Admin,

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"net"
 	"net/netip"
 	"strings"
 	"sync"
@@ -215,9 +216,22 @@ func (g *Gossip) Refusals() map[string]uint64 { return g.incidents.Refusals() }
 // Notes returns a note for the status if this node has recently refused another.
 func (g *Gossip) Notes() []diagnosis.Message { return g.incidents.Notes() }
 
-// Namesakes returns the gossip addresses of other processes with this node's name, the youngest first. A process that
-// has crashed stays in the list until gossip notices, after about two seconds.
-func (g *Gossip) Namesakes() []netip.AddrPort { return g.roster.namesakes(g.addr) }
+// A Namesake is another process with this node's name.
+type Namesake struct {
+	Addr netip.AddrPort // of its gossip
+	Boot uint64
+	id   string // memberlist's name for the process
+}
+
+// Namesakes returns the other processes with this node's name, the youngest first. A process that has
+// crashed stays in the list until gossip notices, after about two seconds.
+func (g *Gossip) Namesakes() []Namesake { return g.roster.namesakes(g.addr) }
+
+// Ping reports whether that very process responds within Timing.ProbeTimeout. Another one at its address doesn't count.
+func (g *Gossip) Ping(other Namesake) bool {
+	_, err := g.list.Ping(other.id, net.UDPAddrFromAddrPort(other.Addr))
+	return err == nil
+}
 
 // Highest returns the highest boot number that this node, or a member that it met, has ever seen for a name,
 // or 0 if there is none. Of former members it knows about the last thousand.

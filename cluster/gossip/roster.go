@@ -249,21 +249,17 @@ func (r *roster) members() []Meta {
 	return metas
 }
 
-// namesakes returns the gossip addresses of living processes with this node's name, the highest boot number first. It leaves out
-// own, the address of this process. It locks r.mu.
-func (r *roster) namesakes(own netip.AddrPort) (all []netip.AddrPort) {
+// namesakes returns the living processes with this node's name, the highest boot number first. It leaves
+// out those at own, the address of this process.
+func (r *roster) namesakes(own netip.AddrPort) (all []Namesake) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	var lives []*life
-	for _, l := range r.lives {
+	for id, l := range r.lives {
 		if l.alive && l.meta.Name == r.name && l.addr != own {
-			lives = append(lives, l)
+			all = append(all, Namesake{Addr: l.addr, Boot: l.meta.Boot, id: id})
 		}
 	}
-	slices.SortFunc(lives, func(a, b *life) int { return cmp.Compare(b.meta.Boot, a.meta.Boot) })
-	for _, l := range lives {
-		all = append(all, l.addr)
-	}
+	slices.SortFunc(all, func(a, b Namesake) int { return cmp.Compare(b.Boot, a.Boot) })
 	return all
 }
 

@@ -65,20 +65,30 @@ func (j *Journal) readMarks(segments []segment) (marks []uint64) {
 }
 
 // readNewest returns the number in the file newestName, or 0.
-func (j *Journal) readNewest() uint64 {
-	text, _ := os.ReadFile(filepath.Join(j.Dir, newestName))
+func readNewest(dir string) uint64 {
+	text, _ := os.ReadFile(filepath.Join(dir, newestName))
 	newest, _ := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64)
 	return newest
+}
+
+// backupEnd returns how many of the segments numbers belong to a backup that was copied over the rest.
+// Without such a backup, it returns len(numbers).
+func backupEnd(dir string, numbers []uint64) int {
+	marks, _ := listSuffix(dir, markSuffix)
+	end := slices.Index(numbers, readNewest(dir)) + 1
+	if end == 0 || !slices.Contains(numbers[end:], last(marks)) {
+		return len(numbers)
+	}
+	return end
 }
 
 // setLeftoversAside completes a restore into a used directory: it moves the segments that are newer
 // than the backup to j.kept.dir. It returns the segments that remain. The marked segment is among the
 // last to move, so the next process continues if this one is killed.
 func (j *Journal) setLeftoversAside(numbers []uint64) []uint64 {
-	marks, _ := listSuffix(j.Dir, markSuffix)
-	end := slices.Index(numbers, j.readNewest()) + 1
+	end := backupEnd(j.Dir, numbers)
 	leftovers := numbers[end:]
-	if end == 0 || !slices.Contains(leftovers, last(marks)) {
+	if len(leftovers) == 0 {
 		return numbers
 	}
 	j.loaded.Overwritten = true
@@ -102,7 +112,7 @@ func (j *Journal) setLeftoversAside(numbers []uint64) []uint64 {
 // comes from backing up into the same directory repeatedly. It runs before reportGaps, because it
 // names the likely cause.
 func (j *Journal) reportHoles(c *contents) {
-	marks, newest := j.readMarks(c.segments), j.readNewest()
+	marks, newest := j.readMarks(c.segments), readNewest(j.Dir)
 	j.writer.mark = last(marks)
 	for _, g := range c.gaps {
 		if g.after == 0 || slices.Contains(marks, g.after) {

@@ -72,6 +72,7 @@ connections from your API's clients.`,
 			stdout := cmd.OutOrStdout() // runService replaces it with a writer that drops lines without counting them
 			return runService(cmd, &flags.logs, func(log *slog.Logger, hangups <-chan os.Signal) error {
 				flags.ignoreClientVariables(cmd.Flags(), log)
+				noteLoopback(log, cmd.Flags(), "listen")
 				return flags.serve(cmd.Context(), stdout, log, hangups)
 			})
 		},

@@ -81,17 +81,17 @@ func (s *standIn) configure(ctx context.Context, cmd *cobra.Command) error {
 	s.env.setLogs()
 	s.env.setRules()
 	s.ratelimit, s.traces = s.env.answers(), s.env.tracesByGRPC()
+	s.hostname = s.env.text("HOSTNAME", "")
 	s.setClusterPorts(ctx)
 	return s.env.err
 }
 
-// setClusterPorts sets the flags --name, --peer and --gossip, unless SLUICE_… variables have set them. It opens no port. A node
+// setClusterPorts sets the flags --peer and --gossip, unless SLUICE_… variables have set them. It opens no port. A node
 // that joins others gets ports 7071 and 7946 on the host of --grpc, or on the machine's own address if that host is a wildcard;
 // --admin may be set to match. Any other node gets free ports on loopback. s.env.setPorts must have run. Errors go
 // to s.env.err.
 func (s *standIn) setClusterPorts(ctx context.Context) {
 	e := &s.env
-	e.set("name", e.text("HOSTNAME", ""), "HOSTNAME")
 	if len(s.join) == 0 {
 		e.set("peer", "127.0.0.1:0", "")
 		e.set("gossip", "127.0.0.1:0", "")

@@ -33,7 +33,7 @@ func TestRatelimitSetsFlagsFromTheOldEnvironment(t *testing.T) {
 		"": "grpc=0.0.0.0:8081 healthcheck=0.0.0.0:8080 metrics= http= envoy-authz=false log-level=warn log-format=text max-connection-age=24h0m0s " +
 			"envoy-config=/srv/runtime_data/current/config xds-server= peer=127.0.0.1:0 gossip=127.0.0.1:0 admin=127.0.0.1:7090",
 		"RUNTIME_ROOT=/data RUNTIME_SUBDIRECTORY=ratelimit RUNTIME_APPDIRECTORY=rules": "envoy-config=/data/ratelimit/rules",
-		"HOST=:: PORT=1 GRPC_HOST=[::1] GRPC_PORT=2 USE_PROMETHEUS=1 HOSTNAME=pod":     "healthcheck=[::]:1 grpc=[::1]:2 metrics=:9090 name=pod",
+		"HOST=:: PORT=1 GRPC_HOST=[::1] GRPC_PORT=2 USE_PROMETHEUS=1":                  "healthcheck=[::]:1 grpc=[::1]:2 metrics=:9090",
 		"GRPC_PORT=tcp://10.0.0.1:80 PORT= PROMETHEUS_ADDR=:1":                         "grpc=0.0.0.0:8081 healthcheck=0.0.0.0:8080 metrics=",
 		"GRPC_MAX_CONNECTION_AGE=30m":                                                  "max-connection-age=30m0s",
 		"GRPC_MAX_CONNECTION_AGE=30m SLUICE_MAX_CONNECTION_AGE=0":                      "max-connection-age=0s",

@@ -50,6 +50,7 @@ type serveFlags struct {
 	bootstrapAfter                       time.Duration
 
 	version  string               // of the program
+	hostname string               // replaces the machine's, unless it is empty
 	adjust   func(*server.Config) // changes what no flag says; nil: nothing
 	warnings []string             // see warnInStatus
 }
@@ -136,24 +137,36 @@ func (f *serveFlags) serve(cmd *cobra.Command, log *slog.Logger, hangups <-chan 
 		return err
 	}
 	config.Notes = f.notes(cmd)
+	noteLoopback(log, cmd.Flags(), "grpc", "http")
 	if f.adjust != nil {
 		f.adjust(&config)
 	}
-	reloads := listenForReloads(cmd.Context(), log) // first, so that a node that serves calls can always be reloaded
+	if heir, ok := f.inheritName(config); ok {
+		if err := runNode(cmd.Context(), heir, hangups); !errors.Is(err, cluster.ErrSuperseded) {
+			return err
+		}
+		log.Warn("starting again with the hostname as this node's name, and without the stored counts", "name", config.Cluster.Name)
+	}
+	return runNode(cmd.Context(), config, hangups)
+}
+
+// runNode runs a node until ctx ends or the node fails, and then shuts it down.
+func runNode(ctx context.Context, config server.Config, hangups <-chan os.Signal) error {
+	reloads := listenForReloads(ctx, config.Log) // first, so that a node that serves calls can always be reloaded
 	defer reloads.close()
 	node, err := server.Start(config)
 	if err != nil {
 		return err
 	}
-	running, stop := context.WithCancel(cmd.Context())
+	running, stop := context.WithCancel(ctx)
 	var background sync.WaitGroup
 	background.Go(func() { paceCollector(running, node.TableMemory) })
 	background.Go(func() { reloadOnHangup(running, hangups, node) })
 	background.Go(func() { reloads.serve(running, node.Reload) })
 	defer background.Wait()
 	defer stop()
-	notifyStarted(log)
-	return untilDone(cmd.Context(), node)
+	notifyStarted(config.Log)
+	return untilDone(ctx, node)
 }
 
 // add defines the flags on to, except those of logs and ports.
@@ -174,7 +187,7 @@ func (f *serveFlags) add(to *pflag.FlagSet) {
 
 	to.StringVar(&f.traceEndpoint, "trace-endpoint", "", "`address` of an OpenTelemetry collector (OTLP over gRPC): host:port, or https://host:port for TLS. Only calls with a sampled traceparent are traced (default $OTEL_EXPORTER_OTLP_ENDPOINT)")
 
-	to.StringVar(&f.name, "name", "", "`name` of this node, which must be unique in the cluster and stay the same across restarts (default the hostname)")
+	to.StringVar(&f.name, "name", "", "`name` of this node, which must be unique in the cluster and stay the same across restarts (default the name in --data-dir, or else the hostname)")
 	to.StringVar(&f.zone, "zone", "", "`name` of this node's availability zone or data center. Once all nodes have a zone, each replica is kept in another zone than its leader (default none)")
 	to.StringVar(&f.peer, "peer", "127.0.0.1:7071", "listen `address` for calls and replication from other nodes")
 	to.StringVar(&f.gossip, "gossip", "127.0.0.1:7946", "listen `address` for gossip between nodes (TCP and UDP)")
@@ -274,11 +287,10 @@ func (f *serveFlags) cluster() (*cluster.Config, error) {
 		NeverSetAside: !f.setAside, Zone: f.zone,
 	}
 	if c.Name == "" {
-		host, err := os.Hostname()
-		if err != nil {
-			return nil, fmt.Errorf("--name: is required, because the hostname can't be read: %w", err)
+		var err error
+		if c.Name, err = f.defaultName(); err != nil {
+			return nil, err
 		}
-		c.Name = host
 	}
 	if err := cli.OneOf("when-lost", f.whenLost, "open", "half", "closed"); err != nil {
 		return nil, err

@@ -1,0 +1,98 @@
+package cluster
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/overten/sluice/cluster/gossip"
+	"github.com/overten/sluice/cluster/journal"
+)
+
+// A node can inherit its name from its data directory, so that a container keeps its counts when its
+// hostname changes. But the directory may be a copy, and its original may still be running. The usual
+// rule, that the younger of two nodes keeps their name, would then stop the original.
+//
+// So an inherited name is provisional until the node has met its cluster:
+//
+//	state        gossip announces      the node
+//	provisional  a provisional number  dials no peer, but can serve alone
+//	contested    the same              waits, because gossip lists another process with a higher number
+//	confirmed    its boot number       is an ordinary member
+//
+// Provisional numbers are below all boot numbers, so members of any release keep listening to the
+// original. A contest ends when gossip drops the other process, as it does after a crash. If that
+// process is running instead, this node is superseded.
+//
+// An original that hangs or is cut off from the other members looks like one that has crashed, so a
+// copy gets its name. The original exits when it is back, and wins the name again when it restarts.
+
+const (
+	// contestTimeout is longer than gossip takes to drop a process that has crashed.
+	contestTimeout = 10 * time.Second
+	contestPoll    = 100 * time.Millisecond
+)
+
+// StoredName returns the name of the node that wrote the counts in dataDir. It returns "" if there
+// are none, or if the disk doesn't respond.
+func StoredName(dataDir string) string {
+	found := make(chan string, 1)
+	go func() { found <- journal.Owner(dataDir) }()
+	select {
+	case name := <-found:
+		return name
+	case <-time.After(diskTimeout):
+		return ""
+	}
+}
+
+// provisionalBoot returns the provisional number of a process. The numbers fall over time, so that the
+// older of two provisional nodes keeps the name.
+func provisionalBoot(started time.Time) uint64 {
+	return uint64(max(1<<42-started.UnixMilli(), 1))
+}
+
+// announcedMeta returns what gossip tells the other nodes about this one.
+func (n *Node) announcedMeta() gossip.Meta {
+	m := n.meta()
+	if n.provisional.Load() {
+		m.Boot = provisionalBoot(n.started)
+	}
+	return m
+}
+
+// rivals returns the processes that contest this node's provisional name.
+func (n *Node) rivals() []gossip.Namesake {
+	if !n.provisional.Load() {
+		return nil
+	}
+	return slices.DeleteFunc(n.gossip.Namesakes(), func(other gossip.Namesake) bool { return other.Boot < provisionalBoot(n.started) })
+}
+
+// claimName confirms a provisional name if the node has met its cluster, and blocks while the name is
+// contested. It returns false if this node is superseded.
+func (n *Node) claimName(ctx context.Context) bool {
+	for began := time.Now(); n.provisional.Load() && ctx.Err() == nil; time.Sleep(contestPoll) {
+		joined := n.gossip.Joined() // first, so that the rivals are from the complete list
+		switch rivals := n.rivals(); {
+		case len(rivals) > 0:
+			if time.Since(began) > contestTimeout || slices.ContainsFunc(rivals, n.gossip.Ping) { // a firewall may drop pings
+				n.yield(rivals[0].Addr.String())
+				return false
+			}
+		case !joined:
+			return true
+		case n.gossip.Highest(n.Name) > provisionalBoot(n.started), time.Since(began) > namesakeWait:
+			// A member that has never heard of the name may be new itself, and about to meet the original.
+			n.provisional.Store(false)
+			n.announce()
+			return true
+		}
+	}
+	return true
+}
+
+// mayUseName reports whether this node may act as one of members.
+func (n *Node) mayUseName(members []gossip.Meta) bool {
+	return !n.provisional.Load() || len(members) <= 1 && len(n.rivals()) == 0
+}
