@@ -96,10 +96,8 @@ func leaseTable(indent string, leases []leaseJSON) string {
 		}
 		rows = append(rows, row)
 	}
-	if addNames(rows, 2, owners) {
-		return cli.Table(indent, rows, 0, 1, 2, 4)
-	}
-	return cli.Table(indent, rows, 0, 1, 2, 3)
+	addNames(rows, 2, owners)
+	return cli.Table(indent, rows)
 }
 
 // holds returns what the lease holds, for a table: "run", "run, 5 units", "5 units", or "meters" if it has neither a slot nor

@@ -30,12 +30,12 @@ func (o ownerJSON) label() string {
 // shortHash returns as much of a hash as tables show. It is enough for --hash.
 func shortHash(digits string) string { return digits[:min(12, len(digits))] }
 
-// addNames inserts a column of names into rows, in place, and reports whether it did: not if no owner has a name. rows[0] is the
+// addNames inserts a column of names into rows, in place, unless no owner has a name. rows[0] is the
 // heading, and owners has one entry for each further row. at is the index of the column of identities. The names take that index,
 // so later columns move right by one. The identities are cut to 12 digits, under the heading "identity".
-func addNames(rows [][]string, at int, owners []ownerJSON) bool {
+func addNames(rows [][]string, at int, owners []ownerJSON) {
 	if !slices.ContainsFunc(owners, func(o ownerJSON) bool { return o.label() != "" }) {
-		return false
+		return
 	}
 	rows[0][at] = "identity"
 	rows[0] = slices.Insert(rows[0], at, "name")
@@ -44,5 +44,4 @@ func addNames(rows [][]string, at int, owners []ownerJSON) bool {
 		row[at] = shortHash(row[at])
 		rows[i+1] = slices.Insert(row, at, cli.Dash(o.label()))
 	}
-	return true
 }

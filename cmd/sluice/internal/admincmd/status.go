@@ -154,7 +154,7 @@ func (s StatusJSON) print(w io.Writer) {
 		}
 		rows = append(rows, []string{f.Name, state, cli.Dash(f.GRPC), health.Ago(f.GoneMS) + " ago", "-", "-", "-", "-", "-", "-"})
 	}
-	fmt.Fprint(w, cli.Table("", rows, 0, 2))
+	fmt.Fprint(w, cli.Table("", rows))
 	fmt.Fprintln(w)
 	s.printZones(w)
 	cli.PrintWrapped(w, "", s.details)

@@ -217,7 +217,7 @@ func TestStatusExpectsMembers(t *testing.T) {
 }
 
 // The table fits a terminal also with names as long as those in Kubernetes.
-func TestStatusFitsATerminal(t *testing.T) {
+func TestStatusWrapsTextAndKeepsNamesWhole(t *testing.T) {
 	o := clitest.ThreeNodes()
 	for i := range o.Nodes {
 		m := &o.Nodes[i]
@@ -227,11 +227,10 @@ func TestStatusFitsATerminal(t *testing.T) {
 	}
 	o.Nodes[0].Policy, o.Nodes[0].Problems = "deadbeef00000000", []string{strings.Repeat("wrong ", 40)}
 	_, out, _ := command(t, "", "status", "--admin", o.Serve(t))
-	clitest.Fits(t, out)
-	for _, end := range []string{"node-a", "node-b", "node-c"} {
-		if !strings.Contains(out, end+"  serving") {
-			t.Errorf("%s cannot be told from others:\n%s", end, out)
-		}
+	text, _, _ := strings.Cut(out, "\nname ")
+	clitest.Fits(t, text)
+	for _, m := range o.Nodes {
+		clitest.WantAll(t, out, m.Name+" serving "+m.GRPC+" ")
 	}
 }
 

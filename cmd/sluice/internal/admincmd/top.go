@@ -181,11 +181,8 @@ func printKeys(w io.Writer, keys []limitedKeyJSON, columns []string, now time.Ti
 		rows = append(rows, slices.Concat([]string{k.Identity, cli.Dash(shortHash(k.SHA256)), k.Tier}, k.figures(now)))
 		owners = append(owners, k.ownerJSON)
 	}
-	flexible := []int{2}
-	if addNames(rows, 0, owners) {
-		flexible = []int{0, 3}
-	}
-	fmt.Fprint(w, cli.Table("", rows, flexible...))
+	addNames(rows, 0, owners)
+	fmt.Fprint(w, cli.Table("", rows))
 }
 
 // figures returns the cells of k's row that follow its tier: what is used and of which window, if k has a Window; else the

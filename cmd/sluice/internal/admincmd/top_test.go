@@ -28,9 +28,8 @@ func TestTop(t *testing.T) {
 	}}}
 	addr := o.Serve(t)
 	code, out, stderr := command(t, "", "top", "--admin", addr)
-	clitest.Fits(t, out)
 	for _, text := range []string{
-		"denials are missing from node-c: connection refused\n", "limited most in the last 1m34s:", "a36fe1e25db5470c81e99929b727c091  abcd00000000  long", "134217728 to 201326592",
+		"denials are missing from node-c: connection refused\n", "limited most in the last 1m34s:", "a36fe1e25db5470c81e99929b727c091  abcd00000000  " + strings.Repeat("long", 16), "134217728 to 201326592",
 		"00000000000000010000000000000002  -             free", "(60m)", "(90s)",
 	} {
 		if !strings.Contains(out, text) {
