@@ -22,6 +22,7 @@ var may = []string{
 	module + "internal/modelapi",
 	module + "internal/rpcerror",
 	module + "internal/throttle",
+	module + "internal/tlsprobe",
 	"google.golang.org/grpc",
 	"google.golang.org/protobuf",
 	"google.golang.org/genproto/googleapis/rpc",

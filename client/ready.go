@@ -2,18 +2,15 @@ package client
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
-	"net"
 	"slices"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials"
-	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/overten/sluice/internal/address"
+	"github.com/overten/sluice/internal/tlsprobe"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -75,60 +72,11 @@ func (c *Client) isTLSMismatch(ctx context.Context, e *Error) bool {
 		return false
 	}
 	for _, n := range c.seeds {
-		if n.names.plainText.Load() && speaksTLS(ctx, n.address, c.dial) {
+		if n.names.plainText.Load() && tlsprobe.SpeaksTLS(ctx, n.address, append(slices.Clip(c.dial), grpc.WithResolvers(newNames()))...) {
 			e.Message = n.address + " speaks TLS and this client does not: add client.WithTLS, or use a port without TLS"
 			e.diagnosis = address.ErrNeedsTLS
 			return true
 		}
 	}
 	return false
-}
-
-// probeTimeout is how long a server may take to answer a TLS handshake.
-const probeTimeout = time.Second
-
-// A tlsProbe finds out whether a server speaks TLS. No code says so: grpc has UNAVAILABLE for that as for a node that is
-// starting. Without the probe a program that lacks WithTLS would wait ten seconds in Ready, and get a guess.
-//
-// It stands in for the credentials of a connection, so that the caller's own dialer and resolver are used, and fails each
-// handshake once the server has answered: no call is ever sent.
-type tlsProbe struct {
-	credentials.TransportCredentials
-	speaksTLS chan bool // has room for the result of the first handshake
-}
-
-var errProbed = errors.New("client: the connection was made only to find out whether the server speaks TLS")
-
-// speaksTLS connects to target and reports whether a server there answers a TLS handshake. A refusal by a TLS alert
-// counts as an answer. The connection uses the given dial options, but for their transport credentials. speaksTLS
-// blocks for probeTimeout at most, and returns false if there is no answer by then.
-func speaksTLS(ctx context.Context, target string, dial []grpc.DialOption) bool {
-	probe := &tlsProbe{insecure.NewCredentials(), make(chan bool, 1)}
-	conn, err := grpc.NewClient(target, append(slices.Clip(dial), grpc.WithResolvers(newNames()), grpc.WithTransportCredentials(probe))...)
-	if err != nil {
-		return false
-	}
-	defer conn.Close()
-	conn.Connect()
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
-	select {
-	case speaks := <-probe.speaksTLS:
-		return speaks
-	case <-ctx.Done():
-		return false
-	}
-}
-
-// ClientHandshake sends the result of the first handshake to p.speaksTLS. A server that refuses the handshake by an
-// alert speaks TLS too. ClientHandshake always returns an error, after which grpc closes conn.
-func (p *tlsProbe) ClientHandshake(ctx context.Context, _ string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	config := &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2"}} //nolint:gosec // nothing is sent by this connection
-	err := tls.Client(conn, config).HandshakeContext(ctx)
-	var alert *net.OpError
-	select {
-	case p.speaksTLS <- err == nil || errors.As(err, &alert) && alert.Op == "remote error":
-	default: // grpc has connected again
-	}
-	return nil, nil, errProbed
 }

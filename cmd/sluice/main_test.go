@@ -305,10 +305,10 @@ func TestCheckOfTheWrongPort(t *testing.T) {
 		lis := clitest.ListenOn(t, network)
 		go func() {
 			for conn, err := lis.Accept(); err == nil; conn, err = lis.Accept() {
-				conn.Close() // as a port with TLS does
+				conn.Close() // as a proxy without a backend does
 			}
 		}()
-		for addr, want := range map[string]error{lis.Addr().String(): address.ErrClosedAtOnce, "127.0.0.1:1": syscall.ECONNREFUSED} {
+		for addr, want := range map[string]error{lis.Addr().String(): address.ErrNoBackend, "127.0.0.1:1": syscall.ECONNREFUSED} {
 			code, _, stderr := commandOn(t, network, "check", "--addr", addr, "--key", "k", "--timeout", "2s")
 			if code != cli.ExitFailed || !strings.Contains(stderr, want.Error()) || strings.Count(stderr, "\n") != 1 {
 				t.Errorf("%d %q, want %q", code, stderr, want)

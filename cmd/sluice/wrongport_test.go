@@ -24,7 +24,7 @@ func TestWrongPorts(t *testing.T) {
 	const closed = "127.0.0.1:1"
 	const noGateways, noOperators = " is not a node's gRPC port, which is 7070 by default", " is not a node's admin port, which is 7090 by default"
 	const refused = " is unreachable: dial tcp 127.0.0.1:1: connect: connection refused: nothing is listening at this address: start the node, or fix the address"
-	const wantsTLS = "it may require TLS or a different client certificate, or this may be the wrong port"
+	const wantsTLS = " is unreachable: the port requires TLS: add --"
 	const plainText = " is unreachable: the port speaks plain text: leave out the TLS options, or use the port that has TLS"
 	const distrusted = "certificate signed by unknown authority: add the CA that signed the server's certificate to the TLS options"
 	for _, c := range []struct {

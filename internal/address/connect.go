@@ -44,7 +44,11 @@ var (
 	// ErrPlainText is certain: only the client speaks TLS.
 	ErrPlainText = errors.New("the port speaks plain text: leave out the TLS options, or use the port that has TLS")
 	// ErrClosedAtOnce is a guess: a server that speaks TLS closes connections in plain text, but so does a proxy without a server.
-	ErrClosedAtOnce = errors.New("the server closed the connection immediately: it may require TLS or a different client certificate, or this may be the wrong port")
+	ErrClosedAtOnce = errors.New("the server closed the connection immediately: it may require TLS or a different client certificate, " +
+		"or this may be the wrong port or a container's published port without a node behind it")
+	// ErrNoBackend is ErrClosedAtOnce for a port that is known not to speak TLS. Diagnose never returns it.
+	ErrNoBackend = errors.New("the port accepts connections and closes them immediately, as a proxy or a container's published port does " +
+		"when nothing is behind it: in a container, the node must listen on 0.0.0.0 instead of 127.0.0.1")
 	// ErrNeedsTLS is certain: only the server speaks TLS. It takes a handshake to find that out, so Diagnose never returns it.
 	ErrNeedsTLS = errors.New("the port speaks TLS and this client does not")
 	// ErrUnknownMethod means that the server has the service and lacks the method. Diagnose never returns it.
@@ -69,6 +73,16 @@ func Diagnose(message string) error {
 		}
 	}
 	return nil
+}
+
+// IsTLSRejection reports whether gRPC's error text, from a client that uses TLS, means that one side has
+// rejected the other's certificate or protocol. In TLS 1.3 the server checks a client's certificate after
+// the client has finished its handshake, and a reset may overtake the alert.
+func IsTLSRejection(message string) bool {
+	if strings.Contains(message, "x509: ") || strings.Contains(message, "tls: ") {
+		return true
+	}
+	return errors.Is(Diagnose(message), ErrClosedAtOnce) && !strings.Contains(message, "handshake failed")
 }
 
 // ConnectProblem returns what an error text of gRPC says about a failed connection, for people: without the words that gRPC puts around

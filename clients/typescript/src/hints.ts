@@ -14,7 +14,7 @@ const hints: [RegExp, string][] = [
   [/altnames/, 'connect with a host name that is in the certificate, or set that name in tls.name'],
   [/SSL alert number/, "the node requires a client certificate, or rejected this client's: check tls.cert and tls.key, and the certificate's expiry date"],
   [/before secure TLS connection/, `the server closed the connection during the TLS handshake: the port may not use TLS, or may be the wrong port; ${rightPort}`],
-  [/Failed to connect/, `the server closed the connection immediately: it may require TLS or a different client certificate, or this may be the wrong port; ${rightPort}`],
+  [/Failed to connect/, `the server closed the connection immediately: it may require TLS or a different client certificate, or this may be the wrong port or a container's published port without a node behind it; ${rightPort}`],
 ]
 
 /** Returns a message of grpc with its likely cause and remedy in brackets behind it, if they are known. */

@@ -140,7 +140,7 @@ _HINTS = {
 # A guess, for a connection that ended before its first call.
 _CLOSED = (
     "the server closed the connection immediately: it may require TLS or a different client certificate, "
-    "or this may be the wrong port"
+    "or this may be the wrong port or a container's published port without a node behind it"
 )
 
 

@@ -1,16 +1,19 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/internal/address"
 	"github.com/overten/sluice/internal/rpcerror"
+	"github.com/overten/sluice/internal/tlsprobe"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -71,15 +74,28 @@ func (f *NodeFlags) ExplainClient(err error) error {
 }
 
 // explainConnection returns an error with cause and remedy if the code and message of a failed call say that addr cannot be
-// reached, or is another port. For any other failure it returns nil. addr only goes into the text: it connects to nothing.
+// reached, or is another port. For any other failure it returns nil. addr may be a list.
 func (f *NodeFlags) explainConnection(addr string, code codes.Code, message string) error {
 	switch problem := address.ConnectProblem(message); {
 	case code == codes.Unimplemented, code == codes.Unavailable && errors.Is(address.Diagnose(message), address.ErrNotGRPC):
 		return fmt.Errorf("%s: %s is not a node's %s port, which is %s by default", f.flag, addr, f.callers, f.usualPort)
+	case code == codes.Unavailable && f.dial.Opened == nil && errors.Is(address.Diagnose(message), address.ErrClosedAtOnce):
+		return fmt.Errorf("%s: %s is unreachable: %w", f.flag, addr, f.whyClosed(addr))
 	case code == codes.Unavailable && problem != "":
 		return fmt.Errorf("%s: %s is unreachable: %s", f.flag, addr, problem)
 	}
 	return nil
+}
+
+// whyClosed finds out why the nodes at addr close connections in plain text.
+func (f *NodeFlags) whyClosed(addr string) error {
+	targets, _ := address.Targets(addr, f.dial.Target(f.usualPort)) // the call has used them
+	for _, target := range targets {
+		if tlsprobe.SpeaksTLS(context.Background(), target, grpc.WithNoProxy()) {
+			return fmt.Errorf("the port requires TLS: add --%[1]stls or --%[1]stls-ca, or use a port without TLS", f.dial.prefix)
+		}
+	}
+	return address.ErrNoBackend
 }
 
 // withCredentials returns message, the text of a node's error. If the node did not authenticate the caller, it appends which

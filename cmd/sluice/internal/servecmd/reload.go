@@ -21,6 +21,8 @@ import (
 // reloadTimeout is how long `sluice reload` waits for the node. A policy with millions of keys takes many seconds to load.
 const reloadTimeout = 90 * time.Second
 
+var errNoPID = errors.New("--pid: needs the process ID of a node or gateway, as in: sluice reload --pid 4242")
+
 // NewReload returns the command `sluice reload`.
 func NewReload() *cobra.Command {
 	var pid int
@@ -36,15 +38,19 @@ tokens.
 
 Under systemd, "systemctl reload" runs this command. Reload works only on Linux. Run it as root or
 as the user of the node or gateway. It doesn't need the admin port or a token.`,
-		Example: `  sluice reload --pid 4242`,
-		Args:    cli.OnlyFlags,
+		Example: `  sluice reload --pid 4242
+  docker exec sluice sluice reload`,
+		Args: cli.OnlyFlags,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if pid < 1 {
-				return errors.New("--pid: needs the process ID of a node or gateway, as in: sluice reload --pid 4242")
+				return errNoPID
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), reloadTimeout)
 			defer cancel()
 			err := requestReload(ctx, pid)
+			if !cmd.Flags().Changed("pid") && errors.Is(err, errNoReloadSocket) {
+				return errNoPID
+			}
 			// SIGHUP ends most programs, so it only goes to the process that systemd names, and never to a mistyped --pid.
 			if cause := whyUnreachable(err); cause != "" && os.Getenv("MAINPID") == strconv.Itoa(pid) {
 				cmd.PrintErrf("sluice: the process cannot report the result, %s: sending SIGHUP, and checking its files here\n", cause)
@@ -57,7 +63,7 @@ as the user of the node or gateway. It doesn't need the admin port or a token.`,
 			return err
 		},
 	}
-	cmd.Flags().IntVar(&pid, "pid", 0, "process `ID` of the node or gateway (required)")
+	cmd.Flags().IntVar(&pid, "pid", 1, "process `ID` of the node or gateway. The default is right in a container")
 	return cmd
 }
 
