@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
@@ -60,6 +61,9 @@ func TestPagesReadRefusals(t *testing.T) {
 				res := r.request(t, "GET", "/", free, nil, headers...)
 				res.wantError(t, contract.UpstreamError)
 				res.wantCORS(t, test.origin, test.credentials, expose, test.vary)
+			}
+			if _, err := r.client.Check(t.Context(), client.CheckRequest{Key: free, Cost: client.Cost(r.left(t, free))}); err != nil {
+				t.Fatal(err)
 			}
 			for key, code := range map[string]contract.Code{
 				free: contract.RateLimitExceeded, "": contract.InvalidAPIKey, suspended: contract.Forbidden,

@@ -57,6 +57,7 @@ type exchange struct {
 	endless        bool        // the response is a gRPC stream, which has no ceiling
 	brokeOff       bool        // the upstream broke off its response
 	uploadBroke    atomic.Bool // shared with the transport: the client's body could not be read
+	precaution     bool        // the request has a lease only because the upstream fails
 	connected      atomic.Bool // shared with the transport: the upstream may have seen the request; set only with a ticket or inspector
 
 	status  int           // of the response to the client; 0: there is none yet

@@ -52,9 +52,10 @@ type Gateway struct {
 	accessLog    *accesslog.Log // nil: there is none
 	droppedLines atomic.Int64   // of accessLog
 
-	metrics *metrics.Gateway
-	ending  atomic.Bool  // Serve is stopping
-	clients atomic.Int64 // open connections, except upgraded ones
+	metrics       *metrics.Gateway
+	ending        atomic.Bool  // Serve is stopping
+	upstreamFails atomic.Bool  // the last forwarded request may not have reached it
+	clients       atomic.Int64 // open connections, except upgraded ones
 
 	warnings                    throttle.Set // by message
 	warnedAddress, warnedPolicy throttle.Throttle

@@ -87,7 +87,7 @@ func (x *exchange) refuseHTTPError(e *httpError) {
 		e.wait = cmp.Or(e.wait, x.unavailableWait())
 	}
 	x.warn("the upstream responded to a gRPC call with an HTTP error", e)
-	x.refuse(contract.Error{Code: code}, e.wait)
+	x.refuse(upstreamError(code), e.wait)
 }
 
 // endGRPCStream gives res, whose body has failed with err, a trailer with the gRPC status for that

@@ -84,6 +84,9 @@ func (x *exchange) limiterRequest() admit.Request {
 	if x.inspector != nil {
 		return x.inspector.reserve(req)
 	}
+	if !req.NeedsLease() && x.gateway.upstreamFails.Load() { // a plain check can't be refunded
+		req.Reserve, x.precaution = true, true
+	}
 	return req
 }
 
@@ -138,6 +141,10 @@ func (x *exchange) askNodes(req admit.Request) (verdict admit.Verdict) {
 		req.Tier = x.caller.named
 		verdict, x.ticket = admit.Admit(ctx, x.gateway.limiter, req)
 	}
+	if x.precaution && verdict.Reason == client.TableFull { // the memory for leases may be full
+		req.Reserve, x.precaution = false, false
+		verdict, x.ticket = admit.Admit(ctx, x.gateway.limiter, req)
+	}
 	x.noteCharges(&verdict)
 	return verdict
 }
@@ -185,7 +192,11 @@ func (x *exchange) settle() {
 			ticket.SetCost(1) // like any request that the gateway rejects
 		}
 	}
-	message, err := ticket.Settle(x.writer.Status())
+	status := x.writer.Status()
+	if x.precaution {
+		status = http.StatusOK // after a 202 the lease would stay for a worker
+	}
+	message, err := ticket.Settle(status)
 	if err != nil {
 		x.warn(message, err)
 	}

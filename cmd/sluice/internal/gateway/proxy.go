@@ -98,7 +98,7 @@ func (x *exchange) rewrite(pr *httputil.ProxyRequest) {
 	if x.route.KeepHost {
 		pr.Out.Host = pr.In.Host
 	}
-	if id := x.ticket.Lease().ID(); id != "" {
+	if id := x.ticket.Lease().ID(); id != "" && !x.precaution {
 		out.Set(LeaseHeader, id)
 	}
 	out.Set(contract.HeaderRequestID, x.id)
@@ -119,7 +119,20 @@ func (x *exchange) RoundTrip(r *http.Request) (res *http.Response, err error) {
 	if err == nil {
 		x.connection = res.Header["Connection"]
 	}
+	x.noteUpstream(err)
 	return res, err
+}
+
+// noteUpstream records whether the upstream fails. err is the transport's. With a lease, the transport also
+// tells whether a response is only that of upstream_proxy.
+func (x *exchange) noteUpstream(err error) {
+	fails := err != nil
+	if x.ticket != nil {
+		fails = !x.connected.Load()
+	}
+	if x.gateway.upstreamFails.Load() != fails {
+		x.gateway.upstreamFails.Store(fails)
+	}
 }
 
 // receive changes the upstream's response before it is sent to the client: it removes headers that only the gateway may set,

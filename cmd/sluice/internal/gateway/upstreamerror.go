@@ -51,7 +51,7 @@ func (x *exchange) checkError(res *http.Response) error {
 				"request_id", x.id, "status", res.StatusCode)
 		}
 		x.refusal = contract.ForStatus(res.StatusCode)
-		x.replace(res, contract.Error{Code: x.refusal})
+		x.replace(res, upstreamError(x.refusal))
 	}
 	if res.StatusCode == http.StatusUnauthorized {
 		contract.SetChallenge(res.Header)
@@ -61,6 +61,14 @@ func (x *exchange) checkError(res *http.Response) error {
 		contract.SetRetryAfter(res.Header, x.unavailableWait())
 	}
 	return nil
+}
+
+// upstreamError returns what replaces an error of the upstream.
+func upstreamError(code contract.Code) contract.Error {
+	if code == contract.PayloadTooLarge { // the usual message blames the customer's tier
+		return contract.Error{Code: code, Message: "The upload is larger than this API accepts."}
+	}
+	return contract.Error{Code: code}
 }
 
 // unavailableWait returns the time for a Retry-After that the upstream has left out.
