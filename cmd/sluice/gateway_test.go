@@ -100,7 +100,8 @@ func TestGatewayPorts(t *testing.T) {
 		return fmt.Sprintf("sluice_certificate_expiry_timestamp_seconds{port=%q} %g", port, float64(of.NotAfter.Unix()))
 	}
 
-	for path, want := range map[string]int{"/livez": http.StatusOK, "/readyz": http.StatusOK, "/metrics": http.StatusUnauthorized} {
+	// There is no node, so the gateway isn't ready.
+	for path, want := range map[string]int{"/livez": http.StatusOK, "/readyz": http.StatusServiceUnavailable, "/metrics": http.StatusUnauthorized} {
 		if status, body := get(t, client, "http://"+admin+path, ""); status != want {
 			t.Errorf("%s: status %d, %s; want %d", path, status, body, want)
 		}

@@ -33,6 +33,7 @@
 //
 //	settings         reload.go applies a new [config.Config], and rules.go has what is computed from it.
 //	connections      serve.go, connection.go, unparsed.go
+//	/readyz          readiness.go
 //	routes           cors.go, and usageroute.go for a route that shows usage
 //	tier's settings  anonymous.go for requests without a key, and bodylimit.go for max_body
 //	gRPC APIs        grpc.go
@@ -56,8 +57,10 @@
 // # Invariants
 //
 // A request that the limiter allows costs one unit, even if the gateway or the upstream then rejects
-// it. Only a request with a lease gets everything back, if it can't have reached the upstream. Every
-// response has X-Request-Id, and the X-RateLimit headers if a limit is known. Every error has the
+// it. Only a request with a lease gets everything back, if it can't have reached the upstream. So while
+// the upstream fails, every request gets a lease.
+//
+// Every response has X-Request-Id, and the X-RateLimit headers if a limit is known. Every error has the
 // contract's body, or a gRPC status. The gateway replaces an upstream's error that has another body.
 //
 // A run holds a lease while it is served. The upstream gets the lease's id in [LeaseHeader], and

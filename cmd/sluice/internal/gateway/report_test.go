@@ -62,9 +62,6 @@ func TestLookupProblemsAreReportedOnlyWhileTheyLast(t *testing.T) {
 				got.GetUseDefaultTier() != useDefaultTier || !strings.Contains(got.GetText(), "status 500") {
 				t.Errorf("the report is %v", got)
 			}
-			if why := r.gateway.NotReady(); why != "" {
-				t.Errorf("the gateway is not ready: %s", why)
-			}
 
 			r.app.Override(nil)
 			time.Sleep(15 * time.Second)

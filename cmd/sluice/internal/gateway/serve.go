@@ -80,14 +80,6 @@ func (g *Gateway) Serve(ctx context.Context, l net.Listener) error {
 	return failure
 }
 
-// NotReady returns why the gateway should get no new requests, or "" if it is ready.
-func (g *Gateway) NotReady() string {
-	if g.ending.Load() {
-		return "draining"
-	}
-	return ""
-}
-
 // awaitLastRequests gives requests that are on their way time to arrive when the gateway stops. It blocks until no client is
 // connected or drain ends, but at most for the duration lastRequests. Upgraded connections do not count.
 func (g *Gateway) awaitLastRequests(drain context.Context) {

@@ -1,7 +1,6 @@
 package servecmd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,8 +14,6 @@ import (
 	"strconv"
 	"sync"
 	"time"
-
-	"google.golang.org/grpc/codes"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
@@ -40,6 +37,8 @@ type gatewayRun struct {
 	accessLog    string // its path, or - for stdout; "": none
 	stdout       io.Writer
 	version      string // of the program, for the metrics on the admin port
+
+	readiness gateway.Readiness
 
 	clients *secure.Limited // the port for the API's clients
 	admin   string          // the address for operators; "": none
@@ -147,7 +146,8 @@ func (run *gatewayRun) serveOperators(ctx context.Context, gw *gateway.Gateway, 
 		return r
 	})
 	g.WarnIfOpen("admin", lis.Addr())
-	if err := probes.Serve(ctx, lis, g, gw.Metrics().Handler(run.version), gw.NotReady, run.log); err != nil {
+	notReady := func() string { return run.readiness.NotReady(gw) }
+	if err := probes.Serve(ctx, lis, g, gw.Metrics().Handler(run.version), notReady, run.log); err != nil {
 		run.log.Error("the admin port stopped serving", "error", err)
 	}
 }
@@ -157,7 +157,8 @@ func (run *gatewayRun) serveOperators(ctx context.Context, gw *gateway.Gateway, 
 // the client of the limiter, and starts run.background and waits for its end.
 func (run *gatewayRun) serve(ctx context.Context) error {
 	reporter := &gateway.Reporter{Name: gatewayName(run.clients.Addr())}
-	own := []client.Option{client.WithLogger(run.log), reporter.ClientOption()}
+	run.readiness.UsesTLS = run.credentials != nil
+	own := []client.Option{client.WithLogger(run.log), reporter.ClientOption(), run.readiness.ClientOption()}
 	limiter, err := client.New(run.config.Limiter, slices.Concat(run.options, run.config.ClientOptions(), own)...)
 	if err != nil {
 		run.clients.Close()
@@ -191,7 +192,7 @@ func (run *gatewayRun) serve(ctx context.Context) error {
 		tasks.Go(func() { do(served, gw) })
 	}
 	run.logReady()
-	tasks.Go(func() { run.warnWithoutNode(served, limiter) })
+	tasks.Go(func() { run.readiness.Run(served, limiter, &run.config, run.log) })
 	tasks.Go(func() { reporter.Run(served, gw) })
 	tasks.Go(func() {
 		reporter.RunCredentials(served, func() []secure.Condition { return run.credentialConditions(gw) })
@@ -236,41 +237,6 @@ func finishSettlements(ctx context.Context, limiter *client.Client, drained time
 	ctx, cancel := context.WithTimeout(ctx, max(time.Until(drained), minSettleTime))
 	defer cancel()
 	_ = limiter.Shutdown(ctx) // the client logs what stays unsettled
-}
-
-// firstAnswerWait is how long a gateway that starts tries to reach a node before it warns.
-const firstAnswerWait = time.Second
-
-// warnWithoutNode blocks for up to firstAnswerWait until a node answers limiter, and logs a warning with cause and remedy if none
-// does. It logs nothing if ctx ends first.
-func (run *gatewayRun) warnWithoutNode(ctx context.Context, limiter *client.Client) {
-	wait, cancel := context.WithTimeout(ctx, firstAnswerWait)
-	defer cancel()
-	var e *client.Error
-	if !errors.As(limiter.Ready(wait), &e) || ctx.Err() != nil {
-		return
-	}
-	meanwhile := "the gateway fails open: requests are allowed without being counted"
-	remedy := "start a node with sluice serve, or set limiter in the --config file to a node's gRPC address. " +
-		"If the node is running, check that the --tls-* flags match its TLS settings"
-	switch {
-	case run.config.LimitingOff:
-		meanwhile = "limiting is off: requests are allowed without being counted"
-	case !errors.Is(e, client.ErrUndecided):
-		meanwhile = "requests get 500"
-	case run.config.Fail == client.FailClosed:
-		meanwhile = "the gateway fails closed: requests get 503"
-	case run.config.Allowance != nil:
-		meanwhile = "requests within the fail-open allowance are allowed, and further requests get 503"
-	}
-	cause := cmp.Or(address.ConnectProblem(e.Message), e.Message)
-	if errors.Is(e, address.ErrNeedsTLS) {
-		cause = "the node requires TLS, but this gateway doesn't use it: add --tls or --tls-ca, or use a port without TLS"
-	}
-	if e.GRPC == codes.Unauthenticated || e.GRPC == codes.PermissionDenied {
-		remedy = "check that --token-file and the --tls-* flags match what the nodes require"
-	}
-	run.log.Warn("this gateway cannot reach any node", "limiter", run.config.Limiter, "cause", cause, "meanwhile", meanwhile, "remedy", remedy)
 }
 
 // captureStandardLog sends what the standard logger of package log gets to gw. That holds for the whole process. The caller must

@@ -1,78 +1,20 @@
 package servecmd
 
 import (
-	"log/slog"
 	"net"
 	"net/netip"
 	"net/url"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials"
-
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/clienttest"
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
-	"github.com/overten/sluice/cmd/sluice/internal/clitest"
-	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
-	"github.com/overten/sluice/internal/memnet"
 	"github.com/overten/sluice/internal/racetest"
-	"github.com/overten/sluice/internal/testlog"
-	"github.com/overten/sluice/server/secure"
-	"github.com/overten/sluice/server/secure/pkitest"
-	"github.com/overten/sluice/server/secure/securerpc"
 )
-
-// The warning names the cause, what clients get meanwhile, and the flags that fix it.
-func TestWarningWithoutANodeNamesTheFix(t *testing.T) {
-	needsTLS := func(t *testing.T) grpc.ServerOption {
-		pair := pkitest.New(t, "ca").Issue("127.0.0.1")
-		creds, err := credentials.NewServerTLSFromFile(pair.Cert, pair.Key)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return grpc.Creds(creds)
-	}
-	needsToken := func(*testing.T) grpc.ServerOption {
-		return grpc.UnknownServiceHandler(func(any, grpc.ServerStream) error { return securerpc.Denial(secure.ErrUnknown) })
-	}
-	for _, c := range []struct {
-		node func(*testing.T) grpc.ServerOption // nil: the port never answers
-		fail client.Policy
-		want string
-	}{
-		{nil, client.FailClosed, `cause=".+meanwhile="the gateway fails closed: requests get 503.*remedy="start a node`},
-		{nil, client.FailOpen, `cause=".+meanwhile="the gateway fails open.*remedy="start a node`},
-		{needsTLS, client.FailClosed, `requires TLS.*add --tls.*remedy=".*check that the --tls-\* flags`},
-		{needsToken, client.FailOpen, `meanwhile="requests get 500" remedy="check that --token-file`},
-	} {
-		racetest.Bubble(t, func(t *testing.T) {
-			network, log := new(memnet.Network), new(testlog.Log)
-			lis := clitest.ListenOn(t, network)
-			if c.node != nil {
-				node := grpc.NewServer(c.node(t))
-				go node.Serve(lis)
-				defer node.Stop()
-			}
-			limiter, err := client.New(lis.Addr().String(),
-				client.WithDialOptions(grpc.WithContextDialer(network.Dial)), client.WithLogger(slog.New(slog.DiscardHandler)))
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer limiter.Close()
-			run := gatewayRun{config: config.Config{Fail: c.fail}, log: log.Logger(slog.LevelWarn)}
-			run.warnWithoutNode(t.Context(), limiter)
-			if !regexp.MustCompile(c.want).MatchString(log.String()) {
-				t.Errorf("the log is %q, want %s", log, c.want)
-			}
-		})
-	}
-}
 
 func TestStoppingGatewaySettlesWithinItsDrainTimeout(t *testing.T) {
 	for _, tt := range []struct {
