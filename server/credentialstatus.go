@@ -2,7 +2,6 @@ package server
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/overten/sluice/cluster/diagnosis"
@@ -69,7 +68,7 @@ func (n *Node) rejectedCallerNotes() (notes []diagnosis.Message) {
 			continue
 		}
 		kind := diagnosis.CallersRejected
-		if (g == n.guards.grpc || g == n.guards.http) && slices.ContainsFunc(callers, secure.RejectedCaller.IsPersistent) {
+		if (g == n.guards.grpc || g == n.guards.http) && g.LocksOutCaller() {
 			kind = diagnosis.CallersLockedOut
 		}
 		notes = append(notes, kind.Message(fmt.Sprintf("--%s has recently rejected %s. If you know these callers, see the node's log for the fix",

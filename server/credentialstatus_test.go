@@ -1,6 +1,7 @@
 package server_test
 
 import (
+	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -194,4 +195,38 @@ func TestTheCredentialFaultsOfAGatewayHaveTheirSeverity(t *testing.T) {
 			time.Sleep(time.Minute)
 		}
 	})
+}
+
+func TestAPortScannerDoesNotChangeTheHeadline(t *testing.T) {
+	const lockedOut = "healthy: the nodes work, but customers may be affected. A caller keeps being rejected."
+	const grpcPreface, brokenHello = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "\x16\x03\x01\x00\x04\x02\x00\x00\x00"
+	for name, test := range map[string]struct {
+		sends    []string
+		headline string
+		note     diagnosis.Kind
+	}{
+		"a gateway without TLS": {[]string{grpcPreface}, lockedOut, diagnosis.CallersLockedOut},
+		"a web scanner":         {[]string{"GET /wp-login.php HTTP/1.1\r\n\r\n"}, healthyHeadline, diagnosis.CallersRejected},
+		"a TLS scanner":         {[]string{brokenHello}, healthyHeadline, diagnosis.CallersRejected},
+		"several protocols":     {[]string{grpcPreface, "SSH-2.0-scanner\r\n", brokenHello}, healthyHeadline, diagnosis.CallersRejected},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				own := pkitest.New(t, "ours").Issue("node.test")
+				node := newNodes(t).start("a", withAdmin, func(c *server.Config) { c.Ports.GRPC = secure.Port{Cert: own.Cert, Key: own.Key} })
+				for range 20 {
+					for _, text := range test.sends {
+						conn, err := dialer(t)(t.Context(), node.Addr())
+						if err != nil {
+							t.Fatal(err)
+						}
+						_, _ = io.WriteString(conn, text)
+						time.Sleep(time.Second)
+						conn.Close()
+					}
+				}
+				expectStatus(t, node, test.headline, test.note)
+			})
+		})
+	}
 }

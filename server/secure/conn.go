@@ -57,6 +57,8 @@ func (c *conn) noteProtocol(first []byte) {
 	case !g.Encrypted() && bytes.HasPrefix(first, tlsHandshake):
 		g.Refuse(Encrypted, c.RemoteAddr().String(), "rejected a connection: the caller uses TLS, but this port does not",
 			slog.String("remedy", "turn off TLS in the caller, or give this port a certificate"))
+	case g.Encrypted() && !g.TakesPlainText() && !g.Public && first[0] != handshakeRecord && !callStart.Match(first):
+		g.rejected.add(hostOf(c.RemoteAddr().String()), stray, time.Now())
 	case g.TakesPlainText() && !g.Nodes && first[0] != handshakeRecord:
 		c.mu.Lock()
 		defer c.mu.Unlock()

@@ -2,6 +2,7 @@ package secure
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 	"sync"
 	"time"
@@ -27,6 +28,9 @@ type RejectedCaller struct {
 	First, Last time.Time
 }
 
+// stray is no cause of a rejection. It marks a host whose plain text is no call to a node.
+const stray Cause = ""
+
 // IsPersistent reports whether the caller keeps trying, as a gateway does and a stray call doesn't.
 func (c RejectedCaller) IsPersistent() bool {
 	return c.Count >= persistentCount && c.Last.Sub(c.First) >= persistentAfter
@@ -34,7 +38,33 @@ func (c RejectedCaller) IsPersistent() bool {
 
 // RejectedCallers returns the callers that the port has rejected in the last minute, with the most
 // frequent first. If there are too many, the least frequent ones are missing.
-func (g *Guard) RejectedCallers() []RejectedCaller { return g.rejected.list(time.Now()) }
+func (g *Guard) RejectedCallers() []RejectedCaller {
+	return slices.DeleteFunc(g.rejected.list(time.Now()), func(c RejectedCaller) bool { return c.Cause == stray })
+}
+
+// LocksOutCaller reports whether the port keeps rejecting a caller that is probably no port scanner.
+func (g *Guard) LocksOutCaller() bool {
+	all := g.rejected.list(time.Now())
+	return slices.ContainsFunc(all, func(c RejectedCaller) bool { return c.IsPersistent() && !c.isScanner(all) })
+}
+
+// isScanner reports whether c is a part of a scan. A gateway with a wrong setting speaks one of the node's
+// protocols, and fails in the same way each time. A scanner tries several, and has no credentials.
+func (c RejectedCaller) isScanner(all []RejectedCaller) bool {
+	if c.Cause == OtherHandshake {
+		return true
+	}
+	return c.Cause.needsNoCredentials() && slices.ContainsFunc(all, func(other RejectedCaller) bool {
+		return other.Host == c.Host && other.Cause != c.Cause && other.Cause.needsNoCredentials()
+	})
+}
+
+func (c Cause) needsNoCredentials() bool {
+	return slices.Contains([]Cause{stray, PlainText, Encrypted, OldTLS, OtherHandshake, NoCertificate, Distrusted, NoToken}, c)
+}
+
+// callStart matches the beginning of a gRPC connection, and of an HTTP request for a page of a node.
+var callStart = regexp.MustCompile(`^(PRI \* HTTP/2|[A-Z]+ /(v1/|readyz|livez|healthcheck))`)
 
 type rejectedCallers struct {
 	mu      sync.Mutex
