@@ -374,6 +374,7 @@ func (n *Node) serveAdmin(ctx context.Context, c *Config, hasher limiter.Hasher)
 		Metrics: n.metrics.Handler(c.Cluster.Version), Page: n.page(ctx, c.MaxKeys), NotReady: n.notReady, Health: n.rpc.Health(),
 		Forget: n.cluster.Forget, Guard: n.guards.admin, Replicas: c.Ratelimit != nil, Lookups: n.lookups,
 		ReadUsage: n.cluster.Usage, Usage: n.cluster, AwaitedDisks: n.cluster.AwaitedDisks, AcceptCounts: n.cluster.AcceptCounts,
+		Register: (&adminUsage{decider: n.decider}).register,
 	})
 	n.workers.Go(func() { n.reportFailure(n.admin.Serve(n.adminLis)) })
 	n.guards.admin.WarnIfOpen("admin", n.adminLis.Addr())

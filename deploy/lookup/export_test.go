@@ -53,7 +53,7 @@ func (r *exportRig) write(name, content string) {
 
 func (r *exportRig) serve(secret string) (stop func()) {
 	r.write("secret", secret)
-	node := r.command("exec sluice serve --name a --policy policy.yaml --key-file secret --data-dir data --http-token-file http.tokens")
+	node := r.command("exec sluice serve --name a --policy policy.yaml --key-file secret --data-dir data --admin-token-file operators.tokens")
 	if err := node.Start(); err != nil {
 		r.t.Fatal(err)
 	}
@@ -66,20 +66,25 @@ func (r *exportRig) serve(secret string) (stop func()) {
 	return stop
 }
 
+// supportScript returns the first script under a heading of docs/support.md.
+func supportScript(t *testing.T, heading string) string {
+	_, script, _ := strings.Cut(read(t, "../../docs/support.md"), heading)
+	_, script, _ = strings.Cut(script, "```sh\n")
+	script, _, _ = strings.Cut(script, "```")
+	return script
+}
+
 // The usage survives a change of the cluster secret, by the steps in docs/security.md.
 func TestExportGuide(t *testing.T) {
 	bin, err := filepath.Abs("../../bin/clients")
 	if err != nil {
 		t.Fatal(err)
 	}
-	node := reserveAddress(t)
 	r := &exportRig{t, t.TempDir(), []string{
-		"PATH=" + bin + ":" + os.Getenv("PATH"), "SLUICE_HTTP=" + node, "SLUICE_ADMIN=" + reserveAddress(t),
+		"PATH=" + bin + ":" + os.Getenv("PATH"), "SLUICE_HTTP=", "SLUICE_ADMIN_TOKEN_FILE=operators.tokens", "SLUICE_ADMIN=" + reserveAddress(t),
 		"SLUICE_GRPC=127.0.0.1:0", "SLUICE_PEER=127.0.0.1:0", "SLUICE_GOSSIP=127.0.0.1:0",
 	}}
-	_, export, _ := strings.Cut(read(t, "../../docs/support.md"), "## Export usage")
-	_, export, _ = strings.Cut(export, "```sh\n")
-	export, _, _ = strings.Cut(replace(t, export, "127.0.0.1:7080", node), "```")
+	export := supportScript(t, "## Export usage")
 
 	organizations := []string{`{"id": "a \"b\", c", "tier": "trial"}`, `{"id": "idle", "tier": "pro", "renews_on": 3}`}
 	rows := []string{"organization,meter,period,used,tier,renews_on", `"a ""b"", c","requests","day",7,"trial",`}
@@ -89,7 +94,7 @@ func TestExportGuide(t *testing.T) {
 		rows = append(rows, fmt.Sprintf(`"org_%d","requests","month",%d,"pro",%d`, i, 1+i, day), fmt.Sprintf(`"org_%d","tokens","month",1000000000,"pro",%d`, i, day))
 	}
 	r.write("policy.yaml", exportPolicy)
-	r.write("http.tokens", "the-token-of-the-operator\n")
+	r.write("operators.tokens", "the-token-of-the-operator\n")
 	r.write("organizations.jsonl", strings.Join(organizations, "\n"))
 	r.write("earlier.csv", strings.Join(rows, "\n"))
 	wantExport := func() {
@@ -102,6 +107,10 @@ func TestExportGuide(t *testing.T) {
 	stop := r.serve("the secret that has leaked")
 	r.run("sluice usage set --file earlier.csv")
 	wantExport()
+	above := r.run("psql() { cat organizations.jsonl; }\n" + supportScript(t, "## Find everyone above 80%"))
+	if strings.Count(above, "\n") != 1200 || !strings.HasPrefix(above, "org_0: 1000000000 of 1000000000 tokens\n") {
+		t.Errorf("above 80%% are:\n%.300s", above)
+	}
 	stop()
 	r.serve("the secret that replaces it")
 	if out := r.run("sluice status -o json"); !strings.Contains(out, "secret_changed") {

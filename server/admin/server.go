@@ -58,6 +58,8 @@ type Config struct {
 	AwaitedDisks func(ctx context.Context) []string
 	// AcceptCounts is the method of cluster.Node. nil: there is no CountsAdminService.
 	AcceptCounts func(ctx context.Context) error
+	// Register adds further services. It may be nil.
+	Register func(grpc.ServiceRegistrar)
 }
 
 // A Server serves operators on one port: gRPC, with health and reflection, and HTTP. Its methods are safe for concurrent use.
@@ -89,6 +91,9 @@ func NewServer(c Config) *Server {
 	}
 	if c.AcceptCounts != nil {
 		adminv1.RegisterCountsAdminServiceServer(s.grpc, &countsService{admin: s.service, accept: c.AcceptCounts})
+	}
+	if c.Register != nil {
+		c.Register(s.grpc)
 	}
 	if c.Health != nil {
 		healthgrpc.RegisterHealthServer(s.grpc, c.Health)

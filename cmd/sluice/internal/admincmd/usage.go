@@ -22,15 +22,15 @@ import (
 // NewUsage returns the command `sluice usage`.
 func NewUsage() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "usage", Short: "Import, correct or accept how much of a quota customers have used",
+		Use: "usage", Short: "Read, import, correct or accept how much of a quota customers have used",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return errors.New("usage needs the subcommand set or accept, as in: sluice usage set --organization org_17 --used 42000. To read usage, run sluice inspect")
+				return errors.New("usage needs the subcommand get, set or accept, as in: sluice usage set --organization org_17 --used 42000. To see one customer's usage, run sluice inspect")
 			}
 			return cmd.Help()
 		},
 	}
-	cmd.AddCommand(newUsageSet(), newUsageAccept())
+	cmd.AddCommand(newUsageGet(), newUsageSet(), newUsageAccept())
 	return cmd
 }
 
