@@ -28,6 +28,20 @@ func (n *Node) zoneNotes() (all []diagnosis.Message) {
 	return all
 }
 
+// MembersWithoutZone returns how many members keep zones from taking effect. It is 0 if no member has a zone.
+func (n *Node) MembersWithoutZone() (without int) {
+	topology, _ := n.Topology()
+	for _, m := range topology.Members {
+		if m.Zone == "" {
+			without++
+		}
+	}
+	if without == len(topology.Members) {
+		return 0
+	}
+	return without
+}
+
 // largestZone returns the zone with the most members. It is "" if zones aren't in effect.
 func largestZone(members []ring.Member) (zone string, size int) {
 	sizes := make(map[string]int)

@@ -27,10 +27,11 @@ const (
 )
 
 var reportedKinds = map[gatewayv1.ProblemKind]lookup.ProblemKind{
-	gatewayv1.ProblemKind_PROBLEM_KIND_LOOKUPS_FAILING: lookup.Failing,
-	gatewayv1.ProblemKind_PROBLEM_KIND_KEYS_UNVERIFIED: lookup.KeysUnverified,
-	gatewayv1.ProblemKind_PROBLEM_KIND_REFRESHES_LATE:  lookup.RefreshesLate,
-	gatewayv1.ProblemKind_PROBLEM_KIND_FEED_STOPPED:    lookup.FeedStopped,
+	gatewayv1.ProblemKind_PROBLEM_KIND_LOOKUPS_FAILING:     lookup.Failing,
+	gatewayv1.ProblemKind_PROBLEM_KIND_KEYS_UNVERIFIED:     lookup.KeysUnverified,
+	gatewayv1.ProblemKind_PROBLEM_KIND_REFRESHES_LATE:      lookup.RefreshesLate,
+	gatewayv1.ProblemKind_PROBLEM_KIND_FEED_STOPPED:        lookup.FeedStopped,
+	gatewayv1.ProblemKind_PROBLEM_KIND_REMOVED_TIER_IN_USE: lookup.RemovedTierInUse,
 }
 
 var reportedFaults = map[gatewayv1.CredentialFault]diagnosis.Kind{

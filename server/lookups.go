@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"path/filepath"
 
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
@@ -17,6 +18,9 @@ func (n *Node) newLookups(c *Config, secrets limiter.Secrets) *lookup.Cache {
 	of := lookup.Config{Log: c.Log, MaxKeys: c.cacheCapacity(), Identify: hasher.Key, WatchPolicy: true}
 	if c.Cluster != nil {
 		of.Fallback, of.Members = n.answersOfPeers, n.membersAtPeers
+		if c.Cluster.DataDir != "" {
+			of.MemberFile, of.Secret = filepath.Join(c.Cluster.DataDir, "organization-keys"), c.Secret
+		}
 	}
 	if c.network != nil {
 		of.Dial = c.network.Dial

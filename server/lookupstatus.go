@@ -33,6 +33,8 @@ func lookupKind(kind lookup.ProblemKind, useDefaultTier bool) diagnosis.Kind {
 		return diagnosis.RefreshesLate
 	case kind == lookup.FeedStopped:
 		return diagnosis.FeedStopped
+	case kind == lookup.RemovedTierInUse:
+		return diagnosis.RemovedTierInUse
 	}
 	return diagnosis.LookupProblem
 }
@@ -46,7 +48,7 @@ func lookupNotes(s *lookup.Status) []diagnosis.Message {
 	return slices.Concat(
 		note(diagnosis.InvalidEntry, lookup.Status{InvalidEntry: s.InvalidEntry}),
 		note(diagnosis.PartlyUsableEntry, lookup.Status{PartlyUsableEntry: s.PartlyUsableEntry}),
-		note(diagnosis.TierRemoved, lookup.Status{RemovedTiers: s.RemovedTiers}),
+		note(diagnosis.TierRemoved, lookup.Status{RemovedTiers: s.RemovedTiers, RemovedTiersInUse: s.RemovedTiersInUse}),
 		note(diagnosis.KeysOverridden, lookup.Status{Overrides: s.Overrides}),
 		note(diagnosis.LookupCacheFull, lookup.Status{Full: s.Full}),
 	)

@@ -167,8 +167,12 @@ func TestCustomersOutliveTheirTier(t *testing.T) {
 				s.t.Errorf("node %d: %v, and then %v, %v", i, run, released, err)
 			}
 		}
-		s.wantNote(true, "tier_removed", "legacy, renamed")
+		s.wantNote(true, "removed_tier_in_use", "others: legacy (such as")
+		s.wantNote(false, "removed_tier_in_use", "renamed")
 		s.wantInspection("sk_old", "The policy no longer has the tier legacy.")
+		s.bill(`"id": "o", "tier": "pro"`, "sk_old", "sk_new")
+		s.wantNote(false, "removed_tier_in_use", "")
+		s.wantNote(true, "tier_removed", "legacy, renamed")
 		s.deploy(planTiers + legacyTier)
 		s.wantNote(false, "tier_removed", "legacy")
 	})
@@ -304,6 +308,29 @@ func TestANodeWarnsWhenAWindowStartsAgain(t *testing.T) {
 		s.deploy(planTiers + strings.Replace(legacyTier, "calendar_month", "30d", 1))
 		if lines := s.log.Lines("WARN", "tier legacy: calendar_month became 30d"); len(lines) != 3 {
 			s.t.Errorf("want a warning from each node, got %q", lines)
+		}
+	})
+}
+
+func TestASecondTierKeepsTheDefaultAndIsReported(t *testing.T) {
+	const first = "tiers:\n  first: {windows: [{limit: 100}]}\n"
+	const both = first + "  second: {windows: [{limit: 200}]}\n"
+	inShop(t, first, func(s *shop) {
+		s.want("unlisted", 200, 100)
+		s.deploy(both)
+		s.deploy(both + "  third: {windows: [{limit: 300}]}\n")
+		if got := s.ways[0].check(keyRequest{key: "named", tier: "second", cost: 1}); got.limit != 200 {
+			t.Errorf("a call that names the new tier got %+v", got)
+		}
+		s.wantNote(false, "default_tier_missing", "")
+		s.want("unlisted", 200, 100)
+		s.wantNote(true, "default_tier_missing", "default_tier: first")
+		s.deploy(both + "default_tier: first\n")
+		s.wantNote(false, "default_tier_missing", "")
+		s.deploy(both) // on purpose
+		s.wantNote(false, "default_tier_missing", "")
+		if got, err := s.ways[0].rpc.Check(s.t.Context(), &sluicev1.CheckRequest{Key: "unlisted"}); err == nil {
+			t.Errorf("without a default tier, got %v", got)
 		}
 	})
 }

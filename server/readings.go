@@ -29,7 +29,7 @@ func (n *Node) readings() metrics.Readings {
 	}
 	s, c := n.cluster.Status(), n.cluster.Counts()
 	r.Leases, r.Members, r.CopyLag, r.Unsent = n.cluster.LeasesInUse(), s.Members, s.CopyLag, s.Unsent
-	r.Incomplete, r.Slowness = n.cluster.IncompletePartitions(), n.slowness()
+	r.Incomplete, r.Slowness, r.Zoneless = n.cluster.IncompletePartitions(), n.slowness(), n.cluster.MembersWithoutZone()
 	disk := n.cluster.Disk()
 	r.DiskWritten, r.DiskSize, r.DiskFailures, r.DiskLag, r.DiskDamaged = disk.Written, disk.Size, disk.Failures, disk.Behind, disk.Damage != ""
 	r.Partitions = partitionStates(s.Owned, s.Held, s.Waiting, s.Copies, s.Uncopied)

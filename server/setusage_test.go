@@ -179,7 +179,8 @@ func TestSetUsageLooksKeysUpInBatches(t *testing.T) {
 			r.app.Set(key(i), `{"tier": "pro"}`)
 			counts = append(counts, &usageCount{Key: key(i), Used: new(uint32(1))})
 		}
-		if results := r.set(false, counts...); !strings.Contains(results[199], "0>1") || r.app.Stats().Requests != 1 {
+		atStart := r.app.Stats().Requests
+		if results := r.set(false, counts...); !strings.Contains(results[199], "0>1") || r.app.Stats().Requests != atStart+1 {
 			t.Errorf("%s after %+v", results[199], r.app.Stats())
 		}
 		r.app.Override(func(w http.ResponseWriter, req *http.Request) { // a firewall limits the size of requests

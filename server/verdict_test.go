@@ -117,8 +117,10 @@ func TestVerdictOfAListedOrganization(t *testing.T) {
 		}
 		r.says(hashRequest("listed_key"), "PARTLY_DENIED", "count_organizations", "own counts can't be found")
 
+		const suspended = `{"organization": {"id": "listed", "status": "suspended"}}`
+		r.app.Set("sk_one", suspended)
 		r.restart()
-		r.send(1, "sk_one", `{"organization": {"id": "listed", "status": "suspended"}}`)
+		r.send(1, "sk_one", suspended)
 		if r.says(organizationRequest("listed"), "DENIED", "(403): organization listed is suspended").GetDeniedEverywhere() {
 			t.Error("the application's status doesn't deny the organization's listed key")
 		}

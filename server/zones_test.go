@@ -55,11 +55,17 @@ func TestARollingRestartAddsZonesAndThenOneIsLost(t *testing.T) {
 			c.start(name, withProbes)
 		}
 		c.awaitZoneNotes()
+		if got := c.by["a1"].Cluster().MembersWithoutZone(); got != 0 {
+			t.Errorf("%d members lack a zone, although none has one", got)
+		}
 		hit("without zones")
 		for i, name := range names {
 			c.stop(name)
 			if c.startInZone(name); i < len(names)-1 {
 				c.awaitZoneNotes("zone_missing")
+			}
+			if got, want := c.by[name].Cluster().MembersWithoutZone(), len(names)-1-i; got != want {
+				t.Errorf("%d members lack a zone, want %d", got, want)
 			}
 			hit("after the restart of " + name)
 		}

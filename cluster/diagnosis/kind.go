@@ -100,6 +100,10 @@ const (
 	// Decisions are not exact, until an operator accepts the counts.
 	CountsRecovering // after a failover or a network partition
 	CountsDegraded   // after a first start, or a loss that the node doesn't report otherwise
+
+	// A restart would make requests fail that the node still serves.
+	RemovedTierInUse   // cached keys have a tier that the policy no longer has
+	DefaultTierMissing // requests rely on a default tier that the policy had only while it had one tier
 )
 
 // codes are part of the protocols and of sluice status -o json. Never change or reuse one.
@@ -186,6 +190,9 @@ var codes = [...]string{
 
 	CountsRecovering: "counts_recovering",
 	CountsDegraded:   "counts_degraded",
+
+	RemovedTierInUse:   "removed_tier_in_use",
+	DefaultTierMissing: "default_tier_missing",
 }
 
 // Code returns the stable name of k, such as "key_table_full".

@@ -307,13 +307,13 @@ groups:
             the previous version.
       - alert: SluicePolicyLost
         expr: |
-          sum by (job, namespace, service, instance, part) (increase(sluice_policy_losses_total{part=~"keys|require_known_keys"}[1h])) > 0
+          sum by (job, namespace, service, instance, part) (increase(sluice_policy_losses_total{part=~"keys|require_known_keys|default_tier"}[1h])) > 0
         labels: {severity: ticket}
         annotations:
           summary: "The new policy on {{ $labels.instance }} may be incomplete (lost: {{ $labels.part }})"
           description: >-
-            Customers may be affected. The policy lost more than half of its keys, or it no longer sets
-            require_known_keys. Keys may get the wrong tier, and revoked keys may be accepted. If the change
+            Customers may be affected. The policy lost more than half of its keys, require_known_keys or its
+            default tier. Keys may get the wrong tier or none, and revoked keys may be accepted. If the change
             was not intended, restore the previous policy file.
       - alert: SluiceTierErrors
         expr: |
@@ -335,6 +335,24 @@ groups:
           description: >-
             Customers may get different limits depending on the node. Run `sluice status` to see which node
             has which policy. Then deploy the same policy and --envoy-config files to every node.
+      - alert: SluiceRemovedTierInUse
+        expr: max by (job, namespace, service) (sluice_key_lookup_removed_tier_in_use) == 1
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "Customers still have a tier that was removed from the policy"
+          description: >-
+            Customers are not affected yet, but they get 503 as soon as a node or gateway restarts. Run
+            `sluice status` to see the tier. Restore it in the policy, or move its customers to another tier.
+      - alert: SluiceZoneMissing
+        expr: max by (job, namespace, service) (sluice_members_without_zone) > 0
+        for: 30m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Zones are off for the whole cluster, because some nodes have no zone"
+          description: >-
+            Customers are not affected yet, but the outage of a zone can lose counts. Run `sluice status` to
+            see the nodes, and restart them with --zone. On Kubernetes, label their machines and delete the pods.
       - alert: SluiceGatewayLimitingOff
         expr: sluice_gateway_limiting_off == 1
         for: 15m

@@ -94,6 +94,8 @@ const (
 	ProblemKind_PROBLEM_KIND_REFRESHES_LATE ProblemKind = 3
 	// Changes to keys take up to the TTL.
 	ProblemKind_PROBLEM_KIND_FEED_STOPPED ProblemKind = 4
+	// Customers have a tier that the policy no longer has, so a restart would lock them out.
+	ProblemKind_PROBLEM_KIND_REMOVED_TIER_IN_USE ProblemKind = 5
 )
 
 // Enum value maps for ProblemKind.
@@ -104,13 +106,15 @@ var (
 		2: "PROBLEM_KIND_KEYS_UNVERIFIED",
 		3: "PROBLEM_KIND_REFRESHES_LATE",
 		4: "PROBLEM_KIND_FEED_STOPPED",
+		5: "PROBLEM_KIND_REMOVED_TIER_IN_USE",
 	}
 	ProblemKind_value = map[string]int32{
-		"PROBLEM_KIND_UNSPECIFIED":     0,
-		"PROBLEM_KIND_LOOKUPS_FAILING": 1,
-		"PROBLEM_KIND_KEYS_UNVERIFIED": 2,
-		"PROBLEM_KIND_REFRESHES_LATE":  3,
-		"PROBLEM_KIND_FEED_STOPPED":    4,
+		"PROBLEM_KIND_UNSPECIFIED":         0,
+		"PROBLEM_KIND_LOOKUPS_FAILING":     1,
+		"PROBLEM_KIND_KEYS_UNVERIFIED":     2,
+		"PROBLEM_KIND_REFRESHES_LATE":      3,
+		"PROBLEM_KIND_FEED_STOPPED":        4,
+		"PROBLEM_KIND_REMOVED_TIER_IN_USE": 5,
 	}
 )
 
@@ -374,13 +378,14 @@ const file_sluice_gateway_v1_gateway_proto_rawDesc = "" +
 	"\x1cCREDENTIAL_FAULT_UNSPECIFIED\x10\x00\x12\"\n" +
 	"\x1eCREDENTIAL_FAULT_FILE_REJECTED\x10\x01\x12(\n" +
 	"$CREDENTIAL_FAULT_CERTIFICATE_INVALID\x10\x02\x12)\n" +
-	"%CREDENTIAL_FAULT_CERTIFICATE_EXPIRING\x10\x03*\xaf\x01\n" +
+	"%CREDENTIAL_FAULT_CERTIFICATE_EXPIRING\x10\x03*\xd5\x01\n" +
 	"\vProblemKind\x12\x1c\n" +
 	"\x18PROBLEM_KIND_UNSPECIFIED\x10\x00\x12 \n" +
 	"\x1cPROBLEM_KIND_LOOKUPS_FAILING\x10\x01\x12 \n" +
 	"\x1cPROBLEM_KIND_KEYS_UNVERIFIED\x10\x02\x12\x1f\n" +
 	"\x1bPROBLEM_KIND_REFRESHES_LATE\x10\x03\x12\x1d\n" +
-	"\x19PROBLEM_KIND_FEED_STOPPED\x10\x042\xe4\x01\n" +
+	"\x19PROBLEM_KIND_FEED_STOPPED\x10\x04\x12$\n" +
+	" PROBLEM_KIND_REMOVED_TIER_IN_USE\x10\x052\xe4\x01\n" +
 	"\x0eGatewayService\x12b\n" +
 	"\rReportProblem\x12'.sluice.gateway.v1.ReportProblemRequest\x1a(.sluice.gateway.v1.ReportProblemResponse\x12n\n" +
 	"\x11ReportCredentials\x12+.sluice.gateway.v1.ReportCredentialsRequest\x1a,.sluice.gateway.v1.ReportCredentialsResponseB.Z,github.com/overten/sluice/internal/gatewayv1b\x06proto3"

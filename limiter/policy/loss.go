@@ -56,7 +56,7 @@ func (p *Policy) Lost(before *Policy) (all []Loss) {
 	if names := slices.DeleteFunc(before.Meters(), func(name string) bool { return p.meters[name] != "" }); len(names) > 0 {
 		all = append(all, Loss{PartTiers, "meters " + strings.Join(names, ", ")}) // calls that name one fail, as with a tier
 	}
-	if before.defaultTier != nil && p.defaultTier == nil {
+	if before.hasOwnDefault() && !p.hasOwnDefault() {
 		all = append(all, Loss{PartDefaultTier, "default_tier"})
 	}
 	if before.callLimits != nil && p.callLimits == nil {
@@ -64,6 +64,9 @@ func (p *Policy) Lost(before *Policy) (all []Loss) {
 	}
 	return all
 }
+
+// hasOwnDefault reports whether the policy would have a default tier after a restart.
+func (p *Policy) hasOwnDefault() bool { return p.defaultTier != nil && p.keptDefaultUsed == nil }
 
 // Showable reports whether a log may repeat a tier's name that came from a caller or a file. It is false for
 // what may be an API key in the wrong place.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/overten/sluice/limiter"
@@ -86,7 +87,8 @@ type entry struct {
 // A Policy is a set of tiers and a directory of keys. What it says never changes, and it is safe for concurrent use.
 type Policy struct {
 	contents
-	removed map[string]*limiter.Tier // by name: see KeepingTiersOf
+	removed         map[string]*limiter.Tier // by name: see KeepingTiersOf
+	keptDefaultUsed *atomic.Bool             // nil unless KeepingTiersOf has set defaultTier
 
 	parsed   parsedLimits
 	calendar struct { // see CalendarTier
@@ -102,6 +104,7 @@ type contents struct {
 	overrides           []*limiter.Tier          // tiers of single keys
 	byRef               map[string]*limiter.Tier // these
 	defaultTier         *limiter.Tier            // nil: a call must name its tier, unless the directory knows its key
+	impliedDefault      bool                     // there is a defaultTier, although the file has no default_tier
 	keys                map[keyHash]entry
 	names               []string // of the keys, by entry.index; nil: no key has one
 	organizations       []*Organization
@@ -196,6 +199,8 @@ func (p *Policy) Resolve(key, tier string) (Resolution, error) {
 		return Resolution{Status: Unknown}, nil
 	case t == nil:
 		return Resolution{}, ErrNoTier
+	case tier == "" && p.keptDefaultUsed != nil && !p.keptDefaultUsed.Load():
+		p.keptDefaultUsed.Store(true)
 	}
 	return Resolution{Tier: t, Status: Active}, nil
 }

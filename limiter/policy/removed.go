@@ -1,18 +1,37 @@
 package policy
 
 import (
+	"cmp"
 	"maps"
 	"slices"
+	"sync/atomic"
 
 	"github.com/overten/sluice/limiter"
 )
 
-// KeepingTiersOf returns the policy to use when p replaces before in a running process. If both have a
-// key_lookup, the result also has the last definition of each tier that p has removed, because the
-// application may still give it to customers. Calls can't name such a tier, and the fingerprint is that of p.
+// KeepingTiersOf returns the policy to use when p replaces before in a running process. It has the
+// fingerprint of p, and keeps what requests may still depend on:
+//
+//   - If both have a key_lookup, the last definition of each tier that p has removed. The application
+//     may still give it to customers, but calls can't name it.
+//   - The default tier, if that was the default only because it was the only tier.
 func (p *Policy) KeepingTiersOf(before *Policy) *Policy {
-	if p.keyLookup == nil || before.keyLookup == nil {
+	kept := &Policy{contents: p.contents, removed: p.removedSince(before)}
+	if before.impliedDefault && p.NeedsNamedTiers() {
+		kept.defaultTier = p.byName[before.defaultTier.Name()]
+		if kept.impliedDefault = kept.defaultTier != nil; kept.impliedDefault {
+			kept.keptDefaultUsed = cmp.Or(before.keptDefaultUsed, new(atomic.Bool))
+		}
+	}
+	if len(kept.removed) == 0 && kept.defaultTier == p.defaultTier {
 		return p
+	}
+	return kept
+}
+
+func (p *Policy) removedSince(before *Policy) map[string]*limiter.Tier {
+	if p.keyLookup == nil || before.keyLookup == nil {
+		return nil
 	}
 	removed := make(map[string]*limiter.Tier)
 	for _, t := range slices.Concat(before.tiers, before.RemovedTiers()) {
@@ -20,10 +39,19 @@ func (p *Policy) KeepingTiersOf(before *Policy) *Policy {
 			removed[t.Name()] = t
 		}
 	}
-	if len(removed) == 0 {
-		return p
-	}
-	return &Policy{contents: p.contents, removed: removed}
+	return removed
+}
+
+// NeedsNamedTiers reports whether a call fails if it names no tier, for a key that is neither listed
+// nor looked up.
+func (p *Policy) NeedsNamedTiers() bool {
+	return p.defaultTier == nil && !p.requireKnown && (p.keyLookup == nil || p.keyLookup.Prefixes != nil)
+}
+
+// ReliesOnKeptDefault reports whether only [Policy.KeepingTiersOf] has given p its default tier, and a
+// call has needed it since.
+func (p *Policy) ReliesOnKeptDefault() bool {
+	return p.keptDefaultUsed != nil && p.keptDefaultUsed.Load()
 }
 
 // RemovedTiers returns the tiers that [Policy.KeepingTiersOf] has kept, sorted by name.

@@ -31,6 +31,9 @@ type Config struct {
 	Dial    DialFunc // replaces TCP in tests
 	// WatchPolicy has the cache keep asking about the keys and organizations that the policy lists.
 	WatchPolicy bool
+	// MemberFile is where a cache with WatchPolicy remembers a key of each of those organizations.
+	MemberFile string
+	Secret     []byte // encrypts MemberFile
 }
 
 // A Cache looks up keys, and keeps the answers fresh. It takes no memory and runs no goroutine while
@@ -267,6 +270,7 @@ func (c *Cache) Status() *Status {
 		s.Feed = f.status(now)
 	}
 	s.Full = s.Keys >= c.config.MaxKeys
-	s.RemovedTiers, s.Overrides = removedTiers(w.policy.Load()), w.overrides.current().text
+	s.RemovedTiers, s.RemovedTiersInUse = removedNames(w.policy.Load()), w.removed.describe()
+	s.Overrides = w.overrides.current().text
 	return s
 }

@@ -58,13 +58,7 @@ func (o *overrides) update(w *worker) {
 
 // askAbout updates found with what the application says about the hashes, and reports whether it has responded.
 func askAbout(w *worker, p *policy.Policy, hashes []Hash, found map[Hash]policy.Status) bool {
-	c, err := w.openClient()
-	if err != nil {
-		return false
-	}
-	ctx, cancel := context.WithTimeout(w.ctx, requestTimeout)
-	defer cancel()
-	reports, err := c.report(ctx, p, hashes, noRecord)
+	reports, ok := w.askAboutListed(p, hashes)
 	for i, r := range reports {
 		if r.Invalid == nil && r.Status == policy.Unknown {
 			delete(found, hashes[i])
@@ -72,7 +66,23 @@ func askAbout(w *worker, p *policy.Policy, hashes []Hash, found map[Hash]policy.
 			found[hashes[i]] = max(r.Status, policy.Active)
 		}
 	}
-	return err == nil
+	return ok
+}
+
+// askAboutListed sends one request past the queue, and keeps what it learns about the policy's organizations.
+func (w *worker) askAboutListed(p *policy.Policy, hashes []Hash) (_ []Report, ok bool) {
+	c, err := w.openClient()
+	if err != nil {
+		return nil, false
+	}
+	ctx, cancel := context.WithTimeout(w.ctx, requestTimeout)
+	defer cancel()
+	asked := w.now()
+	reports, err := c.report(ctx, p, hashes, w.table.lastRecord)
+	for i := range reports {
+		w.keepAsMember(p, hashes[i], &reports[i].Answer, asked)
+	}
+	return reports, err == nil
 }
 
 func (o *overrides) current() *overriddenKeys { return cmp.Or(o.last.Load(), new(overriddenKeys)) }
@@ -91,7 +101,7 @@ func describeOverrides(found map[Hash]policy.Status) string {
 		more = fmt.Sprintf(" and %d more", len(found)-1)
 	}
 	return fmt.Sprintf("the policy lists keys that the application has too, so the application can't revoke them, "+
-		"and their plans and organizations there don't apply: the key with hash %s (%v in the application)%s. "+
+		"and their plans there don't apply: the key with hash %s (%v in the application)%s. "+
 		"Remove them from the policy's keys, or from the application", shortHash(&example), found[example], more)
 }
 

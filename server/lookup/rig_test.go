@@ -67,6 +67,12 @@ func (r *rig) use(file, fields string) {
 	r.SetPolicy(r.policy)
 }
 
+// reload is use for a running process, which keeps removed tiers.
+func (r *rig) reload(file, fields string) {
+	r.policy = parse(r.t, file+"key_lookup: {url: '"+r.url+"', "+fields+"}").KeepingTiersOf(r.policy)
+	r.SetPolicy(r.policy)
+}
+
 func parse(t testing.TB, file string) *policy.Policy {
 	t.Helper()
 	p, err := policy.Parse([]byte(file))

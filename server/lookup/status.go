@@ -28,6 +28,7 @@ type Status struct {
 
 	PartlyUsableEntry string // which fields of a recent entry don't apply as they are written; "" if there was none
 	RemovedTiers      string // their names, separated by commas: see policy.Policy.KeepingTiersOf
+	RemovedTiersInUse string // those that cached keys have, each with such a key; "" if there are none
 	Overrides         string // which keys of the application the policy overrides; "" if it overrides none
 
 	Feed *FeedStatus // nil if the policy has no changes_url
@@ -52,6 +53,8 @@ const (
 	RefreshesLate
 	// FeedStopped means that changes to keys take up to the TTL, as they do without a feed.
 	FeedStopped
+	// RemovedTierInUse means that a restart would lock out the customers whose tier the policy no longer has.
+	RemovedTierInUse
 )
 
 // A Problem is something that an operator should fix.
@@ -80,6 +83,10 @@ func (s *Status) Diagnose() (all []Problem) {
 	if f := s.Feed; f != nil && f.Lag > maxDelay {
 		all = append(all, Problem{FeedStopped, f.describe()})
 	}
+	if s.RemovedTiersInUse != "" {
+		all = append(all, Problem{RemovedTierInUse, "the policy no longer has some tiers that customers still have. " +
+			"They would get 503 after a restart, so first restore the tiers, or move the customers to others: " + s.RemovedTiersInUse})
+	}
 	return all
 }
 
@@ -100,9 +107,6 @@ func (s *Status) Problems() (texts []string) {
 	return texts
 }
 
-const removedTiersWarning = "the policy no longer has some tiers, and looked-up customers keep their last definition only until a restart. " +
-	"After that they get 503, so move them to other tiers first, or restore the tiers"
-
 // Notes returns a sentence for each thing that affects single keys. s may be nil.
 func (s *Status) Notes() (notes []string) {
 	if s == nil {
@@ -114,8 +118,9 @@ func (s *Status) Notes() (notes []string) {
 	if s.PartlyUsableEntry != "" {
 		notes = append(notes, "the application returns an entry that applies only in part for "+s.PartlyUsableEntry)
 	}
-	if s.RemovedTiers != "" {
-		notes = append(notes, removedTiersWarning+": "+s.RemovedTiers)
+	if s.RemovedTiers != "" && s.RemovedTiersInUse == "" {
+		notes = append(notes, "the policy no longer has some tiers. No cached key has them, but check your database for idle customers, "+
+			"who would get 503 after a restart: "+s.RemovedTiers)
 	}
 	if s.Overrides != "" {
 		notes = append(notes, s.Overrides)

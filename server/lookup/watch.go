@@ -14,14 +14,40 @@ const watchDelay = time.Second
 // It makes a round after each change of the policy, and otherwise in each TTL or minute. A large policy gets
 // fewer rounds, so that they average at most one request a second.
 func (w *worker) watchPolicy() {
+	remembered := loadRememberedKeys(w)
+	defer remembered.save(w)
+	remembered.lookUp(w)
+	w.askAboutListedMembers()
 	for w.sleep(watchDelay) {
 		began := w.now()
+		remembered.lookUp(w)
 		w.refreshListed()
 		w.overrides.update(w)
+		remembered.save(w)
+		if len(remembered.pending) > 0 {
+			continue
+		}
 		select {
 		case <-w.policyChanged:
 		case <-w.ctx.Done():
 		case <-time.After(min(w.settings().TTL, time.Minute) + 10*(w.now()-began)):
+		}
+	}
+}
+
+// askAboutListedMembers asks about the listed keys that belong to an organization, so that its
+// suspension applies to their first requests after a start.
+func (w *worker) askAboutListedMembers() {
+	p := w.policy.Load()
+	var members []Hash
+	for hash := range p.AllKeys() {
+		if r := p.Listed(hash); r.Organization != nil && r.Status == policy.Active {
+			members = append(members, hash)
+		}
+	}
+	for some := range slices.Chunk(members, overridesAtOnce) {
+		if _, ok := w.askAboutListed(p, some); !ok || len(members) > overridesAtOnce && !w.sleep(overridesGap) {
+			return
 		}
 	}
 }

@@ -2,7 +2,6 @@ package lookup
 
 import (
 	"context"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -24,6 +23,7 @@ type worker struct {
 	wantRecheck atomic.Bool          // see sweep.recheck
 	lateSince   atomic.Int64         // the instant from which the next refresh counts as late
 
+	removed       removedTiers
 	overrides     overrides
 	policyChanged chan struct{} // wakes watchPolicy; nil if that doesn't run
 
@@ -66,8 +66,12 @@ func (w *worker) setPolicy(p *policy.Policy) {
 	if !SameConnection(old.KeyLookup(), p.KeyLookup()) {
 		w.setClient(nil)
 	}
-	if removed := removedTiers(p); removed != "" && p != old {
-		w.config.Log.Warn(removedTiersWarning, "tiers", removed)
+	if p != old {
+		if removed := removedNames(p); removed != "" {
+			w.config.Log.Warn("the policy no longer has some tiers, and looked-up customers keep their last definition only until a restart. "+
+				"After that they get 503, so move them to other tiers first, or restore the tiers", "tiers", removed)
+		}
+		w.removed.follow(w, p)
 	}
 	select {
 	case w.policyChanged <- struct{}{}:
@@ -78,14 +82,6 @@ func (w *worker) setPolicy(p *policy.Policy) {
 		w.wantRecheck.Store(true)
 	}
 	w.signal()
-}
-
-func removedTiers(p *policy.Policy) string {
-	var names []string
-	for _, t := range p.RemovedTiers() {
-		names = append(names, t.Name())
-	}
-	return strings.Join(names, ", ")
 }
 
 func (w *worker) stop() {

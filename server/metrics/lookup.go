@@ -14,10 +14,11 @@ var (
 	lookupCachedDesc       = desc("sluice_key_lookup_cached_keys", "Known keys in the key lookup cache.")
 	lookupFailingDesc      = desc("sluice_key_lookup_failing_seconds", "How long key lookup requests have been failing. 0 if the last request succeeded.")
 	lookupLagDesc          = desc("sluice_key_lookup_refresh_lag_seconds", "How long the most overdue cached key has been waiting for a refresh.")
+	removedTierDesc        = desc("sluice_key_lookup_removed_tier_in_use", "1 if customers have a tier that the policy no longer has, so a restart would lock them out.")
 	feedLagDesc            = desc("sluice_key_lookup_feed_lag_seconds", "Time since the feed of key changes was last read to its end.")
 )
 
-var lookupDescs = []*prometheus.Desc{lookupRequestsDesc, lookupKeysDesc, lookupPartlyUsableDesc, lookupCachedDesc, lookupFailingDesc, lookupLagDesc, feedLagDesc}
+var lookupDescs = []*prometheus.Desc{lookupRequestsDesc, lookupKeysDesc, lookupPartlyUsableDesc, lookupCachedDesc, lookupFailingDesc, lookupLagDesc, removedTierDesc, feedLagDesc}
 
 // collectLookups sends the metrics of key lookups, or none if s is nil.
 func collectLookups(to chan<- prometheus.Metric, s *lookup.Status) {
@@ -34,6 +35,7 @@ func collectLookups(to chan<- prometheus.Metric, s *lookup.Status) {
 	to <- prometheus.MustNewConstMetric(lookupCachedDesc, prometheus.GaugeValue, float64(s.Keys))
 	to <- prometheus.MustNewConstMetric(lookupFailingDesc, prometheus.GaugeValue, s.FailingFor.Seconds())
 	to <- prometheus.MustNewConstMetric(lookupLagDesc, prometheus.GaugeValue, s.RefreshLag.Seconds())
+	to <- prometheus.MustNewConstMetric(removedTierDesc, prometheus.GaugeValue, oneIf(s.RemovedTiersInUse != ""))
 	if s.Feed != nil {
 		to <- prometheus.MustNewConstMetric(feedLagDesc, prometheus.GaugeValue, s.Feed.Lag.Seconds())
 	}

@@ -25,6 +25,7 @@ type Readings struct {
 	Queued  int // calls that wait for admission
 
 	Members    int // members in the node's view, including itself
+	Zoneless   int // members without a zone; 0 if no member has one
 	Partitions []State
 	CopyLag    time.Duration // age of the oldest change that a copy lacks
 	Unsent     int           // partitions that the node held, and with counts that no holder has merged yet
@@ -106,6 +107,7 @@ var (
 	leaseLimitDesc = desc("sluice_lease_limit_bytes", "The value of sluice_lease_bytes at which this node denies new runs (--max-lease-mib).")
 	tableFullDesc  = desc("sluice_table_full", "1 if the key table had no room for a new key within the last minute, otherwise 0.")
 	displacedDesc  = desc("sluice_displaced_keys_total", "Keys evicted from the full key table to make room for new keys (--when-full=displace).")
+	zonelessDesc   = desc("sluice_members_without_zone", "Nodes that have no zone although others do, which turns zones off for the whole cluster.")
 	membersDesc    = desc("sluice_members", "Nodes in the cluster as this node sees it, including this node.")
 	partitionsDesc = desc("sluice_partitions", "Partitions by their state on this node: owned (assigned to this node), "+
 		"held (this node is the leader), waiting (held, but waiting for a permit to make decisions), "+
@@ -155,7 +157,7 @@ func desc(name, help string, labels ...string) *prometheus.Desc {
 var readingDescs = []*prometheus.Desc{
 	keysDesc, leasesDesc, tableTakenDesc, tableUsedDesc, tableFullDesc, displacedDesc, leaseBytesDesc, leaseLimitDesc,
 	repeatsDesc, unrememberedDesc, repeatBytesDesc, queuedDesc,
-	membersDesc, partitionsDesc, copyLagDesc, unsentDesc, incompleteDesc, lockDesc,
+	membersDesc, zonelessDesc, partitionsDesc, copyLagDesc, unsentDesc, incompleteDesc, lockDesc,
 	diskWrittenDesc, diskSizeDesc, diskFailuresDesc, diskLagDesc, diskDamagedDesc,
 	viewsDesc, roundsDesc, lostDesc, waitsDesc, receivedDesc, forwardsDesc, credentialsDesc, expiryDesc, renewByDesc, refusalsDesc,
 	credentialsRejectedDesc,
@@ -181,6 +183,7 @@ func (r *Readings) collect(to chan<- prometheus.Metric) {
 	gauge(repeatBytesDesc, float64(r.Repeats.Bytes))
 	gauge(queuedDesc, float64(r.Queued))
 	gauge(membersDesc, float64(r.Members))
+	gauge(zonelessDesc, float64(r.Zoneless))
 	for _, s := range r.Partitions {
 		gauge(partitionsDesc, float64(s.Count), s.Name)
 	}

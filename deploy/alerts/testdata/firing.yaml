@@ -572,8 +572,8 @@ tests:
             exp_annotations:
               summary: "The new policy on a may be incomplete (lost: keys)"
               description: >-
-                Customers may be affected. The policy lost more than half of its keys, or it no longer sets
-                require_known_keys. Keys may get the wrong tier, and revoked keys may be accepted. If the
+                Customers may be affected. The policy lost more than half of its keys, require_known_keys or
+                its default tier. Keys may get the wrong tier or none, and revoked keys may be accepted. If the
                 change was not intended, restore the previous policy file.
       - {eval_time: 4m, alertname: SluiceTierErrors, exp_alerts: []}
       - eval_time: 8m
@@ -783,3 +783,32 @@ tests:
               summary: "Your application returned invalid entries for key lookups"
               description: *KeyLookupInvalid
       - {eval_time: 15m, alertname: SluiceKeyLookupInvalid, exp_alerts: []}
+
+  - name: customers have a removed tier for five minutes, and a node has no zone for forty
+    interval: 1m
+    input_series:
+      - {series: 'sluice_key_lookup_removed_tier_in_use{job="sluice",instance="a"}', values: '0 1x5 0x50'}
+      - {series: 'sluice_key_lookup_removed_tier_in_use{job="sluice",instance="b"}', values: '0x56'}
+      - {series: 'sluice_members_without_zone{job="sluice",instance="a"}', values: '1x40 0x15'}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: SluiceRemovedTierInUse
+        exp_alerts:
+          - exp_labels: {severity: page, job: sluice}
+            exp_annotations:
+              summary: "Customers still have a tier that was removed from the policy"
+              description: >-
+                Customers are not affected yet, but they get 503 as soon as a node or gateway restarts. Run
+                `sluice status` to see the tier. Restore it in the policy, or move its customers to another tier.
+      - {eval_time: 8m, alertname: SluiceRemovedTierInUse, exp_alerts: []}
+      - {eval_time: 20m, alertname: SluiceZoneMissing, exp_alerts: []}
+      - eval_time: 35m
+        alertname: SluiceZoneMissing
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sluice}
+            exp_annotations:
+              summary: "Zones are off for the whole cluster, because some nodes have no zone"
+              description: >-
+                Customers are not affected yet, but the outage of a zone can lose counts. Run `sluice status` to
+                see the nodes, and restart them with --zone. On Kubernetes, label their machines and delete the pods.
+      - {eval_time: 45m, alertname: SluiceZoneMissing, exp_alerts: []}

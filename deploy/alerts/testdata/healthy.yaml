@@ -31,95 +31,100 @@ tests:
         - series: process_open_fds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
           values: 32x160
         - series: process_resident_memory_bytes{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
-          values: 5.2084736e+07 5.7724928e+07 6.20544e+07 6.4806912e+07 6.9394432e+07
-            5.2084736e+07 5.7724928e+07 6.20544e+07 6.4806912e+07 6.9394432e+07 5.2084736e+07
-            5.7724928e+07 6.20544e+07 6.4806912e+07 6.9394432e+07 5.2084736e+07 5.7724928e+07
-            6.20544e+07 6.4806912e+07 6.9394432e+07 5.2084736e+07 5.7724928e+07 6.20544e+07
-            6.4806912e+07 6.9394432e+07 5.2084736e+07 5.7724928e+07 6.20544e+07 6.4806912e+07
-            6.9394432e+07 5.2084736e+07 5.7724928e+07 6.20544e+07 6.4806912e+07 6.9394432e+07
-            5.2084736e+07 5.7724928e+07 6.20544e+07 6.4806912e+07 6.9394432e+07 5.2084736e+07
-            5.7724928e+07 6.20544e+07 6.4806912e+07 6.9394432e+07 5.2084736e+07 5.7724928e+07
-            6.20544e+07 6.4806912e+07 6.9394432e+07 5.2084736e+07 5.7724928e+07 6.20544e+07
-            6.4806912e+07 6.9394432e+07 5.2084736e+07 5.7724928e+07 6.20544e+07 6.4806912e+07
-            6.9394432e+07 5.2084736e+07 5.7724928e+07 6.20544e+07 6.4806912e+07 6.9394432e+07
-            5.2084736e+07 5.7724928e+07 6.20544e+07 6.4806912e+07 6.9394432e+07 5.2084736e+07
-            5.7724928e+07 6.20544e+07 6.4806912e+07 6.9394432e+07 5.2084736e+07 5.7724928e+07
-            6.20544e+07 6.4806912e+07 6.9394432e+07 5.2084736e+07 5.7724928e+07 6.20544e+07
-            6.4806912e+07 6.9394432e+07 5.2084736e+07 5.7724928e+07 6.20544e+07 6.4806912e+07
-            6.9394432e+07 5.2084736e+07 5.7724928e+07 6.20544e+07 6.4806912e+07 6.9394432e+07
-            5.2084736e+07 5.7724928e+07 6.20544e+07 6.4806912e+07 6.9394432e+07 5.2084736e+07
-            5.7724928e+07 6.20544e+07 6.4806912e+07 6.9394432e+07 5.2084736e+07 5.7724928e+07
-            6.20544e+07 6.4806912e+07 6.9394432e+07 5.2084736e+07 5.7724928e+07 6.20544e+07
-            6.4806912e+07 6.9394432e+07 5.2084736e+07 5.7724928e+07 6.20544e+07 6.4806912e+07
-            6.9394432e+07 5.2084736e+07 5.7724928e+07 6.20544e+07 6.4806912e+07 6.9394432e+07
-            5.2084736e+07 5.7724928e+07 6.20544e+07 6.4806912e+07 6.9394432e+07 5.2084736e+07
-            5.7724928e+07 6.20544e+07 6.4806912e+07 6.9394432e+07 5.2084736e+07 5.7724928e+07
-            6.20544e+07 6.4806912e+07 6.9394432e+07 5.2084736e+07 5.7724928e+07 6.20544e+07
-            6.4806912e+07 6.9394432e+07 5.2084736e+07 5.7724928e+07 6.20544e+07 6.4806912e+07
-            6.9394432e+07 5.2084736e+07 5.7724928e+07 6.20544e+07 6.4806912e+07 6.9394432e+07
-            5.2084736e+07 5.7724928e+07 6.20544e+07 6.4806912e+07 6.9394432e+07
+          values: 5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
+            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
+            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
+            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
+            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
+            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
+            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
+            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
+            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
+            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
+            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
+            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
+            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
+            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
+            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
+            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
+            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
+            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
+            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
+            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
+            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
+            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
+            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
+            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
+            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
+            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
+            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
+            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
+            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
+            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
+            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
+            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
         - series: process_resident_memory_bytes{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
-          values: 5.1462144e+07 5.709824e+07 6.2476288e+07 6.4835584e+07 6.9029888e+07
-            5.1462144e+07 5.709824e+07 6.2476288e+07 6.4835584e+07 6.9029888e+07 5.1462144e+07
-            5.709824e+07 6.2476288e+07 6.4835584e+07 6.9029888e+07 5.1462144e+07 5.709824e+07
-            6.2476288e+07 6.4835584e+07 6.9029888e+07 5.1462144e+07 5.709824e+07 6.2476288e+07
-            6.4835584e+07 6.9029888e+07 5.1462144e+07 5.709824e+07 6.2476288e+07 6.4835584e+07
-            6.9029888e+07 5.1462144e+07 5.709824e+07 6.2476288e+07 6.4835584e+07 6.9029888e+07
-            5.1462144e+07 5.709824e+07 6.2476288e+07 6.4835584e+07 6.9029888e+07 5.1462144e+07
-            5.709824e+07 6.2476288e+07 6.4835584e+07 6.9029888e+07 5.1462144e+07 5.709824e+07
-            6.2476288e+07 6.4835584e+07 6.9029888e+07 5.1462144e+07 5.709824e+07 6.2476288e+07
-            6.4835584e+07 6.9029888e+07 5.1462144e+07 5.709824e+07 6.2476288e+07 6.4835584e+07
-            6.9029888e+07 5.1462144e+07 5.709824e+07 6.2476288e+07 6.4835584e+07 6.9029888e+07
-            5.1462144e+07 5.709824e+07 6.2476288e+07 6.4835584e+07 6.9029888e+07 5.1462144e+07
-            5.709824e+07 6.2476288e+07 6.4835584e+07 6.9029888e+07 5.1462144e+07 5.709824e+07
-            6.2476288e+07 6.4835584e+07 6.9029888e+07 5.1462144e+07 5.709824e+07 6.2476288e+07
-            6.4835584e+07 6.9029888e+07 5.1462144e+07 5.709824e+07 6.2476288e+07 6.4835584e+07
-            6.9029888e+07 5.1462144e+07 5.709824e+07 6.2476288e+07 6.4835584e+07 6.9029888e+07
-            5.1462144e+07 5.709824e+07 6.2476288e+07 6.4835584e+07 6.9029888e+07 5.1462144e+07
-            5.709824e+07 6.2476288e+07 6.4835584e+07 6.9029888e+07 5.1462144e+07 5.709824e+07
-            6.2476288e+07 6.4835584e+07 6.9029888e+07 5.1462144e+07 5.709824e+07 6.2476288e+07
-            6.4835584e+07 6.9029888e+07 5.1462144e+07 5.709824e+07 6.2476288e+07 6.4835584e+07
-            6.9029888e+07 5.1462144e+07 5.709824e+07 6.2476288e+07 6.4835584e+07 6.9029888e+07
-            5.1462144e+07 5.709824e+07 6.2476288e+07 6.4835584e+07 6.9029888e+07 5.1462144e+07
-            5.709824e+07 6.2476288e+07 6.4835584e+07 6.9029888e+07 5.1462144e+07 5.709824e+07
-            6.2476288e+07 6.4835584e+07 6.9029888e+07 5.1462144e+07 5.709824e+07 6.2476288e+07
-            6.4835584e+07 6.9029888e+07 5.1462144e+07 5.709824e+07 6.2476288e+07 6.4835584e+07
-            6.9029888e+07 5.1462144e+07 5.709824e+07 6.2476288e+07 6.4835584e+07 6.9029888e+07
-            5.1462144e+07 5.709824e+07 6.2476288e+07 6.4835584e+07 6.9029888e+07
+          values: 5.5017472e+07 6.039552e+07 6.5769472e+07 6.957056e+07 7.1405568e+07
+            5.5017472e+07 6.039552e+07 6.5769472e+07 6.957056e+07 7.1405568e+07 5.5017472e+07
+            6.039552e+07 6.5769472e+07 6.957056e+07 7.1405568e+07 5.5017472e+07 6.039552e+07
+            6.5769472e+07 6.957056e+07 7.1405568e+07 5.5017472e+07 6.039552e+07 6.5769472e+07
+            6.957056e+07 7.1405568e+07 5.5017472e+07 6.039552e+07 6.5769472e+07 6.957056e+07
+            7.1405568e+07 5.5017472e+07 6.039552e+07 6.5769472e+07 6.957056e+07 7.1405568e+07
+            5.5017472e+07 6.039552e+07 6.5769472e+07 6.957056e+07 7.1405568e+07 5.5017472e+07
+            6.039552e+07 6.5769472e+07 6.957056e+07 7.1405568e+07 5.5017472e+07 6.039552e+07
+            6.5769472e+07 6.957056e+07 7.1405568e+07 5.5017472e+07 6.039552e+07 6.5769472e+07
+            6.957056e+07 7.1405568e+07 5.5017472e+07 6.039552e+07 6.5769472e+07 6.957056e+07
+            7.1405568e+07 5.5017472e+07 6.039552e+07 6.5769472e+07 6.957056e+07 7.1405568e+07
+            5.5017472e+07 6.039552e+07 6.5769472e+07 6.957056e+07 7.1405568e+07 5.5017472e+07
+            6.039552e+07 6.5769472e+07 6.957056e+07 7.1405568e+07 5.5017472e+07 6.039552e+07
+            6.5769472e+07 6.957056e+07 7.1405568e+07 5.5017472e+07 6.039552e+07 6.5769472e+07
+            6.957056e+07 7.1405568e+07 5.5017472e+07 6.039552e+07 6.5769472e+07 6.957056e+07
+            7.1405568e+07 5.5017472e+07 6.039552e+07 6.5769472e+07 6.957056e+07 7.1405568e+07
+            5.5017472e+07 6.039552e+07 6.5769472e+07 6.957056e+07 7.1405568e+07 5.5017472e+07
+            6.039552e+07 6.5769472e+07 6.957056e+07 7.1405568e+07 5.5017472e+07 6.039552e+07
+            6.5769472e+07 6.957056e+07 7.1405568e+07 5.5017472e+07 6.039552e+07 6.5769472e+07
+            6.957056e+07 7.1405568e+07 5.5017472e+07 6.039552e+07 6.5769472e+07 6.957056e+07
+            7.1405568e+07 5.5017472e+07 6.039552e+07 6.5769472e+07 6.957056e+07 7.1405568e+07
+            5.5017472e+07 6.039552e+07 6.5769472e+07 6.957056e+07 7.1405568e+07 5.5017472e+07
+            6.039552e+07 6.5769472e+07 6.957056e+07 7.1405568e+07 5.5017472e+07 6.039552e+07
+            6.5769472e+07 6.957056e+07 7.1405568e+07 5.5017472e+07 6.039552e+07 6.5769472e+07
+            6.957056e+07 7.1405568e+07 5.5017472e+07 6.039552e+07 6.5769472e+07 6.957056e+07
+            7.1405568e+07 5.5017472e+07 6.039552e+07 6.5769472e+07 6.957056e+07 7.1405568e+07
+            5.5017472e+07 6.039552e+07 6.5769472e+07 6.957056e+07 7.1405568e+07
         - series: process_resident_memory_bytes{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
-          values: 5.1699712e+07 5.746688e+07 6.258688e+07 6.5077248e+07 6.9271552e+07
-            5.1699712e+07 5.746688e+07 6.258688e+07 6.5077248e+07 6.9271552e+07 5.1699712e+07
-            5.746688e+07 6.258688e+07 6.5077248e+07 6.9271552e+07 5.1699712e+07 5.746688e+07
-            6.258688e+07 6.5077248e+07 6.9271552e+07 5.1699712e+07 5.746688e+07 6.258688e+07
-            6.5077248e+07 6.9271552e+07 5.1699712e+07 5.746688e+07 6.258688e+07 6.5077248e+07
-            6.9271552e+07 5.1699712e+07 5.746688e+07 6.258688e+07 6.5077248e+07 6.9271552e+07
-            5.1699712e+07 5.746688e+07 6.258688e+07 6.5077248e+07 6.9271552e+07 5.1699712e+07
-            5.746688e+07 6.258688e+07 6.5077248e+07 6.9271552e+07 5.1699712e+07 5.746688e+07
-            6.258688e+07 6.5077248e+07 6.9271552e+07 5.1699712e+07 5.746688e+07 6.258688e+07
-            6.5077248e+07 6.9271552e+07 5.1699712e+07 5.746688e+07 6.258688e+07 6.5077248e+07
-            6.9271552e+07 5.1699712e+07 5.746688e+07 6.258688e+07 6.5077248e+07 6.9271552e+07
-            5.1699712e+07 5.746688e+07 6.258688e+07 6.5077248e+07 6.9271552e+07 5.1699712e+07
-            5.746688e+07 6.258688e+07 6.5077248e+07 6.9271552e+07 5.1699712e+07 5.746688e+07
-            6.258688e+07 6.5077248e+07 6.9271552e+07 5.1699712e+07 5.746688e+07 6.258688e+07
-            6.5077248e+07 6.9271552e+07 5.1699712e+07 5.746688e+07 6.258688e+07 6.5077248e+07
-            6.9271552e+07 5.1699712e+07 5.746688e+07 6.258688e+07 6.5077248e+07 6.9271552e+07
-            5.1699712e+07 5.746688e+07 6.258688e+07 6.5077248e+07 6.9271552e+07 5.1699712e+07
-            5.746688e+07 6.258688e+07 6.5077248e+07 6.9271552e+07 5.1699712e+07 5.746688e+07
-            6.258688e+07 6.5077248e+07 6.9271552e+07 5.1699712e+07 5.746688e+07 6.258688e+07
-            6.5077248e+07 6.9271552e+07 5.1699712e+07 5.746688e+07 6.258688e+07 6.5077248e+07
-            6.9271552e+07 5.1699712e+07 5.746688e+07 6.258688e+07 6.5077248e+07 6.9271552e+07
-            5.1699712e+07 5.746688e+07 6.258688e+07 6.5077248e+07 6.9271552e+07 5.1699712e+07
-            5.746688e+07 6.258688e+07 6.5077248e+07 6.9271552e+07 5.1699712e+07 5.746688e+07
-            6.258688e+07 6.5077248e+07 6.9271552e+07 5.1699712e+07 5.746688e+07 6.258688e+07
-            6.5077248e+07 6.9271552e+07 5.1699712e+07 5.746688e+07 6.258688e+07 6.5077248e+07
-            6.9271552e+07 5.1699712e+07 5.746688e+07 6.258688e+07 6.5077248e+07 6.9271552e+07
-            5.1699712e+07 5.746688e+07 6.258688e+07 6.5077248e+07 6.9271552e+07
+          values: 5.57056e+07 6.0817408e+07 6.5142784e+07 7.0385664e+07 7.143424e+07
+            5.57056e+07 6.0817408e+07 6.5142784e+07 7.0385664e+07 7.143424e+07 5.57056e+07
+            6.0817408e+07 6.5142784e+07 7.0385664e+07 7.143424e+07 5.57056e+07 6.0817408e+07
+            6.5142784e+07 7.0385664e+07 7.143424e+07 5.57056e+07 6.0817408e+07 6.5142784e+07
+            7.0385664e+07 7.143424e+07 5.57056e+07 6.0817408e+07 6.5142784e+07 7.0385664e+07
+            7.143424e+07 5.57056e+07 6.0817408e+07 6.5142784e+07 7.0385664e+07 7.143424e+07
+            5.57056e+07 6.0817408e+07 6.5142784e+07 7.0385664e+07 7.143424e+07 5.57056e+07
+            6.0817408e+07 6.5142784e+07 7.0385664e+07 7.143424e+07 5.57056e+07 6.0817408e+07
+            6.5142784e+07 7.0385664e+07 7.143424e+07 5.57056e+07 6.0817408e+07 6.5142784e+07
+            7.0385664e+07 7.143424e+07 5.57056e+07 6.0817408e+07 6.5142784e+07 7.0385664e+07
+            7.143424e+07 5.57056e+07 6.0817408e+07 6.5142784e+07 7.0385664e+07 7.143424e+07
+            5.57056e+07 6.0817408e+07 6.5142784e+07 7.0385664e+07 7.143424e+07 5.57056e+07
+            6.0817408e+07 6.5142784e+07 7.0385664e+07 7.143424e+07 5.57056e+07 6.0817408e+07
+            6.5142784e+07 7.0385664e+07 7.143424e+07 5.57056e+07 6.0817408e+07 6.5142784e+07
+            7.0385664e+07 7.143424e+07 5.57056e+07 6.0817408e+07 6.5142784e+07 7.0385664e+07
+            7.143424e+07 5.57056e+07 6.0817408e+07 6.5142784e+07 7.0385664e+07 7.143424e+07
+            5.57056e+07 6.0817408e+07 6.5142784e+07 7.0385664e+07 7.143424e+07 5.57056e+07
+            6.0817408e+07 6.5142784e+07 7.0385664e+07 7.143424e+07 5.57056e+07 6.0817408e+07
+            6.5142784e+07 7.0385664e+07 7.143424e+07 5.57056e+07 6.0817408e+07 6.5142784e+07
+            7.0385664e+07 7.143424e+07 5.57056e+07 6.0817408e+07 6.5142784e+07 7.0385664e+07
+            7.143424e+07 5.57056e+07 6.0817408e+07 6.5142784e+07 7.0385664e+07 7.143424e+07
+            5.57056e+07 6.0817408e+07 6.5142784e+07 7.0385664e+07 7.143424e+07 5.57056e+07
+            6.0817408e+07 6.5142784e+07 7.0385664e+07 7.143424e+07 5.57056e+07 6.0817408e+07
+            6.5142784e+07 7.0385664e+07 7.143424e+07 5.57056e+07 6.0817408e+07 6.5142784e+07
+            7.0385664e+07 7.143424e+07 5.57056e+07 6.0817408e+07 6.5142784e+07 7.0385664e+07
+            7.143424e+07 5.57056e+07 6.0817408e+07 6.5142784e+07 7.0385664e+07 7.143424e+07
+            5.57056e+07 6.0817408e+07 6.5142784e+07 7.0385664e+07 7.143424e+07
         - series: process_start_time_seconds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
-          values: 1.79867969238e+09x160
+          values: 1.79891938755e+09x160
         - series: process_start_time_seconds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
-          values: 1.79867969238e+09x160
+          values: 1.79891938755e+09x160
         - series: process_start_time_seconds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
-          values: 1.79867969238e+09x160
+          values: 1.79891938755e+09x160
         - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="degraded",reason="allowed",tier="pro"}
           values: 10+7.5x160
         - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="degraded",reason="concurrency_limited",tier="(call)"}
@@ -204,28 +209,592 @@ tests:
           values: 0+0x160
         - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="recovering",reason="concurrency_limited",tier="pro"}
           values: 0+0x160
-        - series: sluice_build_info{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",go_version="go1.26.8",version="0.4.0"}
+        - series: sluice_admission_queued_calls{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
+          values: "0x160"
+        - series: sluice_admission_queued_calls{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
+          values: "0x160"
+        - series: sluice_admission_queued_calls{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
+          values: "0x160"
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="canceled",method="Acquire"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="canceled",method="AcquireAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="canceled",method="Check"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="canceled",method="CheckAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="canceled",method="CheckBatch"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="canceled",method="CheckStream"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="canceled",method="Usage"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="deadline",method="Acquire"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="deadline",method="AcquireAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="deadline",method="Check"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="deadline",method="CheckAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="deadline",method="CheckBatch"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="deadline",method="CheckStream"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="deadline",method="Usage"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="in_flight",method="Acquire"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="in_flight",method="AcquireAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="in_flight",method="Check"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="in_flight",method="CheckAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="in_flight",method="CheckBatch"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="in_flight",method="CheckStream"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="in_flight",method="Usage"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="leader",method="Acquire"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="leader",method="AcquireAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="leader",method="Check"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="leader",method="CheckAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="leader",method="CheckBatch"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="leader",method="CheckStream"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="leader",method="Usage"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="long_queue",method="Acquire"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="long_queue",method="AcquireAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="long_queue",method="Check"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="long_queue",method="CheckAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="long_queue",method="CheckBatch"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="long_queue",method="CheckStream"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="long_queue",method="Usage"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="memory",method="Acquire"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="memory",method="AcquireAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="memory",method="Check"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="memory",method="CheckAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="memory",method="CheckBatch"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="memory",method="CheckStream"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="memory",method="Usage"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="paused",method="Acquire"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="paused",method="AcquireAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="paused",method="Check"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="paused",method="CheckAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="paused",method="CheckBatch"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="paused",method="CheckStream"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="paused",method="Usage"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="queue_timeout",method="Acquire"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="queue_timeout",method="AcquireAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="queue_timeout",method="Check"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="queue_timeout",method="CheckAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="queue_timeout",method="CheckBatch"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="queue_timeout",method="CheckStream"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="queue_timeout",method="Usage"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="read_late",method="Acquire"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="read_late",method="AcquireAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="read_late",method="Check"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="read_late",method="CheckAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="read_late",method="CheckBatch"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="read_late",method="CheckStream"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="read_late",method="Usage"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="renewals",method="Acquire"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="renewals",method="AcquireAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="renewals",method="Check"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="renewals",method="CheckAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="renewals",method="CheckBatch"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="renewals",method="CheckStream"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",cause="renewals",method="Usage"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="canceled",method="Acquire"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="canceled",method="AcquireAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="canceled",method="Check"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="canceled",method="CheckAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="canceled",method="CheckBatch"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="canceled",method="CheckStream"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="canceled",method="Usage"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="deadline",method="Acquire"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="deadline",method="AcquireAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="deadline",method="Check"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="deadline",method="CheckAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="deadline",method="CheckBatch"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="deadline",method="CheckStream"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="deadline",method="Usage"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="in_flight",method="Acquire"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="in_flight",method="AcquireAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="in_flight",method="Check"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="in_flight",method="CheckAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="in_flight",method="CheckBatch"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="in_flight",method="CheckStream"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="in_flight",method="Usage"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="leader",method="Acquire"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="leader",method="AcquireAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="leader",method="Check"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="leader",method="CheckAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="leader",method="CheckBatch"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="leader",method="CheckStream"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="leader",method="Usage"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="long_queue",method="Acquire"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="long_queue",method="AcquireAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="long_queue",method="Check"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="long_queue",method="CheckAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="long_queue",method="CheckBatch"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="long_queue",method="CheckStream"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="long_queue",method="Usage"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="memory",method="Acquire"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="memory",method="AcquireAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="memory",method="Check"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="memory",method="CheckAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="memory",method="CheckBatch"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="memory",method="CheckStream"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="memory",method="Usage"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="paused",method="Acquire"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="paused",method="AcquireAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="paused",method="Check"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="paused",method="CheckAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="paused",method="CheckBatch"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="paused",method="CheckStream"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="paused",method="Usage"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="queue_timeout",method="Acquire"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="queue_timeout",method="AcquireAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="queue_timeout",method="Check"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="queue_timeout",method="CheckAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="queue_timeout",method="CheckBatch"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="queue_timeout",method="CheckStream"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="queue_timeout",method="Usage"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="read_late",method="Acquire"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="read_late",method="AcquireAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="read_late",method="Check"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="read_late",method="CheckAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="read_late",method="CheckBatch"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="read_late",method="CheckStream"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="read_late",method="Usage"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="renewals",method="Acquire"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="renewals",method="AcquireAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="renewals",method="Check"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="renewals",method="CheckAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="renewals",method="CheckBatch"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="renewals",method="CheckStream"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",cause="renewals",method="Usage"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="canceled",method="Acquire"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="canceled",method="AcquireAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="canceled",method="Check"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="canceled",method="CheckAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="canceled",method="CheckBatch"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="canceled",method="CheckStream"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="canceled",method="Usage"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="deadline",method="Acquire"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="deadline",method="AcquireAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="deadline",method="Check"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="deadline",method="CheckAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="deadline",method="CheckBatch"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="deadline",method="CheckStream"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="deadline",method="Usage"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="in_flight",method="Acquire"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="in_flight",method="AcquireAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="in_flight",method="Check"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="in_flight",method="CheckAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="in_flight",method="CheckBatch"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="in_flight",method="CheckStream"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="in_flight",method="Usage"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="leader",method="Acquire"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="leader",method="AcquireAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="leader",method="Check"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="leader",method="CheckAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="leader",method="CheckBatch"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="leader",method="CheckStream"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="leader",method="Usage"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="long_queue",method="Acquire"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="long_queue",method="AcquireAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="long_queue",method="Check"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="long_queue",method="CheckAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="long_queue",method="CheckBatch"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="long_queue",method="CheckStream"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="long_queue",method="Usage"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="memory",method="Acquire"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="memory",method="AcquireAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="memory",method="Check"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="memory",method="CheckAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="memory",method="CheckBatch"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="memory",method="CheckStream"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="memory",method="Usage"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="paused",method="Acquire"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="paused",method="AcquireAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="paused",method="Check"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="paused",method="CheckAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="paused",method="CheckBatch"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="paused",method="CheckStream"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="paused",method="Usage"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="queue_timeout",method="Acquire"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="queue_timeout",method="AcquireAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="queue_timeout",method="Check"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="queue_timeout",method="CheckAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="queue_timeout",method="CheckBatch"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="queue_timeout",method="CheckStream"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="queue_timeout",method="Usage"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="read_late",method="Acquire"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="read_late",method="AcquireAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="read_late",method="Check"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="read_late",method="CheckAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="read_late",method="CheckBatch"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="read_late",method="CheckStream"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="read_late",method="Usage"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="renewals",method="Acquire"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="renewals",method="AcquireAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="renewals",method="Check"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="renewals",method="CheckAll"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="renewals",method="CheckBatch"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="renewals",method="CheckStream"}
+          values: 0+0x160
+        - series: sluice_admission_rejections_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",cause="renewals",method="Usage"}
+          values: 0+0x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",le="+Inf"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",le="0.000131072"}
+          values: 100+100x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",le="0.000262144"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",le="0.000524288"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",le="0.001048576"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",le="0.002097152"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",le="0.004194304"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",le="0.008388608"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",le="0.016777216"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",le="0.033554432"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",le="0.067108864"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",le="0.134217728"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",le="0.268435456"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",le="0.536870912"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",le="1.073741824"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",le="1.6384e-05"}
+          values: 51+44.5x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",le="2.147483648"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",le="3.2768e-05"}
+          values: 88+94.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",le="4.294967296"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",le="6.5536e-05"}
+          values: 99+99.5x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",le="8.589934592"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",le="+Inf"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",le="0.000131072"}
+          values: 100+100x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",le="0.000262144"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",le="0.000524288"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",le="0.001048576"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",le="0.002097152"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",le="0.004194304"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",le="0.008388608"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",le="0.016777216"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",le="0.033554432"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",le="0.067108864"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",le="0.134217728"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",le="0.268435456"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",le="0.536870912"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",le="1.073741824"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",le="1.6384e-05"}
+          values: 57+38x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",le="2.147483648"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",le="3.2768e-05"}
+          values: 92+91x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",le="4.294967296"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",le="6.5536e-05"}
+          values: 100+99.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",le="8.589934592"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",le="+Inf"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",le="0.000131072"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",le="0.000262144"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",le="0.000524288"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",le="0.001048576"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",le="0.002097152"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",le="0.004194304"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",le="0.008388608"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",le="0.016777216"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",le="0.033554432"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",le="0.067108864"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",le="0.134217728"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",le="0.268435456"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",le="0.536870912"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",le="1.073741824"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",le="1.6384e-05"}
+          values: 62+41x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",le="2.147483648"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",le="3.2768e-05"}
+          values: 94+92x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",le="4.294967296"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",le="6.5536e-05"}
+          values: 100+99.75x160
+        - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",le="8.589934592"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
+          values: 100+100.25x160
+        - series: sluice_admission_wait_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
+          values: 0.002033289+0.0019422357499999997x160
+        - series: sluice_admission_wait_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
+          values: 0.001831488+0.0020520139999999996x160
+        - series: sluice_admission_wait_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
+          values: 0.00178506+0.00201087925x160
+        - series: sluice_build_info{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",go_version="go1.26.8",version="0.5.0+86fc276c119a-dirty"}
           values: 1x160
-        - series: sluice_build_info{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",go_version="go1.26.8",version="0.4.0"}
+        - series: sluice_build_info{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",go_version="go1.26.8",version="0.5.0+86fc276c119a-dirty"}
           values: 1x160
-        - series: sluice_build_info{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",go_version="go1.26.8",version="0.4.0"}
+        - series: sluice_build_info{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",go_version="go1.26.8",version="0.5.0+86fc276c119a-dirty"}
           values: 1x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="+Inf"}
           values: 10+10.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="0.000524288"}
-          values: 0+1.5x160
+          values: 1+1.75x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="0.001048576"}
-          values: 0+4.25x160
+          values: 8+9.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="0.002097152"}
-          values: 0+5.75x160
-        - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="0.004194304"}
-          values: 6+7.75x160
-        - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="0.008388608"}
-          values: 10+8.75x160
-        - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="0.016777216"}
-          values: 10+9.5x160
-        - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="0.033554432"}
           values: 10+10x160
+        - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="0.004194304"}
+          values: 10+10.25x160
+        - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="0.008388608"}
+          values: 10+10.25x160
+        - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="0.016777216"}
+          values: 10+10.25x160
+        - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="0.033554432"}
+          values: 10+10.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="0.067108864"}
           values: 10+10.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="0.134217728"}
@@ -243,57 +812,57 @@ tests:
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="8.589934592"}
           values: 10+10.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="+Inf"}
-          values: 90+90.5x160
+          values: 90+90x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.000131072"}
-          values: 0+5.5x160
+          values: 0+5.75x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.000262144"}
-          values: 0+7.75x160
+          values: 0+5.75x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.000524288"}
-          values: 3+25.25x160
+          values: 17+35x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.001048576"}
-          values: 18+43.25x160
+          values: 78+82.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.002097152"}
-          values: 35+57x160
+          values: 83+86x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.004194304"}
-          values: 61+76x160
+          values: 89+89x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.008388608"}
-          values: 80+83.5x160
+          values: 90+89.75x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.016777216"}
-          values: 86+87.75x160
+          values: 90+90x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.033554432"}
           values: 90+90x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.067108864"}
-          values: 90+90.5x160
+          values: 90+90x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.134217728"}
-          values: 90+90.5x160
+          values: 90+90x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.268435456"}
-          values: 90+90.5x160
+          values: 90+90x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.536870912"}
-          values: 90+90.5x160
+          values: 90+90x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="1.073741824"}
-          values: 90+90.5x160
+          values: 90+90x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="2.147483648"}
-          values: 90+90.5x160
+          values: 90+90x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="4.294967296"}
-          values: 90+90.5x160
+          values: 90+90x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="6.5536e-05"}
-          values: 0+5x160
+          values: 0+3.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="8.589934592"}
-          values: 90+90.5x160
+          values: 90+90x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Acquire",le="+Inf"}
           values: 10+10x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Acquire",le="0.000524288"}
-          values: 0+0.75x160
+          values: 2+1.75x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Acquire",le="0.001048576"}
-          values: 0+3.75x160
+          values: 8+10x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Acquire",le="0.002097152"}
-          values: 3+5.5x160
+          values: 10+10x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Acquire",le="0.004194304"}
-          values: 7+8.25x160
+          values: 10+10x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Acquire",le="0.008388608"}
-          values: 9+9.25x160
+          values: 10+10x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Acquire",le="0.016777216"}
-          values: 9+9.75x160
+          values: 10+10x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Acquire",le="0.033554432"}
           values: 10+10x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Acquire",le="0.067108864"}
@@ -313,57 +882,57 @@ tests:
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Acquire",le="8.589934592"}
           values: 10+10x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="+Inf"}
-          values: 90+90.5x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.000131072"}
-          values: 0+7.5x160
+          values: 0+7.75x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.000262144"}
-          values: 0+8.75x160
+          values: 0+7.75x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.000524288"}
-          values: 3+27.5x160
+          values: 24+41x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.001048576"}
-          values: 15+42.75x160
+          values: 80+85x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.002097152"}
-          values: 30+54.25x160
+          values: 82+87x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.004194304"}
-          values: 55+75x160
+          values: 89+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.008388608"}
-          values: 76+83x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.016777216"}
-          values: 84+87.25x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.033554432"}
-          values: 89+90x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.067108864"}
-          values: 90+90.5x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.134217728"}
-          values: 90+90.5x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.268435456"}
-          values: 90+90.5x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.536870912"}
-          values: 90+90.5x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="1.073741824"}
-          values: 90+90.5x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="2.147483648"}
-          values: 90+90.5x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="4.294967296"}
-          values: 90+90.5x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="6.5536e-05"}
-          values: 0+7.5x160
+          values: 0+4x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="8.589934592"}
-          values: 90+90.5x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Acquire",le="+Inf"}
           values: 10+10x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Acquire",le="0.000524288"}
-          values: 1+2x160
+          values: 3+2x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Acquire",le="0.001048576"}
-          values: 3+3.5x160
+          values: 7+9x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Acquire",le="0.002097152"}
-          values: 4+5x160
+          values: 9+9.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Acquire",le="0.004194304"}
-          values: 9+7.25x160
+          values: 10+10x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Acquire",le="0.008388608"}
-          values: 10+8.25x160
+          values: 10+10x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Acquire",le="0.016777216"}
-          values: 10+9.75x160
+          values: 10+10x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Acquire",le="0.033554432"}
           values: 10+10x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Acquire",le="0.067108864"}
@@ -383,49 +952,49 @@ tests:
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Acquire",le="8.589934592"}
           values: 10+10x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="+Inf"}
-          values: 90+90.5x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.000131072"}
-          values: 0+8.25x160
+          values: 0+9.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.000262144"}
-          values: 0+10.75x160
+          values: 0+9.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.000524288"}
-          values: 3+30.25x160
+          values: 32+39.75x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.001048576"}
-          values: 14+45x160
+          values: 82+84x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.002097152"}
-          values: 35+57.25x160
+          values: 84+86.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.004194304"}
-          values: 69+75.25x160
+          values: 88+89.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.008388608"}
-          values: 81+84.25x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.016777216"}
-          values: 88+88.25x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.033554432"}
           values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.067108864"}
-          values: 90+90.5x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.134217728"}
-          values: 90+90.5x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.268435456"}
-          values: 90+90.5x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.536870912"}
-          values: 90+90.5x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="1.073741824"}
-          values: 90+90.5x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="2.147483648"}
-          values: 90+90.5x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="4.294967296"}
-          values: 90+90.5x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="6.5536e-05"}
-          values: 0+7.25x160
+          values: 0+4.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="8.589934592"}
-          values: 90+90.5x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire"}
           values: 10+10.25x160
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="AcquireAll"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check"}
-          values: 90+90.5x160
+          values: 90+90x160
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="CheckAll"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="CheckBatch"}
@@ -443,7 +1012,7 @@ tests:
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="AcquireAll"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check"}
-          values: 90+90.5x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="CheckAll"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="CheckBatch"}
@@ -461,7 +1030,7 @@ tests:
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="AcquireAll"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check"}
-          values: 90+90.5x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="CheckAll"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="CheckBatch"}
@@ -475,11 +1044,11 @@ tests:
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Usage"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire"}
-          values: 0.037326097+0.04550723525x160
+          values: 0.009069907+0.007743047999999999x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="AcquireAll"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check"}
-          values: 0.394097529+0.2570881805x160
+          values: 0.079033769+0.06587265449999999x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="CheckAll"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="CheckBatch"}
@@ -493,11 +1062,11 @@ tests:
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Usage"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Acquire"}
-          values: 0.060907022+0.031599054x160
+          values: 0.008062923+0.00703347625x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="AcquireAll"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check"}
-          values: 0.477958082+0.27136446825x160
+          values: 0.079784741+0.05834473175x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="CheckAll"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="CheckBatch"}
@@ -511,11 +1080,11 @@ tests:
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Usage"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Acquire"}
-          values: 0.027404907+0.0372322435x160
+          values: 0.009629784+0.00792751875x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="AcquireAll"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check"}
-          values: 0.342084915+0.2407287285x160
+          values: 0.073482426+0.06119160825x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="CheckAll"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="CheckBatch"}
@@ -531,28 +1100,44 @@ tests:
         - series: sluice_calls_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",code="OK",method="Acquire"}
           values: 10+10.25x160
         - series: sluice_calls_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",code="OK",method="Check"}
-          values: 90+90.5x160
+          values: 90+90x160
         - series: sluice_calls_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",code="OK",method="Acquire"}
           values: 10+10x160
         - series: sluice_calls_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",code="OK",method="Check"}
-          values: 90+90.5x160
+          values: 90+90.25x160
         - series: sluice_calls_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",code="OK",method="Acquire"}
           values: 10+10x160
         - series: sluice_calls_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",code="OK",method="Check"}
-          values: 90+90.5x160
+          values: 90+90.25x160
         - series: sluice_copy_lag_seconds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
           values: "0x160"
         - series: sluice_copy_lag_seconds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
-          values: 0 0 2.124e-05 0 0 0 0 2.124e-05 0 0 0 0 2.124e-05 0 0 0 0 2.124e-05
-            0 0 0 0 2.124e-05 0 0 0 0 2.124e-05 0 0 0 0 2.124e-05 0 0 0 0 2.124e-05
-            0 0 0 0 2.124e-05 0 0 0 0 2.124e-05 0 0 0 0 2.124e-05 0 0 0 0 2.124e-05
-            0 0 0 0 2.124e-05 0 0 0 0 2.124e-05 0 0 0 0 2.124e-05 0 0 0 0 2.124e-05
-            0 0 0 0 2.124e-05 0 0 0 0 2.124e-05 0 0 0 0 2.124e-05 0 0 0 0 2.124e-05
-            0 0 0 0 2.124e-05 0 0 0 0 2.124e-05 0 0 0 0 2.124e-05 0 0 0 0 2.124e-05
-            0 0 0 0 2.124e-05 0 0 0 0 2.124e-05 0 0 0 0 2.124e-05 0 0 0 0 2.124e-05
-            0 0 0 0 2.124e-05 0 0 0 0 2.124e-05 0 0 0 0 2.124e-05 0 0 0 0 2.124e-05
-            0 0
+          values: "0x160"
         - series: sluice_copy_lag_seconds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
+          values: "0x160"
+        - series: sluice_credential_file_rejected{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",port="admin"}
+          values: "0x160"
+        - series: sluice_credential_file_rejected{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",port="grpc"}
+          values: "0x160"
+        - series: sluice_credential_file_rejected{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",port="http"}
+          values: "0x160"
+        - series: sluice_credential_file_rejected{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",port="peer"}
+          values: "0x160"
+        - series: sluice_credential_file_rejected{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",port="admin"}
+          values: "0x160"
+        - series: sluice_credential_file_rejected{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",port="grpc"}
+          values: "0x160"
+        - series: sluice_credential_file_rejected{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",port="http"}
+          values: "0x160"
+        - series: sluice_credential_file_rejected{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",port="peer"}
+          values: "0x160"
+        - series: sluice_credential_file_rejected{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",port="admin"}
+          values: "0x160"
+        - series: sluice_credential_file_rejected{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",port="grpc"}
+          values: "0x160"
+        - series: sluice_credential_file_rejected{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",port="http"}
+          values: "0x160"
+        - series: sluice_credential_file_rejected{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",port="peer"}
           values: "0x160"
         - series: sluice_credential_reloads_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",port="admin",result="applied"}
           values: 0+0x160
@@ -643,7 +1228,7 @@ tests:
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="degraded",reason="rate_limited",tier="pro"}
           values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="exact",reason="allowed",tier="free"}
-          values: 0+15x160
+          values: 0+14.5x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="exact",reason="rate_limited",tier="(call)"}
           values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="exact",reason="rate_limited",tier="enterprise"}
@@ -677,7 +1262,7 @@ tests:
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="exact",reason="rate_limited",tier="enterprise"}
           values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="exact",reason="rate_limited",tier="free"}
-          values: 0+8.5x160
+          values: 0+8.25x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="exact",reason="rate_limited",tier="pro"}
           values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="recovering",reason="rate_limited",tier="(call)"}
@@ -695,11 +1280,11 @@ tests:
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="degraded",reason="rate_limited",tier="enterprise"}
           values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="degraded",reason="rate_limited",tier="free"}
-          values: 0+14.5x160
+          values: 0+14.75x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="degraded",reason="rate_limited",tier="pro"}
           values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="exact",reason="allowed",tier="free"}
-          values: 0+16.75x160
+          values: 0+16.25x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="exact",reason="rate_limited",tier="(call)"}
           values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="exact",reason="rate_limited",tier="enterprise"}
@@ -725,11 +1310,11 @@ tests:
         - series: sluice_forwards_received_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
           values: 48+48x160
         - series: sluice_forwards_received_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
-          values: 66+66.5x160
+          values: 66+66x160
         - series: sluice_forwards_received_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
-          values: 87+86.5x160
+          values: 86+86.75x160
         - series: sluice_forwards_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",result="decided"}
-          values: 76+76.75x160
+          values: 76+76.25x160
         - series: sluice_forwards_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",result="failed"}
           values: 0+0x160
         - series: sluice_forwards_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",result="undecided"}
@@ -745,7 +1330,7 @@ tests:
         - series: sluice_forwards_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",result="unknown"}
           values: 0+0x160
         - series: sluice_forwards_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",result="decided"}
-          values: 57+57.25x160
+          values: 57+57x160
         - series: sluice_forwards_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",result="failed"}
           values: 0+0x160
         - series: sluice_forwards_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",result="undecided"}
@@ -840,95 +1425,75 @@ tests:
         - series: sluice_leases_in_use{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
           values: 4x160
         - series: sluice_longest_lock_seconds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
-          values: 0.018743941 0.024356158 0.029093084 0.029093084 0.029093084 0.018743941
-            0.024356158 0.029093084 0.029093084 0.029093084 0.018743941 0.024356158
-            0.029093084 0.029093084 0.029093084 0.018743941 0.024356158 0.029093084
-            0.029093084 0.029093084 0.018743941 0.024356158 0.029093084 0.029093084
-            0.029093084 0.018743941 0.024356158 0.029093084 0.029093084 0.029093084
-            0.018743941 0.024356158 0.029093084 0.029093084 0.029093084 0.018743941
-            0.024356158 0.029093084 0.029093084 0.029093084 0.018743941 0.024356158
-            0.029093084 0.029093084 0.029093084 0.018743941 0.024356158 0.029093084
-            0.029093084 0.029093084 0.018743941 0.024356158 0.029093084 0.029093084
-            0.029093084 0.018743941 0.024356158 0.029093084 0.029093084 0.029093084
-            0.018743941 0.024356158 0.029093084 0.029093084 0.029093084 0.018743941
-            0.024356158 0.029093084 0.029093084 0.029093084 0.018743941 0.024356158
-            0.029093084 0.029093084 0.029093084 0.018743941 0.024356158 0.029093084
-            0.029093084 0.029093084 0.018743941 0.024356158 0.029093084 0.029093084
-            0.029093084 0.018743941 0.024356158 0.029093084 0.029093084 0.029093084
-            0.018743941 0.024356158 0.029093084 0.029093084 0.029093084 0.018743941
-            0.024356158 0.029093084 0.029093084 0.029093084 0.018743941 0.024356158
-            0.029093084 0.029093084 0.029093084 0.018743941 0.024356158 0.029093084
-            0.029093084 0.029093084 0.018743941 0.024356158 0.029093084 0.029093084
-            0.029093084 0.018743941 0.024356158 0.029093084 0.029093084 0.029093084
-            0.018743941 0.024356158 0.029093084 0.029093084 0.029093084 0.018743941
-            0.024356158 0.029093084 0.029093084 0.029093084 0.018743941 0.024356158
-            0.029093084 0.029093084 0.029093084 0.018743941 0.024356158 0.029093084
-            0.029093084 0.029093084 0.018743941 0.024356158 0.029093084 0.029093084
-            0.029093084 0.018743941 0.024356158 0.029093084 0.029093084 0.029093084
-            0.018743941 0.024356158 0.029093084 0.029093084 0.029093084 0.018743941
-            0.024356158 0.029093084 0.029093084 0.029093084
+          values: 0.006762541x160
         - series: sluice_longest_lock_seconds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
-          values: 0.013635629 0.018495445 0.018495445 0.018495445 0.023097918 0.013635629
-            0.018495445 0.018495445 0.018495445 0.023097918 0.013635629 0.018495445
-            0.018495445 0.018495445 0.023097918 0.013635629 0.018495445 0.018495445
-            0.018495445 0.023097918 0.013635629 0.018495445 0.018495445 0.018495445
-            0.023097918 0.013635629 0.018495445 0.018495445 0.018495445 0.023097918
-            0.013635629 0.018495445 0.018495445 0.018495445 0.023097918 0.013635629
-            0.018495445 0.018495445 0.018495445 0.023097918 0.013635629 0.018495445
-            0.018495445 0.018495445 0.023097918 0.013635629 0.018495445 0.018495445
-            0.018495445 0.023097918 0.013635629 0.018495445 0.018495445 0.018495445
-            0.023097918 0.013635629 0.018495445 0.018495445 0.018495445 0.023097918
-            0.013635629 0.018495445 0.018495445 0.018495445 0.023097918 0.013635629
-            0.018495445 0.018495445 0.018495445 0.023097918 0.013635629 0.018495445
-            0.018495445 0.018495445 0.023097918 0.013635629 0.018495445 0.018495445
-            0.018495445 0.023097918 0.013635629 0.018495445 0.018495445 0.018495445
-            0.023097918 0.013635629 0.018495445 0.018495445 0.018495445 0.023097918
-            0.013635629 0.018495445 0.018495445 0.018495445 0.023097918 0.013635629
-            0.018495445 0.018495445 0.018495445 0.023097918 0.013635629 0.018495445
-            0.018495445 0.018495445 0.023097918 0.013635629 0.018495445 0.018495445
-            0.018495445 0.023097918 0.013635629 0.018495445 0.018495445 0.018495445
-            0.023097918 0.013635629 0.018495445 0.018495445 0.018495445 0.023097918
-            0.013635629 0.018495445 0.018495445 0.018495445 0.023097918 0.013635629
-            0.018495445 0.018495445 0.018495445 0.023097918 0.013635629 0.018495445
-            0.018495445 0.018495445 0.023097918 0.013635629 0.018495445 0.018495445
-            0.018495445 0.023097918 0.013635629 0.018495445 0.018495445 0.018495445
-            0.023097918 0.013635629 0.018495445 0.018495445 0.018495445 0.023097918
-            0.013635629 0.018495445 0.018495445 0.018495445 0.023097918 0.013635629
-            0.018495445 0.018495445 0.018495445 0.023097918
+          values: 0.004489572 0.009219241 0.009219241 0.009219241 0.009219241 0.004489572
+            0.009219241 0.009219241 0.009219241 0.009219241 0.004489572 0.009219241
+            0.009219241 0.009219241 0.009219241 0.004489572 0.009219241 0.009219241
+            0.009219241 0.009219241 0.004489572 0.009219241 0.009219241 0.009219241
+            0.009219241 0.004489572 0.009219241 0.009219241 0.009219241 0.009219241
+            0.004489572 0.009219241 0.009219241 0.009219241 0.009219241 0.004489572
+            0.009219241 0.009219241 0.009219241 0.009219241 0.004489572 0.009219241
+            0.009219241 0.009219241 0.009219241 0.004489572 0.009219241 0.009219241
+            0.009219241 0.009219241 0.004489572 0.009219241 0.009219241 0.009219241
+            0.009219241 0.004489572 0.009219241 0.009219241 0.009219241 0.009219241
+            0.004489572 0.009219241 0.009219241 0.009219241 0.009219241 0.004489572
+            0.009219241 0.009219241 0.009219241 0.009219241 0.004489572 0.009219241
+            0.009219241 0.009219241 0.009219241 0.004489572 0.009219241 0.009219241
+            0.009219241 0.009219241 0.004489572 0.009219241 0.009219241 0.009219241
+            0.009219241 0.004489572 0.009219241 0.009219241 0.009219241 0.009219241
+            0.004489572 0.009219241 0.009219241 0.009219241 0.009219241 0.004489572
+            0.009219241 0.009219241 0.009219241 0.009219241 0.004489572 0.009219241
+            0.009219241 0.009219241 0.009219241 0.004489572 0.009219241 0.009219241
+            0.009219241 0.009219241 0.004489572 0.009219241 0.009219241 0.009219241
+            0.009219241 0.004489572 0.009219241 0.009219241 0.009219241 0.009219241
+            0.004489572 0.009219241 0.009219241 0.009219241 0.009219241 0.004489572
+            0.009219241 0.009219241 0.009219241 0.009219241 0.004489572 0.009219241
+            0.009219241 0.009219241 0.009219241 0.004489572 0.009219241 0.009219241
+            0.009219241 0.009219241 0.004489572 0.009219241 0.009219241 0.009219241
+            0.009219241 0.004489572 0.009219241 0.009219241 0.009219241 0.009219241
+            0.004489572 0.009219241 0.009219241 0.009219241 0.009219241 0.004489572
+            0.009219241 0.009219241 0.009219241 0.009219241
         - series: sluice_longest_lock_seconds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
-          values: 0.018805767 0.022086661 0.022086661 0.022086661 0.022086661 0.018805767
-            0.022086661 0.022086661 0.022086661 0.022086661 0.018805767 0.022086661
-            0.022086661 0.022086661 0.022086661 0.018805767 0.022086661 0.022086661
-            0.022086661 0.022086661 0.018805767 0.022086661 0.022086661 0.022086661
-            0.022086661 0.018805767 0.022086661 0.022086661 0.022086661 0.022086661
-            0.018805767 0.022086661 0.022086661 0.022086661 0.022086661 0.018805767
-            0.022086661 0.022086661 0.022086661 0.022086661 0.018805767 0.022086661
-            0.022086661 0.022086661 0.022086661 0.018805767 0.022086661 0.022086661
-            0.022086661 0.022086661 0.018805767 0.022086661 0.022086661 0.022086661
-            0.022086661 0.018805767 0.022086661 0.022086661 0.022086661 0.022086661
-            0.018805767 0.022086661 0.022086661 0.022086661 0.022086661 0.018805767
-            0.022086661 0.022086661 0.022086661 0.022086661 0.018805767 0.022086661
-            0.022086661 0.022086661 0.022086661 0.018805767 0.022086661 0.022086661
-            0.022086661 0.022086661 0.018805767 0.022086661 0.022086661 0.022086661
-            0.022086661 0.018805767 0.022086661 0.022086661 0.022086661 0.022086661
-            0.018805767 0.022086661 0.022086661 0.022086661 0.022086661 0.018805767
-            0.022086661 0.022086661 0.022086661 0.022086661 0.018805767 0.022086661
-            0.022086661 0.022086661 0.022086661 0.018805767 0.022086661 0.022086661
-            0.022086661 0.022086661 0.018805767 0.022086661 0.022086661 0.022086661
-            0.022086661 0.018805767 0.022086661 0.022086661 0.022086661 0.022086661
-            0.018805767 0.022086661 0.022086661 0.022086661 0.022086661 0.018805767
-            0.022086661 0.022086661 0.022086661 0.022086661 0.018805767 0.022086661
-            0.022086661 0.022086661 0.022086661 0.018805767 0.022086661 0.022086661
-            0.022086661 0.022086661 0.018805767 0.022086661 0.022086661 0.022086661
-            0.022086661 0.018805767 0.022086661 0.022086661 0.022086661 0.022086661
-            0.018805767 0.022086661 0.022086661 0.022086661 0.022086661 0.018805767
-            0.022086661 0.022086661 0.022086661 0.022086661
+          values: 0.003017015 0.003017015 0.005672798 0.005672798 0.005672798 0.003017015
+            0.003017015 0.005672798 0.005672798 0.005672798 0.003017015 0.003017015
+            0.005672798 0.005672798 0.005672798 0.003017015 0.003017015 0.005672798
+            0.005672798 0.005672798 0.003017015 0.003017015 0.005672798 0.005672798
+            0.005672798 0.003017015 0.003017015 0.005672798 0.005672798 0.005672798
+            0.003017015 0.003017015 0.005672798 0.005672798 0.005672798 0.003017015
+            0.003017015 0.005672798 0.005672798 0.005672798 0.003017015 0.003017015
+            0.005672798 0.005672798 0.005672798 0.003017015 0.003017015 0.005672798
+            0.005672798 0.005672798 0.003017015 0.003017015 0.005672798 0.005672798
+            0.005672798 0.003017015 0.003017015 0.005672798 0.005672798 0.005672798
+            0.003017015 0.003017015 0.005672798 0.005672798 0.005672798 0.003017015
+            0.003017015 0.005672798 0.005672798 0.005672798 0.003017015 0.003017015
+            0.005672798 0.005672798 0.005672798 0.003017015 0.003017015 0.005672798
+            0.005672798 0.005672798 0.003017015 0.003017015 0.005672798 0.005672798
+            0.005672798 0.003017015 0.003017015 0.005672798 0.005672798 0.005672798
+            0.003017015 0.003017015 0.005672798 0.005672798 0.005672798 0.003017015
+            0.003017015 0.005672798 0.005672798 0.005672798 0.003017015 0.003017015
+            0.005672798 0.005672798 0.005672798 0.003017015 0.003017015 0.005672798
+            0.005672798 0.005672798 0.003017015 0.003017015 0.005672798 0.005672798
+            0.005672798 0.003017015 0.003017015 0.005672798 0.005672798 0.005672798
+            0.003017015 0.003017015 0.005672798 0.005672798 0.005672798 0.003017015
+            0.003017015 0.005672798 0.005672798 0.005672798 0.003017015 0.003017015
+            0.005672798 0.005672798 0.005672798 0.003017015 0.003017015 0.005672798
+            0.005672798 0.005672798 0.003017015 0.003017015 0.005672798 0.005672798
+            0.005672798 0.003017015 0.003017015 0.005672798 0.005672798 0.005672798
+            0.003017015 0.003017015 0.005672798 0.005672798 0.005672798 0.003017015
+            0.003017015 0.005672798 0.005672798 0.005672798
         - series: sluice_lost_partitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
           values: 0+0x160
         - series: sluice_lost_partitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
           values: 0+0x160
         - series: sluice_lost_partitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
           values: 0+0x160
+        - series: sluice_members_without_zone{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
+          values: "0x160"
+        - series: sluice_members_without_zone{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
+          values: "0x160"
+        - series: sluice_members_without_zone{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
+          values: "0x160"
         - series: sluice_members{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
           values: 3x160
         - series: sluice_members{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
@@ -1130,17 +1695,17 @@ tests:
         - series: sluice_requests_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",code="OK",request="acquire"}
           values: 10+10.25x160
         - series: sluice_requests_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",code="OK",request="check"}
-          values: 90+90.5x160
+          values: 90+90x160
         - series: sluice_requests_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",code="OK",request="acquire"}
           values: 10+10x160
         - series: sluice_requests_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",code="OK",request="check"}
-          values: 90+90.5x160
+          values: 90+90.25x160
         - series: sluice_requests_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",code="OK",request="acquire"}
           values: 10+10x160
         - series: sluice_requests_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",code="OK",request="check"}
-          values: 90+90.5x160
+          values: 90+90.25x160
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",purpose="begin",result="withdrawn"}
-          values: 1407+0x160
+          values: 1140+0x160
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",purpose="begin",result="won"}
           values: 335+0x160
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",purpose="drop",result="withdrawn"}
@@ -1152,7 +1717,7 @@ tests:
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",purpose="promote",result="won"}
           values: 0+0x160
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",purpose="begin",result="withdrawn"}
-          values: 1370+0x160
+          values: 1703+0x160
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",purpose="begin",result="won"}
           values: 358+0x160
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",purpose="drop",result="withdrawn"}
@@ -1164,7 +1729,7 @@ tests:
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",purpose="promote",result="won"}
           values: 0+0x160
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",purpose="begin",result="withdrawn"}
-          values: 1081+0x160
+          values: 1389+0x160
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",purpose="begin",result="won"}
           values: 328+0x160
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",purpose="drop",result="withdrawn"}
@@ -1384,6 +1949,12 @@ tests:
           alertname: SluicePoliciesDiffer
           exp_alerts: []
         - eval_time: 2m
+          alertname: SluiceRemovedTierInUse
+          exp_alerts: []
+        - eval_time: 2m
+          alertname: SluiceZoneMissing
+          exp_alerts: []
+        - eval_time: 2m
           alertname: SluiceGatewayLimitingOff
           exp_alerts: []
         - eval_time: 2m
@@ -1498,6 +2069,12 @@ tests:
           alertname: SluicePoliciesDiffer
           exp_alerts: []
         - eval_time: 5m
+          alertname: SluiceRemovedTierInUse
+          exp_alerts: []
+        - eval_time: 5m
+          alertname: SluiceZoneMissing
+          exp_alerts: []
+        - eval_time: 5m
           alertname: SluiceGatewayLimitingOff
           exp_alerts: []
         - eval_time: 5m
@@ -1612,6 +2189,12 @@ tests:
           alertname: SluicePoliciesDiffer
           exp_alerts: []
         - eval_time: 20m
+          alertname: SluiceRemovedTierInUse
+          exp_alerts: []
+        - eval_time: 20m
+          alertname: SluiceZoneMissing
+          exp_alerts: []
+        - eval_time: 20m
           alertname: SluiceGatewayLimitingOff
           exp_alerts: []
         - eval_time: 20m
@@ -1724,6 +2307,12 @@ tests:
           exp_alerts: []
         - eval_time: 39m
           alertname: SluicePoliciesDiffer
+          exp_alerts: []
+        - eval_time: 39m
+          alertname: SluiceRemovedTierInUse
+          exp_alerts: []
+        - eval_time: 39m
+          alertname: SluiceZoneMissing
           exp_alerts: []
         - eval_time: 39m
           alertname: SluiceGatewayLimitingOff

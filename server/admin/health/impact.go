@@ -278,6 +278,9 @@ func nodeFindings(answered []*adminv1.Member) (all findings) {
 	all = slices.Concat(all, lookupFindings(answered), credentialFindings(answered))
 
 	all.about(answered, hasProblem(diagnosis.RestoreFailed), maybeAffected, "Usage may be wrong: %s failed to restore counts")
+	if slices.ContainsFunc(answered, hasProblem(diagnosis.DefaultTierMissing)) {
+		all.add(maybeAffected, "Add default_tier to the policy before a node restarts")
+	}
 	all.about(answered, hasProblem(diagnosis.TableFull), maybeAffected, "The key table is full on %s")
 	all.about(answered, func(m *adminv1.Member) bool { return m.GetWaiting() > 0 }, maybeAffected, "%s can't make decisions for some keys")
 	if viewsDiffer(answered) {

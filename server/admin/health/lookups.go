@@ -31,6 +31,8 @@ var lookupImpacts = []struct {
 		"Key changes are late at %s"},
 	{diagnosis.FeedStopped, maybeAffected, "The feed is behind, so upgrades and revocations are late",
 		"The change feed is behind at %s"},
+	{diagnosis.RemovedTierInUse, maybeAffected, "A restart would lock out the customers of a removed tier",
+		"A removed tier is in use at %s"},
 }
 
 // lookupFindings returns the findings about the key lookups of nodes and gateways.

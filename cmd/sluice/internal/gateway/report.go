@@ -22,10 +22,11 @@ const (
 )
 
 var reportedKinds = map[lookup.ProblemKind]gatewayv1.ProblemKind{
-	lookup.Failing:        gatewayv1.ProblemKind_PROBLEM_KIND_LOOKUPS_FAILING,
-	lookup.KeysUnverified: gatewayv1.ProblemKind_PROBLEM_KIND_KEYS_UNVERIFIED,
-	lookup.RefreshesLate:  gatewayv1.ProblemKind_PROBLEM_KIND_REFRESHES_LATE,
-	lookup.FeedStopped:    gatewayv1.ProblemKind_PROBLEM_KIND_FEED_STOPPED,
+	lookup.Failing:          gatewayv1.ProblemKind_PROBLEM_KIND_LOOKUPS_FAILING,
+	lookup.KeysUnverified:   gatewayv1.ProblemKind_PROBLEM_KIND_KEYS_UNVERIFIED,
+	lookup.RefreshesLate:    gatewayv1.ProblemKind_PROBLEM_KIND_REFRESHES_LATE,
+	lookup.FeedStopped:      gatewayv1.ProblemKind_PROBLEM_KIND_FEED_STOPPED,
+	lookup.RemovedTierInUse: gatewayv1.ProblemKind_PROBLEM_KIND_REMOVED_TIER_IN_USE,
 }
 
 var reportedFaults = map[secure.FaultKind]gatewayv1.CredentialFault{

@@ -213,9 +213,7 @@ func fieldWarnings(paths []string, text string) []string {
 	return []string{shown + cli.TextUnless(len(paths) <= maxShown, fmt.Sprintf(" and %d more", len(paths)-maxShown)) + ": " + text}
 }
 
-// policyWarnings returns a text for each thing that is valid in p and probably a mistake, or nil: a window that never denies a
-// request, a renews_on without an effect, a key without its tier's quota, a listed hash of an empty key, and a key_lookup with only one URL that uses
-// TLS or with a file that can't be used here.
+// policyWarnings returns a text for each thing that is valid in p and probably a mistake, or nil.
 func policyWarnings(p *policy.Policy) (all []string) {
 	for _, tier := range p.Tiers() {
 		for _, t := range append([]*limiter.Tier{tier}, tier.Meters()...) {
@@ -226,6 +224,10 @@ func policyWarnings(p *policy.Policy) (all []string) {
 				}
 			}
 		}
+	}
+	if p.NeedsNamedTiers() && p.KeyLookup() == nil {
+		all = append(all, "there are several tiers but no default_tier, so requests that name no tier get 400 unless their key is listed: "+
+			"add the line default_tier: "+p.Tiers()[0].Name())
 	}
 	all = append(all, renewalWarnings(p)...)
 	all = append(all, droppedQuotaWarnings(p)...)
