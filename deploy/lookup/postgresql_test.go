@@ -30,7 +30,7 @@ func TestPostgreSQL(t *testing.T) {
 		"truncate":                          testTruncate,
 		"dump from another server":          testDumpFromAnotherServer,
 		"schema runs again":                 testSchemaRunsAgain,
-		"batches for /v1/usage":             testUsageBatches,
+		"batches for /v1/usage":             testUsageLines,
 	} {
 		t.Run(name, func(t *testing.T) {
 			db := c.create(t, schema)
@@ -44,10 +44,11 @@ func TestPostgreSQL(t *testing.T) {
 	t.Run("tier and quota in one statement", func(t *testing.T) {
 		db := c.create(t, schema)
 		expectAfter(t, db, map[string]string{
-			setQuota(db, "tier = 'pro', "+extraQuota):                            withoutExtra,
+			setQuota(db, "tier = 'pro', "+extraQuota):                            noQuota,
 			setQuota(db, "tier = 'pro', temporary_quota_ends_at = '2999-02-17'"): withExtra,
-			setQuota(db, `tier = 'pro', temporary_quota = '{"requests": 7}'`):    "map[requests:7 tokens:6]",
+			setQuota(db, `tier = 'pro', temporary_quota = '{"requests": 7}'`):    "map[requests:7]",
 			setQuota(db, `tier = 'pro', quota = '{"requests": 1}'`):              "map[requests:1]",
+			upgradeAcme + ";" + setQuota(db, "quota = ended_quota"):              "map[tokens:6]",
 		})
 	})
 	t.Run("invalid quotas", func(t *testing.T) {
@@ -61,23 +62,21 @@ func TestPostgreSQL(t *testing.T) {
 	t.Run("index use", func(t *testing.T) { testIndexUse(t, c.create(t, schema)) })
 }
 
-// The support guide has a query that returns one request for /v1/usage on each line.
-func testUsageBatches(t *testing.T, db *session) {
+// The support guide has a query that returns one organization on each line, for sluice usage get.
+func testUsageLines(t *testing.T, db *session) {
 	db.exec("INSERT INTO organizations (id, name, tier) SELECT n, E'two\\nlines', 'pro' FROM generate_series(1, 2500) AS n")
-	_, query, _ := strings.Cut(read(t, "../../docs/support.md"), `psql -At -c "`)
-	query, _, _ = strings.Cut(query, `"`)
+	_, query, _ := strings.Cut(read(t, "../../docs/support.md"), `psql -At -c '`)
+	query, _, _ = strings.Cut(query, `'`)
 	seen := map[string]bool{}
 	for line := range strings.Lines(db.query(query)) {
-		var request struct{ Organizations []struct{ ID, Tier string } }
-		if err := json.Unmarshal([]byte(line), &request); err != nil || len(request.Organizations) > 1000 {
-			t.Fatalf("a line has %d organizations: %v", len(request.Organizations), err)
+		var o struct{ ID, Tier string }
+		if err := json.Unmarshal([]byte(line), &o); err != nil || o.Tier == "" {
+			t.Fatalf("a line is %s: %v", line, err)
 		}
-		for _, o := range request.Organizations {
-			seen[o.ID] = true
-		}
+		seen[o.ID] = true
 	}
 	if want := db.query("SELECT count(*) FROM organizations"); strconv.Itoa(len(seen)) != want {
-		t.Errorf("the requests have %d of %s organizations", len(seen), want)
+		t.Errorf("the lines have %d of %s organizations", len(seen), want)
 	}
 }
 

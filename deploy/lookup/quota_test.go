@@ -52,11 +52,11 @@ func testQuotas(t *testing.T, start func(*testing.T) example) {
 
 const (
 	extraQuota = `temporary_quota = '{"requests": 9, "tokens": 8}', temporary_quota_ends_at = '2999-01-17 00:00Z'`
-	// The results of a lookup with and without extraQuota, for an organization with a permanent quota of tokens.
-	withExtra, withoutExtra = "map[requests:9 tokens:8]", "map[tokens:6]"
+	// The results of a lookup with extraQuota, and without any quota.
+	withExtra, noQuota = "map[requests:9 tokens:8]", "map[]"
 )
 
-// expectAfter runs each statement on an organization that has the tier basic and extraQuota. It
+// expectAfter runs each statement on an organization that has the tier basic, a negotiated quota and extraQuota. It
 // compares the quota that a lookup then returns with the statement's value in the map.
 func expectAfter(t *testing.T, app example, statements map[string]string) {
 	t.Helper()
@@ -78,16 +78,17 @@ func testChangeOfTier(t *testing.T, start func(*testing.T) example) {
 	const rename = "UPDATE organizations SET id = 'new', tier = 'pro' WHERE id = 'acme';"
 	app := start(t)
 	expectAfter(t, app, map[string]string{
-		upgradeAcme:                                      withoutExtra,
-		"UPDATE organizations SET tier = 'free'":         withoutExtra,
-		upsert + "UPDATE SET tier = excluded.tier":       withoutExtra,
-		rename + updateKey(1, "organization_id = 'new'"): withoutExtra,
+		upgradeAcme:                                      noQuota,
+		"UPDATE organizations SET tier = 'free'":         noQuota,
+		upsert + "UPDATE SET tier = excluded.tier":       noQuota,
+		rename + updateKey(1, "organization_id = 'new'"): noQuota,
 
 		upgradeAcme + ";" + setQuota(app, extraQuota):              withExtra,
 		"UPDATE organizations SET tier = 'basic', name = 'Acme'":   withExtra,
 		"UPDATE organizations SET tier = 'pro' WHERE id = 'other'": withExtra,
 		upsert + "NOTHING":           withExtra,
 		updateKey(1, "tier = 'pro'"): withExtra,
+		"UPDATE organizations SET name = 'Acme';" + setQuota(app, "temporary_quota = NULL"): "map[tokens:6]",
 	})
 }
 
@@ -118,7 +119,7 @@ func testMigration(t *testing.T, app example, schema string) {
 	expectQuota(t, app, withExtra)
 	feed.expect("2 revoked acme/free")
 	app.exec(upgradeAcme)
-	expectQuota(t, app, withoutExtra)
+	expectQuota(t, app, noQuota)
 	feed.expect("1 active acme/pro", "2 revoked acme/pro")
 }
 

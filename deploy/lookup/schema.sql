@@ -46,8 +46,14 @@ CREATE TRIGGER IF NOT EXISTS delete_quota AFTER DELETE ON organizations BEGIN
   DELETE FROM quotas WHERE organization_id = old.id;
 END;
 
--- A temporary quota is a total for the plan that it was granted on, and could cap a larger plan. So a
--- change of tier ends it. The column quota stays.
+-- A quota is a total for the plan that it was granted on. It could cap a larger plan, or outlast a
+-- downgrade. So a change of tier ends it. ended_quotas keeps what the column quota had.
+CREATE TABLE IF NOT EXISTS ended_quotas (organization_id TEXT, quota TEXT, ended_at TEXT DEFAULT CURRENT_TIMESTAMP);
+CREATE TRIGGER IF NOT EXISTS end_quota AFTER UPDATE ON organizations WHEN new.tier <> old.tier BEGIN
+  INSERT INTO ended_quotas (organization_id, quota)
+  SELECT new.id, quota FROM quotas WHERE organization_id IN (old.id, new.id) AND quota IS NOT NULL;
+  UPDATE quotas SET quota = NULL WHERE organization_id IN (old.id, new.id);
+END;
 CREATE TRIGGER IF NOT EXISTS end_temporary_quota AFTER UPDATE ON organizations WHEN new.tier <> old.tier BEGIN
   UPDATE quotas SET temporary_quota = NULL, temporary_quota_ends_at = NULL
   WHERE organization_id IN (old.id, new.id);  -- move_quota may run before or after this trigger
@@ -58,6 +64,11 @@ CREATE TABLE IF NOT EXISTS replaced_tier (tier TEXT);
 CREATE TRIGGER IF NOT EXISTS note_replaced_tier BEFORE INSERT ON organizations BEGIN
   DELETE FROM replaced_tier;
   INSERT INTO replaced_tier SELECT tier FROM organizations WHERE id = new.id;
+END;
+CREATE TRIGGER IF NOT EXISTS end_replaced_quota AFTER INSERT ON organizations
+WHEN new.tier <> (SELECT tier FROM replaced_tier) BEGIN
+  INSERT INTO ended_quotas (organization_id, quota) SELECT new.id, quota FROM quotas WHERE organization_id = new.id AND quota IS NOT NULL;
+  UPDATE quotas SET quota = NULL WHERE organization_id = new.id;
 END;
 CREATE TRIGGER IF NOT EXISTS end_replaced_temporary_quota AFTER INSERT ON organizations
 WHEN new.tier <> (SELECT tier FROM replaced_tier) BEGIN

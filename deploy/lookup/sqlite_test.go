@@ -146,7 +146,7 @@ func TestSQLiteMigration(t *testing.T) {
 func TestSQLiteReplacesAnOrganization(t *testing.T) {
 	const into = " INTO organizations (id, tier) VALUES "
 	expectAfter(t, startSQLite(t, read(t, "schema.sql")), map[string]string{
-		"REPLACE" + into + "('other', 'pro'), ('acme', 'pro')":   withoutExtra,
+		"REPLACE" + into + "('other', 'pro'), ('acme', 'pro')":   noQuota,
 		"REPLACE" + into + "('other', 'pro'), ('acme', 'basic')": withExtra,
 		"INSERT OR IGNORE" + into + "('acme', 'pro')":            withExtra,
 	})

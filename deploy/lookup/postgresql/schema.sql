@@ -39,13 +39,23 @@ CREATE TABLE IF NOT EXISTS api_keys (
 --   WHERE temporary_quota IS NOT NULL AND temporary_quota_ends_at <= CURRENT_TIMESTAMP;
 ALTER TABLE organizations
   ADD COLUMN IF NOT EXISTS quota jsonb CHECK (jsonb_typeof(quota) = 'object'),
+  ADD COLUMN IF NOT EXISTS ended_quota jsonb,  -- the last quota that a change of tier has ended
   ADD COLUMN IF NOT EXISTS temporary_quota jsonb CHECK (jsonb_typeof(temporary_quota) = 'object'),
   ADD COLUMN IF NOT EXISTS temporary_quota_ends_at timestamptz
     CONSTRAINT temporary_quota_needs_an_end CHECK (temporary_quota IS NULL OR temporary_quota_ends_at IS NOT NULL);
 
--- A temporary quota is a total for the plan that it was granted on, and could cap a larger plan. So a
--- change of tier ends it, unless the same statement changes the temporary quota or its end too. Writing
--- the same values again doesn't keep it, because many ORMs write every column. The column quota stays.
+-- A quota is a total for the plan that it was granted on. It could cap a larger plan, or outlast a
+-- downgrade. So a change of tier ends it, unless the same statement changes that quota or its end too.
+-- Writing the same values again doesn't keep it, because many ORMs write every column.
+CREATE OR REPLACE FUNCTION end_quota() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+  new.ended_quota := old.quota;
+  new.quota := NULL;
+  RETURN new;
+END $$;
+CREATE OR REPLACE TRIGGER end_quota BEFORE UPDATE ON organizations FOR EACH ROW
+WHEN (new.tier <> old.tier AND new.quota = old.quota)
+EXECUTE FUNCTION end_quota();
 CREATE OR REPLACE FUNCTION end_temporary_quota() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
   new.temporary_quota := NULL;
