@@ -260,6 +260,7 @@ prometheusRule:
 # networkPolicy.enabled, networkPolicy.operators and serviceMonitor.
 gateway:
   enabled: false
+  # Set this to null if an autoscaler controls the number of pods.
   replicas: 2
   # Required. The URL of your API, such as http://api.shop.svc:8080.
   upstream: ""
@@ -278,6 +279,9 @@ gateway:
     # With 0, the port is 443 if you set tlsSecret, and otherwise 80.
     port: 0
     annotations: {}
+    # Only for LoadBalancer. With Cluster, the gateway sees a machine's address instead of the client's.
+    externalTrafficPolicy: Local
+    loadBalancerClass: ""
   # How the gateway calls the nodes. The defaults follow tls.gateways and secrets.grpcTokens.
   nodes:
     # A Secret that has the CA of the nodes' certificate under ca.crt. The default is the Secret with
@@ -295,6 +299,12 @@ gateway:
     # Where the gateway may connect. Use "any", or a list of egress rules that lets it reach the
     # upstream. The chart adds rules for DNS, the nodes and key lookups to such a list.
     egress: any
+  # How long a terminating pod keeps accepting connections. The default is the nodes'
+  # drainDelaySeconds, but at least 65 with a LoadBalancer.
+  drainDelaySeconds: null
+  # How long a new pod must be ready before a rollout stops an old one. The default is 30 with a
+  # LoadBalancer, and otherwise 0.
+  minReadySeconds: null
   # How long in-flight requests may take to finish when a pod stops.
   drainTimeoutSeconds: 30
   # The memory limit fits the defaults of config.memory. See "Memory" in docs/sluice-gateway.md.

@@ -246,3 +246,38 @@ func TestGatewayHasItsDefaultsWithOlderValues(t *testing.T) {
 		}
 	}
 }
+
+func TestGatewayWaitsForALoadBalancer(t *testing.T) {
+	const balanced = "service: {type: LoadBalancer}"
+	for values, want := range map[string][2]int64{
+		gatewayWith(""):                                                      {5, 0},
+		gatewayWith("") + "drainDelaySeconds: 9":                             {9, 0},
+		gatewayWith(balanced):                                                {65, 30},
+		gatewayWith(balanced) + "drainDelaySeconds: 90":                      {90, 30},
+		gatewayWith(balanced + ", drainDelaySeconds: 7, minReadySeconds: 0"): {7, 0},
+	} {
+		all := objectsOf(t, values)
+		pod, container := gatewayPod(t, all)
+		got := [2]int64{container.Lifecycle.PreStop.Sleep.Seconds, int64(only[*apps.Deployment](t, all)[0].Spec.MinReadySeconds)}
+		if got != want || *pod.Spec.TerminationGracePeriodSeconds <= got[0]+30 {
+			t.Errorf("%s: the delays are %v, want %v. The grace period is %d", values, got, want, *pod.Spec.TerminationGracePeriodSeconds)
+		}
+	}
+	all := objectsOf(t, gatewayWith("service: {type: LoadBalancer, externalTrafficPolicy: Cluster, loadBalancerClass: example.com/lb}"))
+	if !slices.ContainsFunc(only[*core.Service](t, all), func(s *core.Service) bool {
+		return s.Spec.ExternalTrafficPolicy == core.ServiceExternalTrafficPolicyCluster && *s.Spec.LoadBalancerClass == "example.com/lb"
+	}) {
+		t.Error("no Service has the traffic policy and the class")
+	}
+}
+
+func TestAnAutoscalerCanControlTheGateway(t *testing.T) {
+	all := objectsOf(t, gatewayWith("replicas: null, resources: {limits: null}"))
+	_, container := gatewayPod(t, all)
+	if replicas := only[*apps.Deployment](t, all)[0].Spec.Replicas; replicas != nil {
+		t.Errorf("the chart sets %d replicas", *replicas)
+	}
+	if r := container.Resources; r.Limits != nil || r.Requests.Cpu().IsZero() {
+		t.Errorf("the resources are %v, want only requests", r)
+	}
+}

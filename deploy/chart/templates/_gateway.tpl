@@ -26,7 +26,21 @@ aren't empty are repeated here. The TLS and token settings under `nodes` are res
   "networkPolicy" (dict "clients" "any" "egress" "any")
   "resources" (dict "requests" (dict "cpu" "500m" "memory" "512Mi") "limits" (dict "memory" "3Gi"))
 -}}
+{{- /* If the values have the chart's other defaults, these two are missing because they were set to null. */ -}}
+{{- if hasKey .Values.gateway "podLabels" | and (hasKey .Values.gateway "drainTimeoutSeconds") -}}
+{{- $defaults = omit $defaults "replicas" "resources" -}}
+{{- end -}}
 {{- $gateway := mergeOverwrite $defaults (deepCopy .Values.gateway) -}}
+{{- /*
+A cloud's load balancer learns from its health checks which machines have a gateway. With their default
+settings, that takes up to 60 s for a pod that stops, and about 20 s for a new one.
+*/ -}}
+{{- $balanced := eq $gateway.service.type "LoadBalancer" -}}
+{{- range $name, $default := dict "drainDelaySeconds" (max .Values.drainDelaySeconds (ternary 65 0 $balanced)) "minReadySeconds" (ternary 30 0 $balanced) -}}
+{{- if kindIs "invalid" (get $gateway $name) | or (not (hasKey $gateway $name)) -}}
+{{- $_ := set $gateway $name $default -}}
+{{- end -}}
+{{- end -}}
 {{- $_ := set $gateway.service "port" ($gateway.service.port | default (empty $gateway.tlsSecret | ternary 80 443)) -}}
 {{- $tls := (include "sluice.tls" . | fromYaml).gateways -}}
 {{- /* In the mode accept, some nodes may not have their certificate yet. */ -}}

@@ -9,7 +9,12 @@ metadata:
   name: {{ $name }}
   {{- include "sluice.gateway.meta" . | nindent 2 }}
 spec:
-  replicas: {{ $gateway.replicas }}
+  {{- with $gateway.replicas }}
+  replicas: {{ . }}
+  {{- end }}
+  {{- with $gateway.minReadySeconds }}
+  minReadySeconds: {{ . }}
+  {{- end }}
   strategy:
     type: RollingUpdate
     rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
@@ -33,7 +38,7 @@ spec:
     spec:
       {{- include "sluice.podSettings" . | nindent 6 }}
       # The sum of the pause before SIGTERM, the time for in-flight requests, and a 15 s margin.
-      terminationGracePeriodSeconds: {{ add .Values.drainDelaySeconds $gateway.drainTimeoutSeconds 15 }}
+      terminationGracePeriodSeconds: {{ add $gateway.drainDelaySeconds $gateway.drainTimeoutSeconds 15 }}
       topologySpreadConstraints:
         {{- range $key, $rule := dict "kubernetes.io/hostname" .Values.spread.hosts "topology.kubernetes.io/zone" .Values.spread.zones }}
         - topologyKey: {{ $key }}
@@ -69,7 +74,6 @@ spec:
           ports:
             - {name: api, containerPort: 8080}
             - {name: admin, containerPort: 8090}
-          # The probes ignore the nodes and the upstream, so an outage doesn't remove all gateways.
           startupProbe:
             httpGet: {path: /livez, port: admin, scheme: HTTP}
             periodSeconds: 1
@@ -80,20 +84,23 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+          # A new pod is ready once it has reached a node. It then stays ready, even in an outage.
           readinessProbe:
             httpGet: {path: /readyz, port: admin, scheme: HTTP}
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 3
-          {{- with .Values.drainDelaySeconds }}
-          # Delay SIGTERM until Kubernetes has removed the pod from the Service.
+          {{- with $gateway.drainDelaySeconds }}
+          # Delay SIGTERM until the Service and its load balancer send the pod no more connections.
           lifecycle:
             preStop:
               sleep:
                 seconds: {{ . }}
           {{- end }}
+          {{- with $gateway.resources }}
           resources:
-            {{- toYaml $gateway.resources | nindent 12 }}
+            {{- toYaml . | nindent 12 }}
+          {{- end }}
           {{- include "sluice.containerSecurity" . | nindent 10 }}
           volumeMounts:
             {{- range concat (list "gateway" "policy") (keys $secrets | sortAlpha) }}

@@ -14,8 +14,11 @@ metadata:
 spec:
   type: {{ $gateway.service.type }}
   {{- if eq $gateway.service.type "LoadBalancer" }}
-  # Keeps the client's address, by which the gateway limits requests without a key.
-  externalTrafficPolicy: Local
+  # Local keeps the client's address, by which the gateway limits requests without a key.
+  externalTrafficPolicy: {{ $gateway.service.externalTrafficPolicy | default "Local" }}
+  {{- with $gateway.service.loadBalancerClass }}
+  loadBalancerClass: {{ quote . }}
+  {{- end }}
   {{- end }}
   selector:
     {{- include "sluice.gateway.selector" . | nindent 4 }}
