@@ -24,7 +24,7 @@ type service struct {
 	Image       string
 	Hostname    string
 	Command     []string
-	Volumes     []string // SOURCE:TARGET:ro
+	Volumes     []string // SOURCE:TARGET, optionally with :ro
 	Ports       []string // IP:PORT:PORT
 	Healthcheck struct{ Test []string }
 }
@@ -34,6 +34,7 @@ type composition struct {
 	t         *testing.T
 	services  map[string]service
 	sluice    string            // the program's path
+	volumes   string            // the directory of the named volumes
 	addresses map[string]string // on loopback, by SERVICE:PORT
 }
 
@@ -95,7 +96,7 @@ func readCompose(t *testing.T) *composition {
 			}
 		}
 	}
-	return &composition{t: t, services: file.Services, sluice: sluiceBinary(t), addresses: map[string]string{}}
+	return &composition{t: t, services: file.Services, sluice: sluiceBinary(t), volumes: t.TempDir(), addresses: map[string]string{}}
 }
 
 // address returns the address on loopback that stands for a port of the service called name.
@@ -136,7 +137,9 @@ func (c *composition) mounts(name string) map[string]string {
 	sources := map[string]string{}
 	for _, volume := range c.services[name].Volumes {
 		source, target, _ := strings.Cut(strings.TrimSuffix(volume, ":ro"), ":")
-		sources[target] = filepath.Join("..", source)
+		if sources[target] = filepath.Join("..", source); !strings.HasPrefix(source, ".") {
+			sources[target] = filepath.Join(c.volumes, source)
+		}
 	}
 	return sources
 }

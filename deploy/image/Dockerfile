@@ -19,11 +19,15 @@ RUN GOOS=$TARGETOS GOARCH=$TARGETARCH deploy/image/build /sluice
 RUN cd deploy/image && go run ./authorities > /ca-certificates.crt
 # Envoy Gateway runs /bin/ratelimit, and kubectl exec looks for sluice in PATH. COPY keeps the links in a folder.
 RUN mkdir /links && ln -s ../sluice /links/ratelimit && ln -s ../sluice /links/sluice
+RUN mkdir /empty
 
 FROM scratch
 COPY --from=build /ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
 COPY --from=build /sluice /sluice
 COPY --from=build /links/ /bin/
+# Docker gives a new volume the owner of the directory that it is mounted on.
+COPY --from=build /empty/ /var/lib/
+COPY --from=build --chown=65532:65532 /empty/ /var/lib/sluice/
 # By number, so that Kubernetes can tell that it is not root.
 USER 65532:65532
 EXPOSE 7070 7071 7080 7090 7946 7946/udp

@@ -60,6 +60,8 @@ func (b *built) read(t *testing.T, instruction, rest string) {
 		b.copyLinks(words[1], words[2])
 	case instruction == "COPY" && len(words) == 3 && words[0] == "--from=build":
 		b.copy(words[1], words[2])
+	case instruction == "COPY" && len(words) == 4 && words[1] == "--chown=65532:65532" && words[2] == "/empty/":
+		b.files[path.Clean(words[3])] = file{Mode: "drwxr-xr-x", UID: 65532, GID: 65532}
 	case instruction == "USER":
 		b.config.User = rest
 	case instruction == "EXPOSE":
@@ -91,7 +93,9 @@ func (b *built) copy(from, to string) {
 
 // copyLinks notes a folder of the build's stage, which has only links.
 func (b *built) copyLinks(from, to string) {
-	b.files[path.Clean(to)] = file{Mode: "drwxr-xr-x"}
+	for dir := path.Clean(to); dir != "/"; dir = path.Dir(dir) {
+		b.files[dir] = file{Mode: "drwxr-xr-x"}
+	}
 	for _, link := range b.links {
 		if name, ok := strings.CutPrefix(link[2], from); ok {
 			b.files[path.Join(to, name)] = file{Mode: "Lrwxrwxrwx", Link: link[1]}

@@ -3,6 +3,7 @@ package main
 import (
 	"archive/tar"
 	"bytes"
+	"fmt"
 	"io"
 	"strings"
 	"time"
@@ -14,12 +15,15 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 )
 
-const authoritiesPath = "/etc/ssl/certs/ca-certificates.crt"
+const (
+	authoritiesPath = "/etc/ssl/certs/ca-certificates.crt"
+	user            = 65532 // also the group
+)
 
 // config is what the Dockerfile says of the image, and what Docker adds for an image from scratch: Env and WorkingDir.
 func config() v1.Config {
 	return v1.Config{
-		User: "65532:65532",
+		User: fmt.Sprintf("%d:%[1]d", user),
 		ExposedPorts: map[string]struct{}{
 			"7070/tcp": {}, "7071/tcp": {}, "7080/tcp": {}, "7090/tcp": {}, "7946/tcp": {}, "7946/udp": {},
 		},
@@ -54,27 +58,32 @@ func makeImage(arch string, created time.Time, binary, authorities []byte) (v1.I
 	})
 }
 
-// packFiles returns the layer's files as a tar. All belong to root.
+// packFiles returns the layer's files as a tar.
 func packFiles(modified time.Time, binary, authorities []byte) ([]byte, error) {
 	var packed bytes.Buffer
 	w := tar.NewWriter(&packed)
 	for _, f := range []struct {
-		name string
-		mode int64
-		data []byte
+		name  string
+		mode  int64
+		owner int
+		data  []byte
 	}{
-		{"bin/", 0o755, nil},
-		{"etc/", 0o755, nil},
-		{"etc/ssl/", 0o755, nil},
-		{"etc/ssl/certs/", 0o755, nil},
-		{authoritiesPath[1:], 0o644, authorities},
-		{"sluice", 0o755, binary},
+		{"bin/", 0o755, 0, nil},
+		{"etc/", 0o755, 0, nil},
+		{"etc/ssl/", 0o755, 0, nil},
+		{"etc/ssl/certs/", 0o755, 0, nil},
+		{authoritiesPath[1:], 0o644, 0, authorities},
+		{"sluice", 0o755, 0, binary},
+		{"var/", 0o755, 0, nil},
+		{"var/lib/", 0o755, 0, nil},
+		{"var/lib/sluice/", 0o755, user, nil}, // Docker gives a new volume the owner of this directory
 	} {
 		kind := byte(tar.TypeReg)
 		if strings.HasSuffix(f.name, "/") {
 			kind = tar.TypeDir
 		}
-		if err := w.WriteHeader(&tar.Header{Typeflag: kind, Name: f.name, Mode: f.mode, Size: int64(len(f.data)), ModTime: modified}); err != nil {
+		header := &tar.Header{Typeflag: kind, Name: f.name, Mode: f.mode, Uid: f.owner, Gid: f.owner, Size: int64(len(f.data)), ModTime: modified}
+		if err := w.WriteHeader(header); err != nil {
 			return nil, err
 		}
 		if _, err := w.Write(f.data); err != nil {
