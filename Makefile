@@ -65,11 +65,11 @@ check: lint race stale test-bench test-python ## Run the linters, the race detec
 
 # Each of these needs a long build or a large download of its own.
 .PHONY: check-release
-check-release: build test-all-hosts test-deploy test-browser compare-ratelimit ## Run the pre-release checks that CI doesn't run
+check-release: build test-all-hosts test-deploy test-docker test-browser compare-ratelimit ## Run the pre-release checks that CI doesn't run
 
 .PHONY: lint
 lint: ## Lint the Go code and the protos
-	$(TOOL) golangci-lint run --build-tags gateways,databases ./...
+	$(TOOL) golangci-lint run --build-tags gateways,databases,docker ./...
 	cd bench && $(GO) vet ./...
 	$(TOOL) buf lint
 
@@ -407,6 +407,18 @@ test-kubernetes:
 .PHONY: test-image
 test-image:
 	cd deploy/image && $(GO) vet ./... && $(GO) test -vet=off ./...
+
+# Follow the manual's Docker steps with a daemon in network and mount namespaces of its own. It needs root, and
+# micromamba to install Compose.
+.PHONY: test-docker
+test-docker: bin/image/ca-certificates.crt
+	for p in dockerd ip iptables nginx curl jq openssl; do PATH=$$PATH:/usr/sbin command -v $$p; done | wc -l | grep -qx 7 || \
+		$(call install,docker.io iproute2 iptables nginx-light curl jq openssl)
+	[ -x bin/docker/compose/bin/docker-compose ] || micromamba create -qy -p $(CURDIR)/bin/docker/compose -c conda-forge docker-compose
+	CGO_ENABLED=0 $(GO) build -o bin/docker/sluice ./cmd/sluice
+	cd deploy/image && $(GO) run ./archive -arch "$$($(GO) env GOARCH)" -name sluice:devel -created 1 \
+		-binary ../../bin/docker/sluice -authorities ../../$< -o ../../bin/docker/sluice.tar
+	$(GO) test -count 1 -tags docker ./deploy/docker $(ARGS)
 
 # Build bin/image/sluice, the binary of deploy/image/Dockerfile, as that does.
 .PHONY: image-binary
