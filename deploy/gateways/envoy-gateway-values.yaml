@@ -7,13 +7,15 @@
 global:
   images:
     ratelimit:
-      # Set this to your Sluice image. If your values also set rateLimitDeployment.container.image,
-      # that value takes precedence.
+      # Set this to your Sluice image, including its registry. If your values also set
+      # rateLimitDeployment.container.image, that value takes precedence.
       image: registry.example.com/sluice:TAG
 
 config:
   envoyGateway:
     rateLimit:
+      # With the default of 20 ms, some requests get no decision while counts move to another pod.
+      timeout: 250ms
       backend:
         # Envoy Gateway requires a Redis address, but nothing connects to this address. The null
         # values remove any references to your Redis Secrets.
@@ -44,8 +46,8 @@ config:
               - name: sluice-key
                 secret: {secretName: sluice-key}
           container:
-            # See docs/sizing.md for the figures. Don't set a CPU limit. The proxies wait only 20 ms
-            # for a response, which a throttled pod would miss.
+            # See docs/sizing.md for the figures. Don't set a CPU limit, because a throttled pod
+            # responds too late.
             resources:
               requests: {cpu: 500m, memory: 1Gi}
               limits: {memory: 1536Mi}
