@@ -41,9 +41,8 @@ type Config struct {
 	NeverSetAside  bool           // while any member has this set, slow nodes keep their partitions
 	Zone           string         // replicas are kept in another zone than their leaders, once all members have one; "": none
 
-	// NameInherited says that Name is from [StoredName], so DataDir may be a copy of a running node's.
-	// This node is then superseded, instead of that one.
-	NameInherited bool
+	// NameSource says whether DataDir may be a copy of the directory of a running node with this Name.
+	NameSource NameSource
 
 	Secrets  uint64                 // fingerprint of the secrets that all members share
 	Rules    Rules                  // until Node.SetRules

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -13,19 +14,43 @@ import (
 // hostname changes. But the directory may be a copy, and its original may still be running. The usual
 // rule, that the younger of two nodes keeps their name, would then stop the original.
 //
-// So an inherited name is provisional until the node has met its cluster:
+// So a name from the directory is provisional until the node has met its cluster:
 //
 //	state        gossip announces      the node
 //	provisional  a provisional number  dials no peer, but can serve alone
-//	contested    the same              waits, because gossip lists another process with a higher number
+//	contested    the same              waits, because gossip lists a rival
 //	confirmed    its boot number       is an ordinary member
 //
 // Provisional numbers are below all boot numbers, so members of any release keep listening to the
 // original. A contest ends when gossip drops the other process, as it does after a crash. If that
 // process is running instead, this node is superseded.
 //
+// A node that has the name as its hostname takes it back from one that has only inherited it, as from a
+// copy that was started while the original was down.
+//
 // An original that hangs or is cut off from the other members looks like one that has crashed, so a
-// copy gets its name. The original exits when it is back, and wins the name again when it restarts.
+// copy gets its name. The original is superseded when it is back.
+
+// A NameSource says where a node's name comes from.
+type NameSource uint8
+
+// The sources of a name.
+const (
+	NameChosen    NameSource = iota // a flag, or the hostname of a node without stored counts
+	NameStored                      // the data directory, which agrees with the hostname
+	NameInherited                   // the data directory, although the hostname differs
+)
+
+// ErrNameTaken is ErrSuperseded for a node that should start again under another name.
+var ErrNameTaken = fmt.Errorf("the name in the data directory is in use: %w", ErrSuperseded)
+
+// WhySuperseded returns ErrNameTaken or ErrSuperseded, for a node that is [Node.Superseded].
+func (n *Node) WhySuperseded() error {
+	if n.provisional.Load() || n.NameSource == NameInherited {
+		return ErrNameTaken
+	}
+	return ErrSuperseded
+}
 
 const (
 	// contestTimeout is longer than gossip takes to drop a process that has crashed.
@@ -66,7 +91,12 @@ func (n *Node) rivals() []gossip.Namesake {
 	if !n.provisional.Load() {
 		return nil
 	}
-	return slices.DeleteFunc(n.gossip.Namesakes(), func(other gossip.Namesake) bool { return other.Boot < provisionalBoot(n.started) })
+	return slices.DeleteFunc(n.gossip.Namesakes(), func(other gossip.Namesake) bool {
+		if inherited := n.NameSource == NameInherited; inherited != other.Meta.InheritedName {
+			return !inherited
+		}
+		return other.Meta.Boot < provisionalBoot(n.started)
+	})
 }
 
 // claimName confirms a provisional name if the node has met its cluster, and blocks while the name is

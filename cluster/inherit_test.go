@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"os"
 	"testing"
 	"time"
@@ -15,7 +16,7 @@ func nodeIn(t *testing.T, nw gossip.Network, dir, name string, join ...string) *
 	t.Helper()
 	c := configOf(nw, name, join...)
 	if c.DataDir = dir; name == "" {
-		c.Name, c.NameInherited = StoredName(dir), true
+		c.Name, c.NameSource = StoredName(dir), NameInherited
 	}
 	return startNode(t, c)
 }
@@ -105,6 +106,28 @@ func TestACopyNeverSupersedesItsOriginal(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAnOriginalTakesItsHostnameBackFromACopy(t *testing.T) {
+	inBubble(t, func(t *testing.T, nw gossip.Network) {
+		dir := t.TempDir()
+		original := nodeIn(t, nw, dir, "a")
+		other := nodeIn(t, nw, "", "b", original.GossipAddr())
+		awaitOwnerOfName(t, other, original)
+		stop(t, original)
+		clone := nodeIn(t, nw, copyOf(t, dir), "", other.GossipAddr())
+		awaitOwnerOfName(t, other, clone)
+
+		c := configOf(nw, "a", other.GossipAddr())
+		c.DataDir, c.NameSource = dir, NameStored
+		original = startNode(t, c)
+		testwait.Receive(t, "the copy is superseded", clone.Superseded())
+		if err := clone.WhySuperseded(); !errors.Is(err, ErrNameTaken) {
+			t.Errorf("the copy would exit with: %v", err)
+		}
+		stop(t, clone)
+		awaitOwnerOfName(t, other, original)
+	})
 }
 
 func TestAnHeirSucceedsAProcessThatHasCrashed(t *testing.T) {

@@ -68,7 +68,7 @@ func (n *Node) namesake() string {
 func (n *Node) yield(other string) {
 	n.supersede.Do(func() {
 		attrs := []any{"name", n.Name, "this", n.GossipAddr(), "other", cmp.Or(other, "unknown")}
-		if n.NameInherited {
+		if errors.Is(n.WhySuperseded(), ErrNameTaken) {
 			n.Log.Warn("a running node has the name that is in this node's data directory, which is probably a copy", attrs...)
 		} else {
 			n.Log.Error("this node is shutting down because a newer node has the same name: give each node a unique --name", attrs...)

@@ -131,7 +131,7 @@ func Start(c Config) (_ *Node, err error) {
 	ctx, stop := context.WithCancel(context.Background())
 	n.stop = stop
 	n.boot.Store(firstBoot())
-	n.provisional.Store(c.NameInherited)
+	n.provisional.Store(c.NameSource != NameChosen)
 	n.pauses.ticked.Store(int64(c.Clock()))
 	lis, err := c.Listen(c.Peer)
 	if err != nil {
@@ -209,7 +209,7 @@ func (n *Node) meta() gossip.Meta {
 	return gossip.Meta{
 		Name: n.Name, Boot: n.Boot(), Draining: n.draining.Load(), Peer: n.Peer, GRPC: n.GRPC, Admin: n.Admin,
 		Protocol: Protocol, Ring: ring.Fingerprint(n.Partitions), Keys: n.Secrets, Policy: fingerprint(n.rules.Load().Policy),
-		AllowsAside: !n.NeverSetAside, WantsAside: n.Sickness().Aside, Zone: n.Zone,
+		AllowsAside: !n.NeverSetAside, WantsAside: n.Sickness().Aside, Zone: n.Zone, InheritedName: n.NameSource == NameInherited,
 	}
 }
 

@@ -388,7 +388,7 @@ func (n *Node) watchCluster(ctx context.Context) {
 	case err := <-n.cluster.Failed():
 		n.reportFailure(err)
 	case <-n.cluster.Superseded():
-		n.reportFailure(cluster.ErrSuperseded)
+		n.reportFailure(n.cluster.WhySuperseded())
 	case <-ctx.Done():
 	}
 }

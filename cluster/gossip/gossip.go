@@ -219,7 +219,7 @@ func (g *Gossip) Notes() []diagnosis.Message { return g.incidents.Notes() }
 // A Namesake is another process with this node's name.
 type Namesake struct {
 	Addr netip.AddrPort // of its gossip
-	Boot uint64
+	Meta Meta
 	id   string // memberlist's name for the process
 }
 

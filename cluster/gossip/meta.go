@@ -39,6 +39,8 @@ type Meta struct {
 	AllowsAside bool // it lets the cluster set a slow node aside
 	WantsAside  bool // it is such a node
 
+	InheritedName bool // Name is from its data directory, and is not its hostname
+
 	Zone string // see CheckZone; "" if it has none
 }
 
@@ -52,6 +54,7 @@ const (
 	flagAllowsAside
 	flagWantsAside
 	flagZone // the zone follows the addresses
+	flagInheritedName
 )
 
 // encode returns the metadata as it is sent, without Gossip. It returns an error that names the field if the name is not valid,
@@ -69,6 +72,9 @@ func (m Meta) encode() ([]byte, error) {
 	}
 	if m.WantsAside {
 		flags |= flagWantsAside
+	}
+	if m.InheritedName {
+		flags |= flagInheritedName
 	}
 	texts := []string{m.Name, m.Peer, m.GRPC, m.Admin}
 	if m.Zone != "" {
@@ -110,6 +116,8 @@ func decodeMeta(b []byte) (Meta, error) {
 
 		AllowsAside: b[1]&flagAllowsAside != 0,
 		WantsAside:  b[1]&flagWantsAside != 0,
+
+		InheritedName: b[1]&flagInheritedName != 0,
 	}
 	texts := []*string{&m.Name, &m.Peer, &m.GRPC, &m.Admin}
 	if b[1]&flagZone != 0 {

@@ -256,10 +256,10 @@ func (r *roster) namesakes(own netip.AddrPort) (all []Namesake) {
 	defer r.mu.Unlock()
 	for id, l := range r.lives {
 		if l.alive && l.meta.Name == r.name && l.addr != own {
-			all = append(all, Namesake{Addr: l.addr, Boot: l.meta.Boot, id: id})
+			all = append(all, Namesake{Addr: l.addr, Meta: l.meta, id: id})
 		}
 	}
-	slices.SortFunc(all, func(a, b Namesake) int { return cmp.Compare(b.Boot, a.Boot) })
+	slices.SortFunc(all, func(a, b Namesake) int { return cmp.Compare(b.Meta.Boot, a.Meta.Boot) })
 	return all
 }
 

@@ -121,13 +121,13 @@ func runDemo(ctx context.Context, out io.Writer, ports demoPorts, version string
 		return err
 	}
 	config.Limiter = node.Addr()
-	run := gatewayRun{config: config, log: log, drainTimeout: gateway.DefaultDrainTimeout}
+	run := &gatewayRun{config: config, log: log, drainTimeout: gateway.DefaultDrainTimeout}
 	return serveSampleAPI(ctx, run, ports.listen, func(addr string) { greet(out, addr, node.Addr(), node.AdminAddr()) })
 }
 
 // serveSampleAPI runs the sample API, with the gateway run in front of it, until ctx ends. It calls
 // listening with the gateway's address as soon as that port is open.
-func serveSampleAPI(ctx context.Context, run gatewayRun, listen string, listening func(addr string)) error {
+func serveSampleAPI(ctx context.Context, run *gatewayRun, listen string, listening func(addr string)) error {
 	worker, err := client.New(run.config.Limiter, client.WithLogger(run.log))
 	if err != nil {
 		return err

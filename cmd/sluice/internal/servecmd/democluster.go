@@ -53,7 +53,7 @@ func runClusterDemo(cmd *cobra.Command, ports demoPorts, log *slog.Logger) error
 	}
 	defer group.Stop()
 	config.Limiter, config.Timeout, config.HasTimeout = nodes.List(democluster.GRPCOf), demoCallTimeout, true
-	run := gatewayRun{config: config, log: log, drainTimeout: demoDrainTimeout}
+	run := &gatewayRun{config: config, log: log, drainTimeout: demoDrainTimeout}
 	return serveSampleAPI(ctx, run, ports.listen, func(addr string) {
 		greetCluster(out, addr, nodes, group.Dir)
 		group.KeepRunning(ctx, out, demoRestartDelay)

@@ -2,10 +2,11 @@ package servecmd
 
 import (
 	"fmt"
+	"log/slog"
+	"math/rand/v2"
 	"os"
 
 	"github.com/overten/sluice/cluster"
-	"github.com/overten/sluice/server"
 )
 
 // defaultName returns the name of a node that has neither --name nor stored counts.
@@ -20,20 +21,23 @@ func (f *serveFlags) defaultName() (string, error) {
 	return host, nil
 }
 
-// inheritName returns c with the name that is stored in the data directory, if there is no --name and
-// that name is not the hostname. A node can load only counts that have its own name, and a container
-// gets a new hostname whenever it is recreated.
-func (f *serveFlags) inheritName(c server.Config) (_ server.Config, ok bool) {
-	if f.name != "" || f.dataDir == "" {
-		return c, false
+// useStoredName replaces the hostname in c with the name in the data directory, unless that is "". A node
+// can load only counts that have its own name, and a container gets a new hostname whenever it is recreated.
+func useStoredName(c *cluster.Config, stored string, log *slog.Logger) {
+	switch stored {
+	case "":
+	case c.Name:
+		c.NameSource = cluster.NameStored
+	default:
+		log.Info("using the name in the data directory instead of the hostname", "name", stored, "hostname", c.Name)
+		c.Name, c.NameSource = stored, cluster.NameInherited
 	}
-	stored := cluster.StoredName(f.dataDir)
-	if stored == "" || stored == c.Cluster.Name {
-		return c, false
+}
+
+// nameOfCopy returns the name for a node whose stored name is taken. A cloned machine may have kept its hostname too.
+func nameOfCopy(hostname, stored string) string {
+	if hostname != stored {
+		return hostname
 	}
-	c.Log.Info("using the name in the data directory instead of the hostname", "name", stored, "hostname", c.Cluster.Name)
-	heir := *c.Cluster
-	heir.Name, heir.NameInherited = stored, true
-	c.Cluster = &heir
-	return c, true
+	return fmt.Sprintf("%s-%04x", hostname, rand.N(1<<16))
 }

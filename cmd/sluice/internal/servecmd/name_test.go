@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/overten/sluice/client"
-	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/internal/testlog"
 	"github.com/overten/sluice/internal/testwait"
 )
@@ -86,19 +85,25 @@ func TestANodeKeepsItsCountsUnderANewHostname(t *testing.T) {
 	startContainer(t, "96c78136d39b", dir, "--name=chosen").wantRemaining(t, 0, 1000)
 }
 
-func TestAClonedMachineJoinsUnderItsHostname(t *testing.T) {
+func TestAClonedMachineJoinsUnderAnotherName(t *testing.T) {
 	t.Parallel()
-	dir, cloned := t.TempDir(), t.TempDir()
-	original := startContainer(t, "original", dir)
-	original.wantRemaining(t, 400, 600)
-	testwait.Until(t, "the directory has a name", func() bool { return cluster.StoredName(dir) != "" })
-	if err := os.CopyFS(cloned, os.DirFS(dir)); err != nil {
-		t.Fatal(err)
+	for hostname, want := range map[string]string{"clone": `^clone$`, "original": `^original-[0-9a-f]{4}$`} {
+		t.Run(hostname, func(t *testing.T) {
+			t.Parallel()
+			dir, cloned := t.TempDir(), t.TempDir()
+			original := startContainer(t, "original", dir)
+			original.wantRemaining(t, 400, 600)
+			original.stop() // so that no file changes during the copy
+			if err := os.CopyFS(cloned, os.DirFS(dir)); err != nil {
+				t.Fatal(err)
+			}
+			original = startContainer(t, "original", dir)
+			clone := startContainer(t, hostname, cloned, "--join="+original.logged("joining", "gossip"))
+			if name := clone.logged("joining", "name"); !regexp.MustCompile(want).MatchString(name) || strings.Contains(original.log.String(), "shutting down") {
+				t.Errorf("the clone is named %s, and the original logged:\n%s", name, &original.log)
+			}
+			clone.wantRemaining(t, 1, 599)
+			original.wantRemaining(t, 1, 598)
+		})
 	}
-	clone := startContainer(t, "clone", cloned, "--join="+original.logged("joining", "gossip"))
-	if name := clone.logged("joining", "name"); name != "clone" || strings.Contains(original.log.String(), "shutting down") {
-		t.Errorf("the clone is named %s, and the original logged:\n%s", name, &original.log)
-	}
-	clone.wantRemaining(t, 1, 599)
-	original.wantRemaining(t, 1, 598)
 }

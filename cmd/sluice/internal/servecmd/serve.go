@@ -141,12 +141,16 @@ func (f *serveFlags) serve(cmd *cobra.Command, log *slog.Logger, hangups <-chan 
 	if f.adjust != nil {
 		f.adjust(&config)
 	}
-	if heir, ok := f.inheritName(config); ok {
-		if err := runNode(cmd.Context(), heir, hangups); !errors.Is(err, cluster.ErrSuperseded) {
-			return err
-		}
-		log.Warn("starting again with the hostname as this node's name, and without the stored counts", "name", config.Cluster.Name)
+	if f.name != "" || f.dataDir == "" {
+		return runNode(cmd.Context(), config, hangups)
 	}
+	hostname, stored := config.Cluster.Name, cluster.StoredName(f.dataDir)
+	useStoredName(config.Cluster, stored, log)
+	if err := runNode(cmd.Context(), config, hangups); !errors.Is(err, cluster.ErrNameTaken) {
+		return err
+	}
+	config.Cluster.Name, config.Cluster.NameSource = nameOfCopy(hostname, stored), cluster.NameChosen
+	log.Warn("starting again under another name, and without the stored counts", "name", config.Cluster.Name)
 	return runNode(cmd.Context(), config, hangups)
 }
 
