@@ -58,6 +58,7 @@ type Gateway struct {
 	clients       atomic.Int64 // open connections, except upgraded ones
 
 	warnings                    throttle.Set // by message
+	suspensions                 throttle.Set // by organization: see shareSuspension
 	warnedAddress, warnedPolicy throttle.Throttle
 
 	connectionMemory *budget.Budget

@@ -98,6 +98,7 @@ func (x *exchange) admit(earlyDenial *client.Decision) admit.Verdict {
 	var verdict admit.Verdict
 	switch denial := x.caller.lookupDenial(); {
 	case denial != client.NotDenied:
+		x.shareSuspension()
 		return admit.Local(&req, client.Decision{Reason: denial, Exactness: client.Exact})
 	case x.unlimited(), x.preflight && x.rules.preflights == nil:
 		return admit.Local(&req, client.Decision{Allowed: true}) // undecided, so the last known numbers are shown

@@ -2,9 +2,11 @@ package gateway
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/internal/account"
+	"github.com/overten/sluice/internal/failopen"
 	"github.com/overten/sluice/server/lookup"
 )
 
@@ -55,6 +57,21 @@ func (c *caller) lookupDenial() client.Reason {
 		return client.NotDenied
 	}
 	return client.Reason(c.Refusal())
+}
+
+// shareSuspension makes the nodes look the caller's key up, once in each TTL, if its organization is listed
+// in the policy and is suspended in the application. They learn such a status only from a looked-up key,
+// and need it for the organization's listed keys.
+func (x *exchange) shareSuspension() {
+	c, p := &x.caller, x.rules.Policy
+	listed, ok := p.Organization(c.Organization.Name)
+	if !ok || x.rules.LimitingOff || c.Organization.Status == listed.Status || p.Listed(c.hash).Known {
+		return
+	}
+	if x.gateway.suspensions.Count(listed.Name, "", time.Now(), p.KeyLookup().TTL) > 0 {
+		// The request is rejected whatever the result is.
+		_, _ = x.gateway.limiter.Check(failopen.WithRejected(x.request.Context()), client.CheckRequest{Key: c.key, Cost: client.Cost(0)})
+	}
 }
 
 // awaitsLookup reports whether the caller is rejected only because its key has no answer yet.

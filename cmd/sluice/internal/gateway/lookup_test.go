@@ -21,6 +21,7 @@ import (
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server"
 	"github.com/overten/sluice/server/lookup/lookuptest"
 )
@@ -117,6 +118,23 @@ func TestLookupRejectsKeysWithoutTheNodes(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestTheNodesLearnOfAListedOrganizationsSuspension(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
+		r := newLookupRig(t, setup{}, "", "default_tier: free")
+		r.nodeApp.Override(nil)
+		for _, app := range []*lookuptest.App{r.app, r.nodeApp} {
+			app.Set(customer, `{"organization": {"id": "acme", "status": "suspended"}}`)
+		}
+		for range 5 {
+			r.request(t, "GET", "/", customer, nil).wantError(t, contract.Forbidden)
+		}
+		d, err := r.client.Check(t.Context(), client.CheckRequest{Key: "acme", Tier: policy.OrganizationTier})
+		if calls := r.calls.Load(); err != nil || d.Reason != client.KeySuspended || calls != 1 {
+			t.Errorf("after %d calls, the node says %+v, %v", calls, d, err)
+		}
+	})
 }
 
 func TestSlowLookupDeniesAndFinishesInTheBackground(t *testing.T) {

@@ -97,7 +97,7 @@ func (r *Readiness) NotReady(g *Gateway) string {
 	if r.why == "" {
 		return "connecting to the nodes"
 	}
-	return "this gateway cannot reach any node: " + r.why
+	return "no node has accepted this gateway: " + r.why
 }
 
 // Run calls the nodes until the gateway is ready or ctx ends. cfg is the configuration at the start.

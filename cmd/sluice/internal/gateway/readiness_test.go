@@ -95,13 +95,13 @@ func TestAGatewayIsReadyFromTheFirstNodeThatCanDecide(t *testing.T) {
 		r := &rollout{t: t}
 		r.startGateway(config.Config{Fail: client.FailClosed}, nil)
 		r.wantAfter(0, "connecting")
-		r.wantAfter(50*time.Second, "cannot reach any node")
+		r.wantAfter(50*time.Second, "no node has accepted")
 		if warnings := r.log.Lines("requests get 503"); len(warnings) != 1 {
 			t.Errorf("the warnings are %q", warnings)
 		}
 		node, status := r.startNode()
 		status.SetServingStatus("", healthgrpc.HealthCheckResponse_NOT_SERVING)
-		r.wantAfter(time.Minute, "cannot reach any node")
+		r.wantAfter(time.Minute, "no node has accepted")
 		status.SetServingStatus("", healthgrpc.HealthCheckResponse_SERVING)
 		r.wantAfter(5*time.Second, "")
 		node.Stop()
@@ -148,12 +148,12 @@ func TestARejectedGatewayIsNotReadyEvenIfItFailsOpen(t *testing.T) {
 			r := &rollout{t: t}
 			node, _ := r.startNode(c.node)
 			r.startGateway(config.Config{Fail: client.FailOpen}, c.trust)
-			r.wantAfter(10*time.Second, "cannot reach any node")
+			r.wantAfter(10*time.Second, "no node has accepted")
 			if !regexp.MustCompile(c.log).MatchString(r.log.String()) {
 				t.Errorf("the log is %q, want %s", &r.log, c.log)
 			}
 			node.Stop()
-			r.wantAfter(time.Minute, "cannot reach any node")
+			r.wantAfter(time.Minute, "no node has accepted")
 		})
 	}
 }
