@@ -315,7 +315,8 @@ func TestANodeWarnsWhenAWindowStartsAgain(t *testing.T) {
 func TestASecondTierKeepsTheDefaultAndIsReported(t *testing.T) {
 	const first = "tiers:\n  first: {windows: [{limit: 100}]}\n"
 	const both = first + "  second: {windows: [{limit: 200}]}\n"
-	inShop(t, first, func(s *shop) {
+	inShop(t, first+"default_tier: first\n", func(s *shop) {
+		s.deploy(first)
 		s.want("unlisted", 200, 100)
 		s.deploy(both)
 		s.deploy(both + "  third: {windows: [{limit: 300}]}\n")

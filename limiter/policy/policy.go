@@ -104,7 +104,6 @@ type contents struct {
 	overrides           []*limiter.Tier          // tiers of single keys
 	byRef               map[string]*limiter.Tier // these
 	defaultTier         *limiter.Tier            // nil: a call must name its tier, unless the directory knows its key
-	impliedDefault      bool                     // there is a defaultTier, although the file has no default_tier
 	keys                map[keyHash]entry
 	names               []string // of the keys, by entry.index; nil: no key has one
 	organizations       []*Organization

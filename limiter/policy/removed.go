@@ -14,12 +14,11 @@ import (
 //
 //   - If both have a key_lookup, the last definition of each tier that p has removed. The application
 //     may still give it to customers, but calls can't name it.
-//   - The default tier, if that was the default only because it was the only tier.
+//   - The default tier, if that was the only tier and p has no default.
 func (p *Policy) KeepingTiersOf(before *Policy) *Policy {
 	kept := &Policy{contents: p.contents, removed: p.removedSince(before)}
-	if before.impliedDefault && p.NeedsNamedTiers() {
-		kept.defaultTier = p.byName[before.defaultTier.Name()]
-		if kept.impliedDefault = kept.defaultTier != nil; kept.impliedDefault {
+	if (len(before.tiers) == 1 || before.keptDefaultUsed != nil) && p.NeedsNamedTiers() {
+		if kept.defaultTier = p.byName[before.defaultTier.Name()]; kept.defaultTier != nil {
 			kept.keptDefaultUsed = cmp.Or(before.keptDefaultUsed, new(atomic.Bool))
 		}
 	}

@@ -39,7 +39,7 @@ func build(d *yamlfile.Decoder, root field) *Policy {
 	if defaultTier.Given() {
 		b.policy.defaultTier = b.policy.byName[b.tierName(defaultTier)]
 	} else if len(b.policy.tiers) == 1 {
-		b.policy.defaultTier, b.policy.impliedDefault = b.policy.tiers[0], true
+		b.policy.defaultTier = b.policy.tiers[0]
 	}
 	organizations := b.organizations(m.Get("organizations"))
 	hasDefault := defaultTier.Given() || len(b.declared) == 1 || b.declared == nil

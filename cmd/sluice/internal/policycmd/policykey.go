@@ -226,7 +226,8 @@ func policyWarnings(p *policy.Policy) (all []string) {
 		}
 	}
 	if p.NeedsNamedTiers() && p.KeyLookup() == nil {
-		all = append(all, "there are several tiers but no default_tier, so requests that name no tier get 400 unless their key is listed: "+
+		all = append(all, "there are several tiers but no default_tier, so requests that name no tier get 400 unless their key is listed, "+
+			"and sluice gateway rejects this policy: "+
 			"add the line default_tier: "+p.Tiers()[0].Name())
 	}
 	all = append(all, renewalWarnings(p)...)
