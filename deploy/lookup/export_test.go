@@ -121,8 +121,10 @@ func TestExportGuide(t *testing.T) {
 	}
 	wantExport()
 
-	r.write("organizations.jsonl", `{"id": "org_1", "tier": "gold"}`+"\n"+strings.Join(organizations, "\n"))
-	if out, err := r.command(export).CombinedOutput(); err == nil || !strings.Contains(string(out), "org_1: ") {
-		t.Errorf("with an invalid organization: %v, %s", err, out)
+	for line, want := range map[string]string{`{"id": "org_1", "tier": "gold"}`: "org_1: tier: ", `{"id": "org_1"}`: "org_1: the tier is not known"} {
+		r.write("organizations.jsonl", line+"\n"+strings.Join(organizations, "\n"))
+		if out, err := r.command(export).CombinedOutput(); err == nil || !strings.Contains(string(out), want) {
+			t.Errorf("with %s: %v, %s", line, err, out)
+		}
 	}
 }

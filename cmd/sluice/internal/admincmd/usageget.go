@@ -5,9 +5,11 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
+	"regexp"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc/codes"
@@ -89,7 +91,7 @@ func readOrganizations(r io.Reader) (all []*sluicev1.Organization, err error) {
 
 func parseOrganization(line []byte) (*sluicev1.Organization, error) {
 	if !json.Valid(line) {
-		line = nil // for the error that shows an example
+		return nil, errors.New(`must be a JSON object on one line, such as {"id": "org_17"}: jq -c converts other layouts`)
 	}
 	entry, err := lookup.DecodeOrganization(line)
 	if err != nil {
@@ -107,6 +109,9 @@ func parseOrganization(line []byte) (*sluicev1.Organization, error) {
 	return o, nil
 }
 
+// positionInBatch begins the error of an organization, and means nothing to the user of the command.
+var positionInBatch = regexp.MustCompile(`^/organizations/\d+: `)
+
 // printUsage writes a line for each organization, and returns an error if any could not be read.
 func printUsage(ctx context.Context, w io.Writer, nodes *cli.NodeConns, organizations []*sluicev1.Organization) error {
 	out, failed := bufio.NewWriter(w), 0
@@ -118,7 +123,8 @@ func printUsage(ctx context.Context, w io.Writer, nodes *cli.NodeConns, organiza
 			return err
 		}
 		for _, r := range results {
-			if r.GetError() != nil {
+			if e := r.GetError(); e != nil {
+				e.Message, e.Details = positionInBatch.ReplaceAllString(e.GetMessage(), ""), nil
 				failed++
 			}
 			writeJSONLine(out, r)

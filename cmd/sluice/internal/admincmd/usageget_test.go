@@ -19,7 +19,7 @@ func TestOrganizationsAreReadAsALookupWritesThem(t *testing.T) {
 	if err != nil || !proto.Equal(&sluicev1.UsageRequest{Organizations: got}, want) {
 		t.Errorf("got %v, %v, want %v", got, err, want)
 	}
-	for line, want := range map[string]string{"sk_live_secret": "line 2: must be a JSON object", `{"id": "a"`: "line 2: must be a JSON object", `{}`: "line 2: id"} {
+	for line, want := range map[string]string{"sk_live_secret": "line 2: must be a JSON object on one line", `{"id": "a"`: "line 2: must be a JSON object", `{}`: "line 2: id"} {
 		if _, err := readOrganizations(strings.NewReader("\n" + line)); err == nil || !strings.HasPrefix(err.Error(), want) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s: got %v, want %s", line, err, want)
 		}
