@@ -130,7 +130,12 @@ func TestTheNodesLearnOfAListedOrganizationsSuspension(t *testing.T) {
 		for range 5 {
 			r.request(t, "GET", "/", customer, nil).wantError(t, contract.Forbidden)
 		}
-		d, err := r.client.Check(t.Context(), client.CheckRequest{Key: "acme", Tier: policy.OrganizationTier})
+		worker, err := r.newClient()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer worker.Close()
+		d, err := worker.Check(t.Context(), client.CheckRequest{Key: "acme", Tier: policy.OrganizationTier})
 		if calls := r.calls.Load(); err != nil || d.Reason != client.KeySuspended || calls != 1 {
 			t.Errorf("after %d calls, the node says %+v, %v", calls, d, err)
 		}
