@@ -45,7 +45,7 @@ func calls(t *testing.T, page string) (commands [][]string) {
 			t.Fatal(err)
 		}
 	}
-	for _, name := range []string{"kubectl", "helm", "sudo", "sluice", "make", "go", "git", "ssh", "scp", "curl"} {
+	for _, name := range []string{"kubectl", "helm", "sudo", "sluice", "make", "go", "git", "ssh", "scp", "curl", "docker"} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(recorder), 0o700); err != nil {
 			t.Fatal(err)
 		}

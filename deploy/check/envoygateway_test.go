@@ -45,6 +45,7 @@ type gatewayChart struct {
 	Config struct {
 		EnvoyGateway struct {
 			RateLimit struct {
+				Timeout string `json:"timeout"`
 				Backend struct {
 					Type  string `json:"type"`
 					Redis struct {
