@@ -91,7 +91,7 @@ func (n *Node) rivals() []gossip.Namesake {
 	if !n.provisional.Load() {
 		return nil
 	}
-	return slices.DeleteFunc(n.gossip.Namesakes(), func(other gossip.Namesake) bool {
+	return slices.DeleteFunc(n.gossip.NamesakeProcesses(), func(other gossip.Namesake) bool {
 		if inherited := n.NameSource == NameInherited; inherited != other.Meta.InheritedName {
 			return !inherited
 		}

@@ -59,7 +59,7 @@ func (n *Node) namesake() string {
 		return "" // it is starting
 	}
 	if others := g.Namesakes(); len(others) > 0 {
-		return others[0].Addr.String()
+		return others[0].String()
 	}
 	return ""
 }

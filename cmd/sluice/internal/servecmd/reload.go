@@ -42,6 +42,9 @@ as the user of the node or gateway. It doesn't need the admin port or a token.`,
   docker exec sluice sluice reload`,
 		Args: cli.OnlyFlags,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if !cmd.Flags().Changed("pid") {
+				pid = 1 // the main process of a container
+			}
 			if pid < 1 {
 				return errNoPID
 			}
@@ -63,7 +66,7 @@ as the user of the node or gateway. It doesn't need the admin port or a token.`,
 			return err
 		},
 	}
-	cmd.Flags().IntVar(&pid, "pid", 1, "process `ID` of the node or gateway. The default is right in a container")
+	cmd.Flags().IntVar(&pid, "pid", 0, "process `ID` of the node or gateway (required, except in a container)")
 	return cmd
 }
 
