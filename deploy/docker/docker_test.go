@@ -77,7 +77,8 @@ func TestComposeKeepsAMonthlyCountWithANewImage(t *testing.T) {
 	m.run(compose + "down; " + loadNewImage + "; " + useImage)
 	upAndRequest(2)
 
-	m.run(step(t, install, "docker build") + useImage) // and without down
+	// Now without down, and with the builder that newer versions of Docker use by default.
+	m.run("export DOCKER_BUILDKIT=1; " + step(t, install, "docker build") + useImage)
 	upAndRequest(3)
 	m.await(compose + "exec -T node-1 sluice status --members 3")
 }

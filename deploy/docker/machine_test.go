@@ -60,7 +60,7 @@ func (m *machine) try(script string) (string, error) {
 	}
 	cmd := exec.CommandContext(m.t.Context(), "nsenter", "--target", fmt.Sprint(m.daemon.Process.Pid), "--net", "--mount",
 		"bash", "-euo", "pipefail", "-c", `cd "$0"; sudo() { "$@"; }; `+script, repository)
-	cmd.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "HOME=" + m.dir, "DOCKER_HOST=unix://" + m.dir + "/docker.sock", "DOCKER_BUILDKIT=1"}
+	cmd.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "HOME=" + m.dir, "DOCKER_HOST=unix://" + m.dir + "/docker.sock"}
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()

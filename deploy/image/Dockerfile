@@ -6,7 +6,8 @@
 #     --build-arg DATE="$(TZ=UTC git show -s --date=format-local:%Y-%m-%dT%H:%M:%SZ --format=%cd)" .
 ARG GO_VERSION=1.26.8
 
-FROM --platform=$BUILDPLATFORM golang:${GO_VERSION} AS build
+# Only BuildKit sets BUILDPLATFORM.
+FROM --platform=${BUILDPLATFORM:-linux} golang:${GO_VERSION} AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
