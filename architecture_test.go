@@ -143,9 +143,9 @@ func TestDependenciesPointOneWay(t *testing.T) {
 	}
 }
 
-// The image is built from the folders that its .dockerignore lets through.
+// The image is built from the folders that .dockerignore lets through.
 func TestImageHasEveryPackage(t *testing.T) {
-	ignore, err := os.ReadFile("deploy/image/Dockerfile.dockerignore")
+	ignore, err := os.ReadFile(".dockerignore")
 	if err != nil {
 		t.Fatal(err)
 	}
