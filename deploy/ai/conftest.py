@@ -45,7 +45,7 @@ def start_gateway(
     def start(more: str = "", upstream: str = fake.url, limiter: str = nodes.target, timeout: str = "5s") -> Gateway:
         more += f"timeout: {timeout}\n"
         started.append(Gateway(tmp_path_factory.mktemp("gateway"), upstream, limiter, more))
-        started[-1].wait_until_ready()
+        started[-1].wait_until_ready(has_node=limiter == nodes.target)
         return started[-1]
 
     yield start

@@ -59,11 +59,13 @@ class Gateway:
                 [*command, "--listen", listen, "--admin", self.admin], cwd=folder, stdout=log, stderr=log
             )
 
-    def wait_until_ready(self) -> None:
+    def wait_until_ready(self, has_node: bool) -> None:
+        """Without a node, a gateway never becomes ready, so this waits only until it responds."""
+
         def is_ready() -> bool:
             assert self.process.poll() is None, self.log.read_text()
             try:
-                return HTTP.get(f"http://{self.admin}/readyz").is_success
+                return HTTP.get(f"http://{self.admin}/{'readyz' if has_node else 'livez'}").is_success
             except httpx2.ConnectError:
                 return False
 
