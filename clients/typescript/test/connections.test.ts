@@ -67,6 +67,7 @@ async function loseGrant(t: TestContext): Promise<{ limiter: Sluice; other: Slui
     node.pipe(socket).pipe(node)
     node.on('error', () => {}) // it has ended
     node.on('close', () => socket.destroy())
+    socket.on('error', () => node.destroy()) // a client that closes with unread data resets the connection
     answers.push(node)
   }).listen(0, '127.0.0.1')
   t.after(() => proxy.close())
