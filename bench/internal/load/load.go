@@ -59,6 +59,7 @@ func (l Closed) Run(ctx context.Context, newCall func() Call) Result {
 // Open is an open loop.
 type Open struct {
 	Rate     float64       // calls a second
+	Poisson  bool          // calls are due at random times instead of at even intervals
 	Settle   time.Duration // calls that are due within this time from the start do not count
 	For      time.Duration // for how long calls are due after that
 	Deadline time.Duration // of each call, from when it is due; 0: it has none
@@ -75,14 +76,14 @@ const timerSlack = time.Millisecond
 // Run makes the load. It adds a worker, with a Call from newCall, whenever a call is due and all workers are busy. It begins
 // no call after ctx has ended, and returns when no call is under way.
 func (l Open) Run(ctx context.Context, newCall func() Call) Result {
+	times := l.schedule()
 	r := newRun(ctx, l.Deadline)
 	r.countFrom = r.start.Add(l.Settle)
 	refuser := &worker{run: r, call: func(context.Context) error { return ErrBound }}
 	idle := make(chan time.Time) // idle workers wait here for the time at which their next call was due
 	workers := 0
-	for i := 0; ctx.Err() == nil; i++ {
-		after := time.Duration(float64(i) * float64(time.Second) / l.Rate)
-		if after >= l.Settle+l.For {
+	for after := range times {
+		if ctx.Err() != nil {
 			break
 		}
 		time.Sleep(after - time.Since(r.start))
