@@ -44,6 +44,7 @@ type Config struct {
 //	call        Check, or CheckBatch for several keys
 //	stream      CheckStream
 //	client      the Go client's Check, or its CheckBatch
+//	client_run  the Go client's Acquire and Release, which count as one decision
 //	httplimit   the Go client's middleware, which gives each request an id
 //	lease       Acquire, Renew and Release, which count as one decision
 //	acquire     Acquire alone, of a lease that expires after a second
@@ -53,6 +54,7 @@ type Config struct {
 //	gubernator  Gubernator's GetRateLimits
 //	redis_rate  the library of that name, which runs a script in Redis
 //	semaphore   the three calls of lease, to a Semaphore in Redis
+//	redis_run   the two calls of client_run, to a Semaphore in Redis
 func Connect(c Config) (Way, error) {
 	switch c.Via {
 	case "http":
@@ -65,12 +67,17 @@ func Connect(c Config) (Way, error) {
 	case "redis_rate":
 		pool := newRedisPool(c)
 		return func(context.Context, int, string) Asker { return byRedisRate(pool) }, nil
-	case "semaphore":
+	case "semaphore", "redis_run":
 		pool := newRedisPool(c)
-		return func(_ context.Context, _ int, tier string) Asker { return bySemaphore(pool, tier) }, nil
+		return func(_ context.Context, _ int, tier string) Asker {
+			return bySemaphore(pool, tier, c.Via == "semaphore")
+		}, nil
 	case "client":
 		gateway, err := newClient(c)
 		return func(_ context.Context, _ int, tier string) Asker { return byClient(gateway, tier) }, err
+	case "client_run":
+		gateway, err := newClient(c)
+		return func(_ context.Context, _ int, tier string) Asker { return byClientRun(gateway, tier) }, err
 	case "httplimit":
 		gateway, err := newClient(c)
 		if err != nil {

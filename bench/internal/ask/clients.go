@@ -48,6 +48,17 @@ func byClient(c *client.Client, tier string) Asker {
 	}
 }
 
+// byClientRun returns an Asker that acquires a lease with the Go client, and releases it at once.
+func byClientRun(c *client.Client, tier string) Asker {
+	return func(ctx context.Context, keys []string) (int, error) {
+		grant, err := c.Acquire(ctx, client.AcquireRequest{Key: keys[0], Tier: tier, TTL: leaseTTL})
+		if err != nil || !grant.Granted {
+			return 1, err
+		}
+		return 0, grant.Lease.Release(ctx)
+	}
+}
+
 // byRedisRate returns an Asker for one key, by go-redis' redis_rate.
 func byRedisRate(pool *redis.Client) Asker {
 	limiter := redis_rate.NewLimiter(pool)

@@ -60,8 +60,9 @@ func (s Semaphore) Release(ctx context.Context, key, run string) error {
 	return s.Redis.ZRem(ctx, key, run).Err()
 }
 
-// bySemaphore returns an Asker that makes the three calls of byLease to a Semaphore.
-func bySemaphore(pool *redis.Client, tier string) Asker {
+// bySemaphore returns an Asker that acquires and releases a lease of a Semaphore. With renew, it
+// also renews the lease in between, as byLease does.
+func bySemaphore(pool *redis.Client, tier string, renew bool) Asker {
 	s := Semaphore{Redis: pool, Limit: Concurrent, TTL: leaseTTL}
 	if tier == "free" {
 		s.Limit = ConcurrentFree
@@ -70,6 +71,9 @@ func bySemaphore(pool *redis.Client, tier string) Asker {
 		key, run := keys[0], newRunID()
 		if granted, err := s.Acquire(ctx, key, run); err != nil || !granted {
 			return 1, err
+		}
+		if !renew {
+			return 0, s.Release(ctx, key, run)
 		}
 		renewed, err := s.Renew(ctx, key, run)
 		if err != nil {

@@ -2,6 +2,7 @@ package ask_test
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -86,5 +87,22 @@ func TestSemaphoreAskerUsesTheLimitOfItsTier(t *testing.T) {
 	}
 	if held, err := s.Redis.ZCard(ctx, "key").Result(); err != nil || held != ask.ConcurrentFree {
 		t.Errorf("the key has %d leases (%v), want %d", held, err, ask.ConcurrentFree)
+	}
+}
+
+func TestRedisRunReleasesWithoutRenewing(t *testing.T) {
+	s, ctx := startSemaphore(t, ask.Concurrent), t.Context()
+	way, err := ask.Connect(ask.Config{Via: "redis_run", Addrs: []string{s.Redis.Options().Addr}, Workers: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for run := range ask.ConcurrentFree + 1 {
+		if denied, err := way(ctx, 0, "free")(ctx, []string{"key"}); err != nil || denied != 0 {
+			t.Fatalf("run %d: %d denied (%v), want a free slot", run, denied, err)
+		}
+	}
+	// Only a renewal calls ZSCORE.
+	if commands, err := s.Redis.Info(ctx, "commandstats").Result(); err != nil || strings.Contains(commands, "zscore") {
+		t.Errorf("want no renewal, got the commands %s (%v)", commands, err)
 	}
 }
