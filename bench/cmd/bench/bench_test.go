@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -37,6 +39,7 @@ contenders:
   - {name: httplimit, via: httplimit}
   - {name: lease, via: lease}
   - {name: acquire, via: acquire}
+  - {name: run, via: client_run, open: {rate: 200, poisson: true}}
   - {name: ratelimit, via: ratelimit}
   - {name: ext_authz, via: ext_authz}
   - {name: gateway, target: gateway, via: http}
@@ -47,6 +50,7 @@ contenders:
   - {name: abusive, abusive: 1, open: {rate: 20_000}}
   - {name: absent, target: gubernator}
   - {name: idle, via: none}
+  - {name: connected, via: client, idle: true}
   - {name: table, target: table, keys: 100_000, hits: 4, over: 40s, windows: [{limit: 4, per: 1m}]}
 `))
 	if err != nil {
@@ -61,8 +65,8 @@ contenders:
 	if err != nil {
 		t.Fatalf("%v\n%s", err, &progress)
 	}
-	for _, c := range s.Contenders[:15] {
-		if got := out.samples[c.Name][0]; got["failed"] > 0 || got["denied"] > 0 || got["cpu"] <= 0 || got["client"] <= 0 || got["rate"] <= 0 {
+	for _, c := range s.Contenders[:16] {
+		if got := out.samples[c.Name][0]; got["failed"] > 0 || got["denied"] > 0 || got["cpu"] <= 0 || got["client"] <= 0 || got["rate"] <= 0 || got["millicores"] <= 0 {
 			t.Errorf("%s: %v", c.Name, got)
 		}
 	}
@@ -72,11 +76,44 @@ contenders:
 	if len(out.samples["absent"]) > 0 || !strings.Contains(out.notes["absent"], "left out") {
 		t.Errorf("a limiter that is not installed has %v and the note %q", out.samples["absent"], out.notes["absent"])
 	}
-	if _, ok := out.samples["idle"][0]["idle"]; !ok {
-		t.Errorf("a node without load: %v", out.samples["idle"])
+	for _, name := range []string{"idle", "connected"} {
+		if got := slices.Sorted(maps.Keys(out.samples[name][0])); !slices.Equal(got, []string{"idle", "millicores"}) {
+			t.Errorf("%s has the measures %q, want only its CPU use", name, got)
+		}
 	}
 	if got := out.samples["table"][0]["resident"]; got < 64 {
 		t.Errorf("a key takes %v bytes, less than its record", got)
+	}
+}
+
+func TestAloneRestartsContendersForEachTurn(t *testing.T) {
+	s, err := scenario.Parse("x", []byte(`
+pairs: 3
+for: 1ms
+warm_up: 1ms
+alone: true
+all: {target: echo, via: none}
+contenders: [{name: a}, {name: b}]
+`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	b := &bench{dir: t.TempDir(), progress: new(bytes.Buffer)}
+	out, err := b.measure(t.Context(), s)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range s.Contenders {
+		starts, _ := filepath.Glob(filepath.Join(b.dir, c.Name+"-*")) // each start makes a directory
+		if turns := len(out.samples[c.Name]); turns != 3 || len(starts) != 3 {
+			t.Errorf("%s had %d turns and %d starts, want 3 of each", c.Name, turns, len(starts))
+		}
+	}
+}
+
+func TestMillicores(t *testing.T) {
+	if got := millicores(500*time.Millisecond, 2*time.Second); got != 250 {
+		t.Errorf("a quarter of a core is %v millicores, want 250", got)
 	}
 }
 

@@ -67,6 +67,8 @@ func (c *contestant) close() error {
 }
 
 // warmUp runs a closed loop for period, and returns the contestant's capacity in calls a second; 0 if it has no load.
+// A Poisson load warms up at its own rate instead, because a saturated server would still be
+// cleaning up during the light load that follows.
 func (c *contestant) warmUp(ctx context.Context, period time.Duration) (float64, error) {
 	if c.target == nil {
 		return 0, nil
@@ -77,7 +79,11 @@ func (c *contestant) warmUp(ctx context.Context, period time.Duration) (float64,
 			return 0, err
 		}
 	}
-	r, err := c.load(ctx, order{For: period})
+	o := order{For: period}
+	if c.Open.Poisson {
+		o.Rate = c.Open.Rate
+	}
+	r, err := c.load(ctx, o)
 	if err == nil && c.generator != nil && r.Calls == 0 {
 		err = errors.New("no call succeeded: " + r.Error)
 	}
@@ -129,22 +135,25 @@ func (c *contestant) sample(ctx context.Context, period time.Duration, capacity 
 		s, err := c.sampleTable(ctx)
 		return s, "", err
 	}
+	if c.generator == nil || c.Idle {
+		s, err := c.sampleIdle(ctx, period)
+		return s, "", err
+	}
 	o := order{For: period, Rate: cmp.Or(c.Open.Rate, c.Open.Times*capacity)}
 	if c.Open.Bound > 0 {
 		o.Bound = int(capacity*c.Open.Bound.Seconds()) + 1
 	}
 	before, err1 := c.target.Counts(ctx)
 	cpuBefore, err2 := c.target.CPU()
+	start := time.Now()
 	r, err3 := c.load(ctx, o)
+	elapsed := time.Since(start)
 	cpuAfter, err4 := c.target.CPU()
 	after, err5 := c.target.Counts(ctx)
 	if err := errors.Join(err1, err2, err3, err4, err5); err != nil {
 		return nil, "", err
 	}
 	cpu := cpuAfter - cpuBefore
-	if c.generator == nil {
-		return sample{"idle": 100 * cpu.Seconds() / period.Seconds() / float64(c.Nodes)}, "", nil
-	}
 
 	s = r.Measures
 	decisions := float64(r.Calls * c.Batch)
@@ -157,6 +166,7 @@ func (c *contestant) sample(ctx context.Context, period time.Duration, capacity 
 	asked := float64((r.Calls + r.Failed) * c.Batch)
 	s["rate"] = decisions / r.Elapsed.Seconds()
 	s["cpu"], s["client"] = micros(cpu)/asked, micros(r.CPU)/asked
+	s["millicores"] = millicores(cpu, elapsed)
 	s["denied"] = 100 * float64(r.Denied) / decisions
 	if c.Target == "sluice" {
 		s["gc"] = (after.Collector - before.Collector).Seconds() / cpu.Seconds()
@@ -167,6 +177,16 @@ func (c *contestant) sample(ctx context.Context, period time.Duration, capacity 
 		s["reached"] = (float64(after.Decisions-before.Decisions) - allowed) / abusiveKeys / r.Elapsed.Seconds()
 	}
 	return s, r.Error, nil
+}
+
+// sampleIdle returns the target's CPU use during a period without calls.
+func (c *contestant) sampleIdle(ctx context.Context, period time.Duration) (sample, error) {
+	before, err1 := c.target.CPU()
+	start := time.Now()
+	err2 := sleep(ctx, period)
+	after, err3 := c.target.CPU()
+	total := millicores(after-before, time.Since(start))
+	return sample{"millicores": total, "idle": total / 10 / float64(c.Nodes)}, errors.Join(err1, err2, err3)
 }
 
 // sampleTable fills a table in a new process, and returns its measures.
@@ -191,3 +211,5 @@ func sleep(ctx context.Context, d time.Duration) error {
 }
 
 func micros(d time.Duration) float64 { return d.Seconds() * 1e6 }
+
+func millicores(cpu, elapsed time.Duration) float64 { return 1000 * cpu.Seconds() / elapsed.Seconds() }

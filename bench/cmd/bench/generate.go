@@ -165,7 +165,7 @@ func (g *generator) run(o order) loadResult {
 	}
 	cpuBefore, _ := process.CPU(os.Getpid()) // bench has read that of the target, so this system has such clocks
 	if o.Rate > 0 {
-		r = load.Open{Rate: o.Rate, Settle: g.Open.Settle, For: o.For, Deadline: deadline, Bound: o.Bound}.Run(turn, newCall)
+		r = load.Open{Rate: o.Rate, Poisson: g.Open.Poisson, Settle: g.Open.Settle, For: o.For, Deadline: deadline, Bound: o.Bound}.Run(turn, newCall)
 	} else {
 		r = load.Closed{Workers: g.Workers, For: o.For, Deadline: deadline}.Run(turn, newCall)
 	}

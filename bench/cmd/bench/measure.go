@@ -29,6 +29,9 @@ type sample map[string]float64
 // machine two equal programs can differ by a quarter, by which of them came to its memory first.
 func (b *bench) measure(ctx context.Context, s scenario.Scenario) (*outcome, error) {
 	out := &outcome{Scenario: s, samples: map[string][]sample{}, notes: map[string]string{}}
+	if s.Alone {
+		return out, b.turnsAlone(ctx, out)
+	}
 	order := slices.Clone(s.Contenders)
 	half := (s.Pairs + 1) / 2
 	if err := b.turns(ctx, out, order, 0, half); err != nil || half == s.Pairs {
@@ -36,6 +39,21 @@ func (b *bench) measure(ctx context.Context, s scenario.Scenario) (*outcome, err
 	}
 	slices.Reverse(order)
 	return out, b.turns(ctx, out, order, half, s.Pairs)
+}
+
+// turnsAlone adds all turns to out, and runs only one contender at a time. It is for clusters so
+// large that they would compete for the CPU even while idle.
+func (b *bench) turnsAlone(ctx context.Context, out *outcome) error {
+	order := slices.Clone(out.Contenders)
+	for turn := range out.Pairs {
+		for contender := range slices.Chunk(order, 1) {
+			if err := b.turns(ctx, out, contender, turn, turn+1); err != nil {
+				return err
+			}
+		}
+		slices.Reverse(order)
+	}
+	return nil
 }
 
 // turns starts and warms up the contenders in this order, adds the turns with the numbers from to to-1 to out, and ends them.
@@ -64,6 +82,9 @@ func (b *bench) turns(ctx context.Context, out *outcome, order []scenario.Conten
 		if capacity[c.Name], err = c.warmUp(ctx, out.WarmUp); err != nil {
 			return fmt.Errorf("%s: warming up: %w", c.Name, err)
 		}
+	}
+	if err := sleep(ctx, out.Rest); err != nil {
+		return err
 	}
 	for turn := from; turn < to; turn++ {
 		for _, c := range running {

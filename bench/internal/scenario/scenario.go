@@ -27,6 +27,8 @@ type Scenario struct {
 	Pairs  int           `yaml:"pairs"`   // turns of each contender
 	For    time.Duration `yaml:"for"`     // length of one turn
 	WarmUp time.Duration `yaml:"warm_up"` // load before a process has its first turn
+	Rest   time.Duration `yaml:"rest"`    // pause after the warm-up, in which a new cluster settles
+	Alone  bool          `yaml:"alone"`   // only one contender runs at a time, and is restarted for each turn
 
 	All        Contender   `yaml:"all"` // the values of fields that a contender leaves out
 	Contenders []Contender `yaml:"contenders"`
@@ -59,6 +61,7 @@ type Contender struct {
 	Deadline      time.Duration `yaml:"deadline"`       // of each call
 	ClientTimeout bool          `yaml:"client_timeout"` // the Go client's timeout ends a call, and not a context of its own
 	Abusive       float64       `yaml:"abusive"`        // share of the calls that are for a few keys with a low limit
+	Idle          bool          `yaml:"idle"`           // the client stays connected after the warm-up, but makes no calls
 	Open          Open          `yaml:"open"`
 
 	// The target Table has Hits hits for each key, spread evenly over the time Over, in a tier with these Windows.
@@ -71,6 +74,7 @@ type Contender struct {
 // warms it up.
 type Open struct {
 	Rate      float64       `yaml:"rate"`      // calls a second
+	Poisson   bool          `yaml:"poisson"`   // calls come at random times, and the warm-up runs at Rate too
 	Times     float64       `yaml:"times"`     // calls a second, as a multiple of the capacity of Of
 	Of        string        `yaml:"of"`        // a contender; "": this one
 	Bound     time.Duration `yaml:"bound"`     // at most as many calls are under way as the capacity answers in this time; 0: any number
@@ -100,8 +104,9 @@ type Measure struct{ Name, Title string }
 // Measures are all measures, in the order of the report.
 var Measures = []Measure{
 	{"rate", "decisions/s"},
-	{"cpu", "server µs"},    // processor time of the target's processes for a decision
-	{"client", "client µs"}, // the same of the load generator
+	{"cpu", "server µs"},                // processor time of the target's processes for a decision
+	{"client", "client µs"},             // the same of the load generator
+	{"millicores", "server millicores"}, // CPU use of all the target's processes, in thousandths of a core
 	{"p50", "p50 ms"},
 	{"p99", "p99 ms"},
 	{"p999", "p99.9 ms"},
@@ -191,6 +196,12 @@ func (s *Scenario) check() error {
 		}
 		if c.Lookup != ask.NoLookup && c.Lookup != ask.KeyOnly && !c.Lookup.HasOrganization() {
 			return fmt.Errorf("contender %q: lookup must be key, organization or both, not %q", c.Name, c.Lookup)
+		}
+		if c.Open.Poisson && (c.Open.Rate <= 0 || c.Open.Bound > 0) {
+			return fmt.Errorf("contender %q: open.poisson needs open.rate, and can't be combined with open.bound", c.Name)
+		}
+		if s.Alone && c.Open.Of != "" {
+			return fmt.Errorf("contender %q: open.of can't be combined with alone", c.Name)
 		}
 		if !known[c.Open.Of] {
 			return fmt.Errorf("contender %q: open.of must name this contender or one above it, not %q", c.Name, c.Open.Of)

@@ -56,6 +56,20 @@ func TestAgainstBeforeComparesBuildsOfSluiceAlone(t *testing.T) {
 	}
 }
 
+func TestEverydayScenariosCompareCPUUseWithBefore(t *testing.T) {
+	all, err := Read("../../scenarios", func(name string) bool { return strings.HasPrefix(name, "everyday") })
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, s := range all {
+		got := s.AgainstBefore(false)
+		isRatio := func(f Figure) bool { return f.Measure == "millicores" && f.To == "sluice-before" }
+		if !slices.ContainsFunc(got.Figures, isRatio) || got.Rest == 0 || got.Alone != s.Alone {
+			t.Errorf("%s: %+v", s.Name, got)
+		}
+	}
+}
+
 func TestAgainstBeforeSkipsOrganizationOnlyKeys(t *testing.T) {
 	s, err := Parse("x", []byte("contenders: [{name: a, lookup: key}, {name: b, lookup: organization}, {name: c, lookup: both}]"))
 	if err != nil {
@@ -73,15 +87,18 @@ func TestAgainstBeforeSkipsOrganizationOnlyKeys(t *testing.T) {
 func TestParseRefuses(t *testing.T) {
 	const good = "contenders:\n  - {name: a}\n"
 	for bad, want := range map[string]string{
-		"contenders: []":                                 "contenders",
-		good + "all: {worker: 1}":                        "worker",
-		good + "  - {name: b, worker: 1}":                "worker",
-		good + "  - {name: a}":                           "name of its own",
-		good + "all: {keys: 0}":                          "above 0",
-		good + "all: {lookup: team}":                     `"team"`,
-		good + "all: {open: {of: c}}":                    `"c"`,
-		good + "figures: [{measure: speed}]":             "speed",
-		good + "figures: [{measure: cpu, of: a, to: c}]": "must name contenders",
+		"contenders: []":                                          "contenders",
+		good + "all: {worker: 1}":                                 "worker",
+		good + "  - {name: b, worker: 1}":                         "worker",
+		good + "  - {name: a}":                                    "name of its own",
+		good + "all: {keys: 0}":                                   "above 0",
+		good + "all: {lookup: team}":                              `"team"`,
+		good + "all: {open: {of: c}}":                             `"c"`,
+		good + "all: {open: {poisson: true}}":                     "open.rate",
+		good + "all: {open: {poisson: true, rate: 1, bound: 1s}}": "open.bound",
+		good + "alone: true\nall: {open: {of: a}}":                "alone",
+		good + "figures: [{measure: speed}]":                      "speed",
+		good + "figures: [{measure: cpu, of: a, to: c}]":          "must name contenders",
 	} {
 		if _, err := Parse("x", []byte(bad)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: error %v, want one about %s", bad, err, want)
