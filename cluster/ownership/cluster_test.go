@@ -34,6 +34,9 @@ type cluster struct {
 	noReplication bool                                   // replication batches are lost
 	delay         func(f *ownership.Frame) time.Duration // how long a frame takes; nil: no time
 	scheduled     []event
+
+	beforeEvent func(*ownership.Machine)                      // comes before each tick and frame; may be nil
+	onMessage   func(from, to string, msg *ownership.Message) // may be nil
 }
 
 // An event happens once the cluster's time has come to at.
@@ -157,12 +160,19 @@ func (c *cluster) run(d time.Duration) {
 		c.runScheduled()
 		for _, name := range c.names() {
 			if int64(c.now)%int64(ownership.TickInterval) == 0 {
-				c.up[name].Tick(c.now)
+				c.prepare(c.up[name]).Tick(c.now)
 			}
 			c.up[name].ContinueMerges(c.now)
 		}
 		c.deliver()
 	}
+}
+
+func (c *cluster) prepare(m *ownership.Machine) *ownership.Machine {
+	if c.beforeEvent != nil {
+		c.beforeEvent(m)
+	}
+	return m
 }
 
 // schedule has something happen after a while, during run.
@@ -190,7 +200,9 @@ func (c *cluster) deliver() {
 		for _, from := range c.names() {
 			c.up[from].TakeChangedRoutes(func(limiter.PartitionID) {})
 			c.up[from].TakeMessages(func(to string, msg *ownership.Message) {
-				sent = true
+				if sent = true; c.onMessage != nil {
+					c.onMessage(from, to, msg)
+				}
 				if c.up[to] != nil && c.side[to] == c.side[from] && to != c.deaf {
 					c.carry(from, to, msg)
 				}
@@ -208,9 +220,9 @@ func (c *cluster) carry(from, to string, msg *ownership.Message) {
 			delay = c.delay(f)
 		}
 		if delay > 0 {
-			c.schedule(delay, func() { o.Receive(c.now, from, 1, f) })
+			c.schedule(delay, func() { c.prepare(o).Receive(c.now, from, 1, f) })
 		} else {
-			o.Receive(c.now, from, 1, f)
+			c.prepare(o).Receive(c.now, from, 1, f)
 		}
 	}
 	if msg.Replication != nil && !c.noReplication {

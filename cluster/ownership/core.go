@@ -12,10 +12,12 @@ import (
 // happened, and ends with evaluateQueued, which does what follows.
 type core struct {
 	Config
-	hooks         hooks
-	alwaysRecords bool // the Store records a holder's changes also while there is no copy
-	peers         map[string]*peer
-	parts         []partition // by PartitionID
+	hooks          hooks
+	alwaysRecords  bool // the Store records a holder's changes also while there is no copy
+	peers          map[string]*peer
+	parts          []partition     // by PartitionID
+	steady         []steadyState   // likewise
+	allSteadyUntil limiter.Instant // every partition is steady at least until then
 
 	view           *ring.View      // nil until the node has joined: till then it only answers others
 	pendingView    *ring.View      // a newer view that waits after a pause; or nil
@@ -32,7 +34,7 @@ type core struct {
 
 	// What evaluateQueued looks at next.
 	queue         []*partition // these changed
-	evaluateAll   bool         // something changed that may concern any partition
+	evaluateAll   bool         // all partitions that aren't steady: it is time, or any of them may be concerned
 	capacityFreed bool         // a transfer has ended: another one may start
 	handoffs      int          // how many partitions are being handed over, by the last count
 	heartbeatDue  bool         // other nodes should learn at once what changed
@@ -51,13 +53,15 @@ func (m *core) Tick(now limiter.Instant) {
 		m.applyView()
 	}
 	m.evaluateAll = true
-	if now.Sub(m.lastHeartbeat) >= HeartbeatInterval {
+	isHeartbeat := now.Sub(m.lastHeartbeat) >= HeartbeatInterval
+	if isHeartbeat {
 		m.forgetPeers()
 		m.lastHeartbeat, m.heartbeatDue = now, true
-		for i := range m.parts {
-			m.parts[i].pledgesDue = true
+		for pt := range m.unsteady {
+			pt.pledgesDue = true
 		}
 	}
+	m.tickSteady(isHeartbeat)
 	for _, p := range m.peers {
 		m.sendAcksNow(p)
 	}
@@ -73,6 +77,7 @@ func (m *core) SetView(now limiter.Instant, v *ring.View) {
 		m.pendingSince = m.now
 	}
 	m.pendingView = v
+	m.disturbAll()
 	if now >= m.viewsHeldUntil || differsOnlyInRoles(m.view, v) {
 		m.applyView()
 	} else {
@@ -100,7 +105,8 @@ func differsOnlyInAside(last, next *ring.View) bool {
 // anew. m.pendingView must not be nil, and is nil afterwards. The caller must then call evaluateQueued.
 func (m *core) applyView() {
 	last, v := m.view, m.pendingView
-	m.view, m.pendingView, m.evaluateAll = v, nil, true
+	m.view, m.pendingView = v, nil
+	m.enqueueAll()
 	for _, p := range m.peers {
 		if p.inView {
 			p.inView, p.leftView = false, m.now
@@ -133,7 +139,8 @@ func (m *core) applyView() {
 func (m *core) ProcessEnded(now limiter.Instant, name string, boot uint64) {
 	m.advanceClock(now)
 	if p := m.peers[name]; p != nil && p.boot == boot {
-		p.ended, m.evaluateAll = true, true
+		p.ended = true
+		m.enqueueAll()
 	}
 	m.evaluateQueued()
 }
@@ -152,12 +159,16 @@ func (m *core) advanceClock(now limiter.Instant) {
 	if m.now.Sub(m.lastTick) > maxTickGap {
 		m.handlePause()
 	}
+	if !m.hooks.allowsAnySteady() {
+		m.disturbAll()
+	}
 }
 
 // handlePause withdraws all permits and rounds, as others may have taken over. Holdings stay, but need new pledges. Other nodes
 // count as heard just now: what they sent meanwhile may still arrive. New views wait for 2 s.
 func (m *core) handlePause() {
 	m.lastTick, m.lastWake = m.now, m.now
+	m.disturbAll()
 	m.viewsHeldUntil, m.notAloneBefore = m.now.Add(viewDelay), m.now.Add(PledgeDuration)
 	for _, p := range m.peers {
 		if p.lastHeard > 0 && !p.ended {
@@ -183,10 +194,17 @@ func (m *core) handlePause() {
 
 // enqueue has the partition evaluated before the present event ends; after a Replicate, at the next other event.
 func (m *core) enqueue(pt *partition) {
+	m.disturb(pt)
 	if !pt.queued {
 		pt.queued = true
 		m.queue = append(m.queue, pt)
 	}
+}
+
+// enqueueAll is enqueue for every partition.
+func (m *core) enqueueAll() {
+	m.disturbAll()
+	m.evaluateAll = true
 }
 
 // evaluateQueued evaluates each partition that an event may concern, until nothing changes any more. Then it sends a heartbeat if
@@ -195,7 +213,6 @@ func (m *core) evaluateQueued() {
 	if m.view == nil {
 		return
 	}
-	needsSnapshot := func(c *copyProgress) bool { return c.state == copyNeedsSnapshot }
 	for m.evaluateAll || m.capacityFreed || len(m.queue) > 0 {
 		m.countHandoffs()
 		queue := m.queue
@@ -206,11 +223,11 @@ func (m *core) evaluateQueued() {
 		}
 		all, freed := m.evaluateAll, m.capacityFreed
 		m.evaluateAll, m.capacityFreed = false, false
-		for i := 0; (all || freed) && i < len(m.parts); i++ {
-			pt := &m.parts[i]
-			if all || pt.holding != nil && (!pt.owned || slices.ContainsFunc(pt.holding.copies, needsSnapshot)) {
-				m.evaluate(pt)
-			}
+		switch {
+		case all:
+			m.evaluateUnsteady()
+		case freed:
+			m.evaluateTransfers()
 		}
 		m.hooks.evaluated()
 	}
@@ -220,7 +237,32 @@ func (m *core) evaluateQueued() {
 	}
 }
 
-// evaluate does what is due for pt, by this node's role, which may change. Only evaluateQueued calls it: others call enqueue.
+// evaluateUnsteady evaluates the partitions that are not steady, and notes which of them are steady afterwards.
+func (m *core) evaluateUnsteady() {
+	if m.now < m.allSteadyUntil {
+		return
+	}
+	maySteady := m.hooks.allowsAnySteady()
+	for pt := range m.unsteady {
+		m.evaluate(pt)
+		if maySteady {
+			m.steady[pt.id] = m.steadyStateOf(pt)
+		}
+	}
+	m.allSteadyUntil = m.firstSteadyEnd()
+}
+
+// evaluateTransfers evaluates the partitions that wait for their turn to be handed over, or to send a snapshot.
+func (m *core) evaluateTransfers() {
+	needsSnapshot := func(c *copyProgress) bool { return c.state == copyNeedsSnapshot }
+	for pt := range m.unsteady {
+		if pt.holding != nil && (!pt.owned || slices.ContainsFunc(pt.holding.copies, needsSnapshot)) {
+			m.evaluate(pt)
+		}
+	}
+}
+
+// evaluate does what is due for pt, by this node's role, which may change. It is only for evaluateQueued: others call enqueue.
 func (m *core) evaluate(pt *partition) {
 	switch {
 	case pt.round != nil:

@@ -81,8 +81,7 @@ func (m *core) hasRoomForHandoff() bool {
 // countHandoffs sets m.handoffs: how many partitions are frozen, or have an unconfirmed commit younger than maxFreeze.
 func (m *core) countHandoffs() {
 	m.handoffs = 0
-	for i := range m.parts {
-		pt := &m.parts[i]
+	for pt := range m.unsteady {
 		if pt.holding != nil && pt.holding.handoff != nil || pt.commit != nil && !pt.commit.confirmed && m.now.Sub(pt.commit.firstSent) < maxFreeze {
 			m.handoffs++
 		}

@@ -1,11 +1,21 @@
 package ownership
 
+import "github.com/overten/sluice/limiter"
+
 // sendHeartbeats tells every known node which partitions this one holds. m.view must not be nil.
 func (m *core) sendHeartbeats() {
+	if len(m.peers) == 0 {
+		return
+	}
 	h := &Heartbeat{View: m.view.ID(), JustStarted: m.justStarted(), Draining: m.isDraining(m.Name)}
 	h.Held = make([]HeldPartition, 0, m.outbox.lastHeld)
 	for i := range m.parts {
-		if pt := &m.parts[i]; pt.holding != nil {
+		switch s, pt := &m.steady[i], &m.parts[i]; {
+		case m.now < s.until:
+			if s.holding != nil {
+				h.Held = append(h.Held, HeldPartition{Partition: limiter.PartitionID(i), Number: s.number, Permitted: true})
+			}
+		case pt.holding != nil:
 			h.Held = append(h.Held, HeldPartition{Partition: pt.id, Number: pt.gen.Number, Permitted: pt.holding.permittedUntil > m.now})
 		}
 	}
@@ -15,7 +25,7 @@ func (m *core) sendHeartbeats() {
 // handleHeartbeat keeps a copy of h. A partition that p no longer lists has no known holder. This node may yield a listed one.
 func (m *core) handleHeartbeat(p *peer, h *Heartbeat) {
 	if p.heartbeat.JustStarted && !h.JustStarted {
-		m.evaluateAll = true
+		m.enqueueAll()
 	}
 	switch {
 	case m.view != nil && h.View == m.view.ID():
@@ -31,6 +41,7 @@ func (m *core) handleHeartbeat(p *peer, h *Heartbeat) {
 		listed := len(rest) > 0 && rest[0].Partition == old.Partition
 		if id := int(old.Partition); !listed && id < len(m.parts) && m.parts[id].holder.name == p.name {
 			m.parts[id].holder.name = ""
+			m.disturb(&m.parts[id])
 			m.markRouteChanged(&m.parts[id])
 		}
 	}
@@ -38,7 +49,7 @@ func (m *core) handleHeartbeat(p *peer, h *Heartbeat) {
 	own = append(own, h.Held...)
 	p.heartbeat = *h
 	p.heartbeat.Held = own
-	each(m, p, h.Held, func(pt *partition, p *peer, held *HeldPartition) {
+	eachNew(m, p, h.Held, m.repeatHeld, func(pt *partition, p *peer, held *HeldPartition) {
 		m.learnHolder(pt, p, Generation{held.Number, p.name, p.boot}, held.Permitted)
 	})
 }

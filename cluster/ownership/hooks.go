@@ -34,6 +34,12 @@ type hooks interface {
 	allowsHandoff(pt *partition, to string, usual bool) bool
 	// allowsSnapshot to replace what this node has: yes. No while the holder lacks counts that this node has from a disk.
 	allowsSnapshot(pt *partition, s *Snapshot, state *limiter.Decoded) bool
+	// allowsSteady: yes. No while the partition has a merge, an offer, a fork or a state on disk, or may get no permit.
+	allowsSteady(pt *partition) bool
+	// allowsAnySteady: yes. No while the node has stopped or sees too few members.
+	allowsAnySteady() bool
+	// isOldNews, in a HeldPartition or PledgeRequest for a steady partition: yes. No if the age of its history has to be recorded.
+	isOldNews(msg any) bool
 	// nextHolder: "", which means the owner. A minority names a node that sees enough members.
 	nextHolder(pt *partition) string
 	// keepsState, though a later generation is known: no. Yes if this node's state has the longer history.

@@ -2,17 +2,35 @@ package ownership
 
 import "github.com/overten/sluice/limiter"
 
+// A partitionMessage points to a message that is about one partition.
+type partitionMessage[M any] interface {
+	*M
+	partition() limiter.PartitionID
+}
+
 // each calls handle for each message of p that is about a partition that exists, and that the hooks let pass. A node with a
 // different configuration may name other partitions. handle gets a pointer into messages. The hooks may change the partition
 // before it runs.
-func each[M any, P interface {
-	*M
-	partition() limiter.PartitionID
-}](m *core, p *peer, messages []M, handle func(*partition, *peer, P)) {
+func each[M any, P partitionMessage[M]](m *core, p *peer, messages []M, handle func(*partition, *peer, P)) {
 	for i := range messages {
 		msg := P(&messages[i])
-		if id := int(msg.partition()); id < len(m.parts) && m.hooks.receiving(p, msg) {
+		id := int(msg.partition())
+		if id >= len(m.parts) {
+			continue
+		}
+		m.disturb(&m.parts[id])
+		if m.hooks.receiving(p, msg) {
 			handle(&m.parts[id], p, msg)
+		}
+	}
+}
+
+// eachNew is each for the messages that a steady partition gets again and again. It leaves out those that
+// repeat has handled.
+func eachNew[M any, P partitionMessage[M]](m *core, p *peer, messages []M, repeat func(*peer, P) bool, handle func(*partition, *peer, P)) {
+	for i := range messages {
+		if !repeat(p, &messages[i]) {
+			each(m, p, messages[i:i+1], handle)
 		}
 	}
 }

@@ -3,14 +3,18 @@ package ownership
 import (
 	"errors"
 	"fmt"
+	"reflect"
+
+	"github.com/overten/sluice/limiter"
 )
 
 // CheckInvariants returns an error if what this node knows of a partition contradicts itself or the
-// partition's role, and nil otherwise. It changes nothing. The simulation calls it after every event.
+// partition's role, or if a tick has skipped a partition that had something to do. Otherwise it changes
+// nothing, and returns nil. The simulation calls it after every event.
 func (m *Machine) CheckInvariants() error {
 	for i := range m.parts {
 		pt := &m.parts[i]
-		if err := m.checkRole(pt); err != nil {
+		if err := errors.Join(m.checkRole(pt), m.checkSteady(pt)); err != nil {
 			return fmt.Errorf("partition %d, %v: %w", i, pt.role(), err)
 		}
 	}
@@ -63,4 +67,72 @@ func (m *Machine) checkHolding(pt *partition) error {
 		}
 	}
 	return nil
+}
+
+// checkSteady returns an error if pt counts as steady, and isn't. After a tick it also evaluates pt, as if
+// pledges were due. That must send the same messages as the shortcut does, and change nothing.
+func (m *Machine) checkSteady(pt *partition) error {
+	if !m.isSteady(pt.id) {
+		if m.now < m.allSteadyUntil {
+			return errors.New("all partitions count as steady, but this one doesn't")
+		}
+		return nil
+	}
+	s, want := m.steady[pt.id], m.steadyStateOf(pt)
+	if want.until = min(want.until, s.until); s != want {
+		return fmt.Errorf("it counts as steady with %+v, but has %+v", s, want)
+	}
+	if m.now != m.lastTick {
+		return nil
+	}
+	shortcut := m.effectOf(pt, func() {
+		if s.holding != nil {
+			m.renewSteady(pt.id, &s)
+		}
+	})
+	general := m.effectOf(pt, func() {
+		pt.pledgesDue = pt.pledgesDue || s.holding != nil
+		m.evaluate(pt)
+	})
+	if !general.equal(&shortcut) {
+		return fmt.Errorf("a tick has skipped it, but it had something to do: %+v instead of %+v", general, shortcut)
+	}
+	return nil
+}
+
+// An effect is what a partition is like after a step, and what the step has sent.
+type effect struct {
+	partition partition
+	holding   holding
+	copies    []copyProgress
+	messages  map[string]*Message
+}
+
+func (e *effect) equal(other *effect) bool {
+	if e.partition != other.partition || len(e.messages) != len(other.messages) {
+		return false
+	}
+	return e.partition.holding == nil && len(e.messages) == 0 || reflect.DeepEqual(e, other)
+}
+
+// effectOf runs step with an outbox of its own. The step doesn't see the changes in the store that are waiting for Replicate.
+func (m *Machine) effectOf(pt *partition, step func()) effect {
+	outbox, store := m.outbox, m.Store
+	m.outbox, m.Store = newOutbox(nil, nil), storeWithoutChanges{store}
+	step()
+	e := effect{partition: *pt, messages: m.outbox.to}
+	m.outbox, m.Store = outbox, store
+	if pt.holding != nil {
+		e.holding = *pt.holding
+		for _, c := range pt.holding.copies {
+			e.copies = append(e.copies, *c)
+		}
+	}
+	return e
+}
+
+type storeWithoutChanges struct{ Store }
+
+func (storeWithoutChanges) TakeInto(buf []byte, _ limiter.PartitionID) (limiter.Changes, []byte) {
+	return limiter.Changes{}, buf
 }

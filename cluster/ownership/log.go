@@ -72,6 +72,7 @@ func (m *core) logChanges(pt *partition) {
 		return
 	}
 	if ch.Last > 0 {
+		m.disturb(pt)
 		h.log.append(LogSegment{Changes: ch})
 	}
 }

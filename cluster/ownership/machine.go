@@ -31,7 +31,8 @@ type Machine struct {
 func New(c Config) *Machine {
 	m := &Machine{
 		core: core{
-			Config: c, peers: make(map[string]*peer), parts: make([]partition, c.Partitions), alwaysRecords: c.Files != nil,
+			Config: c, peers: make(map[string]*peer), alwaysRecords: c.Files != nil,
+			parts: make([]partition, c.Partitions), steady: make([]steadyState, c.Partitions),
 			now: c.Start, lastTick: c.Start, notAloneBefore: c.Start, outbox: newOutbox(c.NewFrame, c.NewReplicationBatch),
 		},
 		histories: make([]history, c.Partitions),
@@ -110,6 +111,36 @@ func (m beside) allowsHandoff(pt *partition, to string, usual bool) bool {
 		return false // it would hand the partition back
 	}
 	return usual || m.isClosed(pt) && m.computePermit(pt) > m.now && m.hasRoomForHandoff()
+}
+
+func (m beside) allowsSteady(pt *partition) bool {
+	merge := &m.merges.parts[pt.id]
+	if merge.unmerged != nil || merge.merging != nil || m.disk.parts[pt.id].stored != nil || m.disk.offers[pt.id] != nil {
+		return false
+	}
+	if pt.holding == nil {
+		return true
+	}
+	// Without a copy, the store must stop recording changes as soon as the log is no longer kept.
+	needsNoLog := len(pt.holding.copies) > 0 || pt.holding.log.paused || m.alwaysRecords
+	return needsNoLog && len(merge.fork.away) == 0 && m.allowsPermit(pt)
+}
+
+func (m beside) allowsAnySteady() bool { return !m.disk.stopped && m.seesEnoughMembers() }
+
+func (m beside) isOldNews(msg any) bool {
+	switch msg := msg.(type) {
+	case *HeldPartition:
+		return m.knowsHistory(msg.Partition, msg.History)
+	case *PledgeRequest:
+		return m.knowsHistory(msg.Partition, msg.History)
+	}
+	return false
+}
+
+func (m beside) knowsHistory(id limiter.PartitionID, age HistoryAge) bool {
+	mayRecoverLoss := m.losses.count > 0 && m.reach(m.losses.lostAt[id]) < m.LongestWindow // see reviewLoss
+	return (age == 0 || m.histories[id].latestBegan != 0) && !mayRecoverLoss
 }
 
 func (m beside) nextHolder(pt *partition) string { return m.minorityTarget(pt) }

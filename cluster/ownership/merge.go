@@ -242,8 +242,8 @@ func (m *Machine) sendMergeRequests() {
 		}
 		return loads[name]
 	}
-	for i := range m.merges.parts {
-		u, pt := m.merges.parts[i].unmerged, &m.parts[i]
+	for pt := range m.unsteady {
+		u := m.merges.parts[pt.id].unmerged
 		if u == nil {
 			continue
 		}

@@ -89,7 +89,7 @@ type HeldPartition struct {
 type PledgeRequest struct {
 	Partition  limiter.PartitionID
 	Number     uint64     // of the sender's generation
-	Parent     Position   // the state that this generation began with
+	Parent     Position   // the state that this generation began with; left out, like the next, once the receiver follows it
 	HandedOver bool       // the holder of Parent gave the partition to the sender
 	Copy       bool       // the receiver has a copy, or is to get one
 	History    HistoryAge // only if the frame has no heartbeat, which says it too
@@ -104,7 +104,7 @@ type PledgeReply struct {
 	Granted       bool            // the sender pledges for PledgeDuration
 	Complete      bool            // the sender has a complete copy of that generation,
 	Seq           uint64          // with all changes up to this one
-	Latest        Generation      // the latest generation that the sender has heard of
+	Latest        Generation      // the latest generation that the sender has heard of; may be zero if that is the holder's
 	LatestHistory HistoryAge      // of that one
 	Outranked     bool            // the sender has a state with a longer history: the holder must not decide
 }

@@ -33,10 +33,11 @@ func (m *core) ensurePeer(name string, boot uint64) *peer {
 	if p == nil {
 		p = &peer{name: name, boot: boot, leftView: m.now, firstSeen: m.now}
 		m.peers[name] = p
+		m.disturbAll()
 	}
 	if boot > p.boot {
 		*p = peer{name: name, boot: boot, inView: p.inView, leftView: m.now, firstSeen: m.now, heartbeat: Heartbeat{JustStarted: true}}
-		m.evaluateAll = true
+		m.enqueueAll()
 	}
 	return p
 }

@@ -13,7 +13,11 @@ func (m *core) requestPledges(pt *partition) {
 	h := pt.holding
 	r := PledgeRequest{Partition: pt.id, Number: pt.gen.Number, Parent: pt.parent, HandedOver: pt.handedOver, Copy: true}
 	for _, c := range h.copies {
-		m.send(c.name, r)
+		if c.knowsGeneration {
+			m.send(c.name, PledgeRequest{Partition: pt.id, Number: pt.gen.Number, Copy: true})
+		} else {
+			m.send(c.name, r)
+		}
 	}
 	if h.hasRegisteredCopy() || h.anyPledged > 0 && m.now.Sub(h.anyPledged) < resendInterval {
 		return

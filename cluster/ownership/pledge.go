@@ -54,7 +54,10 @@ func (m *core) handlePledgeRequest(pt *partition, p *peer, r *PledgeRequest) {
 		m.Store.SetEpoch(pt.id, 0) // as after a snapshot: the epoch of this node's last holding may have ended
 		m.hooks.generationBegins(pt, r.Parent, g)
 	}
-	reply := PledgeReply{Partition: pt.id, Asked: p.lastStamp, Number: r.Number, Latest: pt.latestGen}
+	reply := PledgeReply{Partition: pt.id, Asked: p.lastStamp, Number: r.Number}
+	if pt.latestGen != g {
+		reply.Latest = pt.latestGen
+	}
 	if pt.hasCopy && pt.position.Gen == g {
 		reply.Complete, reply.Seq = true, pt.position.Seq
 		if r.Copy {

@@ -19,8 +19,8 @@ func (m *core) Receive(now limiter.Instant, from string, boot uint64, f *Frame) 
 		each(m, p, f.RemovedCopies, m.handleRemovedCopy)
 		each(m, p, f.Withdrawals, m.handleWithdrawal)
 		each(m, p, f.Commits, m.handleHandoffCommit)
-		each(m, p, f.PledgeRequests, m.handlePledgeRequest)
-		each(m, p, f.PledgeReplies, m.handlePledgeReply)
+		eachNew(m, p, f.PledgeRequests, m.repeatPledgeRequest, m.handlePledgeRequest)
+		eachNew(m, p, f.PledgeReplies, m.repeatPledgeReply, m.handlePledgeReply)
 		each(m, p, f.VoteRequests, m.handleVoteRequest)
 		each(m, p, f.VoteReplies, m.handleVoteReply)
 	}
@@ -63,6 +63,9 @@ func (m *core) hear(now limiter.Instant, from string, boot uint64, stamp limiter
 	if p.lastArrival, p.receivesNothing = now, receivesNothing; receivesNothing {
 		m.evaluateQueued()
 		return nil
+	}
+	if p.ended || !m.heardRecently(p) {
+		m.disturbAll() // it may have a copy that was dropped
 	}
 	p.ended, p.lastHeard, p.lastStamp = false, now, stamp
 	p.clockOffset.Observe(stamp, now)

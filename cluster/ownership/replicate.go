@@ -24,6 +24,9 @@ type copyProgress struct {
 	registered bool
 	leaving    bool            // the holder wants it to be deleted
 	pledged    limiter.Instant // when the holder asked for its latest pledge; 0: there is none
+	// knowsGeneration says that its last reply was a pledge with a complete state of the holder's generation. It then
+	// needn't be told how that generation began.
+	knowsGeneration bool
 
 	state         copyState
 	acked         uint64          // the last change that it is known to have
@@ -66,7 +69,7 @@ func (m *core) LinkReset(now limiter.Instant, name string) {
 			pt.pledgesDue = true
 		}
 	}
-	m.evaluateAll = true
+	m.enqueueAll()
 	m.evaluateQueued()
 }
 
@@ -106,6 +109,7 @@ func (m *core) sendToCopies(pt *partition) {
 // updateCopy handles a copy's reply to a request for its pledge: it learns how far the copy has come, registers it or ends that,
 // and sends what is missing. This node must hold pt in the generation of r. The caller then calls updatePermit.
 func (m *core) updateCopy(pt *partition, c *copyProgress, r *PledgeReply) {
+	c.knowsGeneration = r.Granted && r.Complete
 	switch {
 	case c.state == copyUnknown && r.Complete && pt.holding.log.hasAllAfter(r.Seq):
 		c.state, c.sent, c.acked, c.lastProgress = copyFollowing, r.Seq, r.Seq, m.now

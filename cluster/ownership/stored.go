@@ -319,6 +319,7 @@ func (m *Machine) restoredAge(pt *partition) HistoryAge {
 func (m *Machine) Stop(now limiter.Instant) (clean bool) {
 	m.advanceClock(now)
 	m.disk.stopped, clean = true, true
+	m.disturbAll()
 	for i := range m.parts {
 		pt := &m.parts[i]
 		clean = clean && (m.disk.parts[i].stored == nil || pt.hasBegun() || m.disk.lastRun.Clean) && !m.hasWantedOffer(pt.id)

@@ -1202,7 +1202,8 @@ type PledgeRequest struct {
 	Partition uint32 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
 	// The number of the sender's generation.
 	Number uint64 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
-	// Where that generation began.
+	// Where that generation began. This and handed_over are left out once the receiver has pledged
+	// with a complete copy of the generation.
 	Parent *Position `protobuf:"bytes,3,opt,name=parent,proto3" json:"parent,omitempty"`
 	// Whether the holder of the parent gave it up.
 	HandedOver bool `protobuf:"varint,4,opt,name=handed_over,json=handedOver,proto3" json:"handed_over,omitempty"`
@@ -1302,7 +1303,7 @@ type PledgeReply struct {
 	Complete bool `protobuf:"varint,5,opt,name=complete,proto3" json:"complete,omitempty"`
 	// The last change in it.
 	Seq uint64 `protobuf:"varint,6,opt,name=seq,proto3" json:"seq,omitempty"`
-	// The latest generation that the sender has heard of.
+	// The latest generation that the sender has heard of. It may be left out if it is the asker's.
 	Latest *Generation `protobuf:"bytes,7,opt,name=latest,proto3" json:"latest,omitempty"`
 	// How long ago the state of that one began with nothing, if it is later than the asker's.
 	LatestHistoryMs uint64 `protobuf:"varint,8,opt,name=latest_history_ms,json=latestHistoryMs,proto3" json:"latest_history_ms,omitempty"`
