@@ -23,6 +23,10 @@ func TestASickNodeIsSetAsideAndStaysThere(t *testing.T) {
 			c.stutter(n)
 			n.load.Overloaded = true
 		}, 5 * time.Second},
+		"it has the largest customer": {func(c *cluster, n *node) {
+			c.stutter(n)
+			n.load.CPU = 0.6
+		}, 5 * time.Second},
 		"in a slow network": {func(c *cluster, n *node) {
 			c.delay = func(_, _ *node) time.Duration { return 15 * ms }
 			c.run(window)

@@ -87,8 +87,9 @@ const (
 	// A node is short of CPU or memory if it needs more than this share of what it has.
 	fullCPU    = 0.8
 	fullMemory = 0.9
-	// A node has more work than the others if it uses hotRatio times the CPU of the busiest one,
-	// plus hotCores.
+	// A hot key explains a node's delays if the node uses hotRatio times the CPU of the busiest other
+	// one, and more than the share hotCPU of the largest node's capacity. Bursts can then use up the
+	// rest. With less, any healthy node would respond in time.
 	hotRatio = 1.5
-	hotCores = 0.03
+	hotCPU   = 0.4
 )

@@ -80,15 +80,15 @@ func (s *situation) confirmation() Opinion {
 // isExcused reports whether load explains this node's delays, so that moving its work would only
 // move the problem. Its own overload proves nothing, because a sick node has little capacity.
 func (s *situation) isExcused() bool {
-	busiest, compared := 0.0, false
+	busiest, capacity, compared := 0.0, s.load.Capacity, false
 	for _, p := range s.heard {
 		other := p.probe.Load
 		if s.load.Overloaded && other.Overloaded || s.load.CPU > fullCPU*max(other.Capacity, s.load.Capacity) {
 			return true
 		}
-		busiest, compared = max(busiest, other.CPU), true
+		busiest, capacity, compared = max(busiest, other.CPU), max(capacity, other.Capacity), true
 	}
-	return compared && s.load.CPU > hotRatio*busiest+hotCores
+	return compared && s.load.CPU > max(hotRatio*busiest, hotCPU*capacity)
 }
 
 // obstacle returns why this node, which serves, can't be set aside now.
