@@ -7,39 +7,33 @@ import (
 
 	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/cluster/ownership"
+	"github.com/overten/sluice/internal/tick"
 	"github.com/overten/sluice/limiter"
 )
 
 // tick lets time pass for the machine, every ownership.TickInterval until ctx ends, and notices when this process or the whole
 // computer was paused. It blocks: Start runs it in one goroutine.
 func (n *Node) tick(ctx context.Context) {
-	ticker := time.NewTicker(ownership.TickInterval)
-	defer ticker.Stop()
 	asleep := newSuspension()
 	var recent recentPauses
 	copies := copyExpiry{table: n.table, decided: make([]limiter.Instant, n.Partitions)}
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-			if paused := n.pauses.tick(n.Clock()); paused > 0 {
-				n.Log.Warn("this process was paused", "for", paused.Round(time.Millisecond))
-				if recent.add(time.Now()) {
-					n.recent.Report(diagnosis.NodePaused, "this process was paused repeatedly, which delays calls. Check whether its CPU is throttled")
-				}
+	for range tick.Every(ctx, ownership.TickInterval) {
+		if paused := n.pauses.tick(n.Clock()); paused > 0 {
+			n.Log.Warn("this process was paused", "for", paused.Round(time.Millisecond))
+			if recent.add(time.Now()) {
+				n.recent.Report(diagnosis.NodePaused, "this process was paused repeatedly, which delays calls. Check whether its CPU is throttled")
 			}
-			if d := asleep.since(); d > maxTickGap {
-				n.Log.Warn("this machine was suspended", "for", d.Round(time.Millisecond))
-				n.pauses.refuse(n.Clock())
-				n.do((*ownership.Machine).Suspended)
-			}
-			n.readWallClock()
-			n.do(func(m *ownership.Machine, now limiter.Instant) {
-				n.tickLocked(m, now)
-				copies.tick(m, now)
-			})
 		}
+		if d := asleep.since(); d > maxTickGap {
+			n.Log.Warn("this machine was suspended", "for", d.Round(time.Millisecond))
+			n.pauses.refuse(n.Clock())
+			n.do((*ownership.Machine).Suspended)
+		}
+		n.readWallClock()
+		n.do(func(m *ownership.Machine, now limiter.Instant) {
+			n.tickLocked(m, now)
+			copies.tick(m, now)
+		})
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/internal/address"
+	"github.com/overten/sluice/internal/rawconn"
 	"github.com/overten/sluice/internal/retransmit"
 	"github.com/overten/sluice/server/internal/triage"
 	"github.com/overten/sluice/server/metrics"
@@ -138,7 +139,7 @@ func (n *Node) listen(at string, g *secure.Guard) (net.Listener, error) {
 	case n.guards.peer:
 		lis = retransmit.Listener(lis)
 	}
-	return g.Listen(lis, n.guards.maxConnections), nil
+	return g.Listen(rawconn.Listen(lis), n.guards.maxConnections), nil
 }
 
 // acceptNotes returns a note for each port that has recently failed to accept connections. It is no

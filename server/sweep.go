@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/overten/sluice/internal/tick"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -27,28 +28,31 @@ func sweepStep(keys, maxKeys int) int {
 	return min(sweepKeys, (2*keys+limiter.PageRecords*min(keys, Partitions)+Partitions)/sweepSteps+1)
 }
 
+// sweepStride returns how many steps to take at once. A small table needs fewer wakeups, but an overload is watched closely.
+func sweepStride(step int, overloaded bool) int {
+	const most = 5
+	if overloaded {
+		return 1
+	}
+	return min(sweepKeys/step, most)
+}
+
 // sweep removes idle keys from the table, and updates n.topKeys, n.requests and n.overload. It blocks until ctx ends.
 // maxKeys is the capacity of the table: the sweep is faster when that, or the limit of lease memory, is almost reached.
 func (n *Node) sweep(ctx context.Context, maxKeys int) {
-	ticker := time.NewTicker(sweepEvery)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-			now, wall := n.clock()
-			if n.cluster == nil { // a cluster keeps its table's clock itself
-				n.table.SetWallClock(now, wall)
-			}
-			n.topKeys.Tick(wall)
-			n.requests.Tick(wall)
-			n.watchOverload(now)
-			step := sweepStep(n.table.Keys(), maxKeys)
-			if limit := n.table.MaxLeaseMemory(); limit > 0 && n.table.LeaseMemory() > limit-limit/3 {
-				step = sweepKeys
-			}
-			n.table.Sweep(now, step)
+	for stride := 1; tick.Wait(ctx, time.Duration(stride)*sweepEvery); {
+		now, wall := n.clock()
+		if n.cluster == nil { // a cluster keeps its table's clock itself
+			n.table.SetWallClock(now, wall)
 		}
+		n.topKeys.Tick(wall)
+		n.requests.Tick(wall)
+		n.watchOverload(now)
+		step := sweepStep(n.table.Keys(), maxKeys)
+		if limit := n.table.MaxLeaseMemory(); limit > 0 && n.table.LeaseMemory() > limit-limit/3 {
+			step = sweepKeys
+		}
+		n.table.Sweep(now, min(stride*step, sweepKeys))
+		stride = sweepStride(step, n.decider.Admission.IsOverloaded())
 	}
 }

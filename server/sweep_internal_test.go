@@ -31,16 +31,19 @@ func TestIdleKeysAreForgottenSoon(t *testing.T) {
 			table.Check(hasher.Key(fmt.Sprint(i)), tier, 1, now)
 		}
 		now = now.Add(time.Minute)
-		for range sweepSteps {
-			table.Sweep(now, sweepStep(table.Keys(), most))
-		}
 		// The steps become shorter as keys are removed, so a second pass is needed for the rest.
-		for range sweepSteps {
-			table.Sweep(now, sweepStep(table.Keys(), most))
+		for steps := 0; steps < 2*sweepSteps; {
+			step := sweepStep(table.Keys(), most)
+			stride := sweepStride(step, false)
+			table.Sweep(now, stride*step)
+			steps += stride
 		}
 		if left := table.Keys(); left > keys/20 {
 			t.Errorf("of %d keys that are idle %d are left after ten seconds", keys, left)
 		}
+	}
+	if small, full := sweepStride(sweepStep(0, 1000), false), sweepStride(sweepKeys, false); small != 5 || full != 1 {
+		t.Errorf("an empty table is swept every %d steps and a full one every %d, want 5 and 1", small, full)
 	}
 	if got := sweepStep(950, 1000); got != sweepKeys {
 		t.Errorf("in a table that is nearly full a sweep looks at %d places, want %d", got, sweepKeys)

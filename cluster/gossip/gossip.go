@@ -19,6 +19,7 @@ import (
 	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/internal/address"
 	"github.com/overten/sluice/internal/chanlock"
+	"github.com/overten/sluice/internal/tick"
 )
 
 const maxLabel = memberlist.LabelMaxSize
@@ -108,6 +109,9 @@ func (g *Gossip) listen(ctx context.Context, id string) error {
 			_ = t.Shutdown()
 			return err
 		}
+	}
+	if g.config.Network == nil {
+		tick.Align(g.config.Timing.Gossip / 2) // the node's own tick
 	}
 	g.list, err = memberlist.Create(g.memberlistConfig(id, t, logger))
 	if err != nil {

@@ -12,9 +12,10 @@ import (
 
 // An acceptedStream is an open stream that another node has dialled to this one.
 type acceptedStream struct {
-	outbox   *outbox       // what is to be sent on it; nil for calls
-	ended    chan struct{} // closed when the stream is to end
-	insecure bool          // it is in plain text, though this node's port takes TLS too
+	outbox    *outbox       // what is to be sent on it; nil for calls
+	keepalive signal        // is raised when a keepalive is due
+	ended     chan struct{} // closed when the stream is to end
+	insecure  bool          // it is in plain text, though this node's port takes TLS too
 
 	mu        sync.Mutex // guards endReason
 	endReason error      // set before ended is closed
@@ -77,7 +78,7 @@ func (t *Transport) acceptStream(ctx context.Context, kind streamKind, h *peerv1
 	if err := send(ours); err != nil { // also to an outdated process, which learns of the later one by it
 		return nil, nil, err
 	}
-	s := &acceptedStream{ended: make(chan struct{}), insecure: insecureHere(ctx)}
+	s := &acceptedStream{keepalive: newSignal(), ended: make(chan struct{}), insecure: insecureHere(ctx)}
 	if kind != callStream {
 		s.outbox = newOutbox()
 	}

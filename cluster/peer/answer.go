@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"sync"
-	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -56,14 +55,12 @@ func (s *service) Forward(stream grpc.BidiStreamingServer[peerv1.ForwardRequest,
 		return err
 	}
 	defer t.closeAccepted(n, callStream, accepted, hello.GetBoot())
-	keepalive := time.NewTicker(keepaliveInterval[callStream])
-	defer keepalive.Stop()
 	receiving := make(chan error, 1) // receiveCalls returns once this function has, as that ends the stream
 	t.goroutines.Go(func() { receiving <- sender.receiveCalls(stream) })
 	for {
 		select {
 		case <-sender.wake:
-		case <-keepalive.C:
+		case <-accepted.keepalive:
 			if err := stream.SendMsg(rawMessage{}); err != nil {
 				return err
 			}

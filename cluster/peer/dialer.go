@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
+	"github.com/overten/sluice/internal/rawconn"
 	"github.com/overten/sluice/internal/retransmit"
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 )
@@ -24,16 +25,6 @@ const (
 	maxRetryDelay = 500 * time.Millisecond
 	stableAfter   = time.Second     // after a stream that lasted so long, delays begin anew
 	helloTimeout  = 3 * time.Second // until the other node has said hello
-)
-
-// The node that was dialled sends something on a stream at least every keepaliveInterval. If nothing came for
-// silenceTimeout, the other node dials the stream again; when frames are missing, it dials all its streams to that
-// node again, as that node seems to be unreachable.
-var (
-	keepaliveInterval = [streamKinds]time.Duration{
-		frameStream: time.Second, replicationStream: 250 * time.Millisecond, callStream: 250 * time.Millisecond,
-	}
-	silenceTimeout = [streamKinds]time.Duration{frameStream: 3 * time.Second, replicationStream: time.Second, callStream: time.Second}
 )
 
 // A streamKind says what a stream carries.
@@ -56,7 +47,8 @@ type dialer struct {
 	retry signal        // raised if the next attempt is to be made at once
 	done  chan struct{} // closed when the latest keepOpen has returned; guarded by node.mu
 
-	helloAccepted atomic.Bool // on the latest stream
+	helloAccepted atomic.Bool                  // on the latest stream
+	silence       atomic.Pointer[silenceTimer] // of the latest stream
 
 	mu           sync.Mutex         // guards cancelStream
 	cancelStream context.CancelFunc // closes the latest stream
@@ -152,7 +144,8 @@ func (d *dialer) connectOnce(ctx context.Context, addr string) (reached bool, er
 		boot, err = d.acceptServer(h, addr)
 		d.helloAccepted.Store(err == nil)
 		if err == nil {
-			silence = newSilenceTimer(silenceTimeout[d.kind], d.handleSilence)
+			silence = &silenceTimer{timeout: silenceTimeout[d.kind], onSilence: d.handleSilence}
+			d.silence.Store(silence)
 			d.startProbes(ctx, conn, h)
 		}
 		return boot, silence, err
@@ -184,7 +177,8 @@ func (d *dialer) startProbes(ctx context.Context, conn *grpc.ClientConn, h *peer
 
 func dialTCP(ctx context.Context, addr string) (net.Conn, error) {
 	tcp := net.Dialer{Timeout: dialTimeout, KeepAlive: -1, Control: retransmit.Control}
-	return tcp.DialContext(ctx, "tcp", addr)
+	conn, err := tcp.DialContext(ctx, "tcp", addr)
+	return rawconn.Wrap(conn), err
 }
 
 // waitForGoAway blocks until conn, once connected, takes no further streams, and returns true. That happens when the

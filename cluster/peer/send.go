@@ -2,7 +2,6 @@ package peer
 
 import (
 	"context"
-	"time"
 
 	"google.golang.org/grpc"
 
@@ -50,13 +49,14 @@ func (t *Transport) serveMessages(kind streamKind, h *peerv1.Hello, stream envel
 		send:   func(p *envelope) error { return stream.SendMsg(p) },
 		onDrop: func() { t.report(diagnosis.SlowPeer, n.name, kind.String()) },
 	}
-	keepalive := time.NewTicker(keepaliveInterval[kind])
-	defer keepalive.Stop()
-	for {
+	for hasFrames := false; ; {
 		select {
 		case <-s.outbox.wake:
-		case <-keepalive.C:
-			if err := w.send(new(envelope)); err != nil {
+			hasFrames = kind == frameStream
+		case <-s.keepalive:
+			if hasFrames { // heartbeats do the job, and their stream's timeout leaves room for one more interval
+				hasFrames = false
+			} else if err := w.send(new(envelope)); err != nil {
 				return err
 			}
 		case <-stream.Context().Done():

@@ -133,6 +133,7 @@ func New(c Config) *Transport {
 	if c.AcceptOwnCounts != nil {
 		peerv1.RegisterPeerCountsServiceServer(t.server, &countsService{accept: c.AcceptOwnCounts})
 	}
+	t.goroutines.Go(t.watchStreams)
 	t.goroutines.Go(func() {
 		if err := t.server.Serve(c.Listener); err != nil && !errors.Is(err, grpc.ErrServerStopped) {
 			t.fail(fmt.Errorf("the peer port has stopped accepting connections: %w", err))

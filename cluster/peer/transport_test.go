@@ -243,7 +243,7 @@ func TestSilentConnectionIsReplaced(t *testing.T) {
 					t.Errorf("a has dialled again after only %v", time.Since(began))
 				}
 				longest := slices.Max(silenceTimeout[:])
-				time.Sleep(longest + longest/stepsPerTimeout - time.Since(began))
+				time.Sleep(longest + silenceStep - time.Since(began))
 				synctest.Wait()
 				b.Send("a", &ownership.Message{Frame: new(ownership.Frame), Replication: &ownership.ReplicationBatch{Acks: []ownership.Ack{{Partition: 1}}}})
 				answer := a.forwardOne("b", &Call{Kind: Check, Tier: "t"})

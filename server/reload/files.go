@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"sync/atomic"
-	"time"
 
 	"github.com/overten/sluice/internal/filewatch"
+	"github.com/overten/sluice/internal/tick"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/envoy/rules"
 	"github.com/overten/sluice/server/lookup"
@@ -60,15 +60,8 @@ func (r *Reloader) FollowFiles(ctx context.Context) {
 	if r.policyFile == nil && r.ruleFiles == nil {
 		return
 	}
-	ticker := time.NewTicker(filewatch.Interval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-			r.poll()
-		}
+	for range tick.Every(ctx, filewatch.Interval) {
+		r.poll()
 	}
 }
 

@@ -3,12 +3,14 @@ package rpc
 import (
 	"context"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/health"
 	healthgrpc "google.golang.org/grpc/health/grpc_health_v1"
 
+	"github.com/overten/sluice/internal/tick"
 	"github.com/overten/sluice/server/secure/securerpc"
 )
 
@@ -23,19 +25,34 @@ func healthNames(service string) []string {
 // readinessPoll is how late a watch may learn that readiness has changed. Some causes are timeouts, which no event announces.
 const readinessPoll = 100 * time.Millisecond
 
-// followReadiness sets the server's health from Config.NotReady at each readinessPoll, so that watches learn of changes. It
-// blocks until ctx ends.
+// followReadiness sets the server's health from Config.NotReady at each readinessPoll, until ctx ends. Only
+// watches need that, because other calls refresh the health themselves.
 func (s *Server) followReadiness(ctx context.Context) {
-	ticker := time.NewTicker(readinessPoll)
-	defer ticker.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-ticker.C:
+		case <-s.watches.began:
+		}
+		for s.watches.open.Load() > 0 && tick.Wait(ctx, readinessPoll) {
 			s.refreshHealth()
 		}
 	}
+}
+
+// openWatches counts the health watches of a server.
+type openWatches struct {
+	open  atomic.Int64
+	began chan struct{} // has room for one signal
+}
+
+func (w *openWatches) begin() (end func()) {
+	w.open.Add(1)
+	select {
+	case w.began <- struct{}{}:
+	default:
+	}
+	return func() { w.open.Add(-1) }
 }
 
 // refreshHealth sets the health of all names to what Config.NotReady says at this moment. Without NotReady it does nothing. It
@@ -53,7 +70,7 @@ func (s *Server) refreshHealth() {
 func (s *Server) Health() healthgrpc.HealthServer { return s.serveHealth(s.health) }
 
 func (s *Server) serveHealth(statuses *health.Server) healthServer {
-	return healthServer{Server: statuses, service: s.service, refresh: s.refreshHealth}
+	return healthServer{Server: statuses, service: s.service, refresh: s.refreshHealth, watches: &s.watches}
 }
 
 // healthServer is grpc's, but each call begins with the readiness of that moment, and its watches end when the server shuts down.
@@ -72,6 +89,7 @@ type healthServer struct {
 	*health.Server
 	service *service
 	refresh func()
+	watches *openWatches
 }
 
 // Check returns the health of one service.
@@ -94,6 +112,7 @@ func (s healthServer) Watch(req *healthgrpc.HealthCheckRequest, stream grpc.Serv
 		return shuttingDown()
 	default:
 	}
+	defer s.watches.begin()()
 	s.refresh()
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()

@@ -71,6 +71,7 @@ type Server struct {
 	notReady   func() string // see Config
 	setAside   func() bool   // see Config
 	refreshing sync.Mutex    // is held from a call of notReady until health has its result
+	watches    openWatches
 }
 
 // NewServer returns a Server with the rate limiter, health, reflection and, if c has one, the topology registered. It starts
@@ -86,6 +87,7 @@ func NewServer(c Config) *Server {
 	s := &Server{grpc: grpc.NewServer(append(options, c.Options...)...), guard: c.Guard, health: health.NewServer(), service: service}
 	s.turns = turns.NewPacedScheduler(service.admission.Yield)
 	_, s.alone = c.Decider.Cluster.(cluster.Alone)
+	s.watches.began = make(chan struct{}, 1)
 	s.named, s.notReady = []string{""}, c.NotReady
 	s.routing, s.setAside = health.NewServer(), c.SetAside
 	s.RegisterService(describe(), s.service)

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/overten/sluice/internal/tick"
 )
 
 // reloadEvery is how often files are read again.
@@ -71,15 +73,8 @@ func (g *Guard) Watch(ctx context.Context) {
 	if len(g.files.parts) == 0 {
 		return
 	}
-	ticker := time.NewTicker(reloadEvery)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-			_ = g.reload(false) // it is logged
-		}
+	for range tick.Every(ctx, reloadEvery) {
+		_ = g.reload(false) // it is logged
 	}
 }
 

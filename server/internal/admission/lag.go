@@ -4,6 +4,8 @@ import (
 	"math"
 	"sync/atomic"
 	"time"
+
+	"github.com/overten/sluice/internal/tick"
 )
 
 const (
@@ -76,8 +78,9 @@ func (m *lagMeter) beat() {
 		m.beatDue.Store(never)
 		return
 	}
-	m.beatDue.Store(at + int64(beatInterval))
-	time.AfterFunc(beatInterval, m.beat)
+	next := tick.Until(now, beatInterval)
+	m.beatDue.Store(at + int64(next))
+	time.AfterFunc(next, m.beat)
 }
 
 func (m *lagMeter) startPolling(now time.Time) {

@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// tick is the usual resolution of the times in TCP_INFO.
-const tick = 4 * time.Millisecond
+// jiffy is the usual resolution of the times in TCP_INFO.
+const jiffy = 4 * time.Millisecond
 
 func (s rawSocket) unread() (bytes int) {
 	if s.raw != nil {
@@ -23,7 +23,7 @@ func (s rawSocket) sinceLastArrival() (since time.Duration) {
 	if s.raw != nil {
 		_ = s.raw.Control(func(fd uintptr) {
 			if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
-				since = max(time.Duration(info.Last_data_recv)*time.Millisecond-tick, 0)
+				since = max(time.Duration(info.Last_data_recv)*time.Millisecond-jiffy, 0)
 			}
 		})
 	}
