@@ -17,6 +17,16 @@ import (
 // appendFrame appends the encoded frame to b, and returns the longer b. It takes long for a merge request with a large state. It
 // does not change f, and the result does not refer to f.
 func appendFrame(b []byte, f *ownership.Frame) []byte {
+	if !hasFlatPledges(f) {
+		return appendGenerated(b, f)
+	}
+	rest := *f
+	rest.PledgeRequests, rest.PledgeReplies = nil, nil
+	return appendFlatPledges(appendGenerated(b, &rest), f)
+}
+
+// appendGenerated is appendFrame with the generated code alone.
+func appendGenerated(b []byte, f *ownership.Frame) []byte {
 	e := encoders.Get().(*encoder)
 	defer e.release()
 	var m peerv1.Frame
@@ -136,6 +146,24 @@ type frameDecoder struct {
 // decode returns the frame that is encoded in b, or nil and an error if b is not valid. The frame does not refer to b. The next
 // call overwrites the frame, even if it fails.
 func (d *frameDecoder) decode(b []byte) (*ownership.Frame, error) {
+	flat := ownership.Frame{PledgeRequests: d.frame.PledgeRequests, PledgeReplies: d.frame.PledgeReplies}
+	rest, isFlat := cutFlatPledges(b, &flat)
+	if isFlat {
+		d.frame.PledgeRequests, d.frame.PledgeReplies = nil, nil // or setFrame would clear them
+	} else {
+		rest = b
+	}
+	if err := d.decodeGenerated(rest); err != nil {
+		return nil, fmt.Errorf("frame: %w", err)
+	}
+	if isFlat {
+		d.frame.PledgeRequests, d.frame.PledgeReplies = flat.PledgeRequests, flat.PledgeReplies
+	}
+	return &d.frame, nil
+}
+
+// decodeGenerated sets d.frame with the generated code alone.
+func (d *frameDecoder) decodeGenerated(b []byte) error {
 	m := peerv1.FrameFromVTPool()
 	if len(b) <= chunkSize { // the pool is not to keep more
 		defer m.ReturnToVTPool()
@@ -144,10 +172,7 @@ func (d *frameDecoder) decode(b []byte) (*ownership.Frame, error) {
 		d.begin(m.Processes)
 		d.setFrame(m)
 	}
-	if d.err != nil {
-		return nil, fmt.Errorf("frame: %w", d.err)
-	}
-	return &d.frame, nil
+	return d.err
 }
 
 // setFrame overwrites d.frame with what m has, and keeps no reference to m. d.begin must have been called with m.Processes. The

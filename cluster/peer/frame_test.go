@@ -80,12 +80,11 @@ func FuzzFrame(f *testing.F) {
 // three.
 func BenchmarkFrame(b *testing.B) {
 	f := &ownership.Frame{Stamp: 1 << 40, Heartbeat: &ownership.Heartbeat{View: 1 << 60}}
-	parent := ownership.Position{Gen: gen(), Seq: 1000}
 	for i := range limiter.PartitionID(340) {
 		f.Heartbeat.Held = append(f.Heartbeat.Held, ownership.HeldPartition{Partition: 3 * i, Number: 4, Permitted: true})
 		if i%2 == 0 {
-			f.PledgeRequests = append(f.PledgeRequests, ownership.PledgeRequest{Partition: 3 * i, Number: 4, Parent: parent, Copy: true})
-			f.PledgeReplies = append(f.PledgeReplies, ownership.PledgeReply{Partition: 3*i + 1, Asked: 1 << 40, Number: 4, Granted: true, Complete: true, Seq: 1000, Latest: gen()})
+			f.PledgeRequests = append(f.PledgeRequests, ownership.PledgeRequest{Partition: 3 * i, Number: 4, Copy: true})
+			f.PledgeReplies = append(f.PledgeReplies, ownership.PledgeReply{Partition: 3*i + 1, Asked: 1 << 40, Number: 4, Granted: true, Complete: true, Seq: 1000})
 		}
 	}
 	var s frameDecoder
