@@ -1,8 +1,8 @@
 # This file lists all values of the chart with their defaults. Helm rejects unknown names and
 # out-of-range values, using values.schema.json.
 
-# The number of Sluice nodes (pods), from 1 to 50. Three is right for most clusters. See
-# docs/sizing.md for sizing.
+# The number of Sluice nodes (pods), from 1 to 50. Three is right for most clusters, and more
+# than 20 are untested. See docs/sizing.md for sizing.
 replicas: 3
 
 image:
