@@ -3,6 +3,7 @@
 package rawconn
 
 import (
+	"errors"
 	"io"
 	"net"
 	"os"
@@ -54,13 +55,13 @@ func (c *conn) Write(p []byte) (int, error) {
 
 // describe returns the error that package net would have returned. Package net/http looks at its Op.
 func (c *conn) describe(op string, err error) error {
-	switch cause := err.(type) {
-	case nil:
+	if err == nil {
 		return nil
-	case *net.OpError:
-		err = cause.Err
-	case syscall.Errno:
-		err = os.NewSyscallError(op, cause)
+	}
+	if waiting, ok := errors.AsType[*net.OpError](err); ok {
+		err = waiting.Err
+	} else {
+		err = os.NewSyscallError(op, err)
 	}
 	return &net.OpError{Op: op, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: err}
 }

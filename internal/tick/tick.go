@@ -16,7 +16,8 @@ var origin = time.Now()
 
 // Until returns the time from now until the next tick. That is above 0, and at most interval.
 func Until(now time.Time, interval time.Duration) time.Duration {
-	if now == now.Round(0) { // no monotonic clock, as in testing/synctest, where ticks must be repeatable
+	// testing/synctest has no monotonic clock, and its ticks must be repeatable.
+	if now == now.Round(0) { //nolint:staticcheck // Equal would ignore that Round removes the monotonic reading
 		return now.Truncate(interval).Add(interval).Sub(now)
 	}
 	return interval - now.Sub(origin)%interval
