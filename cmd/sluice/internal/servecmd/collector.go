@@ -7,6 +7,9 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"strings"
+	"time"
+
+	"github.com/overten/sluice/internal/tick"
 )
 
 // By default Go collects garbage when the heap has doubled. The keys of a node are outside the heap, so
@@ -22,11 +25,12 @@ const (
 	maxKeysAndGarbage = 64 << 20 // bytes
 	garbageShare      = 32
 	maxPercent        = 1600 // the highest GOGC: enough for maxGarbage if 2 MiB are in use
+	paceEvery         = 100 * time.Millisecond
 )
 
 // paceCollector adjusts GOGC to the memory in use until ctx ends, and then sets it to Go's default of 100. It returns at once if
 // the environment sets GOGC. GOMEMLIMIT keeps its effect on the heap. table returns how many bytes the keys take. It blocks, so
-// run it in a goroutine, which then calls table after each collection.
+// run it in a goroutine, which then calls table every paceEvery.
 func paceCollector(ctx context.Context, table func() int64) {
 	if os.Getenv("GOGC") != "" {
 		return
@@ -34,26 +38,15 @@ func paceCollector(ctx context.Context, table func() int64) {
 	set := 100
 	defer debug.SetGCPercent(set)
 	for {
-		collected := nextCollection()
 		live, roots := inUse()
 		if percent := collectorPercent(live, roots, table()); percent > set+set/8 || percent < set-set/8 {
 			debug.SetGCPercent(percent)
 			set = percent
 		}
-		select {
-		case <-ctx.Done():
+		if !tick.Wait(ctx, paceEvery) {
 			return
-		case <-collected:
 		}
 	}
-}
-
-// nextCollection returns a channel that is closed after the next garbage collection.
-func nextCollection() <-chan struct{} {
-	collected := make(chan struct{})
-	garbage := new(*byte) // with a pointer, so that it shares its allocation with nothing
-	runtime.AddCleanup(garbage, func(c chan struct{}) { close(c) }, collected)
-	return collected
 }
 
 // SampleFewerAllocations has the heap profile take a sample every 4 MiB. Go's default of 512 KiB costs

@@ -86,23 +86,3 @@ func TestPaceEndsWithTheNode(t *testing.T) {
 		}
 	}
 }
-
-func TestPaceFollowsEachCollection(t *testing.T) {
-	t.Setenv("GOGC", "")
-	ctx, cancel := context.WithCancel(t.Context())
-	paced := make(chan struct{})
-	go func() {
-		defer close(paced)
-		paceCollector(ctx, func() int64 {
-			paced <- struct{}{}
-			return 0
-		})
-	}()
-	for range 3 {
-		<-paced // the test times out if a collection goes unnoticed
-		runtime.GC()
-	}
-	cancel()
-	for range paced {
-	}
-}
