@@ -21,8 +21,8 @@ import (
 //   - Each pledge is still requested, given and recorded for each partition. The functions below write the same
 //     fields with the same values as the general handlers would.
 //   - A permit is still an instant in the store, and ends by itself. Skipping a partition can't prolong it.
-//   - A partition is steady only until FailoverTimeout after the last message about it, and no timeout is shorter.
-//     So a failover begins at the same tick as it would otherwise.
+//   - A partition is steady only until FailoverTimeout after the last message about it. The shorter timeouts
+//     are all for unfinished work, which it has none of. So a failover begins at the same tick as ever.
 //   - Whatever changes a partition calls disturb, and whatever may concern them all calls disturbAll.
 //
 // A holder that keeps its log for a node that is away is not steady, so it costs as much as a busy one.
