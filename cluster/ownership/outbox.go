@@ -17,6 +17,8 @@ type Message struct {
 type outbox struct {
 	to        map[string]*Message
 	receivers []string // the keys of to
+	last      *Message // to[lastTo], or nil. It saves a lookup for each of the many items that go to one node.
+	lastTo    string
 	newFrame  func() *Frame
 	newBatch  func() *ReplicationBatch
 	delayAcks bool // no call waits for the changes that the present event sends
@@ -40,12 +42,16 @@ func newOutbox(newFrame func() *Frame, newBatch func() *ReplicationBatch) outbox
 // message returns what the next TakeMessages sends to a node, and creates it if there is none. Its parts may be nil:
 // to add to one of them, call frame or batch instead.
 func (o *outbox) message(to string) *Message {
+	if o.last != nil && o.lastTo == to {
+		return o.last
+	}
 	msg := o.to[to]
 	if msg == nil {
 		msg = new(Message)
 		o.to[to] = msg
 		o.receivers = append(o.receivers, to)
 	}
+	o.last, o.lastTo = msg, to
 	return msg
 }
 
@@ -89,7 +95,7 @@ func (m *core) TakeMessages(send func(to string, msg *Message)) {
 		send(name, msg)
 		delete(m.outbox.to, name)
 	}
-	m.outbox.receivers = m.outbox.receivers[:0]
+	m.outbox.receivers, m.outbox.last = m.outbox.receivers[:0], nil
 }
 
 // send puts one of the messages of a Frame, a Snapshot or an Ack into the outbox. The hooks fill in their fields. to names the

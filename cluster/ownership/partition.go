@@ -15,7 +15,11 @@ type partition struct {
 	position       Position        // how far the copy has come; zero for a holder
 	holding        *holding        // what only a holder knows; nil for all others
 	lastDecided    limiter.Instant // when the holder that this copy follows may have decided last, as far as known
-	lastAsked      limiter.Instant // when a holder last counted on this copy
+
+	// Each heartbeat writes to the next three, so they are kept together too.
+	lastAsked limiter.Instant // when a holder last counted on this copy
+	holder    knownHolder     // the latest holder that this node has heard of
+	pledge    pledge          // whom it has promised its vote to
 
 	// These describe the present holding of this node, or its last one.
 	gen          Generation
@@ -25,10 +29,8 @@ type partition struct {
 	holdingBegan limiter.Instant // 0: this node has never held it
 	receivedFrom string          // who handed it over then; "" if nobody did
 
-	holder        knownHolder     // the latest holder that this node has heard of
 	latestGen     Generation      // the latest generation that it has heard of
 	watchedSince  limiter.Instant // silence of holders counts from here: the last change of view, or the last pause
-	pledge        pledge          // whom it has promised its vote to
 	round         *round          // the round that it runs; or nil
 	noRoundBefore limiter.Instant // the pause after a round that failed
 	commit        *sentCommit     // the handoff with which its last holding ended; or nil
@@ -36,10 +38,10 @@ type partition struct {
 
 // knownHolder is what a node last said about holding a partition.
 type knownHolder struct {
-	name      string // "" if no holder is known
-	gen       Generation
-	permitted bool            // it said that it may decide
 	lastHeard limiter.Instant // when any holder was last heard of, also if name is ""
+	name      string          // "" if no holder is known
+	gen       Generation
+	permitted bool // it said that it may decide
 }
 
 // A role is what this node is for one partition.

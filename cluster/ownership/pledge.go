@@ -5,10 +5,10 @@ import "github.com/overten/sluice/limiter"
 // A pledge is this node's promise to one node, which may be itself, about one partition: it will neither take the
 // partition over nor promise it to another. It is given to a holder that asks, and as a vote to a candidate.
 type pledge struct {
-	to             string // "": nobody
+	holderUntil    limiter.Instant // how long it binds to a holder
+	to             string          // "": nobody
 	boot           uint64
 	gen            Generation      // of the holder that asked last; zero if it has not asked yet
-	holderUntil    limiter.Instant // how long it binds to a holder
 	candidateUntil limiter.Instant // how long it binds to a candidate; 0 once the round was withdrawn,
 	round          uint64          // which has this number
 }

@@ -37,14 +37,11 @@ func paceCollector(ctx context.Context, table func() int64) {
 	}
 	set := 100
 	defer debug.SetGCPercent(set)
-	for {
+	for range tick.Every(ctx, paceEvery) {
 		live, roots := inUse()
 		if percent := collectorPercent(live, roots, table()); percent > set+set/8 || percent < set-set/8 {
 			debug.SetGCPercent(percent)
 			set = percent
-		}
-		if !tick.Wait(ctx, paceEvery) {
-			return
 		}
 	}
 }
