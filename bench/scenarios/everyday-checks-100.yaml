@@ -1,4 +1,4 @@
-about: The limiters of latency.yaml get 100 checks a second at random times. Sluice is called with the Go client.
+about: Three nodes, and each other limiter, get 100 checks a second at random times. Sluice is called with the Go client.
 pairs: 6
 for: 3s
 rest: 12s

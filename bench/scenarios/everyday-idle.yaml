@@ -1,4 +1,4 @@
-about: The limiters of latency.yaml, with a client that is connected but makes no calls after the warm-up.
+about: Three nodes, and each other limiter, have a client that is connected but makes no calls after the warm-up.
 pairs: 6
 for: 3s
 rest: 12s
