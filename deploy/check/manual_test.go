@@ -4,6 +4,8 @@ import (
 	"os"
 	"regexp"
 	"testing"
+
+	"helm.sh/helm/v3/pkg/chartutil"
 )
 
 const (
@@ -30,4 +32,15 @@ func codeBlocks(t *testing.T, file, language string) (blocks []string) {
 		t.Fatalf("%s has no block in %s", file, language)
 	}
 	return blocks
+}
+
+func TestChartAcceptsTheValuesOfTheSizingGuide(t *testing.T) {
+	v, err := chartutil.ReadValues([]byte(codeBlocks(t, "../../docs/sizing.md", "yaml")[0]))
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, container := nodes(t, objectsWith(t, v))
+	if cpu := container.Resources.Requests.Cpu().String(); cpu != "250m" || flag(container, "max-keys") != "13000" {
+		t.Errorf("a node requests %s of CPU, and has the arguments %q", cpu, container.Args)
+	}
 }
