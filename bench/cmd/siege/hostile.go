@@ -52,8 +52,11 @@ type enemies struct {
 // beHostile misuses the node at address until the parent stops this process, and then prints what it did.
 func beHostile(address string) error {
 	e := &enemies{address: address}
+	// Linux gives odd ports to sockets that bind, and even ones to those that only connect. If the idle connections took most of
+	// the even ones, the search for a free port would take half of the machine's CPU time, and starve the node.
+	bound := &net.TCPAddr{}
 	for i := range idleConnections {
-		c, err := e.greet()
+		c, err := e.greet(bound)
 		if err != nil {
 			return fmt.Errorf("after %d idle connections (see ulimit -n): %w", i, err)
 		}
@@ -74,8 +77,10 @@ func beHostile(address string) error {
 	return nil
 }
 
-func (e *enemies) dial() (net.Conn, error) {
-	c, err := net.DialTimeout("tcp", e.address, 5*time.Second)
+// dial connects to the node. It binds the socket to local first, unless that is nil.
+func (e *enemies) dial(local net.Addr) (net.Conn, error) {
+	dialer := net.Dialer{LocalAddr: local, Timeout: 5 * time.Second}
+	c, err := dialer.Dial("tcp", e.address)
 	if err != nil {
 		e.unmet.Add(1)
 	}
@@ -83,8 +88,8 @@ func (e *enemies) dial() (net.Conn, error) {
 }
 
 // greet connects as a client of gRPC does.
-func (e *enemies) greet() (net.Conn, error) {
-	c, err := e.dial()
+func (e *enemies) greet(local net.Addr) (net.Conn, error) {
+	c, err := e.dial(local)
 	if err != nil {
 		return nil, err
 	}
@@ -100,7 +105,7 @@ func (e *enemies) askAndNeverRead() {
 	const most = 20_000 // calls: above what a connection may have at a time
 	body := []byte{0, 0, 0, 0, 6, 0x0a, 4, 's', 'l', 'o', 'w'}
 	for {
-		c, err := e.greet()
+		c, err := e.greet(nil)
 		if err != nil {
 			return
 		}
@@ -124,7 +129,7 @@ func (e *enemies) askAndNeverRead() {
 
 // talkGarbage sends random bytes.
 func (e *enemies) talkGarbage() {
-	c, err := e.dial()
+	c, err := e.dial(nil)
 	if err != nil {
 		return
 	}
@@ -139,7 +144,7 @@ func (e *enemies) talkGarbage() {
 
 // sendHeaders sends a header as large as a frame, in frame after frame that continue it.
 func (e *enemies) sendHeaders() {
-	c, err := e.greet()
+	c, err := e.greet(nil)
 	if err != nil {
 		return
 	}
