@@ -24,6 +24,7 @@ const (
 	hostileFor      = time.Minute
 	idleConnections = 10_000                // that say hello and then nothing
 	deafClients     = 50                    // that ask and never read
+	deafCalls       = 20_000                // of each: more than a connection may have at a time
 	garbageEvery    = time.Millisecond      // a connection with random bytes
 	headersEvery    = 20 * time.Millisecond // one with oversized headers
 )
@@ -60,14 +61,16 @@ func beHostile(address string) error {
 		if err != nil {
 			return fmt.Errorf("after %d idle connections (see ulimit -n): %w", i, err)
 		}
+		_ = c.(*net.TCPConn).SetLinger(0) // a port in TIME_WAIT couldn't be bound in the next run
 		go func() {
 			_, _ = io.Copy(io.Discard, c)
 			_ = c.Close()
 			e.closed.Add(1)
 		}()
 	}
+	checks := encodeChecks(deafCalls)
 	for range deafClients {
-		go e.askAndNeverRead()
+		go e.askAndNeverRead(checks)
 	}
 	go every(garbageEvery, e.talkGarbage)
 	go every(headersEvery, e.sendHeaders)
@@ -101,9 +104,7 @@ func (e *enemies) greet(local net.Addr) (net.Conn, error) {
 
 // askAndNeverRead sends checks and reads no answers, until the node reads no more. It keeps the connection, and opens another
 // one when the node has closed it.
-func (e *enemies) askAndNeverRead() {
-	const most = 20_000 // calls: above what a connection may have at a time
-	body := []byte{0, 0, 0, 0, 6, 0x0a, 4, 's', 'l', 'o', 'w'}
+func (e *enemies) askAndNeverRead(checks []byte) {
 	for {
 		c, err := e.greet(nil)
 		if err != nil {
@@ -111,20 +112,26 @@ func (e *enemies) askAndNeverRead() {
 		}
 		_ = c.(*net.TCPConn).SetReadBuffer(4096)
 		e.deaf.Add(1)
-		framer := http2.NewFramer(c, nil)
-		for id := uint32(1); err == nil && id < 2*most; id += 2 {
-			_ = c.SetWriteDeadline(time.Now().Add(time.Minute))
-			if err = framer.WriteHeaders(http2.HeadersFrameParam{StreamID: id, BlockFragment: checkHeader, EndHeaders: true}); err == nil {
-				err = framer.WriteData(id, true, body)
-			}
-		}
+		_ = c.SetWriteDeadline(time.Now().Add(hostileFor))
+		_, err = c.Write(checks)
 		for err == nil { // only a write shows whether the node has closed the connection
 			time.Sleep(time.Second)
-			_ = c.SetWriteDeadline(time.Now().Add(time.Minute))
-			err = framer.WriteSettingsAck()
+			_ = c.SetWriteDeadline(time.Now().Add(hostileFor))
+			err = http2.NewFramer(c, nil).WriteSettingsAck()
 		}
 		_ = c.Close()
 	}
+}
+
+// encodeChecks returns the frames of n checks. Writing them one at a time would take more CPU time than the node has left.
+func encodeChecks(n uint32) []byte {
+	var b bytes.Buffer // which never fails
+	framer := http2.NewFramer(&b, nil)
+	for id := uint32(1); id < 2*n; id += 2 {
+		_ = framer.WriteHeaders(http2.HeadersFrameParam{StreamID: id, BlockFragment: checkHeader, EndHeaders: true})
+		_ = framer.WriteData(id, true, []byte{0, 0, 0, 0, 6, 0x0a, 4, 's', 'l', 'o', 'w'})
+	}
+	return b.Bytes()
 }
 
 // talkGarbage sends random bytes.
