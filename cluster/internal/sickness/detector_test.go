@@ -25,7 +25,7 @@ func TestASickNodeIsSetAsideAndStaysThere(t *testing.T) {
 		}, 5 * time.Second},
 		"it has the largest customer": {func(c *cluster, n *node) {
 			c.stutter(n)
-			n.load.CPU = 0.6
+			n.load.CPU = 0.35
 		}, 5 * time.Second},
 		"in a slow network": {func(c *cluster, n *node) {
 			c.delay = func(_, _ *node) time.Duration { return 15 * ms }
@@ -87,6 +87,10 @@ func TestNobodyIsSetAside(t *testing.T) {
 				c.stutter(n)
 				c.run(time.Duration(c.rand.IntN(100)) * ms)
 			}
+		},
+		"a flood, on a machine that has other work too": func(c *cluster, n *node) {
+			n.load.CPU, n.load.Overloaded = 0.65, true
+			c.stutter(n)
 		},
 		"a hot key that comes and goes": func(c *cluster, n *node) {
 			for range 3 {

@@ -89,7 +89,7 @@ const (
 	fullMemory = 0.9
 	// A hot key explains a node's delays if the node uses hotRatio times the CPU of the busiest other
 	// one, and more than the share hotCPU of the largest node's capacity. Bursts can then use up the
-	// rest. With less, any healthy node would respond in time.
+	// rest, or as much of it as a shared machine has to give. With less, a healthy node responds in time.
 	hotRatio = 1.5
-	hotCPU   = 0.4
+	hotCPU   = 0.25
 )
