@@ -17,7 +17,7 @@ import (
 // So a name from the directory is provisional until the node has met its cluster:
 //
 //	state        gossip announces      the node
-//	provisional  a provisional number  dials no peer, but can serve alone
+//	provisional  a provisional number  talks to no peer, but can serve alone
 //	contested    the same              waits, because gossip lists a rival
 //	confirmed    its boot number       is an ordinary member
 //
@@ -86,6 +86,14 @@ func (n *Node) announcedMeta() gossip.Meta {
 	return m
 }
 
+// openPeerPort gives the transport the boot number, unless the name is provisional. Without a number, the
+// transport refuses streams. A member that dialed a copy would otherwise learn its number, and stop the original.
+func (n *Node) openPeerPort() {
+	if !n.provisional.Load() {
+		n.transport.SetBoot(n.Boot())
+	}
+}
+
 // rivals returns the processes that contest this node's provisional name.
 func (n *Node) rivals() []gossip.Namesake {
 	if !n.provisional.Load() {
@@ -112,9 +120,11 @@ func (n *Node) claimName(ctx context.Context) bool {
 			}
 		case !joined:
 			return true
-		case n.gossip.Highest(n.Name) > provisionalBoot(n.started), time.Since(began) > namesakeWait:
-			// A member that has never heard of the name may be new itself, and about to meet the original.
+		case !n.hasJoined() && n.gossip.Highest(n.Name) > provisionalBoot(n.started), time.Since(began) > namesakeWait:
+			// A member that has never heard of the name may be new itself, and about to meet the original. So may one that finds
+			// this node serving alone, and it can report the original's number a moment before it lists the original.
 			n.provisional.Store(false)
+			n.openPeerPort()
 			n.announce()
 			return true
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cluster/gossip"
+	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/internal/testwait"
 )
 
@@ -106,6 +107,23 @@ func TestACopyNeverSupersedesItsOriginal(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAMemberThatDialsACopyDoesNotStopTheOriginal(t *testing.T) {
+	inBubble(t, func(t *testing.T, nw gossip.Network) {
+		dir := t.TempDir()
+		original := nodeIn(t, nw, dir, "a")
+		other := nodeIn(t, nw, "", "b", original.GossipAddr())
+		awaitOwnerOfName(t, other, original)
+		clone := nodeIn(t, nw, copyOf(t, dir), "")
+		awaitOwnerOfName(t, clone, clone)
+
+		// A new member does this if gossip tells it of the copy just before the original.
+		other.transport.SetPeers([]peer.Address{{Name: "a", Addr: clone.Peer}})
+		time.Sleep(time.Second)
+		other.updateView()
+		awaitOwnerOfName(t, other, original)
+	})
 }
 
 func TestAnOriginalTakesItsHostnameBackFromACopy(t *testing.T) {

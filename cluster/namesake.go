@@ -41,7 +41,7 @@ func (n *Node) riseAbove(highest uint64) {
 	switch {
 	case !older:
 	case !joined:
-		n.transport.SetBoot(n.Boot())
+		n.openPeerPort()
 		n.announce()
 	default:
 		if other := n.namesake(); other != "" {

@@ -147,7 +147,7 @@ func Start(c Config) (_ *Node, err error) {
 		Probes: n.prober, AcceptOwnCounts: n.acceptOwnCounts,
 	})
 	n.mu.Unlock()
-	n.transport.SetBoot(n.Boot())
+	n.openPeerPort()
 	started, err := gossip.Start(gossip.Config{
 		Meta: n.announcedMeta(), Bind: c.Gossip, Advertise: c.Advertise, Seeds: c.Join, Label: c.Label,
 		Keys: c.GossipKeys, KeyMode: c.GossipKeyMode, Log: c.Log, Network: c.Network,

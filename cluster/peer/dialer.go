@@ -100,9 +100,9 @@ func (d *dialer) keepOpen(ctx context.Context, addr string) {
 			delay = 0
 		}
 		// A node that accepts connections and soon ends the stream is dialled again after the delay only. retryNow must not
-		// shorten that, as it may be called because of these very attempts.
+		// shorten that, as it may be called because of these very attempts. A node that is starting dials nobody until it is ready.
 		retry = d.retry
-		if reached && !stable {
+		if reached && !stable && !errors.Is(err, errStarting) {
 			retry = nil
 		}
 		wait.Reset(delay)

@@ -155,7 +155,7 @@ func (t *Transport) fail(err error) {
 }
 
 // SetBoot sets the number of this process, which must be above that of every earlier process of this node. It must be called
-// before SetPeers. A later call with another number closes all streams to and from this node, which then begin anew in the
+// before SetPeers lists a member. A later call with another number closes all streams to and from this node, which then begin anew in the
 // background. Such a call must not be made while this node holds a partition. boot must not be 0. It locks t.mu.
 func (t *Transport) SetBoot(boot uint64) {
 	t.mu.Lock()
@@ -171,7 +171,7 @@ func (t *Transport) SetBoot(boot uint64) {
 	}
 }
 
-// SetPeers sets the other members of the cluster, in place of those of the previous call. SetBoot must have been called before.
+// SetPeers sets the other members of the cluster, in place of those of the previous call. If there are any, call SetBoot first.
 // SetPeers ignores this node, and members whose Addr is empty. It does not block: the Transport dials the members in the
 // background, and again whenever a connection ends. The Transport keeps its connections to a former member for a minute, or until
 // the process of that member ends. After Close, SetPeers does nothing. It locks t.mu.

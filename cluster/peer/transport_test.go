@@ -297,6 +297,22 @@ func TestRefusedStreamsAreRetriedWithDelay(t *testing.T) {
 	})
 }
 
+func TestANodeThatHasStartedIsDialledWithoutDelay(t *testing.T) {
+	inBubble(t, func(t *testing.T, nw *network) {
+		starting, member := nw.start(t, "a", 0), nw.start(t, "b", 1)
+		member.SetPeers([]Address{{Name: "a", Addr: starting.addr}})
+		time.Sleep(time.Second) // the delay has grown to its limit
+		starting.SetBoot(5)
+		starting.SetPeers([]Address{{Name: "b", Addr: member.addr}})
+		synctest.Wait()
+		for kind, d := range member.nodes["a"].dialers {
+			if !d.helloAccepted.Load() {
+				t.Errorf("the stream for %v still waits for its next attempt", streamKind(kind))
+			}
+		}
+	})
+}
+
 func TestNodesThatDoNotFitAreRefused(t *testing.T) {
 	inBubble(t, func(t *testing.T, nw *network) {
 		a, b, c := nw.start(t, "a", 1), nw.start(t, "b", 1), nw.start(t, "c", 1, withFingerprint(8))
