@@ -4,12 +4,23 @@ import (
 	"crypto/rand"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
 
 	"github.com/overten/sluice/internal/testwait"
 )
+
+var blockedInTurn = regexp.MustCompile(`\[chan send.*\n.*\.serveInTurn\(`)
+
+// waitingForTurn returns the number of requests that are blocked in a queue. One that has only entered the repeater may
+// still miss the next denial, and call forwardAuth.
+func waitingForTurn() int {
+	stacks := make([]byte, 4<<20)
+	return len(blockedInTurn.FindAllIndex(stacks[:runtime.Stack(stacks, true)], -1))
+}
 
 func TestABurstWaitsForTheFirstDenial(t *testing.T) {
 	const address, burst = "http://127.0.0.1:7077/v1/auth", 500
@@ -46,7 +57,7 @@ func TestABurstWaitsForTheFirstDenial(t *testing.T) {
 		})
 	}
 	// The first requests find the repeater idle, and need no turn.
-	testwait.Until(t, "all requests wait", func() bool { return inRepeaters.Load() == burst && calls.Load() >= 2*callsPerKey })
+	testwait.Until(t, "all requests wait", func() bool { return int(calls.Load())+waitingForTurn() == burst })
 	close(respond)
 	requests.Wait()
 	if n := calls.Load(); n != 2*callsPerKey {
