@@ -121,8 +121,8 @@ func (n *Node) claimName(ctx context.Context) bool {
 		case !joined:
 			return true
 		case !n.hasJoined() && n.gossip.Highest(n.Name) > provisionalBoot(n.started), time.Since(began) > namesakeWait:
-			// A member that has never heard of the name may be new itself, and about to meet the original. So may one that finds
-			// this node serving alone, and it can report the original's number a moment before it lists the original.
+			// The member may be new itself, and about to meet the original. So this node waits if the member has never heard of
+			// the name. It also waits if it has served alone, because a new member can report a number before it lists the process.
 			n.provisional.Store(false)
 			n.openPeerPort()
 			n.announce()
