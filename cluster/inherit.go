@@ -71,10 +71,13 @@ func StoredName(dataDir string) string {
 	}
 }
 
+// maxProvisionalBoot is below all boot numbers.
+const maxProvisionalBoot = 1 << 42
+
 // provisionalBoot returns the provisional number of a process. The numbers fall over time, so that the
 // older of two provisional nodes keeps the name.
 func provisionalBoot(started time.Time) uint64 {
-	return uint64(max(1<<42-started.UnixMilli(), 1))
+	return uint64(max(maxProvisionalBoot-started.UnixMilli(), 1))
 }
 
 // announcedMeta returns what gossip tells the other nodes about this one.

@@ -3,12 +3,14 @@ package cluster
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"os"
 	"testing"
 	"time"
 
 	"github.com/overten/sluice/cluster/gossip"
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/internal/testlog"
 	"github.com/overten/sluice/internal/testwait"
 )
 
@@ -107,6 +109,34 @@ func TestACopyNeverSupersedesItsOriginal(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAnOriginalDoesNotWarnAboutItsCopy(t *testing.T) {
+	inBubble(t, func(t *testing.T, nw gossip.Network) {
+		var log testlog.Log
+		c := configOf(nw, "a")
+		c.DataDir, c.Log = t.TempDir(), log.Logger(slog.LevelWarn)
+		original := startNode(t, c)
+		awaitOwnerOfName(t, original, original)
+		clone := nodeIn(t, nw, copyOf(t, c.DataDir), "", original.GossipAddr())
+		testwait.Receive(t, "the copy is superseded", clone.Superseded())
+		awaitOwnerOfName(t, original, original)
+		if lines := log.Lines("unique --name"); len(lines) > 0 {
+			t.Errorf("the copy renames itself, but the original logs %q", lines)
+		}
+	})
+}
+
+func TestANodeWarnsWhenItTakesAChosenName(t *testing.T) {
+	inBubble(t, func(t *testing.T, nw gossip.Network) {
+		older := nodeIn(t, nw, "", "a")
+		awaitOwnerOfName(t, older, older)
+		var log testlog.Log
+		c := configOf(nw, "a", older.GossipAddr())
+		c.Log = log.Logger(slog.LevelWarn)
+		startNode(t, c)
+		log.Await(t, "an older node", "unique --name", older.GossipAddr())
+	})
 }
 
 func TestAMemberThatDialsACopyDoesNotStopTheOriginal(t *testing.T) {

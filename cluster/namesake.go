@@ -77,17 +77,18 @@ func (n *Node) yield(other string) {
 	})
 }
 
-// reportOlder logs once that an older process has the name of this node. If it runs, it ends: a supervisor that starts it again
-// would have it end this one. The line comes after namesakeWait, as a younger process may announce a lower boot number until it
-// has heard of this node. The caller holds n.viewing.
+// reportOlder logs once that an older process has this node's name. That process exits, and if a supervisor restarts it, it
+// stops this one. The warning waits for namesakeWait, because a younger process may announce a lower boot number until it has
+// heard of this node. A process with a provisional name isn't reported, because it renames itself. The caller holds n.viewing.
 func (n *Node) reportOlder() {
 	if n.olderReported || n.gossip.Highest(n.Name) > n.Boot() {
 		return
 	}
-	other := n.namesake()
-	if other == "" {
+	others := n.gossip.NamesakeProcesses()
+	if len(others) == 0 || others[0].Meta.Boot <= maxProvisionalBoot {
 		return
 	}
+	other := others[0].Addr.String()
 	n.olderReported = true
 	time.AfterFunc(namesakeWait, func() {
 		if n.gossip.Highest(n.Name) > n.Boot() {
