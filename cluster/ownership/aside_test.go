@@ -175,6 +175,31 @@ func TestReturningNodeFallsSilentDuringAHandoff(t *testing.T) {
 	}
 }
 
+// Node b has deleted its copies when it returns, but their holder hasn't heard of that yet.
+func TestNoHandoffToADeletedCopy(t *testing.T) {
+	c, deleted := newCluster(t, 30, 1, "a", "b", "c"), false
+	c.delay = func(f *ownership.Frame) time.Duration {
+		if len(f.RemovedCopies) == 0 {
+			return 0
+		}
+		deleted = true
+		return 50 * time.Millisecond
+	}
+	c.setAside("b", 0)
+	for end := c.now.Add(time.Second); !deleted && c.now < end; {
+		c.run(clusterStep)
+	}
+	if !deleted {
+		t.Fatal("no copy was deleted")
+	}
+	c.setAside("a", 200*time.Millisecond)
+	if n := c.undecided(); n > 0 {
+		t.Errorf("no node decides for %d partitions", n)
+	}
+	c.run(2 * time.Second)
+	c.wantShare("a", 0, 0)
+}
+
 // In steps of 8 partitions, this would take more than 4 s.
 func TestNodeBehindASlowLinkHandsOverInFewRoundTrips(t *testing.T) {
 	c := newCluster(t, 1021, 1, "a", "b", "c")

@@ -62,13 +62,15 @@ func (m *core) handoffTarget(pt *partition) string {
 	return owner
 }
 
-// mayFreeze reports whether the holder may now freeze pt for copy c. Yes if c is registered and follows, its node neither drains
-// nor has just handed pt over (it would hand it back), and hooks.allowsHandoff: as a rule with a permit and below maxHandoffs.
+// mayFreeze reports whether the holder may now freeze pt to hand it to copy c. The copy must be registered, follow the holder, and
+// still exist. Its node must neither drain nor have just handed pt over, because it would hand it back. The hooks have the last
+// word, and normally require a permit and fewer than maxHandoffs handoffs.
 func (m *core) mayFreeze(pt *partition, c *copyProgress) bool {
 	h, p := pt.holding, m.peers[c.name]
 	wouldReturn := p != nil && p.heartbeat.Draining ||
 		c.name == pt.receivedFrom && m.now.Sub(pt.holdingBegan) < minReturnInterval && !m.isDraining(m.Name)
-	return c.registered && c.state == copyFollowing && !wouldReturn && m.now >= h.noHandoffBefore &&
+	mayBeDeleted := c.askedToDelete > 0 && c.pledged <= c.askedToDelete
+	return c.registered && c.state == copyFollowing && !mayBeDeleted && !wouldReturn && m.now >= h.noHandoffBefore &&
 		m.hooks.allowsHandoff(pt, c.name, h.permittedUntil > m.now && m.hasRoomForHandoff())
 }
 

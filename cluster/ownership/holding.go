@@ -142,6 +142,7 @@ func (m *core) reviewCopies(pt *partition, wanted string) {
 			c.leaving = true
 		}
 		if c.leaving && !lost && pt.pledgesDue {
+			c.askedToDelete = m.now
 			m.send(c.name, CopyRemoval{pt.id, pt.gen.Number})
 		}
 	}

@@ -24,6 +24,8 @@ type copyProgress struct {
 	registered bool
 	leaving    bool            // the holder wants it to be deleted
 	pledged    limiter.Instant // when the holder asked for its latest pledge; 0: there is none
+	// askedToDelete is when the holder last asked its node to delete it; 0: never. Unless it has pledged since, it may be gone.
+	askedToDelete limiter.Instant
 	// knowsGeneration says that its last reply was a pledge with a complete state of the holder's generation. It then
 	// needn't be told how that generation began.
 	knowsGeneration bool
