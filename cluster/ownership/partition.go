@@ -17,7 +17,7 @@ type partition struct {
 	lastDecided    limiter.Instant // when the holder that this copy follows may have decided last, as far as known
 
 	// Each heartbeat writes to the next three, so they are kept together too.
-	lastAsked limiter.Instant // when a holder last counted on this copy
+	lastAsked limiter.Instant // when a holder last counted on this copy, or wanted to replace it
 	holder    knownHolder     // the latest holder that this node has heard of
 	pledge    pledge          // whom it has promised its vote to
 

@@ -71,6 +71,9 @@ func (m *core) handlePledgeRequest(pt *partition, p *peer, r *PledgeRequest) {
 	if reply.Granted = free && m.mayPledge(pt, p.name, p.boot) && g == pt.latestGen && !m.resists(pt, g); reply.Granted {
 		pl := pt.pledgeTo(p.name, p.boot)
 		pl.gen, pl.holderUntil = g, m.now.Add(PledgeDuration)
+		if r.Copy && pt.hasCopy && g.After(pt.position.Gen) {
+			pt.lastAsked = m.now // keeps the outdated copy until a snapshot replaces it, because the holder may fail first
+		}
 	} else {
 		m.trace(pt, "does not pledge to %v: knows of %v, has pledged to %q, has just started: %v",
 			g, pt.latestGen, pt.pledge.to, m.justStarted())

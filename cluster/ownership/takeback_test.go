@@ -38,3 +38,41 @@ func TestAPartitionThatIsTakenBackCountsNothingTwice(t *testing.T) {
 		})
 	}
 }
+
+// The link to a copy that has taken over comes back, but fails again before any snapshot has arrived. The first holder has
+// yielded meanwhile. It must go on from its own state, which came from a disk.
+func TestAPartitionThatIsTakenBackKeepsItsStoredCounts(t *testing.T) {
+	for repaired := 300 * time.Millisecond; repaired <= 2*time.Second; repaired += 100 * time.Millisecond {
+		c, tier := newCluster(t, 1, 1), tierOf(t, 20)
+		c.files = map[string]*memoryFiles{}
+		for _, name := range []string{"a", "b", "c"} {
+			c.files[name] = filesOf(newTable(t, 1, tier, 6, c.now), 1, 9, "a", "b", "c")
+		}
+		c.start("a", "b", "c")
+		c.run(5 * time.Second)
+		first := c.holder(0, 0)
+		second := c.up[first].RegisteredCopies(0)[0]
+		c.move(second, 1)
+		c.run(5 * time.Second)
+		c.admit(first, 0, tier, 2)
+		c.admit(second, 0, tier, 1)
+		c.run(time.Second)
+
+		c.noReplication = true // as when snapshots wait behind those of other partitions
+		c.move(second, 0)
+		c.run(repaired)
+		if c.up[first].Route(0).Held {
+			t.Fatalf("%s has not yielded", first)
+		}
+		c.side[second], c.noReplication = 1, false // gossip does not notice
+		c.run(4 * time.Second)
+		if left := c.remaining(0, tier); left != 12 {
+			t.Errorf("after a repair of %v, %d of 20 units are left, want 12", repaired, left)
+		}
+		c.move(second, 0)
+		c.run(10 * time.Second)
+		if left := c.remaining(0, tier); left != 11 {
+			t.Errorf("after repairs of %v and 10 s, %d of 20 units are left, want 11", repaired, left)
+		}
+	}
+}
