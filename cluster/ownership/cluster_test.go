@@ -130,18 +130,23 @@ func (c *cluster) names() []string { return slices.Sorted(maps.Keys(c.up)) }
 // updateViews gives each node a view with the nodes on its side.
 func (c *cluster) updateViews() {
 	for _, name := range c.names() {
-		var members []ring.Member
-		for _, other := range c.names() {
-			if c.side[other] == c.side[name] {
-				m := ring.Member{Name: other, Boot: 1, Draining: c.draining[other]}
-				if c.zone != nil {
-					m.Zone = c.zone(other)
-				}
-				members = append(members, m)
-			}
-		}
-		c.setView(name, members)
+		c.updateView(name)
 	}
+}
+
+// updateView is updateViews for one node.
+func (c *cluster) updateView(name string) {
+	var members []ring.Member
+	for _, other := range c.names() {
+		if c.side[other] == c.side[name] {
+			m := ring.Member{Name: other, Boot: 1, Draining: c.draining[other]}
+			if c.zone != nil {
+				m.Zone = c.zone(other)
+			}
+			members = append(members, m)
+		}
+	}
+	c.setView(name, members)
 }
 
 // setView gives one node a view with these members, whichever nodes it hears.

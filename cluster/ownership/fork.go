@@ -3,7 +3,6 @@ package ownership
 import (
 	"math"
 	"slices"
-	"time"
 
 	"github.com/overten/sluice/limiter"
 )
@@ -21,11 +20,7 @@ type fork struct {
 	bytes    int             // about how much memory they take
 }
 
-const (
-	// rejoinTime is how long the rest of a side may take to be heard, after the first of its nodes.
-	rejoinTime  = 15 * time.Second
-	maxForkLogs = 8
-)
+const maxForkLogs = 8
 
 // silentPeers returns the nodes that may still run, but that this one doesn't reach.
 func (m *Machine) silentPeers() (names []string) {

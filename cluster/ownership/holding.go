@@ -136,7 +136,7 @@ func (m *core) reviewCopies(pt *partition, wanted string) {
 		case lost:
 			m.removeCopy(pt, c)
 			i--
-		case c.name == wanted || m.guardsZone(pt, c, wanted):
+		case c.name == wanted || m.guardsZone(pt, c, wanted) || m.hooks.keepsCopy(pt, c):
 			c.leaving = false
 		case h.handoff == nil && (covered || m.isDraining(c.name) && m.allOthersDraining(pt)):
 			c.leaving = true

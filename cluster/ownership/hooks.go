@@ -9,6 +9,7 @@ import "github.com/overten/sluice/limiter"
 //	batches.go   a few keys at a time,
 //	fork.go      also if it has changed hands meanwhile,
 //	overlap.go   or keeps the higher count if it may have those requests already
+//	rejoin.go    each side keeps a copy until the views agree, because the link may fail again
 //	stored.go    a partition that no node has begins with the state on disk that has the latest generation and change,
 //	lost.go      or with none,
 //	offer.go     and gets what it lacks from disks that come later
@@ -48,6 +49,8 @@ type hooks interface {
 	compareStates(pt *partition, own Position, p *peer, r *VoteRequest) int
 	// keepsLog, though no copy needs it: no. Yes for a copy that was dropped, and then the changes after number seq stay.
 	keepsLog(pt *partition) (seq uint64, keeps bool)
+	// keepsCopy, though the view has no use for it: no. Yes while the view may be about to get its node back.
+	keepsCopy(pt *partition, c *copyProgress) bool
 	// takesStep, in place of the core, for a partition without a holding or round at this node: no. Yes to begin it from
 	// disk, and for a copy that outranks, has writes to merge, or must wait.
 	takesStep(pt *partition) bool

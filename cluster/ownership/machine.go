@@ -160,6 +160,8 @@ func (m beside) compareStates(pt *partition, own Position, p *peer, r *VoteReque
 
 func (m beside) keepsLog(pt *partition) (uint64, bool) { return m.keepsForDropped(pt) }
 
+func (m beside) keepsCopy(pt *partition, c *copyProgress) bool { return m.isRejoining(pt, c) }
+
 // takesStep does what is due, in place of the core, for a partition without a holding or round at this node. It may start a round
 // to begin from disk or to promote a copy that outranks, offer an unused copy for a merge, or just wait. After true the core must
 // do nothing for pt; after false nothing has changed.
@@ -177,7 +179,7 @@ func (m beside) takesStep(pt *partition) bool {
 		}
 	case !m.isUnused(pt) || !m.acceptsHolder(pt):
 		return false
-	case m.merges.savedBytes >= maxSavedBytes: // the copy is deleted at a later tick
+	case m.awaitsCommonView(pt), m.merges.savedBytes >= maxSavedBytes: // the copy is deleted at a later tick
 	case pt.holder.permitted && pt.position.Gen.After(pt.holder.gen):
 		m.offerCopy(pt)
 	default:
