@@ -164,7 +164,8 @@ func (a *acquisition) ask(ctx context.Context, r route) (AllGrant, *Error) {
 		e = a.reqs[i].Meters.checkAnswer(&g.Each[i].Decision, g.Granted)
 	}
 	if e == nil {
-		if *r.overtook && g.mayHideLease() {
+		// Another try may have been granted, even for a single key: room can come free between the two decisions.
+		if *r.overtook && !g.Granted {
 			a.freeLostRuns(ctx)
 		}
 		g.extendWait()
@@ -177,13 +178,6 @@ func (a *acquisition) ask(ctx context.Context, r route) (AllGrant, *Error) {
 		a.freeLostRuns(ctx)
 	}
 	return AllGrant{}, e
-}
-
-// mayHideLease reports whether g is a denial despite which another try of the call may have left a
-// lease. One of several keys may have granted it, and a node that is still looking a key up can't
-// know.
-func (g *AllGrant) mayHideLease() bool {
-	return !g.Granted && (len(g.Each) > 1 || g.Each[0].Reason == LookupPending)
 }
 
 func (a *acquisition) freeLostRuns(ctx context.Context) {

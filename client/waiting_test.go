@@ -311,3 +311,35 @@ func TestADeniedAcquireAllFreesTheLeasesOfAnEarlierTry(t *testing.T) {
 		}
 	})
 }
+
+// During a failover two tries of one call wait at the holder. One is denied, and the other finds room that has just come free.
+func TestADeniedRunFreesTheLeaseOfItsOtherTry(t *testing.T) {
+	for method, withoutSlot := range map[string]bool{"Acquire": false, "AcquireAll": true} {
+		bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
+			limiter.WorthWaiting.Store(true)
+			limiter.Units = 100
+			c := newClient(t, limiter)
+			limiter.After(method, func(ctx context.Context, m proto.Message) error {
+				limiter.After(method, nil)
+				limiter.Before(method, func(_ context.Context, retry proto.Message) error {
+					limiter.Before(method, nil)
+					run, ok := retry.(*sluicev1.AcquireRequest)
+					if !ok {
+						run = retry.(*sluicev1.AcquireAllRequest).GetRuns()[0]
+					}
+					run.RunId, run.RequestCost = "too expensive", client.Cost(101)
+					return nil
+				})
+				return fakelimiter.Lose(ctx, m)
+			})
+			g, err := c.Acquire(t.Context(), client.AcquireRequest{Key: "a", RequestCost: client.Cost(58), WithoutSlot: withoutSlot})
+			if err != nil || g.Granted || limiter.Used() != 58 {
+				t.Fatalf("%s: got %+v, %v, used %d", method, g, err, limiter.Used())
+			}
+			pass(time.Second)
+			if len(limiter.Held()) != 0 || limiter.Used() != 0 {
+				t.Errorf("%s: held %v, used %d", method, limiter.Held(), limiter.Used())
+			}
+		})
+	}
+}

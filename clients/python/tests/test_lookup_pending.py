@@ -129,10 +129,6 @@ def test_a_denial_of_the_only_try_leaves_nothing_to_free(script: Script, keys: l
     assert len(script.runs) == len(keys)
 
 
-def test_a_denial_by_one_leader_says_nothing_about_other_keys(script: Script, keys: list[str]) -> None:
+def test_a_denial_by_the_leader_says_nothing_about_the_other_try(script: Script, keys: list[str]) -> None:
     script.acquire(keys, SILENT, pb.REASON_RATE_LIMITED)
-    if len(keys) > 1:
-        script.assert_freed(keys)
-    else:
-        script.rig.wait(5)
-        assert len(script.runs) == 2
+    script.assert_freed(keys)

@@ -106,10 +106,8 @@ export class Leases {
       if (outcome.maybeDone || (outcome.failure?.isRejection && earlier.length > 0)) runs.forEach(run => this.adopt(run, mayRun))
       return outcome
     }
-    // Despite a denial, an earlier try may have left a lease: one of several keys may have granted it,
-    // and a node that is still looking the key up can't know.
-    const mayHideLease = !answer.granted && (runs.length > 1 || isLookupPending(answer.results))
-    if ((outcome.maybeDone || earlier.length > 0) && mayHideLease) {
+    // Another try may have been granted, even for a single key: room can come free between the two decisions.
+    if ((outcome.maybeDone || earlier.length > 0) && !answer.granted) {
       // This request is denied, but the earlier one may have failed open.
       runs.forEach(run => this.adopt(run, earlier[0]?.mayRun ?? (() => false)))
     }

@@ -78,15 +78,14 @@ for (const also of [[], ['organization']]) {
     assert.deepEqual(await begin(rig), attempts)
   })
 
-  test(`${kind}: after other denials, only an earlier try for several keys leaves something to free`, async t => {
+  test(`${kind}: a denial leaves something to free only if there was another try`, async t => {
     const rig = new Rig(t, { timeoutMs: 300 }, 2)
     await begin(rig)
     await rig.respond(lookupPending)
     await rig.clock.run(200)
     assert.equal(rig.pending.size, 0, 'after the only try')
-    await begin(rig)
+    const attempts = await begin(rig)
     await overtake(rig, denied(1000, { meters }))
-    await rig.clock.run(200)
-    assert.equal(rig.pending.size, also.length > 0 ? 2 : 0, 'after a denial by one holder')
+    await expectFreed(rig, attempts)
   })
 }

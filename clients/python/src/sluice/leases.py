@@ -174,10 +174,8 @@ class Leases:
                 if run.attempt and (call is None or call.lost or maybe_granted):
                     self._settle(run, may_run)
             raise
-        # Despite a denial, an earlier try may have left a lease: one of several keys may have granted it,
-        # and a node that is still looking the key up can't know.
-        may_hide_lease = len(results) > 1 or results[0].reason == pb.REASON_LOOKUP_PENDING
-        if (call.lost or resumed) and not answer.granted and may_hide_lease:
+        # Another try may have been granted, even for a single key: room can come free between the two decisions.
+        if (call.lost or resumed) and not answer.granted:
             for run in runs:  # this request is denied, but the earlier one may have failed open
                 self._settle(run, resumed.may_run if resumed else lambda: False)
         slots = [_slot(*each, sent_at) for each in zip(runs, results, keys)] if answer.granted else []
