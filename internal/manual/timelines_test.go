@@ -26,11 +26,12 @@ type timeline struct {
 	rows   [][]string
 }
 
-// allTimelines returns the timelines of counting.md. It reads other pages too, so that their policies must be valid.
+// allTimelines returns the timelines of counting.md and of testdata. It reads other pages too, so that
+// their policies must be valid.
 func allTimelines(t *testing.T) []timeline {
 	t.Helper()
 	return slices.Concat(timelines(t, "README.md"), timelines(t, "docs/limits.md"), timelines(t, "docs/quotas.md"),
-		timelines(t, "docs/dry-run.md"), timelines(t, "docs/counting.md"))
+		timelines(t, "docs/dry-run.md"), timelines(t, "docs/counting.md"), timelines(t, "internal/manual/testdata/timelines.md"))
 }
 
 // timelines returns the timelines of a page.
