@@ -18,9 +18,9 @@ import (
 	"github.com/overten/sluice/server"
 )
 
-// TestPythonServesTheLookup runs the SQLite example with the policy of customers.md, and changes a customer.
+// TestPythonServesTheLookup runs the SQLite example with the policy of its README, and changes a customer.
 func TestPythonServesTheLookup(t *testing.T) {
-	page, dir := read(t, "docs/customers.md"), t.TempDir()
+	page, dir := read(t, "deploy/lookup/README.md"), t.TempDir()
 	if lines := strings.Count(read(t, "deploy/lookup/app.py"), "\n"); lines >= 70 {
 		t.Errorf("the example has %d lines", lines)
 	}

@@ -11,7 +11,7 @@ import (
 
 // This file has the rule for an entry that is partly unusable. Its other fields apply, and it always
 // suspends or revokes its key if it says so. An unusable field is reported, and treated by the kind of
-// its fault. docs/customers.md has the same table.
+// its fault. docs/customers.md has a summary.
 
 type faultKind uint8
 
