@@ -93,5 +93,5 @@ func TestANodeOfAClusterOnSeveralMachines(t *testing.T) {
 
 	m.run(asOperator + `echo '{"id": "org_17", "tier": "pro", "renews_on": 17}' >organizations.jsonl
 		sluice usage set --organization org_17 --tier pro --renews-on 17 --used 42`)
-	m.expect(asOperator+step(t, "docs/support.md", "organizations.jsonl")+"cat usage.csv", `"org_17","requests","month",42,"pro",17`)
+	m.expect(asOperator+`export -f sluice; ln -s "$OLDPWD/deploy" .; `+step(t, "docs/support.md", "export.sh")+"cat usage.csv", `"org_17","requests","month",42,"pro",17`)
 }

@@ -76,14 +76,17 @@ func supportScript(t *testing.T, heading string) string {
 
 // The usage survives a change of the cluster secret, by the steps in docs/security.md.
 func TestExportGuide(t *testing.T) {
-	bin, err := filepath.Abs("../../bin/clients")
+	root, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)
 	}
 	r := &exportRig{t, t.TempDir(), []string{
-		"PATH=" + bin + ":" + os.Getenv("PATH"), "SLUICE_HTTP=", "SLUICE_ADMIN_TOKEN_FILE=operators.tokens", "SLUICE_ADMIN=" + reserveAddress(t),
+		"PATH=" + root + "/bin/clients:" + os.Getenv("PATH"), "SLUICE_HTTP=", "SLUICE_ADMIN_TOKEN_FILE=operators.tokens", "SLUICE_ADMIN=" + reserveAddress(t),
 		"SLUICE_GRPC=127.0.0.1:0", "SLUICE_PEER=127.0.0.1:0", "SLUICE_GOSSIP=127.0.0.1:0",
 	}}
+	if err := os.Symlink(filepath.Join(root, "deploy"), filepath.Join(r.dir, "deploy")); err != nil {
+		t.Fatal(err)
+	}
 	export := supportScript(t, "## Export usage")
 
 	organizations := []string{`{"id": "a \"b\", c", "tier": "trial"}`, `{"id": "idle", "tier": "pro", "renews_on": 3}`}
@@ -107,7 +110,7 @@ func TestExportGuide(t *testing.T) {
 	stop := r.serve("the secret that has leaked")
 	r.run("sluice usage set --file earlier.csv")
 	wantExport()
-	above := r.run("psql() { cat organizations.jsonl; }\n" + supportScript(t, "## Find everyone above 80%"))
+	above := r.run("mv organizations.jsonl table; psql() { cat table; }\n" + supportScript(t, "## Find everyone above 80%"))
 	if strings.Count(above, "\n") != 1200 || !strings.HasPrefix(above, "org_0: 1000000000 of 1000000000 tokens\n") {
 		t.Errorf("above 80%% are:\n%.300s", above)
 	}
