@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -241,10 +242,12 @@ func TestEnvoyGatewayEndsOnePodAtATime(t *testing.T) {
 		spread.WhenUnsatisfiable != core.DoNotSchedule || !slices.Contains(spread.MatchLabelKeys, apps.DefaultDeploymentUniqueLabelKey) {
 		t.Errorf("pods of one version do not keep to a machine each: %+v", spread)
 	}
-	scaler := asGatewayChart(t, read(t, codeBlocks(t, gatewayPage, "yaml")[0])).Config.EnvoyGateway.Provider.Kubernetes.Autoscaler
+	commented := regexp.MustCompile(`(?m)^( +)# (rateLimitHpa:|  )`)
+	autoscaled := commented.ReplaceAllString(string(must(os.ReadFile(gatewayValues))(t)), "$1$2")
+	scaler := asGatewayChart(t, read(t, autoscaled)).Config.EnvoyGateway.Provider.Kubernetes.Autoscaler
 	want := []autoscaling.HPAScalingPolicy{{Type: autoscaling.PodsScalingPolicy, Value: 1, PeriodSeconds: 300}}
 	if scaler.MinReplicas != *d.Spec.Replicas || scaler.MaxReplicas < scaler.MinReplicas || !slices.Equal(scaler.Behavior.ScaleDown.Policies, want) {
-		t.Errorf("the page's autoscaler is %+v", scaler)
+		t.Errorf("the autoscaler in the comments is %+v", scaler)
 	}
 }
 
@@ -332,7 +335,7 @@ func mountedKeys(d *apps.Deployment, secret string, args []string) (files []stri
 // With the page's values the chart's nodes ask Envoy AI Gateway for rules, and their network policy lets them.
 func TestChartServesQuotaPolicies(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "values.yaml")
-	if err := os.WriteFile(file, []byte(codeBlocks(t, gatewayPage, "yaml")[1]), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte(codeBlocks(t, gatewayPage, "yaml")[0]), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	all := objects(t, file)

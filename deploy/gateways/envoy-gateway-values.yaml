@@ -8,7 +8,8 @@ global:
   images:
     ratelimit:
       # Set this to your Sluice image, including its registry. If your values also set
-      # rateLimitDeployment.container.image, that value takes precedence.
+      # rateLimitDeployment.container.image, that value takes precedence. If they set
+      # global.imageRegistry, it replaces the registry.
       image: registry.example.com/sluice:TAG
 
 config:
@@ -26,6 +27,13 @@ config:
       kubernetes:
         # Each count is stored on two pods, so drains and rollouts must stop only one pod at a time.
         rateLimitPDB: {maxUnavailable: 1, minAvailable: null}
+        # To autoscale, uncomment this block, which removes one pod at a time. Do so before the
+        # migration if you can. If you add it later, Envoy Gateway first scales down to one pod,
+        # which must then have room for all counts.
+        # rateLimitHpa:
+        #   minReplicas: 3
+        #   maxReplicas: 6
+        #   behavior: {scaleDown: {policies: [{type: Pods, value: 1, periodSeconds: 300}]}}
         rateLimitDeployment:
           replicas: 3
           strategy:
