@@ -4,7 +4,8 @@
 #
 # The values in this file are the defaults, except for `policy` and `routes`.
 # The gateway rejects a file that has an unknown field or an invalid value, and
-# reports the line number. sluice-gateway.md explains every setting.
+# reports the line number. A running gateway ignores an empty file, so write {}
+# to return to the defaults. See sluice-gateway.md for more about each setting.
 
 # The gRPC address of the nodes. Write host:port, or a gRPC target such as
 # dns:///sluice:7070. Don't write an http:// URL. You can also list several nodes:
@@ -21,7 +22,8 @@ target_only: false
 # If you fail open, you can cap how many requests pass each second:
 #     allowance: {per_key: 10, total: 1000}
 # If you omit per_key or total, it gets the value shown here. A key can send a burst
-# of twice its rate. Requests beyond the allowance get 503.
+# of twice its rate. Requests beyond the allowance get 503. Keys that have only their
+# organization's limits share one per_key allowance.
 fail: closed
 
 # How long a request waits for a decision. Without this setting it waits for 50 ms,
@@ -51,7 +53,8 @@ key_prefixes: [sk_live_]
 
 # Requests without a key are counted by the client's IP address, with the limits of
 # this tier. The default is the tier `pro` if the policy has one, and otherwise the
-# policy's default tier. These requests still get 401 unless their route is public.
+# policy's default tier. If there is no such tier, each address gets 60 requests a
+# minute. These requests still get 401 unless their route is public.
 #
 # We recommend a separate tier for addresses. Add that tier to the policy of both the
 # nodes and the gateway. If the policy has call_limits, you can write limits such as
@@ -59,6 +62,7 @@ key_prefixes: [sk_live_]
 #     anonymous: {tier: visitors}
 
 # The networks of proxies that are trusted to set X-Forwarded-For and similar headers.
+# The client's address is the rightmost one in that header that is not a trusted proxy.
 # List the load balancer in front of the gateway, for example:
 #     trusted_proxies: [10.0.0.0/8, "fd00::/8"]
 trusted_proxies: []
@@ -90,12 +94,16 @@ errors: replace
 #     upstream_key_header: Authorization
 
 # A forward proxy for connections to the upstream:
-#     upstream_proxy: http://proxy.internal:3128
+#     upstream_proxy: http://USER:PASSWORD@proxy.internal:3128
+# The scheme can be http, https or socks5. The user name and password are optional.
+# Percent-encode any special characters in them. Calls to the nodes never use the proxy.
 # The gateway ignores HTTPS_PROXY and HTTP_PROXY unless you write
 # `upstream_proxy: environment`.
 
 # The maximum duration of a request, including its upload and response. After this
 # time, the gateway returns 408 or cuts off the stream. WebSockets have no time limit.
+# On routes with `api`, the limit applies only to the wait for the response to begin
+# (the status is then 504) and to each pause in the response.
 sync_ceiling: 300s
 
 # Caps on the memory that all clients together can occupy. The defaults are:

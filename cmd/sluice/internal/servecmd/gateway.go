@@ -36,6 +36,53 @@ type gatewayFlags struct {
 	version string // of the program
 }
 
+// accessLogHelp is the reference for the access log's format.
+const accessLogHelp = `Each line of the --access-log has those of the following fields that apply to the request:
+
+  time                when the request began, in UTC
+  request_id          the X-Request-Id, which clients can choose, so it may not be unique
+  customer            the key's name
+  organization        the ID of the key's organization
+  key_sha256          the key's hash, as in the policy and in sluice inspect --hash
+  address             the client's address, if the request has no key
+  method              the HTTP method, or OTHER if it is not a standard one
+  route               the pattern of the matching route, or "" if none matched
+  status              the HTTP status, or 0 if the client disconnected before the response began
+  grpc_status         the status code of a gRPC call
+  error               the error code, if the gateway wrote the error response
+  aborted             true if the response was incomplete
+  duration_ms         the time from the start of the request to the end of the response
+  denied_by           the limit that denied the request
+  would_deny_by       in a dry run, the limit that would have denied the request
+  would_deny          in a dry run, the reason for that denial
+  would_deny_subject  in a dry run, whose limit it was: key or organization
+  model               the AI model that the client requested
+  tokens              the input, cached input, cache write and output tokens, which don't overlap
+  weighted_tokens     the tokens multiplied by the model's prices
+  estimated           true if any of the charged tokens are the gateway's estimate
+  admitted            when the nodes allowed the request
+  units               how much the request used of the key's requests and of each meter
+  organization_units  how much the request used of the organization's limits
+  charge              whether the nodes counted these units
+
+The field charge has one of these values:
+
+  confirmed           the nodes counted the units
+  unconfirmed         the nodes didn't confirm the final cost, or a background job may change it
+  undecided           no node decided in time, so the line shows 0 units; a node that responded
+                      too late may still have counted the request
+  limiting_off        nothing was counted, because limiting is switched off
+
+The objects denied_by and would_deny_by have the fields reason, subject (key, organization or
+address), meter, limit, window and retry_after_seconds. The reason is one of the denial reasons in
+docs/counting.md, in lowercase, or one of the gateway's own:
+
+  body_too_large       the tier's max_body
+  allowance_used_up    the fail-open allowance
+  preflights_limited   the limit on CORS preflights
+  usage_reads_limited  the limit on calls to the usage route
+  uploads_limited      the memory for one key's unfinished prompts`
+
 // NewGateway returns the command `sluice gateway`. The gateway reports version in its metrics.
 func NewGateway(version string) *cobra.Command {
 	flags := gatewayFlags{version: version}
@@ -61,7 +108,9 @@ To turn off all limits in an emergency, add the line "limiting: off" to the conf
 On SIGTERM or SIGINT, the gateway finishes its in-flight requests and exits.
 
 The --tls-* flags secure the connections to the nodes. The --listen-tls-* flags secure the
-connections from your API's clients.`,
+connections from your API's clients.
+
+` + accessLogHelp,
 		Example: `  sluice gateway --upstream http://127.0.0.1:9000
   sluice gateway --upstream http://api.internal --config gateway.yaml \
     --listen 0.0.0.0:8080 --admin 0.0.0.0:8090
