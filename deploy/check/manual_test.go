@@ -9,13 +9,15 @@ import (
 )
 
 const (
-	installPage = "../../docs/install.md"
-	chartReadme = chart + "/README.md"
+	installPage     = "../../docs/install.md"
+	chartReadme     = chart + "/README.md"
+	manifestsReadme = "../manifests/README.md"
 )
 
 // pagesOfOperators have commands for a cluster of the chart.
 var pagesOfOperators = []string{
-	installPage, "../../docs/operations.md", "../../docs/persistence.md", "../../docs/troubleshooting.md", "../../docs/security.md", chartReadme,
+	installPage, "../../docs/operations.md", "../../docs/persistence.md", "../../docs/troubleshooting.md", "../../docs/security.md",
+	chartReadme, manifestsReadme,
 }
 
 // codeBlocks returns the blocks of a Markdown file that are in a language.

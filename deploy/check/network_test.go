@@ -130,7 +130,7 @@ func TestManualNarrowsTheNetworkPolicy(t *testing.T) {
 	_, node := nodes(t, all)
 	policy := only[*networking.NetworkPolicy](t, all)[0]
 	var rules []networking.NetworkPolicyIngressRule
-	if err := yaml.UnmarshalStrict([]byte(codeBlocks(t, installPage, "yaml")[0]), &rules); err != nil {
+	if err := yaml.UnmarshalStrict([]byte(codeBlocks(t, manifestsReadme, "yaml")[0]), &rules); err != nil {
 		t.Fatal(err)
 	}
 	for i, rule := range policy.Spec.Ingress {
