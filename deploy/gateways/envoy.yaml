@@ -175,7 +175,8 @@ static_resources:
                         timeout: 1s # the total for all attempts
                         envoy_grpc: {cluster_name: sluice}
                         # These headers configure Envoy's retries, because retry_policy has no effect on
-                        # this call.
+                        # this call. Don't turn on hedging. A node would take the canceled try for a client
+                        # that has left, and release its lease.
                         initial_metadata:
                           - {key: x-envoy-retry-on, value: "reset,connect-failure,refused-stream"}
                           - {key: x-envoy-retry-grpc-on, value: "unavailable,deadline-exceeded,cancelled"}
@@ -240,6 +241,8 @@ static_resources:
                   # - The filter reads the key only from X-Api-Key. Requests without that header are
                   #   not limited.
                   # - The filter ignores limited_prefixes, and applies to all routes.
+                  # Leave enable_x_ratelimit_headers off. Envoy would send the reset time as seconds
+                  # from now, but Sluice's headers use a Unix timestamp.
                   # To limit API keys this way, replace the two filters above with this filter:
                   # - name: envoy.filters.http.ratelimit
                   #   typed_config:
@@ -362,7 +365,8 @@ static_resources:
           - max_requests: 1000
             max_pending_requests: 100000
             # Limits the share of in-flight calls that are retries. Envoy's defaults are too low
-            # for a failover, during which the waiting calls far outnumber the fast ones.
+            # for a failover, during which the waiting calls far outnumber the fast ones. If the
+            # counter upstream_rq_retry_overflow rises when one node fails, raise the minimum.
             retry_budget: {budget_percent: {value: 60}, min_retry_concurrency: 500}
       typed_extension_protocol_options:
         envoy.extensions.upstreams.http.v3.HttpProtocolOptions:

@@ -8,9 +8,10 @@
 #
 # For your own setup, change these addresses:
 # - In this file, replace 127.0.0.1:8080 with the address that Traefik should listen on.
-# - In traefik.yaml, set the --http addresses of your nodes and the address of your API.
+# - In traefik.yaml, set the --http addresses of your nodes and the address of your API. If
+#   your API is not under /api/, also change the routers' rules.
 #
-# To add limits to an existing site, see docs/gateways/traefik.md. simple/ has a shorter setup.
+# To add limits to an existing site, see README.md. simple/ has a shorter setup.
 # To find the other options, search traefik.yaml for "fail open", "TLS" and "token".
 entryPoints:
   api:

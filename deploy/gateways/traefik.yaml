@@ -66,7 +66,8 @@ http:
         authRequestHeaders: *ask
         authResponseHeaders: *take
     # These middlewares remember that a key has used up its limit, and deny the key's next requests
-    # themselves. A flood from that key then doesn't reach forwardAuth or the nodes.
+    # themselves. A flood from that key then doesn't reach forwardAuth or the nodes. If you
+    # add your own forwardAuth for Sluice, chain such a middleware before it, with the same URL.
     limit-repeat: {plugin: {ratelimitanswers: {repeatDenialsOf: *limit}}}
     run-repeat: {plugin: {ratelimitanswers: {repeatDenialsOf: *run}}}
     # Copies the node's rate limit headers to the response for the client. It also drops request
@@ -97,7 +98,8 @@ http:
     # doesn't forward the token to your API.
     token: {headers: {customRequestHeaders: {X-Sluice-Token: ""}}}
     # Retries the call on another node if a node doesn't respond or can't decide. The request still
-    # counts once, because "answer" adds an idempotency key and calls /v1/idempotent-auth.
+    # counts once, because "answer" adds an idempotency key and calls /v1/idempotent-auth. Keep
+    # /v1/auth in the forwardAuth addresses.
     again:
       # Calls to the nodes have no body. Without maxRequestBodyBytes, Traefik would still allocate a
       # 2 MiB buffer for each call.

@@ -8,22 +8,23 @@ import (
 
 // Each gateway's page names what users change in that gateway's sample configuration.
 func TestGatewayPagesNameWhatTheFilesHave(t *testing.T) {
+	const readme = "deploy/gateways/README.md"
 	for _, sample := range []struct {
 		file, page string
 		settings   []string
 	}{
-		{"nginx.conf", "nginx", []string{"$sluice_fail", "$sluice_origins", "sluice-tls.conf", "/api/runs/"}},
-		{"Caddyfile", "caddy", []string{"import rate_limit", "import only_in_outage", "handle_errors", "tls_", "/api/runs/"}},
-		{"haproxy.cfg", "haproxy", []string{"SLUICE_FAIL_CLOSED", "default-server ssl"}},
-		{"traefik.yaml", "traefik", []string{"failOpen", "serversTransports", "/api/runs/"}},
-		{"envoy.yaml", "envoy", []string{"failure_mode_allow", "transport_socket", "/api/runs/", "1.36"}},
-		{"traefik-static.yaml", "traefik", []string{"3.7"}},
+		{"nginx.conf", "docs/gateways/nginx.md", []string{"$sluice_fail", "$sluice_origins", "sluice-tls.conf", "/api/runs/"}},
+		{"Caddyfile", readme, []string{"import rate_limit", "import only_in_outage", "handle_errors", "token", "meter", "/api/runs/"}},
+		{"haproxy.cfg", readme, []string{"SLUICE_FAIL_CLOSED", "backend allowances", "acl decided", "token", "meter"}},
+		{"traefik.yaml", readme, []string{"failOpen", "serversTransports", "token", "meter", "/api/runs/"}},
+		{"envoy.yaml", "docs/gateways/envoy.md", []string{"failure_mode_allow", "transport_socket", "/api/runs/", "1.36"}},
+		{"traefik-static.yaml", readme, []string{"3.7"}},
 	} {
-		pages := read(t, "docs/gateway.md") + read(t, "docs/gateways/"+sample.page+".md")
+		pages := read(t, "docs/gateway.md") + read(t, sample.page)
 		file := strings.ReplaceAll(read(t, "deploy/gateways/"+sample.file), "address: 127.0.0.1, port_value: ", "127.0.0.1:")
 		for _, setting := range append(sample.settings, "127.0.0.1:") {
 			if !strings.Contains(pages, setting) || !strings.Contains(file, setting) {
-				t.Errorf("%q is not both in the manual for %s and in %s", setting, sample.page, sample.file)
+				t.Errorf("%q is not both in %s and in %s", setting, sample.page, sample.file)
 			}
 		}
 	}

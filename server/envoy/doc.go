@@ -2,7 +2,8 @@
 // and the results into its answer.
 //
 //   - envoy.service.ratelimit.v3 (ratelimit.go): a descriptor with an entry api_key is a check of that key, and an entry tier names its tier.
-//     If a [Ruleset] has the request's domain, its rules decide instead (byrules.go).
+//     If a [Ruleset] has the request's domain, its rules decide instead (byrules.go). Without rules, each descriptor is checked and
+//     counted separately. A hits_addend of 0 counts nothing, and a negative one or a limit override fails the call.
 //   - envoy.service.auth.v3, or ext_authz (authz.go): the key is in the request's header Authorization: Bearer or X-Api-Key. The tier, the
 //     cost and whether the request is a run come from context extensions, which only Envoy's configuration can set.
 //
