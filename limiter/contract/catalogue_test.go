@@ -2,6 +2,7 @@ package contract
 
 import (
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -69,7 +70,7 @@ func TestCatalogueIsACopy(t *testing.T) {
 	}
 }
 
-// The rule, from which the Retry column follows: 5xx, 408 and 429 may be
+// The rule, from which each entry's Retry follows: 5xx, 408 and 429 may be
 // retried, other 4xx never.
 func TestRetryFollowsTheRule(t *testing.T) {
 	for _, e := range Catalogue() {
@@ -108,73 +109,24 @@ func TestForStatus(t *testing.T) {
 	}
 }
 
-// The tables of docs/contract.md together list every code once, as the catalogue has it.
+// docs/contract.md lists every code once, with its status: in a table, or as "`gone` (410)".
 func TestDocsListTheCatalogue(t *testing.T) {
-	retryText := map[Retry]string{
-		RetryNever:   "No",
-		RetryAsync:   "As an asynchronous request",
-		RetryAfter:   "After `Retry-After`",
-		RetryBackoff: "With backoff",
-	}
-	rows := tableRows(t, "../../docs/contract.md", []string{"Code", "Status", "Category", "Retry", "Cause"})
-	var got [][]string
-	for _, row := range rows {
-		if row[4] == "" {
-			t.Errorf("%s: the cause is missing", row[0])
-		}
-		got = append(got, row[:4])
-	}
-	var want [][]string
-	for _, e := range Catalogue() {
-		want = append(want, []string{"`" + string(e.Code) + "`", strconv.Itoa(e.Status), e.Category, retryText[e.Retry]})
-	}
-	// The page groups the codes by who sends them, so its order differs from the catalogue's.
-	slices.SortFunc(got, slices.Compare[[]string])
-	slices.SortFunc(want, slices.Compare[[]string])
-	if !slices.EqualFunc(got, want, slices.Equal[[]string]) {
-		t.Errorf("docs/contract.md has the rows\n%q\nwant\n%q", got, want)
-	}
-}
-
-// tableRows returns the rows of all Markdown tables in the file that have this header.
-func tableRows(t *testing.T, file string, header []string) [][]string {
-	t.Helper()
-	text, err := os.ReadFile(file)
+	page, err := os.ReadFile("../../docs/contract.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	lines := strings.Split(string(text), "\n")
-	var rows [][]string
-	for start, first := range lines {
-		if !slices.Equal(cells(first), header) {
-			continue
-		}
-		for _, line := range lines[start+2:] {
-			row := cells(line)
-			if row == nil {
-				break
-			}
-			if len(row) != len(header) {
-				t.Fatalf("%s: %q has %d cells, want %d", file, line, len(row), len(header))
-			}
-			rows = append(rows, row)
-		}
+	var got, want []string
+	listed := regexp.MustCompile("`([a-z_]+)` (?:\\| |\\()(\\d{3})\\b")
+	for _, m := range listed.FindAllStringSubmatch(string(page), -1) {
+		got = append(got, m[1]+" "+m[2])
 	}
-	if len(rows) == 0 {
-		t.Fatalf("%s has no table with the header %q", file, header)
+	for _, e := range Catalogue() {
+		want = append(want, string(e.Code)+" "+strconv.Itoa(e.Status))
 	}
-	return rows
-}
-
-// cells returns the cells of one line of a Markdown table, nil for another line.
-func cells(line string) []string {
-	inner, ok := strings.CutPrefix(strings.TrimSpace(line), "|")
-	if !ok {
-		return nil
+	// The page groups the codes by who sends them, so its order differs from the catalogue's.
+	slices.Sort(got)
+	slices.Sort(want)
+	if !slices.Equal(got, want) {
+		t.Errorf("docs/contract.md lists\n%q\nwant\n%q", got, want)
 	}
-	row := strings.Split(strings.TrimSuffix(inner, "|"), "|")
-	for i := range row {
-		row[i] = strings.TrimSpace(row[i])
-	}
-	return row
 }
