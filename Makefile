@@ -326,7 +326,7 @@ bin/clients/sluice:
 .PHONY: test-clients
 test-clients: test-client-python test-client-typescript test-client-java ## Lint the clients in clients/ and test them against real nodes
 
-# Run the Java of docs/code.md, which it installs.
+# Run deploy/clients/Limiter.java. This installs Java.
 .PHONY: test-client-java
 test-client-java:
 	command -v java >/dev/null || $(call install,default-jdk-headless)

@@ -46,6 +46,12 @@
 // A node that is overloaded rejects calls at once ([ErrOverloaded]). The client doesn't retry them.
 // The [Policy] applies, except that a key that was recently denied doesn't fail open.
 //
+// # Behind a proxy
+//
+// The client keeps streams open that are often idle. If a gRPC proxy ends them, as nginx does after grpc_read_timeout,
+// the client opens new ones and no check is lost. Raise that timeout to keep the proxy's log quiet. A proxy that adds or
+// removes TLS doesn't need [WithTargetOnly], because the client notices it and doesn't connect to the nodes.
+//
 // # Meters
 //
 // A tier may have further counts, such as tokens. A request names what it takes of them by [Meters], and passes only if
@@ -57,6 +63,9 @@
 // A tier may also limit how many requests of a key are worked on at the same time. Such a request is a run, and holds
 // one of the key's slots. [Client.Run] calls a function while it has a slot. [Client.Start] returns a [Lease] of the
 // slot, which you must release when the run ends.
+//
+// A run that is canceled before it gets its lease costs nothing, and neither does a run whose response is lost. The
+// exception is a run that fails open: its request cost stays counted.
 //
 // # Usage
 //

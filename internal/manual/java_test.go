@@ -10,7 +10,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 )
@@ -25,13 +24,10 @@ const untilDenied = `
     }
 }`
 
-// TestJavaOfThePage runs the Java of code.md against a node, until its key has used up the units of a minute.
+// TestJavaExample runs Limiter.java against a node, until its key has used up the units of a minute.
 // The first try of each request is counted, and its response is lost.
-func TestJavaOfThePage(t *testing.T) {
-	program := regexp.MustCompile("(?s)```java\n(.*?)}\n```").FindStringSubmatch(read(t, "docs/code.md"))[1]
-	if lines := strings.Count(program, "\n") + 1; lines > 30 {
-		t.Errorf("the program has %d lines", lines)
-	}
+func TestJavaExample(t *testing.T) {
+	program := strings.TrimSuffix(read(t, "deploy/clients/Limiter.java"), "}\n")
 	node := &url.URL{Scheme: "http", Host: startNode(t)}
 	lossy := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		httputil.NewSingleHostReverseProxy(node).ServeHTTP(httptest.NewRecorder(), r)

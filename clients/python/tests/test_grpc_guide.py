@@ -1,7 +1,7 @@
-"""Runs the example in docs/grpc.md against real nodes, through a proxy that makes calls fail."""
+"""Runs deploy/clients/grpc_client.py against real nodes, through a proxy that makes calls fail."""
 
 import itertools
-import re
+import runpy
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -52,9 +52,7 @@ def proxy(nodes):
 
 
 def new_limiter(target, nodes):
-    guide = (Path(__file__).parents[3] / "docs" / "grpc.md").read_text()
-    example = {"__name__": "example"}
-    exec(re.search("(?s)```python\n(.*?)```", guide)[1], example)
+    example = runpy.run_path(str(Path(__file__).parents[3] / "deploy" / "clients" / "grpc_client.py"))
     return example["Limiter"](target, nodes, try_timeout=2)
 
 
