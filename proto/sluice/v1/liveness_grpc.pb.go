@@ -28,7 +28,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Lets a client tell one slow node from an outage. Added in 0.4.0.
+// Lets a client tell one slow node from an outage.
 type LivenessServiceClient interface {
 	// Says whether a slow check or acquisition is worth waiting for. The node responds at once,
 	// without calling other nodes. Treat any error like a response of `false`.
@@ -57,7 +57,7 @@ func (c *livenessServiceClient) Ping(ctx context.Context, in *PingRequest, opts 
 // All implementations must embed UnimplementedLivenessServiceServer
 // for forward compatibility.
 //
-// Lets a client tell one slow node from an outage. Added in 0.4.0.
+// Lets a client tell one slow node from an outage.
 type LivenessServiceServer interface {
 	// Says whether a slow check or acquisition is worth waiting for. The node responds at once,
 	// without calling other nodes. Treat any error like a response of `false`.

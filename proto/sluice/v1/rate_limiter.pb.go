@@ -29,8 +29,7 @@ const (
 type Subject int32
 
 const (
-	// The request was allowed, or a limit denied a key that has no organization. Nodes before 0.3.0
-	// always return this value.
+	// The request was allowed, or a limit denied a key that has no organization.
 	Subject_SUBJECT_UNSPECIFIED Subject = 0
 	// The key's own limit or status.
 	Subject_SUBJECT_KEY Subject = 1
@@ -319,14 +318,13 @@ type CheckRequest struct {
 	// callers, the node finds the organization and ignores this field.
 	//
 	// The ID of the key's organization, up to 200 bytes, if the key has no limits of its own. `tier`
-	// is then the organization's tier. Added in 0.3.0.
+	// is then the organization's tier.
 	Organization string `protobuf:"bytes,7,opt,name=organization,proto3" json:"organization,omitempty"`
 	// Like `organization`, this field is only for gateways that look up keys themselves.
 	//
 	// Monthly limits that replace those of the tier. Each map key is `requests` or the name of a
 	// meter. There can be up to 65 limits, each from 1 to 1,000,000,000. The node ignores a limit for
 	// which the tier has no `calendar_month` window. If the map is empty, the tier's limits apply.
-	// Added in 0.3.0.
 	Quota map[string]uint32 `protobuf:"bytes,8,rep,name=quota,proto3" json:"quota,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// Optional. Makes the check safe to retry. Choose a new random value of up to 128 bytes for each
 	// request, such as a UUID, and send the same value in every try. In a batch or stream, each check
@@ -335,7 +333,7 @@ type CheckRequest struct {
 	//
 	// For 5 seconds after a check was allowed, a check with the same `idempotency_key`, `key`,
 	// `tier`, `organization`, `cost` and `meters` is allowed and counts nothing. See
-	// docs/counting.md. Added in 0.4.0. Older nodes ignore it over gRPC, and reject it in JSON.
+	// docs/counting.md.
 	IdempotencyKey string `protobuf:"bytes,9,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -524,33 +522,33 @@ type Decision struct {
 	// Whether `reset_unix` is the end of a calendar window's day or month. If so, `reset_unix` is
 	// exactly 00:00 UTC, regardless of when the response was made.
 	CalendarReset bool `protobuf:"varint,12,opt,name=calendar_reset,json=calendarReset,proto3" json:"calendar_reset,omitempty"`
-	// Whether the key or its organization caused the denial. Added in 0.3.0.
+	// Whether the key or its organization caused the denial.
 	Subject Subject `protobuf:"varint,13,opt,name=subject,proto3,enum=sluice.v1.Subject" json:"subject,omitempty"`
 	// Set if the denial is *provisional*. That means the request is blocked by the units of a
 	// `CheckAll` or `AcquireAll` call that another node may still deny. `retry_after_ms` is then
 	// shortened to 250, and this field has the wait in milliseconds if those units stay counted.
-	// Don't cache a provisional denial, except for use during an outage. Added in 0.3.0.
+	// Don't cache a provisional denial, except for use during an outage.
 	FullRetryAfterMs *uint32 `protobuf:"varint,14,opt,name=full_retry_after_ms,json=fullRetryAfterMs,proto3,oneof" json:"full_retry_after_ms,omitempty"`
 	// If the request must wait until a calendar window resets, the kind of that window. The window
-	// can belong to a meter. Otherwise it is `CALENDAR_UNSPECIFIED`. Added in 0.3.0.
+	// can belong to a meter. Otherwise it is `CALENDAR_UNSPECIFIED`.
 	DeniedCalendar Calendar `protobuf:"varint,15,opt,name=denied_calendar,json=deniedCalendar,proto3,enum=sluice.v1.Calendar" json:"denied_calendar,omitempty"`
 	// Set if the request is allowed only because the key's tier is a dry run (`shadow: true`). It is
 	// not set if another key in the same call really denies the request, or if the check only reads
-	// usage (a cost of 0 with `explain`). Added in 0.3.0.
+	// usage (a cost of 0 with `explain`).
 	WouldDeny *WouldDeny `protobuf:"bytes,16,opt,name=would_deny,json=wouldDeny,proto3,oneof" json:"would_deny,omitempty"`
 	// True if the key's tier is a dry run, and otherwise not set. If any decision in a call has
-	// `would_deny`, dry-run tiers count nothing for that call. Added in 0.3.0.
+	// `would_deny`, dry-run tiers count nothing for that call.
 	Shadow *bool `protobuf:"varint,17,opt,name=shadow,proto3,oneof" json:"shadow,omitempty"`
 	// The partition that counts this key. It is set only over gRPC, and only if the node had to
 	// forward the request. To save that hop, remember the partition, and send the key's next requests
 	// to its leader (see `TopologyService`). For a key that has only its organization's limits, this
-	// is the organization's partition. Added in 0.4.0.
+	// is the organization's partition.
 	Partition *uint32 `protobuf:"varint,18,opt,name=partition,proto3,oneof" json:"partition,omitempty"`
 	// The `max_body` of the key's tier, in bytes. It is set only for `sluice gateway`, and only if
-	// the tier has one. Added in 0.4.0.
+	// the tier has one.
 	MaxBody *int64 `protobuf:"varint,19,opt,name=max_body,json=maxBody,proto3,oneof" json:"max_body,omitempty"`
 	// All meters of the key's tier. It is set only for `sluice gateway`, and only if the check reads
-	// usage (a cost of 0 with `explain`) and the tier has meters. Added in 0.4.0.
+	// usage (a cost of 0 with `explain`) and the tier has meters.
 	TierMeters    *MeterNames `protobuf:"bytes,20,opt,name=tier_meters,json=tierMeters,proto3,oneof" json:"tier_meters,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -865,11 +863,11 @@ type MeterState struct {
 	Windows []*WindowState `protobuf:"bytes,8,rep,name=windows,proto3" json:"windows,omitempty"`
 	// Whether `reset_unix` is the end of a calendar window's day or month.
 	CalendarReset bool `protobuf:"varint,9,opt,name=calendar_reset,json=calendarReset,proto3" json:"calendar_reset,omitempty"`
-	// Set if the denial is provisional, as in `Decision.full_retry_after_ms`. Added in 0.3.0.
+	// Set if the denial is provisional, as in `Decision.full_retry_after_ms`.
 	FullRetryAfterMs *uint32 `protobuf:"varint,10,opt,name=full_retry_after_ms,json=fullRetryAfterMs,proto3,oneof" json:"full_retry_after_ms,omitempty"`
 	// The amount that the node chose for a meter in `AcquireRequest.min_meters`, from that minimum to
 	// the amount in `meters`. A grant has reserved it, and a denial is about it. If it is not set, the
-	// decision is about the full amount, as always when a node of 0.3.0 takes part. Added in 0.4.0.
+	// decision is about the full amount.
 	Fitted        *uint32 `protobuf:"varint,11,opt,name=fitted,proto3,oneof" json:"fitted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1009,7 +1007,7 @@ type WindowState struct {
 	// How much longer the window is warming up, in milliseconds. After a cluster starts without saved
 	// counts, a window warms up for as long as it reaches back to before that start. Decisions are
 	// `EXACTNESS_DEGRADED` during that time. The field is not set after the warm-up, or if counts
-	// were lost or the key table was full since the start. Added in 0.2.0.
+	// were lost or the key table was full since the start.
 	WarmUpMs      *uint32 `protobuf:"varint,9,opt,name=warm_up_ms,json=warmUpMs,proto3,oneof" json:"warm_up_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1116,8 +1114,7 @@ type CheckBatchRequest struct {
 	// Matters only if the policy has `key_lookup`. By default, the batch waits for the lookups of its
 	// new keys. With this field, it doesn't wait: a key that has no lookup result yet is denied with
 	// `REASON_LOOKUP_PENDING`, even if the policy would give it the default tier. You can then call
-	// `Check` to wait for the lookup. Added in 0.4.0. Older nodes ignore it over gRPC, and reject it
-	// in JSON.
+	// `Check` to wait for the lookup.
 	SkipLookupWait bool `protobuf:"varint,2,opt,name=skip_lookup_wait,json=skipLookupWait,proto3" json:"skip_lookup_wait,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -1471,15 +1468,14 @@ type AcquireRequest struct {
 	// How many units to reserve of each meter, as in `CheckRequest.meters`. You can report each
 	// meter's actual usage in `Release`.
 	Meters map[string]uint32 `protobuf:"bytes,9,rep,name=meters,proto3" json:"meters,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	// Only for gateways that look up keys themselves. See `CheckRequest.organization`. Added in
-	// 0.3.0.
+	// Only for gateways that look up keys themselves. See `CheckRequest.organization`.
 	Organization string `protobuf:"bytes,10,opt,name=organization,proto3" json:"organization,omitempty"`
-	// Only for gateways that look up keys themselves. See `CheckRequest.quota`. Added in 0.3.0.
+	// Only for gateways that look up keys themselves. See `CheckRequest.quota`.
 	Quota map[string]uint32 `protobuf:"bytes,11,rep,name=quota,proto3" json:"quota,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// Set this if you repeat an `Acquire` whose response was lost, only to get the lease ID and
 	// release it. While a key lookup has no result for the key, the node then doesn't start a new run
-	// in the fallback count. Also set `ttl_ms` to 1,000, which is how older nodes recognize such a
-	// call. If it is not set, the call is an ordinary acquisition. See docs/grpc.md. Added in 0.4.0.
+	// in the fallback count. Also set `ttl_ms` to 1,000, so that any new lease expires quickly.
+	// Without this field, the call is an ordinary acquisition. See docs/grpc.md.
 	SeekLostLease bool `protobuf:"varint,12,opt,name=seek_lost_lease,json=seekLostLease,proto3" json:"seek_lost_lease,omitempty"`
 	// The smallest reservation that will do, for meters in `meters`. The node may then reserve less
 	// than `meters` asks for, and reports the amount in `MeterState.fitted`:
@@ -1490,8 +1486,7 @@ type AcquireRequest struct {
 	//     left. If even the minimum doesn't fit, the denial has the wait for the minimum.
 	//
 	// The node never lowers an amount to 0. A minimum above the amount in `meters` counts as that
-	// amount, and other names are ignored. A meter without a minimum is reserved in full. Added in
-	// 0.4.0.
+	// amount, and other names are ignored. A meter without a minimum is reserved in full.
 	MinMeters     map[string]uint32 `protobuf:"bytes,13,rep,name=min_meters,json=minMeters,proto3" json:"min_meters,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1652,18 +1647,18 @@ type AcquireResponse struct {
 	// True if a different acquisition had already started this `run_id`. You got that run's lease and
 	// nothing more was counted, so another worker is probably doing the job.
 	Joined bool `protobuf:"varint,10,opt,name=joined,proto3" json:"joined,omitempty"`
-	// Whether the key or its organization caused the denial. Added in 0.3.0.
+	// Whether the key or its organization caused the denial.
 	Subject Subject `protobuf:"varint,11,opt,name=subject,proto3,enum=sluice.v1.Subject" json:"subject,omitempty"`
 	// Set only by `AcquireAll`, in the result for an organization. It is a single lease ID that
 	// stands for both the organization's lease and the lease of the call's first run. Pass it to the
 	// worker that finishes the run. It is empty if the two runs differ in `run_id`, `request_cost` or
-	// `without_slot`. Added in 0.3.0.
+	// `without_slot`.
 	PairedLeaseId string `protobuf:"bytes,12,opt,name=paired_lease_id,json=pairedLeaseId,proto3" json:"paired_lease_id,omitempty"`
 	// Set if the lease is granted only because the key's tier is a dry run, as in
 	// `Decision.would_deny`. The tier then counts neither the run's slot nor its cost, even after
-	// `Release`. Added in 0.3.0.
+	// `Release`.
 	WouldDeny *WouldDeny `protobuf:"bytes,13,opt,name=would_deny,json=wouldDeny,proto3,oneof" json:"would_deny,omitempty"`
-	// The partition that counts this key, as in `Decision.partition`. Added in 0.4.0.
+	// The partition that counts this key, as in `Decision.partition`.
 	Partition     *uint32 `protobuf:"varint,14,opt,name=partition,proto3,oneof" json:"partition,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

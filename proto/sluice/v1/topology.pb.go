@@ -83,13 +83,13 @@ type WatchResponse struct {
 	RoutingKey []byte `protobuf:"bytes,4,opt,name=routing_key,json=routingKey,proto3" json:"routing_key,omitempty"`
 	// The name of the responding node, which is one of `nodes`.
 	AnsweredBy string `protobuf:"bytes,5,opt,name=answered_by,json=answeredBy,proto3" json:"answered_by,omitempty"`
-	// Which additions to the API the responding node supports. It is 0 before 0.4.0. From 1 on, the
-	// node recognizes `CheckRequest.idempotency_key` and `CheckBatchRequest.skip_lookup_wait`, and
-	// sets `Decision.partition`. Added in 0.4.0.
+	// Which additions to the API the responding node supports. From 1 on, the node recognizes
+	// `CheckRequest.idempotency_key` and `CheckBatchRequest.skip_lookup_wait`, and sets
+	// `Decision.partition`.
 	ApiRevision uint32 `protobuf:"varint,6,opt,name=api_revision,json=apiRevision,proto3" json:"api_revision,omitempty"`
 	// Whether the responding node's gRPC port uses TLS. If that differs from your own connection, you
 	// reach the node through a proxy that adds or removes TLS, so don't connect to the members
-	// directly. Added in 0.5.0, and not set by older nodes.
+	// directly.
 	RequiresTls   *bool `protobuf:"varint,7,opt,name=requires_tls,json=requiresTls,proto3,oneof" json:"requires_tls,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -185,7 +185,7 @@ type Node struct {
 	// nodes.
 	Draining bool `protobuf:"varint,3,opt,name=draining,proto3" json:"draining,omitempty"`
 	// Whether the cluster has set the node aside because it is much slower than the others. It still
-	// responds, but you should call it only if you can't reach another node. Added in 0.4.0.
+	// responds, but you should call it only if you can't reach another node.
 	SetAside      bool `protobuf:"varint,4,opt,name=set_aside,json=setAside,proto3" json:"set_aside,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

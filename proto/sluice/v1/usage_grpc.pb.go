@@ -29,7 +29,7 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // Reports how much of their limits organizations have used, for dashboards and quota warnings. It
-// has the same port, authentication and errors as `RateLimiterService`. Added in 0.3.0.
+// has the same port, authentication and errors as `RateLimiterService`.
 type UsageServiceClient interface {
 	// Returns the current usage of up to 1,000 organizations. It needs no API key, and counts
 	// nothing. An organization that is invalid, or whose usage can't be read, gets an error in its
@@ -67,7 +67,7 @@ func (c *usageServiceClient) Usage(ctx context.Context, in *UsageRequest, opts .
 // for forward compatibility.
 //
 // Reports how much of their limits organizations have used, for dashboards and quota warnings. It
-// has the same port, authentication and errors as `RateLimiterService`. Added in 0.3.0.
+// has the same port, authentication and errors as `RateLimiterService`.
 type UsageServiceServer interface {
 	// Returns the current usage of up to 1,000 organizations. It needs no API key, and counts
 	// nothing. An organization that is invalid, or whose usage can't be read, gets an error in its

@@ -39,7 +39,7 @@ const (
 	// The node is shutting down, and is handing over its partitions.
 	NodeState_NODE_STATE_DRAINING NodeState = 4
 	// The node was much slower than the others, so they lead its partitions until it has recovered.
-	// It still responds to calls, by forwarding them. Added in 0.4.0.
+	// It still responds to calls, by forwarding them.
 	NodeState_NODE_STATE_SET_ASIDE NodeState = 5
 )
 
@@ -318,7 +318,7 @@ type MembersResponse struct {
 	// The nodes that were members until recently, sorted by name.
 	Former []*FormerMember `protobuf:"bytes,5,rep,name=former,proto3" json:"former,omitempty"`
 	// Whether key lookups can return quotas. That is the case if the responding node's policy has
-	// `key_lookup` and a `calendar_month` window. Added in 0.3.0.
+	// `key_lookup` and a `calendar_month` window.
 	QuotasPossible bool `protobuf:"varint,6,opt,name=quotas_possible,json=quotasPossible,proto3" json:"quotas_possible,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -654,25 +654,21 @@ type Member struct {
 	LookupsFailing bool `protobuf:"varint,26,opt,name=lookups_failing,json=lookupsFailing,proto3" json:"lookups_failing,omitempty"`
 	// Whether the node's policy has calendar windows.
 	CalendarWindows bool `protobuf:"varint,27,opt,name=calendar_windows,json=calendarWindows,proto3" json:"calendar_windows,omitempty"`
-	// Whether the node rejects calls for tiers with calendar windows, because another node doesn't
-	// support them. `problems` names that node. Only nodes of version 0.2.0 set this field.
+	// Unused, and always false.
 	RejectsCalendars bool `protobuf:"varint,28,opt,name=rejects_calendars,json=rejectsCalendars,proto3" json:"rejects_calendars,omitempty"`
 	// How far the node's clock is ahead of the responding node's clock. It is not set if the offset
 	// is not known.
 	ClockOffset *ClockOffset `protobuf:"bytes,29,opt,name=clock_offset,json=clockOffset,proto3" json:"clock_offset,omitempty"`
-	// The entries of `problems`, each with its code. Added in 0.3.0. It is empty if this node or the
-	// responding node is older.
+	// The entries of `problems`, each with its code.
 	ProblemDetails []*StatusMessage `protobuf:"bytes,30,rep,name=problem_details,json=problemDetails,proto3" json:"problem_details,omitempty"`
-	// The entries of `notes`, each with its code. Added in 0.3.0, like `problem_details`.
+	// The entries of `notes`, each with its code.
 	NoteDetails []*StatusMessage `protobuf:"bytes,31,rep,name=note_details,json=noteDetails,proto3" json:"note_details,omitempty"`
-	// Whether the node applies the quotas that key lookups return. Added in 0.3.0. It is false if
-	// this node or the responding node is older.
+	// Whether the node applies the quotas that key lookups return.
 	AppliesQuotas bool `protobuf:"varint,32,opt,name=applies_quotas,json=appliesQuotas,proto3" json:"applies_quotas,omitempty"`
-	// The counts that the node loaded from its data directory when it started. Added in 0.3.0. It is
-	// not set if the node loaded none, or if this node or the responding node is older.
+	// The counts that the node loaded from its data directory when it started. It is not set if the
+	// node loaded none.
 	StoredCounts *StoredCounts `protobuf:"bytes,33,opt,name=stored_counts,json=storedCounts,proto3" json:"stored_counts,omitempty"`
-	// The node's `--zone`. Added in 0.4.0. It is empty if the node has none, or if the responding
-	// node is older.
+	// The node's `--zone`. It is empty if the node has none.
 	Zone          string `protobuf:"bytes,34,opt,name=zone,proto3" json:"zone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1238,17 +1234,17 @@ type InspectRequest struct {
 	// SHA-256, the node looks it up in your application.
 	Hash string `protobuf:"bytes,4,opt,name=hash,proto3" json:"hash,omitempty"`
 	// Optional, and only for an organization. The name of its tier, or its custom limits. It is used
-	// if neither the policy nor a node's cache knows the organization. Added in 0.3.0.
+	// if neither the policy nor a node's cache knows the organization.
 	OrganizationTier string `protobuf:"bytes,5,opt,name=organization_tier,json=organizationTier,proto3" json:"organization_tier,omitempty"`
 	// Optional. The billing day of such an organization, from 1 to 31. With 0, the node uses the day
-	// on which the stored monthly count ends. Added in 0.3.0.
+	// on which the stored monthly count ends.
 	RenewsOn uint32 `protobuf:"varint,6,opt,name=renews_on,json=renewsOn,proto3" json:"renews_on,omitempty"`
 	// Set this to get `InspectResponse.recent_denials`, and to have the verdict take them into
 	// account. The node then reads a list from every other node, so leave it unset when you inspect
-	// many keys. Added in 0.3.0.
+	// many keys.
 	WithRecentDenials bool `protobuf:"varint,7,opt,name=with_recent_denials,json=withRecentDenials,proto3" json:"with_recent_denials,omitempty"`
 	// Set this to get a response with `InspectResponse.counts_unknown` instead of an error, if the
-	// key's own counts can't be found but its status or its organization's usage can. Added in 0.3.0.
+	// key's own counts can't be found but its status or its organization's usage can.
 	AllowUnknownCounts bool `protobuf:"varint,8,opt,name=allow_unknown_counts,json=allowUnknownCounts,proto3" json:"allow_unknown_counts,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
@@ -1422,54 +1418,50 @@ type InspectResponse struct {
 	WarmUpMs uint32 `protobuf:"varint,27,opt,name=warm_up_ms,json=warmUpMs,proto3" json:"warm_up_ms,omitempty"`
 	// Whether the key has no limits of its own. The tier, placement, counts and leases are then those
 	// of the organization in `member_of`, and `identity` is empty if no node has had a request for
-	// the key. Added in 0.3.0.
+	// the key.
 	OrganizationOnly bool `protobuf:"varint,28,opt,name=organization_only,json=organizationOnly,proto3" json:"organization_only,omitempty"`
 	// What your application returns now, if a node or gateway still enforces something else. It is
-	// not set if no difference is known, or if the key is not looked up. Added in 0.3.0.
+	// not set if no difference is known, or if the key is not looked up.
 	Database *DatabaseEntry `protobuf:"bytes,29,opt,name=database,proto3" json:"database,omitempty"`
 	// The sorted names of the nodes that enforce something other than `database`. The list is empty
-	// if `database` is not set, or if only a `sluice gateway` is out of date. Added in 0.3.0.
+	// if `database` is not set, or if only a `sluice gateway` is out of date.
 	OutdatedNodes []string `protobuf:"bytes,30,rep,name=outdated_nodes,json=outdatedNodes,proto3" json:"outdated_nodes,omitempty"`
 	// How long a change in your database can take to reach every node and gateway while lookups are
 	// working, in milliseconds. This is `key_lookup.ttl` plus 2 seconds. It is 0 if there is no
-	// response from your application. Added in 0.3.0.
+	// response from your application.
 	ChangeWithinMs uint32 `protobuf:"varint,31,opt,name=change_within_ms,json=changeWithinMs,proto3" json:"change_within_ms,omitempty"`
 	// Whether your application and all nodes agree that a looked-up key or organization is blocked,
 	// and no recent request suggests that a gateway still allows it. It is false if the key is not
-	// looked up. Added in 0.3.0.
+	// looked up.
 	DeniedEverywhere bool `protobuf:"varint,32,opt,name=denied_everywhere,json=deniedEverywhere,proto3" json:"denied_everywhere,omitempty"`
 	// Human-readable sentences that say where the caches differ from your database or from each
-	// other, and how long that can last. The list can be empty. Added in 0.3.0.
+	// other, and how long that can last. The list can be empty.
 	LookupNotes []string `protobuf:"bytes,33,rep,name=lookup_notes,json=lookupNotes,proto3" json:"lookup_notes,omitempty"`
 	// Whether a request would be allowed now, and if not, why. It is not set inside `member_of_usage`
-	// and `unverified_usage`. Added in 0.3.0.
+	// and `unverified_usage`.
 	Verdict *Verdict `protobuf:"bytes,34,opt,name=verdict,proto3" json:"verdict,omitempty"`
 	// For a key with limits of its own, the tier, counts and leases of the organization in
 	// `member_of`. It is not set if the organization has no tier, or if its counts can't be read.
-	// Added in 0.3.0.
 	MemberOfUsage *InspectResponse `protobuf:"bytes,35,opt,name=member_of_usage,json=memberOfUsage,proto3" json:"member_of_usage,omitempty"`
 	// The separate count that `key_lookup.on_failure: default_tier` uses while the key can't be
 	// looked up. It is not set if that count is empty and not in use, or if it can't be found without
-	// the API key. Added in 0.3.0.
+	// the API key.
 	UnverifiedUsage *InspectResponse `protobuf:"bytes,36,opt,name=unverified_usage,json=unverifiedUsage,proto3" json:"unverified_usage,omitempty"`
 	// If no tier is known, the usage in the current day and month, instead of `windows`. The list has
 	// an entry for each kind of calendar window that the policy has for requests, and for each
-	// meter's calendar window that has usage. Added in 0.3.0.
+	// meter's calendar window that has usage.
 	Periods []*PeriodUsage `protobuf:"bytes,37,rep,name=periods,proto3" json:"periods,omitempty"`
 	// The monthly limits from your database that replace those of the tier. Each map key is
-	// `requests` or the name of a meter. The windows in the response already have these limits. Added
-	// in 0.3.0.
+	// `requests` or the name of a meter. The windows in the response already have these limits.
 	Quota map[string]uint32 `protobuf:"bytes,38,rep,name=quota,proto3" json:"quota,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// Whether the key's own counts can't be found. That happens if you identify the key by its name
 	// or SHA-256, and no running node has had a request for it. The response then has no identity,
-	// placement, windows or leases. Added in 0.3.0.
+	// placement, windows or leases.
 	CountsUnknown bool `protobuf:"varint,39,opt,name=counts_unknown,json=countsUnknown,proto3" json:"counts_unknown,omitempty"`
-	// Whether `windows` has the leader's full counts even though `history_truncated` is set. Added in
-	// 0.3.0.
+	// Whether `windows` has the leader's full counts even though `history_truncated` is set.
 	WindowsComplete bool `protobuf:"varint,40,opt,name=windows_complete,json=windowsComplete,proto3" json:"windows_complete,omitempty"`
 	// Up to 10 of the customer's counts that denied requests in the last one to two minutes, with the
-	// most denials first. The list is empty unless the request has `with_recent_denials`. Added in
-	// 0.3.0.
+	// most denials first. The list is empty unless the request has `with_recent_denials`.
 	RecentDenials []*RecentDenials `protobuf:"bytes,41,rep,name=recent_denials,json=recentDenials,proto3" json:"recent_denials,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2681,7 +2673,7 @@ type ResetResponse struct {
 	Forgotten []string `protobuf:"bytes,5,rep,name=forgotten,proto3" json:"forgotten,omitempty"`
 	// Whether usage was cleared in the separate count that `InspectResponse.unverified_usage`
 	// describes. That count is reset too if the request has the API key itself. It affects `found`,
-	// but not `forgotten`. Added in 0.3.0.
+	// but not `forgotten`.
 	UnverifiedFound bool `protobuf:"varint,6,opt,name=unverified_found,json=unverifiedFound,proto3" json:"unverified_found,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -2834,7 +2826,7 @@ type ListLimitedResponse struct {
 	// With `RANKING_USED`, how many further keys couldn't be compared, because no node responded for
 	// them.
 	Undecided uint32 `protobuf:"varint,7,opt,name=undecided,proto3" json:"undecided,omitempty"`
-	// When ranking by denials, the keys that dry-run tiers would have denied. Added in 0.3.0.
+	// When ranking by denials, the keys that dry-run tiers would have denied.
 	WouldDeny     *WouldDenyList `protobuf:"bytes,8,opt,name=would_deny,json=wouldDeny,proto3" json:"would_deny,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

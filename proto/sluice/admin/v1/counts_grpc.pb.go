@@ -29,7 +29,7 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // Accepts counts that may be incomplete. It has the same port, authentication and errors as
-// `AdminService`. Added in 0.4.0.
+// `AdminService`.
 type CountsAdminServiceClient interface {
 	// Accepts all current counts as correct. Decisions are `EXACTNESS_EXACT` again until counts are
 	// next lost, and the nodes stop reporting earlier losses. Limits that `--when-lost` has halved or
@@ -69,7 +69,7 @@ func (c *countsAdminServiceClient) AcceptCounts(ctx context.Context, in *AcceptC
 // for forward compatibility.
 //
 // Accepts counts that may be incomplete. It has the same port, authentication and errors as
-// `AdminService`. Added in 0.4.0.
+// `AdminService`.
 type CountsAdminServiceServer interface {
 	// Accepts all current counts as correct. Decisions are `EXACTNESS_EXACT` again until counts are
 	// next lost, and the nodes stop reporting earlier losses. Limits that `--when-lost` has halved or

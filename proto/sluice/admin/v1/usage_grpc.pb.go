@@ -29,7 +29,7 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // Changes how much of a monthly or daily quota a customer has used. It has the same port,
-// authentication and errors as `AdminService`. Added in 0.3.0.
+// authentication and errors as `AdminService`.
 type UsageAdminServiceClient interface {
 	// Sets customers' counts for the current calendar month or day. Sliding windows and leases don't
 	// change. Each count is set atomically and has its own `SetUsageResult`, so a count that fails
@@ -69,7 +69,7 @@ func (c *usageAdminServiceClient) SetUsage(ctx context.Context, in *SetUsageRequ
 // for forward compatibility.
 //
 // Changes how much of a monthly or daily quota a customer has used. It has the same port,
-// authentication and errors as `AdminService`. Added in 0.3.0.
+// authentication and errors as `AdminService`.
 type UsageAdminServiceServer interface {
 	// Sets customers' counts for the current calendar month or day. Sliding windows and leases don't
 	// change. Each count is set atomically and has its own `SetUsageResult`, so a count that fails
