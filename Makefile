@@ -173,9 +173,9 @@ proto-client-python:
 	clients/python/generate
 
 .PHONY: reference
-reference: ## Generate docs/reference from the protos' comments and the commands' help
+reference: ## Generate docs/reference from the protos, the commands' help, the metrics and the problem codes
 	$(TOOL) buf generate --template buf.gen.reference.yaml
-	$(GO) test -vet=off ./cmd/sluice -run '^TestCommandReference$$' -update-reference
+	$(GO) test -vet=off ./cmd/sluice ./server/metrics ./cluster/diagnosis -run '^Test(Command|Metric|Problem)Reference$$' -update-reference
 
 # Fail if generated code, reference pages, manifests or module files are not current.
 .PHONY: stale

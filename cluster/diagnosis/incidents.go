@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// An Incident is something that operators should know. docs/troubleshooting.md quotes the words of many.
+// An Incident is something that operators should know. docs/troubleshooting.md quotes the words of some.
 type Incident struct {
 	level  slog.Level
 	line   string // in the log

@@ -4,106 +4,107 @@ package diagnosis
 // other nodes and scripts see its Code.
 type Kind int
 
-// The kinds of problems and notes.
+// The kinds of problems and notes. The comment after each is for users: make reference generates
+// docs/reference/problems.md from them.
 const (
-	Other            Kind = iota // a text without a code that KindOf doesn't recognize
-	FileRejected                 // the policy or Envoy's rules are invalid, and the previous ones stay in effect
-	TableDenies                  // the key table is full, and all new keys are denied
-	TableFull                    // the key table is full, and --when-full may let new keys in
-	DiskBehind                   // counts don't reach --data-dir
-	GossipPortClosed             // TCP or UDP is blocked, but the node is still a member
-	SilentPeers                  // former members may still run, but this node needs --min-members to decide
-	PossibleSplit                // former members may still run and decide by themselves
-	NoSeedReached                // the node has met none of those in --join
-	CountsMissing                // counts were lost, so some keys may exceed their limits
-	LimitsHalved                 // counts were lost, and --when-lost has halved the limits of those keys
-	Overloaded                   // the node rejects calls for lack of CPU time
-	LeaseMemoryFull              // new runs are denied
-	LostKeysClosed               // counts were lost, and --when-lost gives those keys no decisions
-	DiskDamaged                  // some stored counts could not be read at startup
-	RestoreFailed                // the cluster needed stored counts that are damaged, or a backup had no effect
-	NoDataDir                    // the policy has calendar windows, but the node has no --data-dir
-	GossipUnreadable             // the node can't read the gossip of the running nodes
-	GossipLostNode               // gossip has lost a node that still sends heartbeats
-	PeerUnreachable              // there is no connection to another member
-	PlainText                    // callers or nodes connect without TLS to a port that offers it
-	CountsAlone                  // the node replaces envoyproxy/ratelimit and has no --join
-	XDSRulesMissing              // the node has no rules, so Envoy's calls fail
-	XDSRulesOutdated             // the node may lack the xDS server's latest rules
-	XDSRulesInvalid              // some rules are skipped or keep their previous versions
+	Other            Kind = iota // Problem or note: The message came without a code, and Sluice doesn't recognize its text.
+	FileRejected                 // Problem: The policy or Envoy's rules are invalid, and the previous ones stay in effect. See docs/troubleshooting.md#policy-errors.
+	TableDenies                  // Problem: The key table is full, and all new keys are denied. See docs/sizing.md#when-the-key-table-is-full.
+	TableFull                    // Problem: The key table is full, but --when-full may let new keys in.
+	DiskBehind                   // Problem: The node can't write its counts to --data-dir.
+	GossipPortClosed             // Problem: TCP or UDP is blocked on a gossip port, but the node is still a member.
+	SilentPeers                  // Note: Former members may still be running. This node makes decisions only while it sees --min-members nodes.
+	PossibleSplit                // Note: Former members may still be running and counting separately. See docs/cluster.md#network-partitions.
+	NoSeedReached                // Note: The node has reached none of the nodes in --join.
+	CountsMissing                // Note: Counts were lost, so some keys may exceed their limits. See docs/troubleshooting.md#decisions-are-degraded.
+	LimitsHalved                 // Note: Counts were lost, and --when-lost has halved the limits of those keys.
+	Overloaded                   // Problem: The node rejects calls for lack of CPU time. See docs/overload.md.
+	LeaseMemoryFull              // Problem: The memory for leases is full, so new runs are denied.
+	LostKeysClosed               // Note: Counts were lost, and --when-lost makes checks for those keys fail.
+	DiskDamaged                  // Note: Some stored counts could not be read at startup.
+	RestoreFailed                // Problem: The cluster needed stored counts that are damaged, or a restored backup had no effect.
+	NoDataDir                    // Note: The policy has quotas, but the node has no --data-dir.
+	GossipUnreadable             // Problem: The node can't read the gossip of the running nodes. See docs/troubleshooting.md#nodes-cant-reach-each-other.
+	GossipLostNode               // Problem: Gossip has lost a node that still sends heartbeats.
+	PeerUnreachable              // Problem: There is no connection to another member. See docs/troubleshooting.md#nodes-cant-reach-each-other.
+	PlainText                    // Note: Callers or nodes connect without TLS to a port that offers it.
+	CountsAlone                  // Note: The node replaces envoyproxy/ratelimit and has no --join, so it shares its counts with no other node.
+	XDSRulesMissing              // Problem: The node has no rules from the xDS server, so Envoy's calls fail.
+	XDSRulesOutdated             // Problem: The node may lack the xDS server's latest rules.
+	XDSRulesInvalid              // Problem: Some xDS rules are invalid. They are skipped, or keep their previous versions.
 
 	// Key lookups. The kinds that end in Open are for on_failure: default_tier.
-	LookupsFailing     // the application is down, so uncached keys are denied
-	LookupsFailingOpen // the application is down, so uncached keys get the default tier
-	KeysUnverified     // the application responds, but some customers' keys are denied
-	KeysUnverifiedOpen // the application responds, but some customers' keys get the default tier
-	RefreshesLate      // changes to keys take longer than the TTL
-	FeedStopped        // changes to keys take up to the TTL
-	LookupProblem      // another problem, as from a gateway of a later release
-	InvalidEntry       // the application returns an entry that can't be used
-	LookupCacheFull    // evicted keys have to wait for a lookup
+	LookupsFailing     // Problem: Your application is down, so uncached keys are denied. See docs/troubleshooting.md#key-lookups-fail.
+	LookupsFailingOpen // Problem: Your application is down, so uncached keys get the default tier.
+	KeysUnverified     // Problem: Your application responds, but some customers' keys got no result and are denied.
+	KeysUnverifiedOpen // Problem: Your application responds, but some customers' keys got no result and get the default tier.
+	RefreshesLate      // Problem: Cached keys are refreshed late, so changes take longer than key_lookup.ttl.
+	FeedStopped        // Problem: The feed of changes has stopped or is behind, so changes take up to key_lookup.ttl.
+	LookupProblem      // Problem: A gateway reports a problem with key lookups that the node has no code for.
+	InvalidEntry       // Note: Your application returns an entry that can't be used. See docs/customers.md#invalid-entries.
+	LookupCacheFull    // Note: The cache of looked-up keys is full, so evicted keys have to wait for a lookup.
 
 	// Found by comparing the statuses of all members.
-	TooFewNodes         // there are fewer members than the operator expects
-	NodeDown            // a member has vanished
-	NodeNotResponding   // a member didn't send its status
-	NodeJoining         // a member makes no decisions yet
-	NodeRefusing        // a member sees fewer nodes than --min-members
-	NodeDraining        // a member is shutting down
-	ViewsDiffer         // the members disagree about who is in the cluster
-	PoliciesDiffer      // the members have different policies
-	ClocksDiffer        // the members' wall clocks are apart
-	PartitionsNotHeld   // no responding member holds them
-	PartitionsHeldTwice // two members decide for them
-	PartitionsWaiting   // their holder has no permit
-	NoReplica           // a crash would lose counts
-	CountsUnsent        // a former holder has not handed over its counts
-	QuotasIgnored       // a member runs a release that ignores the quotas of key lookups
+	TooFewNodes         // Problem: The cluster has fewer members than expected.
+	NodeDown            // Problem: A member has vanished. See docs/troubleshooting.md#a-node-is-down.
+	NodeNotResponding   // Problem: A member didn't send its status.
+	NodeJoining         // Problem: A member is still joining, and makes no decisions yet.
+	NodeRefusing        // Problem: A member sees fewer nodes than --min-members, and makes no decisions.
+	NodeDraining        // Problem: A member is shutting down.
+	ViewsDiffer         // Problem: The members disagree about who is in the cluster.
+	PoliciesDiffer      // Problem: The members have different policies.
+	ClocksDiffer        // Problem or note: The members' clocks differ. It is a problem if the policy has quotas. See docs/cluster.md#clocks.
+	PartitionsNotHeld   // Problem: No responding member leads some partitions.
+	PartitionsHeldTwice // Problem: Some partitions have two leaders.
+	PartitionsWaiting   // Problem: A leader can't serve some of its partitions right now, so calls wait.
+	NoReplica           // Problem: Some partitions have no replica, so a crash would lose counts.
+	CountsUnsent        // Problem: A former leader has not handed over its counts.
+	QuotasIgnored       // Note: A member runs a release that ignores the quotas of key lookups.
 
 	Unknown // a code of a later release
 
 	// Later kinds follow Unknown, whose number has been released.
-	NodeSlow     // a member is much slower than the others, and still leads partitions
-	NodeSetAside // a member was much slower than the others, so they lead its partitions
+	NodeSlow     // Problem: A member is much slower than the others, and still leads partitions. See docs/troubleshooting.md#a-node-is-slow.
+	NodeSetAside // Problem: A member was much slower than the others, so they lead its partitions.
 
-	PartlyUsableEntry // the application returns an entry with a field that doesn't apply as it is written
-	TierRemoved       // the node keeps a removed tier for looked-up customers, until it restarts
-	KeysOverridden    // the policy lists keys that the application has too
+	PartlyUsableEntry // Note: Your application returns an entry with a field that Sluice ignores or adjusts.
+	TierRemoved       // Note: The node keeps a removed tier for looked-up customers, but only until it restarts.
+	KeysOverridden    // Note: The policy lists keys that your application has too, so the application can't revoke them.
 
-	ZoneMissing       // only some members have a zone, so zones are not in effect
-	OneZone           // all members that serve are in the same zone
-	ReplicasInOneZone // some replicas are in their leader's zone, although there are other zones
-	ZoneHasQuorum     // without one zone, fewer members than --min-members would be left
+	ZoneMissing       // Note: Only some members have a zone, so zones are not in effect. See docs/cluster.md#zones.
+	OneZone           // Note: All serving members are in the same zone.
+	ReplicasInOneZone // Note: Some replicas are in their leader's zone, although there are other zones.
+	ZoneHasQuorum     // Note: The outage of one zone would leave fewer members than --min-members.
 
-	CertificateInvalid  // a certificate or CA in use has expired, or can't be used for another reason
-	CertificateExpiring // a certificate or CA in use is due for renewal
-	CredentialsRejected // a certificate, key, CA or token file is invalid, and its previous contents stay in use
-	AllowListMissing    // only one of the two client ports has an allow list
-	CallersRejected     // a port has recently rejected callers
-	CallersLockedOut    // a client port keeps rejecting the same caller, which may be a gateway
+	CertificateInvalid  // Problem: A certificate or CA in use has expired, or can't be used for another reason.
+	CertificateExpiring // Note: A certificate or CA in use is due for renewal.
+	CredentialsRejected // Problem: A certificate, key, CA or token file is invalid, and its previous contents stay in use.
+	AllowListMissing    // Note: Only one of the two client ports has an allow list.
+	CallersRejected     // Note: A port has rejected callers in the last minute. See docs/troubleshooting.md#a-caller-is-rejected.
+	CallersLockedOut    // Note: A client port keeps rejecting the same caller, which may be a gateway.
 
-	SecretChanged // the node's stored counts belong to the previous cluster secret
-	ConfigWarning // a setting is valid, but is ignored or probably a mistake
+	SecretChanged // Note: The node's stored counts belong to the previous cluster secret.
+	ConfigWarning // Note: A setting is valid, but is ignored or is probably a mistake.
 
 	// Conditions that show only in events: see Recent.
-	CallsFailing          // calls name a tier, a meter or limits that the policy doesn't have or allow
-	UsageUncounted        // a gateway's or Envoy's requests are not fully counted
-	OrganizationUncounted // keys are counted without their organizations, which may be on purpose
-	CallerMistake         // a part of a caller's requests is ignored or adjusted
-	InternalError         // calls hit a bug
-	NodeRejected          // another node can't connect to this one
-	AcceptFailing         // a port can't accept connections, usually for lack of file descriptors
-	NodePaused            // the process keeps being paused
-	TracesDropped         // spans don't reach the collector
-	LogDropped            // log lines can't be written
+	CallsFailing          // Note: Calls name a tier, a meter or limits that the policy doesn't have or allow. See docs/troubleshooting.md#policy-errors.
+	UsageUncounted        // Note: A gateway's or Envoy's requests are not fully counted.
+	OrganizationUncounted // Note: Keys are counted without their organizations, which may be on purpose.
+	CallerMistake         // Note: A part of a caller's requests is ignored or adjusted.
+	InternalError         // Note: Calls hit a bug in Sluice.
+	NodeRejected          // Note: This node rejected a connection from another node.
+	AcceptFailing         // Note: A port can't accept connections, usually because there are too many open files.
+	NodePaused            // Note: The process keeps being paused, usually because its CPU is throttled.
+	TracesDropped         // Note: Traces don't reach the collector.
+	LogDropped            // Note: Log lines can't be written.
 
 	// Decisions are not exact, until an operator accepts the counts.
-	CountsRecovering // after a failover or a network partition
-	CountsDegraded   // after a first start, or a loss that the node doesn't report otherwise
+	CountsRecovering // Note: Counts are not exact after a failover or a network partition. See docs/troubleshooting.md#counts-are-not-exact.
+	CountsDegraded   // Note: Counts are not exact after a start without saved counts, or after a loss that the node doesn't report otherwise.
 
 	// A restart would make requests fail that the node still serves.
-	RemovedTierInUse   // cached keys have a tier that the policy no longer has
-	DefaultTierMissing // requests rely on a default tier that the policy had only while it had one tier
+	RemovedTierInUse   // Problem: Cached keys have a tier that the policy no longer has, so they would get 503 after a restart.
+	DefaultTierMissing // Problem: The policy now has several tiers but no default_tier, so requests without a tier would fail after a restart.
 )
 
 // codes are part of the protocols and of sluice status -o json. Never change or reuse one.

@@ -1,25 +1,14 @@
 package diagnosis
 
-import (
-	"os"
-	"strings"
-	"testing"
-)
+import "testing"
 
-func TestEveryKindHasADocumentedCodeOfItsOwn(t *testing.T) {
-	manual, err := os.ReadFile("../../docs/troubleshooting.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+func TestEveryKindHasACodeOfItsOwn(t *testing.T) {
 	for kind := range Kind(len(codes)) {
 		if kind == Unknown {
 			continue
 		}
 		if m := kind.Message(PolicyRejected); m.Code == "" || m.Kind() != kind {
 			t.Errorf("kind %d has the code %q, which stands for kind %d", kind, m.Code, m.Kind())
-		}
-		if !strings.Contains(string(manual), "`"+kind.Code()+"`") {
-			t.Errorf("docs/troubleshooting.md lacks the code %s", kind.Code())
 		}
 	}
 }

@@ -42,8 +42,8 @@ func TestQueriesForEnvoyGatewayHaveMetrics(t *testing.T) {
 		t.Fatalf("found only %v", names)
 	}
 	for _, name := range names {
-		if !regexp.MustCompile("`"+name+`\{domain,(\w+,)*rule\}`).MatchString(read(t, "docs/metrics.md")) || !strings.HasSuffix(name, "_total") {
-			t.Errorf("metrics.md has no counter %s by domain and rule", name)
+		if !regexp.MustCompile("`"+name+`\{domain,(\w+,)*rule\}`).MatchString(read(t, "docs/reference/metrics.md")) || !strings.HasSuffix(name, "_total") {
+			t.Errorf("docs/reference/metrics.md has no counter %s by domain and rule", name)
 		}
 	}
 }

@@ -1,10 +1,6 @@
 package metrics
 
 import (
-	"fmt"
-	"os"
-	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -51,7 +47,7 @@ func everythingOfGateway() *prometheus.Registry {
 	g.Reloaded(Applied)
 	g.SetReader(func() GatewayReadings {
 		return GatewayReadings{Connections: 1, Reloads: []Reloads{{"listen", 2, 3}}, Expiry: []Expiry{{"listen", time.Unix(5, 0), time.Unix(4, 0)}}, Refusals: []Refusals{{"listen", "tls", 6}},
-			CredentialFiles: []CredentialFiles{{"listen", true}}}
+			CredentialFiles: []CredentialFiles{{"listen", true}}, Lookups: &lookup.Status{Feed: new(lookup.FeedStatus)}}
 	})
 	return registryOf(g, "v1")
 }
@@ -88,6 +84,11 @@ func TestAllIsDescribed(t *testing.T) {
 	if all := names(t, everything()); len(all) != len(descs())+1 { // sluice_build_info is not in descs
 		t.Errorf("%d metrics are collected, %d described: %v", len(all), len(descs()), all)
 	}
+	described := make(chan *prometheus.Desc, 1000)
+	NewGateway().Describe(described)
+	if all := names(t, everythingOfGateway()); len(all) != len(described)+1 {
+		t.Errorf("%d metrics of a gateway are collected, %d described: %v", len(all), len(described), all)
+	}
 }
 
 func TestReadingsAreCollected(t *testing.T) {
@@ -108,57 +109,4 @@ func TestReadingsAreCollected(t *testing.T) {
 		`sluice_credential_reloads_total{port="admin",result="applied"} 8`, `sluice_credential_reloads_total{port="admin",result="refused"} 9`,
 		`sluice_certificate_expiry_timestamp_seconds{port="peer"} 2e+09`, `sluice_certificate_renew_by_timestamp_seconds{port="peer"} 1.999e+09`,
 	)
-}
-
-// docs/metrics.md lists every metric with its type and labels, and no others.
-func TestThePageHasAllMetrics(t *testing.T) {
-	want := append(rows(t, everything()), rows(t, everythingOfGateway())...)
-	slices.Sort(want)
-	want = slices.Compact(want) // nodes and gateways share some metrics
-	page, err := os.ReadFile("../../docs/metrics.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var got []string
-	for _, head := range regexp.MustCompile("(?m)^- (`sluice_[^`]+`(, )?)+").FindAllString(string(page), -1) {
-		for metric := range strings.SplitSeq(strings.TrimPrefix(head, "- "), ", ") {
-			name, labels, _ := strings.Cut(strings.Trim(metric, "`}"), "{")
-			got = append(got, fmt.Sprintf("%s{%s} %s", name, labels, typeByName(name)))
-		}
-	}
-	slices.Sort(got)
-	if !slices.Equal(got, want) {
-		t.Errorf("docs/metrics.md has\n%s\nand there are\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
-	}
-}
-
-// typeByName returns the type that the page gives a metric by the end of its name.
-func typeByName(name string) string {
-	switch {
-	case strings.HasSuffix(name, "_total"):
-		return "counter"
-	case strings.HasSuffix(name, "_duration_seconds"):
-		return "histogram"
-	}
-	return "gauge"
-}
-
-// rows returns "name{labels} type" for each of Sluice's own metrics.
-func rows(t *testing.T, of prometheus.Gatherer) (all []string) {
-	t.Helper()
-	families, err := of.Gather()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, f := range families {
-		if !strings.HasPrefix(f.GetName(), "sluice_") {
-			continue
-		}
-		var labels []string
-		for _, l := range f.GetMetric()[0].GetLabel() {
-			labels = append(labels, l.GetName())
-		}
-		all = append(all, fmt.Sprintf("%s{%s} %s", f.GetName(), strings.Join(labels, ","), strings.ToLower(f.GetType().String())))
-	}
-	return all
 }

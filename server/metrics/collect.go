@@ -39,18 +39,22 @@ func registryOf(counts prometheus.Collector, version string) *prometheus.Registr
 var (
 	decisionLabels = []string{"tier", "reason", "exactness"}
 	checksDesc     = prometheus.NewDesc("sluice_decisions_total",
-		"Rate limit checks that this node received and that got a decision, no matter which node holds the key.", decisionLabels, nil)
+		"Rate limit checks that this node received and that got a decision, no matter which node leads the key. Denials that "+
+			"a caller repeats from its cache are missing. The reason is `allowed`, or the reason for the denial in lowercase. "+
+			"The tier is `(call)` for per-request limits and for Envoy's rules.", decisionLabels, nil)
 	acquisitionsDesc = prometheus.NewDesc("sluice_acquisitions_total",
-		"Requests to start a run that this node received and that got a decision, no matter which node holds the key.", decisionLabels, nil)
+		"Requests to start a run that this node received and that got a decision. The labels are the same as for "+
+			"sluice_decisions_total.", decisionLabels, nil)
 	callsDesc = prometheus.NewDesc("sluice_calls_total",
-		"Completed calls from gateways and clients. Each batch on a stream counts as one call. A batch gets the code of its first failed check.",
+		"Completed calls from gateways and clients. A batch counts as one call, and gets the code of its first failed check. "+
+			"A call to /v1/auth counts as `Check`, or as `Acquire` if it asks for a lease.",
 		[]string{"method", "code"}, nil)
 	requestsDesc = prometheus.NewDesc("sluice_requests_total",
 		"Completed checks, acquisitions, renewals and releases, by outcome. Each check in a batch or in a multi-key call counts separately, "+
 			"and so does each renewed lease.", []string{"request", "code"}, nil)
 	refusedDesc = prometheus.NewDesc("sluice_overload_refusals_total",
-		"Calls that the node rejected because it was overloaded, by method. They do not count against any limit. "+
-			"Each batch on a stream counts as one call. For Forward (calls from other nodes), each check counts as one call.", []string{"method"}, nil)
+		"Calls that the node rejected because it was overloaded. They do not count against any limit. A batch counts as one "+
+			"call, except under the method `Forward` (calls from other nodes), where each check counts.", []string{"method"}, nil)
 	durationDesc = prometheus.NewDesc("sluice_call_duration_seconds",
 		"Duration of calls from gateways and clients, from parsing the request to building the response. Rejected calls are left out.",
 		[]string{"method"}, nil)

@@ -7,5 +7,7 @@
 // The values of labels come from small fixed sets: tiers, reasons, degrees of exactness, methods and codes. A key is
 // never a label.
 //
+// The help texts are the only description of the metrics: make reference generates docs/reference/metrics.md from them.
+//
 // This package belongs to the implementation and may change without notice.
 package metrics

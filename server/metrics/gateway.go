@@ -60,16 +60,25 @@ func NewGateway() *Gateway {
 	}
 	g := &Gateway{
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "sluice_gateway_requests_total", Help: "Completed client requests, by outcome and error code.",
+			Name: "sluice_gateway_requests_total",
+			Help: "Completed client requests, by outcome: `passed`, `undecided` (passed because the gateway failed open), `refused`, " +
+				"`upstream_error` or `canceled`. The code is the gateway's error code, or `lookup_pending` if the key's lookup " +
+				"hadn't finished.",
 		}, []string{"outcome", "code"}),
 		tokens: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "sluice_gateway_tokens_total", Help: "Tokens counted on routes with usage, by the source of the token count.",
+			Name: "sluice_gateway_tokens_total",
+			Help: "Tokens counted on routes with usage, multiplied by the model's price if the meter has prices. The source is `usage` " +
+				"(the upstream reported them), `estimate` or `reservation`.",
 		}, []string{"meter", "source"}),
 		missing: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "sluice_gateway_missing_usage_total", Help: "Upstream responses that did not report complete token usage, by what was counted instead.",
+			Name: "sluice_gateway_missing_usage_total",
+			Help: "Upstream responses that did not report complete token usage, by what was counted instead: `estimate` or " +
+				"`reservation`.",
 		}, []string{"meter", "source"}),
 		evictions: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "sluice_gateway_evictions_total", Help: "Prompts dropped and connections or streams closed because their memory limit was reached.",
+			Name: "sluice_gateway_evictions_total",
+			Help: "Prompts dropped (`prompts`) and connections or streams closed (`connections`) to stay within the gateway's memory " +
+				"setting. Raise that setting if this counter grows under normal traffic.",
 		}, []string{"memory"}),
 		limitingOff: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "sluice_gateway_limiting_off", Help: "1 while limiting is turned off in the configuration, otherwise 0.",

@@ -7,15 +7,20 @@ import (
 )
 
 var (
-	lookupRequestsDesc = desc("sluice_key_lookup_requests_total", "Key lookup requests to your application, by result: ok or failed.", "result")
-	lookupKeysDesc     = desc("sluice_key_lookup_keys_total",
-		"Keys that were looked up or refreshed, by result: found, unknown, invalid, or dropped (too many new keys were waiting).", "result")
+	lookupRequestsDesc = desc("sluice_key_lookup_requests_total",
+		"Key lookup requests to your application, including retries, by result: `ok` or `failed`. Polls of the feed of "+
+			"changes are left out.", "result")
+	lookupKeysDesc = desc("sluice_key_lookup_keys_total",
+		"Keys that were looked up or refreshed, by result: `found`, `unknown`, `invalid`, or `dropped` (too many new keys "+
+			"were waiting).", "result")
 	lookupPartlyUsableDesc = desc("sluice_key_lookup_partly_usable_total", "Entries that were used, although a field was ignored or adjusted.")
 	lookupCachedDesc       = desc("sluice_key_lookup_cached_keys", "Known keys in the key lookup cache.")
 	lookupFailingDesc      = desc("sluice_key_lookup_failing_seconds", "How long key lookup requests have been failing. 0 if the last request succeeded.")
 	lookupLagDesc          = desc("sluice_key_lookup_refresh_lag_seconds", "How long the most overdue cached key has been waiting for a refresh.")
 	removedTierDesc        = desc("sluice_key_lookup_removed_tier_in_use", "1 if customers have a tier that the policy no longer has, so a restart would lock them out.")
-	feedLagDesc            = desc("sluice_key_lookup_feed_lag_seconds", "Time since the feed of key changes was last read to its end.")
+	feedLagDesc            = desc("sluice_key_lookup_feed_lag_seconds",
+		"Time since the feed of key changes was last read to its end. It is normally below one second. It is exported only "+
+			"if the policy has key_lookup.changes_url.")
 )
 
 var lookupDescs = []*prometheus.Desc{lookupRequestsDesc, lookupKeysDesc, lookupPartlyUsableDesc, lookupCachedDesc, lookupFailingDesc, lookupLagDesc, removedTierDesc, feedLagDesc}

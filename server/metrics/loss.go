@@ -53,11 +53,12 @@ func (m *Metrics) TierFailed(why TierError) { m.tierErrors[why].Add(1) }
 
 var (
 	lossesDesc = prometheus.NewDesc("sluice_policy_losses_total",
-		"Policy reloads that removed something important: most of the keys, require_known_keys, a tier, a meter, default_tier or call_limits.", []string{"part"}, nil)
+		"Policy reloads that removed something important, by part: `keys` (key_lookup, or more than half of the listed "+
+			"keys), `require_known_keys`, `tiers` (a tier or a meter), `default_tier` or `call_limits`.", []string{"part"}, nil)
 	tierErrorsDesc = prometheus.NewDesc("sluice_tier_errors_total",
-		"Checks and acquisitions that failed because no limits could be found for them, by reason: unknown (the tier is not in the policy), "+
-			"missing (the call has no tier and the policy has no default), refused (the per-request limits are invalid or not allowed), "+
-			"or meter (the meter is not defined).",
+		"Checks and acquisitions that failed because no limits could be found for them, by reason: `unknown` (the tier is "+
+			"not in the policy), `missing` (the call has no tier and the policy has no default), `refused` (the per-request "+
+			"limits are invalid or not allowed), or `meter` (the meter is not defined).",
 		[]string{"reason"}, nil)
 )
 

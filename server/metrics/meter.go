@@ -67,7 +67,8 @@ func (t *Tier) Meter(name string) *Meter {
 
 var (
 	meterUnitsDesc = prometheus.NewDesc("sluice_meter_units_total",
-		"Meter units, by kind: checked (used by allowed checks), reserved (by leases) or settled (on release). Total usage is checked plus settled.",
+		"Meter units, by kind: `checked` (used by allowed checks), `reserved` (by leases) or `settled` (on release). Total "+
+			"usage is checked plus settled, which misses work whose real cost was never reported.",
 		[]string{"tier", "meter", "kind"}, nil)
 	meterDenialsDesc = prometheus.NewDesc("sluice_meter_denials_total",
 		"Checks and acquisitions that were denied by a meter's limit.", []string{"tier", "meter"}, nil)

@@ -55,13 +55,13 @@ func (p *policyState) reloaded(r Reload) {
 
 var (
 	policyDesc = prometheus.NewDesc("sluice_policy_info",
-		"Always 1. The label shows the fingerprint of the policy that this node is using.", []string{"fingerprint"}, nil)
+		"Always 1. The label shows the fingerprint of the policy in use.", []string{"fingerprint"}, nil)
 	reloadsDesc = prometheus.NewDesc("sluice_policy_reloads_total",
-		"Reloads of the policy file or the Envoy rule files, by result.", []string{"result"}, nil)
+		"Reloads of the policy file or the Envoy rule files, by result: `applied`, `unchanged` or `refused`.", []string{"result"}, nil)
 	reloadedDesc = prometheus.NewDesc("sluice_policy_last_reload_successful",
 		"1 if the policy file and the Envoy rule files were valid at the last reload. 0 while one of the files is invalid or unreadable.", nil, nil)
 	shadowedDesc = prometheus.NewDesc("sluice_shadow_denials_total",
-		"Calls that a shadow tier allowed but would have denied if it were enforced.", []string{"tier", "call", "reason"}, nil)
+		"Calls that exceeded a limit, but were allowed because their tier is in dry-run mode (`shadow: true`).", []string{"tier", "call", "reason"}, nil)
 )
 
 // collect sends the policy's fingerprint if it is set, the counts of reloads and losses, and whether the last reloads were good.

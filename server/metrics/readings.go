@@ -99,26 +99,37 @@ type Result struct {
 func (m *Metrics) SetReader(read func() Readings) { m.read.Store(&read) }
 
 var (
-	keysDesc       = desc("sluice_keys", "Keys with counts or leases in this node's memory, including replicas for other nodes.")
-	leasesDesc     = desc("sluice_leases_in_use", "Active leases in the partitions that this node holds. Sum over all nodes to get the cluster's total.")
+	keysDesc   = desc("sluice_keys", "Keys with counts or leases in this node's memory, including replicas for other nodes.")
+	leasesDesc = desc("sluice_leases_in_use",
+		"Requests and jobs that count against a concurrency limit right now, for the keys that this node leads.")
 	tableTakenDesc = desc("sluice_table_bytes", "Memory allocated to the key table. The table reuses this memory and never releases it.")
 	tableUsedDesc  = desc("sluice_table_used_bytes", "Memory in the pages of the key table that currently contain keys.")
-	leaseBytesDesc = desc("sluice_lease_bytes", "Memory used by leases and by the records of finished runs, including replicas for other nodes.")
-	leaseLimitDesc = desc("sluice_lease_limit_bytes", "The value of sluice_lease_bytes at which this node denies new runs (--max-lease-mib).")
+	leaseBytesDesc = desc("sluice_lease_bytes",
+		"An estimate of the memory used by leases and by the records of finished runs, including replicas for other nodes. "+
+			"It is not part of sluice_table_bytes.")
+	leaseLimitDesc = desc("sluice_lease_limit_bytes",
+		"The value of sluice_lease_bytes at which this node denies new runs (--max-lease-mib). Keys with many leases are "+
+			"denied earlier.")
 	tableFullDesc  = desc("sluice_table_full", "1 if the key table had no room for a new key within the last minute, otherwise 0.")
 	displacedDesc  = desc("sluice_displaced_keys_total", "Keys evicted from the full key table to make room for new keys (--when-full=displace).")
 	zonelessDesc   = desc("sluice_members_without_zone", "Nodes that have no zone although others do, which turns zones off for the whole cluster.")
 	membersDesc    = desc("sluice_members", "Nodes in the cluster as this node sees it, including this node.")
-	partitionsDesc = desc("sluice_partitions", "Partitions by their state on this node: owned (assigned to this node), "+
-		"held (this node is the leader), waiting (held, but waiting for a permit to make decisions), "+
-		"copies (this node has a complete replica), or uncopied (held, but without a replica).", "state")
-	copyLagDesc = desc("sluice_copy_lag_seconds", "Replication lag: the age of the oldest change to this node's partitions that a replica "+
-		"has not acknowledged.")
-	unsentDesc = desc("sluice_unsent_remainders", "Partitions that this node used to hold and whose counts it has not yet delivered to the new holder.")
-	lockDesc   = desc("sluice_longest_lock_seconds", "The longest time that one cluster protocol event has blocked all other events since "+
-		"the node started. For comparison, a permit lasts 0.5 seconds.")
+	partitionsDesc = desc("sluice_partitions",
+		"Partitions by their state on this node: `owned` (assigned to this node), `held` (this node is the leader), "+
+			"`waiting` (held, but unable to serve calls right now), `copies` (this node has a complete replica), or `uncopied` "+
+			"(held, but without a replica).", "state")
+	copyLagDesc = desc("sluice_copy_lag_seconds",
+		"Replication lag: the age of the oldest change to this node's partitions that a replica has not acknowledged. Up to "+
+			"50 ms is normal.")
+	unsentDesc = desc("sluice_unsent_remainders",
+		"Partitions that this node used to lead, and whose counts it has not yet delivered to the new leader.")
+	lockDesc = desc("sluice_longest_lock_seconds",
+		"The longest time that one cluster protocol event has blocked all other events since the node started. It should be "+
+			"well below 0.5 seconds.")
 
-	repeatsDesc      = desc("sluice_repeated_checks_total", "Retried checks that this node, as the key's leader, recognized by their idempotency key and did not count again.")
+	repeatsDesc = desc("sluice_repeated_checks_total",
+		"Retried checks that this node, as the key's leader, recognized by their idempotency key and did not count again. "+
+			"They still appear in sluice_decisions_total.")
 	unrememberedDesc = desc("sluice_idempotency_dropped_total", "Idempotency keys that this node had no room for. A retry of such a check counts again.")
 	repeatBytesDesc  = desc("sluice_idempotency_bytes", "Memory for the idempotency keys of the last 5 seconds. It grows to at most 64 MiB, and is never released.")
 
@@ -131,22 +142,28 @@ var (
 		"It returns to 0 after an hour, unless the status reports a failed restore.")
 
 	viewsDesc  = desc("sluice_view_changes_total", "Cluster membership changes that this node has applied.")
-	roundsDesc = desc("sluice_rounds_total", "Partition elections that this node started, by outcome and purpose: "+
-		"promote (make this node's replica the leader), drop (continue without a replica), or begin (start a partition that no node has counts for).", "purpose", "result")
-	lostDesc = desc("sluice_lost_partitions_total", "Partitions that lost their counts. Either the holder and all replicas failed and "+
-		"this node restarted the partition from zero, or the counts in a --data-dir were lost or discarded.")
+	roundsDesc = desc("sluice_rounds_total",
+		"Leader elections that this node started, by result (`won` or `withdrawn`) and purpose: `promote` (make this node's "+
+			"replica the leader), `drop` (continue without a replica), or `begin` (start a partition that no node has counts "+
+			"for).", "purpose", "result")
+	lostDesc = desc("sluice_lost_partitions_total",
+		"Partitions that lost their counts. Either the leader and the replica failed and this node restarted the partition "+
+			"from zero, or the counts in a --data-dir were lost or discarded.")
 	incompleteDesc = desc("sluice_incomplete_partitions", "Partitions that may be missing earlier counts, "+
 		"because they started without the --data-dir of a node that is still down or has lost its files.")
-	waitsDesc       = desc("sluice_permit_waits_total", "Calls that had to wait because no node was known to have a permit for the key's partition.")
+	waitsDesc = desc("sluice_permit_waits_total",
+		"Calls that had to wait because their key had no active leader, for example during a failover.")
 	receivedDesc    = desc("sluice_forwards_received_total", "Calls that other nodes forwarded to this node. Each check in a batch counts as one call.")
-	credentialsDesc = desc("sluice_credential_reloads_total", "Reloads of a port's certificate, key and token files, by result: applied, "+
-		"or refused (the previous files stay in use).", "port", "result")
+	credentialsDesc = desc("sluice_credential_reloads_total",
+		"Reloads of a port's certificate, key and token files, by result: `applied`, or `refused` (the previous files stay "+
+			"in use).", "port", "result")
 	expiryDesc  = desc("sluice_certificate_expiry_timestamp_seconds", "Earliest expiry time of a port's certificate and its CA certificates, as a Unix timestamp.", "port")
 	renewByDesc = desc("sluice_certificate_renew_by_timestamp_seconds", "Time by which a port's first expiring certificate should be "+
 		"renewed, as a Unix timestamp. This is a sixth of the certificate's lifetime before expiry, and at most 14 days before.", "port")
 	refusalsDesc = desc("sluice_refused_connections_total", "Connections and callers that a port rejected, by reason.", "port", "reason")
-	forwardsDesc = desc("sluice_forwards_total", "Calls that this node forwarded to other nodes, by result: decided, undecided (not counted, "+
-		"and retried), unknown (no response) or failed. Each check in a batch counts as one call.", "result")
+	forwardsDesc = desc("sluice_forwards_total",
+		"Calls that this node forwarded to other nodes, by result: `decided`, `undecided` (not counted, and retried), "+
+			"`unknown` (no response, so it may have been counted) or `failed`. Each check in a batch counts as one call.", "result")
 )
 
 func desc(name, help string, labels ...string) *prometheus.Desc {

@@ -136,7 +136,7 @@ func (m *Metrics) KeepRules(rules map[*Rule]bool, hasDomain func(name string) bo
 
 var (
 	ruleHitsDesc = prometheus.NewDesc("sluice_envoy_hits_total",
-		"Envoy hits that matched a rule, by result.", []string{"domain", "rule", "result"}, nil)
+		"Envoy hits that matched a rule, by result: `within_limit`, `over_limit`, `shadow_mode` or `unlimited`.", []string{"domain", "rule", "result"}, nil)
 	nearLimitDesc = prometheus.NewDesc("sluice_envoy_near_limit_hits_total",
 		"Envoy hits that were within a rule's limit but left less than 20% of the limit.", []string{"domain", "rule"}, nil)
 	uncountedDesc = prometheus.NewDesc("sluice_envoy_uncounted_descriptors_total",

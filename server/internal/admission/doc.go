@@ -146,6 +146,16 @@
 //   - cluster: For 20 ms after such a rejection, a node itself rejects groups of 64 or more checks for that
 //     leader, with the same cause. The leader then needn't read them. TestAnOverloadedHolderIsLeftAlone
 //
+// # Known limits
+//
+//   - With thousands of busy connections for each core, an overloaded node serves few calls, and a quiet
+//     gateway waits too. If they all start at once, the node can stall long enough for partitions to fail over.
+//   - With TLS, a probe's new connection looks like a flood's from the same address, and waits behind them.
+//     On systems other than Linux, all new connections do.
+//   - A check that expired during a pause can still count: on systems other than Linux, if it shares an HTTP/2
+//     connection to the HTTP port with newer requests, or if it shares a stream with newer batches and either
+//     the pause was shorter than 40 ms or the node had been idle for ten seconds.
+//
 // # Invariants
 //
 //   - This package rejects a call only before any part of it is decided.

@@ -35,10 +35,10 @@ func TestThePackageCommentNamesTestsThatExist(t *testing.T) {
 }
 
 func TestEveryCauseIsExplained(t *testing.T) {
-	comment, manual := read(t, "doc.go"), read(t, "../../../docs/overload.md")
+	comment, manual := read(t, "doc.go"), read(t, "../../../docs/reference/metrics.md")
 	for cause := Admitted + 1; cause < Outcomes; cause++ {
-		if !strings.Contains(comment, " "+cause.String()) || !strings.Contains(manual, "| `"+cause.String()+"` |") {
-			t.Errorf("doc.go or docs/overload.md lacks the cause %q", cause)
+		if !strings.Contains(comment, " "+cause.String()) || !strings.Contains(manual, "`"+cause.String()+"`") {
+			t.Errorf("doc.go or the help of sluice_admission_rejections_total lacks the cause %q", cause)
 		}
 	}
 }
