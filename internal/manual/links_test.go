@@ -94,12 +94,13 @@ func TestReadmeLinksToEveryPage(t *testing.T) {
 	}
 }
 
-// Alerts, error messages and sample files of released versions send their readers to these pages.
-func TestPagesThatReleasesNameStillExist(t *testing.T) {
-	for _, name := range strings.Fields(`ai cluster contract customers envoy-gateway gateway install limits operations
-		persistence security sluice-gateway troubleshooting`) {
-		if _, err := os.Stat(root + "docs/" + name + ".md"); err != nil {
-			t.Errorf("keep docs/%s.md, at least with a link to its new place: %v", name, err)
+// Alerts, error messages, comments and sample files of released versions send their readers to these places.
+func TestLinksOfReleasesStillLeadSomewhere(t *testing.T) {
+	for _, target := range strings.Fields(read(t, "internal/manual/testdata/released-links.txt")) {
+		file, anchor, _ := strings.Cut(target, "#")
+		text, err := os.ReadFile(root + file)
+		if err != nil || anchor != "" && !slices.Contains(anchorsOf(string(text)), anchor) {
+			t.Errorf("a release links to %s: keep it, at least with a link to its new place", target)
 		}
 	}
 }
