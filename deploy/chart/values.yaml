@@ -249,7 +249,7 @@ serviceMonitor:
   token: {name: "", key: token}
 
 # Creates a PrometheusRule with Sluice's alerts, for the Prometheus Operator.
-# docs/troubleshooting.md explains each alert.
+# Each alert has a description that says what to do. See also docs/troubleshooting.md.
 prometheusRule:
   enabled: false
   labels: {}
