@@ -151,7 +151,7 @@ compare-ratelimit:
 	cd bench/peers/ratelimit && $(GO) build -o ../../bin/ratelimit-client github.com/envoyproxy/ratelimit/src/client_cmd
 	cd bench && $(GO) test -count 1 -tags ratelimit ./ratelimit $(ARGS)
 
-# Measure the figures of docs/performance.md again, into bin/bench (20 minutes; after make bench-peers).
+# Run all scenarios, and write the report into bin/bench (50 minutes; after make bench-peers).
 .PHONY: bench-report
 bench-report:
 	mkdir -p bin/bench

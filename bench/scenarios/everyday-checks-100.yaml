@@ -1,10 +1,11 @@
-about: Three nodes, and each other limiter, get 100 checks a second at random times. Sluice is called with the Go client.
+about: Three nodes, and each other limiter, get 100 checks a second at random times. Sluice is called with the Go client, and with one gRPC call for each check.
 pairs: 6
 for: 3s
 rest: 12s
 all: {nodes: 3, conns: 6, keys: 20_000, open: {rate: 100, poisson: true}}
 contenders:
   - {name: sluice, via: client}
+  - {name: sluice-single-calls}
   - {name: redis_rate, target: redis, via: redis_rate}
   - {name: gubernator, target: gubernator, via: gubernator}
   - {name: ratelimit, target: ratelimit, via: ratelimit, env: [REDIS_PIPELINE_WINDOW=0, REDIS_PIPELINE_LIMIT=0]}

@@ -5,6 +5,7 @@ rest: 12s
 all: {nodes: 3, conns: 6, keys: 20_000, idle: true, open: {rate: 100, poisson: true}}
 contenders:
   - {name: sluice, via: client}
+  - {name: sluice-single-calls}
   - {name: redis_rate, target: redis, via: redis_rate}
   - {name: gubernator, target: gubernator, via: gubernator}
   - {name: ratelimit, target: ratelimit, via: ratelimit, env: [REDIS_PIPELINE_WINDOW=0, REDIS_PIPELINE_LIMIT=0]}
