@@ -98,8 +98,8 @@ func flagRows(cmd *cobra.Command) (rows []flagRow) {
 
 // helpToken matches what inlineMarkdown changes.
 var helpToken = regexp.MustCompile(strings.Join([]string{
-	`docs/[\w/-]+\.md`,                                                               // becomes a link
-	`sluice\s(usage set|[a-z]+)( --[a-z-]+)?`, `--[a-z][a-z-]*(\*|=\w+)?`, `-o json`, // commands and flags
+	`docs/[\w/-]+\.md`, // becomes a link
+	`sluice\s(usage (?:set|get|accept)|[a-z]+)( --[a-z-]+)?`, `--[a-z][a-z-]*(\*|=\w+)?`, `-o json`, // commands and flags
 	`\$?\b[A-Za-z]+_\w+`, `https://\S*\w`, // variables, settings and URLs
 	"[<*$\\\\[`]", // characters that have a meaning in Markdown
 }, "|"))

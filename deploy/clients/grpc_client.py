@@ -15,23 +15,24 @@ import secrets
 import threading
 
 import grpc
-
 from sluice.v1 import rate_limiter_pb2 as pb
 
 # The service config is the same in other languages.
 SERVICE_CONFIG = {
     "loadBalancingConfig": [{"round_robin": {}}],
     "healthCheckConfig": {"serviceName": ""},
-    "methodConfig": [{
-        "name": [{"service": "sluice.v1.RateLimiterService", "method": "Check"}],
-        "retryPolicy": {
-            "retryableStatusCodes": ["UNAVAILABLE"],
-            "maxAttempts": 2,
-            "initialBackoff": "0.01s",
-            "maxBackoff": "0.01s",
-            "backoffMultiplier": 1,
-        },
-    }],
+    "methodConfig": [
+        {
+            "name": [{"service": "sluice.v1.RateLimiterService", "method": "Check"}],
+            "retryPolicy": {
+                "retryableStatusCodes": ["UNAVAILABLE"],
+                "maxAttempts": 2,
+                "initialBackoff": "0.01s",
+                "maxBackoff": "0.01s",
+                "backoffMultiplier": 1,
+            },
+        }
+    ],
     "retryThrottling": {"maxTokens": 100, "tokenRatio": 0.6},
 }
 TIMEOUTS = {"DEADLINE_EXCEEDED", "CANCELLED"}
@@ -58,13 +59,16 @@ class RetryBudget:
 
 
 def connect(target: str) -> grpc.UnaryUnaryMultiCallable:
-    channel = grpc.insecure_channel(target, options=[
-        ("grpc.service_config", json.dumps(SERVICE_CONFIG)),
-        ("grpc.keepalive_time_ms", 10_000),
-        ("grpc.keepalive_timeout_ms", 1000),
-        ("grpc.http2.ping_timeout_ms", 1000),
-        ("grpc.max_reconnect_backoff_ms", 1000),
-    ])
+    channel = grpc.insecure_channel(
+        target,
+        options=[
+            ("grpc.service_config", json.dumps(SERVICE_CONFIG)),
+            ("grpc.keepalive_time_ms", 10_000),
+            ("grpc.keepalive_timeout_ms", 1000),
+            ("grpc.http2.ping_timeout_ms", 1000),
+            ("grpc.max_reconnect_backoff_ms", 1000),
+        ],
+    )
     method = "/sluice.v1.RateLimiterService/Check"
     return channel.unary_unary(method, pb.CheckRequest.SerializeToString, pb.CheckResponse.FromString)
 

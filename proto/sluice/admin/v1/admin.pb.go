@@ -998,7 +998,7 @@ func (x *StoredCounts) GetPartitions() uint32 {
 	return 0
 }
 
-// A problem or a note, with its code. docs/troubleshooting.md lists the codes.
+// A problem or a note, with its code. docs/reference/problems.md lists the codes.
 type StatusMessage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The kind of problem or note, such as `key_table_full`. It is empty if the kind is not known.
