@@ -129,5 +129,9 @@ func TestExportGuide(t *testing.T) {
 		if out, err := r.command(export).CombinedOutput(); err == nil || !strings.Contains(string(out), want) {
 			t.Errorf("with %s: %v, %s", line, err, out)
 		}
+		out, err := r.command("deploy/usage/above-80.sh <organizations.jsonl 2>&1 >warnings").Output()
+		if err == nil || !strings.HasPrefix(string(out), want) || r.run("cat warnings") != above {
+			t.Errorf("with %s, the script must report the error and still print the other warnings: %v, %.300s", line, err, out)
+		}
 	}
 }

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Prints every monthly quota that is at least 80% used, and every organization that couldn't be read.
-# It exits with an error if sluice usage get does. It needs jq. See docs/support.md.
+# Prints every monthly quota that is at least 80% used. If some organizations can't be read, it then
+# lists them on standard error and exits with an error. It needs jq. See docs/support.md.
 #
 # Usage: above-80.sh [FLAGS OF sluice usage get] <organizations.jsonl
 #
@@ -9,11 +9,12 @@
 set -euo pipefail
 
 sluice usage get "$@" | jq -nr '
-  inputs | .id as $id |
-  if .error then "\($id): error: \(.error.message)"
-  elif .usage.tier == "" then "\($id): error: the tier is not known"
-  else
-    {requests: .usage} + .usage.meters | to_entries[] | .key as $name | .value.windows[] |
+  def problem: .error.message // if .usage.tier == "" then "the tier is not known" else null end;
+  def warnings:
+    .id as $id | {requests: .usage} + .usage.meters | to_entries[] | .key as $name | .value.windows[] |
     select(.calendar == "CALENDAR_MONTH" and .used >= 0.8 * .limit) |
-    "\($id): \(.used) of \(.limit) \($name)"
-  end'
+    "\($id): \(.used) of \(.limit) \($name)";
+
+  [inputs] |
+  (.[] | select(problem == null) | warnings),
+  (map(select(problem) | "\(.id): \(problem)\n") | select(length > 0) | add | halt_error)'
