@@ -41,7 +41,8 @@ var (
 	checksDesc     = prometheus.NewDesc("sluice_decisions_total",
 		"Rate limit checks that this node received and that got a decision, no matter which node leads the key. Denials that "+
 			"a caller repeats from its cache are missing. The reason is `allowed`, or the reason for the denial in lowercase. "+
-			"The tier is `(call)` for per-request limits and for Envoy's rules.", decisionLabels, nil)
+			"The tier is `(call)` for per-request limits and for Envoy's rules. The exactness is `exact`, `recovering` or "+
+			"`degraded`, which a new cluster reports at first.", decisionLabels, nil)
 	acquisitionsDesc = prometheus.NewDesc("sluice_acquisitions_total",
 		"Requests to start a run that this node received and that got a decision. The labels are the same as for "+
 			"sluice_decisions_total.", decisionLabels, nil)
