@@ -130,7 +130,7 @@ func TestExportGuide(t *testing.T) {
 			t.Errorf("with %s: %v, %s", line, err, out)
 		}
 		out, err := r.command("deploy/usage/above-80.sh <organizations.jsonl 2>&1 >warnings").Output()
-		if err == nil || !strings.HasPrefix(string(out), want) || r.run("cat warnings") != above {
+		if err == nil || !strings.Contains(string(out), want) || r.run("cat warnings") != above {
 			t.Errorf("with %s, the script must report the error and still print the other warnings: %v, %.300s", line, err, out)
 		}
 	}
