@@ -28,7 +28,7 @@ esac
 `
 
 // calls runs the commands of a page in one shell, one after the other, and returns the calls that they make. The shell runs in a
-// folder like the repository's root, which also has the certificates and backups that a reader has.
+// folder like the repository's root, which also has the nodes' CA and the backups that a reader has.
 func calls(t *testing.T, page string) (commands [][]string) {
 	t.Helper()
 	dir, root := t.TempDir(), t.TempDir()
@@ -39,11 +39,16 @@ func calls(t *testing.T, page string) (commands [][]string) {
 	if err := os.Symlink(deploy, filepath.Join(root, "deploy")); err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range []string{"old.pem", "new.pem", "backup/sluice-0/newest", "backup/sluice-1/newest", "backup/sluice-2/newest"} {
+	for _, name := range []string{"backup/sluice-0/newest", "backup/sluice-1/newest", "backup/sluice-2/newest"} {
 		file := filepath.Join(root, name)
 		if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, []byte("a file of the reader\n"), 0o600)); err != nil {
 			t.Fatal(err)
 		}
+	}
+	createCA := exec.Command("bash", "-ec", ". deploy/certificates.sh; authority nodes")
+	createCA.Dir = root
+	if out, err := createCA.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
 	}
 	for _, name := range []string{"kubectl", "helm", "sudo", "sluice", "make", "go", "git", "ssh", "scp", "curl", "docker"} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(recorder), 0o700); err != nil {
