@@ -130,7 +130,9 @@ func TestExportGuide(t *testing.T) {
 			t.Errorf("with %s: %v, %s", line, err, out)
 		}
 		out, err := r.command("deploy/usage/above-80.sh <organizations.jsonl 2>&1 >warnings").Output()
-		if err == nil || !strings.Contains(string(out), want) || r.run("cat warnings") != above {
+		// sluice usage get prints a summary of its own first.
+		reports := slices.DeleteFunc(slices.Collect(strings.Lines(string(out))), func(s string) bool { return strings.HasPrefix(s, "sluice: ") })
+		if err == nil || len(reports) != 1 || !strings.HasPrefix(reports[0], want) || r.run("cat warnings") != above {
 			t.Errorf("with %s, the script must report the error and still print the other warnings: %v, %.300s", line, err, out)
 		}
 	}

@@ -35,9 +35,11 @@ func TestThePackageCommentNamesTestsThatExist(t *testing.T) {
 }
 
 func TestEveryCauseIsExplained(t *testing.T) {
-	comment, manual := read(t, "doc.go"), read(t, "../../../docs/reference/metrics.md")
+	comment := read(t, "doc.go")
+	_, help, _ := strings.Cut(read(t, "../../../docs/reference/metrics.md"), "\n- `sluice_admission_rejections_total{")
+	help, _, _ = strings.Cut(help, "\n")
 	for cause := Admitted + 1; cause < Outcomes; cause++ {
-		if !strings.Contains(comment, " "+cause.String()) || !strings.Contains(manual, "`"+cause.String()+"`") {
+		if !strings.Contains(comment, " "+cause.String()) || !strings.Contains(help, "`"+cause.String()+"`") {
 			t.Errorf("doc.go or the help of sluice_admission_rejections_total lacks the cause %q", cause)
 		}
 	}
