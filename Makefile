@@ -65,7 +65,7 @@ check: lint race stale test-bench test-python ## Run the linters, the race detec
 
 # Each of these needs a long build or a large download of its own.
 .PHONY: check-release
-check-release: build test-all-hosts test-deploy test-docker test-browser compare-ratelimit ## Run the pre-release checks that CI doesn't run
+check-release: vuln build test-all-hosts test-deploy test-docker test-browser compare-ratelimit ## Run the pre-release checks that CI doesn't run
 
 .PHONY: lint
 lint: ## Lint the Go code and the protos
@@ -217,7 +217,7 @@ platforms:
 breaking:
 	$(TOOL) buf breaking --against ".git#ref=$$(git rev-parse $(BASE))"
 
-# Look for known vulnerabilities in what the binary uses.
+# Look for known vulnerabilities in the libraries and in the installed release of Go. This needs the network.
 .PHONY: vuln
 vuln:
 	$(TOOL) govulncheck ./...

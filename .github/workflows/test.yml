@@ -6,6 +6,8 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule: # vulnerabilities are published also while nobody commits
+    - cron: "17 5 * * 1"
 
 permissions:
   contents: read
@@ -23,6 +25,7 @@ jobs:
           - race
           - lint platforms stale
           - compatible
+          - vuln
           - test-python test-client-python test-client-typescript
     steps:
       - uses: actions/checkout@v5

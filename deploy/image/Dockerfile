@@ -2,9 +2,11 @@
 # certificate may need. `make image` writes the same without Docker. From the repository's root (the build
 # arguments are optional: with them `sluice status` tells builds of one version apart):
 #
-#   docker build -f deploy/image/Dockerfile -t sluice --build-arg COMMIT="$(git rev-parse HEAD)" \
+#   docker build --pull -f deploy/image/Dockerfile -t sluice --build-arg COMMIT="$(git rev-parse HEAD)" \
 #     --build-arg DATE="$(TZ=UTC git show -s --date=format-local:%Y-%m-%dT%H:%M:%SZ --format=%cd)" .
-ARG GO_VERSION=1.26.8
+#
+# The version of Go names no patch release, so that each build with --pull has the latest security fixes.
+ARG GO_VERSION=1.26
 
 # Only BuildKit sets BUILDPLATFORM.
 FROM --platform=${BUILDPLATFORM:-linux} golang:${GO_VERSION} AS build
