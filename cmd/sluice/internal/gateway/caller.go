@@ -143,25 +143,24 @@ func (r *rules) callerOf(req *http.Request) caller {
 }
 
 // staticRefusal returns the error for a request that must not pass however much of its limit is left, such as one with an
-// unknown key. It returns nil if there is no such reason. x.caller must be set. route has the rules to judge by, and must not
-// be nil. staticRefusal writes no response.
-func (x *exchange) staticRefusal(route *config.Route) *contract.Error {
+// unknown key. It returns nil if there is no such reason. route and plain are the results of RouteTable.Match.
+func (x *exchange) staticRefusal(route *config.Route, plain bool) *contract.Error {
 	r, c := x.request, x.caller
-	clear := config.Unambiguous(r.URL) && plainMethod(r.Method) && x.rules.routes.Alike(r)
 	switch {
 	case c.Status == policy.Suspended:
 		return c.suspension()
 	case c.lookupDenial() != client.NotDenied:
 		e, _ := admit.Denial(c.lookupDenial(), 0)
 		return &e
-	case c.address && !(route.Public && clear):
+	case c.address && !(route.Public && plain):
 		return &contract.Error{Code: contract.InvalidAPIKey}
 	case c.Status != policy.Active:
 		return &contract.Error{Code: contract.InvalidAPIKey}
-	case !clear:
+	case !plain:
 		return &contract.Error{
-			Code:    contract.InvalidRequest,
-			Message: "The path has dot segments, escaped separators or parameters that hide them or its route, or the method is not in capitals or named by a header. Please send both in their plain form.",
+			Code: contract.InvalidRequest,
+			Message: "The path or the method could mean more than one endpoint. Please write both exactly as the API documents them, " +
+				"without dot segments, escaped slashes, path parameters or a header that overrides the method.",
 		}
 	case strings.ContainsFunc(r.Header.Get("Upgrade"), httptext.Unprintable):
 		return &contract.Error{Code: contract.InvalidRequest, Message: "The Upgrade header names no protocol."}
@@ -169,10 +168,4 @@ func (x *exchange) staticRefusal(route *config.Route) *contract.Error {
 		return &contract.Error{Code: contract.Forbidden, Message: "The tier of " + c.tierOwner() + " may not use this endpoint."}
 	}
 	return x.bodyRefusal()
-}
-
-// plainMethod reports whether all upstreams understand method as the gateway does. To many upstreams post and POST
-// are the same. CONNECT is not plain either, because ServeMux does not clean the path of such a request.
-func plainMethod(method string) bool {
-	return method == strings.ToUpper(method) && method != http.MethodConnect
 }

@@ -73,7 +73,7 @@ func (r *rules) preflight(req *http.Request) bool {
 // preflightRoute returns the route for a preflight. It has none of the limits of the request that
 // the browser asks about, but it must reach the same virtual host.
 func (r *rules) preflightRoute(req *http.Request) *config.Route {
-	asked := r.routes.Match(&http.Request{Method: req.Header.Get("Access-Control-Request-Method"), Host: req.Host, URL: req.URL})
+	asked, _ := r.routes.Match(&http.Request{Method: req.Header.Get("Access-Control-Request-Method"), URL: req.URL})
 	switch {
 	case asked.ShowUsage:
 		return asked

@@ -51,6 +51,7 @@
 //	budget       limits the memory that clients can hold, by evicting its holders
 //	tokens       token accounting: prompts, prices, reservations and usage
 //	decompress   undoes a Content-Encoding within a size limit
+//	pathmatch    finds the patterns that an upstream may take a path for, in any spelling
 //	apikey       finds API keys in requests, and removes secrets from texts
 //	httptext     checks and compares the names of headers
 //

@@ -116,18 +116,19 @@ func (x *exchange) classify() (denial *client.Decision) {
 	if x.static != nil { // net/http could not read the request
 		return nil
 	}
+	route, plain := x.rules.routes.Match(x.request)
 	if x.preflight = x.caller.address && x.rules.preflight(x.request); x.preflight {
 		x.setRoute(x.rules.preflightRoute(x.request))
-		x.static = x.staticRefusal(&config.Route{Public: true})
+		x.static = x.staticRefusal(&config.Route{Public: true}, plain)
 		return nil
 	}
-	x.setRoute(x.rules.routes.Match(x.request))
+	x.setRoute(route)
 	if x.caller.IsLookedUp() {
 		x.lookUp()
 	} else if x.caller.Organization.Name != "" {
 		x.updateOrganization()
 	}
-	if x.static = x.staticRefusal(x.route); x.static == nil {
+	if x.static = x.staticRefusal(route, plain); x.static == nil {
 		x.static, denial = x.inspect()
 	}
 	return denial

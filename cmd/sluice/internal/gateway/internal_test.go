@@ -41,16 +41,6 @@ func TestClientAddressBehindTrustedProxies(t *testing.T) {
 	}
 }
 
-func TestPlainMethod(t *testing.T) {
-	for method, want := range map[string]bool{
-		"GET": true, "POST": true, "M-SEARCH": true, "X": true, "get": false, "Post": false, "POSt": false, "CONNECT": false,
-	} {
-		if got := plainMethod(method); got != want {
-			t.Errorf("%s: %v, want %v", method, got, want)
-		}
-	}
-}
-
 // The gateway's own counter limits addresses as a node does, and removes idle ones.
 func TestAddressCounter(t *testing.T) {
 	tier, _ := policy.Default().Tier("free")

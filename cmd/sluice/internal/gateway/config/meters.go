@@ -159,7 +159,8 @@ var modelPaths = []string{"/v1/chat/completions", "/v1/completions", "/v1/respon
 func (c *Config) usageMistakes() []Mistake {
 	table, _ := NewRouteTable(c.Routes)
 	routeOf := func(path string) *Route {
-		return table.Match(&http.Request{Method: http.MethodPost, URL: &url.URL{Path: path}})
+		route, _ := table.Match(&http.Request{Method: http.MethodPost, URL: &url.URL{Path: path}})
+		return route
 	}
 	var meter string
 	for _, path := range modelPaths {

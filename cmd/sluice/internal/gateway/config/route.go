@@ -9,14 +9,14 @@ import (
 	"strings"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/httptext"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/pathmatch"
 	"github.com/overten/sluice/internal/yamlfile"
 )
 
-// A RouteTable finds the route of a request by the rules of http.ServeMux. It is safe for concurrent use once
-// NewRouteTable has returned it.
+// A RouteTable finds the rules for a request. It is safe for concurrent use.
 type RouteTable struct {
-	mux       *http.ServeMux
-	byPattern map[string]*Route
+	routes   []Route
+	patterns pathmatch.Tree // their ids are indexes of routes
 }
 
 // DefaultRoute is the route of requests that no pattern matches.
@@ -25,35 +25,32 @@ var DefaultRoute = &Route{}
 // NewRouteTable returns a table of routes, and the problems of their patterns. Routes with a problem are not in the
 // table. The table points into routes, which must not change afterwards.
 func NewRouteTable(routes []Route) (*RouteTable, []problem) {
-	t := &RouteTable{http.NewServeMux(), make(map[string]*Route, len(routes))}
+	t := &RouteTable{routes: routes}
+	accepted := http.NewServeMux()
 	var bad []problem
-	for i := range routes {
-		r := &routes[i]
-		if text := t.add(r, routes[:i]); text != "" {
-			bad = append(bad, problem{Field: yamlfile.Index("routes", i) + ".pattern", Text: text})
+	for i, r := range routes {
+		text := checkPattern(r.Pattern)
+		if text == "" && !registers(accepted, r.Pattern) {
+			text = describeConflict(r.Pattern, routes[:i])
 		}
+		if text != "" {
+			bad = append(bad, problem{Field: yamlfile.Index("routes", i) + ".pattern", Text: text})
+			continue
+		}
+		t.patterns.Add(r.Pattern, i)
 	}
 	return t, bad
 }
 
-// add adds r to t and returns "". If the pattern of r is invalid or conflicts with another, it adds nothing, and returns the
-// reason. t keeps the pointer r. before has the routes that come before r in the configuration, only to name the other one of a
-// conflict.
-func (t *RouteTable) add(r *Route, before []Route) string {
-	if text := checkPattern(r.Pattern); text != "" {
-		return text
-	}
-	if registers(t.mux, r.Pattern) {
-		t.byPattern[r.Pattern] = r
-		return ""
-	}
+// describeConflict returns the problem of a pattern that conflicts with one of the routes before it.
+func describeConflict(pattern string, before []Route) string {
 	for _, other := range before {
 		pair := http.NewServeMux()
-		if registers(pair, other.Pattern) && !registers(pair, r.Pattern) {
-			return fmt.Sprintf("%q and %q match some of the same requests, and neither pattern is more specific", r.Pattern, other.Pattern)
+		if registers(pair, other.Pattern) && !registers(pair, pattern) {
+			return fmt.Sprintf("%q and %q match some of the same requests, and neither pattern is more specific", pattern, other.Pattern)
 		}
 	}
-	return fmt.Sprintf("%q matches some of the same requests as another pattern, and neither pattern is more specific", r.Pattern)
+	return fmt.Sprintf("%q matches some of the same requests as another pattern, and neither pattern is more specific", pattern)
 }
 
 // registers reports whether mux accepts pattern, and registers the pattern if so. ServeMux panics if it does not
@@ -64,36 +61,54 @@ func registers(mux *http.ServeMux, pattern string) (ok bool) {
 	return true
 }
 
-// Match returns the route of r, or DefaultRoute if no pattern matches: never nil. Requests share the route, so do not change it.
+// Match returns the rules for r, which are never nil and must not be changed. If upstreams differ
+// over which route r is for, these are the strictest rules of all such routes: see package pathmatch.
 //
-// It ignores slashes at the end of the path if nothing matches otherwise, because to many upstreams the path with and
-// without them is the same. It also ignores them if only the route of the path without them has Usage.
-func (t *RouteTable) Match(r *http.Request) *Route {
-	route := t.lookup(r)
-	if route.Usage != "" || !strings.HasSuffix(r.URL.Path, "/") {
-		return route
-	}
-	u := *r.URL
-	u.Path, u.RawPath = strings.TrimRight(u.Path, "/"), strings.TrimRight(u.RawPath, "/")
-	trimmed := http.Request{Method: r.Method, Host: r.Host, URL: &u}
-	if without := t.lookup(&trimmed); route == DefaultRoute || without.Usage != "" {
-		return without
-	}
-	return route
+// If plain is false, no rules are safe for r, and it must be rejected.
+func (t *RouteTable) Match(r *http.Request) (route *Route, plain bool) {
+	path := r.URL.EscapedPath()
+	var room [4]pathmatch.Candidate
+	candidates := t.patterns.Candidates(room[:0], r.Method, path)
+	route, plain = t.combine(candidates)
+	plain = plain && plainMethod(r.Method) && plainSegments(path) &&
+		t.overridesAgree(r.Header, path, candidates) && t.parametersAgree(r.Method, path, candidates)
+	return route, plain
 }
 
-func (t *RouteTable) lookup(r *http.Request) *Route {
-	if len(t.byPattern) == 0 {
-		return DefaultRoute
+// combine returns a route with the rules of all candidates, and false if there can't be one.
+func (t *RouteTable) combine(candidates []pathmatch.Candidate) (*Route, bool) {
+	if len(candidates) == 0 {
+		return DefaultRoute, true
 	}
-	_, pattern := t.mux.Handler(r)
-	return cmp.Or(t.byPattern[pattern], DefaultRoute)
+	// The path is probably meant for a pattern that it respells, so that one gives the other settings.
+	likeliest := slices.MaxFunc(candidates, func(a, b pathmatch.Candidate) int { return cmp.Compare(a.Spelling, b.Spelling) })
+	route, ok := &t.routes[likeliest.ID()], true
+	if route.ShowUsage && len(candidates) == 1 && likeliest.Spelling&(pathmatch.Letters|pathmatch.Extension) == 0 {
+		return route, true // the gateway serves it, and overlooks slashes and escapes
+	}
+	for _, c := range candidates {
+		if ok && c != likeliest {
+			route, ok = strictest(route, &t.routes[c.ID()])
+		}
+	}
+	if ok && !slices.ContainsFunc(candidates, func(c pathmatch.Candidate) bool { return c.Spelling == 0 }) {
+		route, ok = strictest(route, DefaultRoute)
+	}
+	if !ok {
+		return &Route{Pattern: route.Pattern, API: route.API}, false
+	}
+	return route, true
 }
 
-// Unambiguous reports whether all upstreams understand the path of u as the gateway does. Upstreams differ over dot
-// segments and escaped separators, so a request with these could evade the rules of its route.
-func Unambiguous(u *url.URL) bool {
-	path := u.EscapedPath()
+// plainMethod reports whether all upstreams understand method as the gateway does. To many upstreams
+// post and POST are the same, and CONNECT has no path.
+func plainMethod(method string) bool {
+	return method == strings.ToUpper(method) && method != http.MethodConnect
+}
+
+// plainSegments reports whether all upstreams split an escaped path into the same segments. They
+// differ over dot segments and escaped separators.
+func plainSegments(path string) bool {
 	if !strings.HasPrefix(path, "/") {
 		return false
 	}
@@ -110,28 +125,34 @@ func Unambiguous(u *url.URL) bool {
 // one costs a lookup of the whole path.
 const maxOverrides = 3
 
-// Alike reports whether r has the same route for upstreams that read requests differently: some ignore what follows a
-// semicolon in a segment, and some take the method from a header.
-func (t *RouteTable) Alike(r *http.Request) bool {
-	overrides := MethodOverrides(r.Header)
+// overridesAgree reports whether a request keeps its candidates if an upstream takes the method from
+// a header.
+func (t *RouteTable) overridesAgree(h http.Header, path string, candidates []pathmatch.Candidate) bool {
+	overrides := MethodOverrides(h)
 	slices.Sort(overrides)
 	if overrides = slices.Compact(overrides); len(overrides) > maxOverrides {
 		return false
 	}
 	for _, method := range overrides {
-		if t.Match(&http.Request{Method: strings.ToUpper(method), Host: r.Host, URL: r.URL}) != t.Match(r) {
+		if !slices.Equal(t.patterns.Candidates(nil, strings.ToUpper(method), path), candidates) {
 			return false
 		}
 	}
-	if !strings.Contains(r.URL.Path, ";") {
+	return true
+}
+
+// parametersAgree reports whether a request keeps its candidates if an upstream ignores what follows
+// a semicolon in each segment.
+func (t *RouteTable) parametersAgree(method, path string, candidates []pathmatch.Candidate) bool {
+	if !strings.Contains(path, ";") {
 		return true
 	}
-	segments := strings.Split(r.URL.EscapedPath(), "/")
+	segments := strings.Split(path, "/")
 	for i, segment := range segments {
 		segments[i], _, _ = strings.Cut(segment, ";")
 	}
-	cut, err := url.ParseRequestURI(strings.Join(segments, "/"))
-	return err == nil && Unambiguous(cut) && t.Match(&http.Request{Method: r.Method, Host: r.Host, URL: cut}) == t.Match(r)
+	cut := strings.Join(segments, "/")
+	return plainSegments(cut) && slices.Equal(t.patterns.Candidates(nil, method, cut), candidates)
 }
 
 // MethodOverrides returns the methods that a request names in its headers. Some upstreams use them in place of the

@@ -2,22 +2,32 @@ package config
 
 import (
 	"net/http"
-	"net/http/httptest"
 	"net/url"
 	"strings"
 	"testing"
 )
 
-func TestASlashAtTheEndDoesNotEscapeUsage(t *testing.T) {
-	table, _ := NewRouteTable([]Route{{Pattern: "/"}, {Pattern: "/v1/"}, {Pattern: "POST /v1/chat", Usage: "tokens"}})
-	for path, want := range map[string]string{"/v1/chat/": "POST /v1/chat", "/v1/chat//": "POST /v1/chat", "/": "/", "/v1/": "/v1/", "/v1/other/": "/v1/"} {
-		if got := table.Match(httptest.NewRequest("POST", path, nil)).Pattern; got != want {
-			t.Errorf("%s has the route %q, want %q", path, got, want)
+// match returns the result of Match for a request such as "GET /a".
+func match(t interface{ Fatal(...any) }, table *RouteTable, request string) (*Route, bool) {
+	method, path, _ := strings.Cut(request, " ")
+	u, err := url.ParseRequestURI(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return table.Match(&http.Request{Method: method, URL: u})
+}
+
+func TestPlainMethod(t *testing.T) {
+	for method, want := range map[string]bool{
+		"GET": true, "POST": true, "M-SEARCH": true, "X": true, "get": false, "Post": false, "POSt": false, "CONNECT": false,
+	} {
+		if got := plainMethod(method); got != want {
+			t.Errorf("%s: %v, want %v", method, got, want)
 		}
 	}
 }
 
-func TestUnambiguous(t *testing.T) {
+func TestPlainSegments(t *testing.T) {
 	for path, want := range map[string]bool{
 		"/": true, "/a/b/": true, "//a": true, "/a%20b": true, "/a..b/...": true, "/%61": true, "/a%252e": true, "/a,b=1:2": true,
 		"/.": false, "/a/..": false, "/../a": false, "/%2e": false, "/.%2E/a": false, "/a%2Fb": false, "/a%5cb": false, `/a\b`: false, "/a%00": false,
@@ -27,18 +37,18 @@ func TestUnambiguous(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := Unambiguous(u); got != want {
+		if got := plainSegments(u.EscapedPath()); got != want {
 			t.Errorf("%s: %v, want %v", path, got, want)
 		}
 	}
-	if Unambiguous(&url.URL{}) || Unambiguous(&url.URL{Path: "*"}) {
+	if plainSegments("") || plainSegments("*") {
 		t.Error("what is no path passes")
 	}
 }
 
 // A request with a path parameter is refused only if the parameter hides its route from upstreams that cut parameters
 // off.
-func TestAlike(t *testing.T) {
+func TestPathParameters(t *testing.T) {
 	routes, problems := NewRouteTable([]Route{{Pattern: "POST /templates"}, {Pattern: "/files/"}})
 	if len(problems) > 0 {
 		t.Fatal(problems)
@@ -47,13 +57,9 @@ func TestAlike(t *testing.T) {
 		"POST /templates": true, "GET /maps/@1,2;z=3": true, "GET /users;v=1/x": true, "GET /files/a;v=2": true, "GET /templates;x=1": true,
 		"GET /files/report%3B2024.pdf": true, "POST /templates%3Bx=1": true,
 		"POST /templates;x=1": false, "POST /x/..;/templates": false, "POST /templates;/": false, "GET /files;x/a": false, "GET /a/.;x/b": false,
+		"POST /Templates;x=1": false, "POST /templates.json;x=1": true,
 	} {
-		method, path, _ := strings.Cut(request, " ")
-		u, err := url.ParseRequestURI(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := routes.Alike(&http.Request{Method: method, URL: u}); got != want {
+		if _, got := match(t, routes, request); got != want {
 			t.Errorf("%s: %v, want %v", request, got, want)
 		}
 	}
@@ -69,16 +75,11 @@ func TestMostSpecificRouteCounts(t *testing.T) {
 	}
 	for request, want := range map[string]string{
 		"GET /files/all": "GET /files/all", "HEAD /files/all": "GET /files/all", "POST /files/all": "/files/{id}",
-		"GET /files/7": "GET /files/{id}", "GET /files/7/": "/files/", "GET /files/": "/files/", "GET /files": "/files/",
+		"GET /files/7": "GET /files/{id}", "GET /files/7/x": "/files/", "GET /files/": "/files/", "GET /files": "/files/",
 		"GET //files//all": "GET /files/all", "GET /files/al%6c": "GET /files/all", "GET /x": "", "GET /": "",
 	} {
-		method, path, _ := strings.Cut(request, " ")
-		u, err := url.ParseRequestURI(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := table.Match(&http.Request{Method: method, URL: u}).Pattern; got != want {
-			t.Errorf("%s: route %q, want %q", request, got, want)
+		if got, _ := match(t, table, request); got.Pattern != want {
+			t.Errorf("%s: route %q, want %q", request, got.Pattern, want)
 		}
 	}
 }
