@@ -3,7 +3,6 @@ package modelapi
 import (
 	"bytes"
 	"cmp"
-	"path"
 	"strings"
 )
 
@@ -68,7 +67,7 @@ func ParseRequest(urlPath string, body []byte) Request {
 			s.endValue()
 		}
 	}
-	r := p.request(strings.TrimRight(urlPath, "/"))
+	r := p.request(urlPath)
 	if !isObject {
 		r.Prompt = fileTokens
 	}
@@ -143,8 +142,20 @@ func (p *requestParser) setting(field string, t *token) {
 	}
 }
 
+// lastSegments returns the last two segments of a path without the differences that servers may
+// overlook: case, further slashes, and suffixes such as ".json" or ";v=1".
+func lastSegments(urlPath string) (parent, last string) {
+	for segment := range strings.FieldsFuncSeq(strings.ToLower(urlPath), func(c rune) bool { return c == '/' }) {
+		if i := strings.IndexAny(segment, ".;"); i >= 0 {
+			segment = segment[:i]
+		}
+		parent, last = last, segment
+	}
+	return parent, last
+}
+
 func (p *requestParser) request(urlPath string) Request {
-	endpoint, parent := path.Base(urlPath), path.Base(path.Dir(urlPath))
+	parent, endpoint := lastSegments(urlPath)
 	r := Request{
 		AnswerLength: uint32(cmp.Or(p.longest, defaultAnswer)), PerPrompt: uint32(max(p.n, 1)),
 		Model: p.model, Stream: p.stream,

@@ -36,7 +36,7 @@ export function tokensOf(textBytes: number): number {
 export function estimateOf(body: unknown, path = ''): Estimate {
   const parsed = parseBody(body)
   const request = fieldsOf(parsed)
-  const segments = path.split('/').filter(segment => segment !== '')
+  const segments = plainSegments(path)
   const bytes = promptBytes(request)
   const longest = longestAnswer(request)
   const perPrompt = Math.max(integerOf(request.n), integerOf(request.n_cmpl), 1)
@@ -69,6 +69,12 @@ function longestAnswer(request: Fields): number {
 /** A list that has token ids is a single prompt. */
 function countPrompts(prompt: unknown): number {
   return Array.isArray(prompt) && !prompt.some(element => typeof element === 'number') ? Math.max(prompt.length, 1) : 1
+}
+
+/** Splits a path, without the differences that servers may overlook: case, further slashes, and suffixes such as ".json". */
+function plainSegments(path: string): string[] {
+  const segments = path.toLowerCase().split('/').filter(segment => segment !== '')
+  return segments.map(segment => segment.replace(/[.;].*/s, ''))
 }
 
 /** Reports whether the response has generated tokens. At an unknown endpoint the model's name identifies embeddings. */

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
@@ -69,7 +70,7 @@ class ModelRequest:
 
     def __init__(self, body: object, path: str = "") -> None:
         found = as_object(body)
-        fields, path = found or {}, path.rstrip("/")
+        fields, path = found or {}, _plain_path(path)
         prompt_bytes = _prompt_bytes(fields)
         self._known_prompt = min(tokens_of(prompt_bytes - _optional_bytes(fields)), MAX_COST)
         #: The estimated tokens of the prompt. A body that is not a JSON object is guessed to be one file.
@@ -98,6 +99,11 @@ def _prompts(prompt: object) -> int:
     if not isinstance(prompt, (list, tuple)) or any(map(is_number, prompt)):
         return 1
     return max(len(prompt), 1)
+
+
+def _plain_path(path: str) -> str:
+    """Removes the differences that servers may overlook: case, further slashes, and suffixes such as ".json"."""
+    return "".join("/" + re.split("[.;]", segment, maxsplit=1)[0] for segment in path.lower().split("/") if segment)
 
 
 def _is_deferred(fields: Mapping[str, Any], path: str) -> bool:
