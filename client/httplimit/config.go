@@ -57,7 +57,8 @@ type Config struct {
 	// A prompt above the limit gets 422. A background request gets 400, as its usage can't be counted. A body that is
 	// compressed or above 32 MiB reserves half of the limit, and so does one above 64 KiB while unfinished uploads hold
 	// 256 MiB. If the handler reports no usage, an error response or a panic counts no tokens, a client that leaves before
-	// the response pays for its prompt, and otherwise the reservation stays.
+	// the response pays for its prompt, and otherwise the reservation stays. In Echo and Gin, a handler that returns without
+	// a response is taken to have failed.
 	Usage func(*http.Request) string
 
 	// MaxAnswerReservation caps the tokens that Usage reserves for each answer. More requests then run at once if clients

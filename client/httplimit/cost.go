@@ -1,60 +1,6 @@
 package httplimit
 
-import (
-	"context"
-	"iter"
-	"net/http"
-
-	"github.com/overten/sluice/internal/admit"
-	"github.com/overten/sluice/internal/admit/reply"
-)
-
-// A settlement is a request that holds a slot or a reservation, as its handler finds it in the context.
-type settlement struct {
-	middleware   *middleware
-	writer       *reply.Writer
-	outer        *http.Request // as the middleware got it, with the settlement of an outer middleware
-	request      request
-	reservesCost bool
-	ticket       *admit.Ticket
-	calls        modelCalls
-}
-
-type settlementContextKey struct{}
-
-// settlements returns those of the nested middlewares of a request, the innermost first.
-func settlements(ctx context.Context) iter.Seq[*settlement] {
-	return func(yield func(*settlement) bool) {
-		for {
-			s, ok := ctx.Value(settlementContextKey{}).(*settlement)
-			if !ok || !yield(s) {
-				return
-			}
-			ctx = s.outer.Context()
-		}
-	}
-}
-
-// reserving returns the settlements for which reserved is true, or the innermost if there are none.
-func reserving(ctx context.Context, reserved func(*settlement) bool) (found []*settlement) {
-	for s := range settlements(ctx) {
-		if reserved(s) {
-			found = append(found, s)
-		}
-	}
-	if innermost, ok := ctx.Value(settlementContextKey{}).(*settlement); ok && found == nil {
-		return []*settlement{innermost}
-	}
-	return found
-}
-
-// end settles the request and gives up its leases, unless that was done before.
-func (s *settlement) end(panicked bool) {
-	s.countUnreported(panicked)
-	if message, err := s.ticket.Settle(s.writer.Status()); err != nil {
-		s.middleware.warn(s.outer, message, err)
-	}
-}
+import "context"
 
 // SetCost says what a request has really cost, in units. ctx is that of the request. If it is called more than once, the
 // last cost counts. The middleware settles the cost when the handler returns: what the request took too much is given
@@ -69,6 +15,7 @@ func (s *settlement) end(panicked bool) {
 // that reserves only Config.Meters, and has no Config.Cost, has not reserved a cost.
 func SetCost(ctx context.Context, units uint32) {
 	for _, s := range reserving(ctx, func(s *settlement) bool { return s.reservesCost }) {
+		s.warnIfLate()
 		s.ticket.SetCost(units)
 	}
 }
@@ -82,6 +29,8 @@ func SetCost(ctx context.Context, units uint32) {
 // nothing, and so does Settle for a request that is no run and has reserved nothing.
 func Settle(ctx context.Context) {
 	for s := range settlements(ctx) {
+		s.warnIfLate()
+		s.settledEarly.Store(true)
 		s.end(false)
 	}
 }

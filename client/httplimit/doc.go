@@ -9,6 +9,9 @@
 //
 // When the process ends, shut the http.Server down first, and then call Shutdown of the limiter's client.
 //
+// An allowed request behaves as it would without the middleware. docs/code.md shows how to add the middleware to chi,
+// Echo, Gin and Fiber.
+//
 // Package clienttest has a limiter for the tests of such a program.
 //
 // # What clients see
@@ -51,7 +54,7 @@
 // If the limiter does not decide, the client's fail policy applies: under client.FailClosed, the default, the request gets
 // 503, and under client.FailOpen it passes. To limit how many pass for each key, create the client with
 // client.WithAllowance; further requests get 503. A request whose own deadline has passed always gets 503, and a key that
-// is known to be over its limit keeps getting 429.
+// is known to be over its limit keeps getting 429. If the client leaves before the decision, the status is 499.
 //
 // # Other gateways
 //

@@ -17,6 +17,7 @@ import (
 // Config.Meters. With nested middleware it reaches each that has reserved the meter, or the innermost if none has.
 func SetMeter(ctx context.Context, name string, units uint32) {
 	for _, s := range reservingMeter(ctx, name) {
+		s.warnIfLate()
 		s.ticket.SetMeter(name, units)
 	}
 }

@@ -4,12 +4,13 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"strings"
+	"sync/atomic"
 	"time"
 	"unicode/utf8"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/internal/admit"
-	"github.com/overten/sluice/internal/admit/grpcreply"
 	"github.com/overten/sluice/internal/admit/reply"
 	"github.com/overten/sluice/internal/modelapi"
 	"github.com/overten/sluice/internal/throttle"
@@ -54,28 +55,29 @@ type middleware struct {
 	shutdowns reply.Shutdowns
 	prompts   promptReader
 	failures  throttle.Set // by kind
+	reachable atomic.Bool  // a handler has found its settlement in a context, or the log says that none did
 }
 
-// serve has next answer r if it may pass, and rejects it otherwise.
-func (m *middleware) serve(out http.ResponseWriter, r *http.Request, next http.Handler) {
-	r = EnsureRequestID(out, r)
-	w := reply.NewWriter(out, r, &m.shutdowns)
-	w.KeepReadable()
+// serve has next answer the request if it may pass, and rejects it otherwise.
+func (m *middleware) serve(out http.ResponseWriter, original *http.Request, next http.Handler) {
+	r := EnsureRequestID(out, original)
 	key, tier, err := m.Key(r)
 	if contract.TellsKey(client.RequestID(r.Context()), key) { // the id is logged, and so must not have the key
 		r.Header.Del(contract.HeaderRequestID)
-		r = EnsureRequestID(w, r)
+		r = EnsureRequestID(out, r)
 	}
+	defer copyParsed(original, r)
+	w := reply.NewWriter(out, r)
+	w.KeepReadable()
+	defer w.RestoreHeaders() // for a handler that writes nothing
 	if err == nil && (key == "" || len(key) > maxKey || !utf8.ValidString(key)) {
 		err = contract.Error{Code: contract.InvalidAPIKey}
 	}
-	defer w.RestoreHeaders() // for a handler that writes nothing
 	if err != nil {
 		m.refuseKey(w, r, tier, err)
-	} else {
-		m.admit(w, r, next, m.classify(r, key, tier))
+		return
 	}
-	w.Finish()
+	m.admit(limiterContext(original, r), w, r, next, m.classify(r, key, tier))
 }
 
 // A request is what Config says about an HTTP request.
@@ -84,8 +86,10 @@ type request struct {
 	model *modelapi.Request // nil: Config.Usage names no meter
 }
 
+// classify calls the functions of Config. It copies their strings, because the limiter's client may
+// keep them, and Fiber reuses their memory for the next request.
 func (m *middleware) classify(r *http.Request, key, tier string) request {
-	req := request{Request: admit.Request{Key: key, Tier: tier, Cost: 1, TTL: m.RunTTL}}
+	req := request{Request: admit.Request{Key: strings.Clone(key), Tier: strings.Clone(tier), Cost: 1, TTL: m.RunTTL}}
 	req.Run = m.Run != nil && m.Run(r)
 	if m.Cost != nil {
 		req.Cost = m.Cost(r)
@@ -93,7 +97,7 @@ func (m *middleware) classify(r *http.Request, key, tier string) request {
 	req.Meters = m.metersOf(r)
 	req.Reserve = m.Reserve != nil && m.Reserve(r)
 	if m.Also != nil {
-		req.Also = m.Also(r)
+		req.Also = cloneChecks(m.Also(r))
 	}
 	if m.Usage != nil {
 		if meter := m.Usage(r); meter != "" {
@@ -102,19 +106,19 @@ func (m *middleware) classify(r *http.Request, key, tier string) request {
 		}
 	}
 	if m.RunID != nil && req.NeedsLease() {
-		req.RunID = m.RunID(r)
+		req.RunID = strings.Clone(m.RunID(r))
 	}
 	return req
 }
 
-// admit asks the limiter, sets the rate-limit headers, and then calls next or rejects the request.
-func (m *middleware) admit(w *reply.Writer, r *http.Request, next http.Handler, req request) {
+// admit calls the limiter with ctx, sets the rate-limit headers, and then calls next or rejects the request.
+func (m *middleware) admit(ctx context.Context, w *reply.Writer, r *http.Request, next http.Handler, req request) {
 	if req.model != nil && req.model.Deferred {
 		m.setHeaders(w, &req, &admit.Verdict{})
 		m.refuse(w, r, contract.Error{Code: contract.InvalidRequest, Message: modelapi.DeferredMessage}, 0)
 		return
 	}
-	verdict, ticket := admit.Admit(r.Context(), m.limiter, req.Request)
+	verdict, ticket := admit.Admit(ctx, m.limiter, req.Request)
 	m.setHeaders(w, &req, &verdict)
 	if verdict.WouldDeny != nil && m.WouldDeny != nil {
 		next = m.reporting(verdict.WouldDeny, next)
@@ -151,61 +155,18 @@ func (m *middleware) setHeaders(w *reply.Writer, req *request, verdict *admit.Ve
 // calls Settle, returns or panics. That is before the end of a short response is sent, so a client
 // that then starts its next run finds the slot free.
 func (m *middleware) serveHolding(w *reply.Writer, r *http.Request, next http.Handler, req request, ticket *admit.Ticket) {
-	s := &settlement{middleware: m, writer: w, outer: r, request: req, ticket: ticket}
+	s := &settlement{middleware: m, writer: w, request: req, ticket: ticket, httpRequest: r, outer: settlementOf(r.Context())}
 	// A request that reserves meters and keeps the default cost of 1 reserves only those.
 	s.reservesCost = req.Reserve && req.Cost > 0 && (m.Cost != nil || req.Meters == client.Meters{})
 	ctx := context.WithValue(r.Context(), settlementContextKey{}, s)
 	if req.Run || ticket.Lease() != nil {
 		ctx = context.WithValue(ctx, leaseContextKey{}, ticket.Lease())
 	}
-	panicked := true
-	defer func() { s.end(panicked) }()
-	next.ServeHTTP(w.ForHandler(), r.WithContext(ctx))
+	inner, panicked := r.WithContext(ctx), true
+	defer copyParsed(r, inner)
+	defer func() { s.handlerEnded(panicked) }()
+	next.ServeHTTP(w.ForHandler(), inner)
 	panicked = false
-}
-
-// refuseKey rejects a request without a valid key, and does not ask the limiter. The client gets
-// the contract.Error in err, or else invalid_api_key.
-func (m *middleware) refuseKey(w *reply.Writer, r *http.Request, tier string, err error) {
-	e, ok := contractError(err)
-	if !ok {
-		e = contract.Error{Code: contract.InvalidAPIKey}
-		m.warn(r, "Config.Key returned an error, so the request was rejected with invalid_api_key", nil, "error_type", typesOf(err))
-	} else if _, known := contract.Lookup(e.Code); !known {
-		m.warn(r, "Config.Key returned an unknown error code, so the request was rejected with internal_error", nil, "code", e.Code)
-	}
-	limit := m.limit(tier)
-	contract.RateLimit{Limit: limit, Remaining: limit}.Set(w.Header(), time.Now())
-	m.refuse(w, r, e, 0)
-}
-
-// refuse writes the response for e, with Config.Refuse if there is one. wait is the time for
-// Retry-After. If it is 0, only rate_limit_exceeded and service_unavailable get that header.
-func (m *middleware) refuse(w *reply.Writer, r *http.Request, e contract.Error, wait time.Duration) {
-	body, h := e.Body(), w.Header()
-	e = contract.Error{Code: body.Error, Message: body.Message}
-	if wait <= 0 && (e.Code == contract.RateLimitExceeded || e.Code == contract.ServiceUnavailable) {
-		_, wait = Unavailable()
-	}
-	if wait > 0 {
-		contract.SetRetryAfter(h, wait)
-	}
-	w.KeepHeaders(nil)
-	if m.Refuse != nil {
-		if e.Code == contract.InvalidAPIKey {
-			contract.SetChallenge(h)
-		}
-		h.Set("Cache-Control", "no-store")
-		w.SetImplicitStatus(e.Status())
-		m.Refuse(w.ForHandler(), r, e)
-	}
-	switch protocol := grpcreply.ProtocolOfCall(r); {
-	case w.Status() != 0:
-	case protocol != grpcreply.None:
-		protocol.WriteError(w, e)
-	default:
-		contract.WriteError(w, e)
-	}
 }
 
 // limit returns the limit for the headers of a key about which no decision is known.

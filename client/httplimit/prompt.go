@@ -2,6 +2,7 @@ package httplimit
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"io"
 	"net/http"
@@ -37,14 +38,15 @@ func (p *promptReader) read(r *http.Request) *modelapi.Request {
 	data, err := io.ReadAll(io.LimitReader(upload, modelapi.MaxRequest+1))
 	p.unfinished.Add(-upload.counted())
 	var rest io.Reader = r.Body
-	if err != nil && !errors.Is(err, errNoMemory) {
-		rest = failedReader{err}
+	partial := errors.Is(err, errNoMemory) || len(data) > modelapi.MaxRequest
+	if !partial { // the server may close a body that has ended, and reading it again would fail
+		rest = failedReader{cmp.Or(err, io.EOF)}
 	}
 	r.Body = struct {
 		io.Reader
 		io.Closer
 	}{io.MultiReader(bytes.NewReader(data), rest), r.Body}
-	if errors.Is(err, errNoMemory) || len(data) > modelapi.MaxRequest {
+	if partial {
 		return new(modelapi.ParsePartialRequest(r.URL.Path, data))
 	}
 	return new(modelapi.ParseRequest(r.URL.Path, data))

@@ -2,6 +2,7 @@ package httplimit
 
 import (
 	"net/http"
+	"strings"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/internal/admit"
@@ -15,7 +16,7 @@ import (
 // A valid id that came with r is kept, unless it has the API key in it, as ids are logged. Otherwise the id is 128
 // random bits in hexadecimal.
 func EnsureRequestID(w http.ResponseWriter, r *http.Request) *http.Request {
-	id := admit.RequestID(r.Header)
+	id := strings.Clone(admit.RequestID(r.Header)) // a lease may keep it after Fiber has reused the header's memory
 	w.Header().Set(contract.HeaderRequestID, id)
 	r2 := r.WithContext(client.WithRequestID(r.Context(), id))
 	r2.Header = r.Header.Clone()

@@ -29,6 +29,9 @@ func TakeLease(ctx context.Context) *client.Lease { return LeaseFromContext(ctx)
 //
 // If the request is not a run, or passed without a decision, the lease is nil: its methods do nothing.
 func LeaseFromContext(ctx context.Context) *client.Lease {
+	if s := settlementOf(ctx); s != nil {
+		s.middleware.reachable.Store(true) // the handler can settle the lease itself
+	}
 	l, _ := ctx.Value(leaseContextKey{}).(*client.Lease)
 	return l
 }

@@ -30,7 +30,7 @@ func deniedClient(t *testing.T) *client.Client {
 	return l.Client()
 }
 
-// answerers returns handlers behind a limiter that do not read the request's body, with the response of each.
+// answerers returns middlewares that reject a request without reading its body, with the response of each.
 func answerers(t *testing.T) map[string]struct {
 	handler http.Handler
 	status  int
@@ -50,17 +50,11 @@ func answerers(t *testing.T) map[string]struct {
 		status  int
 		body    string
 	}{
-		"denied":          {limited(t, denied, plain, nil), 429, string(contract.Error{Code: contract.RateLimitExceeded}.Body().Encode())},
-		"own refusal":     {limited(t, denied, own, nil), 429, "wait"},
-		"own page":        {limited(t, denied, ownPage, nil), 429, page},
-		"no key":          {limited(t, denied, noKey, nil), 401, string(contract.Error{Code: contract.InvalidAPIKey}.Body().Encode())},
-		"handler refuses": {limited(t, allowed, plain, func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "no", http.StatusRequestEntityTooLarge) }), 413, "no\n"},
-		"silent handler":  {limited(t, allowed, plain, func(http.ResponseWriter, *http.Request) {}), 200, ""},
-		"no content":      {limited(t, allowed, plain, nil), 204, ""},
-		"long answer": {limited(t, allowed, plain, func(w http.ResponseWriter, _ *http.Request) {
-			w.Header().Set("Connection", "close") // what net/http says here by itself comes too late
-			io.Copy(w, strings.NewReader(strings.Repeat("long", 20_000)))
-		}), 200, strings.Repeat("long", 20_000)},
+		"denied":      {limited(t, denied, plain, nil), 429, string(contract.Error{Code: contract.RateLimitExceeded}.Body().Encode())},
+		"own refusal": {limited(t, denied, own, nil), 429, "wait"},
+		"own page":    {limited(t, denied, ownPage, nil), 429, page},
+		"no key":      {limited(t, denied, noKey, nil), 401, string(contract.Error{Code: contract.InvalidAPIKey}.Body().Encode())},
+		"nested":      {limited(t, allowed, plain, limited(t, denied, own, nil).ServeHTTP), 429, "wait"},
 	}
 }
 
@@ -96,9 +90,6 @@ func readAnswer(t *testing.T, in *bufio.Reader, status int, body string) *http.R
 func TestAnswerBehindAnUpload(t *testing.T) {
 	upload := string(bytes.Repeat([]byte("GET / HTTP/1.1\r\nHost: x\r\n\r\n"), 400_000))
 	for name, test := range answerers(t) {
-		if name == "long answer" {
-			continue // it is sent while the handler runs, as without this package
-		}
 		srv := httptest.NewServer(test.handler)
 		defer srv.Close()
 		for _, framing := range []string{
@@ -129,10 +120,7 @@ func TestAnswerBeforeAnUpload(t *testing.T) {
 			"Content-Length: 100\r\n\r\npart", "Transfer-Encoding: chunked\r\n\r\n4\r\npart\r\n", "Expect: 100-continue\r\nContent-Length: 100\r\n\r\n",
 		} {
 			t.Run(name+" "+framing[:20], func(t *testing.T) {
-				conn, in := send(t, srv.URL, "POST / HTTP/1.1\r\nHost: x\r\nAuthorization: sk_live_1\r\n"+framing)
-				if name == "long answer" {
-					conn.(*net.TCPConn).CloseWrite()
-				}
+				_, in := send(t, srv.URL, "POST / HTTP/1.1\r\nHost: x\r\nAuthorization: sk_live_1\r\n"+framing)
 				if res := readAnswer(t, in, test.status, test.body); !res.Close {
 					t.Error("the connection is to be used again")
 				}
@@ -147,9 +135,6 @@ func TestShortUploadKeepsTheConnection(t *testing.T) {
 	const request = "POST / HTTP/1.1\r\nHost: x\r\nAuthorization: sk_live_1\r\nContent-Length: 5\r\n\r\nshort"
 	racetest.Bubble(t, func(t *testing.T) {
 		for name, test := range answerers(t) {
-			if name == "long answer" {
-				continue // its handler closes the connection
-			}
 			_, conn := serveInMemory(t, test.handler)
 			in := bufio.NewReader(conn)
 			for range 3 {
@@ -162,19 +147,6 @@ func TestShortUploadKeepsTheConnection(t *testing.T) {
 	})
 }
 
-// When the response has arrived the run's slot is free, however long the client goes on sending.
-func TestSlotIsFreeBeforeTheUploadEnds(t *testing.T) {
-	limiter := clienttest.New(t)
-	srv := httptest.NewServer(limited(t, limiter.Client(), config(), func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "no", http.StatusRequestEntityTooLarge) }))
-	defer srv.Close()
-	conn, in := send(t, srv.URL, "POST / HTTP/1.1\r\nHost: x\r\nAuthorization: sk_live_1\r\nTransfer-Encoding: chunked\r\n\r\n4\r\npart\r\n")
-	defer conn.Close()
-	readAnswer(t, in, 413, "no\n")
-	if runs := limiter.Runs(apiKey); len(runs) > 0 {
-		t.Errorf("runs %v have a slot", runs)
-	}
-}
-
 // Over HTTP/2 a client may send all of a body that nobody reads. One that stops sending gets the end of the response too.
 func TestAnswerBeforeAnUploadOverHTTP2(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
@@ -183,7 +155,9 @@ func TestAnswerBeforeAnUploadOverHTTP2(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		handler := limited(t, clienttest.New(t).Client(), config(), func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "early") })
+		cfg := config()
+		cfg.Refuse = func(w http.ResponseWriter, _ *http.Request, _ contract.Error) { io.WriteString(w, "early") }
+		handler := limited(t, deniedClient(t), cfg, nil)
 		srv := &httptest.Server{Listener: lis, Config: &http.Server{Handler: handler, ReadHeaderTimeout: testwait.Deadline}}
 		srv.EnableHTTP2 = true
 		srv.StartTLS()

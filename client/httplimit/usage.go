@@ -68,6 +68,7 @@ func (b *usageBody) note(now callUsage) {
 		return
 	}
 	for _, s := range b.settlements {
+		s.warnIfLate()
 		s.calls.replace(s.ticket, b.meter, b.noted, now)
 	}
 	b.noted = now
@@ -136,18 +137,18 @@ func (c *modelCalls) has(meter string) bool {
 
 // countUnreported notes the tokens of a request of Config.Usage whose handler has reported none,
 // because it failed or its client left before the model responded.
-func (s *settlement) countUnreported(panicked bool) {
+func (s *settlement) countUnreported(failed bool) {
 	if s.request.model == nil {
 		return
 	}
-	meter, status := s.request.Tokens.Meter, s.writer.Status()
+	meter, status := s.request.Tokens.Meter, s.writer.HandlerStatus()
 	succeeded := status != 0 && status < http.StatusMultipleChoices
 	switch {
 	case succeeded || s.calls.has(meter) || s.ticket.IsSet(meter):
-	case errors.Is(s.outer.Context().Err(), context.Canceled):
+	case errors.Is(s.httpRequest.Context().Err(), context.Canceled):
 		reserved, _ := s.ticket.Reserved(meter)
 		s.ticket.SetMeter(meter, s.request.model.Within(reserved).Prompt)
-	case status != 0 || panicked:
+	case status != 0 || failed:
 		s.ticket.SetMeter(meter, 0)
 	}
 }

@@ -43,13 +43,17 @@ type upload struct {
 	reading sync.Mutex // held during each Read: that of a proxy's transport may still be under way when Finish begins to read
 }
 
-// newUpload returns a wrapper of r.Body that notes how far it is read, or nil if r has no body. It does not change r: the caller
-// sets r.Body to the wrapper.
-func newUpload(r *http.Request) *upload {
-	if r.ContentLength == 0 || r.Body == nil || r.Body == http.NoBody {
-		return nil
+// GuardUpload makes w hold back a short response while the request's body is still arriving. It wraps
+// the request's Body, to see how far that is read. Call Finish when the response is written.
+//
+// Use it only for a response that you write yourself, because Finish takes the rest of the body away
+// from other readers, and sends status 200 if nothing was written.
+func (w *Writer) GuardUpload(shutdowns *Shutdowns) {
+	w.implicit, w.shutdowns = http.StatusOK, shutdowns
+	if r := w.request; r.ContentLength != 0 && r.Body != nil && r.Body != http.NoBody {
+		w.upload = &upload{ReadCloser: r.Body}
+		r.Body = w.upload
 	}
-	return &upload{ReadCloser: r.Body}
 }
 
 // Read reads the body, and notes when its end is reached. It locks u.reading, so it also waits for a Read that is under way.

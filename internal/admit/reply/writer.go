@@ -4,7 +4,9 @@ package reply
 
 import (
 	"bufio"
+	"cmp"
 	"context"
+	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -25,12 +27,11 @@ type field struct{ name, value string }
 
 // A Writer is the http.ResponseWriter of a request's handler. It makes sure that the final response has each header
 // of the contract once: a handler may remove them, as httputil.ReverseProxy does after an informational response, or
-// add those of its upstream. It also holds back a short response while the request's body is still arriving, see
-// Finish.
+// add those of its upstream. Otherwise it passes every call on as it is, unless GuardUpload was called.
 type Writer struct {
 	http.ResponseWriter
 	required []field // the contract's headers with their values
-	implicit int     // status of a response that begins without one
+	implicit int     // status of a response that begins without one; 0: the wrapped writer chooses it
 	status   int     // 0 until the final response has begun
 	informed bool    // an informational response was sent before it
 	hijacked bool    // the handler has taken the connection over
@@ -43,14 +44,9 @@ type Writer struct {
 	cors    corsHeaders
 }
 
-// NewWriter returns the writer for the response to r. It wraps r.Body, to see how far that is read.
-// Call Finish when the response is written.
-func NewWriter(w http.ResponseWriter, r *http.Request, shutdowns *Shutdowns) *Writer {
-	writer := &Writer{ResponseWriter: w, implicit: http.StatusOK, upload: newUpload(r), shutdowns: shutdowns, request: r}
-	if writer.upload != nil {
-		r.Body = writer.upload
-	}
-	return writer
+// NewWriter returns the writer for the response to r.
+func NewWriter(w http.ResponseWriter, r *http.Request) *Writer {
+	return &Writer{ResponseWriter: w, request: r}
 }
 
 // Status returns the status of the final response, or 0 if that has not begun.
@@ -99,7 +95,7 @@ func (w *Writer) RestoreHeaders() {
 func (w *Writer) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 // WriteHeader sends an informational status (1xx, except 101) at once. The first other status begins the final response,
-// with the contract's headers restored. If the request's body is not read to its end, that response is held back until a
+// with the contract's headers restored. If a guarded upload is not read to its end, that response is held back until a
 // flush, more than maxHeld bytes, or Finish; 101 never is. A further final status sends what is held back, and goes on to
 // the server's writer.
 func (w *Writer) WriteHeader(status int) {
@@ -134,18 +130,27 @@ func (w *Writer) Write(b []byte) (int, error) {
 // ReadFrom adds all of r to the response's body, as Write does, and returns the number of bytes. io.Copy calls it, so that the
 // server can copy a file without reading it into memory.
 func (w *Writer) ReadFrom(r io.Reader) (int64, error) {
-	w.begin()
-	if w.held != nil {
+	if w.held != nil || w.status == 0 && w.implicit != 0 {
 		return io.Copy(struct{ io.Writer }{w}, r)
 	}
-	return io.Copy(w.ResponseWriter, r)
+	w.RestoreHeaders()
+	n, err := io.Copy(w.ResponseWriter, r)
+	if n > 0 { // otherwise the handler can still choose a status
+		w.status = cmp.Or(w.status, http.StatusOK)
+	}
+	return n, err
 }
 
 // FlushError sends what was written so far, also what is held back. http.ResponseController calls it.
 func (w *Writer) FlushError() error {
+	before := w.status
 	w.begin()
 	w.release()
-	return http.NewResponseController(w.ResponseWriter).Flush()
+	err := http.NewResponseController(w.ResponseWriter).Flush()
+	if w.implicit == 0 && errors.Is(err, http.ErrNotSupported) {
+		w.status = before
+	}
+	return err
 }
 
 // CloseNotify returns a channel that gets an element when the client has gone or the request is over. Only handlers
@@ -156,10 +161,15 @@ func (w *Writer) CloseNotify() <-chan bool {
 	return gone
 }
 
-// begin writes the implicit status if there is none yet.
+// begin is called before a write that begins the response, if the handler has written no status.
 func (w *Writer) begin() {
-	if w.status == 0 {
+	switch {
+	case w.status != 0:
+	case w.implicit != 0:
 		w.WriteHeader(w.implicit)
+	default: // some writers detect the Content-Type only if they get no status first
+		w.RestoreHeaders()
+		w.status = http.StatusOK
 	}
 }
 

@@ -146,7 +146,8 @@ func (x *exchange) unlimited() bool { return x.route.Unlimited || x.rules.Limiti
 
 // beginResponse sets the headers that every response has, and makes x.writer.
 func (x *exchange) beginResponse(verdict *admit.Verdict) {
-	x.writer = reply.NewWriter(x.out, x.request, &x.gateway.shutdowns)
+	x.writer = reply.NewWriter(x.out, x.request)
+	x.writer.GuardUpload(&x.gateway.shutdowns)
 	h, now := x.out.Header(), time.Now()
 	h.Set(contract.HeaderRequestID, x.id)
 	limits := x.limits(verdict, now)

@@ -1,0 +1,95 @@
+package httplimit
+
+import (
+	"context"
+	"iter"
+	"net/http"
+	"sync/atomic"
+
+	"github.com/overten/sluice/internal/admit"
+	"github.com/overten/sluice/internal/admit/reply"
+)
+
+// A settlement is a request that holds a slot or a reservation, as its handler finds it in the context.
+type settlement struct {
+	middleware   *middleware
+	writer       *reply.Writer
+	httpRequest  *http.Request // as the middleware got it
+	outer        *settlement   // of an outer middleware, or nil
+	request      request
+	reservesCost bool
+	ticket       *admit.Ticket
+	calls        modelCalls
+
+	settledEarly atomic.Bool // the handler has called Settle
+	returned     atomic.Bool // the handler has returned
+}
+
+type settlementContextKey struct{}
+
+func settlementOf(ctx context.Context) *settlement {
+	s, _ := ctx.Value(settlementContextKey{}).(*settlement)
+	return s
+}
+
+// settlements returns those of the nested middlewares of a request, the innermost first.
+func settlements(ctx context.Context) iter.Seq[*settlement] {
+	return func(yield func(*settlement) bool) {
+		for s := settlementOf(ctx); s != nil; s = s.outer {
+			s.middleware.reachable.Store(true)
+			if !yield(s) {
+				return
+			}
+		}
+	}
+}
+
+// reserving returns the settlements for which reserved is true, or the innermost if there are none.
+func reserving(ctx context.Context, reserved func(*settlement) bool) (found []*settlement) {
+	for s := range settlements(ctx) {
+		if reserved(s) {
+			found = append(found, s)
+		}
+	}
+	if innermost := settlementOf(ctx); innermost != nil && found == nil {
+		return []*settlement{innermost}
+	}
+	return found
+}
+
+// handlerEnded settles the request after its handler has returned or panicked.
+func (s *settlement) handlerEnded(panicked bool) {
+	m, status := s.middleware, s.writer.HandlerStatus()
+	reserves := s.request.Reserve || s.request.model != nil
+	switch {
+	case settlementOf(s.httpRequest.Context()) == s:
+		// Only Fiber's adaptor copies values to the outer context. It does that instead of calling the handler.
+		m.warn(s.httpRequest, "the router calls the handler after the middleware has returned, so concurrency limits are not enforced "+
+			"and reservations are charged in full: replace Fiber's adaptor.HTTPMiddleware with the function in docs/code.md", nil)
+	case reserves && status == http.StatusOK && !m.reachable.Swap(true):
+		m.warn(s.httpRequest, "the handler reported no actual cost, so its reservation is charged in full: call SetCost, SetMeter "+
+			"or SettleUsage with the request's context, such as c.Request.Context() in Gin or c.UserContext() in Fiber 2", nil)
+	}
+	s.end(panicked || s.writer.LeftToRouter())
+	s.returned.Store(true)
+}
+
+// end settles the request and gives up its leases, unless that was done before. failed says that the
+// handler has failed without writing a response.
+func (s *settlement) end(failed bool) {
+	if s.returned.Load() { // the writer may belong to another request by now
+		return
+	}
+	s.countUnreported(failed)
+	if message, err := s.ticket.Settle(s.writer.HandlerStatus()); err != nil {
+		s.middleware.warn(s.httpRequest, message, err)
+	}
+}
+
+// warnIfLate logs that what a handler is reporting will not be counted, if that is so.
+func (s *settlement) warnIfLate() {
+	if s.returned.Load() && !s.settledEarly.Load() {
+		s.middleware.warn(s.httpRequest, "a cost was reported after the middleware had settled the request, so it is not counted: "+
+			"put http.TimeoutHandler around the middleware, and use TakeLease for work that goes on after the handler", nil)
+	}
+}

@@ -1,0 +1,34 @@
+package reply
+
+import "net/http"
+
+// Routers wrap the server's writer in their own. These interfaces recognize them without importing them.
+type (
+	// A ginWriter keeps the status until the first write, or until all handlers have returned.
+	ginWriter interface {
+		Status() int
+		Written() bool
+	}
+	// An echoWriter belongs to a router whose handlers return errors instead of writing them.
+	echoWriter interface {
+		Before(func())
+		After(func())
+	}
+)
+
+// HandlerStatus returns the status that the handler has chosen, even if it has told only its router.
+// The result is 0 if there is none yet.
+func (w *Writer) HandlerStatus() int {
+	if gin, ok := find[ginWriter](w.ResponseWriter); ok && (gin.Written() || gin.Status() != http.StatusOK) {
+		return gin.Status()
+	}
+	return w.status
+}
+
+// LeftToRouter reports whether a handler that has returned has left the response to its router.
+// That is how handlers of Echo and Gin report errors. Elsewhere, no response means status 200.
+func (w *Writer) LeftToRouter() bool {
+	_, gin := find[ginWriter](w.ResponseWriter)
+	_, echo := find[echoWriter](w.ResponseWriter)
+	return (gin || echo) && !w.hijacked && w.HandlerStatus() == 0
+}
