@@ -3,6 +3,8 @@ GO    ?= go
 TOOL  := $(GO) tool -modfile=tools.mod
 FUZZ  ?= 30s
 ARGS  ?=
+# The module that tests the Go middleware in web frameworks.
+ROUTERS := client/httplimit/internal/routers
 
 # Tests draw the same random numbers in every run. make test TEST_SEED=7 tries others.
 export TEST_SEED  ?= 1
@@ -56,12 +58,12 @@ compile: bin/clients/sluice
 	$(GO) list -test -export ./... >/dev/null
 	@$(GO) list -race -test -export $(RACE_PACKAGES) >/dev/null
 	$(GO) list -test -export -tags gateways,promtool,python,java,databases ./... >/dev/null
-	set -e; for module in bench deploy/check deploy/image; do $(GO) list -C $$module -test -export ./... >/dev/null; done
+	set -e; for module in bench deploy/check deploy/image $(ROUTERS); do $(GO) list -C $$module -test -export ./... >/dev/null; done
 	$(GO) list -C bench/peers/ratelimit -export github.com/envoyproxy/ratelimit/src/client_cmd >/dev/null
 	$(GO) tool preprofile -i cmd/sluice/default.pgo -o bin/default.preprofile
 
 .PHONY: check
-check: lint race stale test-bench test-python ## Run the linters, the race detector, the generated-code check, and the bench and Python tests
+check: lint race stale test-bench test-routers test-python ## Run the linters, the race detector, the generated-code check, and the bench, router and Python tests
 
 # Each of these needs a long build or a large download of its own.
 .PHONY: check-release
@@ -70,6 +72,7 @@ check-release: vuln build test-all-hosts test-deploy test-docker test-browser co
 .PHONY: lint
 lint: ## Lint the Go code and the protos
 	$(TOOL) golangci-lint run --build-tags gateways,databases,docker ./...
+	cd $(ROUTERS) && $$($(GO) -C $(CURDIR) tool -modfile=tools.mod -n golangci-lint) run ./...
 	cd bench && $(GO) vet ./...
 	$(TOOL) buf lint
 
@@ -184,6 +187,7 @@ stale: proto proto-clients reference manifests nginx-conf
 	cd bench && $(GO) mod tidy -diff
 	cd deploy/check && $(GO) mod tidy -diff
 	cd deploy/image && $(GO) mod tidy -diff
+	cd $(ROUTERS) && $(GO) mod tidy -diff
 	@git diff --exit-code -- proto internal limiter client clients server && test -z "$$(git ls-files --others --exclude-standard proto internal clients)" || \
 		{ echo 'generated code is stale: run make proto proto-clients and commit'; exit 1; }
 	@git diff --exit-code -- docs/reference && test -z "$$(git ls-files --others --exclude-standard docs/reference)" || \
@@ -226,6 +230,11 @@ vuln:
 .PHONY: test-bench
 test-bench:
 	cd bench && $(GO) test ./...
+
+# Test the Go middleware in net/http, chi, Gin, Echo and Fiber.
+.PHONY: test-routers
+test-routers:
+	cd $(ROUTERS) && $(GO) test ./... $(ARGS)
 
 # What a test of deploy/ needs from PyPI goes into an environment of its own.
 PYTHON = python3 -c 'import ensurepip' || $(call install,python3-venv)

@@ -21,7 +21,7 @@ jobs:
       fail-fast: false
       matrix:
         targets:
-          - test test-bench
+          - test test-bench test-routers
           - race
           - lint platforms stale
           - compatible

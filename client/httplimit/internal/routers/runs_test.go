@@ -1,0 +1,200 @@
+package routers
+
+import (
+	"io"
+	"log/slog"
+	"net/http"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	adaptor2 "github.com/gofiber/fiber/v2/middleware/adaptor"
+	adaptor3 "github.com/gofiber/fiber/v3/middleware/adaptor"
+	"github.com/valyala/fasthttp"
+
+	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/client/clienttest"
+	"github.com/overten/sluice/client/httplimit"
+	"github.com/overten/sluice/internal/testlog"
+	"github.com/overten/sluice/internal/testwait"
+)
+
+// A rig is a handler behind the middleware in one router.
+type rig struct {
+	*clienttest.Limiter
+	url string
+	log testlog.Log // of the middleware
+}
+
+func newRig(t *testing.T, r router, cfg httplimit.Config, h handler) *rig {
+	rig := &rig{Limiter: clienttest.New(t)}
+	cfg.Log = rig.log.Logger(slog.LevelWarn)
+	url, stop := r.serve(t, &app{limits: []middleware{newLimit(t, rig.Client(), cfg)}, handler: h})
+	t.Cleanup(stop)
+	rig.url = url
+	return rig
+}
+
+func (r *rig) send() outcome {
+	return send(r.url, false, exchange{body: `{"max_tokens": 100, "prompt": "1234"}`})
+}
+
+func inEachRouter(t *testing.T, test func(*testing.T, router)) {
+	for _, r := range routers {
+		t.Run(r.name, func(t *testing.T) { test(t, r) })
+	}
+}
+
+func TestDeniedRequestReachesNoHandler(t *testing.T) {
+	inEachRouter(t, func(t *testing.T, r router) {
+		rig := newRig(t, r, httplimit.Config{}, func(http.ResponseWriter, *http.Request) error {
+			t.Error("the handler was called")
+			return nil
+		})
+		rig.Deny(apiKey, 7*time.Second)
+		o := rig.send()
+		if o.Status != 429 || o.Header.Get("Retry-After") != "7" || o.Header.Get("Content-Type") != "application/json" ||
+			!strings.Contains(o.Body, "rate_limit_exceeded") {
+			t.Errorf("%+v", o)
+		}
+	})
+}
+
+func TestRunHoldsItsSlotUntilTheHandlerEnds(t *testing.T) {
+	for _, end := range []string{"nothing", "page", "error", "panic"} {
+		inEachRouter(t, func(t *testing.T, r router) {
+			entered, leave := make(chan bool, 2), make(chan bool)
+			rig := newRig(t, r, httplimit.Config{Run: always}, func(w http.ResponseWriter, r *http.Request) error {
+				entered <- true
+				<-leave
+				return responders[end](w, r)
+			})
+			rig.LimitRuns(apiKey, 1)
+			first := make(chan outcome, 1)
+			go func() { first <- rig.send() }()
+			testwait.Receive(t, "the first request", entered)
+			if second := rig.send(); second.Status != 429 {
+				t.Errorf("%s: a second run gets %+v", end, second)
+			}
+			close(leave)
+			if o := <-first; end != "panic" && o.Header.Get("X-Ratelimit-Remaining") == "" {
+				t.Errorf("%s: the limit headers are missing: %+v", end, o)
+			}
+			if runs := rig.Runs(apiKey); len(runs) > 0 || rig.log.String() != "" {
+				t.Errorf("%s: runs %v are left, and the log has %q", end, runs, rig.log.String())
+			}
+		})
+	}
+}
+
+func TestAcceptedRunKeepsItsSlot(t *testing.T) {
+	inEachRouter(t, func(t *testing.T, r router) {
+		rig := newRig(t, r, httplimit.Config{Run: always}, func(w http.ResponseWriter, _ *http.Request) error {
+			w.WriteHeader(http.StatusAccepted)
+			return nil
+		})
+		if o := rig.send(); o.Status != 202 || len(rig.Runs(apiKey)) != 1 {
+			t.Errorf("%+v, runs %v", o, rig.Runs(apiKey))
+		}
+	})
+}
+
+func TestReservedCostIsSettled(t *testing.T) {
+	cfg := httplimit.Config{Reserve: always, Cost: func(*http.Request) uint32 { return 50 }}
+	inEachRouter(t, func(t *testing.T, r router) {
+		rig := newRig(t, r, cfg, func(_ http.ResponseWriter, r *http.Request) error {
+			httplimit.SetCost(r.Context(), 7)
+			return nil
+		})
+		rig.Limit(apiKey, 100)
+		rig.send()
+		if left := rig.send().Header.Get("X-Ratelimit-Remaining"); left != "43" || rig.log.String() != "" {
+			t.Errorf("%s units are left after costs of 7 and 50, and the log has %q", left, rig.log.String())
+		}
+	})
+}
+
+func TestTokensAreSettled(t *testing.T) {
+	model := func(w http.ResponseWriter, r *http.Request) error {
+		res := &http.Response{StatusCode: 200, Body: io.NopCloser(strings.NewReader(`{"usage": {"total_tokens": 12}}`))}
+		httplimit.SettleUsage(r.Context(), "tokens", res)
+		_, err := io.Copy(w, res.Body)
+		return err
+	}
+	for name, test := range map[string]struct {
+		handler handler
+		tokens  uint32
+		warns   bool
+	}{
+		"usage": {model, 12, false}, "error": {responders["error"], 0, false}, "panic": {responders["panic"], 0, false},
+		"no usage": {responders["page"], 101, true},
+	} {
+		inEachRouter(t, func(t *testing.T, r router) {
+			rig := newRig(t, r, httplimit.Config{Usage: tokens}, test.handler)
+			rig.send()
+			warns := len(rig.log.Lines("reported no actual cost")) > 0
+			if used := rig.MeterUsed(apiKey, "tokens"); used != test.tokens || warns != test.warns {
+				t.Errorf("%s: %d tokens, want %d; the log has %q", name, used, test.tokens, rig.log.String())
+			}
+		})
+	}
+}
+
+// Fiber's own adaptor calls the handler after the middleware has returned. That suffices for checks.
+func TestFibersAdaptorIsReported(t *testing.T) {
+	setCost := func(_ http.ResponseWriter, r *http.Request) error {
+		httplimit.SetCost(r.Context().Value(fasthttpKey{}).(*fasthttp.RequestCtx), 7)
+		return nil
+	}
+	for _, build := range []func(*app) fasthttp.RequestHandler{
+		func(a *app) fasthttp.RequestHandler { return inFiber2(a, adaptor2.HTTPMiddleware) },
+		func(a *app) fasthttp.RequestHandler { return inFiber3(a, adaptor3.HTTPMiddleware) },
+	} {
+		for name, cfg := range map[string]httplimit.Config{"check": {}, "run": {Run: always}, "reservation": {Reserve: always}, "model": {Usage: tokens}} {
+			rig := newRig(t, router{serve: overFasthttp(build)}, cfg, setCost)
+			rig.Limit(apiKey, 1)
+			first, second := rig.send(), rig.send()
+			if reported := len(rig.log.Lines("adaptor.HTTPMiddleware")) > 0; first.Status != 200 || second.Status != 429 || reported != (name != "check") {
+				t.Errorf("%s: statuses %d and %d, and the log has %q", name, first.Status, second.Status, rig.log.String())
+			}
+			if used := rig.MeterUsed(apiKey, "tokens"); name == "model" && used != 101 {
+				t.Errorf("%d of 101 reserved tokens are counted", used)
+			}
+		}
+	}
+}
+
+func TestCostAfterATimeoutIsReported(t *testing.T) {
+	responded, reported := make(chan bool), make(chan bool)
+	slow := http.TimeoutHandler(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		<-responded
+		httplimit.SetMeter(r.Context(), "tokens", 7)
+		close(reported)
+	}), time.Millisecond, "")
+	cfg := httplimit.Config{Reserve: always, Meters: func(*http.Request) client.Meters { return client.Meter("tokens", 50) }}
+	rig := newRig(t, routers[0], cfg, func(w http.ResponseWriter, r *http.Request) error {
+		slow.ServeHTTP(w, r)
+		return nil
+	})
+	rig.send()
+	close(responded)
+	<-reported
+	if len(rig.log.Lines("http.TimeoutHandler")) != 1 {
+		t.Errorf("the log has %q", rig.log.String())
+	}
+}
+
+func TestManualShowsTheTestedFunctions(t *testing.T) {
+	manual, err := os.ReadFile("../../../../docs/code.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range []string{"gin.go", "fiber2.go"} {
+		source, err := os.ReadFile(file)
+		_, function, found := strings.Cut(string(source), "\nfunc ")
+		if err != nil || !found || !strings.Contains(string(manual), function) {
+			t.Errorf("docs/code.md doesn't have the function of %s: %v", file, err)
+		}
+	}
+}
