@@ -197,10 +197,10 @@ stale: proto proto-clients reference manifests nginx-conf
 	@git diff --exit-code -- deploy/gateways/sluice-server.conf || \
 		{ echo 'sluice-server.conf differs from its parts: run make nginx-conf and commit'; exit 1; }
 
-# BASE is the latest release, 0.4.0. Whatever its users rely on must keep working.
-BASE ?= 02dab17f
-# EARLIER has the releases before BASE: 0.1.0 to 0.3.0. Their nodes can't join a cluster, but everything else must keep working.
-EARLIER ?= 00633dd a6f9c3d4 df4ad5c7
+# BASE is the latest release, 0.5.0. Whatever its users rely on must keep working.
+BASE ?= fe7ecd10
+# EARLIER has the releases before BASE: 0.1.0 to 0.4.0. Their nodes can't join a cluster, but everything else must keep working.
+EARLIER ?= 00633dd a6f9c3d4 df4ad5c7 02dab17f
 .PHONY: compatible
 compatible: ## Check backward compatibility with all releases
 	cd deploy/check && $(GO) run ./compatible $(BASE) $(EARLIER)

@@ -2,6 +2,7 @@ package peer
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -13,9 +14,9 @@ import (
 
 const (
 	// thisRelease is announced in every hello, so that later releases can recognize this one.
-	thisRelease = "0.5.0"
+	thisRelease = "0.6.0"
 	// previousRelease is the oldest release whose nodes can be members.
-	previousRelease = "0.4.0"
+	previousRelease = "0.5.0"
 )
 
 // formerAbilities are what releases up to 0.3.0 look for in a hello. Without them, such a node would
@@ -30,9 +31,20 @@ func (t *Transport) announcement() (release string, abilities []string) {
 	return thisRelease, slices.Clone(formerAbilities)
 }
 
-// isTooOld reports whether the sender of a hello runs a release older than previousRelease, which is
-// the first one that announces itself.
-func isTooOld(h *peerv1.Hello) bool { return h.GetRelease() == "" }
+// isTooOld reports whether the sender of a hello runs a release older than previousRelease.
+func isTooOld(h *peerv1.Hello) bool {
+	return slices.Compare(parseRelease(h.GetRelease()), parseRelease(previousRelease)) < 0
+}
+
+// parseRelease returns the three numbers of a release such as "0.5.0". It returns nil, which sorts
+// before every release, if the text has another form. Releases up to 0.3.0 send an empty text.
+func parseRelease(release string) []uint {
+	var major, minor, patch uint
+	if _, err := fmt.Sscanf(release, "%d.%d.%d", &major, &minor, &patch); err != nil {
+		return nil
+	}
+	return []uint{major, minor, patch}
+}
 
 // failIfNewcomer passes err to Failed if this process was started into a cluster whose release is
 // too old. As a member that those nodes can't talk to, it could keep them from deciding. h is the
