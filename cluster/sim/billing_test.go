@@ -53,31 +53,15 @@ const estimate = 500 // of each reservation
 //   - No count is below the earlier usage, or below what any node has shown meanwhile.
 //   - A count that lacks a confirmed request isn't reported as exact.
 //   - After an incident with a single fault, no confirmed request is missing.
-//
-// Nodes of the release before are excused for the faults in baseFaults, and for no others.
 type billing struct {
 	w        *world
 	accounts []*account
 	incident incident // the present one
-	base     baseFaults
 	sending  bool
 	split    bool // the network was split during this incident
-	paused   bool // a node was paused during it
 	faults   int  // counts the cuts and repairs of the network, and the ends of processes after a cut
 	lastRun  uint64
 	checked  int // how many bills were compared
-}
-
-// baseFaults says which faults of the release before may have shown. A cluster that runs only that release
-// has each of them too.
-type baseFaults struct {
-	// Two leaders may have met, in this incident or an earlier one. That release then counts requests twice and
-	// loses refunds and corrections. Where it sends too little to add, today's nodes keep the higher count.
-	metLeader bool
-	// One of its nodes has dropped a state from its disk, which may have been the only one.
-	droppedDisk bool
-	// All nodes have restarted, after which its disks can bring a settled reservation back.
-	restartedAll bool
 }
 
 // An account is what is known of one customer during an incident.
@@ -170,7 +154,7 @@ func (b *billing) begin() {
 	for _, a := range b.accounts {
 		*a = account{key: a.key, earlier: b.billOf(a).counts}
 	}
-	b.sending, b.split, b.paused = true, false, false
+	b.sending, b.split = true, false
 	b.send()
 }
 
@@ -309,7 +293,7 @@ func (b *billing) check() {
 // checkCopy fails the run unless the copy in a settled cluster has the same counts as the holder.
 func (b *billing) checkCopy(a *account, want bill) {
 	holder := b.holderOf(a)
-	if holder == nil || b.base.metLeader && a.key.n == reservingCustomer {
+	if holder == nil {
 		return
 	}
 	for _, name := range holder.machine.RegisteredCopies(a.key.p) {
@@ -330,20 +314,17 @@ func (b *billing) verify(a *account, i int, actual bill) error {
 			shown, confirmed = max(shown, r.shown[i]), confirmed+r.least
 		}
 	}
-	mayBeTooHigh := b.base.metLeader || b.base.restartedAll && a.key.n == reservingCustomer
-	mayBeTooLow := b.base.droppedDisk || b.base.metLeader && a.key.n >= reservingCustomer
 	switch {
-	case got > most && !mayBeTooHigh:
+	case got > most:
 		return fmt.Errorf("it has used %d at most", most)
 	case a.meddled:
 	case got < confirmed && actual.exact:
 		return fmt.Errorf("it has used %d at least, and the count is called exact", confirmed)
-	case mayBeTooLow:
 	case got < a.earlier[i]:
 		return errors.New("earlier usage is lost")
-	case got < shown && (b.incident.isSimple || !b.base.metLeader):
+	case got < shown:
 		return fmt.Errorf("one side had %d", shown)
-	case got < confirmed && b.incident.isSimple && !b.base.metLeader:
+	case got < confirmed && b.incident.isSimple:
 		return fmt.Errorf("it has used %d at least", confirmed)
 	}
 	return nil

@@ -216,16 +216,13 @@ func (c *calendar) checkCounts(n *node, table *limiter.Table, p limiter.Partitio
 		s, end := states[0], states[0].End
 		ends[i], fits = end, fits && s.Remaining >= uint32(cost)
 		least, most, newest := c.bounds(p, i, end)
-		if end < max(own, newest) || end > c.latest || int(s.Used) < least || int(s.Used) > most && !c.mayCountTwice() {
+		if end < max(own, newest) || end > c.latest || int(s.Used) < least || int(s.Used) > most {
 			c.w.fail("%s counts %d units of %s in partition %d until %v, want %d to %d until %v at least",
 				n.name, s.Used, tier.Ref(), p, end.Time(), least, most, max(own, newest).Time())
 		}
 	}
 	return ends, fits
 }
-
-// mayCountTwice reports whether a node of the release before may have merged a state, which adds all of it.
-func (c *calendar) mayCountTwice() bool { return c.w.base != nil && c.w.ledger.inexactUntil > 0 }
 
 // bounds returns how many units the period that ends on the given date must have, how many it may have,
 // and the end of the latest period that must have any. count is an index of periodEnds.

@@ -58,7 +58,7 @@
 // change of today's code reaches the old side. Only a file that BASE lacks is taken from today.
 // If others must differ, a folder in testdata/base that is named after the commit has replacements.
 //
-// Both versions must keep the same promises, except for the faults of the old one that baseFaults lists.
+// Both versions must keep the same promises.
 // Outside TestBilling only today's nodes get calls for calendar windows, but the old side must carry those
 // counts exactly.
 //

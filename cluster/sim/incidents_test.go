@@ -117,27 +117,13 @@ func (b *billing) suffer(in incident) {
 		b.overflowLogs() // as ordinary traffic does between two incidents
 	}
 	b.incident = in
-	hadBase, waysBack := slices.ContainsFunc(w.nodes, (*node).isBase), w.waysBack
 	b.begin()
 	b.wait(200*time.Millisecond, 2*time.Second)
 	in.happen(b)
 	b.wait(0, time.Second)
 	b.sending = false
 	b.awaitCalm("after " + in.name)
-	if hadBase || w.waysBack > waysBack {
-		b.noteBaseFaults()
-	}
 	b.check()
-	b.base = baseFaults{metLeader: b.base.metLeader}
-}
-
-// noteBaseFaults must be called after an incident in which a node has run the release before.
-func (b *billing) noteBaseFaults() {
-	b.base.metLeader = b.base.metLeader || b.split || b.paused
-	b.base.restartedAll = b.incident.needsDisks
-	b.base.droppedDisk = slices.ContainsFunc(b.w.nodes, func(n *node) bool {
-		return n.up && n.isBase() && n.machine.(interface{ BypassedPartitions() uint64 }).BypassedPartitions() > 0
-	})
 }
 
 func (b *billing) wait(least, most time.Duration) { b.w.run(b.w.now.add(b.w.between(least, most))) }
@@ -213,7 +199,6 @@ func (b *billing) loseNode() {
 
 func (b *billing) pause() {
 	d := b.w.between(300*time.Millisecond, 5*time.Second)
-	b.paused = true
 	b.anyUp().pause(d)
 	b.wait(d, d)
 }

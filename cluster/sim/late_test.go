@@ -20,8 +20,8 @@ func (r *restarts) scheduleLateCheck(n *node, delay time.Duration) {
 	for k, es := range w.ledger.byKey {
 		for _, e := range es {
 			onDisk[e] = !e.mayBeLost && e.at <= r.had[n][k.p]
-			// The release before may keep a reservation, and so may a node that began from the same disk as n.
-			refunded[e] = w.base == nil && e.at > r.began && w.ledger.wasFreed(e, r.had[n][k.p])
+			// A node that began from the same disk as n may keep a reservation.
+			refunded[e] = e.at > r.began && w.ledger.wasFreed(e, r.had[n][k.p])
 		}
 	}
 	w.schedule(w.now.add(delay+lateMergeTime), func() {
@@ -30,26 +30,11 @@ func (r *restarts) scheduleLateCheck(n *node, delay time.Duration) {
 		}
 		for _, holder := range w.nodes {
 			for k := range w.ledger.byKey {
-				if !holder.mayDecide(int(k.p)) {
-					continue
+				if holder.mayDecide(int(k.p)) {
+					r.checkMerged(holder, k, func(e *entry) bool { return onDisk[e] || e.at > stopped && !e.mayBeLost }, refunded)
 				}
-				mayIgnoreDisk := r.baseMayPreferReservation(k, stopped)
-				r.checkMerged(holder, k, func(e *entry) bool {
-					if e.mayBeLost { // no disk that came in time has it
-						return onDisk[e] && !mayIgnoreDisk
-					}
-					return onDisk[e] || e.at > stopped
-				}, refunded)
 			}
 		}
-	})
-}
-
-// baseMayPreferReservation reports whether the release before may ignore what a late disk has of k. That release keeps
-// the higher of two counts, even if it is only higher because the first disk lacks the refund of a reservation.
-func (r *restarts) baseMayPreferReservation(k key, stopped moment) bool {
-	return r.w.base != nil && slices.ContainsFunc(r.w.ledger.byKey[k], func(e *entry) bool {
-		return e.returned && e.freedAt == 0 && e.at <= stopped && stopped.since(e.at) < r.w.window
 	})
 }
 

@@ -187,9 +187,6 @@ func (o *operator) bounds(p partitionID, count int) (least, most int, setAt mome
 			return least, most, c.at
 		}
 	}
-	if o.w.base != nil && o.w.ledger.inexactUntil > 0 { // the release before may have added a whole state
-		return 0, math.MaxInt, never
-	}
 	return 0, max(most, all), never
 }
 

@@ -140,7 +140,7 @@ func (w *world) checkZoneLoss() {
 // joinOrLeave starts or drains a node, unless that would turn the zones off.
 func (w *world) joinOrLeave(n *node) bool {
 	switch {
-	case !n.up && w.base == nil && n.boot+1 >= n.fromBoot:
+	case !n.up && n.boot+1 >= n.fromBoot:
 		n.start(false)
 	case n.up && w.servingZones(n) > 1 && w.upCount() > w.minMembers && w.chance(0.7):
 		n.drain()
