@@ -27,7 +27,7 @@ var nginx = &program{
 	failClosed:     edit{"set $sluice_fail open;", "set $sluice_fail closed;"},
 	tls:            edit{"# set $sluice_scheme", "set $sluice_scheme", "# proxy_ssl_", "proxy_ssl_"},
 	sixAtOnce:      edit{"max_conns=250", "max_conns=1"},
-	byRoute:        edit{"# set $sluice_t", "set $sluice_t", "# set $sluice_cost", "set $sluice_cost"},
+	byRoute:        edit{"# set $sluice_t", "set $sluice_t", "# if ($", "if ($"},
 	smallAllowance: edit{"rate=10r/s", "rate=2r/s", "burst=20 ", "burst=5 ", "rate=1000r/s", "rate=4r/s", "burst=1000 ", "burst=30 "},
 	cannot: map[string]string{
 		"a rejection ends a failover": "only proxy_next_upstream avoids the nodes that a request has tried, and it can't read headers",
@@ -56,7 +56,7 @@ func TestNginxCountsAddressesAndEndpoints(t *testing.T) {
 	node := startNode(t)
 	s := before(node.Addr(), node.HTTPAddr(), startAPI(t).at)
 	const scoped = "location /api/search { set $sluice_scope search; auth_request /_limit; proxy_pass http://app; }\n"
-	s.edits = []edit{{"    location /api/ {\n", nginxExample(t, "Count by IP address or customer ID") + scoped + "    location /api/ {\n", "snippets/", ""}}
+	s.edits = []edit{inServer(nginxExample(t, "Count by IP address or customer ID") + scoped)}
 	g := nginx.start(t, s)
 	key := newKey()
 	for _, c := range []struct {
@@ -84,6 +84,7 @@ func TestNginxCountsAddressesAndEndpoints(t *testing.T) {
 		{"/api/login", "", nil, 200, "1"}, // by address: whatever the key
 		{"/api/login", newKey(), nil, 200, "0"},
 		{"/api/login", newKey(), nil, 429, "0"},
+		{"/api/Login.json", newKey(), nil, 429, "0"},
 	} {
 		a := g.send(t, "GET", c.path, c.key, "", c.headers...)
 		if c.remaining == "" {

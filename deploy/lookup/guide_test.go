@@ -69,6 +69,7 @@ func (g *guide) checkJobKeepsItsSlot() {
 		g.t.Fatalf("after the job's first TTL, %d slots are in use, want 1", runs)
 	}
 	g.post(g.nginx+"/jobs?seconds=1", "", http.StatusTooManyRequests, "X-Api-Key", batchKey)
+	g.post(g.nginx+"/Jobs.json?seconds=1", "", http.StatusTooManyRequests, "X-Api-Key", batchKey)
 }
 
 func (g *guide) checkSlotIsReleased() {
