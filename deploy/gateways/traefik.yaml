@@ -1,5 +1,10 @@
 # Traefik's dynamic configuration for Sluice, with the routes, middlewares and services.
 # traefik-static.yaml loads this file and explains how to start Traefik.
+#
+# Your API may serve /api/Reports, /api/reports.json and /api/reports;v=1 as /api/reports/. PathPrefix
+# would miss these spellings, so the template "spellings" turns a path into a regular expression that
+# matches all of them. Traefik reads the next line although it is a comment, so keep it.
+# {{define "spellings"}}(?i)^{{trimSuffix "/" . | regexQuoteMeta | replace "/" `([/\\]|%2F|%5C|(;|%3B)[^/]*)+`}}([/\\.;]|%2F|%5C|%3B|$){{end}}
 http:
   routers:
     # List your own authentication and CORS middlewares before "limit", and "retry" after "hide".
@@ -12,7 +17,7 @@ http:
     # job is done, the API ends the run with DELETE http://127.0.0.1:7080/v1/leases/LEASE. Otherwise
     # the run expires after 60 s.
     runs:
-      rule: PathPrefix(`/api/runs/`)
+      rule: PathRegexp(`{{template "spellings" "/api/runs/"}}`)
       middlewares: [run, tell, hide]
       service: api
 
@@ -20,13 +25,27 @@ http:
     # tier unless you set a token in the "token" middleware below.
     # Two example routes:
     # reports:
-    #   rule: PathPrefix(`/api/reports/`)
+    #   rule: PathRegexp(`{{template "spellings" "/api/reports/"}}`)
     #   middlewares: [costs5, limit, tell, hide]
     #   service: api
     # partners:
-    #   rule: PathPrefix(`/api/partners/`)
+    #   rule: PathPrefix(`/api/partners/`) # raises the limits, so only the exact spelling
     #   middlewares: [enterprise, limit, tell, hide]
     #   service: api
+
+    # Rejects other spellings of /api/, which could reach your API through a router without limits.
+    respelled:
+      rule: PathRegexp(`{{template "spellings" "/api/"}}`) && !PathPrefix(`/api/`)
+      priority: 1000000
+      middlewares: [not-found]
+      service: noop@internal
+    # Rejects a path if applications disagree about its segments. Such a path has a "." or ".."
+    # segment that Traefik doesn't resolve, or a backslash or an encoded slash inside a ;parameter.
+    ambiguous:
+      rule: PathRegexp(`(?i)([/\\]|%2F|%5C)\.\.?([/\\;]|%2F|%5C|%3B|$)|;[^/]*(\\|%2F|%5C)`)
+      priority: 1000000
+      middlewares: [not-found]
+      service: noop@internal
 
     limiter:
       entryPoints: [limiter]
@@ -41,6 +60,7 @@ http:
     strip:
       headers:
         customRequestHeaders: {X-Sluice-Tier: "", X-Sluice-Cost: "", X-Sluice-Token: "", X-Sluice-Would-Deny: ""}
+    not-found: {ipAllowList: {sourceRange: [0.0.0.0/32], rejectStatusCode: 404}} # allows no client
     costs5: {headers: {customRequestHeaders: {X-Sluice-Cost: "5"}}}
     enterprise: {headers: {customRequestHeaders: {X-Sluice-Tier: enterprise}}}
     limit: {chain: {middlewares: [limit-repeat, limit-ask]}}
