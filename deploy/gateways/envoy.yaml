@@ -86,7 +86,8 @@ static_resources:
                           inline_string: '{"success":false,"error":"upstream_error","message":"A service that this request depends on has failed. Please try again shortly."}'
                 http_filters:
                   # Selects the requests to limit. The next two filters and the mappers above leave all
-                  # other requests alone. Keep this filter first.
+                  # other requests alone. It also rejects ambiguous paths, and stores each path's canonical
+                  # form for the routes. Keep this filter first.
                   - name: sluice.select
                     typed_config:
                       "@type": type.googleapis.com/envoy.extensions.filters.http.lua.v3.Lua
@@ -95,12 +96,46 @@ static_resources:
                           -- The paths to limit, as clients send them.
                           local limited_prefixes = {"/api/"}
 
-                          local function is_limited(headers)
-                            local path = (headers:get(":path") or ""):lower():gsub("%%2f", "/"):gsub("//+", "/")
+                          local function is_limited(path)
                             for _, prefix in ipairs(limited_prefixes) do
                               if path:sub(1, #prefix) == prefix:lower() then return true end
                             end
                             return false
+                          end
+
+                          local function decode_ascii(hex)
+                            local code = tonumber(hex, 16)
+                            if code > 32 and code < 127 then return string.char(code) end
+                          end
+
+                          -- Returns the path in the form that all of its spellings share: decoded, in lower
+                          -- case, without ;parameters and with a slash at the end. Backslashes and repeated
+                          -- slashes count as one slash. Bytes outside of ASCII stay encoded.
+                          local function canonical(sent)
+                            local path = sent:gsub("[\128-\255]", function(c) return ("%%%02x"):format(c:byte()) end)
+                            path = path:gsub("%%(%x%x)", decode_ascii):lower() .. "/"
+                            return (path:gsub(";[^/\\]*", ""):gsub("[/\\]+", "/"))
+                          end
+
+                          -- Turns /api/reports.json/ into /api/reports/.
+                          local function without_extension(path)
+                            local folder, name = path:match("^(.*/)([^/]+)/$")
+                            if not folder then return path end
+                            return folder .. name:match("^.[^.]*") .. "/"
+                          end
+
+                          -- Applications disagree about the segments of a path that has a "." or ".."
+                          -- segment, or a backslash or an encoded slash inside a ;parameter.
+                          local function is_ambiguous(sent, path)
+                            for parameter in sent:lower():gmatch(";[^/]*") do
+                              if parameter:find("\\") or parameter:find("%%2f") or parameter:find("%%5c") then return true end
+                            end
+                            return path:find("/%.%.?/") ~= nil
+                          end
+
+                          local function reject(request)
+                            request:respond({[":status"] = "400", ["content-type"] = "application/json"},
+                              '{"success":false,"error":"invalid_request","message":"The request is not well formed."}')
                           end
 
                           -- CORS preflight requests have no API key, so they pass without a call to a node.
@@ -122,8 +157,15 @@ static_resources:
                           function envoy_on_request(request)
                             local headers, metadata = request:headers(), request:streamInfo():dynamicMetadata()
                             headers:remove("x-envoy-auth-failure-mode-allowed")
-                            if not is_limited(headers) then return metadata:set("sluice", "skip", true) end
+                            local sent = (headers:get(":path") or ""):match("^[^?]*")
+                            local path = canonical(sent)
+                            if is_ambiguous(sent, path) then return reject(request) end
+                            local endpoint = without_extension(path)
+                            metadata:set("sluice", "path", path)
+                            metadata:set("sluice", "endpoint", endpoint)
+                            if not is_limited(path) and not is_limited(endpoint) then return metadata:set("sluice", "skip", true) end
                             metadata:set("sluice", "limited", true)
+                            request:clearRouteCache() -- routes can now match the metadata
                             if is_preflight(headers) then metadata:set("sluice", "skip", true) end
                             if headers:get("origin") then metadata:set("sluice", "browser", true) end
                             drop_reserved(headers)
@@ -275,13 +317,9 @@ static_resources:
                   #     timeout: 1s
                   #     rate_limits:
                   #       - {actions: [{remote_address: {}}]}
-                  #       - actions: # omit the query, or ?n=1 and ?n=2 would get separate limits
-                  #           - extension:
-                  #               name: envoy.rate_limit_descriptors.expr
-                  #               typed_config:
-                  #                 "@type": type.googleapis.com/envoy.extensions.rate_limit_descriptors.expr.v3.Descriptor
-                  #                 descriptor_key: path
-                  #                 text: request.url_path
+                  #       # sluice.select gives all spellings of a path one value, such as /api/reports/a/ for
+                  #       # /api/Reports/A.json?n=1. Write the paths in your rules in that form.
+                  #       - {actions: [{metadata: {descriptor_key: path, metadata_key: {key: sluice, path: [{key: endpoint}]}}}]}
                   #     rate_limit_service:
                   #       transport_api_version: V3
                   #       grpc_service:
@@ -298,7 +336,11 @@ static_resources:
                       domains: ["*"]
                       request_headers_to_remove: [x-envoy-auth-failure-mode-allowed]
                       routes:
-                        - match: {prefix: /api/runs/}
+                        # Your API may serve /api/Runs, /api/runs.json and /api/runs;v=1 as /api/runs/. A
+                        # prefix would miss these spellings, so match the canonical path, in lower case.
+                        - match:
+                            prefix: /
+                            dynamic_metadata: [{filter: sluice, path: [{key: path}], value: {string_match: {safe_regex: {regex: "/api/runs[/.].*"}}}}]
                           route: {cluster: app, timeout: 0s}
                           # Replace the API's versions of these headers, so that the client gets only the
                           # node's values.
@@ -311,7 +353,9 @@ static_resources:
                               check_settings: {context_extensions: {lease: "1", ttl: 60s}}
                         # A route can have its own cost or tier (a named set of limits).
                         # Two example routes:
-                        # - match: {prefix: /api/reports/}
+                        # - match:
+                        #     prefix: /
+                        #     dynamic_metadata: [{filter: sluice, path: [{key: path}], value: {string_match: {safe_regex: {regex: "/api/reports[/.].*"}}}}]
                         #   route: {cluster: app, timeout: 0s}
                         #   response_headers_to_remove: *api_limits
                         #   response_headers_to_add: *request_id
@@ -319,7 +363,7 @@ static_resources:
                         #     envoy.filters.http.ext_authz:
                         #       "@type": type.googleapis.com/envoy.extensions.filters.http.ext_authz.v3.ExtAuthzPerRoute
                         #       check_settings: {context_extensions: {cost: "5"}}
-                        # - match: {prefix: /api/partners/}
+                        # - match: {prefix: /api/partners/} # raises the limits, so only the exact spelling
                         #   route: {cluster: app, timeout: 0s}
                         #   response_headers_to_remove: *api_limits
                         #   response_headers_to_add: *request_id

@@ -76,7 +76,10 @@ func TestEnvoyByTheFilesOfRatelimit(t *testing.T) {
 		g.send(t, "GET", "/api/reports/1", "", "").wants(t, 200, "X-RateLimit-Limit", "2", "X-RateLimit-Remaining", remaining)
 	}
 	g.send(t, "GET", "/api/reports/1", "", "").wants(t, 429, "X-RateLimit-Limit", "2", "X-RateLimit-Remaining", "0", "Retry-After", "60")
-	for _, same := range []string{"/api/reports/1?n=1", "/api/reports/1?", "/api//reports/./1", "/api/reports/%31"} {
+	for _, same := range []string{
+		"/api/reports/1?n=1", "/api/reports/1?", "/api//reports/./1", "/api/reports/%31",
+		"/api/Reports/1", "/api/reports/1/", "/api/reports/1.json", "/api/reports;v=1/1", "/api/reports%2F1",
+	} {
 		g.send(t, "GET", same, "", "").wants(t, 429)
 	}
 	g.send(t, "GET", "/api/reports/2", "", "").wants(t, 200, "X-RateLimit-Remaining", "1")

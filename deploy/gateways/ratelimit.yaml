@@ -10,8 +10,8 @@ descriptors:
   - key: remote_address
     rate_limit: {unit: minute, requests_per_unit: 100}
 
-  # Each path under /api/reports/ allows two requests a minute, shared by all clients. Requests that
-  # differ only in their query string count toward the same limit.
+  # Each path under /api/reports/ allows two requests a minute, shared by all clients. envoy.yaml sends
+  # the path in lower case, with a slash at the end and without an extension or a query string.
   - key: path
     value: /api/reports/*
     rate_limit: {unit: minute, requests_per_unit: 2}
