@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -19,6 +20,7 @@ import (
 // and /v1/ as the manual says, by copying parts of the gateway's files.
 type site struct {
 	Sample, Simple bool   // how Sluice is added; with neither, the site runs as it did before
+	Spellings      bool   // whether Traefik's site has the routers that reject other spellings
 	Root           string // the folder with the site's files
 	FileServer     string // a URL that serves Root
 	Exposed        string // the headers that its CORS settings expose
@@ -53,12 +55,10 @@ func newSite(t *testing.T) site {
 	return site{Root: root, Exposed: "X-Total", FileServer: strings.Replace(files.URL, "127.0.0.1", "localhost", 1)}
 }
 
-// servedBy returns the program with the site's configuration in place of its own.
-func (s site) servedBy(t *testing.T, p program) *program {
-	t.Helper()
-	shipped := p.read(t)
-	copyPart := func(file, from, until string) (string, error) {
-		_, part, found := strings.Cut(shipped[file], from)
+// partOf returns a function that cuts a part out of one of the texts.
+func partOf(texts map[string]string) func(file, from, until string) (string, error) {
+	return func(file, from, until string) (string, error) {
+		_, part, found := strings.Cut(texts[file], from)
 		if found && until != "" {
 			part, _, found = strings.Cut(part, until)
 		}
@@ -67,7 +67,31 @@ func (s site) servedBy(t *testing.T, p program) *program {
 		}
 		return from + part, nil
 	}
-	templates := template.Must(template.New("").Funcs(template.FuncMap{"copy": copyPart}).ParseGlob("testdata/site/*"))
+}
+
+// recipe returns the first code block of a page that contains the text.
+func recipe(t *testing.T, page, text string) string {
+	t.Helper()
+	content := (&program{files: []string{page}}).read(t)[page]
+	for _, block := range regexp.MustCompile("(?s)```\\w*\n(.+?)```\n").FindAllStringSubmatch(content, -1) {
+		if strings.Contains(block[1], text) {
+			return block[1]
+		}
+	}
+	t.Fatalf("%s has no code block with %q", page, text)
+	return ""
+}
+
+// servedBy returns the program with the site's configuration in place of its own.
+func (s site) servedBy(t *testing.T, p program) *program {
+	t.Helper()
+	funcs := template.FuncMap{
+		"copy":   partOf(p.read(t)),
+		"sample": partOf(traefik.read(t)), // also for the simple setup
+		"recipe": func(page, text string) string { return recipe(t, page, text) },
+	}
+	s.Spellings = (s.Sample || s.Simple) && !p.isTraefik2()
+	templates := template.Must(template.New("").Funcs(funcs).ParseGlob("testdata/site/*"))
 	p.texts = p.read(t)
 	for name := range p.texts {
 		if file := templates.Lookup(name); file != nil {

@@ -32,6 +32,8 @@ func inBothVersions(t *testing.T, list []*program, test func(*testing.T, *progra
 	}
 }
 
+func (p *program) isTraefik2() bool { return filepath.Base(p.path) == "traefik2" }
+
 // installed returns the path of a gateway that the script "install" has installed.
 func installed(t *testing.T, version, name string) string {
 	t.Helper()

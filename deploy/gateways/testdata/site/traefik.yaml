@@ -1,4 +1,5 @@
 # Traefik serves no files, so the test runs a file server.
+{{if .Spellings}}{{sample "traefik.yaml" "# {{define" "http:"}}{{end}}
 {{define "middlewares"}}{{if .Sample}}, limit, tell, hide{{end}}{{end}}
 http:
   routers:
@@ -20,6 +21,9 @@ http:
       entryPoints: [site, limiter] # as if asDefault were missing; this rule also matches /v1/auth
     {{copy "traefik.yaml" "limiter:\n" "\n  middlewares:"}}
 {{end}}
+{{if .Spellings}}
+    {{sample "traefik.yaml" "respelled:\n" "limiter:\n"}}
+{{end}}
   middlewares:
     cors: {headers: {accessControlAllowOriginList: ["https://shop.example"], accessControlExposeHeaders: [{{.Exposed}}]}}
     to-new: {replacePath: {path: /new}}
@@ -29,6 +33,8 @@ http:
     office: {ipAllowList: {sourceRange: [192.0.2.0/24]}}
 {{if .Sample}}
     {{copy "traefik.yaml" "strip:" "\n  services:"}}
+{{else if .Spellings}}
+    {{sample "traefik.yaml" "not-found:" "\n"}}
 {{end}}
   services:
     api: {loadBalancer: {servers: [{url: "http://{{.API}}"}]}}
