@@ -220,3 +220,13 @@ func TestFirstChangesNeedAllOfTheirParent(t *testing.T) {
 		}
 	}
 }
+
+// Without CanSendWhole, a holder of 0.5.0 adds changes that it may already have.
+func TestMergeRequestsSayThatTheWholeStateCanFollow(t *testing.T) {
+	for _, form := range []mergeForm{sendChanges, sendRecentState, sendWholeState} {
+		u := unmergedWrites{form: form}
+		if !u.request(0).CanSendWhole {
+			t.Errorf("a request of form %d lacks CanSendWhole", form)
+		}
+	}
+}

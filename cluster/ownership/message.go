@@ -66,9 +66,9 @@ type Heartbeat struct {
 	JustStarted   bool   // the sender gives no pledges yet
 	Draining      bool
 	TooFewMembers bool            // the sender decides nothing, as it sees fewer than Config.MinMembers
-	EnoughMembers bool            // it sees enough: the opposite, and the release before reads both
+	EnoughMembers bool            // it sees enough: the opposite. Both are false until a heartbeat has arrived
 	HasFiles      bool            // an earlier process of the sender has left files
-	OffersFiles   bool            // unused; nodes of 0.4.0 set it to HasFiles
+	OffersFiles   bool            // unused; no release that can be a member sets or reads it
 	Held          []HeldPartition // all that the sender holds, sorted by partition
 }
 
@@ -245,7 +245,7 @@ type MergeRequest struct {
 	First, Last uint64       // the changes of it that this covers; First 0: all that there were
 	Versions    []Position   // with a whole state: what it includes of other generations; with First 1: what Gen began with, or nothing
 	Changes     []LogSegment // in order
-	// Earlier has the changes of the generations that led to Gen, the oldest first. Holders of 0.4.0 ignore it.
+	// Earlier has the changes of the generations that led to Gen, the oldest first.
 	Earlier []GenerationLog
 
 	// The state, in one of two forms. To encode a large one takes long, so the driver does it while its machine handles other events.
@@ -253,10 +253,10 @@ type MergeRequest struct {
 	State    []byte           // encoded
 
 	// The sender's whole state, in the same two forms, if the changes or the state above are only a part of
-	// it. Holders of 0.4.0 ignore it. With changes it is sent only after MergeReply.NeedsWhole.
+	// it. With changes it is sent only after MergeReply.NeedsWhole.
 	CapturedWhole *limiter.Capture
 	Whole         []byte
-	CanSendWhole  bool // false for nodes of 0.4.0
+	CanSendWhole  bool // always true, because holders of 0.5.0 ask for the whole state only then
 	HasUnlisted   bool // the state may have merged requests that Versions doesn't list
 
 	// Offer is set if the state comes from a disk. Of the other fields only Partition and the state are set then.
@@ -269,7 +269,7 @@ type Offer struct {
 	HasHits  bool     // it has hits that still count
 	Whole    bool     // the request has all of the state, and not only its sections
 	// HasLastingHits says that some of the hits are in calendar records or other lasting histories, and
-	// that the sender keeps the state until the holder has compared those. It is false for nodes of 0.4.0.
+	// that the sender keeps the state until the holder has compared those.
 	HasLastingHits bool
 }
 
@@ -345,8 +345,8 @@ type MergeReply struct {
 type LogSegment struct {
 	limiter.Changes
 	Merged Position
-	// Replaces says that the changes replace whole histories. Holders of 0.4.0 would add those as new
-	// requests, so a merge request hides such a segment from them.
+	// Replaces says that the changes replace whole histories. It only selects the field in
+	// which they are sent, and the receiver treats both fields alike.
 	Replaces bool
 	// UnlistedUntil is what mergeState.unlistedUntil was after the changes, if they came by a merge.
 	UnlistedUntil limiter.Instant

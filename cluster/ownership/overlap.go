@@ -42,16 +42,14 @@ func (m *Machine) lacksAllChanges(pt *partition, r *MergeRequest, offset time.Du
 	return missing[0].Since.Add(missing[0].shift+offset-overlapMargin) > known && !slices.ContainsFunc(missing, missingSegment.isMerged)
 }
 
-// needsWhole reports whether r can't be merged without the sender's whole state. Nodes of 0.4.0 can't send
-// that, so their changes are added in any case.
+// needsWhole reports whether r can't be merged without the sender's whole state.
 func (m *Machine) needsWhole(pt *partition, r *MergeRequest, offset time.Duration) bool {
-	return r.CanSendWhole && !r.hasWhole() && !r.hasState() && !m.lacksAllChanges(pt, r, offset)
+	return !r.hasWhole() && !r.hasState() && !m.lacksAllChanges(pt, r, offset)
 }
 
 // An overlap is what a merge under way knows of the requests that both states have.
 type overlap struct {
 	until    limiter.Instant // for limiter.Overlap
-	addsAll  bool            // a node of 0.4.0 has sent its state since an instant, which can't be compared
 	isListed bool            // the request brings only changes of its own generation
 
 	// describeOverlap sets these.
@@ -65,7 +63,7 @@ func (m *Machine) overlapOf(pt *partition, r *MergeRequest) overlap {
 	switch {
 	case r.hasWhole():
 	case r.hasState():
-		o.addsAll, o.isListed = r.First > 0, r.First == 0 && len(r.Versions) == 0 && !r.HasUnlisted
+		o.isListed = r.First == 0 && len(r.Versions) == 0 && !r.HasUnlisted
 	default:
 		o.isListed = !slices.ContainsFunc(m.missingSegments(pt, r), func(s missingSegment) bool { return s.isMerged() || s.gen != r.Gen })
 	}
@@ -101,7 +99,7 @@ func (m *Machine) describeOverlap(pt *partition, g *merging) {
 		}
 		g.other.SetOverlap(m.offerOverlap(pt, g.offer, sections, fit))
 		g.versions = []Position{g.offer.Position}
-	case !g.addsAll:
+	default:
 		diverged := m.Store.Sections(pt.id).Skips(sections) && !m.hasVersion(pt, sections.LastVersion())
 		g.other.SetOverlap(limiter.Overlap{Until: g.until, Diverged: diverged, Whole: g.whole})
 	}

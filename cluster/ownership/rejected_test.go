@@ -54,7 +54,8 @@ func TestRejectedDataIsReported(t *testing.T) {
 		}},
 		{"a state to merge", "b: snapshot: the format", func() { requestMerge(ownership.MergeRequest{State: garbled}) }},
 		{"changes to merge", "b: changes: the format", func() {
-			changes := limiter.Changes{First: 1, Last: 9, Bytes: garbled}
+			// For older changes, the holder would ask for the whole state before it reads them.
+			changes := limiter.Changes{First: 1, Last: 9, Since: m.now, Bytes: garbled}
 			requestMerge(ownership.MergeRequest{Changes: []ownership.LogSegment{{Changes: changes}}})
 		}},
 	} {

@@ -1082,7 +1082,7 @@ type Heartbeat struct {
 	HistoryMs []int64 `protobuf:"zigzag64,9,rep,packed,name=history_ms,json=historyMs,proto3" json:"history_ms,omitempty"`
 	// Whether an earlier process of the sender has left files with counts.
 	HasFiles bool `protobuf:"varint,10,opt,name=has_files,json=hasFiles,proto3" json:"has_files,omitempty"`
-	// Unused. Nodes of 0.4.0 set it to has_files.
+	// Unused.
 	OffersFiles   bool `protobuf:"varint,11,opt,name=offers_files,json=offersFiles,proto3" json:"offers_files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2071,7 +2071,7 @@ type MergeRequest struct {
 	// The sender's whole state, if the changes or the state above are only a part of it. The receiver
 	// compares calendar counts and histories of more than an hour with it, instead of adding them.
 	Whole []byte `protobuf:"bytes,9,opt,name=whole,proto3,oneof" json:"whole,omitempty"`
-	// Whether the sender understands needs_whole.
+	// Always true: the sender understands needs_whole. Nodes of 0.5.0 set needs_whole only then.
 	CanSendWhole bool `protobuf:"varint,10,opt,name=can_send_whole,json=canSendWhole,proto3" json:"can_send_whole,omitempty"`
 	// Whether the state may have merged requests that versions doesn't list.
 	HasUnlisted bool `protobuf:"varint,11,opt,name=has_unlisted,json=hasUnlisted,proto3" json:"has_unlisted,omitempty"`
@@ -2284,8 +2284,7 @@ type LogSegment struct {
 	Changes *Changes `protobuf:"bytes,1,opt,name=changes,proto3" json:"changes,omitempty"`
 	// If they are the changes of another generation: up to where.
 	Merged *Position `protobuf:"bytes,2,opt,name=merged,proto3" json:"merged,omitempty"`
-	// The changes instead, if they replace whole histories. Nodes of 0.4.0 would add those as new
-	// requests, and skip a segment without changes.
+	// The changes instead, if they replace whole histories. Receivers treat both fields alike.
 	Replacing     *Changes `protobuf:"bytes,3,opt,name=replacing,proto3" json:"replacing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
