@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/metadata"
 
 	"github.com/overten/sluice/client/internal/tierfield"
 	"github.com/overten/sluice/limiter/contract"
@@ -24,7 +23,6 @@ import (
 const (
 	maxUnits       = tierfield.MaxUnits
 	minTTL, maxTTL = time.Second, 10 * time.Minute
-	maxMetadata    = 16 << 10 // bytes, as HTTP/2 counts them
 )
 
 // refusal returns the error with which each node would refuse r, whatever its policy, or nil. validate must have accepted r. It
@@ -85,38 +83,6 @@ func checkTierText(text string) *Error {
 	return nil
 }
 
-// checkMetadata returns an error if grpc, or the HTTP/2 of each node, refuses the outgoing metadata of ctx, else nil. The
-// usual cause is that somebody copied all headers of an HTTP/1.1 request. It cannot see that a name is in upper case. For a ctx
-// without metadata it returns nil.
-func checkMetadata(ctx context.Context) *Error {
-	const bytesPerHeader = 32 // that HTTP/2 counts beside name and value
-	md, _ := metadata.FromOutgoingContext(ctx)
-	size := 0
-	for name, values := range md {
-		for _, value := range values {
-			if !isHeader(name, value) {
-				return errUnsendable("a name must have only a-z, 0-9, dots, _ and -, and a value only printable ASCII unless its name ends in -bin")
-			}
-			size += len(name) + len(value) + bytesPerHeader
-		}
-	}
-	switch {
-	case len(md["connection"]) > 0:
-		return errUnsendable("HTTP/2 has no header connection")
-	case len(md["host"]) > 1:
-		return errUnsendable("there are several headers host")
-	case size > maxMetadata:
-		return errUnsendable(fmt.Sprintf("it has %d bytes, and nodes take %d", size, maxMetadata))
-	}
-	return nil
-}
-
-// isHeader reports whether grpc takes this name and value as metadata. It leaves out names that begin with a colon.
-func isHeader(name, value string) bool {
-	isName := name != "" && (name[0] == ':' || strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789._-") == "")
-	return isName && (strings.HasSuffix(name, "-bin") || isPrintable(value))
-}
-
 // isPrintable reports whether s has only printable ASCII.
 func isPrintable(s string) bool {
 	return !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r > '~' })
@@ -125,7 +91,7 @@ func isPrintable(s string) bool {
 // grpc has no code of its own for a request that a proxy refuses, but these texts. Tests compare them with what it returns.
 var (
 	tooLarge = []string{"received from server: 413", "received from server: 414", "received from server: 431"}
-	// These give no reason. If the caller has added metadata, that is the reason.
+	// These give no reason. If the call has a trace context, that may be the reason.
 	badMetadata = []string{
 		"received from server: 400", "error code: PROTOCOL_ERROR", "error code: COMPRESSION_ERROR", "error code: FRAME_SIZE_ERROR",
 	}
@@ -139,12 +105,9 @@ func faultOfRequest(ctx context.Context, e *Error) *Error {
 	if e.GRPC != codes.Internal && e.GRPC != codes.Unknown {
 		return e
 	}
-	if wrong := checkMetadata(ctx); wrong != nil {
-		return wrong
-	}
 	says := func(part string) bool { return strings.Contains(e.Message, part) }
 	refusedByGRPC := e.GRPC == codes.Internal && !e.sent
-	if refusedByGRPC || slices.ContainsFunc(tooLarge, says) || hasMetadata(ctx) && slices.ContainsFunc(badMetadata, says) {
+	if refusedByGRPC || slices.ContainsFunc(tooLarge, says) || hasTrace(ctx) && slices.ContainsFunc(badMetadata, says) {
 		return errUnsendable(e.Message)
 	}
 	return e
@@ -154,6 +117,6 @@ func faultOfRequest(ctx context.Context, e *Error) *Error {
 func errUnsendable(reason string) *Error {
 	return &Error{
 		Code: contract.InvalidRequest, GRPC: codes.InvalidArgument, unsendable: true,
-		Message: "the request cannot be sent; check the outgoing metadata of its context: " + reason,
+		Message: "the request cannot be sent; check its size and its gRPC metadata: " + reason,
 	}
 }

@@ -25,17 +25,21 @@ var policies = []client.Policy{client.FailClosed, client.FailOpen}
 
 // badMetadata is metadata that a gateway may copy from a client's request, and that grpc or a node's HTTP/2 refuses.
 var badMetadata = map[string]metadata.MD{
-	"not ASCII":               {"x-user": {"Zoë"}},
-	"a control character":     {"x-user": {"a\tb"}},
-	"a newline":               {"x-user": {"a\nb"}},
-	"a name in upper case":    {"X-User": {"a"}},
-	"a name with a blank":     {"x user": {"a"}},
-	"an empty name":           {"": {"a"}},
-	"above the server's 16 K": {"x-user": {strings.Repeat("a", 17<<10)}},
-	"many small headers":      {"x-user": make([]string, 500)},
-	"binary, above 16 K":      {"x-user-bin": {strings.Repeat("\xff", 17<<10)}},
-	"a connection header":     {"connection": {"keep-alive"}},
-	"two hosts":               {"host": {"a", "b"}},
+	"not ASCII":                   {"x-user": {"Zoë"}},
+	"a control character":         {"x-user": {"a\tb"}},
+	"a newline":                   {"x-user": {"a\nb"}},
+	"a name in upper case":        {"X-User": {"a"}},
+	"a name with a blank":         {"x user": {"a"}},
+	"an empty name":               {"": {"a"}},
+	"above the server's 16 K":     {"x-user": {strings.Repeat("a", 17<<10)}},
+	"many small headers":          {"x-user": make([]string, 500)},
+	"binary, above 16 K":          {"x-user-bin": {strings.Repeat("\xff", 17<<10)}},
+	"a connection header":         {"connection": {"keep-alive"}},
+	"a trace that is not ASCII":   {"traceparent": {sampledTrace + "é"}},
+	"a state that is not ASCII":   {"traceparent": {sampledTrace}, "tracestate": {"a=é"}},
+	"a state above 16 K":          {"traceparent": {sampledTrace}, "tracestate": {strings.Repeat("a", 17<<10)}},
+	"a request id with a newline": {"x-request-id": {"a\nb"}},
+	"two hosts":                   {"host": {"a", "b"}},
 }
 
 // calls are all methods that can let a request pass without a decision.
@@ -73,27 +77,17 @@ func mustBeWrong(t *testing.T, passes bool, err error) {
 	}
 }
 
-func TestBadMetadataFailsUnderEitherPolicy(t *testing.T) {
-	for _, policy := range policies {
-		c := overLoopback(t, policy)
-		for what, md := range badMetadata {
+// The client fails closed, so a call passes only if a node has decided it.
+func TestBadMetadataIsLeftOut(t *testing.T) {
+	for what, md := range badMetadata {
+		t.Run(what, func(t *testing.T) {
+			c := overLoopback(t, client.FailClosed)
 			for name, call := range calls {
-				t.Run(policy.String()+"/"+name+"/"+what, func(t *testing.T) {
-					passes, err := call(metadata.NewOutgoingContext(t.Context(), md), c)
-					mustBeWrong(t, passes, err)
-				})
+				if passes, err := call(metadata.NewOutgoingContext(t.Context(), md), c); !passes || err != nil {
+					t.Errorf("%s: passes: %v, error: %v", name, passes, err)
+				}
 			}
-		}
-		mustCheck(t, c, "k") // the connection is well
-	}
-}
-
-// The server only answers "PROTOCOL_ERROR".
-func TestForbiddenMetadataIsNamed(t *testing.T) {
-	c := overLoopback(t, client.FailClosed)
-	_, err := c.Check(metadata.AppendToOutgoingContext(t.Context(), "connection", "keep-alive"), client.CheckRequest{Key: "k"})
-	if err == nil || !strings.Contains(err.Error(), "HTTP/2 has no header connection") {
-		t.Errorf("%v", err)
+		})
 	}
 }
 
@@ -109,7 +103,7 @@ func TestBadMetadataOfAnInterceptor(t *testing.T) {
 
 // A proxy that refuses a request answers with an HTTP status only.
 func TestRequestsThatAProxyRefuses(t *testing.T) {
-	withMetadata := metadata.Pairs("x-user", "a")
+	withMetadata := metadata.Pairs("traceparent", sampledTrace)
 	for _, tt := range []struct {
 		status int
 		md     metadata.MD
@@ -118,7 +112,8 @@ func TestRequestsThatAProxyRefuses(t *testing.T) {
 		{http.StatusRequestHeaderFieldsTooLarge, nil, true},
 		{http.StatusRequestEntityTooLarge, nil, true},
 		{http.StatusBadRequest, withMetadata, true},
-		{http.StatusBadRequest, nil, false}, // it refuses every call, and stands for a limiter that is out of reach
+		{http.StatusBadRequest, nil, false},                           // it refuses every call, and stands for a limiter that is out of reach
+		{http.StatusBadRequest, metadata.Pairs("x-user", "a"), false}, // which the proxy never sees
 		{http.StatusBadGateway, withMetadata, false},
 		{http.StatusInternalServerError, withMetadata, false},
 	} {
@@ -277,7 +272,7 @@ func TestWrongRequestsDoNotPassWhileNoNodeAnswers(t *testing.T) {
 				}
 			}
 			for what, md := range badMetadata {
-				if passes, err := ask(metadata.NewOutgoingContext(t.Context(), md), c, client.CheckRequest{Key: "k"}); !isRefusalOf("context", passes, err) {
+				if passes, err := ask(metadata.NewOutgoingContext(t.Context(), md), c, client.CheckRequest{Key: "k"}); !passes || err != nil {
 					t.Errorf("%s with metadata, %s: passes: %v, error: %v", name, what, passes, err)
 				}
 			}
@@ -360,26 +355,6 @@ func TestBatchOfWrongChecksIsNoOutage(t *testing.T) {
 			t.Errorf("with a right check: %v", err)
 		}
 	})
-}
-
-func TestBadMetadataDoesNotPassAfterClose(t *testing.T) {
-	clusterBubble(t, 2, func(t *testing.T, _ *fakelimiter.Cluster, c *client.Client) {
-		c.Close()
-		for name, ask := range ways {
-			for what, md := range badMetadata {
-				if md["X-User"] != nil {
-					continue // grpc shows names only in lower case
-				}
-				if passes, err := ask(metadata.NewOutgoingContext(t.Context(), md), c, client.CheckRequest{Key: "k"}); !isRefusalOf("context", passes, err) {
-					t.Errorf("%s with metadata, %s: passes: %v, error: %v", name, what, passes, err)
-				}
-			}
-			right := metadata.AppendToOutgoingContext(t.Context(), "x-user_1.a", " ~", "x-bin", "\xff\n")
-			if passes, err := ask(right, c, client.CheckRequest{Key: "k"}); !passes || err != nil {
-				t.Errorf("%s with right metadata: passes: %v, error: %v", name, passes, err)
-			}
-		}
-	}, client.WithPolicy(client.FailOpen))
 }
 
 // A check leaves out a trace that is not sampled, so nodes decide it whatever the trace has.

@@ -16,7 +16,7 @@ import (
 )
 
 // BenchmarkCheck measures what asking costs client and server together: 256 goroutines ask a server over loopback that
-// decides nothing, by a call for each check, as with metadata, and by shared streams.
+// decides nothing, by a call for each check, as with a sampled trace, and by shared streams.
 func BenchmarkCheck(b *testing.B) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -218,9 +218,12 @@ func TestRefusedCredentialsMayPass(t *testing.T) {
 						t.Errorf("%v: %+v, %v; %+v", code, d, err, g)
 					}
 					// What a client of the API may have brought about lets nobody through.
+					if d, _ := c.Check(alone(t.Context()), client.CheckRequest{Key: "k"}); d.Allowed {
+						t.Errorf("%v, with a trace: %+v", code, d)
+					}
 					ctx := metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer mine")
-					if d, _ := c.Check(ctx, client.CheckRequest{Key: "k"}); d.Allowed {
-						t.Errorf("%v, with metadata: %+v", code, d)
+					if d, _ := c.Check(ctx, client.CheckRequest{Key: "k"}); d.Allowed != want {
+						t.Errorf("%v, with metadata that isn't sent: %+v", code, d)
 					}
 				}
 				if told := strings.Contains(log.String(), "limiter is unavailable"); told != passes {

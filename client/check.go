@@ -4,8 +4,6 @@ import (
 	"context"
 	"time"
 
-	"google.golang.org/grpc/metadata"
-
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -107,9 +105,9 @@ func copyOf(p *uint32) *uint32 {
 // If the nodes look keys up in your application, the first check of a key waits for that. When the
 // timeout is too short for it, the check is denied with [LookupPending] under every Policy.
 //
-// Checks made at the same time share messages, also those with a request id. A check whose ctx has outgoing gRPC
-// metadata is sent alone, which costs several times as much; a traceparent that is not sampled does not count. The
-// comment of [Client] says when a check is retried.
+// Checks made at the same time share messages, also those with [WithRequestID]. A check is sent
+// alone, which costs several times as much, if the outgoing gRPC metadata of ctx has a sampled
+// traceparent or an x-request-id. The comment of [Client] says when a check is retried.
 func (c *Client) Check(ctx context.Context, req CheckRequest) (d Decision, err error) {
 	asked, settings := time.Now(), settingsOf(ctx)
 	limit := c.decisionLimit(ctx, settings, asked)
@@ -228,9 +226,6 @@ func (c *Client) failCheck(ctx context.Context, req *CheckRequest, asked time.Ti
 		c.denials.noteCounted(req.counted(), asked) // the limiter may have counted the request
 	}
 	c.noteOutcome(ctx, asked, e)
-	if undecided(e.GRPC) && hasMetadata(ctx) && !needsOwnCall(ctx) {
-		ctx = metadata.NewOutgoingContext(ctx, nil) // a stream leaves it out, so it cannot be wrong
-	}
 	*d, err = c.withoutDecision(ctx, req, asked, e, req.refusal())
 	return err
 }

@@ -31,9 +31,16 @@ import (
 // its organization's limits, the client learns the right node from the first response.
 //
 // Checks that are made at the same time for one node share messages on a long-lived stream, which is several times
-// cheaper than a call for each. A check whose context has outgoing gRPC metadata, such as a sampled traceparent, is sent
-// by a call of its own. Interceptors and stats handlers that you add by [WithDialOptions] see these streams, with
-// messages of types that only this package knows, and not single checks.
+// cheaper than a call for each. Interceptors and stats handlers that you add by [WithDialOptions]
+// see these streams, with messages of types that only this package knows, and not single checks.
+//
+// # Metadata
+//
+// Of a context's outgoing gRPC metadata, nodes get only traceparent, tracestate and x-request-id,
+// and only if they are valid. So you can pass a context that has your own callers' credentials.
+// [WithRequestID] takes precedence over x-request-id. A check with a sampled traceparent or an
+// x-request-id is sent by a call of its own. To send a token, use [WithToken]. To send other
+// metadata, as for a proxy, pass grpc.WithPerRPCCredentials to [WithDialOptions].
 //
 // # When a node fails
 //

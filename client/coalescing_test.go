@@ -243,8 +243,8 @@ func TestMetadataNeedsACallOfItsOwn(t *testing.T) {
 		"a trace, not sampled":   {[]string{"traceparent", parent + "02"}, "", true},
 		"what nodes do not read": {[]string{"traceparent", "00-1-2-01"}, "", true},
 		"the state of a trace":   {[]string{"tracestate", "a=1"}, "", true},
-		"a token":                {[]string{"authorization", "Bearer t"}, "", false},
-		"a token and an id":      {[]string{"authorization", "Bearer t"}, "req-2", false},
+		"a token":                {[]string{"authorization", "Bearer t"}, "", true},
+		"a token and an id":      {[]string{"authorization", "Bearer t"}, "req-2", true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {

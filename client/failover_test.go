@@ -33,7 +33,7 @@ var both = map[string]func(context.Context) context.Context{
 
 // alone returns a context whose checks are sent by a call of their own.
 func alone(ctx context.Context) context.Context {
-	return metadata.AppendToOutgoingContext(ctx, "x-alone", "1")
+	return metadata.AppendToOutgoingContext(ctx, "traceparent", sampledTrace)
 }
 
 // A node that hangs costs a few callers one try each, and is then avoided.

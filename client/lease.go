@@ -155,7 +155,7 @@ func (l *Lease) Share() *Lease {
 // returns ErrClosed.
 //
 // Release blocks until the limiter has answered, but not longer than the client's timeout ([WithTimeout]). It works
-// even if ctx was canceled: only the request id, the metadata and the [WithCallTimeout] of ctx count, and not its
+// even if ctx was canceled: only the request id, the trace context and the [WithCallTimeout] of ctx count, and not its
 // deadline.
 //
 // If the error is ErrUndecided (errors.Is) there was no response yet. The client keeps trying in

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
@@ -40,7 +39,7 @@ var waysToAsk = map[string]func(context.Context, *client.Client, client.Limits, 
 		return c.Check(ctx, client.CheckRequest{Key: "k", Limits: l, Meters: m})
 	},
 	"unary": func(ctx context.Context, c *client.Client, l client.Limits, m client.Meters) (client.Decision, error) {
-		return c.Check(metadata.AppendToOutgoingContext(ctx, "a", "b"), client.CheckRequest{Key: "k", Limits: l, Meters: m})
+		return c.Check(alone(ctx), client.CheckRequest{Key: "k", Limits: l, Meters: m})
 	},
 	"CheckBatch": func(ctx context.Context, c *client.Client, l client.Limits, m client.Meters) (client.Decision, error) {
 		results, err := c.CheckBatch(ctx, []client.CheckRequest{{Key: "k", Limits: l, Meters: m}})

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,8 +20,7 @@ import (
 // cannot decide.
 //
 // Some calls fail under every policy, so that a client of your API cannot get past its limits by bad input:
-//   - a request that is wrong, such as one with an unknown tier, a key that is too long, or outgoing metadata that
-//     cannot be sent;
+//   - a request that is wrong, such as one with an unknown tier or a key that is too long;
 //   - a call whose context was canceled, or had a deadline that passed before the call.
 //
 // While no node answers, the client finds by itself what each node would refuse, such as an empty key or limits that cannot
@@ -51,7 +49,7 @@ const (
 	// of another authority. Often the client sees only that the connection was closed. Call [Client.Ready] to find that out.
 	FailOpen
 	// FailOpenRefused: as FailOpen, and the request is also allowed if the limiter refuses this client. But the call fails
-	// if its context has outgoing metadata, as the limiter may refuse that.
+	// if its context has a traceparent, because a proxy may have rejected the trace context.
 	FailOpenRefused
 )
 
@@ -82,8 +80,8 @@ func (c *Client) unlessOutage(ctx context.Context, asked time.Time, e, refusal *
 	if !c.isOutage(ctx, e) || isAbandoned(ctx, asked) {
 		return e
 	}
-	if wrong := cmp.Or(refusal, checkMetadata(ctx)); wrong != nil {
-		return wrong
+	if refusal != nil {
+		return refusal
 	}
 	return nil
 }
@@ -116,11 +114,11 @@ func (c *Client) applyPolicy(ctx context.Context, key countedKey, peek bool, e *
 
 // isOutage reports whether e, which must not be nil, means that the limiter decides nothing for this client, and not
 // that this request was wrong. That the limiter refuses this client's certificate or token counts only under
-// FailOpenRefused, and only if ctx has no outgoing metadata. The result is also true if the caller canceled the call:
+// FailOpenRefused, and only if ctx has no trace context. The result is also true if the caller canceled the call:
 // ask isAbandoned too.
 func (c *Client) isOutage(ctx context.Context, e *Error) bool {
 	refused := e.GRPC == codes.Unauthenticated || e.GRPC == codes.PermissionDenied
-	return undecided(e.GRPC) || refused && c.policy == FailOpenRefused && !hasMetadata(ctx)
+	return undecided(e.GRPC) || refused && c.policy == FailOpenRefused && !hasTrace(ctx)
 }
 
 // isAbandoned reports whether a call that was made at asked, and has failed, did so because of its caller, who canceled

@@ -58,13 +58,12 @@ func TestReleaseWithRefusedMetadata(t *testing.T) {
 	bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
 		l := acquire(t, newClient(t, limiter), client.AcquireRequest{Key: "k", RunID: "r"})
 		limiter.Before("Release", func(ctx context.Context, _ proto.Message) error {
-			if md, _ := metadata.FromIncomingContext(ctx); len(md.Get("authorization")) > 0 {
+			if md, _ := metadata.FromIncomingContext(ctx); len(md.Get("traceparent")) > 0 {
 				return status.Error(codes.Unauthenticated, "the caller is not known")
 			}
 			return nil
 		})
-		ctx := metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer sk_live_1")
-		if err := l.Release(ctx); err != nil || len(limiter.Held()) != 0 {
+		if err := l.Release(alone(t.Context())); err != nil || len(limiter.Held()) != 0 {
 			t.Errorf("Release: %v, held %v", err, limiter.Held())
 		}
 	})

@@ -179,8 +179,8 @@ func (c *Client) startLastCall(
 func (c *Client) repeatLastCall(ctx context.Context, try lastTry) (retried bool, e *Error) {
 	tryOnce := func(timeout time.Duration, retry bool) *Error {
 		e := try(ctx, timeout, retry)
-		if e != nil && (e.unsendable || e.GRPC == codes.Unauthenticated) && hasMetadata(ctx) {
-			// The slot must be freed even if the caller's metadata is rejected.
+		if e != nil && (e.unsendable || e.GRPC == codes.Unauthenticated) && hasTrace(ctx) {
+			// The slot must be freed even if a proxy rejects the caller's trace context.
 			ctx = metadata.NewOutgoingContext(ctx, nil)
 			e = try(ctx, timeout, retry)
 		}

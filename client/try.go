@@ -195,14 +195,11 @@ func (p *pendingCall) excludes(n *node) bool {
 }
 
 // send calls a method of one node, once, and blocks until it has answered or ctx has ended. The error's field sent
-// says whether the request may have reached the node. With an error the response must not be used. send adds the request id of
-// ctx to the call. It has no timeout of its own, and the caller calls n.noteAnswer.
+// says whether the request may have reached the node. With an error the response must not be used. Of the metadata of ctx,
+// the node gets only what contextForNode allows. send has no timeout of its own, and the caller
+// calls n.noteAnswer.
 func send[Req, Res any](ctx context.Context, n *node, method rpc[Req, Res], req Req) (Res, *Error) {
-	id := RequestID(ctx)
-	callCtx := ctx
-	if id != "" {
-		callCtx = metadata.AppendToOutgoingContext(ctx, requestIDKey, id)
-	}
+	callCtx, id := contextForNode(ctx)
 	var (
 		header metadata.MD
 		server peer.Peer // has an address as soon as there was a connection for the call
