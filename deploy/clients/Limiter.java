@@ -9,13 +9,21 @@ import java.io.IOException;
 import java.net.URI;
 import java.net.http.*;
 import java.time.Duration;
+import java.util.regex.Pattern;
 
 class Limiter {
     static final String[] NODES = {"http://127.0.0.1:7080"};    // list two or more nodes in production
     static final HttpClient HTTP = HttpClient.newBuilder().connectTimeout(Duration.ofMillis(100)).build();
+    // HttpClient rejects or changes other characters. A huge header can make a node close the
+    // connection, which would look like an outage.
+    static final Pattern SENDABLE = Pattern.compile("[\\t -~]{1,1024}");
 
-    /** Returns the HTTP status to send to your API's client. 200 means that the request is allowed. */
+    /**
+     * Returns the HTTP status to send to your API's client. 200 means that the request is allowed.
+     * Pass the request's Authorization header, or null if it has none.
+     */
     static int check(String authorization) throws InterruptedException {
+        if (authorization == null || !SENDABLE.matcher(authorization).matches()) return 401;
         var idempotencyKey = java.util.UUID.randomUUID().toString();    // never a value from your API's client
         for (String node : NODES) {
             var request = HttpRequest.newBuilder(URI.create(node + "/v1/idempotent-auth?deny_status=403&wait=200ms"))

@@ -73,6 +73,14 @@ def connect(target: str) -> grpc.UnaryUnaryMultiCallable:
     return channel.unary_unary(method, pb.CheckRequest.SerializeToString, pb.CheckResponse.FromString)
 
 
+def is_valid_key(key: str | None) -> bool:
+    """Reports whether the key has 1 to 256 bytes of UTF-8, as nodes require."""
+    try:
+        return key is not None and 1 <= len(key.encode()) <= 256
+    except UnicodeEncodeError:
+        return False
+
+
 class Limiter:
     def __init__(self, target: str, nodes: list[str], try_timeout: float = 0.1) -> None:
         """`target` covers all nodes, and `nodes` are the single nodes to try after a timeout.
@@ -85,8 +93,13 @@ class Limiter:
         self._budget = RetryBudget()
         self._try_timeout = try_timeout
 
-    def check(self, key: str) -> pb.Decision | None:
-        """Returns None in an outage, and raises grpc.RpcError if you must not fail open."""
+    def check(self, key: str | None) -> pb.Decision | None:
+        """Returns None in an outage, and raises grpc.RpcError if you must not fail open.
+
+        A missing or invalid key is denied like an unknown key, even in an outage. Respond with 401.
+        """
+        if not is_valid_key(key):
+            return pb.Decision(allowed=False, reason=pb.REASON_KEY_UNKNOWN)
         request = pb.CheckRequest(key=key, idempotency_key=secrets.token_urlsafe(12))
         self._budget.earn()
         for call in [self._any_node, *random.sample(self._nodes, min(2, len(self._nodes)))]:

@@ -95,3 +95,14 @@ def test_a_rejected_call_is_not_an_outage(proxy, limiter):
     with pytest.raises(grpc.RpcError):
         limiter.check(new_key())
     assert proxy.tries == 1
+
+
+@pytest.mark.parametrize("fault", [None, UNAVAILABLE])
+def test_a_missing_or_invalid_key_is_denied(proxy, limiter, fault):
+    proxy.faults = itertools.repeat(fault)
+    for key in [None, "", "k" * 257, "é" * 129, "\udcff"]:
+        assert limiter.check(key) == pb.Decision(reason=pb.REASON_KEY_UNKNOWN)
+
+
+def test_the_longest_key_is_checked(limiter):
+    assert limiter.check(new_key().ljust(256, "k")).allowed
