@@ -1,5 +1,6 @@
 // Starts the client's own thread and speaks to it.
 import { existsSync } from 'node:fs'
+import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers'
 import { Worker } from 'node:worker_threads'
@@ -104,7 +105,7 @@ export class Thread {
     if (!existsSync(file)) throw Object.assign(new Error(`${workerFile} is missing`), { code: 'MODULE_NOT_FOUND' })
     // Preloaded modules of the application, as for tracing, are not for this thread.
     const { NODE_OPTIONS: _, ...env } = process.env
-    const worker = new Worker(file, { workerData: this.data, execArgv: [], env, name: 'sluice' })
+    const worker = new Worker(file, { workerData: this.data, execArgv: plugAndPlayFlags(file), env, name: 'sluice' })
     worker.unref()
     worker.on('message', this.receive)
     let failure = closed
@@ -157,6 +158,19 @@ export class Thread {
     Atomics.wait(unsettled, 0, running, exitWaitMs + exitReportMs)
     const leases = Atomics.load(unsettled, 0)
     if (leases > 0) this.events.problem(unsettledMessage(leases, 'the process is ending'))
+  }
+}
+
+/**
+ * Returns the flags with which a thread can load this file under Yarn's Plug'n'Play, whose packages are in zip files.
+ * The thread loads only CommonJS, so it doesn't need Yarn's loader for ES modules.
+ */
+function plugAndPlayFlags(file: string): string[] {
+  if (!process.versions['pnp']) return []
+  try {
+    return ['--require', createRequire(file).resolve('pnpapi')]
+  } catch {
+    return [] // Yarn started the process, but didn't install this package
   }
 }
 
