@@ -35,6 +35,10 @@ RUNTIMES = [
 PYTHON_PACKAGES = ["django==5.2.*", "gevent==26.*", "gunicorn==27.*", "pyuwsgi==2.0.*"]
 PYTHON_PACKAGES += ["opentelemetry-sdk==1.*", "opentelemetry-instrumentation-grpc"]
 MORE_PYTHON_PACKAGES = ["celery[redis]==5.*", "fastapi==0.*", "uvicorn==0.*"]
+# The oldest grpcio that the client allows, or else an old one that has a wheel for this Python.
+OLD_GRPCIO = ["grpcio==1.64.*; python_version < '3.13'"]
+OLD_GRPCIO += ["grpcio==1.76.*; python_version >= '3.13' and python_version < '3.15'"]
+OLD_GRPCIO_FOLDER = "old-grpcio"
 NODE_PACKAGES = ["express@5"]
 MORE_NODE_PACKAGES = ["bullmq@6", "ioredis@5", "jest@30", "react@19", "react-dom@19"]
 
@@ -61,6 +65,7 @@ def install(runtime):
     if runtime.language == "python":
         packages = PYTHON_PACKAGES + (MORE_PYTHON_PACKAGES if runtime.version else [])
         run("python", "-m", "pip", "install", "-q", *tests.glob("python/*.whl"), *packages, *runtime.pins)
+        run("python", "-m", "pip", "install", "-q", "--no-deps", "--target", OLD_GRPCIO_FOLDER, *OLD_GRPCIO)
     else:
         packages = NODE_PACKAGES + (MORE_NODE_PACKAGES if runtime.version else [])
         run("npm", "install", "--silent", "--no-audit", *tests.glob("typescript/*.tgz"), *packages, *runtime.pins)

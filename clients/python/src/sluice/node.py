@@ -17,6 +17,7 @@ from .v1 import rate_limiter_pb2 as pb
 
 Metadata = Sequence[tuple[str, str]]
 
+_HEALTH_CHECK = "/grpc.health.v1.Health/Check"
 _PROBE_TIMEOUT = 1.0
 _READY = grpc.ChannelConnectivity.READY.value[0]
 
@@ -132,8 +133,14 @@ class Node:
     def check_health(self, on_end: Callable[[Any], None]) -> None:
         """Starts a health check, unless the channel is closed."""
         with suppress(ValueError):
-            check = self._bare.unary_unary("/grpc.health.v1.Health/Check")
+            check = self._bare.unary_unary(_HEALTH_CHECK)
             check.future(b"", timeout=_PROBE_TIMEOUT).add_done_callback(on_end)
+
+    def call_when_connected(self) -> Any:
+        """Starts a health check that waits for a connection, and returns it. None: the channel is closed."""
+        with suppress(ValueError):
+            return self._bare.unary_unary(_HEALTH_CHECK).future(b"", timeout=_PROBE_TIMEOUT, wait_for_ready=True)
+        return None
 
     def note_answer(self) -> None:
         self.answered_at = time.monotonic()
