@@ -75,6 +75,9 @@ func (t *RouteTable) Match(r *http.Request) (route *Route, plain bool) {
 	return route, plain
 }
 
+// overlooked are the spellings in which the gateway serves its own route for usage.
+const overlooked = pathmatch.Escapes | pathmatch.DoubledSlash | pathmatch.EndSlash
+
 // combine returns a route with the rules of all candidates, and false if there can't be one.
 func (t *RouteTable) combine(candidates []pathmatch.Candidate) (*Route, bool) {
 	if len(candidates) == 0 {
@@ -83,8 +86,8 @@ func (t *RouteTable) combine(candidates []pathmatch.Candidate) (*Route, bool) {
 	// The path is probably meant for a pattern that it respells, so that one gives the other settings.
 	likeliest := slices.MaxFunc(candidates, func(a, b pathmatch.Candidate) int { return cmp.Compare(a.Spelling, b.Spelling) })
 	route, ok := &t.routes[likeliest.ID()], true
-	if route.ShowUsage && len(candidates) == 1 && likeliest.Spelling&(pathmatch.Letters|pathmatch.Extension) == 0 {
-		return route, true // the gateway serves it, and overlooks slashes and escapes
+	if route.ShowUsage && len(candidates) == 1 && likeliest.Spelling&^overlooked == 0 {
+		return route, true
 	}
 	for _, c := range candidates {
 		if ok && c != likeliest {

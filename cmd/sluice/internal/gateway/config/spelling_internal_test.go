@@ -32,7 +32,7 @@ func TestRulesOfRespelledPaths(t *testing.T) {
 	}
 	for want, paths := range map[*Route][]string{
 		{}:                              {"/Admin/status", "/administrator", "/reportsx", "/admin.json/users", "/.json"},
-		{Tiers: pro}:                    {"/admin", "/Admin/users", "/ADMIN", "/admin.json", "/admin/Status", "/admin/status/"},
+		{Tiers: pro}:                    {"/admin", "/Admin/users", "/ADMIN", "//host/admin/users", "/admin.json", "/admin/Status", "/admin/status/"},
 		{Cost: 5}:                       {"/reports", "/REPORTS", "/reports/", "//reports//", "/%72eports", "/report%C5%BF", "/reports%20", "/reports.a.b"},
 		{Cost: 3}:                       {"/reports.pdf", "/Reports.PDF"},
 		{Cost: 2}:                       {"/a", "/a/", "/b/", "/reports/7"},
@@ -164,6 +164,9 @@ var methods = rapid.SampledFrom([]string{"GET", "HEAD", "POST"})
 // respell returns a path for segments that some upstream takes for the same endpoint. If literally is
 // true, it makes only changes that http.ServeMux doesn't undo.
 func respell(t *rapid.T, segments []string, literally bool) (path string) {
+	if !literally {
+		path = rapid.SampledFrom([]string{"", "", "", "//host", "//admin"}).Draw(t, "host")
+	}
 	for _, s := range segments {
 		spellings := []string{s, s, strings.ToUpper(s), strings.ToUpper(s[:1]) + s[1:], s + "%20"}
 		if !literally {
