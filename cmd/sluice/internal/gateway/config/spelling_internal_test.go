@@ -206,7 +206,7 @@ func TestListedSpellingsKeepTheirRoutes(t *testing.T) {
 		ids := strings.NewReplacer("{id0}", id, "{id1}", id, "{id2}", id, "{$}", "")
 		method := methods.Draw(t, "method")
 		for pattern := range a.routes {
-			path := ids.Replace(pattern[strings.Index(pattern, "/"):])
+			path := ids.Replace(strings.TrimLeftFunc(pattern, func(c rune) bool { return c != '/' }))
 			want := a.routeOf(method, path)
 			if want.Pattern != pattern {
 				continue
