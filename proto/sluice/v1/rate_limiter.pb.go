@@ -549,9 +549,18 @@ type Decision struct {
 	MaxBody *int64 `protobuf:"varint,19,opt,name=max_body,json=maxBody,proto3,oneof" json:"max_body,omitempty"`
 	// All meters of the key's tier. It is set only for `sluice gateway`, and only if the check reads
 	// usage (a cost of 0 with `explain`) and the tier has meters.
-	TierMeters    *MeterNames `protobuf:"bytes,20,opt,name=tier_meters,json=tierMeters,proto3,oneof" json:"tier_meters,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	TierMeters *MeterNames `protobuf:"bytes,20,opt,name=tier_meters,json=tierMeters,proto3,oneof" json:"tier_meters,omitempty"`
+	// A shorter wait than `retry_after_ms` that is worth trying, in milliseconds. If it is set, send
+	// it as `Retry-After`, and don't tell your client that a quota is used up.
+	//
+	// It is set if the long wait is due only to the estimates of open reservations (see
+	// `AcquireRequest.estimates`), because most of those units come back soon. It is a random 10 to 20
+	// seconds, or longer if another limit denies the request in any case. In `CheckAll` and
+	// `AcquireAll` it takes all keys into account, so use the decision of the key with the longest
+	// `retry_after_ms`.
+	EarlyRetryAfterMs *uint32 `protobuf:"varint,21,opt,name=early_retry_after_ms,json=earlyRetryAfterMs,proto3,oneof" json:"early_retry_after_ms,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Decision) Reset() {
@@ -724,6 +733,13 @@ func (x *Decision) GetTierMeters() *MeterNames {
 	return nil
 }
 
+func (x *Decision) GetEarlyRetryAfterMs() uint32 {
+	if x != nil && x.EarlyRetryAfterMs != nil {
+		return *x.EarlyRetryAfterMs
+	}
+	return 0
+}
+
 // A list of meters.
 type MeterNames struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -858,6 +874,7 @@ type MeterState struct {
 	Reason Reason `protobuf:"varint,6,opt,name=reason,proto3,enum=sluice.v1.Reason" json:"reason,omitempty"`
 	// With `REASON_RATE_LIMITED`, how many of the meter's units are reserved by leases that haven't
 	// reported their actual cost yet. These units may be refunded before `retry_after_ms` has passed.
+	// Only estimates count (see `AcquireRequest.estimates`).
 	Reserved uint32 `protobuf:"varint,7,opt,name=reserved,proto3" json:"reserved,omitempty"`
 	// The state of each of the meter's windows. The list is filled whenever `Decision.windows` is.
 	Windows []*WindowState `protobuf:"bytes,8,rep,name=windows,proto3" json:"windows,omitempty"`
@@ -1487,7 +1504,16 @@ type AcquireRequest struct {
 	//
 	// The node never lowers an amount to 0. A minimum above the amount in `meters` counts as that
 	// amount, and other names are ignored. A meter without a minimum is reserved in full.
-	MinMeters     map[string]uint32 `protobuf:"bytes,13,rep,name=min_meters,json=minMeters,proto3" json:"min_meters,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	MinMeters map[string]uint32 `protobuf:"bytes,13,rep,name=min_meters,json=minMeters,proto3" json:"min_meters,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// The amounts that are estimates, which you expect to lower in `Release`. Name meters, and
+	// `requests` for `request_cost`. Other names are ignored, and an empty list means that all amounts
+	// are fixed. This only affects `Decision.early_retry_after_ms` and `MeterState.reserved` in the
+	// denials of other requests. You can settle any amount.
+	//
+	// If the field is not set, all meters are estimates. With `without_slot`, `request_cost` is an
+	// estimate too, unless it is 1 and the request has `meters`. This default also applies after the
+	// key has moved to another node.
+	Estimates     *MeterNames `protobuf:"bytes,14,opt,name=estimates,proto3,oneof" json:"estimates,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1609,6 +1635,13 @@ func (x *AcquireRequest) GetSeekLostLease() bool {
 func (x *AcquireRequest) GetMinMeters() map[string]uint32 {
 	if x != nil {
 		return x.MinMeters
+	}
+	return nil
+}
+
+func (x *AcquireRequest) GetEstimates() *MeterNames {
+	if x != nil {
+		return x.Estimates
 	}
 	return nil
 }
@@ -2442,7 +2475,7 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01B\a\n" +
 	"\x05_cost\"@\n" +
 	"\rCheckResponse\x12/\n" +
-	"\bdecision\x18\x01 \x01(\v2\x13.sluice.v1.DecisionR\bdecision\"\x8f\b\n" +
+	"\bdecision\x18\x01 \x01(\v2\x13.sluice.v1.DecisionR\bdecision\"\xde\b\n" +
 	"\bDecision\x12\x18\n" +
 	"\aallowed\x18\x01 \x01(\bR\aallowed\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x1c\n" +
@@ -2467,7 +2500,8 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\tpartition\x18\x12 \x01(\rH\x04R\tpartition\x88\x01\x01\x12\x1e\n" +
 	"\bmax_body\x18\x13 \x01(\x03H\x05R\amaxBody\x88\x01\x01\x12;\n" +
 	"\vtier_meters\x18\x14 \x01(\v2\x15.sluice.v1.MeterNamesH\x06R\n" +
-	"tierMeters\x88\x01\x01\x1aP\n" +
+	"tierMeters\x88\x01\x01\x124\n" +
+	"\x14early_retry_after_ms\x18\x15 \x01(\rH\aR\x11earlyRetryAfterMs\x88\x01\x01\x1aP\n" +
 	"\vMetersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12+\n" +
 	"\x05value\x18\x02 \x01(\v2\x15.sluice.v1.MeterStateR\x05value:\x028\x01B\x11\n" +
@@ -2478,7 +2512,8 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\n" +
 	"_partitionB\v\n" +
 	"\t_max_bodyB\x0e\n" +
-	"\f_tier_meters\"\"\n" +
+	"\f_tier_metersB\x17\n" +
+	"\x15_early_retry_after_ms\"\"\n" +
 	"\n" +
 	"MeterNames\x12\x14\n" +
 	"\x05names\x18\x01 \x03(\tR\x05names\"\xf0\x01\n" +
@@ -2537,7 +2572,7 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\x10skip_lookup_wait\x18\x04 \x01(\bR\x0eskipLookupWait\"c\n" +
 	"\x13CheckStreamResponse\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x120\n" +
-	"\aresults\x18\x02 \x03(\v2\x16.sluice.v1.CheckResultR\aresults\"\xb6\x05\n" +
+	"\aresults\x18\x02 \x03(\v2\x16.sluice.v1.CheckResultR\aresults\"\xfe\x05\n" +
 	"\x0eAcquireRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\tR\x04tier\x12\x15\n" +
@@ -2553,7 +2588,8 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\x05quota\x18\v \x03(\v2$.sluice.v1.AcquireRequest.QuotaEntryR\x05quota\x12&\n" +
 	"\x0fseek_lost_lease\x18\f \x01(\bR\rseekLostLease\x12G\n" +
 	"\n" +
-	"min_meters\x18\r \x03(\v2(.sluice.v1.AcquireRequest.MinMetersEntryR\tminMeters\x1a9\n" +
+	"min_meters\x18\r \x03(\v2(.sluice.v1.AcquireRequest.MinMetersEntryR\tminMeters\x128\n" +
+	"\testimates\x18\x0e \x01(\v2\x15.sluice.v1.MeterNamesH\x01R\testimates\x88\x01\x01\x1a9\n" +
 	"\vMetersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a8\n" +
@@ -2564,7 +2600,9 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\x0eMinMetersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01B\x0f\n" +
-	"\r_request_cost\"\xdf\x04\n" +
+	"\r_request_costB\f\n" +
+	"\n" +
+	"_estimates\"\xdf\x04\n" +
 	"\x0fAcquireResponse\x12\x18\n" +
 	"\agranted\x18\x01 \x01(\bR\agranted\x12\x19\n" +
 	"\blease_id\x18\x02 \x01(\tR\aleaseId\x12\"\n" +
@@ -2740,42 +2778,43 @@ var file_sluice_v1_rate_limiter_proto_depIdxs = []int32{
 	32, // 23: sluice.v1.AcquireRequest.meters:type_name -> sluice.v1.AcquireRequest.MetersEntry
 	33, // 24: sluice.v1.AcquireRequest.quota:type_name -> sluice.v1.AcquireRequest.QuotaEntry
 	34, // 25: sluice.v1.AcquireRequest.min_meters:type_name -> sluice.v1.AcquireRequest.MinMetersEntry
-	2,  // 26: sluice.v1.AcquireResponse.reason:type_name -> sluice.v1.Reason
-	3,  // 27: sluice.v1.AcquireResponse.exactness:type_name -> sluice.v1.Exactness
-	6,  // 28: sluice.v1.AcquireResponse.decision:type_name -> sluice.v1.Decision
-	0,  // 29: sluice.v1.AcquireResponse.subject:type_name -> sluice.v1.Subject
-	8,  // 30: sluice.v1.AcquireResponse.would_deny:type_name -> sluice.v1.WouldDeny
-	19, // 31: sluice.v1.RenewRequest.leases:type_name -> sluice.v1.LeaseRenewal
-	21, // 32: sluice.v1.RenewResponse.results:type_name -> sluice.v1.LeaseRenewalResult
-	36, // 33: sluice.v1.LeaseRenewalResult.error:type_name -> google.rpc.Status
-	35, // 34: sluice.v1.ReleaseRequest.meters:type_name -> sluice.v1.ReleaseRequest.MetersEntry
-	4,  // 35: sluice.v1.CheckAllRequest.checks:type_name -> sluice.v1.CheckRequest
-	6,  // 36: sluice.v1.CheckAllResponse.decisions:type_name -> sluice.v1.Decision
-	16, // 37: sluice.v1.AcquireAllRequest.runs:type_name -> sluice.v1.AcquireRequest
-	17, // 38: sluice.v1.AcquireAllResponse.results:type_name -> sluice.v1.AcquireResponse
-	9,  // 39: sluice.v1.Decision.MetersEntry.value:type_name -> sluice.v1.MeterState
-	9,  // 40: sluice.v1.WouldDeny.MetersEntry.value:type_name -> sluice.v1.MeterState
-	4,  // 41: sluice.v1.RateLimiterService.Check:input_type -> sluice.v1.CheckRequest
-	11, // 42: sluice.v1.RateLimiterService.CheckBatch:input_type -> sluice.v1.CheckBatchRequest
-	14, // 43: sluice.v1.RateLimiterService.CheckStream:input_type -> sluice.v1.CheckStreamRequest
-	16, // 44: sluice.v1.RateLimiterService.Acquire:input_type -> sluice.v1.AcquireRequest
-	18, // 45: sluice.v1.RateLimiterService.Renew:input_type -> sluice.v1.RenewRequest
-	22, // 46: sluice.v1.RateLimiterService.Release:input_type -> sluice.v1.ReleaseRequest
-	24, // 47: sluice.v1.RateLimiterService.CheckAll:input_type -> sluice.v1.CheckAllRequest
-	26, // 48: sluice.v1.RateLimiterService.AcquireAll:input_type -> sluice.v1.AcquireAllRequest
-	5,  // 49: sluice.v1.RateLimiterService.Check:output_type -> sluice.v1.CheckResponse
-	12, // 50: sluice.v1.RateLimiterService.CheckBatch:output_type -> sluice.v1.CheckBatchResponse
-	15, // 51: sluice.v1.RateLimiterService.CheckStream:output_type -> sluice.v1.CheckStreamResponse
-	17, // 52: sluice.v1.RateLimiterService.Acquire:output_type -> sluice.v1.AcquireResponse
-	20, // 53: sluice.v1.RateLimiterService.Renew:output_type -> sluice.v1.RenewResponse
-	23, // 54: sluice.v1.RateLimiterService.Release:output_type -> sluice.v1.ReleaseResponse
-	25, // 55: sluice.v1.RateLimiterService.CheckAll:output_type -> sluice.v1.CheckAllResponse
-	27, // 56: sluice.v1.RateLimiterService.AcquireAll:output_type -> sluice.v1.AcquireAllResponse
-	49, // [49:57] is the sub-list for method output_type
-	41, // [41:49] is the sub-list for method input_type
-	41, // [41:41] is the sub-list for extension type_name
-	41, // [41:41] is the sub-list for extension extendee
-	0,  // [0:41] is the sub-list for field type_name
+	7,  // 26: sluice.v1.AcquireRequest.estimates:type_name -> sluice.v1.MeterNames
+	2,  // 27: sluice.v1.AcquireResponse.reason:type_name -> sluice.v1.Reason
+	3,  // 28: sluice.v1.AcquireResponse.exactness:type_name -> sluice.v1.Exactness
+	6,  // 29: sluice.v1.AcquireResponse.decision:type_name -> sluice.v1.Decision
+	0,  // 30: sluice.v1.AcquireResponse.subject:type_name -> sluice.v1.Subject
+	8,  // 31: sluice.v1.AcquireResponse.would_deny:type_name -> sluice.v1.WouldDeny
+	19, // 32: sluice.v1.RenewRequest.leases:type_name -> sluice.v1.LeaseRenewal
+	21, // 33: sluice.v1.RenewResponse.results:type_name -> sluice.v1.LeaseRenewalResult
+	36, // 34: sluice.v1.LeaseRenewalResult.error:type_name -> google.rpc.Status
+	35, // 35: sluice.v1.ReleaseRequest.meters:type_name -> sluice.v1.ReleaseRequest.MetersEntry
+	4,  // 36: sluice.v1.CheckAllRequest.checks:type_name -> sluice.v1.CheckRequest
+	6,  // 37: sluice.v1.CheckAllResponse.decisions:type_name -> sluice.v1.Decision
+	16, // 38: sluice.v1.AcquireAllRequest.runs:type_name -> sluice.v1.AcquireRequest
+	17, // 39: sluice.v1.AcquireAllResponse.results:type_name -> sluice.v1.AcquireResponse
+	9,  // 40: sluice.v1.Decision.MetersEntry.value:type_name -> sluice.v1.MeterState
+	9,  // 41: sluice.v1.WouldDeny.MetersEntry.value:type_name -> sluice.v1.MeterState
+	4,  // 42: sluice.v1.RateLimiterService.Check:input_type -> sluice.v1.CheckRequest
+	11, // 43: sluice.v1.RateLimiterService.CheckBatch:input_type -> sluice.v1.CheckBatchRequest
+	14, // 44: sluice.v1.RateLimiterService.CheckStream:input_type -> sluice.v1.CheckStreamRequest
+	16, // 45: sluice.v1.RateLimiterService.Acquire:input_type -> sluice.v1.AcquireRequest
+	18, // 46: sluice.v1.RateLimiterService.Renew:input_type -> sluice.v1.RenewRequest
+	22, // 47: sluice.v1.RateLimiterService.Release:input_type -> sluice.v1.ReleaseRequest
+	24, // 48: sluice.v1.RateLimiterService.CheckAll:input_type -> sluice.v1.CheckAllRequest
+	26, // 49: sluice.v1.RateLimiterService.AcquireAll:input_type -> sluice.v1.AcquireAllRequest
+	5,  // 50: sluice.v1.RateLimiterService.Check:output_type -> sluice.v1.CheckResponse
+	12, // 51: sluice.v1.RateLimiterService.CheckBatch:output_type -> sluice.v1.CheckBatchResponse
+	15, // 52: sluice.v1.RateLimiterService.CheckStream:output_type -> sluice.v1.CheckStreamResponse
+	17, // 53: sluice.v1.RateLimiterService.Acquire:output_type -> sluice.v1.AcquireResponse
+	20, // 54: sluice.v1.RateLimiterService.Renew:output_type -> sluice.v1.RenewResponse
+	23, // 55: sluice.v1.RateLimiterService.Release:output_type -> sluice.v1.ReleaseResponse
+	25, // 56: sluice.v1.RateLimiterService.CheckAll:output_type -> sluice.v1.CheckAllResponse
+	27, // 57: sluice.v1.RateLimiterService.AcquireAll:output_type -> sluice.v1.AcquireAllResponse
+	50, // [50:58] is the sub-list for method output_type
+	42, // [42:50] is the sub-list for method input_type
+	42, // [42:42] is the sub-list for extension type_name
+	42, // [42:42] is the sub-list for extension extendee
+	0,  // [0:42] is the sub-list for field type_name
 }
 
 func init() { file_sluice_v1_rate_limiter_proto_init() }

@@ -3088,7 +3088,9 @@ type Call struct {
 	// tries. Both halves are absent without an idempotency key.
 	CheckIdHi uint64 `protobuf:"fixed64,31,opt,name=check_id_hi,json=checkIdHi,proto3" json:"check_id_hi,omitempty"`
 	// Its last eight bytes.
-	CheckIdLo     uint64 `protobuf:"fixed64,32,opt,name=check_id_lo,json=checkIdLo,proto3" json:"check_id_lo,omitempty"`
+	CheckIdLo uint64 `protobuf:"fixed64,32,opt,name=check_id_lo,json=checkIdLo,proto3" json:"check_id_lo,omitempty"`
+	// Only of an Acquire: which of its amounts are estimates. Absent: the default applies.
+	Estimates     *Estimates `protobuf:"bytes,33,opt,name=estimates,proto3" json:"estimates,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3347,6 +3349,59 @@ func (x *Call) GetCheckIdLo() uint64 {
 	return 0
 }
 
+func (x *Call) GetEstimates() *Estimates {
+	if x != nil {
+		return x.Estimates
+	}
+	return nil
+}
+
+// Estimates lists the amounts of an acquisition that are estimates.
+type Estimates struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Names of the call's meters, and "requests" for its cost.
+	Names         []string `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Estimates) Reset() {
+	*x = Estimates{}
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Estimates) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Estimates) ProtoMessage() {}
+
+func (x *Estimates) ProtoReflect() protoreflect.Message {
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Estimates.ProtoReflect.Descriptor instead.
+func (*Estimates) Descriptor() ([]byte, []int) {
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *Estimates) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
 // Meter is a meter that a call names.
 type Meter struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3362,7 +3417,7 @@ type Meter struct {
 
 func (x *Meter) Reset() {
 	*x = Meter{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[35]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3374,7 +3429,7 @@ func (x *Meter) String() string {
 func (*Meter) ProtoMessage() {}
 
 func (x *Meter) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[35]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3387,7 +3442,7 @@ func (x *Meter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Meter.ProtoReflect.Descriptor instead.
 func (*Meter) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{35}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Meter) GetName() string {
@@ -3424,7 +3479,7 @@ type ForwardResponse struct {
 
 func (x *ForwardResponse) Reset() {
 	*x = ForwardResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[36]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3436,7 +3491,7 @@ func (x *ForwardResponse) String() string {
 func (*ForwardResponse) ProtoMessage() {}
 
 func (x *ForwardResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[36]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3449,7 +3504,7 @@ func (x *ForwardResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardResponse.ProtoReflect.Descriptor instead.
 func (*ForwardResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{36}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ForwardResponse) GetHello() *Hello {
@@ -3505,7 +3560,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[37]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3517,7 +3572,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[37]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3530,7 +3585,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{37}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Answer) GetId() uint64 {
@@ -3648,7 +3703,7 @@ type MeterAnswer struct {
 
 func (x *MeterAnswer) Reset() {
 	*x = MeterAnswer{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[38]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3660,7 +3715,7 @@ func (x *MeterAnswer) String() string {
 func (*MeterAnswer) ProtoMessage() {}
 
 func (x *MeterAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[38]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3673,7 +3728,7 @@ func (x *MeterAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MeterAnswer.ProtoReflect.Descriptor instead.
 func (*MeterAnswer) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{38}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *MeterAnswer) GetDecision() *Decision {
@@ -3726,14 +3781,16 @@ type Decision struct {
 	// If retry_after_ns is provisional: the wait if the pending leases are kept. Else 0.
 	FullRetryAfterNs uint64 `protobuf:"varint,9,opt,name=full_retry_after_ns,json=fullRetryAfterNs,proto3" json:"full_retry_after_ns,omitempty"`
 	// Whether the check counted nothing, because an earlier try was counted.
-	Repeat        bool `protobuf:"varint,10,opt,name=repeat,proto3" json:"repeat,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Repeat bool `protobuf:"varint,10,opt,name=repeat,proto3" json:"repeat,omitempty"`
+	// If estimates cause retry_after_ns: the wait if they all come back, at least 1 ms. Else 0.
+	EarlyRetryAfterNs uint64 `protobuf:"varint,11,opt,name=early_retry_after_ns,json=earlyRetryAfterNs,proto3" json:"early_retry_after_ns,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Decision) Reset() {
 	*x = Decision{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[39]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3745,7 +3802,7 @@ func (x *Decision) String() string {
 func (*Decision) ProtoMessage() {}
 
 func (x *Decision) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[39]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3758,7 +3815,7 @@ func (x *Decision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decision.ProtoReflect.Descriptor instead.
 func (*Decision) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{39}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Decision) GetAllowed() bool {
@@ -3831,6 +3888,13 @@ func (x *Decision) GetRepeat() bool {
 	return false
 }
 
+func (x *Decision) GetEarlyRetryAfterNs() uint64 {
+	if x != nil {
+		return x.EarlyRetryAfterNs
+	}
+	return 0
+}
+
 // WindowState is one window of a tier as it stands for a key.
 type WindowState struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3856,7 +3920,7 @@ type WindowState struct {
 
 func (x *WindowState) Reset() {
 	*x = WindowState{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[40]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3868,7 +3932,7 @@ func (x *WindowState) String() string {
 func (*WindowState) ProtoMessage() {}
 
 func (x *WindowState) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[40]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3881,7 +3945,7 @@ func (x *WindowState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WindowState.ProtoReflect.Descriptor instead.
 func (*WindowState) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{40}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *WindowState) GetLimit() uint32 {
@@ -3967,7 +4031,7 @@ type Grant struct {
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[41]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3979,7 +4043,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[41]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3992,7 +4056,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{41}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Grant) GetGranted() bool {
@@ -4067,7 +4131,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[42]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4079,7 +4143,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[42]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4092,7 +4156,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{42}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{43}
 }
 
 // StatusResponse says how a node is.
@@ -4170,7 +4234,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[43]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4182,7 +4246,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[43]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4195,7 +4259,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{43}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *StatusResponse) GetName() string {
@@ -4445,7 +4509,7 @@ type StoredCounts struct {
 
 func (x *StoredCounts) Reset() {
 	*x = StoredCounts{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[44]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4457,7 +4521,7 @@ func (x *StoredCounts) String() string {
 func (*StoredCounts) ProtoMessage() {}
 
 func (x *StoredCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[44]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4470,7 +4534,7 @@ func (x *StoredCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredCounts.ProtoReflect.Descriptor instead.
 func (*StoredCounts) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{44}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *StoredCounts) GetAsOfUnixMs() int64 {
@@ -4510,7 +4574,7 @@ type StatusMessage struct {
 
 func (x *StatusMessage) Reset() {
 	*x = StatusMessage{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[45]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4522,7 +4586,7 @@ func (x *StatusMessage) String() string {
 func (*StatusMessage) ProtoMessage() {}
 
 func (x *StatusMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[45]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4535,7 +4599,7 @@ func (x *StatusMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusMessage.ProtoReflect.Descriptor instead.
 func (*StatusMessage) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{45}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *StatusMessage) GetCode() string {
@@ -4580,7 +4644,7 @@ type XdsStatus struct {
 
 func (x *XdsStatus) Reset() {
 	*x = XdsStatus{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[46]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4592,7 +4656,7 @@ func (x *XdsStatus) String() string {
 func (*XdsStatus) ProtoMessage() {}
 
 func (x *XdsStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[46]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4605,7 +4669,7 @@ func (x *XdsStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use XdsStatus.ProtoReflect.Descriptor instead.
 func (*XdsStatus) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{46}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *XdsStatus) GetConnected() bool {
@@ -4661,7 +4725,7 @@ type EnvoyRulesRequest struct {
 
 func (x *EnvoyRulesRequest) Reset() {
 	*x = EnvoyRulesRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[47]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4673,7 +4737,7 @@ func (x *EnvoyRulesRequest) String() string {
 func (*EnvoyRulesRequest) ProtoMessage() {}
 
 func (x *EnvoyRulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[47]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4686,7 +4750,7 @@ func (x *EnvoyRulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnvoyRulesRequest.ProtoReflect.Descriptor instead.
 func (*EnvoyRulesRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{47}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *EnvoyRulesRequest) GetNodeId() string {
@@ -4707,7 +4771,7 @@ type EnvoyRulesResponse struct {
 
 func (x *EnvoyRulesResponse) Reset() {
 	*x = EnvoyRulesResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4719,7 +4783,7 @@ func (x *EnvoyRulesResponse) String() string {
 func (*EnvoyRulesResponse) ProtoMessage() {}
 
 func (x *EnvoyRulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4732,7 +4796,7 @@ func (x *EnvoyRulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnvoyRulesResponse.ProtoReflect.Descriptor instead.
 func (*EnvoyRulesResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{48}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *EnvoyRulesResponse) GetResponse() []byte {
@@ -4759,7 +4823,7 @@ type FormerMember struct {
 
 func (x *FormerMember) Reset() {
 	*x = FormerMember{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[49]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4771,7 +4835,7 @@ func (x *FormerMember) String() string {
 func (*FormerMember) ProtoMessage() {}
 
 func (x *FormerMember) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[49]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4784,7 +4848,7 @@ func (x *FormerMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerMember.ProtoReflect.Descriptor instead.
 func (*FormerMember) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{49}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *FormerMember) GetName() string {
@@ -4830,7 +4894,7 @@ type Key struct {
 
 func (x *Key) Reset() {
 	*x = Key{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[50]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4842,7 +4906,7 @@ func (x *Key) String() string {
 func (*Key) ProtoMessage() {}
 
 func (x *Key) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[50]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4855,7 +4919,7 @@ func (x *Key) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Key.ProtoReflect.Descriptor instead.
 func (*Key) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{50}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Key) GetPartition() uint32 {
@@ -4892,7 +4956,7 @@ type InspectRequest struct {
 
 func (x *InspectRequest) Reset() {
 	*x = InspectRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[51]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4904,7 +4968,7 @@ func (x *InspectRequest) String() string {
 func (*InspectRequest) ProtoMessage() {}
 
 func (x *InspectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[51]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4917,7 +4981,7 @@ func (x *InspectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectRequest.ProtoReflect.Descriptor instead.
 func (*InspectRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{51}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *InspectRequest) GetKey() *Key {
@@ -4967,7 +5031,7 @@ type InspectResponse struct {
 
 func (x *InspectResponse) Reset() {
 	*x = InspectResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[52]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4979,7 +5043,7 @@ func (x *InspectResponse) String() string {
 func (*InspectResponse) ProtoMessage() {}
 
 func (x *InspectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[52]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4992,7 +5056,7 @@ func (x *InspectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectResponse.ProtoReflect.Descriptor instead.
 func (*InspectResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{52}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *InspectResponse) GetNode() string {
@@ -5092,7 +5156,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[53]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5104,7 +5168,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[53]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5117,7 +5181,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{53}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Entry) GetAgeNs() int64 {
@@ -5169,7 +5233,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[54]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5181,7 +5245,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[54]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5194,7 +5258,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{54}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Lease) GetKey() *Key {
@@ -5301,7 +5365,7 @@ type LeasesRequest struct {
 
 func (x *LeasesRequest) Reset() {
 	*x = LeasesRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[55]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5313,7 +5377,7 @@ func (x *LeasesRequest) String() string {
 func (*LeasesRequest) ProtoMessage() {}
 
 func (x *LeasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[55]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5326,7 +5390,7 @@ func (x *LeasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeasesRequest.ProtoReflect.Descriptor instead.
 func (*LeasesRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{55}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *LeasesRequest) GetKey() *Key {
@@ -5356,7 +5420,7 @@ type LeasesResponse struct {
 
 func (x *LeasesResponse) Reset() {
 	*x = LeasesResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[56]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5368,7 +5432,7 @@ func (x *LeasesResponse) String() string {
 func (*LeasesResponse) ProtoMessage() {}
 
 func (x *LeasesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[56]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5381,7 +5445,7 @@ func (x *LeasesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeasesResponse.ProtoReflect.Descriptor instead.
 func (*LeasesResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{56}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *LeasesResponse) GetLeases() []*Lease {
@@ -5409,7 +5473,7 @@ type ResetRequest struct {
 
 func (x *ResetRequest) Reset() {
 	*x = ResetRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[57]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5421,7 +5485,7 @@ func (x *ResetRequest) String() string {
 func (*ResetRequest) ProtoMessage() {}
 
 func (x *ResetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[57]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5434,7 +5498,7 @@ func (x *ResetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRequest.ProtoReflect.Descriptor instead.
 func (*ResetRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{57}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ResetRequest) GetKey() *Key {
@@ -5455,7 +5519,7 @@ type ResetResponse struct {
 
 func (x *ResetResponse) Reset() {
 	*x = ResetResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[58]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5467,7 +5531,7 @@ func (x *ResetResponse) String() string {
 func (*ResetResponse) ProtoMessage() {}
 
 func (x *ResetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[58]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5480,7 +5544,7 @@ func (x *ResetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetResponse.ProtoReflect.Descriptor instead.
 func (*ResetResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{58}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ResetResponse) GetFound() bool {
@@ -5501,7 +5565,7 @@ type ForgetRequest struct {
 
 func (x *ForgetRequest) Reset() {
 	*x = ForgetRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[59]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5513,7 +5577,7 @@ func (x *ForgetRequest) String() string {
 func (*ForgetRequest) ProtoMessage() {}
 
 func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[59]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5526,7 +5590,7 @@ func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetRequest.ProtoReflect.Descriptor instead.
 func (*ForgetRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{59}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ForgetRequest) GetName() string {
@@ -5547,7 +5611,7 @@ type ForgetResponse struct {
 
 func (x *ForgetResponse) Reset() {
 	*x = ForgetResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[60]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5559,7 +5623,7 @@ func (x *ForgetResponse) String() string {
 func (*ForgetResponse) ProtoMessage() {}
 
 func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[60]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5572,7 +5636,7 @@ func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetResponse.ProtoReflect.Descriptor instead.
 func (*ForgetResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{60}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ForgetResponse) GetKnown() bool {
@@ -5608,7 +5672,7 @@ type FindRequest struct {
 
 func (x *FindRequest) Reset() {
 	*x = FindRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[61]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5620,7 +5684,7 @@ func (x *FindRequest) String() string {
 func (*FindRequest) ProtoMessage() {}
 
 func (x *FindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[61]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5633,7 +5697,7 @@ func (x *FindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindRequest.ProtoReflect.Descriptor instead.
 func (*FindRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{61}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *FindRequest) GetPrefix() string {
@@ -5689,7 +5753,7 @@ type FindResponse struct {
 
 func (x *FindResponse) Reset() {
 	*x = FindResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[62]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5701,7 +5765,7 @@ func (x *FindResponse) String() string {
 func (*FindResponse) ProtoMessage() {}
 
 func (x *FindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[62]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5714,7 +5778,7 @@ func (x *FindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindResponse.ProtoReflect.Descriptor instead.
 func (*FindResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{62}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *FindResponse) GetKeys() []*FoundKey {
@@ -5741,7 +5805,7 @@ type FoundKey struct {
 
 func (x *FoundKey) Reset() {
 	*x = FoundKey{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[63]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5753,7 +5817,7 @@ func (x *FoundKey) String() string {
 func (*FoundKey) ProtoMessage() {}
 
 func (x *FoundKey) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[63]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5766,7 +5830,7 @@ func (x *FoundKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundKey.ProtoReflect.Descriptor instead.
 func (*FoundKey) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{63}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *FoundKey) GetKey() *Key {
@@ -5809,7 +5873,7 @@ type CachedAnswer struct {
 
 func (x *CachedAnswer) Reset() {
 	*x = CachedAnswer{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[64]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5821,7 +5885,7 @@ func (x *CachedAnswer) String() string {
 func (*CachedAnswer) ProtoMessage() {}
 
 func (x *CachedAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[64]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5834,7 +5898,7 @@ func (x *CachedAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CachedAnswer.ProtoReflect.Descriptor instead.
 func (*CachedAnswer) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{64}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *CachedAnswer) GetKey() *Account {
@@ -5889,7 +5953,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[65]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5901,7 +5965,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[65]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5914,7 +5978,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{65}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Account) GetName() string {
@@ -5960,7 +6024,7 @@ type LimitedRequest struct {
 
 func (x *LimitedRequest) Reset() {
 	*x = LimitedRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[66]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5972,7 +6036,7 @@ func (x *LimitedRequest) String() string {
 func (*LimitedRequest) ProtoMessage() {}
 
 func (x *LimitedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[66]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5985,7 +6049,7 @@ func (x *LimitedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedRequest.ProtoReflect.Descriptor instead.
 func (*LimitedRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{66}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *LimitedRequest) GetMost() uint32 {
@@ -6030,7 +6094,7 @@ type LimitedResponse struct {
 
 func (x *LimitedResponse) Reset() {
 	*x = LimitedResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[67]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6042,7 +6106,7 @@ func (x *LimitedResponse) String() string {
 func (*LimitedResponse) ProtoMessage() {}
 
 func (x *LimitedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[67]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6055,7 +6119,7 @@ func (x *LimitedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedResponse.ProtoReflect.Descriptor instead.
 func (*LimitedResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{67}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *LimitedResponse) GetKeys() []*LimitedKey {
@@ -6131,7 +6195,7 @@ type LimitedKey struct {
 
 func (x *LimitedKey) Reset() {
 	*x = LimitedKey{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[68]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6143,7 +6207,7 @@ func (x *LimitedKey) String() string {
 func (*LimitedKey) ProtoMessage() {}
 
 func (x *LimitedKey) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[68]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6156,7 +6220,7 @@ func (x *LimitedKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedKey.ProtoReflect.Descriptor instead.
 func (*LimitedKey) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{68}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *LimitedKey) GetIdentityHi() uint64 {
@@ -6276,7 +6340,7 @@ type ProbeRequest struct {
 
 func (x *ProbeRequest) Reset() {
 	*x = ProbeRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[69]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6288,7 +6352,7 @@ func (x *ProbeRequest) String() string {
 func (*ProbeRequest) ProtoMessage() {}
 
 func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[69]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6301,7 +6365,7 @@ func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeRequest.ProtoReflect.Descriptor instead.
 func (*ProbeRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{69}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ProbeRequest) GetSentAt() int64 {
@@ -6420,7 +6484,7 @@ type ProbeResponse struct {
 
 func (x *ProbeResponse) Reset() {
 	*x = ProbeResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[70]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6432,7 +6496,7 @@ func (x *ProbeResponse) String() string {
 func (*ProbeResponse) ProtoMessage() {}
 
 func (x *ProbeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[70]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6445,7 +6509,7 @@ func (x *ProbeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeResponse.ProtoReflect.Descriptor instead.
 func (*ProbeResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{70}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ProbeResponse) GetSentAt() int64 {
@@ -6686,7 +6750,7 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x06run_hi\x18\x02 \x01(\x06R\x05runHi\x12\x15\n" +
 	"\x06run_lo\x18\x03 \x01(\x06R\x05runLo\x12\x17\n" +
 	"\ano_slot\x18\x04 \x01(\bR\x06noSlot\x12\x16\n" +
-	"\x06meters\x18\x05 \x03(\tR\x06meters\"\x81\a\n" +
+	"\x06meters\x18\x05 \x03(\tR\x06meters\"\xba\a\n" +
 	"\x04Call\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12(\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x14.sluice.peer.v1.KindR\x04kind\x12\x1c\n" +
@@ -6724,8 +6788,11 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x05quota\x18\x1d \x01(\tR\x05quota\x12\x1c\n" +
 	"\tuncounted\x18\x1e \x01(\bR\tuncounted\x12\x1e\n" +
 	"\vcheck_id_hi\x18\x1f \x01(\x06R\tcheckIdHi\x12\x1e\n" +
-	"\vcheck_id_lo\x18  \x01(\x06R\tcheckIdLoB\a\n" +
-	"\x05_cost\"\\\n" +
+	"\vcheck_id_lo\x18  \x01(\x06R\tcheckIdLo\x127\n" +
+	"\testimates\x18! \x01(\v2\x19.sluice.peer.v1.EstimatesR\testimatesB\a\n" +
+	"\x05_cost\"!\n" +
+	"\tEstimates\x12\x14\n" +
+	"\x05names\x18\x01 \x03(\tR\x05names\"\\\n" +
 	"\x05Meter\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04cost\x18\x02 \x01(\rR\x04cost\x12\x1e\n" +
@@ -6756,7 +6823,7 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\bdecision\x18\x01 \x01(\v2\x18.sluice.peer.v1.DecisionR\bdecision\x12\x1a\n" +
 	"\breserved\x18\x02 \x01(\rR\breserved\x125\n" +
 	"\awindows\x18\x04 \x03(\v2\x1b.sluice.peer.v1.WindowStateR\awindows\x12\x16\n" +
-	"\x06fitted\x18\x05 \x01(\rR\x06fitted\"\xb5\x02\n" +
+	"\x06fitted\x18\x05 \x01(\rR\x06fitted\"\xe6\x02\n" +
 	"\bDecision\x12\x18\n" +
 	"\aallowed\x18\x01 \x01(\bR\aallowed\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\rR\x06reason\x12\x1c\n" +
@@ -6769,7 +6836,8 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"reset_date\x18\b \x01(\rR\tresetDate\x12-\n" +
 	"\x13full_retry_after_ns\x18\t \x01(\x04R\x10fullRetryAfterNs\x12\x16\n" +
 	"\x06repeat\x18\n" +
-	" \x01(\bR\x06repeat\"\xe6\x01\n" +
+	" \x01(\bR\x06repeat\x12/\n" +
+	"\x14early_retry_after_ns\x18\v \x01(\x04R\x11earlyRetryAfterNs\"\xe6\x01\n" +
 	"\vWindowState\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\rR\x05limit\x12\x15\n" +
 	"\x06per_ns\x18\x02 \x01(\x04R\x05perNs\x12\x12\n" +
@@ -7046,7 +7114,7 @@ func file_sluice_peer_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_sluice_peer_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_sluice_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 72)
+var file_sluice_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 73)
 var file_sluice_peer_v1_peer_proto_goTypes = []any{
 	(Purpose)(0),               // 0: sluice.peer.v1.Purpose
 	(Kind)(0),                  // 1: sluice.peer.v1.Kind
@@ -7086,43 +7154,44 @@ var file_sluice_peer_v1_peer_proto_goTypes = []any{
 	(*ForwardRequest)(nil),     // 35: sluice.peer.v1.ForwardRequest
 	(*KeptLease)(nil),          // 36: sluice.peer.v1.KeptLease
 	(*Call)(nil),               // 37: sluice.peer.v1.Call
-	(*Meter)(nil),              // 38: sluice.peer.v1.Meter
-	(*ForwardResponse)(nil),    // 39: sluice.peer.v1.ForwardResponse
-	(*Answer)(nil),             // 40: sluice.peer.v1.Answer
-	(*MeterAnswer)(nil),        // 41: sluice.peer.v1.MeterAnswer
-	(*Decision)(nil),           // 42: sluice.peer.v1.Decision
-	(*WindowState)(nil),        // 43: sluice.peer.v1.WindowState
-	(*Grant)(nil),              // 44: sluice.peer.v1.Grant
-	(*StatusRequest)(nil),      // 45: sluice.peer.v1.StatusRequest
-	(*StatusResponse)(nil),     // 46: sluice.peer.v1.StatusResponse
-	(*StoredCounts)(nil),       // 47: sluice.peer.v1.StoredCounts
-	(*StatusMessage)(nil),      // 48: sluice.peer.v1.StatusMessage
-	(*XdsStatus)(nil),          // 49: sluice.peer.v1.XdsStatus
-	(*EnvoyRulesRequest)(nil),  // 50: sluice.peer.v1.EnvoyRulesRequest
-	(*EnvoyRulesResponse)(nil), // 51: sluice.peer.v1.EnvoyRulesResponse
-	(*FormerMember)(nil),       // 52: sluice.peer.v1.FormerMember
-	(*Key)(nil),                // 53: sluice.peer.v1.Key
-	(*InspectRequest)(nil),     // 54: sluice.peer.v1.InspectRequest
-	(*InspectResponse)(nil),    // 55: sluice.peer.v1.InspectResponse
-	(*Entry)(nil),              // 56: sluice.peer.v1.Entry
-	(*Lease)(nil),              // 57: sluice.peer.v1.Lease
-	(*LeasesRequest)(nil),      // 58: sluice.peer.v1.LeasesRequest
-	(*LeasesResponse)(nil),     // 59: sluice.peer.v1.LeasesResponse
-	(*ResetRequest)(nil),       // 60: sluice.peer.v1.ResetRequest
-	(*ResetResponse)(nil),      // 61: sluice.peer.v1.ResetResponse
-	(*ForgetRequest)(nil),      // 62: sluice.peer.v1.ForgetRequest
-	(*ForgetResponse)(nil),     // 63: sluice.peer.v1.ForgetResponse
-	(*FindRequest)(nil),        // 64: sluice.peer.v1.FindRequest
-	(*FindResponse)(nil),       // 65: sluice.peer.v1.FindResponse
-	(*FoundKey)(nil),           // 66: sluice.peer.v1.FoundKey
-	(*CachedAnswer)(nil),       // 67: sluice.peer.v1.CachedAnswer
-	(*Account)(nil),            // 68: sluice.peer.v1.Account
-	(*LimitedRequest)(nil),     // 69: sluice.peer.v1.LimitedRequest
-	(*LimitedResponse)(nil),    // 70: sluice.peer.v1.LimitedResponse
-	(*LimitedKey)(nil),         // 71: sluice.peer.v1.LimitedKey
-	(*ProbeRequest)(nil),       // 72: sluice.peer.v1.ProbeRequest
-	(*ProbeResponse)(nil),      // 73: sluice.peer.v1.ProbeResponse
-	nil,                        // 74: sluice.peer.v1.StoredCounts.ActiveUnixMsEntry
+	(*Estimates)(nil),          // 38: sluice.peer.v1.Estimates
+	(*Meter)(nil),              // 39: sluice.peer.v1.Meter
+	(*ForwardResponse)(nil),    // 40: sluice.peer.v1.ForwardResponse
+	(*Answer)(nil),             // 41: sluice.peer.v1.Answer
+	(*MeterAnswer)(nil),        // 42: sluice.peer.v1.MeterAnswer
+	(*Decision)(nil),           // 43: sluice.peer.v1.Decision
+	(*WindowState)(nil),        // 44: sluice.peer.v1.WindowState
+	(*Grant)(nil),              // 45: sluice.peer.v1.Grant
+	(*StatusRequest)(nil),      // 46: sluice.peer.v1.StatusRequest
+	(*StatusResponse)(nil),     // 47: sluice.peer.v1.StatusResponse
+	(*StoredCounts)(nil),       // 48: sluice.peer.v1.StoredCounts
+	(*StatusMessage)(nil),      // 49: sluice.peer.v1.StatusMessage
+	(*XdsStatus)(nil),          // 50: sluice.peer.v1.XdsStatus
+	(*EnvoyRulesRequest)(nil),  // 51: sluice.peer.v1.EnvoyRulesRequest
+	(*EnvoyRulesResponse)(nil), // 52: sluice.peer.v1.EnvoyRulesResponse
+	(*FormerMember)(nil),       // 53: sluice.peer.v1.FormerMember
+	(*Key)(nil),                // 54: sluice.peer.v1.Key
+	(*InspectRequest)(nil),     // 55: sluice.peer.v1.InspectRequest
+	(*InspectResponse)(nil),    // 56: sluice.peer.v1.InspectResponse
+	(*Entry)(nil),              // 57: sluice.peer.v1.Entry
+	(*Lease)(nil),              // 58: sluice.peer.v1.Lease
+	(*LeasesRequest)(nil),      // 59: sluice.peer.v1.LeasesRequest
+	(*LeasesResponse)(nil),     // 60: sluice.peer.v1.LeasesResponse
+	(*ResetRequest)(nil),       // 61: sluice.peer.v1.ResetRequest
+	(*ResetResponse)(nil),      // 62: sluice.peer.v1.ResetResponse
+	(*ForgetRequest)(nil),      // 63: sluice.peer.v1.ForgetRequest
+	(*ForgetResponse)(nil),     // 64: sluice.peer.v1.ForgetResponse
+	(*FindRequest)(nil),        // 65: sluice.peer.v1.FindRequest
+	(*FindResponse)(nil),       // 66: sluice.peer.v1.FindResponse
+	(*FoundKey)(nil),           // 67: sluice.peer.v1.FoundKey
+	(*CachedAnswer)(nil),       // 68: sluice.peer.v1.CachedAnswer
+	(*Account)(nil),            // 69: sluice.peer.v1.Account
+	(*LimitedRequest)(nil),     // 70: sluice.peer.v1.LimitedRequest
+	(*LimitedResponse)(nil),    // 71: sluice.peer.v1.LimitedResponse
+	(*LimitedKey)(nil),         // 72: sluice.peer.v1.LimitedKey
+	(*ProbeRequest)(nil),       // 73: sluice.peer.v1.ProbeRequest
+	(*ProbeResponse)(nil),      // 74: sluice.peer.v1.ProbeResponse
+	nil,                        // 75: sluice.peer.v1.StoredCounts.ActiveUnixMsEntry
 }
 var file_sluice_peer_v1_peer_proto_depIdxs = []int32{
 	3,   // 0: sluice.peer.v1.Greeting.hello:type_name -> sluice.peer.v1.Hello
@@ -7181,70 +7250,71 @@ var file_sluice_peer_v1_peer_proto_depIdxs = []int32{
 	3,   // 53: sluice.peer.v1.ForwardRequest.hello:type_name -> sluice.peer.v1.Hello
 	37,  // 54: sluice.peer.v1.ForwardRequest.calls:type_name -> sluice.peer.v1.Call
 	36,  // 55: sluice.peer.v1.ForwardRequest.kept:type_name -> sluice.peer.v1.KeptLease
-	53,  // 56: sluice.peer.v1.KeptLease.key:type_name -> sluice.peer.v1.Key
+	54,  // 56: sluice.peer.v1.KeptLease.key:type_name -> sluice.peer.v1.Key
 	1,   // 57: sluice.peer.v1.Call.kind:type_name -> sluice.peer.v1.Kind
-	38,  // 58: sluice.peer.v1.Call.meters:type_name -> sluice.peer.v1.Meter
-	3,   // 59: sluice.peer.v1.ForwardResponse.hello:type_name -> sluice.peer.v1.Hello
-	40,  // 60: sluice.peer.v1.ForwardResponse.answers:type_name -> sluice.peer.v1.Answer
-	2,   // 61: sluice.peer.v1.Answer.outcome:type_name -> sluice.peer.v1.Outcome
-	42,  // 62: sluice.peer.v1.Answer.decision:type_name -> sluice.peer.v1.Decision
-	43,  // 63: sluice.peer.v1.Answer.windows:type_name -> sluice.peer.v1.WindowState
-	44,  // 64: sluice.peer.v1.Answer.grant:type_name -> sluice.peer.v1.Grant
-	41,  // 65: sluice.peer.v1.Answer.meters:type_name -> sluice.peer.v1.MeterAnswer
-	42,  // 66: sluice.peer.v1.MeterAnswer.decision:type_name -> sluice.peer.v1.Decision
-	43,  // 67: sluice.peer.v1.MeterAnswer.windows:type_name -> sluice.peer.v1.WindowState
-	42,  // 68: sluice.peer.v1.Grant.decision:type_name -> sluice.peer.v1.Decision
-	52,  // 69: sluice.peer.v1.StatusResponse.former:type_name -> sluice.peer.v1.FormerMember
-	49,  // 70: sluice.peer.v1.StatusResponse.xds:type_name -> sluice.peer.v1.XdsStatus
-	48,  // 71: sluice.peer.v1.StatusResponse.problem_details:type_name -> sluice.peer.v1.StatusMessage
-	48,  // 72: sluice.peer.v1.StatusResponse.note_details:type_name -> sluice.peer.v1.StatusMessage
-	47,  // 73: sluice.peer.v1.StatusResponse.stored_counts:type_name -> sluice.peer.v1.StoredCounts
-	74,  // 74: sluice.peer.v1.StoredCounts.active_unix_ms:type_name -> sluice.peer.v1.StoredCounts.ActiveUnixMsEntry
-	53,  // 75: sluice.peer.v1.InspectRequest.key:type_name -> sluice.peer.v1.Key
-	56,  // 76: sluice.peer.v1.InspectResponse.history:type_name -> sluice.peer.v1.Entry
-	57,  // 77: sluice.peer.v1.InspectResponse.leases:type_name -> sluice.peer.v1.Lease
-	53,  // 78: sluice.peer.v1.Lease.key:type_name -> sluice.peer.v1.Key
-	53,  // 79: sluice.peer.v1.LeasesRequest.key:type_name -> sluice.peer.v1.Key
-	57,  // 80: sluice.peer.v1.LeasesResponse.leases:type_name -> sluice.peer.v1.Lease
-	53,  // 81: sluice.peer.v1.ResetRequest.key:type_name -> sluice.peer.v1.Key
-	53,  // 82: sluice.peer.v1.FindRequest.keys:type_name -> sluice.peer.v1.Key
-	53,  // 83: sluice.peer.v1.FindRequest.name:type_name -> sluice.peer.v1.Key
-	66,  // 84: sluice.peer.v1.FindResponse.keys:type_name -> sluice.peer.v1.FoundKey
-	53,  // 85: sluice.peer.v1.FoundKey.key:type_name -> sluice.peer.v1.Key
-	67,  // 86: sluice.peer.v1.FoundKey.answer:type_name -> sluice.peer.v1.CachedAnswer
-	68,  // 87: sluice.peer.v1.CachedAnswer.key:type_name -> sluice.peer.v1.Account
-	68,  // 88: sluice.peer.v1.CachedAnswer.organization:type_name -> sluice.peer.v1.Account
-	71,  // 89: sluice.peer.v1.LimitedResponse.keys:type_name -> sluice.peer.v1.LimitedKey
-	3,   // 90: sluice.peer.v1.ProbeRequest.hello:type_name -> sluice.peer.v1.Hello
-	5,   // 91: sluice.peer.v1.PeerService.Frames:input_type -> sluice.peer.v1.FramesRequest
-	7,   // 92: sluice.peer.v1.PeerService.Copies:input_type -> sluice.peer.v1.CopiesRequest
-	35,  // 93: sluice.peer.v1.PeerService.Forward:input_type -> sluice.peer.v1.ForwardRequest
-	45,  // 94: sluice.peer.v1.PeerService.Status:input_type -> sluice.peer.v1.StatusRequest
-	62,  // 95: sluice.peer.v1.PeerService.Forget:input_type -> sluice.peer.v1.ForgetRequest
-	54,  // 96: sluice.peer.v1.PeerService.Inspect:input_type -> sluice.peer.v1.InspectRequest
-	58,  // 97: sluice.peer.v1.PeerService.Leases:input_type -> sluice.peer.v1.LeasesRequest
-	64,  // 98: sluice.peer.v1.PeerService.Find:input_type -> sluice.peer.v1.FindRequest
-	60,  // 99: sluice.peer.v1.PeerService.Reset:input_type -> sluice.peer.v1.ResetRequest
-	69,  // 100: sluice.peer.v1.PeerService.Limited:input_type -> sluice.peer.v1.LimitedRequest
-	50,  // 101: sluice.peer.v1.PeerService.EnvoyRules:input_type -> sluice.peer.v1.EnvoyRulesRequest
-	72,  // 102: sluice.peer.v1.PeerProbeService.Probe:input_type -> sluice.peer.v1.ProbeRequest
-	6,   // 103: sluice.peer.v1.PeerService.Frames:output_type -> sluice.peer.v1.FramesResponse
-	8,   // 104: sluice.peer.v1.PeerService.Copies:output_type -> sluice.peer.v1.CopiesResponse
-	39,  // 105: sluice.peer.v1.PeerService.Forward:output_type -> sluice.peer.v1.ForwardResponse
-	46,  // 106: sluice.peer.v1.PeerService.Status:output_type -> sluice.peer.v1.StatusResponse
-	63,  // 107: sluice.peer.v1.PeerService.Forget:output_type -> sluice.peer.v1.ForgetResponse
-	55,  // 108: sluice.peer.v1.PeerService.Inspect:output_type -> sluice.peer.v1.InspectResponse
-	59,  // 109: sluice.peer.v1.PeerService.Leases:output_type -> sluice.peer.v1.LeasesResponse
-	65,  // 110: sluice.peer.v1.PeerService.Find:output_type -> sluice.peer.v1.FindResponse
-	61,  // 111: sluice.peer.v1.PeerService.Reset:output_type -> sluice.peer.v1.ResetResponse
-	70,  // 112: sluice.peer.v1.PeerService.Limited:output_type -> sluice.peer.v1.LimitedResponse
-	51,  // 113: sluice.peer.v1.PeerService.EnvoyRules:output_type -> sluice.peer.v1.EnvoyRulesResponse
-	73,  // 114: sluice.peer.v1.PeerProbeService.Probe:output_type -> sluice.peer.v1.ProbeResponse
-	103, // [103:115] is the sub-list for method output_type
-	91,  // [91:103] is the sub-list for method input_type
-	91,  // [91:91] is the sub-list for extension type_name
-	91,  // [91:91] is the sub-list for extension extendee
-	0,   // [0:91] is the sub-list for field type_name
+	39,  // 58: sluice.peer.v1.Call.meters:type_name -> sluice.peer.v1.Meter
+	38,  // 59: sluice.peer.v1.Call.estimates:type_name -> sluice.peer.v1.Estimates
+	3,   // 60: sluice.peer.v1.ForwardResponse.hello:type_name -> sluice.peer.v1.Hello
+	41,  // 61: sluice.peer.v1.ForwardResponse.answers:type_name -> sluice.peer.v1.Answer
+	2,   // 62: sluice.peer.v1.Answer.outcome:type_name -> sluice.peer.v1.Outcome
+	43,  // 63: sluice.peer.v1.Answer.decision:type_name -> sluice.peer.v1.Decision
+	44,  // 64: sluice.peer.v1.Answer.windows:type_name -> sluice.peer.v1.WindowState
+	45,  // 65: sluice.peer.v1.Answer.grant:type_name -> sluice.peer.v1.Grant
+	42,  // 66: sluice.peer.v1.Answer.meters:type_name -> sluice.peer.v1.MeterAnswer
+	43,  // 67: sluice.peer.v1.MeterAnswer.decision:type_name -> sluice.peer.v1.Decision
+	44,  // 68: sluice.peer.v1.MeterAnswer.windows:type_name -> sluice.peer.v1.WindowState
+	43,  // 69: sluice.peer.v1.Grant.decision:type_name -> sluice.peer.v1.Decision
+	53,  // 70: sluice.peer.v1.StatusResponse.former:type_name -> sluice.peer.v1.FormerMember
+	50,  // 71: sluice.peer.v1.StatusResponse.xds:type_name -> sluice.peer.v1.XdsStatus
+	49,  // 72: sluice.peer.v1.StatusResponse.problem_details:type_name -> sluice.peer.v1.StatusMessage
+	49,  // 73: sluice.peer.v1.StatusResponse.note_details:type_name -> sluice.peer.v1.StatusMessage
+	48,  // 74: sluice.peer.v1.StatusResponse.stored_counts:type_name -> sluice.peer.v1.StoredCounts
+	75,  // 75: sluice.peer.v1.StoredCounts.active_unix_ms:type_name -> sluice.peer.v1.StoredCounts.ActiveUnixMsEntry
+	54,  // 76: sluice.peer.v1.InspectRequest.key:type_name -> sluice.peer.v1.Key
+	57,  // 77: sluice.peer.v1.InspectResponse.history:type_name -> sluice.peer.v1.Entry
+	58,  // 78: sluice.peer.v1.InspectResponse.leases:type_name -> sluice.peer.v1.Lease
+	54,  // 79: sluice.peer.v1.Lease.key:type_name -> sluice.peer.v1.Key
+	54,  // 80: sluice.peer.v1.LeasesRequest.key:type_name -> sluice.peer.v1.Key
+	58,  // 81: sluice.peer.v1.LeasesResponse.leases:type_name -> sluice.peer.v1.Lease
+	54,  // 82: sluice.peer.v1.ResetRequest.key:type_name -> sluice.peer.v1.Key
+	54,  // 83: sluice.peer.v1.FindRequest.keys:type_name -> sluice.peer.v1.Key
+	54,  // 84: sluice.peer.v1.FindRequest.name:type_name -> sluice.peer.v1.Key
+	67,  // 85: sluice.peer.v1.FindResponse.keys:type_name -> sluice.peer.v1.FoundKey
+	54,  // 86: sluice.peer.v1.FoundKey.key:type_name -> sluice.peer.v1.Key
+	68,  // 87: sluice.peer.v1.FoundKey.answer:type_name -> sluice.peer.v1.CachedAnswer
+	69,  // 88: sluice.peer.v1.CachedAnswer.key:type_name -> sluice.peer.v1.Account
+	69,  // 89: sluice.peer.v1.CachedAnswer.organization:type_name -> sluice.peer.v1.Account
+	72,  // 90: sluice.peer.v1.LimitedResponse.keys:type_name -> sluice.peer.v1.LimitedKey
+	3,   // 91: sluice.peer.v1.ProbeRequest.hello:type_name -> sluice.peer.v1.Hello
+	5,   // 92: sluice.peer.v1.PeerService.Frames:input_type -> sluice.peer.v1.FramesRequest
+	7,   // 93: sluice.peer.v1.PeerService.Copies:input_type -> sluice.peer.v1.CopiesRequest
+	35,  // 94: sluice.peer.v1.PeerService.Forward:input_type -> sluice.peer.v1.ForwardRequest
+	46,  // 95: sluice.peer.v1.PeerService.Status:input_type -> sluice.peer.v1.StatusRequest
+	63,  // 96: sluice.peer.v1.PeerService.Forget:input_type -> sluice.peer.v1.ForgetRequest
+	55,  // 97: sluice.peer.v1.PeerService.Inspect:input_type -> sluice.peer.v1.InspectRequest
+	59,  // 98: sluice.peer.v1.PeerService.Leases:input_type -> sluice.peer.v1.LeasesRequest
+	65,  // 99: sluice.peer.v1.PeerService.Find:input_type -> sluice.peer.v1.FindRequest
+	61,  // 100: sluice.peer.v1.PeerService.Reset:input_type -> sluice.peer.v1.ResetRequest
+	70,  // 101: sluice.peer.v1.PeerService.Limited:input_type -> sluice.peer.v1.LimitedRequest
+	51,  // 102: sluice.peer.v1.PeerService.EnvoyRules:input_type -> sluice.peer.v1.EnvoyRulesRequest
+	73,  // 103: sluice.peer.v1.PeerProbeService.Probe:input_type -> sluice.peer.v1.ProbeRequest
+	6,   // 104: sluice.peer.v1.PeerService.Frames:output_type -> sluice.peer.v1.FramesResponse
+	8,   // 105: sluice.peer.v1.PeerService.Copies:output_type -> sluice.peer.v1.CopiesResponse
+	40,  // 106: sluice.peer.v1.PeerService.Forward:output_type -> sluice.peer.v1.ForwardResponse
+	47,  // 107: sluice.peer.v1.PeerService.Status:output_type -> sluice.peer.v1.StatusResponse
+	64,  // 108: sluice.peer.v1.PeerService.Forget:output_type -> sluice.peer.v1.ForgetResponse
+	56,  // 109: sluice.peer.v1.PeerService.Inspect:output_type -> sluice.peer.v1.InspectResponse
+	60,  // 110: sluice.peer.v1.PeerService.Leases:output_type -> sluice.peer.v1.LeasesResponse
+	66,  // 111: sluice.peer.v1.PeerService.Find:output_type -> sluice.peer.v1.FindResponse
+	62,  // 112: sluice.peer.v1.PeerService.Reset:output_type -> sluice.peer.v1.ResetResponse
+	71,  // 113: sluice.peer.v1.PeerService.Limited:output_type -> sluice.peer.v1.LimitedResponse
+	52,  // 114: sluice.peer.v1.PeerService.EnvoyRules:output_type -> sluice.peer.v1.EnvoyRulesResponse
+	74,  // 115: sluice.peer.v1.PeerProbeService.Probe:output_type -> sluice.peer.v1.ProbeResponse
+	104, // [104:116] is the sub-list for method output_type
+	92,  // [92:104] is the sub-list for method input_type
+	92,  // [92:92] is the sub-list for extension type_name
+	92,  // [92:92] is the sub-list for extension extendee
+	0,   // [0:92] is the sub-list for field type_name
 }
 
 func init() { file_sluice_peer_v1_peer_proto_init() }
@@ -7254,14 +7324,14 @@ func file_sluice_peer_v1_peer_proto_init() {
 	}
 	file_sluice_peer_v1_peer_proto_msgTypes[23].OneofWrappers = []any{}
 	file_sluice_peer_v1_peer_proto_msgTypes[34].OneofWrappers = []any{}
-	file_sluice_peer_v1_peer_proto_msgTypes[35].OneofWrappers = []any{}
+	file_sluice_peer_v1_peer_proto_msgTypes[36].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_sluice_peer_v1_peer_proto_rawDesc), len(file_sluice_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   72,
+			NumMessages:   73,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

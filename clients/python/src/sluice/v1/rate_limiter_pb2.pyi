@@ -100,7 +100,7 @@ class CheckResponse(_message.Message):
     def __init__(self, decision: _Optional[_Union[Decision, _Mapping]] = ...) -> None: ...
 
 class Decision(_message.Message):
-    __slots__ = ("allowed", "limit", "remaining", "reset_unix", "reset_after_ms", "retry_after_ms", "reason", "exactness", "windows", "meters", "denied_by", "calendar_reset", "subject", "full_retry_after_ms", "denied_calendar", "would_deny", "shadow", "partition", "max_body", "tier_meters")
+    __slots__ = ("allowed", "limit", "remaining", "reset_unix", "reset_after_ms", "retry_after_ms", "reason", "exactness", "windows", "meters", "denied_by", "calendar_reset", "subject", "full_retry_after_ms", "denied_calendar", "would_deny", "shadow", "partition", "max_body", "tier_meters", "early_retry_after_ms")
     class MetersEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -128,6 +128,7 @@ class Decision(_message.Message):
     PARTITION_FIELD_NUMBER: _ClassVar[int]
     MAX_BODY_FIELD_NUMBER: _ClassVar[int]
     TIER_METERS_FIELD_NUMBER: _ClassVar[int]
+    EARLY_RETRY_AFTER_MS_FIELD_NUMBER: _ClassVar[int]
     allowed: bool
     limit: int
     remaining: int
@@ -148,7 +149,8 @@ class Decision(_message.Message):
     partition: int
     max_body: int
     tier_meters: MeterNames
-    def __init__(self, allowed: bool = ..., limit: _Optional[int] = ..., remaining: _Optional[int] = ..., reset_unix: _Optional[int] = ..., reset_after_ms: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., reason: _Optional[_Union[Reason, str]] = ..., exactness: _Optional[_Union[Exactness, str]] = ..., windows: _Optional[_Iterable[_Union[WindowState, _Mapping]]] = ..., meters: _Optional[_Mapping[str, MeterState]] = ..., denied_by: _Optional[str] = ..., calendar_reset: bool = ..., subject: _Optional[_Union[Subject, str]] = ..., full_retry_after_ms: _Optional[int] = ..., denied_calendar: _Optional[_Union[Calendar, str]] = ..., would_deny: _Optional[_Union[WouldDeny, _Mapping]] = ..., shadow: bool = ..., partition: _Optional[int] = ..., max_body: _Optional[int] = ..., tier_meters: _Optional[_Union[MeterNames, _Mapping]] = ...) -> None: ...
+    early_retry_after_ms: int
+    def __init__(self, allowed: bool = ..., limit: _Optional[int] = ..., remaining: _Optional[int] = ..., reset_unix: _Optional[int] = ..., reset_after_ms: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., reason: _Optional[_Union[Reason, str]] = ..., exactness: _Optional[_Union[Exactness, str]] = ..., windows: _Optional[_Iterable[_Union[WindowState, _Mapping]]] = ..., meters: _Optional[_Mapping[str, MeterState]] = ..., denied_by: _Optional[str] = ..., calendar_reset: bool = ..., subject: _Optional[_Union[Subject, str]] = ..., full_retry_after_ms: _Optional[int] = ..., denied_calendar: _Optional[_Union[Calendar, str]] = ..., would_deny: _Optional[_Union[WouldDeny, _Mapping]] = ..., shadow: bool = ..., partition: _Optional[int] = ..., max_body: _Optional[int] = ..., tier_meters: _Optional[_Union[MeterNames, _Mapping]] = ..., early_retry_after_ms: _Optional[int] = ...) -> None: ...
 
 class MeterNames(_message.Message):
     __slots__ = ("names",)
@@ -264,7 +266,7 @@ class CheckStreamResponse(_message.Message):
     def __init__(self, sequence: _Optional[int] = ..., results: _Optional[_Iterable[_Union[CheckResult, _Mapping]]] = ...) -> None: ...
 
 class AcquireRequest(_message.Message):
-    __slots__ = ("key", "tier", "run_id", "task_id", "ttl_ms", "request_cost", "attempt", "without_slot", "meters", "organization", "quota", "seek_lost_lease", "min_meters")
+    __slots__ = ("key", "tier", "run_id", "task_id", "ttl_ms", "request_cost", "attempt", "without_slot", "meters", "organization", "quota", "seek_lost_lease", "min_meters", "estimates")
     class MetersEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -299,6 +301,7 @@ class AcquireRequest(_message.Message):
     QUOTA_FIELD_NUMBER: _ClassVar[int]
     SEEK_LOST_LEASE_FIELD_NUMBER: _ClassVar[int]
     MIN_METERS_FIELD_NUMBER: _ClassVar[int]
+    ESTIMATES_FIELD_NUMBER: _ClassVar[int]
     key: str
     tier: str
     run_id: str
@@ -312,7 +315,8 @@ class AcquireRequest(_message.Message):
     quota: _containers.ScalarMap[str, int]
     seek_lost_lease: bool
     min_meters: _containers.ScalarMap[str, int]
-    def __init__(self, key: _Optional[str] = ..., tier: _Optional[str] = ..., run_id: _Optional[str] = ..., task_id: _Optional[str] = ..., ttl_ms: _Optional[int] = ..., request_cost: _Optional[int] = ..., attempt: _Optional[int] = ..., without_slot: bool = ..., meters: _Optional[_Mapping[str, int]] = ..., organization: _Optional[str] = ..., quota: _Optional[_Mapping[str, int]] = ..., seek_lost_lease: bool = ..., min_meters: _Optional[_Mapping[str, int]] = ...) -> None: ...
+    estimates: MeterNames
+    def __init__(self, key: _Optional[str] = ..., tier: _Optional[str] = ..., run_id: _Optional[str] = ..., task_id: _Optional[str] = ..., ttl_ms: _Optional[int] = ..., request_cost: _Optional[int] = ..., attempt: _Optional[int] = ..., without_slot: bool = ..., meters: _Optional[_Mapping[str, int]] = ..., organization: _Optional[str] = ..., quota: _Optional[_Mapping[str, int]] = ..., seek_lost_lease: bool = ..., min_meters: _Optional[_Mapping[str, int]] = ..., estimates: _Optional[_Union[MeterNames, _Mapping]] = ...) -> None: ...
 
 class AcquireResponse(_message.Message):
     __slots__ = ("granted", "lease_id", "expires_in_ms", "in_use", "limit", "retry_after_ms", "reason", "exactness", "decision", "joined", "subject", "paired_lease_id", "would_deny", "partition")
