@@ -82,6 +82,7 @@ func (m *leaseModel) acquire(key int, a *Acquisition, now Instant) (g Grant, aga
 			g.Reason = d.Reason
 		}
 		o.report(a.Tier, now, &d)
+		d.EarlyRetryAfter = o.earlyRetry(a.Tier, int(*a.Cost), d, live, now)
 		g.Decision = d
 	}
 	g.Granted = again != nil || g.Reason == ReasonNone || a.Tier.Shadow()
@@ -128,6 +129,7 @@ func (m *leaseModel) acquireAll(keys []int, all []Acquisition, now Instant) (gra
 			l := &oracleLease{ref: LeaseRef{Key: a.Key, Run: a.Run, Nonce: a.Nonce, NoSlot: a.NoSlot}, tier: a.Tier.Name(), acquired: now, expiry: now.Add(a.TTL)}
 			if l.uncounted = wouldDeny && a.Tier.Shadow(); a.Cost != nil && *a.Cost > 0 && !l.uncounted {
 				l.units, l.quantum, l.kept = int(*a.Cost), quantumOf(a.Tier), o.retention
+				l.estimated = a.NoSlot
 				returnable := l.units
 				live, _ := m.live(keys[i], now)
 				for _, other := range live {

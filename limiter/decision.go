@@ -42,6 +42,10 @@ type Decision struct {
 	// FullRetryAfter is 0 unless RetryAfter was shortened to PendingWait. It is then the wait if the
 	// pending leases are kept.
 	FullRetryAfter time.Duration
+	// EarlyRetryAfter is 0 unless the request may pass before RetryAfter, because live leases may give
+	// back units that are estimates. It is then the longest wait of the windows that deny the request
+	// even without those units, or a millisecond if none does. See Acquisition.Estimates.
+	EarlyRetryAfter time.Duration
 }
 
 // IsProvisional reports whether only pending leases deny the request, whose units may still come back.

@@ -34,6 +34,7 @@ type Lease struct {
 	// another key's. Neither is stored or copied: see shadow.go.
 	uncounted bool
 	wouldDeny Reason
+	amount    amountKind    // of Taken.Units. It isn't stored or copied either: see estimate.go
 	details   *leaseDetails // nil for most leases
 }
 
@@ -64,7 +65,7 @@ func (l *Lease) isOfMeter() bool { return l.NoSlot && l.Tier == "" }
 // listed returns the lease as operators see it.
 func (l Lease) listed() Lease {
 	l.Tier, l.read, l.details = l.tierName(), false, nil
-	l.uncounted, l.wouldDeny = false, ReasonNone
+	l.uncounted, l.wouldDeny, l.amount = false, ReasonNone, unmarkedAmount
 	return l
 }
 

@@ -12,7 +12,7 @@ type leases struct {
 	byRun     map[RunHash]*lease // the same leases; nil while there are few
 	peak      int32              // the most entries that byRun has had, as a map never shrinks
 	uncounted int32              // how many have Lease.uncounted
-	byAge     *unitTree          // the sum of Lease.meterUnits, by the time of the acquisition
+	byAge     *unitTree          // the sum of Lease.estimatedUnits, by the time of the acquisition
 	units     uint64             // the sum of Lease.returnable
 }
 
@@ -87,8 +87,9 @@ func (s *leases) get(run RunHash) *lease {
 
 // add adds a lease, which expires at granted.Expiry, and returns it. Its run must have none here.
 func (s *leases) add(granted Lease) *lease {
+	granted.amount = granted.kind() // so that it stays the same until the lease is removed
 	l := newLease(granted)
-	s.byAge = s.byAge.add(granted.Acquired, int64(granted.meterUnits()))
+	s.byAge = s.byAge.add(granted.Acquired, int64(granted.estimatedUnits()))
 	s.units += uint64(granted.returnable())
 	if granted.uncounted {
 		s.uncounted++
@@ -109,7 +110,7 @@ func (s *leases) add(granted Lease) *lease {
 
 // remove removes l, which must be here. It leaves no tombstone.
 func (s *leases) remove(l *lease) {
-	s.byAge = s.byAge.add(l.granted.Acquired, -int64(l.granted.meterUnits()))
+	s.byAge = s.byAge.add(l.granted.Acquired, -int64(l.granted.estimatedUnits()))
 	s.units -= uint64(l.granted.returnable())
 	if l.granted.uncounted {
 		s.uncounted--
@@ -121,7 +122,7 @@ func (s *leases) remove(l *lease) {
 }
 
 // replaceGranted replaces l, which must be here, by a lease of the same run, perhaps with other names, and returns that. The
-// expiry stays, whatever granted.Expiry says, and Acquired, Taken and uncounted must be the same. l is not here afterwards. The caller records the change
+// expiry stays, whatever granted.Expiry says, and Acquired, Taken, uncounted and amount must be the same. l is not here afterwards. The caller records the change
 // for the copies.
 func (s *leases) replaceGranted(l *lease, granted Lease) *lease {
 	next := newLease(granted)

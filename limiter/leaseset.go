@@ -112,7 +112,7 @@ func (s *leaseSet) add(l Lease) *lease {
 func (s *leaseSet) replaceRun(l Lease) *lease {
 	if list, old := s.liveOf(l.Run); old != nil {
 		if old.granted.Nonce == l.Nonce && old.granted.returnable() > 0 {
-			l.Acquired, l.Taken = old.granted.Acquired, old.granted.Taken
+			l.Acquired, l.Taken, l.amount = old.granted.Acquired, old.granted.Taken, old.granted.amount
 		}
 		s.supersedeLease(list, old, l.Nonce)
 	}

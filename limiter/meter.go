@@ -1,6 +1,7 @@
 package limiter
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
@@ -37,7 +38,7 @@ type Meter struct {
 	// Decision is what this meter says by itself, also of a shadow tier. Its cost was counted only if the call as a whole was allowed. A meter
 	// that the tier lacks allows all, counts nothing, and has a Limit of 0.
 	Decision
-	Reserved   uint32        // with ReasonRateLimited: the units that leases may give back to the window with the longest wait
+	Reserved   uint32        // with ReasonRateLimited: the estimates that leases may give back to the window with the longest wait
 	HasMinCost bool          // see MinCost
 	Fitted     bool          // the table has applied MinCost, and Cost is the result
 	Windows    []WindowState // if the call asked for them, or a window or meter denied it
@@ -70,8 +71,10 @@ func (ms Meters) allow() bool {
 // prevails, else the one with the longest wait; each prevails over the lack of a slot. Exactness becomes the least sure of all.
 // Limit and Remaining stay.
 func (ms Meters) join(d *Decision) {
+	earliest := cmp.Or(d.EarlyRetryAfter, d.RetryAfter)
 	for i := range ms {
 		m := &ms[i]
+		earliest = max(earliest, cmp.Or(m.EarlyRetryAfter, m.RetryAfter))
 		d.Exactness, d.FullRetryAfter = max(d.Exactness, m.Exactness), max(d.FullRetryAfter, m.FullRetryAfter)
 		if !m.Allowed && (d.Allowed || d.Reason == ReasonConcurrencyLimited || d.RetryAfter > 0 && (m.RetryAfter == 0 || m.RetryAfter > d.RetryAfter)) {
 			if d.Allowed, d.Reason, d.RetryAfter = false, m.Reason, m.RetryAfter; m.RetryAfter > 0 {
@@ -82,6 +85,7 @@ func (ms Meters) join(d *Decision) {
 	if d.RetryAfter != PendingWait { // a limit denies the call whatever becomes of the pending leases
 		d.FullRetryAfter = 0
 	}
+	d.setEarlyRetry(earliest)
 }
 
 // Denier returns the meter whose denial is that of the whole call, which was decided as d: one that no wait helps, else the one
@@ -217,7 +221,7 @@ func allowMeters(meters []meterTally) {
 	}
 }
 
-// noteReserved completes a meter's denial with ReasonRateLimited. It sets Reserved to the units that leases may give back, and
+// noteReserved completes a meter's denial with ReasonRateLimited. It sets Reserved and EarlyRetryAfter, and
 // shortens the wait to PendingWait if only pending leases are in the way. It first forgets up to expireBatch expired leases.
 // Without leases it changes nothing. s.ev must have measured, and the partition must be locked.
 func (s *meterTally) noteReserved() {
@@ -230,6 +234,11 @@ func (s *meterTally) noteReserved() {
 	units := set.reservedSince(s.ev.windowStart(i), s.ev.now)
 	s.Reserved = uint32(min(units, uint64(s.ev.usage[i].used), MaxLimit))
 	set.shortenWait(&s.ev, s.Cost, &s.Decision)
+	needed := s.Cost
+	if s.Fitted { // once the other reservations have ended, the minimum is enough
+		needed = s.MinCost
+	}
+	s.partition.suggestEarlyRetry(&s.ev, s.Cost, needed, &s.Decision)
 }
 
 // conclude counts the meter's cost if counts is set, and completes its answer; with explain also its Windows.

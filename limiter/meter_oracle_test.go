@@ -47,6 +47,22 @@ type meteredLease struct {
 	took   map[string]*oracleLease // as meterWorld.lists
 }
 
+// markEstimates notes which amounts of l are estimates. Without names that follows from the number of
+// its meters.
+func (l *meteredLease) markEstimates(names *[]string, meters int) {
+	for meter, took := range l.took {
+		took.estimated = meter != "" || l.ref.NoSlot && (took.units > 1 || meters == 0)
+		if names != nil {
+			took.estimated = slices.Contains(*names, cmp.Or(meter, QuotaRequests))
+		}
+	}
+}
+
+// limitedMeters returns the meters that l has named and its tier has. A copy knows only those.
+func (l *meteredLease) limitedMeters() Meters {
+	return slices.DeleteFunc(slices.Clone(l.named), func(m Meter) bool { return l.tier.Meter(m.Name) == nil })
+}
+
 var (
 	meteredKey = Key{ID: Identity{1, 1}}
 	meterNames = []string{"images", "search", "tokens"}
@@ -58,7 +74,7 @@ func TestMetersEqualTheNaiveLists(t *testing.T) {
 	for _, scenario := range []meterScenario{
 		{name: "calls", checksReserved: true, covers: []string{
 			"allowed", "denied by a meter", "denied by the windows", "past full windows", "not limited", "granted",
-			"renewed", "expired", "less", "more", "not reserved", "kept", "taken over", "reserved outside the window",
+			"renewed", "expired", "less", "more", "not reserved", "kept", "taken over", "reserved outside the window", "early retry",
 		}},
 		{name: "policy changes", policyChanges: true, covers: []string{"reserved, and gone from the policy", "unknown tier"}},
 		{name: "full table", fullTable: true, covers: []string{"no room"}},
@@ -282,6 +298,9 @@ func (w *meterWorld) step() {
 	case op == 39:
 		w.holder = w.copy
 		w.copyHolder()
+		for _, l := range w.live {
+			l.markEstimates(nil, len(l.limitedMeters()))
+		}
 		w.counts["taken over"]++
 	case op > 41 && w.policyChanges:
 		w.changePolicy()
@@ -331,6 +350,7 @@ func (w *meterWorld) decide(tier *Tier, cost Cost, meters Meters) (all Decision,
 	parts := append(Meters{{Cost: cost}}, meters...)
 	each = make([]Decision, len(parts))
 	allowed, hopeless, longest := true, false, time.Duration(0)
+	var earliest time.Duration
 	for i, m := range parts {
 		if each[i].Allowed = true; limitsOf(tier, m.Name) == nil {
 			w.counts["not limited"]++
@@ -342,6 +362,8 @@ func (w *meterWorld) decide(tier *Tier, cost Cost, meters Meters) (all Decision,
 			w.counts["past full windows"]++
 		}
 		each[i].Permit = 0
+		each[i].EarlyRetryAfter = w.lists[m.Name].earlyRetry(limitsOf(tier, m.Name), int(m.Cost), each[i], w.leasesOf(m.Name), w.now)
+		earliest = max(earliest, cmp.Or(each[i].EarlyRetryAfter, each[i].RetryAfter))
 		allowed, hopeless, longest = allowed && each[i].Allowed, hopeless || each[i].Reason == ReasonCostExceedsLimit, max(longest, each[i].RetryAfter)
 	}
 	for i, m := range parts {
@@ -359,7 +381,20 @@ func (w *meterWorld) decide(tier *Tier, cost Cost, meters Meters) (all Decision,
 	case !allowed:
 		all.Reason, all.RetryAfter, all.Reset = ReasonRateLimited, longest, longest
 	}
+	all.EarlyRetryAfter = 0
+	if earliest < all.RetryAfter {
+		all.EarlyRetryAfter = earliest
+		w.counts["early retry"]++
+	}
 	return all, each[1:]
+}
+
+// leasesOf returns what each live lease has taken of a meter, which may be nil.
+func (w *meterWorld) leasesOf(meter string) (all []*oracleLease) {
+	for _, l := range w.live {
+		all = append(all, l.took[meter])
+	}
+	return all
 }
 
 func (w *meterWorld) compare(tier *Tier, got, want Decision, meters Meters, each []Decision, windows []WindowState) {
@@ -403,7 +438,7 @@ func (w *meterWorld) reserved(tier *Tier, m Meter) uint32 {
 	}
 	for _, l := range w.live {
 		switch took := l.took[m.Name]; {
-		case took == nil || took.reset:
+		case took == nil || took.reset || !took.estimated:
 		case took.acquired.Add(per) > w.now:
 			units += took.units
 		default:
@@ -434,6 +469,7 @@ func (w *meterWorld) acquire(tier *Tier) {
 	a := &Acquisition{
 		Key: meteredKey, Tier: tier, Run: RunHash{uint64(w.steps), 0}, RunID: fmt.Sprint(w.steps), TTL: MinTTL * time.Duration(1+w.r.IntN(10)),
 		Nonce: w.r.Uint64(), Cost: &cost, NoSlot: w.r.IntN(2) == 0, Meters: &meters, Windows: new([]WindowState),
+		Estimates: someEstimates(w.r, append([]string{QuotaRequests}, meterNames...)...),
 	}
 	want, each := w.decide(tier, cost, meters)
 	g, err := w.holder.Acquire(a, w.now)
@@ -449,6 +485,7 @@ func (w *meterWorld) acquire(tier *Tier) {
 			l.took[m.Name] = &oracleLease{acquired: w.now, units: int(m.Cost), quantum: quantumOf(of), kept: w.lists[m.Name].retention}
 		}
 	}
+	l.markEstimates(a.Estimates, len(meters))
 	w.live = append(w.live, l)
 	w.counts["granted"]++
 	if again, err := w.holder.Acquire(a, w.now); err != nil || again.Nonce != g.Nonce || !meters.allow() { // and the next steps find nothing more taken

@@ -22,6 +22,7 @@ func (s *meterTally) reserve(a *Acquisition) {
 	l := Lease{
 		Run: a.run(), Nonce: p.epoch.stamp(a.Nonce), Acquired: now, Expiry: now.Add(a.TTL), NoSlot: true, Pending: a.Pending,
 		Taken: set.taken(s.ev.tier, uint32(s.Cost), s.ev.h.retention), details: s.ev.reservationDetails(),
+		amount: a.meterKind(s.Name),
 	}
 	set.expireRun(l.Run, now, p.lostLeases())
 	set.replaceRun(l) // one may be left of an earlier lease of the run, whose tier had lost the meter

@@ -47,6 +47,7 @@ func (s *tally) reserveFor(check *PendingCheck, cost Cost, tier string) {
 	p.addLease(s.id, set, Lease{
 		Run: run, Tier: tier, Nonce: p.epoch.stamp(check.Nonce), Acquired: now, Expiry: now.Add(MinTTL), NoSlot: true, Pending: true,
 		Taken: set.taken(s.ev.tier, uint32(cost), s.ev.h.retention), details: s.ev.reservationDetails(),
+		amount: fixedAmount,
 	}, now)
 	if !check.Last {
 		set.notePending(run)

@@ -2,39 +2,35 @@ package limiter
 
 import "time"
 
-// This file computes Meter.Reserved. A meter may have 100,000 reservations and be denied at a high
-// rate, so the units are indexed by the time at which they were reserved.
+// This file sums the estimates in a window, for Meter.Reserved and Decision.EarlyRetryAfter. A key or
+// meter may have 100,000 reservations and be denied at a high rate, so the units are indexed by the
+// time at which they were reserved.
 
 // maxExpiredReservations limits how many expired reservations one call subtracts from Reserved. If
 // more expire at once, the rest is included until later calls or a sweep have removed them.
 const maxExpiredReservations = 1024
 
-// reservedSince returns the units that were reserved after the given instant and that live
-// reservations can still give back. s is the set of a meter.
+// reservedSince returns the estimated units that were reserved after the given instant and that live
+// leases can still give back.
 func (s *leaseSet) reservedSince(since, now Instant) uint64 {
 	since = max(since, s.resetAt)
-	list := s.reservations
-	if list == nil {
+	return s.live.reservedSince(since, now) + s.reservations.reservedSince(since, now)
+}
+
+func (s *leases) reservedSince(since, now Instant) uint64 {
+	if !s.hasEstimates() {
 		return 0
 	}
-	units, seen := list.byAge.unitsAfter(since), 0
-	for l := range list.liveAt(beforeAll) {
-		if seen++; seen > maxExpiredReservations || list.expiry(l) > now {
+	units, seen := s.byAge.unitsAfter(since), 0
+	for l := range s.liveAt(beforeAll) {
+		if seen++; seen > maxExpiredReservations || s.expiry(l) > now {
 			break
 		}
 		if l.granted.Acquired > since {
-			units -= uint64(l.granted.meterUnits())
+			units -= uint64(l.granted.estimatedUnits())
 		}
 	}
 	return units
-}
-
-// meterUnits returns the units that l can give back if it is a meter's reservation, and otherwise 0.
-func (l *Lease) meterUnits() uint32 {
-	if !l.isOfMeter() {
-		return 0
-	}
-	return l.returnable()
 }
 
 // slowestWindow returns the index of the window that makes a denied cost wait longest. Of several

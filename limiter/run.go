@@ -49,6 +49,10 @@ type Acquisition struct {
 	// Meters are reserved in the same step, and get their answers; nil: there are none. With meters there is a lease and a Decision whatever
 	// Cost is, and a Cost of nil is the same as 0.
 	Meters *Meters
+	// Estimates names the amounts that are estimates, which the settlement is likely to lower: meters, and
+	// "requests" for Cost. With nil, all meters are estimates. So is the Cost of a reservation, unless it
+	// is a single unit next to meters.
+	Estimates *[]string
 	// Windows gets the states of the tier's windows if these or a meter deny an acquisition with Meters. It may be nil.
 	Windows *[]WindowState
 }
@@ -136,11 +140,14 @@ func (p *partition) decideLocked(a *Acquisition, ev *evaluation, mayRetake bool)
 	if g.Decision = ev.decideAcquisition(a.Cost, g.Reason != ReasonNone); g.Decision.RetryAfter > PendingWait {
 		set.shortenWait(ev, *a.Cost, &g.Decision)
 	}
+	if a.Cost != nil {
+		p.suggestEarlyRetry(ev, *a.Cost, *a.Cost, &g.Decision)
+	}
 	a.Meters.list().join(&g.Decision)
 	switch {
 	case !a.NoSlot && g.Limit == 0 && a.Cost != nil: // no wait helps, so none must be reported
 		g.Decision.Allowed, g.Decision.Reason = false, ReasonConcurrencyLimited
-		g.Decision.RetryAfter, g.Decision.FullRetryAfter = 0, 0
+		g.Decision.RetryAfter, g.Decision.FullRetryAfter, g.Decision.EarlyRetryAfter = 0, 0, 0
 		ev.report(&g.Decision)
 	case g.Decision.Reason != ReasonNone:
 		g.Reason = g.Decision.Reason
@@ -174,6 +181,7 @@ func (t *Table) grant(p *partition, a *Acquisition, ev *evaluation, meters []met
 	}
 	set := p.sets.getOrCreate(ev.h.record)
 	l.Taken = set.taken(a.Tier, uint32(units), ev.h.retention)
+	l.amount = a.costKind(units)
 	p.addLease(a.Key.ID, set, l, ev.now) // before its units are counted, see settle.go
 	if a.Pending && !a.Last {
 		set.notePending(l.Run)

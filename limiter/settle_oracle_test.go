@@ -19,6 +19,8 @@ type oracleLease struct {
 	kept     time.Duration // for how long the history was kept at the acquisition
 	reset    bool          // its units were forgotten
 
+	estimated bool // its units are an estimate
+
 	tier      string // of leases of several keys, as the next two
 	released  bool
 	uncounted bool
@@ -93,7 +95,10 @@ func TestSettledCostsEqualTheNaiveList(t *testing.T) {
 		steps += w.steps
 	}
 	t.Logf("%d steps: %v", steps, counts)
-	for _, what := range []string{"reserved", "run", "less", "more", "expired", "again", "long after", "reset"} {
+	for _, what := range []string{
+		"reserved", "run", "less", "more", "expired", "again", "long after", "reset",
+		"early retry", "exact wait despite leases",
+	} {
 		if counts[what] < 300 {
 			t.Errorf("%s: only %d times", what, counts[what])
 		}
@@ -148,7 +153,7 @@ func (w *costWorld) step() {
 	}
 	switch op := r.IntN(10); {
 	case op < 3:
-		want := w.check(tier, cost, w.now)
+		want := w.expect(tier, cost)
 		if got := w.table.Check(w.key, tier, Cost(cost), w.now); got != want {
 			w.t.Fatalf("step %d, %s, cost %d at %d:\n got %+v\nwant %+v\nhits %+v", w.steps, tier.Name(), cost, w.now, got, want, w.hits)
 		}
@@ -185,6 +190,19 @@ func (w *costWorld) step() {
 	w.compare()
 }
 
+// expect has the naive list decide a request, and count it if it is allowed.
+func (w *costWorld) expect(tier *Tier, cost int) Decision {
+	d := w.check(tier, cost, w.now)
+	d.EarlyRetryAfter = w.earlyRetry(tier, cost, d, w.live, w.now)
+	switch {
+	case d.EarlyRetryAfter > 0:
+		w.counts["early retry"]++
+	case d.RetryAfter > 0 && len(w.live) > 0:
+		w.counts["exact wait despite leases"]++
+	}
+	return d
+}
+
 // note records the promise of what was counted.
 func (w *costWorld) note(of *oracleLease, quantum time.Duration, units int) {
 	w.exact = append(w.exact, exactHit{w.now, units, of})
@@ -197,21 +215,22 @@ func (w *costWorld) acquire(tier *Tier, units int) {
 	run := fmt.Sprint(w.steps)
 	a := &Acquisition{
 		Key: w.key, Tier: tier, Run: RunHash{uint64(w.steps), 0}, RunID: run, TTL: MinTTL + time.Duration(r.Int64N(int64(MaxTTL-MinTTL))),
-		Nonce: r.Uint64(), Cost: &cost, NoSlot: r.IntN(3) > 0,
+		Nonce: r.Uint64(), Cost: &cost, NoSlot: r.IntN(3) > 0, Estimates: someEstimates(r, QuotaRequests),
 	}
 	if r.IntN(3) == 0 {
 		a.TTL = MinTTL
 	}
-	slots := uint32(0)
+	slots, returnable := uint32(0), units
 	for _, l := range w.live {
+		returnable += l.units
 		if !l.ref.NoSlot {
 			slots++
 		}
 	}
-	if !a.NoSlot && slots >= tier.Concurrent() {
+	if !a.NoSlot && slots >= tier.Concurrent() || returnable > maxReturnable {
 		return
 	}
-	want := w.check(tier, units, w.now)
+	want := w.expect(tier, units)
 	g, err := w.table.Acquire(a, w.now)
 	if err != nil || g.Granted != want.Allowed || g.Decision != want {
 		w.t.Fatalf("step %d, %s, cost %d at %d: %v\n got %+v\nwant %+v\nhits %+v", w.steps, tier.Name(), units, w.now, err, g, want, w.hits)
@@ -221,7 +240,10 @@ func (w *costWorld) acquire(tier *Tier, units int) {
 	}
 	l := &oracleLease{
 		ref: LeaseRef{Key: w.key, Run: a.Run, Nonce: g.Nonce, NoSlot: a.NoSlot}, acquired: w.now, expiry: w.now.Add(a.TTL),
-		units: units, quantum: quantumOf(tier), kept: w.retention,
+		units: units, quantum: quantumOf(tier), kept: w.retention, estimated: a.NoSlot,
+	}
+	if a.Estimates != nil {
+		l.estimated = len(*a.Estimates) > 0
 	}
 	w.live = append(w.live, l)
 	w.note(l, l.quantum, units)
@@ -272,7 +294,7 @@ func (w *costWorld) settleLease(l *oracleLease) {
 func (w *costWorld) compare() {
 	w.t.Helper()
 	tier := w.tiers[w.r.IntN(len(w.tiers))]
-	want := w.check(tier, 0, w.now)
+	want := w.expect(tier, 0)
 	if got := w.table.Check(w.key, tier, 0, w.now); got != want {
 		w.t.Fatalf("step %d, %s at %d:\n got %+v\nwant %+v\nhits %+v", w.steps, tier.Name(), w.now, got, want, w.hits)
 	}

@@ -26,7 +26,8 @@ func (t *Tier) Shade(d *Decision) (denied Reason) {
 		return ReasonNone
 	}
 	denied = d.Reason
-	d.Allowed, d.Reason, d.RetryAfter, d.FullRetryAfter = true, ReasonNone, 0, 0
+	d.Allowed, d.Reason = true, ReasonNone
+	d.RetryAfter, d.FullRetryAfter, d.EarlyRetryAfter = 0, 0, 0
 	if denied != ReasonNone {
 		d.Remaining = 0
 	}

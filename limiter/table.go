@@ -105,6 +105,9 @@ func (t *Table) checkLocked(p *partition, id Identity, ev *evaluation, cost Cost
 		return false
 	}
 	p.conclude(id, ev, cost, d, d.Allowed)
+	if !d.Allowed {
+		p.suggestEarlyRetry(ev, cost, cost, d)
+	}
 	return d.Allowed && cost > 0
 }
 

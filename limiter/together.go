@@ -282,6 +282,7 @@ func (k *checkedKey) conclude(meters []meterTally, counts bool) {
 		k.reservePending(meters)
 	}
 	k.tally.conclude(k.Cost, d, counts)
+	k.partition.suggestEarlyRetry(&k.ev, k.Cost, k.Cost, d)
 	if explain {
 		k.answer.Windows = k.ev.windowStates(&k.partition.state, k.Cost, d.Allowed)
 	}
