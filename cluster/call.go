@@ -88,7 +88,7 @@ func acquisitionOf(c *peer.Call, tier *limiter.Tier) limiter.Acquisition {
 	a := limiter.Acquisition{
 		Key: c.Key, Tier: tier, Run: c.Run, RunID: c.RunID, TaskID: c.TaskID, RequestID: c.RequestID, TTL: c.TTL, Nonce: c.Nonce,
 		Cost: costOf(c), NoSlot: c.NoSlot, Peek: c.Peek, Pending: c.Pending, Last: c.Last, AnyTier: c.AnyTier,
-		Uncounted: c.Uncounted,
+		Uncounted: c.Uncounted, Estimates: c.Estimates,
 	}
 	if len(c.Meters) > 0 {
 		a.Meters, a.Windows = new(slices.Clone(c.Meters)), new([]limiter.WindowState)

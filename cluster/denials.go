@@ -154,6 +154,9 @@ func shorten(d *limiter.Decision, passed time.Duration) {
 		d.RetryAfter = max(d.RetryAfter-passed, time.Millisecond)
 		d.Reset = d.RetryAfter
 	}
+	if d.EarlyRetryAfter > 0 {
+		d.EarlyRetryAfter = max(d.EarlyRetryAfter-passed, time.Millisecond)
+	}
 }
 
 // repeatDenial answers a check with a denial that its holder gave lately and would repeat. It returns false if none is known, or

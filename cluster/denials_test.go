@@ -38,6 +38,18 @@ func TestDenialsEndEarlyAndWaitLong(t *testing.T) {
 	}
 }
 
+func TestCachedDenialKeepsItsEarlyRetry(t *testing.T) {
+	for early, want := range map[time.Duration]time.Duration{0: 0, time.Millisecond: time.Millisecond, time.Second: time.Second / 2} {
+		var d denials
+		c, a := &peer.Call{Kind: peer.Check, Tier: "t", Cost: 1}, deniedFor(time.Hour)
+		a.Decision.EarlyRetryAfter = early
+		d.note(c, a, 0, 0, true)
+		if got, ok := d.find(c, limiter.Instant(time.Second/2)); !ok || got.Decision.EarlyRetryAfter != want {
+			t.Errorf("%+v, %v, want an early retry after %v", got, ok, want)
+		}
+	}
+}
+
 func TestProvisionalDenialsAreNotCached(t *testing.T) {
 	var d denials
 	c, a := &peer.Call{Kind: peer.Check, Tier: "t", Cost: 1}, deniedFor(limiter.PendingWait)

@@ -118,6 +118,7 @@ func decisionToProto(d *limiter.Decision) *peerv1.Decision {
 		Allowed: d.Allowed, Reason: uint32(d.Reason), Exactness: uint32(d.Exactness), Limit: d.Limit, Remaining: d.Remaining,
 		ResetNs: nonNegativeNanos(d.Reset), RetryAfterNs: nonNegativeNanos(d.RetryAfter), ResetDate: uint32(d.ResetDate),
 		FullRetryAfterNs: nonNegativeNanos(d.FullRetryAfter), Repeat: d.Repeat,
+		EarlyRetryAfterNs: nonNegativeNanos(d.EarlyRetryAfter),
 	}
 }
 
@@ -130,6 +131,7 @@ func decisionOf(m *peerv1.Decision) limiter.Decision {
 		Allowed: m.Allowed, Reason: limiter.Reason(clampUint8(m.Reason)), Exactness: limiter.Exactness(clampUint8(m.Exactness)),
 		Limit: m.Limit, Remaining: m.Remaining, Reset: clampDuration(m.ResetNs), RetryAfter: clampDuration(m.RetryAfterNs),
 		ResetDate: dateOf(m.ResetDate), FullRetryAfter: clampDuration(m.FullRetryAfterNs), Repeat: m.Repeat,
+		EarlyRetryAfter: clampDuration(m.EarlyRetryAfterNs),
 	}
 }
 

@@ -2,9 +2,11 @@ package peer
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/contract"
 )
 
 // A Kind says what a Call asks for.
@@ -71,6 +73,9 @@ type Call struct {
 	Uncounted bool   // Acquire: see limiter.Acquisition
 	Group     uint64 // Acquire: a node decides calls of one number together as far as it can; 0: the call is alone
 
+	// Estimates is as in limiter.Acquisition. It has only "requests" and names of Meters, each once.
+	Estimates *[]string
+
 	Ref limiter.LeaseRef // Renew, Release
 
 	// Flow is a comparable value that identifies the client of a batch, so that its calls don't hold
@@ -92,6 +97,21 @@ func (c *Call) TierQuota() limiter.Quota {
 		return c.Quota
 	}
 	return c.Of.Quota()
+}
+
+// SetEstimates sets c.Estimates to those of names that stand for the cost or for one of meters. The
+// result doesn't refer to names.
+func (c *Call) SetEstimates(names []string, meters limiter.Meters) {
+	var known []string
+	if slices.Contains(names, contract.Requests) {
+		known = append(known, contract.Requests)
+	}
+	for i := range meters {
+		if slices.Contains(names, meters[i].Name) {
+			known = append(known, meters[i].Name)
+		}
+	}
+	c.Estimates = &known
 }
 
 // A Trace names the span of a trace that a call belongs to, as in W3C's traceparent: 16 bytes for the trace's

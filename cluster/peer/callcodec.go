@@ -56,14 +56,17 @@ func appendCall(b []byte, id uint64, c *Call, remaining time.Duration) []byte {
 		m.Pending, m.Group, m.Peek, m.Last, m.AnyTier = c.Pending, c.Group, c.Peek, c.Last, c.AnyTier
 		m.Uncounted = c.Uncounted
 	}
+	if c.Estimates != nil {
+		m.Estimates = &peerv1.Estimates{Names: *c.Estimates}
+	}
 	request := peerv1.ForwardRequest{Calls: []*peerv1.Call{&m}}
 	return appendMessage(b, request.SizeVT(), request.MarshalToSizedBufferVT)
 }
 
 // maxCallSize returns an upper bound of the encoded size of c, in bytes.
 func maxCallSize(c *Call) int {
-	return 208 + len(c.Tier) + len(c.TierQuota().String()) + len(c.RunID) + len(c.TaskID) + len(c.RequestID) +
-		len(c.Meters)*(22+contract.MaxMeterName)
+	return 224 + len(c.Tier) + len(c.TierQuota().String()) + len(c.RunID) + len(c.TaskID) + len(c.RequestID) +
+		len(c.Meters)*(24+2*contract.MaxMeterName)
 }
 
 // maxForwardMessage is how many bytes of calls or answers a node reads in one message. Nodes send about half as many at most.
@@ -175,6 +178,9 @@ func (c *receivedCall) set(m *peerv1.Call, likelyTier string) error {
 		c.Meters = append(c.Meters, limiter.Meter{
 			Name: strings.Clone(meter.Name), Cost: cost, MinCost: min(limiter.Cost(meter.GetMinCost()), cost), HasMinCost: meter.MinCost != nil,
 		})
+	}
+	if m.Estimates != nil {
+		c.SetEstimates(m.Estimates.Names, c.Meters)
 	}
 	return nil
 }

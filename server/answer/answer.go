@@ -50,11 +50,11 @@ func (w Headers) Append(to []Header, r *decide.Result) []Header {
 			last[0].Name, last[1].Name, last[2].Name = contract.MeterHeaders(m.Name)
 		}
 	}
+	wait := r.SuggestedWait()
 	if w.Fields && r.Lease == nil {
-		to = appendFields(to, r.Windows, r.RetryAfter)
+		to = appendFields(to, r.Windows, wait)
 	}
-	_, _, wait := r.Verdict()
-	return appendWait(to, max(wait, r.RetryAfter))
+	return appendWait(to, wait)
 }
 
 // AppendDefaults appends X-RateLimit-* for an answer without a decision: those of an unused key in the default tier, if there is one.

@@ -33,7 +33,7 @@ func Decision(r *decide.Result) *sluicev1.Decision {
 		RetryAfterMs: wait(r.RetryAfter), Reason: sluicev1.Reason(r.Reason), Exactness: sluicev1.Exactness(r.Exactness),
 		Windows: windows(r.Windows), DeniedBy: r.DeniedBy(), CalendarReset: r.ResetDate != 0,
 		Subject: sluicev1.Subject(r.Subject), FullRetryAfterMs: wait(r.FullRetryAfter), DeniedCalendar: r.DeniedCalendar,
-		WouldDeny: WouldDeny(r), Partition: route(r),
+		WouldDeny: WouldDeny(r), Partition: route(r), EarlyRetryAfterMs: wait(r.EarlyRetryAfter),
 	}
 	if len(r.TierMeters) > 0 {
 		d.TierMeters = &sluicev1.MeterNames{Names: r.TierMeters}
@@ -168,9 +168,17 @@ func RunItem(req *sluicev1.AcquireRequest) decide.Item {
 		Run: &decide.Run{
 			ID: req.GetRunId(), TaskID: req.GetTaskId(), TTL: duration(req.GetTtlMs()),
 			Attempt: req.GetAttempt(), MayOverlap: req.GetAttempt() != 0, WithoutSlot: req.GetWithoutSlot(),
-			SeeksLostLease: req.GetSeekLostLease(),
+			SeeksLostLease: req.GetSeekLostLease(), Estimates: estimates(req),
 		},
 	}
+}
+
+// estimates returns the names of an acquisition's estimates, or nil if it leaves them to the default.
+func estimates(req *sluicev1.AcquireRequest) *[]string {
+	if list := req.GetEstimates(); list != nil {
+		return &list.Names
+	}
+	return nil
 }
 
 // runMeters returns the meters of an acquisition, with their minimums.

@@ -278,6 +278,7 @@ func (c *Call) record(it *resolved, item *Item, r *Result, by decidedBy) {
 	passes, why, _ := r.Verdict()
 	if !passes {
 		r.Subject, r.DeniedCalendar = it.subject, it.deniedCalendar(r)
+		r.delayEarlyRetry(settlingTime())
 	}
 	if by.overruled || c.followUp {
 		return

@@ -62,6 +62,8 @@ type Run struct {
 	Attempt     uint64 // the same in each retry; 0: the call is no retry, and gets none
 	WithoutSlot bool   // a reservation
 
+	// Estimates names the amounts that are estimates, as in limiter.Acquisition. nil: the default applies.
+	Estimates *[]string
 	// MayOverlap says that the caller may have several tries with this Attempt in flight.
 	MayOverlap bool
 	// SeeksLostLease says that the caller only wants to find a lease whose response was lost, and release it.
@@ -147,7 +149,7 @@ func (r *Result) Cause() contract.Cause {
 	cause := contract.Cause{
 		Reason: sluicev1.Reason(why).String(), Subject: r.Subject, DeniedBy: r.DeniedBy(), Run: r.Lease != nil, RetryAfter: wait,
 	}
-	if r.ResetDate == 0 || wait != r.RetryAfter {
+	if r.ResetDate == 0 || wait != r.RetryAfter || r.EarlyRetryAfter > 0 {
 		return cause
 	}
 	cause.Quota = contract.Quota{Renewal: r.ResetDate.Time(), Remaining: r.Remaining}

@@ -49,6 +49,9 @@ func (r *resolver) resolveRun(it *resolved, item *Item) (err error) {
 	if run.Attempt == 0 {
 		it.lease.Nonce = rand.Uint64()
 	}
+	if run.Estimates != nil {
+		it.lease.SetEstimates(*run.Estimates, it.meters)
+	}
 	it.seeksLostLease = run.SeeksLostLease
 	return nil
 }
@@ -82,13 +85,19 @@ func (c *Call) leaseResult(it *resolved, a *peer.Answer) Result {
 			Settled: costSettled(a) && (asked.HasCost || len(a.Meters) == 0), MetersSettled: a.Settled && len(a.Meters) > 0,
 		}}
 	}
-	l := &Lease{Granted: g.Granted, Reason: g.Reason, Exactness: g.Exactness, InUse: g.InUse, Limit: g.Limit, RetryAfter: retryAfter(asked, g)}
+	forSlot := slotWait(asked, g)
+	l := &Lease{
+		Granted: g.Granted, Reason: g.Reason, Exactness: g.Exactness, InUse: g.InUse, Limit: g.Limit,
+		RetryAfter: max(g.Decision.RetryAfter, forSlot),
+	}
 	if g.Granted {
 		sealer := c.service.Sealer
 		l.ID = sealer.Seal(limiter.LeaseRef{Key: it.key, Tier: sealer.Tier(it.tier.Name()), Run: asked.Run, Nonce: g.Nonce, NoSlot: asked.NoSlot})
 		l.ExpiresIn, l.Joined = g.ExpiresIn, !limiter.SameAttempt(g.Nonce, asked.Nonce)
 	}
-	return Result{Decision: g.Decision, Windows: a.Windows, Meters: a.Meters, Lease: l}
+	r := Result{Decision: g.Decision, Windows: a.Windows, Meters: a.Meters, Lease: l}
+	r.delayEarlyRetry(forSlot)
+	return r
 }
 
 // costSettled reports whether the cost of a release counts. a.Settled covers the cost and all meters.
@@ -97,19 +106,18 @@ func costSettled(a *peer.Answer) bool {
 	return a.Settled || slices.ContainsFunc(a.Meters, func(m limiter.Meter) bool { return m.Exactness == limiter.Degraded })
 }
 
-// retryAfter returns how long the run that asked should wait after the answer g. That is the wait of its windows or, if all slots
-// are taken and this is longer, a guess at when one is free. The guess is mostly random, so that not all come back at once. 0:
-// the run is granted, or no wait is known to help.
-func retryAfter(asked *peer.Call, g *limiter.Grant) time.Duration {
-	wait := g.Decision.RetryAfter
-	slotsTaken := !g.Granted && g.Reason == limiter.ReasonConcurrencyLimited || wait > 0 && g.InUse >= g.Limit && !asked.NoSlot
+// slotWait returns a guess at when a slot is free, if g denies the run that asked and all slots are
+// taken. Otherwise it returns 0. The guess is mostly random, so that not all runs come back at once.
+func slotWait(asked *peer.Call, g *limiter.Grant) time.Duration {
+	slotsTaken := !g.Granted && g.Reason == limiter.ReasonConcurrencyLimited ||
+		g.Decision.RetryAfter > 0 && g.InUse >= g.Limit && !asked.NoSlot
 	if !slotsTaken || g.Limit == 0 { // a tier without runs never has a free slot
-		return wait
+		return 0
 	}
 	if g.FreesIn > 0 && g.FreesIn <= limiter.PendingWait { // mostly the slot is held by a call over several keys that is not decided yet
-		return max(wait, g.FreesIn)
+		return g.FreesIn
 	}
-	return max(wait, asked.Of.RunRetryAfter(g.FreesIn, rand.Float64()))
+	return asked.Of.RunRetryAfter(g.FreesIn, rand.Float64())
 }
 
 // A Renewal asks that a lease lives for TTL from now on.

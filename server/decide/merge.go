@@ -153,6 +153,7 @@ func (c *Call) EachOfRequest(items []Item, results []Result) (err error) {
 	}
 	if err == nil {
 		c.recordOfOneRequest(results)
+		alignEarlyRetries(results)
 	}
 	return err
 }

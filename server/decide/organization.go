@@ -53,6 +53,7 @@ func (c *Call) decideWithOrganization(item Item) (Result, error) {
 		return Result{}, err
 	}
 	pairLeases(c.service.Sealer, both[:], results[:])
+	alignEarlyRetries(results[:])
 	r := strictest(&results[0], &results[1])
 	r.WouldDeny = cmp.Or(results[0].WouldDeny, results[1].WouldDeny)
 	if l := results[0].Lease; l != nil && l.ID != "" {

@@ -50,6 +50,7 @@ func (c *Call) Together(items []Item, results []Result) error {
 	}
 	spread(c.service.Sealer, mergers, results)
 	pairLeases(c.service.Sealer, all, results)
+	alignEarlyRetries(results)
 	return nil
 }
 

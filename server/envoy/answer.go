@@ -135,4 +135,4 @@ func withLongestWait(strictest decide.Result, all []*decide.Result) decide.Resul
 }
 
 // waitOf returns how long a denied client must wait. If waiting does not help, the result is longer than any real wait.
-func waitOf(r *decide.Result) time.Duration { return cmp.Or(r.RetryAfter, math.MaxInt64) }
+func waitOf(r *decide.Result) time.Duration { return cmp.Or(r.SuggestedWait(), math.MaxInt64) }

@@ -1,6 +1,7 @@
 package envoy_test
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -181,7 +182,8 @@ func TestTheCostOfARouteNamesMeters(t *testing.T) {
 			t.Errorf("the headers %s: %s", key, got)
 		}
 		no := r.authorize(t, route, headers...).GetDeniedResponse()
-		if no.GetStatus().GetCode() != 429 || !strings.HasSuffix(headerLine(no.GetHeaders()), "retry-after=60 "+numbers) {
+		wait := map[string]string{"0": "60", "1": "(1[0-9]|20)"}[lease] // a run only reserves its tokens
+		if no.GetStatus().GetCode() != 429 || !regexp.MustCompile("retry-after="+wait+" "+numbers+"$").MatchString(headerLine(no.GetHeaders())) {
 			t.Errorf("the denial %s: %v", key, no)
 		}
 	}

@@ -1,6 +1,7 @@
 package httpauth
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -58,15 +59,32 @@ func withoutHeaders[P, R any](f func(*decide.Call, P) (R, error)) jsonMethod[P, 
 	return func(c *decide.Call, _ http.Header, req P) (R, error) { return f(c, req) }
 }
 
-// withRetryAfter makes a method from f, a function of package api. The method sets the header Retry-After if the response has a
-// retry_after_ms above 0.
-func withRetryAfter[P any, R interface{ GetRetryAfterMs() uint32 }](f func(*decide.Call, P) (R, error)) jsonMethod[P, R] {
-	return func(c *decide.Call, h http.Header, req P) (R, error) {
-		resp, err := f(c, req)
-		if wait := resp.GetRetryAfterMs(); wait > 0 {
-			contract.SetRetryAfter(h, time.Duration(wait)*time.Millisecond)
-		}
-		return resp, err
+// checkAll is api.CheckAll, and sets Retry-After in h.
+func checkAll(c *decide.Call, h http.Header, req *sluicev1.CheckAllRequest) (*sluicev1.CheckAllResponse, error) {
+	resp, err := api.CheckAll(c, req)
+	var early uint32
+	for _, d := range resp.GetDecisions() {
+		early = max(early, d.GetEarlyRetryAfterMs())
+	}
+	setRetryAfter(h, cmp.Or(early, resp.GetRetryAfterMs()))
+	return resp, err
+}
+
+// acquireAll is api.AcquireAll, and sets Retry-After in h.
+func acquireAll(c *decide.Call, h http.Header, req *sluicev1.AcquireAllRequest) (*sluicev1.AcquireAllResponse, error) {
+	resp, err := api.AcquireAll(c, req)
+	var early uint32
+	for _, result := range resp.GetResults() {
+		early = max(early, result.GetDecision().GetEarlyRetryAfterMs())
+	}
+	setRetryAfter(h, cmp.Or(early, resp.GetRetryAfterMs()))
+	return resp, err
+}
+
+// setRetryAfter sets Retry-After, unless the wait is 0.
+func setRetryAfter(h http.Header, millis uint32) {
+	if millis > 0 {
+		contract.SetRetryAfter(h, time.Duration(millis)*time.Millisecond)
 	}
 }
 

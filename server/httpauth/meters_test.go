@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -58,7 +59,11 @@ func TestARunOfAGatewayReservesMeters(t *testing.T) {
 	r := startWithMeters(t)
 	run := r.authWithCost("?lease=1&ttl=10s", "1;tokens=60")
 	run.wants(t, 200, "", "X-RateLimit-Remaining-Tokens", "40")
-	r.authWithCost("?lease=1&deny_status=403", "1;tokens=60").wants(t, 403, "", "Retry-After", "3600", "RateLimit", "") // no run has that header
+	denial := r.authWithCost("?lease=1&deny_status=403", "1;tokens=60")
+	denial.wants(t, 403, "", "RateLimit", "") // no run has that header
+	if wait, _ := strconv.Atoi(denial.header.Get("Retry-After")); wait < 10 || wait > 20 {
+		t.Errorf("Retry-After is %d, although only a reservation is in the way", wait)
+	}
 	lease := run.header.Get("X-RateLimit-Lease")
 	r.post("/v1/renew", `{"leases": [{"lease_id": "`+lease+`", "ttl_ms": 60000}]}`)
 	r.wait(30 * time.Second)

@@ -267,6 +267,7 @@ components:
         quota: {type: object, additionalProperties: {type: integer, minimum: 1, maximum: 1000000000}, description: "Used only by sluice gateway, over gRPC. Nodes get a customer's quota from the key lookup."}
         seek_lost_lease: {type: boolean, description: "Set to true if you repeat a call whose response was lost, only to get the lease ID and release it. Also set ttl_ms to 1000. Nodes of 0.3.0 reject this field."}
         min_meters: {type: object, additionalProperties: {type: integer, minimum: 0}, description: "The smallest reservation that will do, by meter name. The node may then reserve less than meters asks for, and reports the amount in the meter's field fitted. Nodes of 0.3.0 reject this field."}
+        estimates: {type: object, properties: {names: {type: array, items: {type: string}}}, description: "The amounts that are estimates: names of meters, and requests for request_cost. By default all meters are estimates. With without_slot, request_cost is one too, unless it is 1 and the request has meters."}
     AcquireAllRequest:
       type: object
       additionalProperties: false
@@ -332,6 +333,7 @@ components:
         calendar_reset: {type: boolean, description: "True if reset_unix is the time at which a daily or monthly quota renews. Quotas renew at 00:00 UTC."}
         subject: {$ref: "#/components/schemas/Subject"}
         full_retry_after_ms: {type: integer, description: "Present if retry_after_ms is provisional, because the units in the way belong to a request that another node may still deny. The value is the wait if those units stay counted."}
+        early_retry_after_ms: {type: integer, description: "A shorter wait than retry_after_ms that is worth trying. It is present if the long wait is due only to the estimates of open reservations, and Retry-After then has this wait."}
         denied_calendar: {$ref: "#/components/schemas/Calendar", description: "The kind of quota, daily or monthly, that must renew before the request can pass."}
         would_deny: {$ref: "#/components/schemas/WouldDeny", description: "Present if the request passes only because the key's tier is a dry run."}
         shadow: {type: boolean, description: "Present and true if the key's tier is a dry run. Such a tier counts nothing of a call in which any decision has would_deny."}

@@ -219,6 +219,9 @@ func appendDecision(b []byte, r *decide.Result) []byte {
 	b = appendUint32(b, 13, uint32(r.Subject))
 	b = appendUint32(b, 14, inMillis(r.FullRetryAfter))
 	b = appendUint32(b, 15, uint32(r.DeniedCalendar))
+	if r.EarlyRetryAfter > 0 {
+		b = appendVarint(protowire.AppendTag(b, 21, protowire.VarintType), uint64(inMillis(r.EarlyRetryAfter)))
+	}
 	if r.Shadow {
 		b = appendShadow(b, r)
 	}
