@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"slices"
 	"time"
 
+	"github.com/overten/sluice/limiter/contract"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -40,6 +42,10 @@ type AcquireRequest struct {
 	// MinMeters are the smallest reservations that will do, for meters in Meters. The node may then reserve less than
 	// Meters asks for, to suit the key's limit and what is left of it. MeterState.Fitted has the amount.
 	MinMeters Meters `json:",omitzero"`
+	// Estimates names the amounts that the settlement is likely to lower: meters, and "requests" for RequestCost.
+	// A request that only estimates deny gets a Decision.EarlyRetryAfter. nil: all meters are estimates. With
+	// WithoutSlot so is RequestCost, unless it is 1 and there are Meters.
+	Estimates *[]string `json:",omitzero"`
 	// WithoutSlot asks for a reservation: for RequestCost units or Meters, one of which is required, and no slot, so
 	// that the tier may have no runs. Without Meters, Cost(0) is refused. Lease.Settle says later what the work really
 	// cost. Older nodes refuse it.
@@ -112,8 +118,26 @@ func (r *AcquireRequest) proto() *sluicev1.AcquireRequest {
 	return &sluicev1.AcquireRequest{
 		Key: r.Key, Tier: tierText(r.Tier, r.Limits), RunId: runID, TaskId: r.TaskID, TtlMs: uint32(cmp.Or(r.TTL, DefaultTTL).Milliseconds()),
 		RequestCost: copyOf(r.RequestCost), Meters: r.Meters.proto(), WithoutSlot: r.WithoutSlot, Organization: r.Organization,
-		Quota: quotaProto(r.Quota), MinMeters: r.MinMeters.proto(),
+		Quota: quotaProto(r.Quota), MinMeters: r.MinMeters.proto(), Estimates: r.estimatesProto(),
 	}
+}
+
+// estimatesProto returns r.Estimates as a message. It leaves out names that the request doesn't have,
+// which may not be valid in a message.
+func (r *AcquireRequest) estimatesProto() *sluicev1.MeterNames {
+	if r.Estimates == nil {
+		return nil
+	}
+	list := new(sluicev1.MeterNames)
+	if slices.Contains(*r.Estimates, contract.Requests) {
+		list.Names = append(list.Names, contract.Requests)
+	}
+	for name := range r.Meters.All() {
+		if slices.Contains(*r.Estimates, name) {
+			list.Names = append(list.Names, name)
+		}
+	}
+	return list
 }
 
 // Acquire asks for a slot, and for units if RequestCost or Meters are given: it gets all or nothing. The client renews

@@ -43,6 +43,10 @@ type Decision struct {
 	// FullRetryAfter is set if RetryAfter is provisional. The units in the way then belong to a call about
 	// several keys that another node may still deny, and this is the wait if they stay counted.
 	FullRetryAfter time.Duration `json:",omitzero"`
+	// EarlyRetryAfter is a shorter wait than RetryAfter that is worth trying, and the one to send as Retry-After.
+	// It is set if the long wait is due only to the estimates of open reservations, most of which come back
+	// soon. For several keys, use that of Tightest. Nodes of 0.5.0 never set it.
+	EarlyRetryAfter time.Duration `json:",omitzero"`
 	// Windows are the numbers of each window, in the order of the tier, if CheckRequest.Explain asked for them, or if
 	// a limit denied a request with Meters.
 	Windows []WindowState
@@ -162,6 +166,8 @@ func decisionFields(d *sluicev1.Decision) Decision {
 		Shadow:         d.GetShadow(),
 		MaxBody:        d.GetMaxBody(),
 		TierMeters:     d.GetTierMeters().GetNames(),
+
+		EarlyRetryAfter: millis(d.GetEarlyRetryAfterMs()),
 	}
 }
 

@@ -194,6 +194,7 @@ func (e *deniedAnswer) at(now time.Time) Decision {
 	out.RetryAfter = e.waitAt(now)
 	if out.Meters == nil {
 		out.Reset = out.RetryAfter
+		out.ageEarlyRetry(e.decision.RetryAfter - out.RetryAfter)
 	} else {
 		out.age(e.decision.RetryAfter - out.RetryAfter)
 	}
@@ -233,6 +234,14 @@ func (d *Decision) age(passed time.Duration) {
 	d.Reset, d.Windows, d.Meters = left(d.Reset), aged(d.Windows), meters
 	if d.Reset == 0 {
 		d.ResetAt = time.Time{}
+	}
+	d.ageEarlyRetry(passed)
+}
+
+// ageEarlyRetry shortens EarlyRetryAfter by passed. If it is set, it stays set.
+func (d *Decision) ageEarlyRetry(passed time.Duration) {
+	if d.EarlyRetryAfter > 0 {
+		d.EarlyRetryAfter = max(d.EarlyRetryAfter-passed, time.Millisecond)
 	}
 }
 
@@ -292,16 +301,18 @@ func awaitProbe(ctx context.Context, find func(now time.Time) *denial, limit *ti
 func (d *denials) endProbe(probe *denial, answer *Decision, asked, now time.Time) {
 	allowed := answer.Decided() && answer.Allowed                                 // and not only by the fail policy
 	tookLast := answer.Meters == nil && answer.Remaining == 0 && answer.Reset > 0 // a shadow tier has no Reset then
+	// Only a node can say which quota is used up, or whether reservations are still in the way.
+	knowsDenial := answer.ResetAt.IsZero() && probe.decision.EarlyRetryAfter == 0
 	var next *denial
 	switch {
-	case allowed && probe.about.group == 0 && tookLast && answer.ResetAt.IsZero(): // only a node can say which quota is used up
+	case allowed && probe.about.group == 0 && tookLast && knowsDenial:
 		denied := *answer
 		denied.Allowed, denied.Reason, denied.RetryAfter, denied.Subject = false, RateLimited, answer.Reset, probe.decision.Subject
 		d.store(newDenial(probe.key, probe.about, denied, asked, now))
 	case allowed && answer.leastLeft() < fewUnits:
 		// It is not valid any more, so no caller repeats it: the first that finds it is the next probe.
 		next = &denial{key: probe.key, about: probe.about, validUntil: now, probed: make(chan struct{})}
-		next.decision.Subject = probe.decision.Subject
+		next.decision.Subject, next.decision.EarlyRetryAfter = probe.decision.Subject, probe.decision.EarlyRetryAfter
 		next.outdated.Store(true)
 	}
 	set := &d.sets[probe.key%denialSets]

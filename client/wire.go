@@ -264,6 +264,8 @@ func (r *streamResult) parseDecision(b []byte) bool {
 			r.route = new(v)
 		case 19:
 			d.MaxBody = int64(f.varint)
+		case 21:
+			d.EarlyRetryAfter = millis(v)
 		}
 	}
 	d.ResetAt = boundary(isCalendar, resetUnix)

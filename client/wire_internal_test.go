@@ -94,7 +94,7 @@ func FuzzStreamResponse(f *testing.F) {
 				}},
 			}}},
 			{Result: &sluicev1.CheckResult_Decision{Decision: &sluicev1.Decision{
-				ResetUnix: 1_801_440_000, CalendarReset: true,
+				ResetUnix: 1_801_440_000, CalendarReset: true, EarlyRetryAfterMs: &retry,
 				Subject: sluicev1.Subject_SUBJECT_ORGANIZATION, DeniedCalendar: sluicev1.Calendar_CALENDAR_MONTH, FullRetryAfterMs: &retry,
 				Windows: []*sluicev1.WindowState{{Calendar: sluicev1.Calendar_CALENDAR_MONTH, EndsUnix: 1_801_440_000}},
 				Meters:  map[string]*sluicev1.MeterState{"tokens": {ResetUnix: 1_800_057_600, CalendarReset: true, FullRetryAfterMs: &retry}},

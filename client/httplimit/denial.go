@@ -9,7 +9,8 @@ import (
 )
 
 // Denial returns the error for the client of an API whose request or run was denied, and the time for Retry-After: 0 if
-// the response must not have that header. Pass the Reason and RetryAfter of the Decision or Grant. For client.TableFull, and for
+// the response must not have that header. Pass the Reason and RetryAfter of the Decision or Grant, or the Decision's
+// EarlyRetryAfter if that is set. For client.TableFull, and for
 // a reason that this package does not know, the results are those of [Unavailable]. For client.LookupPending they are
 // service_unavailable and one second. [contract.Explain] returns the middleware's message, which also
 // names the Decision's Subject, its meter and its ResetAt. Send the wait with [contract.SetRetryAfter], which also

@@ -116,7 +116,7 @@ func acquireAll(ctx context.Context, l Limiter, req *Request, amounts []ask, id 
 	for i, c := range checks {
 		runs[i] = client.AcquireRequest{
 			Key: c.Key, Tier: c.Tier, Limits: c.Limits, Organization: c.Organization, Quota: c.Quota, RunID: id, NoJoin: true, TTL: req.TTL,
-			RequestCost: c.Cost, Meters: c.Meters, WithoutSlot: !req.Run,
+			RequestCost: c.Cost, Meters: c.Meters, WithoutSlot: !req.Run, Estimates: new(req.estimates(i)),
 			// A worker's settlement counts for both leases of a pair, so both must have the same units.
 			PairLease: i > 0 && req.Also[i-1].Cost == nil && req.hasRequestMeters(i),
 		}
@@ -133,6 +133,28 @@ func acquireAll(ctx context.Context, l Limiter, req *Request, amounts []ask, id 
 		return client.AllGrant{}, errOneKey
 	}
 	return group.AcquireAll(ctx, runs...)
+}
+
+// estimates returns the names of the amounts that are estimates for the key at index i of checks. A
+// further key's own cost or meters are never settled, so they are fixed.
+func (r *Request) estimates(i int) (names []string) {
+	if r.EstimatedCost && (i == 0 || r.Also[i-1].Cost == nil) {
+		names = append(names, contract.Requests)
+	}
+	if !r.hasRequestMeters(i) {
+		return names
+	}
+	if r.EstimatedMeters {
+		for name := range r.Meters.All() {
+			names = append(names, name)
+		}
+	}
+	for _, t := range r.reservations() {
+		if t != nil {
+			names = append(names, t.Meter)
+		}
+	}
+	return names
 }
 
 // firstAmounts returns the tokens to ask for, or nil without Tokens. It leaves out keys that have

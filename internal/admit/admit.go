@@ -52,6 +52,9 @@ type Request struct {
 	Reserve bool          // its real cost is settled afterwards, which Tokens imply
 	RunID   string        // a name for the run that the client may have chosen; "": a new one
 	TTL     time.Duration // of its leases; 0: the client's default
+
+	// These say that Cost or Meters are estimates, and not a fixed price. Tokens always are.
+	EstimatedCost, EstimatedMeters bool
 }
 
 // NeedsLease reports whether the request holds anything while it is served.

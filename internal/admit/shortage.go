@@ -1,6 +1,7 @@
 package admit
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"time"
 
@@ -30,7 +31,8 @@ func (s *Shortage) Cause() contract.Cause {
 
 // Shortage returns the window that makes a rate-limited request wait longest. Its RetryAfter is
 // above 0. If only other requests' reservations are in the way, the wait is cut to a random 10 to
-// 20 s, because most reserved units are given back.
+// 20 s, because most reserved units are given back. Nodes of 0.5.0 suggest no such wait, so for
+// meters Shortage also works it out from the reserved units.
 func (v *Verdict) Shortage() Shortage {
 	checks, each := v.decisions()
 	var longest Shortage
@@ -42,8 +44,9 @@ func (v *Verdict) Shortage() Shortage {
 		}
 		for _, w := range windows {
 			renewal := w.EndsAt
-			if w.RetryAfter > d.RetryAfter { // the node expects room sooner, as when limits are halved for a while
-				w.RetryAfter, renewal = d.RetryAfter, time.Time{}
+			// The node may expect room sooner, because of reservations or as limits are halved for a while.
+			if expected := cmp.Or(d.EarlyRetryAfter, d.RetryAfter); w.RetryAfter > expected {
+				w.RetryAfter, renewal = expected, time.Time{}
 			}
 			if reserved > 0 && uint64(w.Used)+uint64(needed) <= uint64(w.Limit)+uint64(reserved) {
 				w.RetryAfter, renewal = min(w.RetryAfter, soon), time.Time{}
@@ -65,9 +68,10 @@ func (v *Verdict) Shortage() Shortage {
 		}
 	}
 	if longest.RetryAfter > 0 {
+		longest.RetryAfter = cmp.Or(v.Decision.EarlyRetryAfter, longest.RetryAfter)
 		return longest
 	}
 	d := v.Decision // a call without meters gets no list of windows, and so no period
-	w := client.WindowState{Limit: d.Limit, Used: d.Limit - d.Remaining, RetryAfter: max(v.RetryAfter, 1)}
-	return Shortage{w, contract.Requests, *checks[0].Cost, 0, d.ResetAt, v.Subject, d.DeniedCalendar}
+	w := client.WindowState{Limit: d.Limit, Used: d.Limit - d.Remaining, RetryAfter: max(v.suggestedWait(), 1)}
+	return Shortage{w, contract.Requests, *checks[0].Cost, 0, v.renewal(), v.Subject, d.DeniedCalendar}
 }

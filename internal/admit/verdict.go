@@ -1,6 +1,7 @@
 package admit
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -59,8 +60,21 @@ func (v *Verdict) Refusal() (e contract.Error, wait time.Duration, refused bool)
 	case v.Reason == client.CostExceedsLimit && tokens != nil:
 		return PromptTooLarge(tokens, v.smallestLimit(tokens.Meter)), 0, true
 	}
-	e, wait = withWait(contract.Explain(v.cause()), v.Reason, v.RetryAfter)
+	e, wait = withWait(contract.Explain(v.cause()), v.Reason, v.suggestedWait())
 	return e, wait, true
+}
+
+// suggestedWait returns the wait of a denial, which is short if only reservations are in the way.
+func (v *Verdict) suggestedWait() time.Duration {
+	return cmp.Or(v.Decision.EarlyRetryAfter, v.RetryAfter)
+}
+
+// renewal returns when the quota renews that a denied request must wait for, or the zero time.
+func (v *Verdict) renewal() time.Time {
+	if v.Decision.EarlyRetryAfter > 0 {
+		return time.Time{}
+	}
+	return v.Decision.ResetAt
 }
 
 // Anonymize keeps the message of a denial from blaming an API key, for a request that has none.
@@ -79,7 +93,7 @@ func (v *Verdict) cause() contract.Cause {
 	if m, ok := d.Meters[d.DeniedBy]; ok {
 		left = m.Remaining
 	}
-	c.Quota = quota(d.ResetAt, d.DeniedCalendar, left)
+	c.Quota = quota(v.renewal(), d.DeniedCalendar, left)
 	return c
 }
 

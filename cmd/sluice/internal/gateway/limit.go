@@ -78,6 +78,7 @@ func (x *exchange) limiterRequest() admit.Request {
 	}
 	r := x.route
 	req.Cost, req.Meters, req.Run, req.Reserve = max(r.Cost, 1), client.MetersOf(r.Meters), r.Run, r.CostHeader != ""
+	req.EstimatedCost = req.Reserve
 	if r.MetersOnly && len(r.Meters) > 0 {
 		req.Cost = 0
 	}

@@ -166,9 +166,10 @@ func show(d *sluicev1.Decision, reason sluicev1.Reason, subject sluicev1.Subject
 	if reason == sluicev1.Reason_REASON_UNSPECIFIED {
 		return v
 	}
+	waitMillis = cmp.Or(d.GetEarlyRetryAfterMs(), waitMillis)
 	wait := time.Duration(waitMillis) * time.Millisecond
 	cause := contract.Cause{Reason: reason.String(), Subject: contract.Subject(subject), DeniedBy: d.GetDeniedBy(), Run: run, RetryAfter: wait}
-	if d.GetDeniedCalendar() == sluicev1.Calendar_CALENDAR_MONTH {
+	if d.GetDeniedCalendar() == sluicev1.Calendar_CALENDAR_MONTH && d.EarlyRetryAfterMs == nil {
 		cause.Quota = contract.Quota{Period: contract.Monthly, Renewal: time.Unix(d.GetResetUnix(), 0), Remaining: d.GetRemaining()}
 		if m, ok := d.GetMeters()[d.GetDeniedBy()]; ok {
 			cause.Quota.Renewal, cause.Quota.Remaining = time.Unix(m.GetResetUnix(), 0), m.GetRemaining()

@@ -151,6 +151,15 @@ var stories = []story{
 		counts{plan: used{requests: 9, tokens: 700}, key: used{requests: 9, tokens: 700}},
 		send{want: passes{limit: 20, left: 10, reset: second(60)}},
 	}},
+	{name: "wait for another request's reservation", plan: "monthly", steps: []step{
+		send{want: passes{limit: 4, left: 3, reset: monthEnd}},
+		reserve{run: "a", cost: 3},
+		send{want: deniedBriefly{by: thePlan, why: rateLimit, limit: 4, reset: monthEnd}},
+		send{by: sibling, want: deniedBriefly{by: thePlan, why: rateLimit, limit: 4, reset: monthEnd}},
+		finish{run: "a", cost: 3},
+		wait(3 * time.Second), // cached denials expire
+		send{want: denied{by: thePlan, why: requestQuota, limit: 4, reset: monthEnd, retryAfter: 148, noRetry: true}},
+	}},
 	{name: "fill the plan's slots", plan: "basic", needs: leases, steps: []step{
 		send{kind: job, run: "a", want: passes{limit: 3, left: 2, reset: second(60), tokensLeft: 900}},
 		send{kind: job, run: "b", by: sibling, want: passes{limit: 3, left: 1, reset: second(60), tokensLeft: 800}},
