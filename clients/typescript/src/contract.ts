@@ -1,5 +1,6 @@
 // The API contract: the headers, statuses and bodies that the clients of an API see (docs/contract.md).
 import type { Decision, Window } from './decision.js'
+import { suggestedWaitMs } from './headers.js'
 
 export { refusalOfError } from './errors.js'
 export { headersOf } from './headers.js'
@@ -12,7 +13,7 @@ export function ietfHeadersOf(d: Decision): Record<string, string> {
   const name = ({ calendar, perMs }: Window) => `"${calendar ?? (perMs % 1000 === 0 ? `${perMs / 1000}s` : `${perMs}ms`)}"`
   const length = ({ calendar, perMs }: Window) => (perMs % 1000 === 0 && calendar !== 'calendar_month' ? `;w=${perMs / 1000}` : '')
   // By the draft Retry-After should not end before the w of any item, so a longer one is left out.
-  const isShown = (ms: number) => d.retryAfterMs === undefined || seconds(ms) <= seconds(d.retryAfterMs)
+  const isShown = (ms: number) => seconds(ms) <= seconds(suggestedWaitMs(d) ?? Infinity)
   return {
     'RateLimit-Policy': d.windows.map(w => `${name(w)};q=${w.limit}${length(w)}`).join(', '),
     RateLimit: d.windows.map(w => `${name(w)};a=${w.remaining}${isShown(w.resetMs) ? `;w=${seconds(w.resetMs)}` : ''}`).join(', '),

@@ -99,6 +99,11 @@ export class Decision {
    * This is the wait if they stay counted.
    */
   declare readonly fullRetryAfterMs?: number
+  /**
+   * A shorter wait than `retryAfterMs` that is worth trying, and the one that `headers` has. It is present if the long
+   * wait is due only to the estimates of open reservations, most of which come back soon.
+   */
+  declare readonly earlyRetryAfterMs?: number
   /** Present if the request is allowed only because a tier is a dry run (`shadow: true`). Absent from nodes of 0.2.0. */
   declare readonly wouldDeny?: WouldDeny
 
@@ -123,6 +128,7 @@ export class Decision {
     const deniedCalendar = calendarOf(d.deniedCalendar)
     if (deniedCalendar) this.deniedCalendar = deniedCalendar
     if (d.fullRetryAfterMs) this.fullRetryAfterMs = d.fullRetryAfterMs
+    if (d.earlyRetryAfterMs) this.earlyRetryAfterMs = d.earlyRetryAfterMs
     if (d.wouldDeny) this.wouldDeny = wouldDenyOf(d.wouldDeny)
     this.#each = each
   }

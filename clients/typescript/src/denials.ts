@@ -66,7 +66,9 @@ export class Denials {
       const room = roomOf(decision, limit, units)
       // Responses can overtake each other, so only a call that was sent later proves that there is room again.
       denials = denials.filter(d => d.tier !== tier || d.limit !== limit || d.units > room || d.receivedAt > sentAt)
-      for (const shortage of shortagesOf(decision, limit, units)) denials = add(denials, { ...shortage, tier, limit, sentAt, receivedAt, decision })
+      // Reserved units may come back at any moment, so a wait that they cause is not kept.
+      const shortages = shortagesOf(decision, limit, units).filter(({ waitMs }) => waitMs <= (decision.earlyRetryAfterMs ?? Infinity))
+      for (const shortage of shortages) denials = add(denials, { ...shortage, tier, limit, sentAt, receivedAt, decision })
     }
     if (decision.reason === rateLimited && decision.remaining === 0 && decision.retryAfterMs === provisionalWaitMs) {
       const dormant = denials.find(d => d.tier === tier && d.isDormant)
@@ -183,7 +185,7 @@ function repeat({ decision, limit, waitMs, endsUnix, calendar, receivedAt }: Den
   const agedState = <T extends Decision | MeterState>(state: T): T => ({ ...aged(state, ageMs), windows: state.windows.map(w => aged(w, ageMs)) })
   const wait = { reason: rateLimited, retryAfterMs, fullRetryAfterMs: undefined }
   const reset = { resetAfterMs: retryAfterMs, calendarReset: endsUnix !== undefined, resetUnix: endsUnix }
-  const denial = { ...agedState(decision), ...wait, allowed: false, deniedBy: request.meters ? limit : '', deniedCalendar: calendar }
+  const denial = { ...agedState(decision), ...wait, earlyRetryAfterMs: undefined, allowed: false, deniedBy: request.meters ? limit : '', deniedCalendar: calendar }
   if (limit === requests) return { ...denial, ...reset, meters: {} }
   return { ...denial, meters: { [limit]: { ...agedState(decision.meters[limit]!), ...wait, ...reset } } }
 }

@@ -12,11 +12,17 @@ interface Numbers {
 interface Reported extends Numbers {
   allowed: boolean
   retryAfterMs?: number
+  earlyRetryAfterMs?: number
   meters: Record<string, Numbers>
 }
 
 /** The longest wait, in seconds, after which SDKs should retry automatically. */
 const longestRetry = 120
+
+/** Returns the wait for `Retry-After`, which is short if only reservations are in the way. */
+export function suggestedWaitMs(d: Pick<Reported, 'retryAfterMs' | 'earlyRetryAfterMs'>): number | undefined {
+  return d.earlyRetryAfterMs ?? d.retryAfterMs
+}
 
 /** Sets `Retry-After`. A long wait also gets `X-Should-Retry`, or some AI SDKs would sleep through all of it. */
 export function setWait(headers: Record<string, string>, seconds: number): void {
@@ -36,6 +42,7 @@ export function headersOf(d: Reported, nowMs = Date.now()): Record<string, strin
   }
   add('', d)
   for (const [name, meter] of Object.entries(d.meters)) add(`-${name}`.replace(/-[a-z]/g, start => start.toUpperCase()), meter)
-  if (!d.allowed && d.retryAfterMs) setWait(headers, Math.ceil(d.retryAfterMs / 1000))
+  const waitMs = suggestedWaitMs(d)
+  if (!d.allowed && waitMs) setWait(headers, Math.ceil(waitMs / 1000))
   return headers
 }

@@ -58,6 +58,7 @@ export interface Decision {
   /** As SUBJECT_ORGANIZATION. */
   subject?: string | number
   fullRetryAfterMs?: number
+  earlyRetryAfterMs?: number
   /** As CALENDAR_MONTH. */
   deniedCalendar?: string | number
   wouldDeny?: WouldDeny | null
@@ -94,6 +95,7 @@ export interface AcquireRequest {
   seekLostLease?: boolean
   meters?: Meters
   minMeters?: Meters
+  estimates?: { names: string[] }
 }
 
 export interface AcquireResponse {

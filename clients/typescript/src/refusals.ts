@@ -1,7 +1,7 @@
 // The statuses and bodies of the API contract for requests that may not pass (docs/contract.md).
 import { randomInt } from 'node:crypto'
 import type { Decision } from './decision.js'
-import { headersOf, setWait } from './headers.js'
+import { headersOf, setWait, suggestedWaitMs } from './headers.js'
 
 /** The response to a request that may not pass. */
 export interface Refusal {
@@ -77,7 +77,7 @@ export function refusalOfDenial(d: Denial, nowMs?: number): Refusal {
 function renewalMessage(d: Denial, meter: string): string | undefined {
   const { resetAt, resetMs, remaining } = d.meters[meter] ?? d
   // The wait is shorter than the reset if only reservations are in the way.
-  if (!resetAt || (d.retryAfterMs ?? 0) < resetMs) return undefined
+  if (!resetAt || (suggestedWaitMs(d) ?? 0) < resetMs) return undefined
   const unit = meter || 'requests'
   const renews = `It renews on ${resetAt.toISOString().slice(0, 10)} at 00:00 UTC.`
   const period = periods[d.deniedCalendar ?? '']

@@ -122,8 +122,9 @@ function stateOf(decision: Pick<Decision, 'meters'> | undefined, meter: string):
   return decision && Object.hasOwn(decision.meters, meter) ? decision.meters[meter] : undefined
 }
 
-/** Adds to a denial what the limiter can't know: the size of the prompt, and that a shorter wait will do. */
+/** Adds the size of the prompt to a denial, and shortens its wait. Nodes of 0.5.0 suggest no shorter wait themselves. */
 function explain(denial: Decision, meter: string, { prompt }: Need, amounts: Amounts): Denial {
+  if (denial.earlyRetryAfterMs) return Object.assign(denial, { retryAfterMs: denial.earlyRetryAfterMs })
   if (denial.deniedBy !== meter) return denial
   const limit = smallestLimit(denial.meters[meter]!)
   if (denial.reason === 'cost_exceeds_limit' && prompt > limit) return Object.assign(denial, { oversizedPrompt: { tokens: prompt, limit } })

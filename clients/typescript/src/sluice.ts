@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto'
 import { Decision, decisionOfRun, tightest } from './decision.js'
 import { AlreadyRunning, closed, errorOf, isUndecided, LimitReached, SluiceError, type Failure } from './errors.js'
 import { Lease, type Ending } from './lease.js'
-import type { Meters, ReleaseRequest } from './messages.js'
+import { hasKeys, type AcquireRequest, type Meters, type ReleaseRequest } from './messages.js'
 import {
   checkOptions,
   checkRequestId,
@@ -209,6 +209,7 @@ export class Sluice {
     const requestId = checkRequestId(options.requestId)
     const runId = runs[0]!.runId
     const own = [undefined, ...(options.also ?? []).map(keyOf)].map(k => ({ keepsCost: typeof k?.cost === 'number', keepsMeters: !!k?.meters }))
+    for (const [i, run] of runs.entries()) markEstimates(run, runs[0]!, own[i]!)
     options.signal?.throwIfAborted()
     const call = { call: 'acquire', runs, requestId, ...this.terms } as const
     const { answer, failure, inPlaceOf } = await this.ask(call, options.signal)
@@ -296,5 +297,16 @@ async function hold<T>(lease: Lease, work: Work<T>): Promise<T> {
     return await work(lease.signal, lease)
   } finally {
     await lease.release()
+  }
+}
+
+/** Names the amounts of a run that are estimates, unless the node's default is right. `first` is the call's first run. */
+function markEstimates(run: AcquireRequest, first: AcquireRequest, own: { keepsCost: boolean; keepsMeters: boolean }): void {
+  if (first.minMeters) { // a call to a model settles only its tokens
+    run.estimates = { names: Object.keys(run.minMeters ?? {}) }
+  } else if (own.keepsCost || own.keepsMeters) {
+    const names = own.keepsMeters ? [] : Object.keys(run.meters ?? {})
+    if (!own.keepsCost && run.withoutSlot && !hasKeys(first.meters)) names.push('requests')
+    run.estimates = { names }
   }
 }

@@ -199,6 +199,7 @@ export class SluiceStore {
    */
   #resetOf(d: Decision, minMs = 0): Date {
     const now = Date.now()
+    if (d.earlyRetryAfterMs) return new Date(now + Math.max(minMs, d.earlyRetryAfterMs))
     const window = d.windows.find(w => w.limit === d.limit)
     const sureAt = this.#limit === undefined ? (window?.endsAt?.getTime() ?? now + (window?.perMs ?? this.#windowMs)) : 0
     const renewsAt = d.allowed || d.reason === 'rate_limited' ? d.resetAt?.getTime() : undefined

@@ -14,7 +14,7 @@ from typing import Protocol
 from .credentials import REQUEST_ID
 from .errors import AlreadyRunning, DeferredRequest, LimitReached, PromptTooLarge, SluiceError, Undecided
 from .host import rng
-from .outcome import Decision, Meter
+from .outcome import Decision, Meter, suggested_wait
 from .outcome import rate_limit_headers as rate_limit_headers
 
 # The codes of refusals, with their status and default message.
@@ -115,7 +115,7 @@ def _renewal_message(denial: Decision) -> str:
     """Returns the message for a denial that lasts until a calendar window renews, and otherwise ""."""
     state: Decision | Meter = denial.meters.get(denial.denied_by, denial)
     # The wait is shorter than the reset if only reservations are in the way.
-    if denial.reason != "rate_limited" or state.reset_at is None or (denial.retry_after or 0) < state.reset:
+    if denial.reason != "rate_limited" or state.reset_at is None or (suggested_wait(denial) or 0) < state.reset:
         return ""
     date = time.strftime("%Y-%m-%d", time.gmtime(state.reset_at))
     unit, renews = denial.denied_by or "requests", f"It renews on {date} at 00:00 UTC."
@@ -148,13 +148,14 @@ def _subject_message(denial: Decision) -> str:
 def ietf_headers(decision: Decision) -> dict[str, str]:
     """Returns the headers of draft-ietf-httpapi-ratelimit-headers-12, with an item for each window."""
     policies, limits = [], []
+    wait = suggested_wait(decision)
     for w in decision.windows:
         whole = w.per == int(w.per) and w.calendar != "calendar_month"  # months differ in length
         length = f"{int(w.per)}s" if whole else f"{round(w.per * 1000)}ms"
         name = f'"{w.calendar or length}"'
         policies.append(f"{name};q={w.limit}" + (f";w={int(w.per)}" if whole else ""))
         # Retry-After must not end before the w of an item, so an item that takes longer has none.
-        late = decision.retry_after is not None and math.ceil(w.reset) > math.ceil(decision.retry_after)
+        late = wait is not None and math.ceil(w.reset) > math.ceil(wait)
         limits.append(f"{name};a={w.remaining}" + ("" if late else f";w={math.ceil(w.reset)}"))
     if not policies:
         return {}

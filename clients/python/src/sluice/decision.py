@@ -166,6 +166,7 @@ def read_decision(message: pb.Decision) -> Decision:
         denied_calendar=calendar_name(message.denied_calendar),
         full_retry_after=message.full_retry_after_ms / 1000 or None,
         would_deny=_read_would_deny(message),
+        early_retry_after=message.early_retry_after_ms / 1000 or None,
     )
 
 

@@ -256,6 +256,7 @@ class Acquisition(LimiterJob):
                 request_cost=None if self._run.already_counted and key.cost is None else request.cost,
                 meters=request.meters,
                 min_meters=minimums,
+                estimates=self._estimates(key, minimums),
                 without_slot=not self._run.slot,
             )
             for key, request, minimums in zip(self._run.keys, self.requests, self._minimums)
@@ -263,6 +264,19 @@ class Acquisition(LimiterJob):
         engine = self.engine
         call = engine.leases.acquire(runs, self._run.keys, self.deadline, self.request_id, lambda: self._may_run)
         return engine.background.run(call)
+
+    def _estimates(self, key: Key, minimums: Meters) -> pb.MeterNames | None:
+        """Returns the amounts of a key that are estimates, or None if the node's default is right."""
+        run = self._run
+        if any(self._minimums):  # a call to a model settles only its tokens
+            return pb.MeterNames(names=list(minimums))
+        if key.cost is None and key.meters is None:
+            return None
+        # A key keeps a cost or meters of its own.
+        names = list(run.meters or ()) if key.meters is None else []
+        if key.cost is None and not run.slot and not run.meters:
+            names.append("requests")
+        return pb.MeterNames(names=names)
 
     def signature(self) -> Hashable:
         # A run that the caller has named may be going on already, and then it is not denied.

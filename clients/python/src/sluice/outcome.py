@@ -103,6 +103,9 @@ class Decision:
     full_retry_after: float | None = None
     #: Set if the request is allowed only because a tier is a dry run (shadow: true). Nodes of 0.2.0 never set it.
     would_deny: WouldDeny | None = None
+    #: A shorter wait than `retry_after` that is worth trying, and the one that `headers` has. It is set if the long
+    #: wait is due only to the estimates of open reservations, most of which come back soon.
+    early_retry_after: float | None = None
 
     def __bool__(self) -> bool:
         return self.allowed
@@ -141,9 +144,14 @@ def rate_limit_headers(decision: Decision) -> dict[str, str]:
             headers[f"X-RateLimit-Remaining{suffix}"] = str(state.remaining)
             reset = state.reset_at or math.ceil(round(decision.at + state.reset, 3))
             headers[f"X-RateLimit-Reset{suffix}"] = str(reset)
-    if not decision.allowed and decision.retry_after is not None:
-        _set_wait(headers, max(1, math.ceil(decision.retry_after)))
+    if not decision.allowed and (wait := suggested_wait(decision)) is not None:
+        _set_wait(headers, max(1, math.ceil(wait)))
     return headers
+
+
+def suggested_wait(decision: Decision) -> float | None:
+    """Returns the wait for Retry-After in seconds, which is short if only reservations are in the way."""
+    return decision.early_retry_after or decision.retry_after
 
 
 def _set_wait(headers: dict[str, str], seconds: int) -> None:

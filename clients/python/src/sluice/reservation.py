@@ -144,7 +144,10 @@ class Reservation:
         )
 
     def _with_early_retry(self, decision: Decision, need: Need) -> Decision:
-        """Shortens the wait to 10 to 20 s if only reservations are in the way, as most of those come back soon."""
+        """Shortens the wait to 10 to 20 s if only reservations are in the way, as most of those come back soon.
+
+        Nodes of 0.5.0 suggest no such wait themselves.
+        """
         soon = rng.uniform(10, 20)
 
         def wait_of(key: Key, own: Decision) -> float:
@@ -162,6 +165,8 @@ class Reservation:
 
         if decision.retry_after is None:
             return decision
+        if decision.early_retry_after:
+            return replace(decision, retry_after=decision.early_retry_after)
         longest = max(wait_of(key, own) for key, own in zip(self._keys, decision.each or (decision,)))
         return replace(decision, retry_after=min(decision.retry_after, longest or decision.retry_after))
 
