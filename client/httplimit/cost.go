@@ -14,7 +14,7 @@ import "context"
 // With nested middleware it reaches each that has reserved a cost with Config.Reserve, or the innermost if none has. One
 // that reserves only Config.Meters, and has no Config.Cost, has not reserved a cost.
 func SetCost(ctx context.Context, units uint32) {
-	for _, s := range reserving(ctx, func(s *settlement) bool { return s.reservesCost }) {
+	for _, s := range reserving(ctx, func(s *settlement) bool { return s.request.EstimatedCost && s.request.Cost > 0 }) {
 		s.warnIfLate()
 		s.ticket.SetCost(units)
 	}

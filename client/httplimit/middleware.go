@@ -159,8 +159,6 @@ func (m *middleware) setHeaders(w *reply.Writer, req *request, verdict *admit.Ve
 // that then starts its next run finds the slot free.
 func (m *middleware) serveHolding(w *reply.Writer, r *http.Request, next http.Handler, req request, ticket *admit.Ticket) {
 	s := &settlement{middleware: m, writer: w, request: req, ticket: ticket, httpRequest: r, outer: settlementOf(r.Context())}
-	// A request that reserves meters and keeps the default cost of 1 reserves only those.
-	s.reservesCost = req.Reserve && req.Cost > 0 && (m.Cost != nil || req.Meters == client.Meters{})
 	ctx := context.WithValue(r.Context(), settlementContextKey{}, s)
 	if req.Run || ticket.Lease() != nil {
 		ctx = context.WithValue(ctx, leaseContextKey{}, ticket.Lease())

@@ -12,14 +12,13 @@ import (
 
 // A settlement is a request that holds a slot or a reservation, as its handler finds it in the context.
 type settlement struct {
-	middleware   *middleware
-	writer       *reply.Writer
-	httpRequest  *http.Request // as the middleware got it
-	outer        *settlement   // of an outer middleware, or nil
-	request      request
-	reservesCost bool
-	ticket       *admit.Ticket
-	calls        modelCalls
+	middleware  *middleware
+	writer      *reply.Writer
+	httpRequest *http.Request // as the middleware got it
+	outer       *settlement   // of an outer middleware, or nil
+	request     request
+	ticket      *admit.Ticket
+	calls       modelCalls
 
 	settledEarly atomic.Bool // the handler has called Settle
 	returned     atomic.Bool // the handler has returned
