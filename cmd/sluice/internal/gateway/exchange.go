@@ -116,6 +116,7 @@ func (x *exchange) classify() (denial *client.Decision) {
 	if x.static != nil { // net/http could not read the request
 		return nil
 	}
+	keepEscapes(x.request.URL)
 	route, plain := x.rules.routes.Match(x.request)
 	if x.preflight = x.caller.address && x.rules.preflight(x.request); x.preflight {
 		x.setRoute(x.rules.preflightRoute(x.request))

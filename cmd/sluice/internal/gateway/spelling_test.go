@@ -3,6 +3,7 @@ package gateway_test
 import (
 	"io"
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
@@ -36,4 +37,24 @@ func TestRespelledPathsKeepTheirRulesAndTheirSpelling(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestUnescapedCharacterKeepsTheOtherEscapes(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
+		r := newRig(t, setup{upstream: func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, r.RequestURI) }})
+		for path, want := range map[string]string{"/a%3Bb|c": "/a%3Bb%7Cc", "/a%2Fb|c": string(contract.InvalidRequest)} {
+			req, _ := http.NewRequestWithContext(t.Context(), "GET", r.url, nil)
+			req.URL.Opaque = path // is sent as it is
+			req.Header.Set("X-Api-Key", pro)
+			res, err := r.transport.RoundTrip(req)
+			if err != nil {
+				t.Fatal(err)
+			}
+			body, _ := io.ReadAll(res.Body)
+			res.Body.Close()
+			if !strings.Contains(string(body), want) {
+				t.Errorf("%s: %s, want %s", path, body, want)
+			}
+		}
+	})
 }

@@ -16,7 +16,7 @@ import (
 // A RouteTable finds the rules for a request. It is safe for concurrent use.
 type RouteTable struct {
 	routes   []Route
-	patterns pathmatch.Tree // their ids are indexes of routes
+	patterns pathmatch.Tree // their IDs are indexes of routes
 }
 
 // DefaultRoute is the route of requests that no pattern matches.
@@ -37,7 +37,7 @@ func NewRouteTable(routes []Route) (*RouteTable, []problem) {
 			bad = append(bad, problem{Field: yamlfile.Index("routes", i) + ".pattern", Text: text})
 			continue
 		}
-		t.patterns.Add(r.Pattern, i)
+		t.patterns.Add(r.Pattern, pathmatch.Options{ID: i, NeedsSlash: r.Public || r.Unlimited})
 	}
 	return t, bad
 }

@@ -38,8 +38,8 @@ func TestRulesOfRespelledPaths(t *testing.T) {
 		{Cost: 2}:                       {"/a", "/a/", "/b/", "/reports/7"},
 		{Cost: 7}:                       {"/A", "/b", "/B"},
 		{Public: true, Unlimited: true}: {"/health"},
-		{}:                              {"/Health", "/health/", "//health", "/%68ealth", "/health.json", "/Docs/x", "/Files/x"},
-		{Public: true}:                  {"/docs", "/docs//X.html", "/files/AbC", "/files/%41.json"},
+		{}:                              {"/Health", "/health/", "//health", "/%68ealth", "/health.json", "/Docs/x", "/docs", "/Files/x"},
+		{Public: true}:                  {"/docs/", "/docs//X.html", "/files/AbC", "/files/%41.json"},
 		{Tiers: pro}:                    {"/files/Secret", "/files/secret.json", "/files/s%65cret", "/Usage", "/usage.csv"},
 		{Cost: 4, Public: true}:         {"/caf%C3%A9/v1.0", "/caf%c3%a9/v1.0"},
 		{Cost: 4}:                       {"/CAF%C3%89/v1.0", "/caf%C3%A9/v1.0.json"},
@@ -55,6 +55,13 @@ func TestRulesOfRespelledPaths(t *testing.T) {
 				t.Errorf("%s: %+v, %v; want %+v", path, got, plain, *want)
 			}
 		}
+	}
+}
+
+func TestRootOfAnUnlimitedSubtreeKeepsItsTiers(t *testing.T) {
+	table, _ := NewRouteTable([]Route{{Pattern: "/admin/"}, {Pattern: "GET /admin/", Unlimited: true, Tiers: []string{"pro"}}})
+	if route, plain := match(t, table, "GET /admin"); !plain || route.Unlimited || len(route.Tiers) != 1 {
+		t.Errorf("%+v, %v", route, plain)
 	}
 }
 
@@ -132,6 +139,19 @@ func (a *api) routeOf(method, path string) *Route {
 	return cmp.Or(a.routes[pattern], DefaultRoute)
 }
 
+// exempts reports whether a public or unlimited pattern matches a request without a redirect.
+func (a *api) exempts(method, path string) bool {
+	for pattern, route := range a.routes {
+		mux, w := http.NewServeMux(), httptest.NewRecorder()
+		mux.HandleFunc(pattern, func(http.ResponseWriter, *http.Request) {})
+		mux.ServeHTTP(w, httptest.NewRequest(method, path, nil))
+		if w.Code == http.StatusOK && (route.Public || route.Unlimited) {
+			return true
+		}
+	}
+	return false
+}
+
 // milder returns a rule in which got is milder than want, or "".
 func milder(got, want *Route) string {
 	allows := func(r *Route, tier string) bool { return len(r.Tiers) == 0 || slices.Contains(r.Tiers, tier) }
@@ -188,6 +208,9 @@ func TestNoSpellingGetsMilderRules(t *testing.T) {
 			got, plain := match(t, a.table, method+" "+respelled)
 			if rule := milder(got, a.routeOf(method, path)); plain && rule != "" {
 				t.Fatalf("%s %s has a milder %s than %s: %+v", method, respelled, rule, path, got)
+			}
+			if (got.Public || got.Unlimited) && plain && literally && !a.exempts(method, respelled) {
+				t.Fatalf("%s %s has gained an exemption: %+v", method, respelled, got)
 			}
 			if rule := milder(got, a.routeOf(method, respelled)); plain && literally && rule != "" {
 				t.Fatalf("%s %s has a milder %s than its route as written: %+v", method, respelled, rule, got)

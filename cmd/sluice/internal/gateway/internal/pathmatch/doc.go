@@ -18,7 +18,7 @@
 // both endpoints. A request that is written like one of them doesn't get the other as a candidate.
 //
 // Patterns have the syntax of http.ServeMux, whose match is always one of the candidates. As there,
-// /admin/ matches /admin too.
+// /admin/ matches /admin too, but see [Options].
 //
 // Dot segments, escaped separators and path parameters can change which segments a path has. This
 // package takes them literally, and the gateway rejects such requests.

@@ -16,10 +16,10 @@ const (
 
 // A pattern is a parsed pattern of http.ServeMux.
 type pattern struct {
-	id       int
 	method   string // empty for all methods
 	segments []segment
 	ending   ending
+	options  Options
 }
 
 // parse parses a valid pattern without a host.
@@ -48,6 +48,8 @@ func (p *pattern) allows(method string) bool {
 // matchEnd compares the rest of a path, which follows p's last segment, with p's ending.
 func (p *pattern) matchEnd(rest string) (spelling Spelling, ok bool) {
 	switch {
+	case p.ending == anything && rest == "" && p.options.NeedsSlash:
+		return BareRoot, true
 	case p.ending == anything, p.ending == nothing && rest == "", p.ending == oneSlash && rest == "/":
 		return 0, true
 	case strings.TrimLeft(rest, "/") == "":

@@ -17,6 +17,7 @@ const (
 	Escapes                           // escapes of characters that need none: /%61/b
 	DoubledSlash                      // /a//b
 	EndSlash                          // a slash too many or too few at the end: /a/b/
+	BareRoot                          // /a/b for the pattern /a/b/, with Options.NeedsSlash
 	Extension                         // the suffix by which Rails chooses a format: /a/b.json
 )
 

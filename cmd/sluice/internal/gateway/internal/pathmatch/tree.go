@@ -18,11 +18,18 @@ type node struct {
 	patterns []*pattern // those that have no further segments
 }
 
-// Add adds a pattern under an id of the caller's choice. The pattern must have no host, and an
-// http.ServeMux must accept it together with the earlier ones.
-func (t *Tree) Add(text string, id int) {
+// Options are the caller's settings for a pattern.
+type Options struct {
+	ID int
+	// NeedsSlash makes /docs a respelling of the pattern /docs/. Otherwise it matches as it is written.
+	NeedsSlash bool
+}
+
+// Add adds a pattern. It must have no host, and an http.ServeMux must accept it together with the
+// earlier ones.
+func (t *Tree) Add(text string, options Options) {
 	p, n := parse(text), &t.root
-	p.id = id
+	p.options = options
 	for _, s := range p.segments {
 		n = n.child(s)
 	}
@@ -57,15 +64,19 @@ type Candidate struct {
 	pattern  *pattern
 }
 
-// ID returns the id with which the pattern was added.
-func (c Candidate) ID() int { return c.pattern.id }
+// ID returns the ID with which the pattern was added.
+func (c Candidate) ID() int { return c.pattern.options.ID }
 
 // hides reports whether every upstream that accepts other accepts c too, and prefers it.
 func (c Candidate) hides(other Candidate) bool {
 	if !c.Spelling.within(other.Spelling) || !c.pattern.pathWithin(other.pattern) {
 		return false
 	}
-	return !other.pattern.pathWithin(c.pattern) || c.Spelling != other.Spelling || c.pattern.hasFewerMethods(other.pattern)
+	if !other.pattern.pathWithin(c.pattern) {
+		return true
+	}
+	// The patterns have the same shape. If they are spelled differently, the upstream has both endpoints.
+	return (c.Spelling^other.Spelling)&^BareRoot != 0 || c.pattern.hasFewerMethods(other.pattern)
 }
 
 // Candidates appends the candidates of a request to list, and returns it. path must have its
