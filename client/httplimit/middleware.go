@@ -56,6 +56,7 @@ type middleware struct {
 	prompts   promptReader
 	failures  throttle.Set // by kind
 	reachable atomic.Bool  // a handler has found its settlement in a context, or the log says that none did
+	timedOut  atomic.Bool  // the log has mentioned a run that may have timed out
 }
 
 // serve has next answer the request if it may pass, and rejects it otherwise.
@@ -152,6 +153,7 @@ func (m *middleware) setHeaders(w *reply.Writer, req *request, verdict *admit.Ve
 	now := time.Now()
 	limits := m.known.Limits(req.Key, req.Organization, m.limit(req.Tier), verdict, now)
 	w.KeepHeaders(limits.Set(w.Header(), now))
+	w.RestoreHeaders() // adds the CORS header now, because Gin's and Fiber's handlers don't write to w
 }
 
 // serveHolding has next serve a request that holds a slot or a reservation, and settles it when next

@@ -4,6 +4,7 @@ import (
 	"context"
 	"iter"
 	"net/http"
+	"slices"
 	"sync/atomic"
 
 	"github.com/overten/sluice/internal/admit"
@@ -56,20 +57,28 @@ func reserving(ctx context.Context, reserved func(*settlement) bool) (found []*s
 	return found
 }
 
+// timeoutStatuses are what timeout middleware responds with while the handler goes on in another goroutine.
+var timeoutStatuses = []int{http.StatusRequestTimeout, http.StatusServiceUnavailable, http.StatusGatewayTimeout}
+
 // handlerEnded settles the request after its handler has returned or panicked.
 func (s *settlement) handlerEnded(panicked bool) {
 	m, status := s.middleware, s.writer.HandlerStatus()
+	failed := panicked || s.writer.LeftToRouter()
+	succeeded := !failed && (status == 0 || status == http.StatusOK)
 	reserves := s.request.Reserve || s.request.model != nil
 	switch {
 	case settlementOf(s.httpRequest.Context()) == s:
 		// Only Fiber's adaptor copies values to the outer context. It does that instead of calling the handler.
 		m.warn(s.httpRequest, "the router calls the handler after the middleware has returned, so concurrency limits are not enforced "+
 			"and reservations are charged in full: replace Fiber's adaptor.HTTPMiddleware with the function in docs/code.md", nil)
-	case reserves && status == http.StatusOK && !m.reachable.Swap(true):
+	case reserves && succeeded && !m.reachable.Swap(true):
 		m.warn(s.httpRequest, "the handler reported no actual cost, so its reservation is charged in full: call SetCost, SetMeter "+
 			"or SettleUsage with the request's context, such as c.Request.Context() in Gin or c.UserContext() in Fiber 2", nil)
+	case s.request.Run && slices.Contains(timeoutStatuses, status) && !m.timedOut.Swap(true):
+		m.warn(s.httpRequest, "a run has ended with the status of a timeout: if a timeout middleware is inside this one, move it "+
+			"outside, or slots are freed while their handlers are still working", nil, "status", status)
 	}
-	s.end(panicked || s.writer.LeftToRouter())
+	s.end(failed)
 	s.returned.Store(true)
 }
 
@@ -89,6 +98,6 @@ func (s *settlement) end(failed bool) {
 func (s *settlement) warnIfLate() {
 	if s.returned.Load() && !s.settledEarly.Load() {
 		s.middleware.warn(s.httpRequest, "a cost was reported after the middleware had settled the request, so it is not counted: "+
-			"put http.TimeoutHandler around the middleware, and use TakeLease for work that goes on after the handler", nil)
+			"put a timeout, such as http.TimeoutHandler, outside the middleware, and use TakeLease for work that goes on after the handler", nil)
 	}
 }

@@ -29,6 +29,8 @@ func (w *Writer) HandlerStatus() int {
 // That is how handlers of Echo and Gin report errors. Elsewhere, no response means status 200.
 func (w *Writer) LeftToRouter() bool {
 	_, gin := find[ginWriter](w.ResponseWriter)
+	// Gin's handlers write around w, perhaps to a buffer that doesn't count as written.
+	gin = gin && w.Header().Get("Content-Type") == ""
 	_, echo := find[echoWriter](w.ResponseWriter)
 	return (gin || echo) && !w.hijacked && w.HandlerStatus() == 0
 }

@@ -1,11 +1,16 @@
 package routers
 
 import (
+	"context"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 
 	"github.com/gofiber/fiber/v2"
 	"github.com/gofiber/fiber/v2/middleware/adaptor"
+
+	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/client/httplimit"
 )
 
 func forFiber(limit func(http.Handler) http.Handler) fiber.Handler {
@@ -15,23 +20,33 @@ func forFiber(limit func(http.Handler) http.Handler) fiber.Handler {
 			return fiber.ErrBadRequest
 		}
 		res, allowed := httptest.NewRecorder(), false
-		limit(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			allowed = true
-			c.SetUserContext(r.Context())
-			status := http.StatusInternalServerError // tells the middleware that the handler failed
-			if err = c.Next(); err == nil {
-				status = c.Response().StatusCode()
-			}
-			w.WriteHeader(status)
-		})).ServeHTTP(res, r.WithContext(c.UserContext()))
-		for name := range res.Header() {
-			if !allowed || c.GetRespHeader(name) == "" {
-				c.Set(name, res.Header().Get(name))
+		setHeaders := func() {
+			for name, values := range res.Header() {
+				c.Set(name, strings.Join(values, ", "))
 			}
 		}
+		limit(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			allowed = true
+			setHeaders()
+			c.SetUserContext(r.Context())
+			if err = c.Next(); err != nil {
+				w.WriteHeader(http.StatusInternalServerError) // only the middleware sees this
+				return
+			}
+			if f := c.Context(); f.ConnRequestNum() > 0 && (f.IsBodyStream() || f.Hijacked()) {
+				c.Locals(r, heldLease{httplimit.TakeLease(r.Context())})
+			}
+			w.WriteHeader(c.Response().StatusCode())
+		})).ServeHTTP(res, r.WithContext(c.UserContext()))
 		if allowed {
 			return err
 		}
+		setHeaders()
 		return c.Status(res.Code).Send(res.Body.Bytes())
 	}
 }
+
+// Fiber's server closes a heldLease when the stream or WebSocket has ended.
+type heldLease struct{ *client.Lease }
+
+func (l heldLease) Close() error { return l.Release(context.Background()) }

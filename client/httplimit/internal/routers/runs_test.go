@@ -3,12 +3,16 @@ package routers
 import (
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/gin-gonic/gin"
 	adaptor2 "github.com/gofiber/fiber/v2/middleware/adaptor"
 	adaptor3 "github.com/gofiber/fiber/v3/middleware/adaptor"
 	"github.com/valyala/fasthttp"
@@ -78,13 +82,74 @@ func TestRunHoldsItsSlotUntilTheHandlerEnds(t *testing.T) {
 				t.Errorf("%s: a second run gets %+v", end, second)
 			}
 			close(leave)
-			if o := <-first; end != "panic" && o.Header.Get("X-Ratelimit-Remaining") == "" {
+			if o := <-first; !o.BrokeOff && o.Header.Get("X-Ratelimit-Remaining") == "" {
 				t.Errorf("%s: the limit headers are missing: %+v", end, o)
 			}
 			if runs := rig.Runs(apiKey); len(runs) > 0 || rig.log.String() != "" {
 				t.Errorf("%s: runs %v are left, and the log has %q", end, runs, rig.log.String())
 			}
 		})
+	}
+}
+
+// Fiber streams a response, and serves a hijacked connection, after the handler has returned.
+func TestRunHoldsItsSlotWhileFiberStreams(t *testing.T) {
+	for _, r := range slices.DeleteFunc(slices.Clone(routers), func(r router) bool { return r.netHTTP }) {
+		for _, hijacks := range []bool{false, true} {
+			entered, leave := make(chan bool), make(chan bool)
+			work := func() {
+				entered <- true
+				<-leave
+			}
+			rig := newRig(t, r, httplimit.Config{Run: always}, func(_ http.ResponseWriter, r *http.Request) error {
+				c := r.Context().Value(fasthttpKey{}).(*fasthttp.RequestCtx)
+				if hijacks {
+					c.Hijack(func(net.Conn) { work() })
+				} else {
+					c.SetBodyStream(readerFunc(work), -1)
+				}
+				return nil
+			})
+			go rig.send()
+			testwait.Receive(t, "the stream", entered)
+			if runs := rig.Runs(apiKey); len(runs) != 1 {
+				t.Errorf("%s, hijacks %v: runs %v during the stream", r.name, hijacks, runs)
+			}
+			close(leave)
+			testwait.Until(t, "the slot is free", func() bool { return len(rig.Runs(apiKey)) == 0 })
+		}
+	}
+}
+
+// A readerFunc is an empty stream that calls a function when it is read.
+type readerFunc func()
+
+func (f readerFunc) Read([]byte) (int, error) {
+	f()
+	return 0, io.EOF
+}
+
+// A bufferingWriter drops the body, which Gin's timeout middleware would send after the handler.
+type bufferingWriter struct{ gin.ResponseWriter }
+
+func (bufferingWriter) Write(b []byte) (int, error) { return len(b), nil }
+
+func TestGinBehindOtherMiddleware(t *testing.T) {
+	limiter, router := clienttest.New(t), gin.New()
+	router.Use(func(c *gin.Context) {
+		c.Header("Access-Control-Allow-Origin", "*")
+		c.Writer = bufferingWriter{c.Writer}
+	})
+	var exposed string
+	router.POST("/", forGin(newLimit(t, limiter.Client(), httplimit.Config{Usage: tokens})), func(c *gin.Context) {
+		exposed = c.Writer.Header().Get("Access-Control-Expose-Headers")
+		c.JSON(http.StatusOK, "an answer without usage")
+	})
+	r := httptest.NewRequest("POST", "/", strings.NewReader(`{"max_tokens": 100, "prompt": "1234"}`))
+	r.Header.Set("X-Api-Key", apiKey)
+	router.ServeHTTP(httptest.NewRecorder(), r)
+	if used := limiter.MeterUsed(apiKey, "tokens"); used != 101 || !strings.Contains(exposed, "Retry-After") {
+		t.Errorf("%d of 101 reserved tokens are counted, and browsers can read %q", used, exposed)
 	}
 }
 
@@ -165,14 +230,14 @@ func TestFibersAdaptorIsReported(t *testing.T) {
 	}
 }
 
-func TestCostAfterATimeoutIsReported(t *testing.T) {
+func TestTimeoutInsideTheMiddlewareIsReported(t *testing.T) {
 	responded, reported := make(chan bool), make(chan bool)
 	slow := http.TimeoutHandler(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		<-responded
 		httplimit.SetMeter(r.Context(), "tokens", 7)
 		close(reported)
 	}), time.Millisecond, "")
-	cfg := httplimit.Config{Reserve: always, Meters: func(*http.Request) client.Meters { return client.Meter("tokens", 50) }}
+	cfg := httplimit.Config{Run: always, Meters: func(*http.Request) client.Meters { return client.Meter("tokens", 50) }}
 	rig := newRig(t, routers[0], cfg, func(w http.ResponseWriter, r *http.Request) error {
 		slow.ServeHTTP(w, r)
 		return nil
@@ -180,7 +245,7 @@ func TestCostAfterATimeoutIsReported(t *testing.T) {
 	rig.send()
 	close(responded)
 	<-reported
-	if len(rig.log.Lines("http.TimeoutHandler")) != 1 {
+	if len(rig.log.Lines("slots are freed")) != 1 || len(rig.log.Lines("it is not counted")) != 1 {
 		t.Errorf("the log has %q", rig.log.String())
 	}
 }
