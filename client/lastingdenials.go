@@ -238,9 +238,6 @@ func (d *denials) storeLasting(r *CheckRequest, out *Decision, s shortage) {
 	if r.unitsNeeded(s.meter) == 0 || s.wait <= 0 || s.wait == pendingWait {
 		return
 	}
-	if out.EarlyRetryAfter > 0 && s.wait > out.EarlyRetryAfter { // reserved units may come back at any moment
-		return
-	}
 	e := d.newLasting(r, s.meter, out.denialFor(s))
 	if !s.renewal.IsZero() { // nothing comes back before then, so smaller requests wait just as long
 		e.units = s.left + 1

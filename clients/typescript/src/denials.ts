@@ -66,9 +66,7 @@ export class Denials {
       const room = roomOf(decision, limit, units)
       // Responses can overtake each other, so only a call that was sent later proves that there is room again.
       denials = denials.filter(d => d.tier !== tier || d.limit !== limit || d.units > room || d.receivedAt > sentAt)
-      // Reserved units may come back at any moment, so a wait that they cause is not kept.
-      const shortages = shortagesOf(decision, limit, units).filter(({ waitMs }) => waitMs <= (decision.earlyRetryAfterMs ?? Infinity))
-      for (const shortage of shortages) denials = add(denials, { ...shortage, tier, limit, sentAt, receivedAt, decision })
+      for (const shortage of shortagesOf(decision, limit, units)) denials = add(denials, { ...shortage, tier, limit, sentAt, receivedAt, decision })
     }
     if (decision.reason === rateLimited && decision.remaining === 0 && decision.retryAfterMs === provisionalWaitMs) {
       const dormant = denials.find(d => d.tier === tier && d.isDormant)

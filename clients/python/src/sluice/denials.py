@@ -106,8 +106,6 @@ class Denials:
                 room = max(state.remaining, units if own.allowed else 0) if state.limit else math.inf
                 self._drop(key, tier, name, room, asked_at)
                 for shortage in _shortages(own, state, units):
-                    if own.early_retry_after and shortage.wait > own.early_retry_after:
-                        continue  # reserved units may come back at any moment
                     self._store(key, _Denial(tier, name, shortage, state, own.exactness, own.subject, asked_at, now))
             if own.reason == "rate_limited" and own.remaining == 0 and own.retry_after == _PROVISIONAL_WAIT:
                 self._confirm(key, tier)
