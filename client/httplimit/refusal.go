@@ -17,7 +17,7 @@ const statusClientClosedRequest = 499
 // hasLeft reports whether the client has closed its connection or canceled the request. A context that
 // was canceled with a cause of its own, as by a signal, says nothing about the client.
 func hasLeft(r *http.Request) bool {
-	return context.Cause(r.Context()) == context.Canceled //nolint:errorlint // a cause may wrap it
+	return context.Cause(r.Context()) == context.Canceled //nolint:errorlint // errors.Is would also match a custom cause that wraps it
 }
 
 // refuseKey rejects a request without a valid key, and does not ask the limiter. The client gets

@@ -30,9 +30,9 @@ func copyParsed(original, served *http.Request) {
 	}
 }
 
-// limiterContext returns the context for the limiter's calls about r, a copy of original. That is r's
-// own, except under fasthttp, which Fiber is built on. Its context is reused for other requests, and is
-// canceled when the server begins a graceful shutdown.
+// limiterContext returns the context in which to call the limiter about r, a copy of original. That is
+// normally r's context. Fiber's server, fasthttp, reuses a request's context for later requests and
+// cancels it when a graceful shutdown begins, so there the limiter gets a new one.
 func limiterContext(original, r *http.Request) context.Context {
 	if _, ok := original.Context().(interface{ UserValue(key any) any }); ok {
 		return client.WithRequestID(context.Background(), client.RequestID(r.Context()))

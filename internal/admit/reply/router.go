@@ -16,8 +16,8 @@ type (
 	}
 )
 
-// HandlerStatus returns the status that the handler has chosen, even if it has told only its router.
-// The result is 0 if there is none yet.
+// HandlerStatus returns the status that the handler has set, or 0 if there is none yet. Unlike Status,
+// it also sees a status that was set on Gin's writer instead of on w.
 func (w *Writer) HandlerStatus() int {
 	if gin, ok := find[ginWriter](w.ResponseWriter); ok && (gin.Written() || gin.Status() != http.StatusOK) {
 		return gin.Status()
