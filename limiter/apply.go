@@ -52,6 +52,7 @@ type change struct {
 	note     note
 	mark     markedCount
 	accepted doubtSet
+	split    *splitRecord
 }
 
 // A hitChange is the change that one admitted request made: most changes are hits.
@@ -116,10 +117,8 @@ func (s *state) applyChanges(b []byte, from, first uint64, shift time.Duration, 
 	s.records.reserve(newKeys) // old data directories have merges whose keys come in order, see insertInOrder
 	r = again
 	batch := hits[:0]
-	var rewritten Identity // the record that the previous change has emptied, or zero
 	for seq := from; r.change(&c); seq++ {
-		isSetUsage := c.kind == changeHit && c.id == rewritten
-		if rewritten = c.rewrittenRecord(); seq < first || isSetUsage && s.onlyRequests {
+		if seq < first {
 			continue
 		}
 		hit := c.kind == changeHit
@@ -179,6 +178,8 @@ func (r *reader) change(c *change) bool {
 		switch record := r.skippable(); record.tag {
 		case tagUsageMark:
 			c.kind, c.mark = changeUsageMark, record.mark
+		case tagSplit, tagSplitBegins, tagSplitEnds, tagSplitEntry:
+			c.kind, c.split = changeSplit, record.split
 		case tagUsageSet:
 			c.kind, c.mark = changeUsageSet, record.mark
 		case tagAccepted:
@@ -207,13 +208,16 @@ func (s *state) apply(c *change, now Instant) {
 	switch c.kind {
 	case changeRetention:
 		if h := s.history(s.find(c.id)); h.record != nil {
-			h.extendRetention(c.retention, expiredAt)
+			h.extendRetention(c.retention, s.expiredAt(h.record, expiredAt))
 		}
 	case changeLargest:
 		s.largest = max(s.largest, c.limit)
 	case changeMerged:
 		s.mergeHistory(s.findOrInsert(c.id), &c.timeline, expiredAt)
 	case changeLease, changeCostedLease:
+		if s.isLog && c.lease.Expiry <= c.at { // it was revived, so its units may be from before the log
+			c.lease.Taken.Kept = true
+		}
 		s.sets.getOrCreate(s.findOrInsert(c.id)).replaceRun(c.lease).granted.read = s.read
 		if c.lease.Acquired == c.at && !c.lease.Adopted {
 			s.holderDecided, s.holderEpoch = max(s.holderDecided, expiredAt), epochOf(c.lease.Nonce)
@@ -229,6 +233,8 @@ func (s *state) apply(c *change, now Instant) {
 		s.addDoubt(c.doubt)
 	case changeAccepted:
 		s.acceptDoubts(c.accepted)
+	case changeSplit:
+		s.applySplitRecord(c.split)
 	case changeNote:
 		s.applyNote(&c.note)
 	case changeUsageMark:
@@ -269,7 +275,7 @@ func (s *state) applyHits(hits []hitChange, now Instant) {
 // It drops the hits that had expired both at hit.at and at now, and thins and trims the history itself. Units that would raise
 // the history above maxTotal are not counted. If s is a partition's, that must be locked.
 func (s *state) applyHit(r *record, hit *hitChange, now Instant) {
-	h, expiredAt := s.history(r), min(hit.at, now)
+	h, expiredAt := s.history(r), s.expiredAt(r, min(hit.at, now))
 	h.extendRetention(hit.retention, expiredAt)
 	if hit.retention == monthRetention {
 		h.foldBefore(hit.at)
@@ -280,6 +286,15 @@ func (s *state) applyHit(r *record, hit *hitChange, now Instant) {
 		}
 		h.trim(s.unitsToKeep(r))
 	}
+}
+
+// expiredAt returns the instant as of which the hits in r expire, if the present is now. A log keeps them for as long
+// as any window lasts, because it doesn't know the key's earlier tiers.
+func (s *state) expiredAt(r *record, now Instant) Instant {
+	if s.isLog {
+		return max(0, now.Add(-MaxPer)+millis(int64(r.retention)))
+	}
+	return now
 }
 
 // unitsToKeep returns how many units the history in r must keep.

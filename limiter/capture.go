@@ -18,6 +18,7 @@ type Capture struct {
 	chunks  chunkCopy     // of the records
 	sets    []capturedSet // by the numbers that the records have
 	marks   []markedCount // in no order
+	splits  splits
 	size    int
 }
 
@@ -67,11 +68,11 @@ func (s *state) capture(scope Scope, base Instant) *Capture {
 	c := &Capture{
 		scope: scope, base: base, head: s.encodeHead(base),
 		records: make([]record, 0, s.records.n), chunks: s.chunks.copy(), sets: make([]capturedSet, len(s.sets.sets)),
-		marks: s.marks.list(),
+		marks: s.marks.list(), splits: s.splits.clone(),
 	}
 	s.forEach(func(r *record) { c.records = append(c.records, *r) })
 	const perKey, perChunk = 80, 96
-	c.size = len(c.head) + len(c.records)*perKey + int(s.chunks.used)*perChunk + len(c.marks)*maxMarkSize + 1
+	c.size = len(c.head) + len(c.records)*perKey + int(s.chunks.used)*perChunk + len(c.marks)*maxMarkSize + c.splits.size() + 1
 	for i, set := range s.sets.sets {
 		if set == nil {
 			continue
@@ -116,6 +117,7 @@ func (c *Capture) AppendTo(b []byte) []byte {
 	for i := range marks {
 		b = marks[i].appendField(append(b, snapSkippable), tagUsageMark, c.base)
 	}
+	b = c.splits.appendToSnapshot(b, c.base)
 	chunks := c.chunks.pool()
 	var hits timeline
 	for i := range c.records {

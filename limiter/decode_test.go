@@ -45,7 +45,8 @@ var sampleState = sync.OnceValues(func() (snapshot, changes []byte) {
 	if err != nil {
 		panic(err)
 	}
-	table.partitions[0].mergeHistories(theirs, 1<<30, now) // Merge would take the changes
+	table.prepareMerge(&table.partitions[0], theirs, now)
+	table.partitions[0].mergeHits(theirs, 1<<30, now) // Merge would take the changes
 	table.Prolong(0, time.Second, now)
 	snapshot, _ = table.Snapshot(nil, 0, 0)
 	table.Reset(Key{0, Identity{1, 1}}, now)

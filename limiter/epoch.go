@@ -50,10 +50,14 @@ type lostLeases struct {
 	epoch Epoch   // the present epoch, none of whose leases can be lost; 0: not known
 }
 
-// lostLeases returns which leases the partition may have lost: for MaxTTL after a Doubt, those of other epochs than
-// the present one, or any if that is not known. Without a Doubt there are none. The partition must be locked.
+// lostLeases returns which leases the partition may have lost: those of other epochs than the present
+// one, or any if that is not known. That is so for MaxTTL after a Doubt, and during a split, when another side
+// may grant leases. At other times there are none.
 func (s *state) lostLeases() lostLeases {
 	l := lostLeases{epoch: s.epoch}
+	if s.splits.areOpen() {
+		l.until = forEver
+	}
 	if s.doubts != nil {
 		for _, d := range s.doubts {
 			if d.exactness != 0 {

@@ -19,11 +19,20 @@ const (
 	tagAccepted             // has a doubtSet: see accept.go
 )
 
+// The tags of the skippable records in splitencoding.go.
+const (
+	tagSplit       = iota + 16 // has a Split, only in snapshots
+	tagSplitBegins             // the same, only in changes: the reader adds an entry for each of its leases
+	tagSplitEnds               // has a Split of which only the number matters
+	tagSplitEntry              // has a splitEntry
+)
+
 // A skippable is a decoded skippable record. Its tag says which of the other fields is set.
 type skippable struct {
 	tag      uint64 // 0: the record is invalid or unknown
 	mark     markedCount
 	accepted doubtSet
+	split    *splitRecord
 }
 
 func (r *reader) skippable() skippable {
@@ -31,6 +40,8 @@ func (r *reader) skippable() skippable {
 	switch field := r.bytes(); {
 	case s.tag == tagUsageMark, s.tag == tagUsageSet:
 		s.mark = r.usageMark(field)
+	case tagSplit <= s.tag && s.tag <= tagSplitEntry:
+		s.split = r.splitRecord(s.tag, field)
 	case s.tag == tagAccepted && len(field) > 0:
 		s.accepted = doubtSet(field[0])
 	default:

@@ -1,6 +1,9 @@
 package limiter
 
-import "sync/atomic"
+import (
+	"iter"
+	"sync/atomic"
+)
 
 // A leaseSet holds the leases of one key, and what is left of those that have ended. There is no counter
 // of slots in use, which could drift: the live leases are counted. The lock of the key's partition guards it.
@@ -26,6 +29,22 @@ type leaseSet struct {
 
 // lists returns the set's lists of leases. Each may be nil.
 func (s *leaseSet) lists() [2]*leases { return [...]*leases{s.live, s.reservations} }
+
+// liveAt yields what was granted to the leases that expire after now, with or without a slot. s may be nil.
+func (s *leaseSet) liveAt(now Instant) iter.Seq[*Lease] {
+	return func(yield func(*Lease) bool) {
+		if s == nil {
+			return
+		}
+		for _, list := range s.lists() {
+			for l := range list.liveAt(now) {
+				if !yield(&l.granted) {
+					return
+				}
+			}
+		}
+	}
+}
 
 // expireBatch limits how many leases one call forgets, as many may expire at the same instant. Later
 // calls forget the rest, which counts for nothing meanwhile.

@@ -3,7 +3,6 @@ package limiter
 import (
 	"errors"
 	"iter"
-	"math"
 	"math/bits"
 	"time"
 )
@@ -45,7 +44,7 @@ type Merged struct {
 // renewed or settled between two batches finds its reservations. One that can return units brings its histories along.
 // A batch ends once its work has reached budget, which must be above 0. 20,000 take about a millisecond. Merge locks p for that time.
 //
-// Units are added at their instants, so those that both holders know count twice. SetOverlap prevents that for lasting histories.
+// Units are added at their instants, so those that both holders know count twice. SetOverlap prevents that.
 // After MarkStored alone, Merge takes the sections that p lacks instead.
 //
 // Leases are merged by their run. Of two live
@@ -64,7 +63,7 @@ func (t *Table) Merge(p PartitionID, other *Decoded, budget int, now Instant) (M
 	before, _ := part.recorder.takeInto(nil)
 	part.raiseLargest(other.state.largest, now)
 	keys, work := part.records.n, 0
-	part.prepareMerge(other, now)
+	t.prepareMerge(part, other, now)
 	for ; len(other.leases) > 0 && work < budget; other.leases = other.leases[1:] {
 		l := other.leases[0]
 		if part.mergeLeases(l.id, l.set, other.overlap, now) {
@@ -72,6 +71,7 @@ func (t *Table) Merge(p PartitionID, other *Decoded, budget int, now Instant) (M
 		}
 		work += keyWork * (1 + l.set.len())
 	}
+	part.splits.noteMerging(len(other.leases) > 0, now)
 	more, done := part.mergeHits(other, budget-work, now)
 	batch, _ := part.recorder.takeInto(nil)
 	t.keys.Add(int64(part.records.n) - int64(keys))
@@ -79,15 +79,13 @@ func (t *Table) Merge(p PartitionID, other *Decoded, budget int, now Instant) (M
 }
 
 // prepareMerge does what is needed before the first batch.
-func (p *partition) prepareMerge(other *Decoded, now Instant) {
+func (t *Table) prepareMerge(p *partition, other *Decoded, now Instant) {
 	switch {
 	case other.prepared:
-	case other.overlap != nil:
-		if p.prepareOverlap(other, now); other.stored {
-			other.leases = nil
-		}
-	case other.stored:
+	case other.stored && other.overlap == nil:
 		p.prepareStored(other, now)
+	default:
+		t.prepareOverlap(p, other, now)
 	}
 	other.prepared = true
 }
@@ -97,62 +95,27 @@ func (p *partition) mergeHits(other *Decoded, budget int, now Instant) (work int
 	switch {
 	case len(other.leases) > 0:
 		return 0, false
-	case other.stored && other.overlap == nil:
+	case other.overlap == nil:
 		return p.mergeStored(other, budget, now)
-	case !other.stored:
-		if work, done = p.mergeHistories(other, budget, now); !done || other.overlap == nil {
-			return work, done
-		}
 	}
-	more, done := p.mergeOverlap(other.overlap, budget-work, now)
-	return work + more, done
+	return p.mergeOverlap(other.overlap, budget, now)
 }
 
-// addPieces adds the units in pieces to the histories of d, and their leases to d.leases. After an error d must be released. d
-// belongs to no partition, so no lock is needed. shift is what to add to the sender's instants to make them this node's; now is
-// this node's. The error says that a piece is not valid, or that too many keys have leases.
+// addPieces applies the pieces to the state of d, one after the other, and adds their leases to d.leases.
+// shift is what to add to the sender's instants to make them this node's. The error says that a piece is not
+// valid, or that too many keys have leases. d must be released then.
 //
-// Each piece is applied to an empty state of its own: a history in it may have been shortened for the tiers that this piece
-// knows, and a piece has only the last lease of a run.
+// The leases of each piece are collected by themselves, because a state keeps only the latest tombstones of a key.
 func (t *Table) addPieces(d *Decoded, pieces []Piece, shift time.Duration, now Instant) error {
-	histories := map[Identity]*timeline{} // a key may be in thousands of pieces, and is written once
 	for _, piece := range pieces {
 		s := t.newState()
-		s.onlyRequests = true
 		_, err := s.applyChanges(piece.Bytes, piece.From, piece.First, shift+piece.Shift, now)
-		d.state.largest = max(d.state.largest, s.largest)
 		d.leases = s.appendLeases(d.leases)
-		s.forEach(func(r *record) {
-			later := new(timeline)
-			h := s.history(r)
-			h.copyTo(later, 0)
-			if known := histories[r.id]; known == nil {
-				histories[r.id] = later
-			} else if len(later.entries) > 0 && !known.appendLater(later) {
-				histories[r.id] = mergeTimelines(known, later)
-			}
-		})
-		if s.release(); err != nil {
-			return err
+		s.release()
+		if err == nil {
+			_, err = d.state.applyChanges(piece.Bytes, piece.From, piece.First, shift+piece.Shift, now)
 		}
-	}
-	for id, hits := range histories {
-		h := d.state.history(d.state.findOrInsert(id))
-		var known timeline
-		h.copyTo(&known, 0)
-		all := mergeTimelines(&known, hits)
-		all.bound(now)
-		h.rebuild(all)
-	}
-	return nil
-}
-
-// replayPieces sets d.replayed and d.since. The pieces must be valid, and there must be one.
-func (t *Table) replayPieces(d *Decoded, pieces []Piece, shift time.Duration, now Instant) error {
-	first := newReader(pieces[0].Bytes, formatChanges, shift+pieces[0].Shift, now)
-	d.replayed, d.since = new(t.newState()), first.ours(first.base)
-	for _, piece := range pieces {
-		if _, err := d.replayed.applyChanges(piece.Bytes, piece.From, piece.First, shift+piece.Shift, now); err != nil {
+		if err != nil {
 			return err
 		}
 	}
@@ -208,28 +171,6 @@ func (s *state) scattered(from uint32) iter.Seq2[uint32, *record] {
 			}
 		}
 	}
-}
-
-// mergeHistories adds the next histories in other to those of p, apart from those of mergeOverlap, until the work has reached budget, and records that for the
-// copies. done says that none is left. The caller counts new records in Table.keys. A key adds keyWork to work, and each entry of
-// its two histories 1; the last key may exceed budget. other remembers where to go on. p must be locked. Pointers to its records
-// are void afterwards.
-func (p *partition) mergeHistories(other *Decoded, budget int, now Instant) (work int, done bool) {
-	var theirs timeline
-	for place, r := range other.state.scattered(other.merged) {
-		h := other.state.history(r)
-		if h.total == 0 || other.overlap.hasKey(p, r.id) || other.overlap.hasMerged(r.id) {
-			continue
-		}
-		if work >= budget {
-			other.merged = place
-			return work, false
-		}
-		h.copyTo(&theirs, 0)
-		work += keyWork + p.addHits(r.id, &theirs, other.since, now)
-	}
-	other.merged = math.MaxUint32
-	return work, true
 }
 
 // addHits adds hits of another holder to the history of a key, and records that for the copies. since is
@@ -296,6 +237,11 @@ func (p *partition) mergeLease(id Identity, l Lease, refundable bool, now Instan
 		// A refund only finds units that are not older than the lease, and ticks shift when they move.
 		l.Acquired -= millis(maxJitter)
 	}
+	lease := leaseID{id, l.Run, l.Nonce}
+	if _, e := p.splits.entry(lease); e.dead != nil {
+		return
+	}
+	p.revive(lease, now)
 	if set := p.sets.get(p.find(id)); set != nil && !set.acceptsLease(&l) {
 		return
 	}

@@ -6,8 +6,7 @@ import (
 	"time"
 )
 
-// This file merges the lasting histories of two leaders: calendar records, and histories that are kept
-// for more than an hour. Customers pay for those, so no request may count twice in them.
+// This file merges the histories of two leaders. No request may count twice in them.
 //
 // The rule:
 //
@@ -17,20 +16,19 @@ import (
 // For a calendar record the higher count is the larger total. For a sliding history it is the larger count
 // since each instant. Single entries are never matched up, because ticks shift whenever a state moves and
 // each node thins by itself. Taking the higher count gives the same result in any order, however often it
-// is repeated. It forgets the requests that only the side with the lower count has seen.
+// is repeated. It is exact for a key that only one side has served. Of a key that both have served, it
+// forgets the requests that only the side with the lower count has seen.
 //
 // An outdated state can have the higher count, so what lowers a count is applied to both sides first. See
-// refund.go and correction.go:
+// mergereleases.go, refund.go and correction.go:
 //   - Each state loses the units that the other has refunded to its reservations. A state from a disk
 //     loses all that it had reserved, as nobody may remember how those runs have ended.
-//   - A state from a disk gains the reservations that the partition has granted since. Otherwise their
-//     refunds would later take that disk's units.
+//   - Each state gains the open reservations that only the other one has. Otherwise their refunds would
+//     later take the units of other requests.
 //   - If only one side has the latest reset or SetUsage of a count, the other loses its hits from before.
 //
 // Of a state with closed sections, only the last one is added or compared. The others normally reach the
 // partition as a stored state: see mergestored.go. If they can't, the whole counts are compared too.
-//
-// Short histories are always added. A request that counts twice there is gone within the hour.
 
 // ShortHistory is the longest retention of a history that is not lasting. Only nodes need it.
 const ShortHistory = time.Hour
@@ -49,14 +47,12 @@ type Overlap struct {
 }
 
 // SetOverlap tells Merge that the partition may have some of the requests in d. Merge then keeps the
-// higher count of each lasting history, unless it can rule that out. After MarkStored, it merges nothing else.
+// higher count of each history, unless it can rule that out. After MarkStored, it merges no leases.
 // Changes without a whole state can't be compared, so they are added.
 func (d *Decoded) SetOverlap(o Overlap) {
 	d.overlap = &overlapMerge{Overlap: o, theirs: d.state}
 	if o.Whole != nil {
 		d.overlap.theirs = o.Whole.state
-	} else if d.replayed != nil {
-		d.overlap.theirs = d.replayed
 	}
 }
 
@@ -73,7 +69,7 @@ func (d *Decoded) HasLastingHits(now Instant) (found bool) {
 
 func isLasting(r *record) bool { return r != nil && int64(r.retention) > ShortHistory.Milliseconds() }
 
-// An overlapMerge is the progress of a merge of lasting histories.
+// An overlapMerge is the progress of a merge of histories.
 type overlapMerge struct {
 	Overlap
 	theirs *state
@@ -85,6 +81,8 @@ type overlapMerge struct {
 	comparesAll bool    // the totals of whole histories are compared too
 	mayLose     bool    // the partition is to be marked as recovering once the merge meets a hit
 
+	theirOnly map[leaseID]bool // the open reservations whose units the partition lacked when the merge began
+
 	place       uint32            // see scattered
 	early       map[Identity]bool // the records that mergeFamilyNow has merged
 	doubted     bool
@@ -92,16 +90,18 @@ type overlapMerge struct {
 }
 
 // prepareOverlap must be called before the first batch.
-func (p *partition) prepareOverlap(other *Decoded, now Instant) {
+func (t *Table) prepareOverlap(p *partition, other *Decoded, now Instant) {
+	if other.overlap == nil {
+		other.overlap = &overlapMerge{theirs: other.state, recentAfter: math.MinInt64, since: other.since, disjoint: true}
+	} else {
+		other.overlap.measure(&p.state, other.since)
+	}
 	m := other.overlap
 	sections := m.theirs.sections
-	if m.theirs == other.replayed {
-		m.recentAfter, m.since, m.disjoint = other.since.floorMillis()-1, other.since, true
-	} else {
-		m.recentAfter, m.since, m.disjoint = sections.boundary(len(sections)-2), m.theirs.began(), p.lacksAllOf(m.theirs, m.Until)
-		m.comparesAll, m.mayLose = m.Diverged, !m.disjoint || m.Diverged || m.theirs.isRecoveringSince(m.since)
-		p.takeRefunds(m, now)
+	if other.stored {
+		other.leases = nil
 	}
+	t.reconcileReleases(p, other, now)
 	if other.stored || m.Diverged && m.Whole != nil { // the partition won't get those leases
 		if m.theirs.returnStoredLeases(now) && m.Diverged {
 			p.doubtMerge(m, now)
@@ -112,6 +112,9 @@ func (p *partition) prepareOverlap(other *Decoded, now Instant) {
 			m.recentAfter = math.MaxInt64 // most such disks are merely outdated, and change nothing
 		}
 	}
+	if !m.disjoint {
+		m.findTheirOnly(&p.state, now)
+	}
 	if m.Diverged && p.sections.Fit(sections) >= Conflicting {
 		p.noteMixed(sections.firstUnknownTo(p.sections), now) // so that they are not reported as lost
 	}
@@ -119,6 +122,17 @@ func (p *partition) prepareOverlap(other *Decoded, now Instant) {
 	for _, family := range m.theirs.correctedFamilies() {
 		p.records.eachOfFamily(family, func(r *record) { m.theirs.findOrInsert(r.id) })
 	}
+}
+
+// measure finds out how much of the other state own may have. logBegan is Decoded.since.
+func (m *overlapMerge) measure(own *state, logBegan Instant) {
+	if m.theirs.isLog {
+		m.recentAfter, m.since, m.disjoint = logBegan.floorMillis()-1, logBegan, true
+		return
+	}
+	sections := m.theirs.sections
+	m.recentAfter, m.since, m.disjoint = sections.boundary(len(sections)-2), m.theirs.began(), own.lacksAllOf(m.theirs, m.Until)
+	m.comparesAll, m.mayLose = m.Diverged, !m.disjoint || m.Diverged || m.theirs.isRecoveringSince(m.since)
 }
 
 // lacksAllOf reports whether s is known to have no hit of other's last section. until is Overlap.Until.
@@ -148,29 +162,21 @@ func (s *state) began() Instant {
 	return 0
 }
 
-// hasKey reports whether the history of a key is lasting on either side, so that m merges it. m may be nil.
-func (m *overlapMerge) hasKey(p *partition, id Identity) bool {
-	return m != nil && (isLasting(m.theirs.find(id)) || isLasting(p.find(id)))
-}
-
-// mergeOverlap is mergeHistories for the lasting histories. The corrections of the other state are adopted with
-// the last batch, so a merge that is given up can be repeated.
+// mergeOverlap merges the next histories until the work has reached budget. done says that none is left. The
+// corrections of the other state are adopted with the last batch, so a merge that is given up can be repeated.
 func (p *partition) mergeOverlap(m *overlapMerge, budget int, now Instant) (work int, done bool) {
 	for place, r := range m.theirs.scattered(m.place) {
-		if !m.hasKey(p, r.id) || m.hasMerged(r.id) {
+		if m.early[r.id] {
 			continue
 		}
 		if work >= budget {
 			m.place = place
 			return work, false
 		}
-		work += keyWork + p.mergeLasting(m, r.id, now)
+		work += keyWork + p.mergeRecord(m, r.id, now)
 	}
 	return work + p.adoptCorrections(m, now), true
 }
-
-// hasMerged reports whether the history of a record was merged ahead of its turn. m may be nil.
-func (m *overlapMerge) hasMerged(id Identity) bool { return m != nil && m.early[id] }
 
 // mergeFamilyNow merges all histories of a key ahead of their turn, so that no release can refund a lease
 // before its units have arrived.
@@ -180,22 +186,19 @@ func (p *partition) mergeFamilyNow(other *Decoded, key Identity, now Instant) (w
 		m.early = make(map[Identity]bool)
 	}
 	m.theirs.records.eachOfFamily(key, func(r *record) {
-		switch {
-		case m.early[r.id]:
-		case m.hasKey(p, r.id):
-			work += keyWork + p.mergeLasting(m, r.id, now)
-		default:
-			work += keyWork + p.addHits(r.id, other.state.liveHits(r.id, now), other.since, now)
+		if !m.early[r.id] {
+			work += keyWork + p.mergeRecord(m, r.id, now)
 		}
 		m.early[r.id] = true
 	})
 	return work
 }
 
-// mergeLasting merges the history of one record. It returns how many entries it has read.
-func (p *partition) mergeLasting(m *overlapMerge, id Identity, now Instant) (read int) {
+// mergeRecord merges the history of one record. It returns how many entries it has read.
+func (p *partition) mergeRecord(m *overlapMerge, id Identity, now Instant) (read int) {
 	m.theirs.applyRefunds(id, &p.state, now)
-	own, theirs := p.liveHits(id, now), m.theirs.liveHits(id, now)
+	own := p.liveHits(id, new(timeline), now)
+	theirs := m.theirs.liveHits(id, own, now)
 	read = len(own.entries) + len(theirs.entries)
 	kept, recent, all := m.applyCorrections(&p.state, id, own, theirs, now)
 	dropsHits := len(kept.entries) < len(own.entries) || len(recent.entries) < len(m.recentOf(theirs).entries)
@@ -209,9 +212,13 @@ func (p *partition) mergeLasting(m *overlapMerge, id Identity, now Instant) (rea
 	if len(recent.entries) > 0 {
 		p.rememberMixed(recent, m.since, now)
 	}
+	if !m.disjoint {
+		theirOnly, ownOnly := m.missingReservations(&p.state, id, now)
+		kept, recent, all = withUnits(kept, theirOnly), withUnits(recent, ownOnly), withUnits(all, ownOnly)
+	}
 	merged := m.withRecent(kept, recent)
 	if m.comparesAll && (m.disjoint || m.recentAfter == math.MaxInt64) { // it has nothing of the partition's that is later
-		all = mergeTimelines(all, p.reservedWithout(m.theirs, id, now))
+		all = withUnits(all, p.reservedUnits(id, now, m.theirs.lacksUnitsOf))
 	}
 	if m.comparesAll && all.total() > merged.total() {
 		p.doubtMerge(m, now)
@@ -258,13 +265,19 @@ func (s *state) isRecoveringSince(at Instant) bool {
 	return s.doubts != nil && s.doubts[1].exactness == Recovering && !s.doubts[1].accepted && s.doubts[1].since >= at
 }
 
-// liveHits returns the hits of a key that haven't expired.
-func (s *state) liveHits(id Identity, now Instant) *timeline {
+// liveHits returns the hits of a key that haven't expired, or that won't once they are merged with other.
+func (s *state) liveHits(id Identity, other *timeline, now Instant) *timeline {
 	hits := new(timeline)
-	if h := s.history(s.find(id)); h.record != nil {
-		h.copyTo(hits, 0)
-		hits.dropExpired(now)
+	h := s.history(s.find(id))
+	if h.record == nil {
+		return hits
 	}
+	h.copyTo(hits, 0)
+	if len(other.entries) > 0 {
+		hits.retention = max(hits.retention, other.retention)
+	}
+	hits.dropExpired(now)
+	hits.retention = int64(h.retention)
 	return hits
 }
 

@@ -69,16 +69,16 @@ func meterKey(k Key, tier *Tier, name string) Key {
 }
 
 // findReservation returns the reservation that the lease l has in the record of a meter, and the list that it is in; both are nil if there
-// is none.
-func (p *partition) findReservation(meter Key, l *Lease, now Instant) (*leases, *lease) {
-	_, of, reservation := p.findLease(LeaseRef{Key: meter, Run: l.Run, Nonce: l.Nonce}, now)
+// is none. It revives a reservation that has lapsed, which invalidates record pointers.
+func (t *Table) findReservation(p *partition, meter Key, l *Lease, now Instant) (*leases, *lease) {
+	_, of, reservation := t.findOrRevive(p, LeaseRef{Key: meter, Run: l.Run, Nonce: l.Nonce}, now)
 	return of, reservation
 }
 
 // renewMeters extends the reservations of l, a lease of k, to at least expiry.
 func (t *Table) renewMeters(p *partition, k Key, l *Lease, expiry, now Instant) {
 	renew := func(meter Key) {
-		if list, reservation := p.findReservation(meter, l, now); reservation != nil {
+		if list, reservation := t.findReservation(p, meter, l, now); reservation != nil {
 			p.extend(meter.ID, list, reservation, expiry, now)
 		}
 	}
@@ -112,7 +112,7 @@ func (t *Table) settleMeters(p *partition, k Key, l *Lease, used Meters, now Ins
 		if i >= 0 && used[i].Cost > 0 {
 			return
 		}
-		if !p.endUnusedMeter(meterKey(k, tier, name), name, l, i >= 0, now) {
+		if !t.endUnusedMeter(p, meterKey(k, tier, name), name, l, i >= 0, now) {
 			outcome.partial = true
 		}
 	}
@@ -148,8 +148,8 @@ func (t *Table) returnLostReservation(p *partition, k Key, l *Lease, tier *Tier,
 
 // endUnusedMeter ends the reservation of l in a meter of which the release reports no units, and
 // reports whether the meter has a tombstone of l. named says that the release has it with a cost of 0.
-func (p *partition) endUnusedMeter(meter Key, name string, l *Lease, named bool, now Instant) (hasTombstone bool) {
-	if list, reservation := p.findReservation(meter, l, now); reservation != nil {
+func (t *Table) endUnusedMeter(p *partition, meter Key, name string, l *Lease, named bool, now Instant) (hasTombstone bool) {
+	if list, reservation := t.findReservation(p, meter, l, now); reservation != nil {
 		p.settle(meter.ID, list.current(reservation), nil, now)
 		return true
 	}
@@ -187,7 +187,7 @@ func (t *Table) settleMeter(p *partition, k Key, l *Lease, tier *Tier, m *Meter,
 	if tier != nil {
 		limits = tier.Meter(m.Name)
 	}
-	if list, reservation := p.findReservation(meter, l, now); reservation != nil {
+	if list, reservation := t.findReservation(p, meter, l, now); reservation != nil {
 		ended := list.current(reservation)
 		if more := p.settle(meter.ID, ended, &m.Cost, now); more > 0 {
 			t.settleInPeriods(p, meter.ID, &ended, limits, more, now)

@@ -325,7 +325,7 @@ func TestAMergeBringsReservationsBeforeTheirLeases(t *testing.T) {
 		done = merged.Done
 		for _, ref := range refs {
 			key, _ := to.Inspect(ref.Key, r.now)
-			_, reservation := to.partitions[0].findReservation(ref.Key.Meter("tokens"), &Lease{Nonce: ref.Nonce}, r.now)
+			_, reservation := to.findReservation(&to.partitions[0], ref.Key.Meter("tokens"), &Lease{Nonce: ref.Nonce}, r.now)
 			if len(key.Leases) > 0 && reservation == nil {
 				t.Fatalf("the lease of %v has arrived without its reservation", ref.Key)
 			}
@@ -351,7 +351,9 @@ func TestASettlementThatIsRepeatedDuringAMergeCountsOnce(t *testing.T) {
 	merged, err := holder.Merge(0, decoded, 1, r.now)
 	r.must(err)
 	r.table = holder
-	r.settle(tokens(900), true, [2]uint32{100}) // the rest is in a later batch
+	if released, settled, err := holder.SettleMeters(r.ref, nil, tokens(900), r.now); released || !settled || err != nil {
+		t.Errorf("after the first batch, released is %v, settled is %v, error %v", released, settled, err)
+	}
 	for !merged.Done {
 		merged, err = holder.Merge(0, decoded, 1, r.now)
 		r.must(err)

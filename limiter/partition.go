@@ -15,7 +15,6 @@ type partition struct {
 	recorder *recorder // nil: changes are not recorded
 	state              // most decisions need only its first fields, which share a cache line with those above
 	paused   *recorder // the recorder during a Pause, when the field recorder is nil
-	_        [8]byte
 }
 
 // A state is what a partition knows of its keys. Leaving expired data in it changes no decision.
@@ -41,9 +40,10 @@ type state struct {
 	// knows, and holderEpoch is the epoch of its last lease. Only sweep needs them.
 	holderDecided Instant
 	holderEpoch   Epoch
-	// onlyRequests says that the state collects the requests that a former holder has admitted. It skips the
-	// counts of SetUsage.
-	onlyRequests bool
+	// isLog says that the state has only the last changes of another holder, without the state that they
+	// were made to.
+	isLog  bool
+	splits *splits // nil unless there is or was a split
 }
 
 // newState returns an empty state whose memory comes from the table's arenas. It belongs to no partition yet.
@@ -58,6 +58,7 @@ func (t *Table) newState() state {
 // release empties the state and gives its memory back to the arenas. Records and chunks of it must not be used any
 // more. The state itself may be.
 func (s *state) release() {
+	s.forgetSplits()
 	s.records.release()
 	s.sets.release()
 	s.marks.release()

@@ -1,6 +1,7 @@
 package limiter
 
 import (
+	"cmp"
 	"encoding/binary"
 	"unsafe"
 )
@@ -17,9 +18,11 @@ type recorder struct {
 	dirty    *dirtyPartitions
 	id       PartitionID
 
-	first uint64           // the sequence of the first change that was not taken
-	state *state           // of the partition
-	small [smallBytes]byte // the first memory of buf, which mostly suffices
+	first uint64 // the sequence of the first change that was not taken
+	state *state // of the partition
+	// bookkeeping is how many of the changes no request has caused.
+	bookkeeping uint64
+	small       [smallBytes]byte // the first memory of buf, which mostly suffices
 }
 
 // Changes are successive changes of one partition, encoded for ApplyFrom. Only nodes need them.
@@ -61,6 +64,18 @@ func (t *Table) Pause(p PartitionID, on bool) (last uint64) {
 		part.recorder, part.paused = part.paused, nil
 	}
 	return part.lastChange()
+}
+
+// Decisions returns a number that grows whenever a request or a merge changes p, and is 0 after Record. Doubts,
+// prolonged leases and splits don't change it. Only nodes call it.
+func (t *Table) Decisions(p PartitionID) uint64 {
+	part := &t.partitions[p]
+	part.mu.Lock()
+	defer part.mu.Unlock()
+	if r := cmp.Or(part.recorder, part.paused); r != nil {
+		return r.last - r.bookkeeping
+	}
+	return 0
 }
 
 // lastChange returns the sequence of the last change of p since Record started the recording. A Pause counts as one change, and
@@ -210,6 +225,7 @@ func (r *recorder) tombstone(id Identity, dead *tombstone, now Instant) {
 // extended records that all leases and tombstones of the partition expire later by the given time.
 func (r *recorder) extended(by Instant, now Instant) {
 	r.begin(changeExtended, now)
+	r.bookkeeping++
 	r.uint(uint64(by))
 }
 
@@ -222,5 +238,6 @@ func (r *recorder) reset(id Identity, now Instant) {
 // doubt records a new doubt.
 func (r *recorder) doubt(d doubt, now Instant) {
 	r.begin(changeDoubt, now)
+	r.bookkeeping++
 	r.buf = d.append(r.buf, now)
 }

@@ -9,24 +9,17 @@ import (
 // This file handles reservations for mergeoverlap.go. Above all it makes those of two states comparable, before
 // the higher count is kept.
 
-// refundsIn returns the tombstones in other that return units of a lease which s still has. Either may be nil.
-func (s *leaseSet) refundsIn(other *leaseSet) (refunds []tombstone) {
-	if s == nil || other == nil {
-		return nil
-	}
-	for _, dead := range other.tombstones.all {
-		if _, l := s.leaseNamed(dead.run, dead.nonce); l != nil && dead.returned > 0 {
-			refunds = append(refunds, dead)
-		}
-	}
-	return refunds
-}
-
 // applyRefunds ends the leases of id's family in s that were settled in the state settled, and returns
 // their units.
 func (s *state) applyRefunds(id Identity, settled *state, now Instant) {
 	s.records.eachOfFamily(id, func(r *record) {
-		for _, dead := range s.sets.get(r).refundsIn(settled.sets.get(settled.find(r.id))) {
+		var refunds []tombstone // ending a lease moves the others
+		for l := range s.sets.get(r).liveAt(beforeAll) {
+			if dead := settled.tombstoneOf(leaseID{r.id, l.Run, l.Nonce}); dead != nil && dead.settled {
+				refunds = append(refunds, *dead)
+			}
+		}
+		for _, dead := range refunds {
 			s.endLease(r, dead, now)
 		}
 	})
@@ -43,30 +36,15 @@ func (p *partition) recordMergedEnd(id Identity, dead tombstone, m *overlapMerge
 	return p.recordEnd(id, dead, now)
 }
 
-// takeRefunds ends the partition's leases that were settled in the other state, and returns their units. The leases
-// that Merge gets leave out what a state has from a disk.
-func (p *partition) takeRefunds(m *overlapMerge, now Instant) {
-	for _, k := range m.theirs.appendLeases(nil) {
-		set := p.sets.get(p.find(k.id))
-		for _, dead := range set.refundsIn(k.set) {
-			if dead.read = false; set.acceptsTombstone(&dead, p.epoch) {
-				p.recordMergedEnd(k.id, dead, m, now)
-			}
-		}
-	}
-}
-
 // returnStoredLeases ends the leases that s has from a disk, and returns all units that they may.
 // It reports whether there were any such units.
 func (s *state) returnStoredLeases(now Instant) (hadUnits bool) {
 	for _, k := range s.appendLeases(nil) {
 		var ended []tombstone // ending a lease moves the others
-		for _, list := range k.set.lists() {
-			for l := range list.liveAt(s.sections.End()) {
-				if dead := l.granted.tombstone(); !s.isAfterStored(&l.granted) {
-					dead.returned = l.granted.returnable()
-					ended = append(ended, dead)
-				}
+		for l := range k.set.liveAt(s.sections.End()) {
+			if dead := l.tombstone(); !s.isAfterStored(l) {
+				dead.returned = l.returnable()
+				ended = append(ended, dead)
 			}
 		}
 		for _, dead := range ended {
@@ -77,20 +55,44 @@ func (s *state) returnStoredLeases(now Instant) (hadUnits bool) {
 	return hadUnits
 }
 
-// reservedWithout returns the units that the partition's leases may still return to the record id, and that
-// the closed sections of other are known to lack.
-func (p *partition) reservedWithout(other *state, id Identity, now Instant) *timeline {
-	var entries []entry
-	p.records.eachOfFamily(id, func(r *record) {
-		set := p.sets.get(r)
-		if set == nil {
-			return
+// findTheirOnly sets m.theirOnly. It must be called before own gets any lease of the other state.
+func (m *overlapMerge) findTheirOnly(own *state, now Instant) {
+	m.theirOnly = make(map[leaseID]bool)
+	m.theirs.eachLease(func(key Identity, _ *leaseSet, l *Lease) {
+		if id := (leaseID{key, l.Run, l.Nonce}); m.isRecent(l) && own.lacksReservation(id, now) {
+			m.theirOnly[id] = true
 		}
-		for _, list := range set.lists() {
-			for l := range list.liveAt(now) {
-				if l := &l.granted; l.returnable() > 0 && l.Acquired > set.resetAt && l.countsIn(r.id, id) && other.lacksUnitsOf(r.id, l) {
-					entries = append(entries, entry{l.Acquired.ceilMillis(), l.returnable()})
-				}
+	})
+}
+
+func (m *overlapMerge) isRecent(l *Lease) bool { return l.Acquired.ceilMillis() > m.recentAfter }
+
+// missingReservations returns the units that open reservations have in the record id on only one side: first those
+// that own lacks, then those that the other state lacks.
+func (m *overlapMerge) missingReservations(own *state, id Identity, now Instant) (_, _ *timeline) {
+	isTheirOnly := func(key Identity, l *Lease) bool { return m.theirOnly[leaseID{key, l.Run, l.Nonce}] }
+	isOwnOnly := func(key Identity, l *Lease) bool {
+		return m.isRecent(l) && m.theirs.lacksReservation(leaseID{key, l.Run, l.Nonce}, now)
+	}
+	return m.theirs.reservedUnits(id, now, isTheirOnly), own.reservedUnits(id, now, isOwnOnly)
+}
+
+// withUnits returns hits with the units in more, or hits itself if there are none.
+func withUnits(hits, more *timeline) *timeline {
+	if len(more.entries) == 0 {
+		return hits
+	}
+	return mergeTimelines(hits, more)
+}
+
+// reservedUnits returns the units that the live leases which satisfy pred may still return to the record id.
+func (s *state) reservedUnits(id Identity, now Instant, pred func(key Identity, l *Lease) bool) *timeline {
+	var entries []entry
+	s.records.eachOfFamily(id, func(r *record) {
+		set := s.sets.get(r)
+		for l := range set.liveAt(now) {
+			if l.returnable() > 0 && l.Acquired > set.resetAt && l.countsIn(r.id, id) && pred(r.id, l) {
+				entries = append(entries, entry{l.Acquired.ceilMillis(), l.returnable()})
 			}
 		}
 	})
@@ -106,7 +108,7 @@ func (p *partition) reservedWithout(other *state, id Identity, now Instant) *tim
 // addsUnitsOf reports whether m adds the units of l, a live lease of the key id in the other state, to own. Only
 // then may l still return them. m may be nil.
 func (m *overlapMerge) addsUnitsOf(own *state, id Identity, l *Lease, now Instant) bool {
-	if m == nil || !m.disjoint || m.comparesAll || !m.covers(l.Acquired) {
+	if m == nil || !m.isRecent(l) || !m.disjoint && !m.theirOnly[leaseID{id, l.Run, l.Nonce}] {
 		return false
 	}
 	set := m.theirs.sets.get(m.theirs.find(id))

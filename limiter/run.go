@@ -358,37 +358,37 @@ func (t *Table) Release(ref LeaseRef, now Instant) (bool, error) {
 	return released, err
 }
 
-// releaseUnknown handles the release of a lease that is not live in p. It does nothing unless the lease may have been lost in a
-// crash and there is room, in p.sets and for a missing record.
-// Then it keeps a tombstone for MaxTTL and records that for the copies, so that neither a late renewal
-// nor another holder's state brings the lease back. If set.ended says that the lease has expired, its end becomes final instead:
-// that has the same effect, but the copies do not learn of it. set is what findLease has returned, which must be called before;
-// it may be nil. p must be locked. Pointers to its records may be void afterwards.
-func (t *Table) releaseUnknown(p *partition, set *leaseSet, ref LeaseRef, now Instant) {
+// releaseUnknown handles the release of a lease that is not live in p, but may have been lost in a crash or
+// be on another side of a split. If there is room, it keeps a tombstone for MaxTTL, so that neither a late renewal nor
+// another holder's state brings the lease back. If set.ended says that the lease has expired, its end becomes
+// final instead. That has the same effect, but the copies do not learn of it.
+//
+// set is what findLease has returned, and may be nil. The result says that a new tombstone was stored, which
+// invalidates record pointers.
+func (t *Table) releaseUnknown(p *partition, set *leaseSet, ref LeaseRef, now Instant) (isNew bool) {
 	if !p.lostLeases().mayInclude(ref.Nonce, now) || p.sets.isFull() {
-		return
+		return false
 	}
 	dead := tombstone{run: ref.run(), nonce: ref.Nonce, expiry: now.Add(MaxTTL)}
 	if set != nil {
 		if hash, note, ok := set.findEnded(dead.run, dead.nonce); ok {
 			note.final = true
 			set.ended[hash] = note
-			return
+			return false
 		}
 		if set.tombstones.find(dead.run, dead.nonce) != nil {
-			return
+			return false
 		}
 		if _, next := set.liveOf(dead.run); next != nil {
 			dead.run = dead.run.former(dead.nonce)
 		}
 	}
 	if p.find(ref.Key.ID) == nil && t.keys.Load() >= t.maxKeys {
-		return
+		return false
 	}
-	p.sets.getOrCreate(t.recordOf(p, ref.Key.ID)).addTombstone(dead)
-	if p.recorder != nil {
-		p.recorder.tombstone(ref.Key.ID, &dead, now)
-	}
+	t.recordOf(p, ref.Key.ID)
+	p.recordEnd(ref.Key.ID, dead, now)
+	return true
 }
 
 // recordOf returns the record of a key. If there is none it makes one and counts it in Table.keys, even in a full

@@ -57,7 +57,11 @@ func (t *Table) Settle(ref LeaseRef, cost *Cost, now Instant) (released, settled
 // Then settled is false. If cost does count, the meter's Exactness in used is set to Degraded to
 // tell the caller so. Nothing else in used is changed.
 //
-// The error is ErrUndecided if the partition may not be decided for at now; nothing has changed then.
+// A lease that was open when a split began can be settled after it has expired. If the lease may be on
+// another side of a split, settled is false, and the cost counts when the sides meet: see split.go.
+//
+// The error is ErrUndecided if the partition may not be decided for at now, or if a merge may be about to
+// bring the lease. Nothing has changed then.
 func (t *Table) SettleMeters(ref LeaseRef, cost *Cost, used Meters, now Instant) (released, settled bool, err error) {
 	p := &t.partitions[ref.Key.Partition]
 	p.mu.Lock()
@@ -67,15 +71,23 @@ func (t *Table) SettleMeters(ref LeaseRef, cost *Cost, used Meters, now Instant)
 		return false, false, ErrUndecided
 	}
 	set, of, l := p.findLease(ref, now)
+	if l == nil && (cost != nil || len(used) > 0) {
+		set, of, l = t.findOrRevive(p, ref, now)
+	}
+	if (l == nil || l.granted.Adopted) && p.splits.expectsLeases(now) {
+		return false, false, ErrUndecided
+	}
 	if l == nil {
 		if set.mayBeUnstored(ref, now) {
 			return true, cost != nil || len(used) > 0, nil
 		}
 		settled = set.hasSettled(ref) && p.settledMetersBefore(ref, used)
-		t.releaseUnknown(p, set, ref, now)
+		if t.releaseUnknown(p, set, ref, now) {
+			t.reportUnknown(p, ref, cost, used, now)
+		}
 		return false, settled, nil
 	}
-	return true, t.settleLease(p, ref, of.current(l), cost, used, now), nil
+	return true, t.settleAndReport(p, ref, of.current(l), cost, used, now), nil
 }
 
 // Cancel gives back a pending lease. It is SettleMeters with a cost of 0, and meters must have costs
@@ -130,6 +142,9 @@ func (t *Table) settleLease(p *partition, ref LeaseRef, ended Lease, cost *Cost,
 // taken stays. cost must be nil if ended.Taken.Period is 0.
 func (p *partition) settle(id Identity, ended Lease, cost *Cost, now Instant) (more uint32) {
 	taken, dead := ended.Taken, ended.tombstone()
+	if dead.expiry <= now { // the lease had lapsed, and its release may be repeated
+		dead.expiry = now.Add(MaxTTL)
+	}
 	if cost != nil && ended.canSettle(*cost) {
 		real := uint32(min(*cost, MaxCost))
 		dead.settled = true
@@ -163,6 +178,7 @@ func (p *partition) recordEnd(id Identity, dead tombstone, now Instant) *record 
 // longest period, in milliseconds.
 func (p *partition) countMore(r *record, units uint32, quantum, retention int64, now Instant) {
 	p.applyHit(r, &hitChange{at: now, units: units, quantum: quantum, retention: retention}, now)
+	p.splits.noteCounted(r.id, units)
 	if p.recorder != nil {
 		p.recorder.hit(r.id, units, quantum, retention, now)
 	}
@@ -190,6 +206,7 @@ func (s *state) endLease(r *record, dead tombstone, now Instant) {
 		}
 	}
 	set.addTombstone(dead)
+	s.noteEnd(r.id, dead)
 }
 
 // returnUnits takes so many units out of the history in r and out of the periods of l, but no more than l.returnable, the oldest since l was acquired first.
@@ -234,8 +251,11 @@ func (s *leaseSet) returnable() uint64 { return s.live.returnable() + s.reservat
 
 // clearHistory forgets all hits in h, a history of the partition.
 func (s *state) clearHistory(h *history) {
-	if set := s.leasesOf(h.record); set != nil && h.total > 0 {
-		set.resetAt = max(set.resetAt, h.lastHit)
+	if h.total > 0 {
+		if set := s.leasesOf(h.record); set != nil {
+			set.resetAt = max(set.resetAt, h.lastHit)
+		}
+		s.splits.noteReset(h.record.id)
 	}
 	h.clear()
 }

@@ -141,15 +141,6 @@ func (p *partition) recordRewrite(id Identity, now Instant) {
 	}
 }
 
-// rewrittenRecord returns the record that c empties if c is a noteRewrite, and otherwise zero. A hit of
-// that record in the very next change is the count of a SetUsage.
-func (c *change) rewrittenRecord() Identity {
-	if c.kind == changeNote && c.note.kind == noteRewrite {
-		return c.note.key
-	}
-	return Identity{}
-}
-
 // detachLeases makes the live leases of the key or meter id forget their period of this unit, so that
 // they return nothing to the count that is set for the period target. It leaves out leases that were
 // acquired after until. Call it before the new mark is stored. It records the leases for the copies.

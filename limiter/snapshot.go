@@ -10,12 +10,8 @@ import (
 type Decoded struct {
 	state  *state      // nil after Replace and Release
 	leases []keyLeases // that Merge has not added yet. For each key: those of the snapshot, then those of changes in their order
-	merged uint32      // Merge has added the histories before this place: see scattered
-
-	// replayed has the changes applied one after the other, so that refunds and corrections take effect across pieces. since is
-	// when the first was made. Both are zero unless there are changes and no snapshot.
-	replayed *state
-	since    Instant
+	merged uint32      // mergeStored has added the histories before this place: see scattered
+	since  Instant     // when the first change was made, if there are changes and no snapshot
 
 	overlap *overlapMerge // see SetOverlap; or nil
 
@@ -26,7 +22,7 @@ type Decoded struct {
 // node goes on. Release the result after its use. Only nodes call Decode. The error says that the bytes are not valid, or that
 // too many keys have leases; the result is nil then.
 //
-// changes are only for Merge: successive changes of another holder, beside its snapshot or, if that is nil, in its place.
+// changes are only for Merge: successive changes of another holder, which follow its snapshot or, if that is nil, in its place.
 //
 // The instants in both are the sender's; now is this node's. shift is what to add to make them this node's. It is rounded up to
 // whole milliseconds, so units may leave windows a little late, never early. An instant that would be before this node's
@@ -42,11 +38,11 @@ func (t *Table) Decode(snapshot []byte, changes []Piece, shift time.Duration, no
 		}
 		d.leases = d.state.appendLeases(nil)
 	}
-	err := t.addPieces(d, changes, shift, now)
-	if err == nil && snapshot == nil && len(changes) > 0 {
-		err = t.replayPieces(d, changes, shift, now)
+	if snapshot == nil && len(changes) > 0 {
+		first := newReader(changes[0].Bytes, formatChanges, shift+changes[0].Shift, now)
+		d.state.isLog, d.since = true, first.ours(first.base)
 	}
-	if err != nil {
+	if err := t.addPieces(d, changes, shift, now); err != nil {
 		d.Release()
 		return nil, fmt.Errorf("changes: %w", err)
 	}
@@ -59,9 +55,6 @@ func (d *Decoded) Release() {
 	if d != nil && d.state != nil {
 		d.state.release()
 		d.state = nil
-		if d.replayed != nil {
-			d.replayed.release()
-		}
 	}
 }
 
@@ -148,6 +141,8 @@ func (r *reader) nextKey(s *state) bool {
 			switch record := r.skippable(); record.tag {
 			case tagUsageMark:
 				s.marks.put(record.mark)
+			case tagSplit, tagSplitEntry:
+				s.applySplitRecord(record.split)
 			case tagAccepted:
 				s.acceptDoubts(record.accepted)
 			}

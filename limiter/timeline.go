@@ -144,20 +144,6 @@ func mergeTimelines(a, b *timeline) *timeline {
 	return merged
 }
 
-// appendLater appends the entries of later if all their ticks come after those of p, and returns true. p then has the longer
-// retention, and the lastHit of later. Otherwise, or if either is empty, it returns false and changes nothing: the caller must
-// use mergeTimelines, which takes longer. later stays as it is.
-func (p *timeline) appendLater(later *timeline) bool {
-	n := len(p.entries)
-	if n == 0 || len(later.entries) == 0 || later.entries[0].tick <= p.entries[n-1].tick {
-		return false
-	}
-	p.entries = append(p.entries, later.entries...)
-	p.retention, p.lastHit = max(p.retention, later.retention), later.lastHit
-	p.clampLastHit()
-	return true
-}
-
 // dropExpired removes the entries that have left a window as long as p's retention at now. Call it before rebuild
 // makes a history of p: there, ages are modulo 2³² ms.
 func (p *timeline) dropExpired(now Instant) {

@@ -3,11 +3,8 @@ package limiter
 import (
 	"math/rand/v2"
 	"reflect"
-	"slices"
 	"testing"
 	"time"
-
-	"pgregory.net/rapid"
 
 	"github.com/overten/sluice/internal/shorttest"
 )
@@ -215,33 +212,4 @@ func TestReceivedHistoriesAreBounded(t *testing.T) {
 	s := &table.partitions[0].state
 	s.mergeHistory(s.find(key.ID), other, now)
 	bounded("merged", 2*maxEntries)
-}
-
-// appendLater gives what mergeTimelines gives if one timeline follows the other, and otherwise changes
-// nothing.
-func TestAppendLaterEqualsMerge(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
-		draw := func(name string, from int64) *timeline {
-			p := &timeline{retention: rapid.Int64Range(1, 9).Draw(rt, name+" retention")}
-			for tick := from; len(p.entries) < 4 && rapid.Bool().Draw(rt, name+" goes on"); {
-				tick += rapid.Int64Range(1, 3).Draw(rt, name+" step")
-				p.add(entry{tick, rapid.Uint32Range(1, 5).Draw(rt, name+" units")})
-				p.lastHit = millis(tick) - Instant(rapid.Int64Range(0, 999_999).Draw(rt, name+" last"))
-			}
-			p.clampLastHit()
-			return p
-		}
-		a, b := draw("a", 10), draw("b", rapid.Int64Range(10, 20).Draw(rt, "begin"))
-		want, was := mergeTimelines(a, b), &timeline{a.retention, a.lastHit, slices.Clone(a.entries)}
-		later := len(a.entries) > 0 && len(b.entries) > 0 && b.entries[0].tick > a.entries[len(a.entries)-1].tick
-		if a.appendLater(b) != later {
-			rt.Fatalf("followed: %v, want %v", !later, later)
-		}
-		if !later {
-			want = was
-		}
-		if a.retention != want.retention || a.lastHit != want.lastHit || !slices.Equal(a.entries, want.entries) {
-			rt.Fatalf("is %+v, want %+v", a, want)
-		}
-	})
 }

@@ -173,8 +173,11 @@ func (s *leaseSet) keepAsFormer(old tombstone, successor uint64) {
 
 // leaseNamed returns the live lease that a tombstone with this run and nonce ends, and the list that it is in; both are nil
 // if there is none. The tombstone may be that of a former lease: another holder may have given the run another one since.
-// The lease may have expired.
+// The lease may have expired, and s may be nil.
 func (s *leaseSet) leaseNamed(run RunHash, nonce uint64) (*leases, *lease) {
+	if s == nil {
+		return nil, nil
+	}
 	for _, hash := range run.andFormer(nonce) {
 		if list, l := s.liveOf(hash); l != nil && l.granted.Nonce == nonce {
 			return list, l

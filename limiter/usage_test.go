@@ -107,9 +107,10 @@ func TestAFormerHoldersSetUsageIsNotAddedToTheRepeatedOne(t *testing.T) {
 	first := take(loser.table)
 	loser.set(6)
 	loser.take(2)
+	winner.until("2027-03-11")
 	winner.set(6)
 	mergeAll(t, winner.table, []Piece{first, take(loser.table)}, winner.now)
-	winner.want(6+1+2, "2027-04-01")
+	winner.want(6, "2027-04-01")
 }
 
 func TestSetUsageChangesNothingAfterAnError(t *testing.T) {

@@ -1,0 +1,146 @@
+package limiter
+
+import "slices"
+
+// Before two states are added up or compared, they must agree on how their leases have ended. This file does
+// that, with the entries of split.go. The rule:
+//
+//	A release on either side settles the lease wherever it is still open, and counts once.
+//
+// A side that had the lease has left tombstones, which say how many units come back. A side that lacked it
+// has left a report, and the release is made again on the state that has the lease.
+//
+// The other state is only a scratch copy. So if both sides have counted units for the same release, those
+// are taken out of that state, whichever side has counted them first.
+
+// reconcileReleases applies the releases of each state to the other one. Tombstones of the partition
+// reach the other state later, just before each key is merged: see applyRefunds.
+func (t *Table) reconcileReleases(p *partition, other *Decoded, now Instant) {
+	m := other.overlap
+	theirs := &partition{state: *m.theirs}
+	if theirs.isLog { // it has every lease that was granted in it, also those that have expired since
+		theirs.addEntries(0)
+	}
+	for _, id := range theirs.splits.sortedIDs() {
+		if _, e := theirs.splits.entry(id); e.report != nil {
+			t.takeReport(p, theirs, m.disjoint, id, e.report, now)
+		}
+	}
+	for _, id := range p.splits.sortedIDs() {
+		if _, e := p.splits.entry(id); e.report != nil && e.report.lacksLease {
+			t.giveReport(theirs, m.disjoint, id, e.report, now)
+		}
+	}
+	for _, id := range theirs.splits.sortedIDs() {
+		if _, e := theirs.splits.entry(id); e.dead != nil {
+			p.takeEnd(id.key, *e.dead, m, now)
+		} else {
+			theirs.revive(id, now)
+		}
+	}
+	*m.theirs = theirs.state
+	for _, k := range slices.Concat(other.leases, m.theirs.appendLeases(nil)) {
+		for _, dead := range k.set.tombstones.all {
+			p.takeEnd(k.id, dead, m, now)
+		}
+	}
+}
+
+// takeReport handles a report of the other state. adds says that its units will be added to those of p.
+func (t *Table) takeReport(p, theirs *partition, adds bool, id leaseID, r *report, now Instant) {
+	_, own := p.splits.entry(id)
+	switch isOpen := p.grantedLease(id, now) != nil; {
+	case isOpen && !r.lacksLease: // its tombstones are enough
+	case isOpen:
+		t.repeatRelease(p, id, r, now)
+		theirs.uncount(adds, r.counted, r.at)
+	case own.report != nil && own.report.lacksLease && !r.lacksLease: // see giveReport
+	case p.isSettled(id):
+		theirs.uncount(adds, r.counted, r.at)
+	case p.splits.areOpen(): // a third side may have the lease
+		p.keepReport(id, r, now)
+	}
+}
+
+// giveReport handles a report of the partition, which lacked the lease.
+func (t *Table) giveReport(theirs *partition, adds bool, id leaseID, r *report, now Instant) {
+	if l := theirs.grantedLease(id, now); l != nil {
+		acquired := l.Acquired - millis(maxJitter)
+		t.repeatRelease(theirs, id, r, now)
+		theirs.uncount(adds, r.counted, acquired)
+	} else if _, e := theirs.splits.entry(id); theirs.isSettled(id) && (e.report == nil || !e.report.lacksLease) {
+		theirs.uncount(adds, r.counted, 0)
+	}
+}
+
+// repeatRelease settles a lease, which may have lapsed, as a report says. The caller counts new records.
+func (t *Table) repeatRelease(p *partition, id leaseID, r *report, now Instant) {
+	if list, l := p.revive(id, now); l != nil {
+		records := p.records.n
+		t.settleAndReport(p, LeaseRef{Key: Key{ID: id.key}}, list.current(l), r.cost, slices.Clone(r.used), now)
+		t.keys.Add(int64(records) - int64(p.records.n))
+	}
+}
+
+// uncount takes units out of the histories of s if it is about to be added to a state that has them too.
+func (s *state) uncount(isAdded bool, counted []countedUnits, since Instant) {
+	if !isAdded {
+		return
+	}
+	for _, c := range counted {
+		h := s.history(s.find(c.record))
+		h.removeSince(since, c.units)
+	}
+}
+
+// takeEnd ends a lease of the partition, live or lapsed, that the other state has settled.
+func (p *partition) takeEnd(key Identity, dead tombstone, m *overlapMerge, now Instant) {
+	if !dead.settled {
+		return
+	}
+	if _, l := p.revive(leaseID{key, dead.run, dead.nonce}, now); l != nil && p.sets.get(p.find(key)).acceptsTombstone(&dead, p.epoch) {
+		dead.read = false
+		p.recordMergedEnd(key, dead, m, now)
+	}
+}
+
+// grantedLease returns a lease that s has as it was granted and that hasn't ended, or nil. It may have lapsed.
+func (s *state) grantedLease(id leaseID, now Instant) *Lease {
+	if list, l := s.sets.get(s.find(id.key)).leaseNamed(id.run, id.nonce); l != nil && list.expiry(l) > now && s.hasGrant(&l.granted) {
+		return &l.granted
+	}
+	if _, e := s.splits.entry(id); e.lease != nil && s.hasGrant(e.lease) {
+		return e.lease
+	}
+	return nil
+}
+
+// hasGrant reports whether s has the units of l. A log may have only a renewal.
+func (s *state) hasGrant(l *Lease) bool {
+	return l.hasCost() && !l.Adopted && !(s.isLog && l.Taken.Kept)
+}
+
+// tombstoneOf returns what s has of a lease that was released, or nil.
+func (s *state) tombstoneOf(id leaseID) *tombstone {
+	if _, e := s.splits.entry(id); e.dead != nil {
+		return e.dead
+	}
+	if set := s.sets.get(s.find(id.key)); set != nil {
+		return set.tombstones.find(id.run, id.nonce)
+	}
+	return nil
+}
+
+func (s *state) isSettled(id leaseID) bool {
+	if _, e := s.splits.entry(id); e.report != nil && len(e.report.counted) > 0 {
+		return true
+	}
+	dead := s.tombstoneOf(id)
+	return dead != nil && dead.settled
+}
+
+// lacksReservation reports whether s is known to have none of the units that a lease of another state has
+// reserved. Only a state that has noted a split would still remember the lease if it had them.
+func (s *state) lacksReservation(id leaseID, now Instant) bool {
+	return s.splits.areOpen() && s.grantedLease(id, now) == nil && !s.isSettled(id)
+}

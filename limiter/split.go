@@ -1,0 +1,410 @@
+package limiter
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// This file keeps what a partition needs to know about leases when the sides of a network split meet
+// again. mergereleases.go uses it.
+//
+// A lease that is open when the network splits may be known on both sides, and released on either.
+// Leases and tombstones expire within minutes, and a split can last for days. So the holder notes a
+// split whenever it loses or regains contact with a member, and the state then keeps an entry for each
+// lease that is open at that moment:
+//
+//	      a release here, or one that is merged
+//	open ───────────────────────────────────────▶ ended: the entry has the tombstone
+//
+// An open lease that has expired is called lapsed. It has no slot, and its estimate stays counted, but a
+// release can still settle it.
+//
+// A release that can't be described by tombstones alone also leaves a report in the entry. That is a
+// release of a lease that this side has never had, or one that has counted more units.
+//
+// What holds:
+//   - An entry stays until all splits during which its lease was open have ended. So the memory depends
+//     on the leases that were open at up to maxSplits moments, and not on how long a member is missing.
+//   - Copies and disks have the entries too. Release 0.5.0 drops them, and merges as it did before.
+
+// A Split is a time during which other nodes may decide for a partition too. Only nodes need it.
+type Split struct {
+	Number uint64 // higher for later splits of the same state
+	Began  Instant
+	Away   []string // the nodes that may be on another side
+}
+
+// maxSplits is how many splits a state remembers: the first, which may last long, and the latest.
+const maxSplits = 16
+
+// splits are the splits of a state that haven't ended, with the entries of their leases. The methods
+// that only read accept a nil receiver.
+type splits struct {
+	open    []Split // the oldest first. The slice is replaced and never changed, as others share it
+	entries map[leaseID]splitEntry
+	bytes   int64 // about how much memory the entries take
+
+	counting     *report // of the release that is being settled, or nil
+	mergingUntil Instant // a merge is expected to bring more leases before this instant
+}
+
+// A leaseID names a lease or a meter's reservation within a partition.
+type leaseID struct {
+	key   Identity
+	run   RunHash
+	nonce uint64
+}
+
+// A splitEntry is what a state remembers of one lease. What its pointers refer to never changes.
+type splitEntry struct {
+	first, last uint64     // the numbers of the splits that need the entry
+	lease       *Lease     // as it was granted; nil once it has ended, or if this side has never had it
+	dead        *tombstone // nil unless it has ended
+	report      *report
+}
+
+// A report is what a release has said.
+type report struct {
+	cost    *Cost
+	used    Meters // only the names and the costs
+	at      Instant
+	counted []countedUnits // what the release has added to histories
+	// lacksLease says that the lease was unknown or adopted, so that its estimate is still counted where
+	// it was granted.
+	lacksLease bool
+}
+
+type countedUnits struct {
+	record Identity
+	units  uint32
+}
+
+func (e splitEntry) bytes() int64 {
+	const entryBytes, reportBytes, itemBytes = 160, 96, 128
+	if e.report == nil {
+		return entryBytes
+	}
+	return entryBytes + reportBytes + itemBytes*int64(len(e.report.used)+len(e.report.counted))
+}
+
+// Splits returns the splits of p that haven't ended. The caller must not change them. Only nodes call it.
+func (t *Table) Splits(p PartitionID) []Split {
+	part := &t.partitions[p]
+	part.mu.Lock()
+	defer part.mu.Unlock()
+	if part.splits == nil {
+		return nil
+	}
+	return part.splits.open
+}
+
+// BeginSplit notes that the nodes in away may decide for p too, and records that for the copies. recent are
+// the last changes of p, which those nodes may lack. Only nodes call it.
+func (t *Table) BeginSplit(p PartitionID, away []string, recent []Changes, now Instant) {
+	part := &t.partitions[p]
+	part.mu.Lock()
+	defer part.mu.Unlock()
+	now = part.advanceClock(now)
+	split := Split{Number: part.splits.lastNumber() + 1, Began: now, Away: away[:min(len(away), maxAwaited)]}
+	part.beginSplit(split)
+	part.recorder.split(tagSplitBegins, &split, now)
+	for _, changes := range recent {
+		part.rememberSettlements(changes, now)
+	}
+}
+
+// EndSplit forgets a split of p, and records that for the copies. Only nodes call it.
+func (t *Table) EndSplit(p PartitionID, number uint64, now Instant) {
+	part := &t.partitions[p]
+	part.mu.Lock()
+	defer part.mu.Unlock()
+	part.endSplit(number)
+	part.recorder.split(tagSplitEnds, &Split{Number: number}, part.advanceClock(now))
+}
+
+func (s *splits) lastNumber() uint64 {
+	if !s.areOpen() {
+		return 0
+	}
+	return s.open[len(s.open)-1].Number
+}
+
+func (s *splits) areOpen() bool { return s != nil && len(s.open) > 0 }
+
+// entry returns the entry of a lease, or the zero entry. The run may be that of a former lease.
+func (s *splits) entry(id leaseID) (leaseID, splitEntry) {
+	if s != nil {
+		for _, run := range id.run.andFormer(id.nonce) {
+			kept := leaseID{id.key, run, id.nonce}
+			if e, ok := s.entries[kept]; ok {
+				return kept, e
+			}
+		}
+	}
+	return id, splitEntry{}
+}
+
+// addSplit adds a split without any entries.
+func (s *state) addSplit(split Split) {
+	if s.splits == nil {
+		s.splits = new(splits)
+	}
+	s.splits.open = append(slices.Clip(s.splits.open), split)
+}
+
+// beginSplit adds a split, with an entry for each lease that can be settled.
+func (s *state) beginSplit(split Split) {
+	s.addSplit(split)
+	s.addEntries(split.Number)
+	if open := s.splits.open; len(open) > maxSplits {
+		s.endSplit(open[1].Number)
+	}
+}
+
+// addEntries gives each lease that can be settled an entry, which stays for the split with this number.
+func (s *state) addEntries(number uint64) {
+	s.eachLease(func(key Identity, set *leaseSet, l *Lease) {
+		if !l.hasCost() || l.Adopted {
+			return
+		}
+		if l.Acquired <= set.resetAt {
+			l = l.withoutRefund()
+		}
+		id, e := s.splits.entry(leaseID{key, l.Run, l.Nonce})
+		s.putEntry(id, splitEntry{first: cmp.Or(e.first, number), last: number, lease: l})
+	})
+}
+
+// eachLease calls f for every lease of s, including those that have expired and aren't forgotten yet.
+func (s *state) eachLease(f func(key Identity, set *leaseSet, l *Lease)) {
+	if len(s.sets.sets) == 0 {
+		return
+	}
+	s.forEach(func(r *record) {
+		set := s.sets.get(r)
+		for l := range set.liveAt(beforeAll) {
+			f(r.id, set, l)
+		}
+	})
+}
+
+func (l Lease) withoutRefund() *Lease {
+	l.Taken.Kept = true
+	return &l
+}
+
+// endSplit removes a split, and the entries that no other one needs.
+func (s *state) endSplit(number uint64) {
+	old := s.splits
+	if old == nil {
+		return
+	}
+	s.forgetSplits()
+	open := slices.DeleteFunc(slices.Clone(old.open), func(x Split) bool { return x.Number == number })
+	if len(open) == 0 {
+		return
+	}
+	s.splits = &splits{open: open, mergingUntil: old.mergingUntil} // with a new map, as a map never shrinks
+	for id, e := range old.entries {
+		if slices.ContainsFunc(open, func(x Split) bool { return e.first <= x.Number && x.Number <= e.last }) {
+			s.putEntry(id, e)
+		}
+	}
+}
+
+func (s *state) forgetSplits() {
+	if s.splits != nil {
+		s.sets.memory.Add(-s.splits.bytes)
+		s.splits = nil
+	}
+}
+
+// putEntry adds or replaces an entry. Its memory counts as that of leases.
+func (s *state) putEntry(id leaseID, e splitEntry) {
+	if s.splits == nil {
+		s.splits = new(splits)
+	}
+	if s.splits.entries == nil {
+		s.splits.entries = make(map[leaseID]splitEntry)
+	}
+	growth := e.bytes()
+	if old, ok := s.splits.entries[id]; ok {
+		growth -= old.bytes()
+	}
+	s.splits.entries[id] = e
+	s.splits.bytes += growth
+	s.sets.memory.Add(growth)
+}
+
+// recordEntry is putEntry, and records that for the copies.
+func (p *partition) recordEntry(id leaseID, e splitEntry, now Instant) {
+	p.putEntry(id, e)
+	p.recorder.splitEntry(id, e, now)
+}
+
+// rememberSettlements adds an entry for each lease that the changes settle. Another side may still have it
+// as open.
+func (p *partition) rememberSettlements(changes Changes, now Instant) {
+	r := newReader(changes.Bytes, formatChanges, 0, now)
+	r.number(0, MaxLimit, "largest limit")
+	r.validateOnly = true
+	number := p.splits.lastNumber()
+	for c := new(change); r.change(c); {
+		if c.kind != changeSettled {
+			continue
+		}
+		id, e := p.splits.entry(leaseID{c.id, c.dead.run, c.dead.nonce})
+		if e.lease == nil {
+			p.recordEntry(id, splitEntry{last: number, dead: new(c.dead), report: e.report}, now)
+		}
+	}
+}
+
+// noteEnd ends the entry of the lease that dead ends, if it has an open one.
+func (s *state) noteEnd(key Identity, dead tombstone) {
+	if id, e := s.splits.entry(leaseID{key, dead.run, dead.nonce}); e.lease != nil {
+		e.lease, e.dead = nil, new(dead)
+		s.putEntry(id, e)
+	}
+}
+
+// noteReset keeps the leases of a key from returning units after its history was emptied. id is the key,
+// or one of its period records.
+func (s *splits) noteReset(id Identity) {
+	if s == nil {
+		return
+	}
+	for lease, e := range s.entries {
+		if e.lease != nil && lease.key.family() == id.family() {
+			e.lease = e.lease.withoutRefund()
+			s.entries[lease] = e
+		}
+	}
+}
+
+// revive makes sure that a lease which hasn't ended is in its key's set, here and on the copies, so that it can be
+// ended or renewed like any other. If it has expired, it stays so. revive returns the lease with its list, or nil
+// for both if there is none or no room. It invalidates record pointers, and the caller counts a new record.
+func (p *partition) revive(id leaseID, now Instant) (*leases, *lease) {
+	list, found := p.sets.get(p.find(id.key)).leaseNamed(id.run, id.nonce)
+	var l Lease
+	switch _, e := p.splits.entry(id); {
+	case found != nil && list.expiry(found) > now:
+		return list, found
+	case found != nil && found.granted.hasCost(): // a copy may have forgotten it
+		l = list.current(found)
+	case e.lease != nil && !p.sets.isFull(): // found may be a note that it has expired: see appendEnded
+		l = *e.lease
+	default:
+		return list, found
+	}
+	if found != nil {
+		list.remove(found)
+	}
+	set := p.sets.getOrCreate(p.findOrInsert(id.key))
+	l.Taken.Kept = l.Taken.Kept || l.Acquired <= set.resetAt
+	l.Expiry = min(l.Expiry, now)
+	if _, next := set.liveOf(l.Run); next != nil {
+		l.Run = l.Run.former(l.Nonce)
+	}
+	for unit := range calendarUnits {
+		if mark, ok := p.marks.get(id.key.count(unit), now); ok && l.Acquired <= mark.at {
+			l = l.detachedFrom(unit, mark.period)
+		}
+	}
+	// A copy converts the instant with another clock offset than it had for the lease's units.
+	l.Acquired -= millis(maxJitter)
+	p.addLease(id.key, set, l, now)
+	return set.liveOf(l.Run)
+}
+
+// detachedFrom returns l as SetUsage would have left it: see detachLeases.
+func (l Lease) detachedFrom(unit calendarUnit, target period) Lease {
+	if periods, _ := l.periods(); periods[unit].end > target.start {
+		details := *l.details
+		details.periods[unit] = period{}
+		l.details = &details
+	}
+	return l
+}
+
+// findOrRevive is findLease, but also revives a lapsed lease. It invalidates record pointers.
+func (t *Table) findOrRevive(p *partition, ref LeaseRef, now Instant) (*leaseSet, *leases, *lease) {
+	set, list, l := p.findLease(ref, now)
+	if l != nil || p.splits == nil {
+		return set, list, l
+	}
+	records := p.records.n
+	list, l = p.revive(leaseID{ref.Key.ID, ref.run(), ref.Nonce}, now)
+	t.keys.Add(int64(p.records.n) - int64(records))
+	return p.sets.get(p.find(ref.Key.ID)), list, l
+}
+
+// mergePause is the longest time between two batches of a merge that hasn't been given up.
+const mergePause = 250 * time.Millisecond
+
+// noteMerging notes whether the merge that has just done a batch has leases left. s may be nil.
+func (s *splits) noteMerging(hasLeases bool, now Instant) {
+	if s == nil {
+		return
+	}
+	s.mergingUntil = 0
+	if hasLeases {
+		s.mergingUntil = now.Add(mergePause)
+	}
+}
+
+// expectsLeases reports whether a merge is under way that may bring a lease which the state lacks.
+func (s *splits) expectsLeases(now Instant) bool { return s != nil && now < s.mergingUntil }
+
+func newReport(cost *Cost, used Meters, lacksLease bool, now Instant) *report {
+	r := &report{at: now, lacksLease: lacksLease}
+	if cost != nil {
+		r.cost = new(min(*cost, MaxCost))
+	}
+	for i := range used {
+		r.used = append(r.used, Meter{Name: used[i].Name, Cost: min(used[i].Cost, MaxCost)})
+	}
+	return r
+}
+
+// settleAndReport is settleLease. During a split it keeps a report, if another side may need one.
+func (t *Table) settleAndReport(p *partition, ref LeaseRef, l Lease, cost *Cost, used Meters, now Instant) (settled bool) {
+	id, e := p.splits.entry(leaseID{ref.Key.ID, l.Run, l.Nonce})
+	if !p.splits.areOpen() || e.lease == nil && !l.Adopted || cost == nil && len(used) == 0 {
+		return t.settleLease(p, ref, l, cost, used, now)
+	}
+	r := newReport(cost, used, l.Adopted, now)
+	p.splits.counting = r
+	settled = t.settleLease(p, ref, l, cost, used, now)
+	p.splits.counting = nil
+	if r.lacksLease || len(r.counted) > 0 {
+		p.keepReport(id, r, now)
+	}
+	return settled
+}
+
+// noteCounted adds units to the report of the release that is being settled, if it has one.
+func (s *splits) noteCounted(record Identity, units uint32) {
+	if s != nil && s.counting != nil {
+		s.counting.counted = append(s.counting.counted, countedUnits{record, units})
+	}
+}
+
+// reportUnknown keeps what the release of an unknown lease says, if another side may have the lease and
+// there is room.
+func (t *Table) reportUnknown(p *partition, ref LeaseRef, cost *Cost, used Meters, now Instant) {
+	limit := t.MaxLeaseMemory()
+	if p.splits.areOpen() && (cost != nil || len(used) > 0) && (limit <= 0 || t.LeaseMemory() < limit) {
+		p.keepReport(leaseID{ref.Key.ID, ref.run(), ref.Nonce}, newReport(cost, used, true, now), now)
+	}
+}
+
+// keepReport stores the report of a lease for as long as any present split lasts, unless it has one.
+func (p *partition) keepReport(id leaseID, r *report, now Instant) {
+	if id, e := p.splits.entry(id); e.report == nil {
+		e.last, e.report = p.splits.lastNumber(), r
+		p.recordEntry(id, e, now)
+	}
+}
