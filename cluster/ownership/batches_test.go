@@ -14,7 +14,7 @@ func TestAMergeInBatches(t *testing.T) {
 	key := func(i uint64) limiter.Key { return limiter.Key{ID: limiter.IdentityOf(i+1, i*0x9e3779b97f4a7c15)} }
 	for name, test := range map[string]struct {
 		meanwhile func(c *cluster, holder string)
-		twice     bool // the first batches count twice
+		compared  bool // the next holder may have some of the requests, so it keeps the higher counts
 	}{
 		"nothing happens":   {func(*cluster, string) {}, false},
 		"the holder drains": {func(c *cluster, holder string) { c.draining[holder] = true; c.updateViews() }, false},
@@ -49,8 +49,8 @@ func TestAMergeInBatches(t *testing.T) {
 			for i := range uint64(keys) {
 				got[10-c.tables[c.holder(0, 0)].Check(key(i), tier, 0, c.now).Remaining]++
 			}
-			if test.twice {
-				want = map[uint32]int{2: keys - merged, 3: merged}
+			if test.compared {
+				want = map[uint32]int{1: keys - merged, 2: merged}
 			}
 			if fmt.Sprint(got) != fmt.Sprint(want) {
 				t.Errorf("keys by their units: %v, want %v", got, want)

@@ -74,6 +74,7 @@ func (c *cluster) startWithoutView(name string) {
 	config := ownership.Config{
 		Name: name, Boot: 1, Partitions: c.partitions, Store: c.tables[name], Rand: rand.New(rand.NewPCG(1, uint64(len(c.up)))),
 		LongestWindow: 10 * time.Minute, MinMembers: c.minMembers, Start: c.now, BootstrapAfter: bootstrapAfter,
+		MaxKeptLogs: maxKeptLogs,
 	}
 	if f := c.files[name]; f != nil {
 		f.table, config.Files = table, f
@@ -303,3 +304,6 @@ func tierOf(t *testing.T, limit uint32) *limiter.Tier {
 	}
 	return tier
 }
+
+// maxKeptLogs is small, so that 11,000 requests overflow the log of a partition.
+const maxKeptLogs = 2 << 20

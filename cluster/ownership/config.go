@@ -58,7 +58,9 @@ type Config struct {
 	// driver must not report an allowed call before every registered copy has it: see [Route].Replicated.
 	MinMembers int
 	Lost       Lost
-	Start      limiter.Instant // the present instant, above 0: 0 means never
+	// MaxKeptLogs is how many bytes of changes the node keeps for all nodes that are away; 0: 16 MiB.
+	MaxKeptLogs int
+	Start       limiter.Instant // the present instant, above 0: 0 means never
 	// Files has what this node keeps on disk; nil: nothing. BootstrapAfter is how long from Start on no partition begins
 	// while members are missing that the files name.
 	Files          Files

@@ -18,9 +18,6 @@ type droppedCopy struct {
 	lastAcked    uint64          // acked of the copy that was dropped last
 }
 
-// maxDroppedLog is how many bytes of a partition's log are kept for a dropped copy.
-const maxDroppedLog = 256 << 10
-
 // rememberDropped records what the node of c lacks, whose copy the holder is about to list as dropped. This node must hold pt.
 func (m *Machine) rememberDropped(pt *partition, c *copyProgress) {
 	s := &m.merges.parts[pt.id]
@@ -43,11 +40,11 @@ func (m *Machine) hasDroppedCopy(pt *partition) bool {
 }
 
 // keepsForDropped reports whether a holder must log its changes for a dropped copy, or for the holder that it has replaced, and
-// after which number it must keep them. Once they take more than maxDroppedLog it keeps only those for the copy that was
+// after which number it must keep them. Once they no longer fit, it keeps only those for the copy that was
 // dropped last, and then none. seq is MaxUint64 then, with keeps true. This node must hold pt.
 func (m *Machine) keepsForDropped(pt *partition) (seq uint64, keeps bool) {
 	d, log := m.merges.parts[pt.id].dropped, &pt.holding.log
-	switch fits := log.bytes <= maxDroppedLog; {
+	switch fits := m.logFits(pt); {
 	case m.keepsForParent(pt):
 		return 0, true
 	case !m.hasDroppedCopy(pt):
@@ -66,7 +63,7 @@ func (m *Machine) keepsForDropped(pt *partition) (seq uint64, keeps bool) {
 func (m *Machine) keepsForParent(pt *partition) bool {
 	h := pt.holding
 	return m.mayBeForked(pt) || pt.parent != (Position{}) && h.log.hasAllAfter(0) && !h.hasRegisteredCopy() &&
-		h.log.bytes <= maxDroppedLog && m.now.Sub(pt.holdingBegan) <= m.LongestWindow+time.Minute
+		m.logFits(pt) && m.now.Sub(pt.holdingBegan) <= m.LongestWindow+time.Minute
 }
 
 // oldestRequestAfter returns an instant that is not after any request that the changes after number seq

@@ -10,7 +10,7 @@ import (
 // When a holder drops a copy or replaces a holder, the silent node may go on with the same state on the
 // other side of a split. The state has then forked. Whichever side yields later can only have its requests
 // added if it has all its changes since the fork. Partitions also move within a side, so a handoff passes
-// those changes on, for as long as the silent nodes stay away and the changes fit into maxDroppedLog.
+// those changes on, for as long as the silent nodes stay away and the changes fit: see logroom.go.
 
 // A fork is what a holder knows of another side that may go on with an earlier version of its state.
 type fork struct {
@@ -43,7 +43,7 @@ func (m *Machine) mayBeForked(pt *partition) bool {
 	if !m.reachesAll(f.away, func(*peer) bool { return true }) {
 		f.lastAway = m.now
 	}
-	if log := &pt.holding.log; m.now.Sub(f.lastAway) > rejoinTime || !log.hasAllAfter(0) || log.bytes+f.bytes > maxDroppedLog {
+	if m.now.Sub(f.lastAway) > rejoinTime || !pt.holding.log.hasAllAfter(0) || !m.logFits(pt) {
 		*f = fork{}
 	}
 	return len(f.away) > 0

@@ -92,8 +92,8 @@ func (m *Machine) decidedLately(pt *partition) bool {
 }
 
 // outranksLatest reports whether this node's state of a partition should be decided by, though a later generation
-// exists: that one has a shorter history, as it began with nothing in a split. It is false without a state, if this
-// node knows of no later generation, and if no holder has decided by this node's state for 3 s.
+// exists: that one has a shorter history, as it began with nothing in a split, or it is idle. It is false without a
+// state, if this node knows of no later generation, and if no holder has decided by this node's state for 3 s.
 func (m *Machine) outranksLatest(pt *partition) bool {
 	own := pt.gen
 	if pt.holding == nil {
@@ -102,7 +102,8 @@ func (m *Machine) outranksLatest(pt *partition) bool {
 		}
 		own = pt.position.Gen
 	}
-	return pt.latestGen.After(own) && m.reachesFurther(m.histories[pt.id].began, m.histories[pt.id].latestBegan) && m.decidedLately(pt)
+	h := &m.histories[pt.id]
+	return pt.latestGen.After(own) && (m.reachesFurther(h.began, h.latestBegan) && m.decidedLately(pt) || m.outranksIdle(pt))
 }
 
 // compareWithCandidate returns -1, 0 or 1 if this node's state of a partition, which is at the given position, is a worse one to

@@ -5,10 +5,12 @@ import "github.com/overten/sluice/limiter"
 // hooks are the only points at which the core meets what stands beside it. machine.go connects them to these parts:
 //
 //	history.go   when the sides of a split meet the later generation goes on, unless it began with nothing and the other did not
+//	splits.go    or it has decided nothing; meanwhile each side remembers the leases that were open
 //	merge.go     the holder that goes on adds what the other one admitted,
 //	batches.go   a few keys at a time,
 //	fork.go      also if it has changed hands meanwhile,
 //	overlap.go   or keeps the higher count if it may have those requests already
+//	logroom.go   or if the changes took too much memory
 //	rejoin.go    each side keeps a copy until the views agree, because the link may fail again
 //	stored.go    a partition that no node has begins with the state on disk that has the latest generation and change,
 //	lost.go      or with none,
@@ -43,7 +45,7 @@ type hooks interface {
 	isOldNews(msg any) bool
 	// nextHolder: "", which means the owner. A minority names a node that sees enough members.
 	nextHolder(pt *partition) string
-	// keepsState, though a later generation is known: no. Yes if this node's state has the longer history.
+	// keepsState, though a later generation is known: no. Yes if this node's state has the longer history, or that one is idle.
 	keepsState(pt *partition) bool
 	// compareStates of this node and of candidate p: own.Compare(r.Position). Histories count before that, disks after.
 	compareStates(pt *partition, own Position, p *peer, r *VoteRequest) int

@@ -17,6 +17,9 @@ type changeLog struct {
 	paused   bool         // the store records no changes, as nobody needs them
 }
 
+// maxSpareSegments is how much room for segments a log keeps after it has shrunk.
+const maxSpareSegments = 32
+
 // append adds a segment, which must begin with the change after the last one.
 func (l *changeLog) append(s LogSegment) {
 	l.segments, l.last, l.bytes = append(l.segments, s), s.Last, l.bytes+s.size()
@@ -47,6 +50,15 @@ func (l *changeLog) oldestAfter(seq uint64) (decided limiter.Instant, ok bool) {
 		return missing[0].Since, true
 	}
 	return 0, false
+}
+
+// since returns the changes of the segments that began after an instant.
+func (l *changeLog) since(at limiter.Instant) (changes []limiter.Changes) {
+	for i := len(l.segments) - 1; i >= 0 && l.segments[i].Since > at; i-- {
+		changes = append(changes, l.segments[i].Changes)
+	}
+	slices.Reverse(changes)
+	return changes
 }
 
 // logChanges moves the changes that the store has recorded for a partition, which this node holds, into the log. It does not send
@@ -95,6 +107,9 @@ func (m *core) trimLog(pt *partition) {
 		l.bytes -= l.segments[n].size()
 	}
 	l.segments = slices.Delete(l.segments, 0, n)
+	if cap(l.segments) > max(4*len(l.segments), maxSpareSegments) {
+		l.segments = append([]LogSegment(nil), l.segments...)
+	}
 	if len(h.copies) == 0 && !keeps && !m.alwaysRecords {
 		m.setRecording(pt, false)
 	}

@@ -21,6 +21,7 @@ type Machine struct {
 	// The parts beside the core. Their slices are by partition.
 	histories []history
 	merges    merges
+	splits    splits
 	disk      disk
 	losses    losses
 	minority  minority
@@ -37,10 +38,13 @@ func New(c Config) *Machine {
 		},
 		histories: make([]history, c.Partitions),
 		merges:    merges{parts: make([]mergeState, c.Partitions)},
+		splits:    splits{parts: make([]splitState, c.Partitions), heardSince: make(map[string]limiter.Instant)},
 		disk:      disk{parts: make([]diskState, c.Partitions), offers: make(map[limiter.PartitionID]*offer)},
 		losses:    losses{closedUntil: make([]limiter.Instant, c.Partitions), lostAt: make([]limiter.Instant, c.Partitions)},
 	}
 	m.hooks = beside{m}
+	m.splits.store, _ = c.Store.(splitKeeper)
+	m.reviewLogRoom()
 	for i := range m.parts {
 		m.parts[i].id = limiter.PartitionID(i)
 	}
@@ -54,6 +58,9 @@ func New(c Config) *Machine {
 func (m *Machine) Tick(now limiter.Instant) {
 	m.merges.savedBytes = 0
 	m.reviewMembers()
+	m.advanceClock(now)
+	m.reviewSplits()
+	m.reviewLogRoom()
 	m.core.Tick(now)
 	m.mergeNextBatches()
 	m.reviewView()
@@ -102,7 +109,7 @@ func (m beside) allowsVote(pt *partition, p *peer, r *VoteRequest, reply *VoteRe
 // the receiver does. A closed partition needs the pledges for a permit, but not the permit.
 func (m beside) allowsHandoff(pt *partition, to string, usual bool) bool {
 	if m.merges.parts[pt.id].merging != nil {
-		return false // its first batches would count twice
+		return false // the next holder could only compare the counts
 	}
 	if !m.seesEnoughMembers() {
 		return true // it decides for no partition anyway, so none is frozen for too long
@@ -131,7 +138,7 @@ func (m beside) allowsAnySteady() bool { return !m.disk.stopped && m.seesEnoughM
 func (m beside) isOldNews(msg any) bool {
 	switch msg := msg.(type) {
 	case *HeldPartition:
-		return m.knowsHistory(msg.Partition, msg.History)
+		return m.knowsHistory(msg.Partition, msg.History) && msg.Idle == (m.splits.parts[msg.Partition].idleGen != Generation{})
 	case *PledgeRequest:
 		return m.knowsHistory(msg.Partition, msg.History)
 	}
@@ -208,6 +215,7 @@ func (m beside) sending(to string, msg any) {
 		msg.TooFewMembers, msg.EnoughMembers, msg.HasFiles = !enough, enough, m.disk.lastRun.Members != nil
 		for i, held := range msg.Held {
 			msg.Held[i].History = m.historyAge(m.histories[held.Partition].began)
+			msg.Held[i].Idle = m.isIdle(&m.parts[held.Partition])
 		}
 	case *PledgeRequest:
 		if !m.heartbeatDue { // which says it too
@@ -216,6 +224,7 @@ func (m beside) sending(to string, msg any) {
 	case *PledgeReply:
 		if msg.Latest.After(Generation{msg.Number, to, msg.Latest.Boot}) {
 			msg.LatestHistory = m.historyAge(m.histories[msg.Partition].latestBegan)
+			msg.LatestIdle = m.latestIsIdle(&m.parts[msg.Partition])
 		}
 	case *VoteRequest:
 		pt := &m.parts[msg.Partition]
@@ -241,6 +250,7 @@ func (m beside) sending(to string, msg any) {
 func (m beside) receiving(p *peer, msg any) bool {
 	switch msg := msg.(type) {
 	case *HeldPartition:
+		m.learnIdle(&m.parts[msg.Partition], Generation{msg.Number, p.name, p.boot}, msg.Idle)
 		m.learnHoldersHistory(&m.parts[msg.Partition], p, msg.Number, msg.History)
 		m.reviewLoss(p, msg)
 		m.reviewStored(&m.parts[msg.Partition])
@@ -248,6 +258,9 @@ func (m beside) receiving(p *peer, msg any) bool {
 		m.learnHoldersHistory(&m.parts[msg.Partition], p, msg.Number, msg.History)
 		m.reviewStored(&m.parts[msg.Partition])
 	case *PledgeReply:
+		if msg.LatestIdle {
+			m.learnIdle(&m.parts[msg.Partition], msg.Latest, true)
+		}
 		m.learnHistory(&m.parts[msg.Partition], msg.Latest, m.beganAt(p, msg.LatestHistory))
 		if msg.Outranked {
 			m.handleOutranked(&m.parts[msg.Partition], msg)
@@ -284,6 +297,9 @@ func (m beside) generationBegins(pt *partition, parent Position, g Generation) {
 	}
 	m.inherit(pt, parent, g)
 	m.setPosition(pt, Position{Gen: g})
+	if pt.holding != nil {
+		m.beginSplitOfHolding(pt)
+	}
 }
 
 func (m beside) replacingState(pt *partition) {
@@ -325,9 +341,15 @@ func (m beside) changesApplied(pt *partition, from *peer, d *Delta) {
 
 func (m beside) copyDropped(pt *partition, c *copyProgress) { m.rememberDropped(pt, c) }
 
-func (m beside) handingOver(pt *partition, c *HandoffCommit) { m.passOnFork(pt, c) }
+func (m beside) handingOver(pt *partition, c *HandoffCommit) {
+	m.passOnFork(pt, c)
+	c.Idle = m.isIdle(pt)
+}
 
-func (m beside) handedOver(pt *partition, from *peer, c *HandoffCommit) { m.takeOverFork(pt, from, c) }
+func (m beside) handedOver(pt *partition, from *peer, c *HandoffCommit) {
+	m.takeOverFork(pt, from, c)
+	m.takeOverIdle(pt, c.Idle)
+}
 
 func (m beside) yielding(pt *partition) {
 	m.keepUnmerged(pt)

@@ -18,6 +18,8 @@ type merges struct {
 	queue      []*merging // under way, the oldest first
 	work       int        // of batches since the last Tick or ContinueMerges
 	savedBytes int        // of unmerged states that were captured since the last tick
+	maxLog     int        // see reviewLogRoom
+	logSizes   []int      // its scratch
 }
 
 // mergeState is the same for one partition.

@@ -81,6 +81,7 @@ type HeldPartition struct {
 	Number    uint64 // of the sender's generation
 	Permitted bool   // the sender may decide at the moment
 	History   HistoryAge
+	Idle      bool // no request has changed the partition since a split began
 }
 
 // A PledgeRequest asks the receiver to let the sender, a holder, decide for a while longer, as a leader
@@ -107,6 +108,7 @@ type PledgeReply struct {
 	Latest        Generation      // the latest generation that the sender has heard of; may be zero if that is the holder's
 	LatestHistory HistoryAge      // of that one
 	Outranked     bool            // the sender has a state with a longer history: the holder must not decide
+	LatestIdle    bool            // the generation Latest is idle: see HeldPartition
 }
 
 // A VoteRequest asks the receiver for its vote in a round, which lets the sender hold a partition.
@@ -170,6 +172,7 @@ type HandoffCommit struct {
 	// Away names the silent nodes that may have an earlier version of the state, and Logs has the changes since.
 	Away []string
 	Logs []GenerationLog
+	Idle bool // see HeldPartition
 }
 
 // A GenerationLog has the last changes of one generation.
@@ -353,4 +356,4 @@ type LogSegment struct {
 }
 
 // size returns about how many bytes of memory the segment takes.
-func (s *LogSegment) size() int { return cap(s.Bytes) + 96 }
+func (s *LogSegment) size() int { return cap(s.Bytes) + 128 }

@@ -39,6 +39,7 @@ func appendGenerated(b []byte, f *ownership.Frame) []byte {
 		m.Partition, m.AskedAt, m.Number = uint32(r.Partition), int64(r.Asked), r.Number
 		m.Granted, m.Complete, m.Seq = r.Granted, r.Complete, r.Seq
 		m.Latest, m.LatestHistoryMs, m.Outranked = e.generation(&r.Latest), uint64(r.LatestHistory), r.Outranked
+		m.LatestIdle = r.LatestIdle
 	})
 	m.VoteRequests = toMessages(nil, f.VoteRequests, func(m *peerv1.VoteRequest, r *ownership.VoteRequest) {
 		m.Partition, m.Round, m.Purpose, m.Position = uint32(r.Partition), r.Round, peerv1.Purpose(r.Purpose), e.position(&r.Position)
@@ -56,7 +57,7 @@ func appendGenerated(b []byte, f *ownership.Frame) []byte {
 		m.Partition, m.Position, m.Copies = uint32(c.Partition), e.position(&c.Position), c.Copies
 		m.PledgedAt, m.Epoch = int64(c.Pledged), uint32(c.Epoch)
 		m.Checks = toMessages(nil, c.Checks, setRecentCheckMessage)
-		m.Away, m.Logs = c.Away, toMessages(nil, c.Logs, e.setGenerationLog)
+		m.Away, m.Logs, m.Idle = c.Away, toMessages(nil, c.Logs, e.setGenerationLog), c.Idle
 	})
 	m.CopyRemovals = toMessages(nil, f.CopyRemovals, func(m *peerv1.CopyRemoval, r *ownership.CopyRemoval) {
 		m.Partition, m.Number = uint32(r.Partition), r.Number
@@ -128,6 +129,9 @@ func (e *encoder) heartbeatToProto(h *ownership.Heartbeat) *peerv1.Heartbeat {
 		if !p.Permitted {
 			m.NotPermitted = append(m.NotPermitted, uint32(i))
 		}
+		if p.Idle {
+			m.Idle = append(m.Idle, uint32(i))
+		}
 		if hasHistories {
 			m.HistoryMs = append(m.HistoryMs, int64(p.History-previous.History))
 		}
@@ -188,6 +192,7 @@ func (d *frameDecoder) setFrame(m *peerv1.Frame) {
 		r.Partition, r.Asked, r.Number = d.partition(m.Partition), limiter.Instant(m.AskedAt), m.Number
 		r.Granted, r.Complete, r.Seq = m.Granted, m.Complete, m.Seq
 		r.Latest, r.LatestHistory, r.Outranked = d.generation(m.Latest), ownership.HistoryAge(m.LatestHistoryMs), m.Outranked
+		r.LatestIdle = m.LatestIdle
 	})
 	f.VoteRequests = fromMessages(nil, m.VoteRequests, func(r *ownership.VoteRequest, m *peerv1.VoteRequest) {
 		r.Partition, r.Round, r.Purpose, r.Position = d.partition(m.Partition), m.Round, d.purpose(m.Purpose), d.position(m.Position)
@@ -212,7 +217,7 @@ func (d *frameDecoder) setFrame(m *peerv1.Frame) {
 		for _, name := range m.Away {
 			c.Away = append(c.Away, d.name(name, ""))
 		}
-		c.Logs = fromMessages(nil, m.Logs, d.setGenerationLog)
+		c.Logs, c.Idle = fromMessages(nil, m.Logs, d.setGenerationLog), m.Idle
 	})
 	f.CopyRemovals = fromMessages(nil, m.CopyRemovals, func(r *ownership.CopyRemoval, m *peerv1.CopyRemoval) {
 		r.Partition, r.Number = d.partition(m.Partition), m.Number
@@ -288,6 +293,13 @@ func (d *frameDecoder) heartbeatOf(m *peerv1.Heartbeat) *ownership.Heartbeat {
 			return nil
 		}
 		held[i].Permitted = false
+	}
+	for _, i := range m.Idle {
+		if int64(i) >= int64(len(held)) {
+			d.fail(errors.New("heartbeat.idle: is beyond held"))
+			return nil
+		}
+		held[i].Idle = true
 	}
 	d.heartbeat = ownership.Heartbeat{
 		View: m.View, JustStarted: m.JustStarted, Draining: m.Draining,

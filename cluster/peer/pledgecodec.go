@@ -23,7 +23,7 @@ const (
 )
 
 // A flatMessage has the values of a message's fields, by their numbers.
-type flatMessage [10]uint64
+type flatMessage [11]uint64
 
 // hasFlatPledges reports whether no pledge request or reply in f names a generation.
 func hasFlatPledges(f *ownership.Frame) bool {
@@ -43,7 +43,7 @@ func appendFlatPledges(b []byte, f *ownership.Frame) []byte {
 		r := &f.PledgeReplies[i]
 		m := flatMessage{
 			1: uint64(r.Partition), 2: uint64(r.Asked), 3: r.Number, 4: bit(r.Granted), 5: bit(r.Complete), 6: r.Seq,
-			8: uint64(r.LatestHistory), 9: bit(r.Outranked),
+			8: uint64(r.LatestHistory), 9: bit(r.Outranked), 10: bit(r.LatestIdle),
 		}
 		b = m.appendTo(b, repliesField)
 	}
@@ -99,7 +99,7 @@ func addFlatPledge(f *ownership.Frame, tag byte, b []byte) (ok bool) {
 	case tag == repliesField<<3|byte(protowire.BytesType) && m.decode(b, latestField):
 		f.PledgeReplies = append(f.PledgeReplies, ownership.PledgeReply{
 			Partition: limiter.PartitionID(m[1]), Asked: limiter.Instant(m[2]), Number: m[3], Granted: m[4] != 0, Complete: m[5] != 0,
-			Seq: m[6], LatestHistory: ownership.HistoryAge(m[8]), Outranked: m[9] != 0,
+			Seq: m[6], LatestHistory: ownership.HistoryAge(m[8]), Outranked: m[9] != 0, LatestIdle: m[10] != 0,
 		})
 	default:
 		return false

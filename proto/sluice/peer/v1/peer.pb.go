@@ -1083,7 +1083,10 @@ type Heartbeat struct {
 	// Whether an earlier process of the sender has left files with counts.
 	HasFiles bool `protobuf:"varint,10,opt,name=has_files,json=hasFiles,proto3" json:"has_files,omitempty"`
 	// Unused.
-	OffersFiles   bool `protobuf:"varint,11,opt,name=offers_files,json=offersFiles,proto3" json:"offers_files,omitempty"`
+	OffersFiles bool `protobuf:"varint,11,opt,name=offers_files,json=offersFiles,proto3" json:"offers_files,omitempty"`
+	// Those that no request has changed since the sender's side lost contact with a member: their
+	// places in held, from 0.
+	Idle          []uint32 `protobuf:"varint,12,rep,packed,name=idle,proto3" json:"idle,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1193,6 +1196,13 @@ func (x *Heartbeat) GetOffersFiles() bool {
 		return x.OffersFiles
 	}
 	return false
+}
+
+func (x *Heartbeat) GetIdle() []uint32 {
+	if x != nil {
+		return x.Idle
+	}
+	return nil
 }
 
 // PledgeRequest is a holder's request for a pledge.
@@ -1309,7 +1319,9 @@ type PledgeReply struct {
 	LatestHistoryMs uint64 `protobuf:"varint,8,opt,name=latest_history_ms,json=latestHistoryMs,proto3" json:"latest_history_ms,omitempty"`
 	// Whether the sender has a state with a longer history than the asker's, by which a holder
 	// decided a moment ago: the asker must not decide for half a second.
-	Outranked     bool `protobuf:"varint,9,opt,name=outranked,proto3" json:"outranked,omitempty"`
+	Outranked bool `protobuf:"varint,9,opt,name=outranked,proto3" json:"outranked,omitempty"`
+	// Whether the generation latest is idle, as in Heartbeat.
+	LatestIdle    bool `protobuf:"varint,10,opt,name=latest_idle,json=latestIdle,proto3" json:"latest_idle,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1403,6 +1415,13 @@ func (x *PledgeReply) GetLatestHistoryMs() uint64 {
 func (x *PledgeReply) GetOutranked() bool {
 	if x != nil {
 		return x.Outranked
+	}
+	return false
+}
+
+func (x *PledgeReply) GetLatestIdle() bool {
+	if x != nil {
+		return x.LatestIdle
 	}
 	return false
 }
@@ -1693,7 +1712,9 @@ type HandoffCommit struct {
 	// The names of the silent nodes that may have an earlier version of the state.
 	Away []string `protobuf:"bytes,7,rep,name=away,proto3" json:"away,omitempty"`
 	// The changes since that version, the oldest first.
-	Logs          []*GenerationLog `protobuf:"bytes,8,rep,name=logs,proto3" json:"logs,omitempty"`
+	Logs []*GenerationLog `protobuf:"bytes,8,rep,name=logs,proto3" json:"logs,omitempty"`
+	// Whether the partition is idle, as in Heartbeat.
+	Idle          bool `protobuf:"varint,9,opt,name=idle,proto3" json:"idle,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1782,6 +1803,13 @@ func (x *HandoffCommit) GetLogs() []*GenerationLog {
 		return x.Logs
 	}
 	return nil
+}
+
+func (x *HandoffCommit) GetIdle() bool {
+	if x != nil {
+		return x.Idle
+	}
+	return false
 }
 
 // GenerationLog is the last changes of one generation.
@@ -6581,7 +6609,7 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x0eremoved_copies\x18\v \x03(\v2\x1b.sluice.peer.v1.RemovedCopyR\rremovedCopies\x12C\n" +
 	"\x0emerge_requests\x18\f \x03(\v2\x1c.sluice.peer.v1.MergeRequestR\rmergeRequests\x12?\n" +
 	"\rmerge_replies\x18\r \x03(\v2\x1a.sluice.peer.v1.MergeReplyR\fmergeReplies\x12)\n" +
-	"\x10receives_nothing\x18\x0e \x01(\bR\x0freceivesNothing\"\xdf\x02\n" +
+	"\x10receives_nothing\x18\x0e \x01(\bR\x0freceivesNothing\"\xf3\x02\n" +
 	"\tHeartbeat\x12\x12\n" +
 	"\x04view\x18\x01 \x01(\x06R\x04view\x12!\n" +
 	"\fjust_started\x18\x02 \x01(\bR\vjustStarted\x12\x1a\n" +
@@ -6595,7 +6623,8 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"history_ms\x18\t \x03(\x12R\thistoryMs\x12\x1b\n" +
 	"\thas_files\x18\n" +
 	" \x01(\bR\bhasFiles\x12!\n" +
-	"\foffers_files\x18\v \x01(\bR\voffersFiles\"\xcb\x01\n" +
+	"\foffers_files\x18\v \x01(\bR\voffersFiles\x12\x12\n" +
+	"\x04idle\x18\f \x03(\rR\x04idle\"\xcb\x01\n" +
 	"\rPledgeRequest\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x120\n" +
@@ -6604,7 +6633,7 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"handedOver\x12\x12\n" +
 	"\x04copy\x18\x05 \x01(\bR\x04copy\x12\x1d\n" +
 	"\n" +
-	"history_ms\x18\x06 \x01(\x04R\thistoryMs\"\xa4\x02\n" +
+	"history_ms\x18\x06 \x01(\x04R\thistoryMs\"\xc5\x02\n" +
 	"\vPledgeReply\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x19\n" +
 	"\basked_at\x18\x02 \x01(\x03R\aaskedAt\x12\x16\n" +
@@ -6614,7 +6643,10 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x03seq\x18\x06 \x01(\x04R\x03seq\x122\n" +
 	"\x06latest\x18\a \x01(\v2\x1a.sluice.peer.v1.GenerationR\x06latest\x12*\n" +
 	"\x11latest_history_ms\x18\b \x01(\x04R\x0flatestHistoryMs\x12\x1c\n" +
-	"\toutranked\x18\t \x01(\bR\toutranked\"\xdd\x02\n" +
+	"\toutranked\x18\t \x01(\bR\toutranked\x12\x1f\n" +
+	"\vlatest_idle\x18\n" +
+	" \x01(\bR\n" +
+	"latestIdle\"\xdd\x02\n" +
 	"\vVoteRequest\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x14\n" +
 	"\x05round\x18\x02 \x01(\x04R\x05round\x121\n" +
@@ -6636,7 +6668,7 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"Withdrawal\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x14\n" +
-	"\x05round\x18\x02 \x01(\x04R\x05round\"\xac\x02\n" +
+	"\x05round\x18\x02 \x01(\x04R\x05round\"\xc0\x02\n" +
 	"\rHandoffCommit\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x124\n" +
 	"\bposition\x18\x02 \x01(\v2\x18.sluice.peer.v1.PositionR\bposition\x12\x16\n" +
@@ -6646,7 +6678,8 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x05epoch\x18\x05 \x01(\rR\x05epoch\x123\n" +
 	"\x06checks\x18\x06 \x03(\v2\x1b.sluice.peer.v1.RecentCheckR\x06checks\x12\x12\n" +
 	"\x04away\x18\a \x03(\tR\x04away\x121\n" +
-	"\x04logs\x18\b \x03(\v2\x1d.sluice.peer.v1.GenerationLogR\x04logs\"\xf8\x01\n" +
+	"\x04logs\x18\b \x03(\v2\x1d.sluice.peer.v1.GenerationLogR\x04logs\x12\x12\n" +
+	"\x04idle\x18\t \x01(\bR\x04idle\"\xf8\x01\n" +
 	"\rGenerationLog\x12:\n" +
 	"\n" +
 	"generation\x18\x01 \x01(\v2\x1a.sluice.peer.v1.GenerationR\n" +

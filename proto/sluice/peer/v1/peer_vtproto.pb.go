@@ -576,6 +576,26 @@ func (m *Heartbeat) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.Idle) > 0 {
+		var pksize2 int
+		for _, num := range m.Idle {
+			pksize2 += protohelpers.SizeOfVarint(uint64(num))
+		}
+		i -= pksize2
+		j1 := i
+		for _, num := range m.Idle {
+			for num >= 1<<7 {
+				dAtA[j1] = uint8(uint64(num)&0x7f | 0x80)
+				num >>= 7
+				j1++
+			}
+			dAtA[j1] = uint8(num)
+			j1++
+		}
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(pksize2))
+		i--
+		dAtA[i] = 0x62
+	}
 	if m.OffersFiles {
 		i--
 		if m.OffersFiles {
@@ -597,23 +617,23 @@ func (m *Heartbeat) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		dAtA[i] = 0x50
 	}
 	if len(m.HistoryMs) > 0 {
-		var pksize2 int
+		var pksize4 int
 		for _, num := range m.HistoryMs {
-			pksize2 += protohelpers.SizeOfZigzag(uint64(num))
+			pksize4 += protohelpers.SizeOfZigzag(uint64(num))
 		}
-		i -= pksize2
-		j1 := i
+		i -= pksize4
+		j3 := i
 		for _, num := range m.HistoryMs {
-			x3 := (uint64(num) << 1) ^ uint64((num >> 63))
-			for x3 >= 1<<7 {
-				dAtA[j1] = uint8(uint64(x3)&0x7f | 0x80)
-				j1++
-				x3 >>= 7
+			x5 := (uint64(num) << 1) ^ uint64((num >> 63))
+			for x5 >= 1<<7 {
+				dAtA[j3] = uint8(uint64(x5)&0x7f | 0x80)
+				j3++
+				x5 >>= 7
 			}
-			dAtA[j1] = uint8(x3)
-			j1++
+			dAtA[j3] = uint8(x5)
+			j3++
 		}
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(pksize2))
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(pksize4))
 		i--
 		dAtA[i] = 0x4a
 	}
@@ -638,33 +658,13 @@ func (m *Heartbeat) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		dAtA[i] = 0x38
 	}
 	if len(m.NotPermitted) > 0 {
-		var pksize5 int
-		for _, num := range m.NotPermitted {
-			pksize5 += protohelpers.SizeOfVarint(uint64(num))
-		}
-		i -= pksize5
-		j4 := i
-		for _, num := range m.NotPermitted {
-			for num >= 1<<7 {
-				dAtA[j4] = uint8(uint64(num)&0x7f | 0x80)
-				num >>= 7
-				j4++
-			}
-			dAtA[j4] = uint8(num)
-			j4++
-		}
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(pksize5))
-		i--
-		dAtA[i] = 0x32
-	}
-	if len(m.Numbers) > 0 {
 		var pksize7 int
-		for _, num := range m.Numbers {
+		for _, num := range m.NotPermitted {
 			pksize7 += protohelpers.SizeOfVarint(uint64(num))
 		}
 		i -= pksize7
 		j6 := i
-		for _, num := range m.Numbers {
+		for _, num := range m.NotPermitted {
 			for num >= 1<<7 {
 				dAtA[j6] = uint8(uint64(num)&0x7f | 0x80)
 				num >>= 7
@@ -675,26 +675,46 @@ func (m *Heartbeat) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		}
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(pksize7))
 		i--
-		dAtA[i] = 0x2a
+		dAtA[i] = 0x32
 	}
-	if len(m.Held) > 0 {
+	if len(m.Numbers) > 0 {
 		var pksize9 int
-		for _, num := range m.Held {
-			pksize9 += protohelpers.SizeOfZigzag(uint64(num))
+		for _, num := range m.Numbers {
+			pksize9 += protohelpers.SizeOfVarint(uint64(num))
 		}
 		i -= pksize9
 		j8 := i
-		for _, num := range m.Held {
-			x10 := (uint32(num) << 1) ^ uint32((num >> 31))
-			for x10 >= 1<<7 {
-				dAtA[j8] = uint8(uint64(x10)&0x7f | 0x80)
+		for _, num := range m.Numbers {
+			for num >= 1<<7 {
+				dAtA[j8] = uint8(uint64(num)&0x7f | 0x80)
+				num >>= 7
 				j8++
-				x10 >>= 7
 			}
-			dAtA[j8] = uint8(x10)
+			dAtA[j8] = uint8(num)
 			j8++
 		}
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(pksize9))
+		i--
+		dAtA[i] = 0x2a
+	}
+	if len(m.Held) > 0 {
+		var pksize11 int
+		for _, num := range m.Held {
+			pksize11 += protohelpers.SizeOfZigzag(uint64(num))
+		}
+		i -= pksize11
+		j10 := i
+		for _, num := range m.Held {
+			x12 := (uint32(num) << 1) ^ uint32((num >> 31))
+			for x12 >= 1<<7 {
+				dAtA[j10] = uint8(uint64(x12)&0x7f | 0x80)
+				j10++
+				x12 >>= 7
+			}
+			dAtA[j10] = uint8(x12)
+			j10++
+		}
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(pksize11))
 		i--
 		dAtA[i] = 0x22
 	}
@@ -834,6 +854,16 @@ func (m *PledgeReply) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.LatestIdle {
+		i--
+		if m.LatestIdle {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x50
 	}
 	if m.Outranked {
 		i--
@@ -1142,6 +1172,16 @@ func (m *HandoffCommit) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.Idle {
+		i--
+		if m.Idle {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x48
 	}
 	if len(m.Logs) > 0 {
 		for iNdEx := len(m.Logs) - 1; iNdEx >= 0; iNdEx-- {
@@ -3419,11 +3459,13 @@ func (m *Heartbeat) ResetVT() {
 		f1 := m.Numbers[:0]
 		f2 := m.NotPermitted[:0]
 		f3 := m.HistoryMs[:0]
+		f4 := m.Idle[:0]
 		m.Reset()
 		m.Held = f0
 		m.Numbers = f1
 		m.NotPermitted = f2
 		m.HistoryMs = f3
+		m.Idle = f4
 	}
 }
 func (m *Heartbeat) ReturnToVTPool() {
@@ -3971,6 +4013,13 @@ func (m *Heartbeat) SizeVT() (n int) {
 	if m.OffersFiles {
 		n += 2
 	}
+	if len(m.Idle) > 0 {
+		l = 0
+		for _, e := range m.Idle {
+			l += protohelpers.SizeOfVarint(uint64(e))
+		}
+		n += 1 + protohelpers.SizeOfVarint(uint64(l)) + l
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -4036,6 +4085,9 @@ func (m *PledgeReply) SizeVT() (n int) {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.LatestHistoryMs))
 	}
 	if m.Outranked {
+		n += 2
+	}
+	if m.LatestIdle {
 		n += 2
 	}
 	n += len(m.unknownFields)
@@ -4168,6 +4220,9 @@ func (m *HandoffCommit) SizeVT() (n int) {
 			l = e.SizeVT()
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
+	}
+	if m.Idle {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -6820,6 +6875,82 @@ func (m *Heartbeat) UnmarshalVTUnsafe(dAtA []byte) error {
 				}
 			}
 			m.OffersFiles = bool(v != 0)
+		case 12:
+			if wireType == 0 {
+				var v uint32
+				for shift := uint(0); ; shift += 7 {
+					if shift >= 64 {
+						return protohelpers.ErrIntOverflow
+					}
+					if iNdEx >= l {
+						return io.ErrUnexpectedEOF
+					}
+					b := dAtA[iNdEx]
+					iNdEx++
+					v |= uint32(b&0x7F) << shift
+					if b < 0x80 {
+						break
+					}
+				}
+				m.Idle = append(m.Idle, v)
+			} else if wireType == 2 {
+				var packedLen int
+				for shift := uint(0); ; shift += 7 {
+					if shift >= 64 {
+						return protohelpers.ErrIntOverflow
+					}
+					if iNdEx >= l {
+						return io.ErrUnexpectedEOF
+					}
+					b := dAtA[iNdEx]
+					iNdEx++
+					packedLen |= int(b&0x7F) << shift
+					if b < 0x80 {
+						break
+					}
+				}
+				if packedLen < 0 {
+					return protohelpers.ErrInvalidLength
+				}
+				postIndex := iNdEx + packedLen
+				if postIndex < 0 {
+					return protohelpers.ErrInvalidLength
+				}
+				if postIndex > l {
+					return io.ErrUnexpectedEOF
+				}
+				var elementCount int
+				var count int
+				for _, integer := range dAtA[iNdEx:postIndex] {
+					if integer < 128 {
+						count++
+					}
+				}
+				elementCount = count
+				if elementCount != 0 && len(m.Idle) == 0 && cap(m.Idle) < elementCount {
+					m.Idle = make([]uint32, 0, elementCount)
+				}
+				for iNdEx < postIndex {
+					var v uint32
+					for shift := uint(0); ; shift += 7 {
+						if shift >= 64 {
+							return protohelpers.ErrIntOverflow
+						}
+						if iNdEx >= l {
+							return io.ErrUnexpectedEOF
+						}
+						b := dAtA[iNdEx]
+						iNdEx++
+						v |= uint32(b&0x7F) << shift
+						if b < 0x80 {
+							break
+						}
+					}
+					m.Idle = append(m.Idle, v)
+				}
+			} else {
+				return fmt.Errorf("proto: wrong wireType = %d for field Idle", wireType)
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -7246,6 +7377,26 @@ func (m *PledgeReply) UnmarshalVTUnsafe(dAtA []byte) error {
 				}
 			}
 			m.Outranked = bool(v != 0)
+		case 10:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field LatestIdle", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.LatestIdle = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -8050,6 +8201,26 @@ func (m *HandoffCommit) UnmarshalVTUnsafe(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 9:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Idle", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Idle = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

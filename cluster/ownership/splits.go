@@ -1,0 +1,227 @@
+package ownership
+
+import (
+	"slices"
+	"time"
+
+	"github.com/overten/sluice/limiter"
+)
+
+// A node can't tell a member that has died from one that goes on deciding behind a broken link. So whenever
+// it loses or regains contact with a member, it notes a split in each partition that it holds. The store then
+// remembers the leases that are open: see limiter/split.go. A split ends when its nodes have been back
+// for long enough to merge.
+//
+// A partition is idle from the beginning of a split until a request changes it. That decides who goes on:
+//
+//	A holder that may decide doesn't yield to a later generation that is idle.
+//
+// It renews its holding instead, as for a shorter history. So a node that was cut off and got no calls has nothing
+// to merge, and never decides with its outdated counts. The rule only saves work and time. If it is applied with
+// outdated news, or not at all, the merge has the same result.
+
+// A splitKeeper is a Store that remembers leases during a split, as limiter.Table does.
+type splitKeeper interface {
+	BeginSplit(p limiter.PartitionID, away []string, recent []limiter.Changes, now limiter.Instant)
+	EndSplit(p limiter.PartitionID, number uint64, now limiter.Instant)
+	Splits(p limiter.PartitionID) []limiter.Split
+	Decisions(p limiter.PartitionID) uint64
+}
+
+// splits is what this node knows of its contact with other nodes.
+type splits struct {
+	store        splitKeeper // nil if the Store is none
+	parts        []splitState
+	heardSince   map[string]limiter.Instant // the nodes that were reachable at the last tick
+	anyDue       bool
+	lastReviewed limiter.Instant
+}
+
+// splitState is the same for one partition.
+type splitState struct {
+	due       []string   // the nodes of a split that has to be noted once the partition takes changes
+	idle      bool       // this node's holding is idle, unless the store's Decisions
+	decisions uint64     // differ from these
+	idleGen   Generation // of another node, which was last reported as idle
+}
+
+// splitEndsAfter is how long the nodes of a split must have been back before it ends.
+const splitEndsAfter = 2 * rejoinTime
+
+// reviewSplits notes and ends splits. Tick calls it.
+func (m *Machine) reviewSplits() {
+	if m.splits.store == nil || m.disk.stopped {
+		return
+	}
+	if lost, returned := m.updateContacts(); len(lost)+len(returned) > 0 {
+		m.scheduleSplits(lost, returned)
+	}
+	if m.splits.anyDue {
+		m.beginDueSplits()
+	}
+	if m.now.Sub(m.splits.lastReviewed) >= time.Second {
+		m.splits.lastReviewed = m.now
+		m.endSplits()
+	}
+}
+
+// updateContacts returns the nodes that have fallen silent since the last call, and those that are heard again.
+func (m *Machine) updateContacts() (lost, returned []string) {
+	for name := range m.splits.heardSince {
+		if m.reachable(name) {
+			continue
+		}
+		delete(m.splits.heardSince, name)
+		if p := m.peers[name]; p != nil && !p.ended && (!p.heartbeat.Draining || len(p.heartbeat.Held) > 0) {
+			lost = append(lost, name)
+		}
+	}
+	for name := range m.peers {
+		if _, ok := m.splits.heardSince[name]; !ok && m.reachable(name) {
+			m.splits.heardSince[name], returned = m.now, append(returned, name)
+		}
+	}
+	return lost, returned
+}
+
+// scheduleSplits makes a split due in the partitions that this node holds. A node that returns matters only where it
+// was away. Its side may have released any lease that is open now.
+func (m *Machine) scheduleSplits(lost, returned []string) {
+	for i := range m.parts {
+		pt, s := &m.parts[i], &m.splits.parts[i]
+		if pt.holding == nil {
+			continue
+		}
+		s.due = append(s.due, lost...)
+		for _, name := range returned {
+			if m.hasSplitWith(pt, func(away string) bool { return away == name }) {
+				s.due = append(s.due, name)
+			}
+		}
+		m.splits.anyDue = m.splits.anyDue || len(s.due) > 0
+	}
+}
+
+func (m *Machine) hasSplitWith(pt *partition, pred func(node string) bool) bool {
+	return slices.ContainsFunc(m.splits.store.Splits(pt.id), func(s limiter.Split) bool { return slices.ContainsFunc(s.Away, pred) })
+}
+
+func (m *Machine) beginDueSplits() {
+	m.splits.anyDue = false
+	for i := range m.parts {
+		switch pt, s := &m.parts[i], &m.splits.parts[i]; {
+		case len(s.due) == 0:
+		case pt.role() == roleFrozen:
+			m.splits.anyDue = true
+		case pt.role() == roleHolder:
+			m.logChanges(pt)
+			m.beginSplit(pt, s.due)
+			m.logChanges(pt)
+			m.sendToCopies(pt)
+			fallthrough
+		default:
+			s.due = nil
+		}
+	}
+}
+
+// beginSplit notes a split in pt, which this node holds. It sorts away, and keeps it.
+func (m *Machine) beginSplit(pt *partition, away []string) {
+	isAway := func(name string) bool { return !m.reachable(name) }
+	s, isFirst := &m.splits.parts[pt.id], slices.ContainsFunc(away, isAway) && !m.hasSplitWith(pt, isAway)
+	wasIdle := m.isIdle(pt)
+	slices.Sort(away)
+	m.splits.store.BeginSplit(pt.id, slices.Compact(away), pt.holding.log.since(m.now.Add(-2*FailoverTimeout)), m.now)
+	s.idle, s.decisions = isFirst || wasIdle, m.splits.store.Decisions(pt.id)
+}
+
+// beginSplitOfHolding notes a split in a partition that this node has just begun to hold, if nodes are missing. A
+// node that begins with nothing may never have heard of the other side, so its split needs no names.
+func (m *Machine) beginSplitOfHolding(pt *partition) {
+	m.splits.parts[pt.id] = splitState{}
+	isRenewal := pt.handedOver && pt.parent.Gen.Name == m.Name
+	if m.splits.store == nil || isRenewal {
+		return
+	}
+	away, hasParent := m.silentPeers(), pt.parent != Position{}
+	if !hasParent {
+		away = append(away, m.missingDisks()...)
+	}
+	if len(away) > 0 || !hasParent && m.disk.parts[pt.id].restored == 0 {
+		m.beginSplit(pt, away)
+	}
+}
+
+// endSplits ends the splits whose nodes are back, and those that are older than any window.
+func (m *Machine) endSplits() {
+	for i := range m.parts {
+		pt := &m.parts[i]
+		if pt.role() != roleHolder || m.merges.parts[i].merging != nil {
+			continue
+		}
+		for _, split := range m.splits.store.Splits(pt.id) {
+			if m.isOver(split) {
+				m.splits.store.EndSplit(pt.id, split.Number, m.now)
+				m.splits.parts[i].idle = false
+				m.logChanges(pt)
+				m.sendToCopies(pt)
+			}
+		}
+	}
+}
+
+func (m *Machine) isOver(split limiter.Split) bool {
+	if len(split.Away) == 0 {
+		return m.now.Sub(split.Began) > limiter.MaxTTL
+	}
+	calmSince := split.Began
+	for _, name := range split.Away {
+		since, isBack := m.splits.heardSince[name]
+		if !isBack && name != m.Name {
+			return m.now.Sub(split.Began) > limiter.MaxPer
+		}
+		calmSince = max(calmSince, since)
+	}
+	return m.now.Sub(calmSince) > splitEndsAfter
+}
+
+// isIdle reports whether no request has changed pt, which this node holds, since its split began.
+func (m *Machine) isIdle(pt *partition) bool {
+	s := &m.splits.parts[pt.id]
+	s.idle = s.idle && m.splits.store.Decisions(pt.id) == s.decisions
+	return s.idle
+}
+
+// takeOverIdle continues what the previous holder knew, after a handoff.
+func (m *Machine) takeOverIdle(pt *partition, idle bool) {
+	if s := &m.splits.parts[pt.id]; m.splits.store != nil {
+		s.idle, s.decisions = idle, m.splits.store.Decisions(pt.id)
+	}
+}
+
+// latestIsIdle reports whether the latest generation of pt is idle, as far as this node knows.
+func (m *Machine) latestIsIdle(pt *partition) bool {
+	if pt.holding != nil && pt.gen == pt.latestGen {
+		return m.isIdle(pt)
+	}
+	return pt.hasBegun() && m.splits.parts[pt.id].idleGen == pt.latestGen
+}
+
+// learnIdle records what a message says of the generation g. It must be called before learnHistory.
+func (m *Machine) learnIdle(pt *partition, g Generation, idle bool) {
+	switch s := &m.splits.parts[pt.id]; {
+	case pt.latestGen.After(g):
+	case idle:
+		s.idleGen = g
+	case !m.isRenewing(pt): // the other holder has been told to stop by then
+		s.idleGen = Generation{}
+	}
+}
+
+// outranksIdle reports whether this node should go on holding pt although a later generation exists,
+// because that one is idle and has no longer history.
+func (m *Machine) outranksIdle(pt *partition) bool {
+	h := &m.histories[pt.id]
+	decides := pt.holding != nil && (pt.holding.permittedUntil > m.now || m.isRenewing(pt))
+	return decides && m.latestIsIdle(pt) && !m.reachesFurther(h.latestBegan, h.began)
+}
