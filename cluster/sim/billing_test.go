@@ -14,6 +14,7 @@ type biller interface {
 	// charge counts a request, and reports whether it did.
 	charge(k key, cost int) bool
 	chargeEstimate(k key, run uint64, cost int) (nonce uint64, ok bool)
+	renewEstimate(k key, run, nonce uint64) (decided, renewed bool)
 	settleEstimate(k key, run, nonce uint64, cost int) (decided, settled bool)
 	// correct sets the monthly counts of a customer, or resets all its counts if used is resetAll.
 	correct(k key, used int) bool
@@ -24,9 +25,11 @@ type biller interface {
 const resetAll = -1
 
 // counts has one number for each of countNames. A request adds its cost to all of them.
-type counts [4]int
+type counts [5]int
 
-var countNames = [...]string{"month", "30 days", "month's tokens", "30 days' tokens"}
+var countNames = [...]string{"month", "30 days", "month's tokens", "30 days' tokens", "hour's work"}
+
+const shortCount = 4 // the index of the one count whose history is not lasting
 
 type bill struct {
 	counts counts
@@ -38,6 +41,8 @@ const (
 	steadyCustomer    = iota // sends checks
 	otherCustomer            // the same, with the other plan
 	reservingCustomer        // also reserves an estimate, and settles it
+	nearCustomer             // the same, but during a split it is served on only one side
+	farCustomer              // the same, on the other side
 	correctedCustomer        // an operator sets or resets its counts between incidents
 	meddledCustomer          // the same, and also during incidents
 	customerKinds
@@ -47,21 +52,28 @@ const estimate = 500 // of each reservation
 
 // billing compares the counts of customers with what they have really used, after each incident:
 //
-//   - No count is above the earlier usage plus the requests that nodes have counted since. A reservation
-//     that is reported as settled counts with its real cost, unless it was open when the network was cut.
-//     With several faults, the repair and the end of a node during a split are exceptions too.
+//   - No count is above the earlier usage plus the requests that nodes have counted since.
+//   - A reservation counts with its real cost if a node has confirmed that. So it does if the cost was
+//     reported on a side of a split that doesn't know the lease, and the lease was alive when the
+//     network was cut or repaired. Only the end of a process during a split can undo either.
 //   - No count is below the earlier usage, or below what any node has shown meanwhile.
 //   - A count that lacks a confirmed request isn't reported as exact.
-//   - After an incident with a single fault, no confirmed request is missing.
+//   - After an incident with a single fault, no confirmed request is missing. If the logs have
+//     overflowed, that still holds for the customers that only one side has served.
+//
+// Nodes of the last release keep fewer promises: see billedReservation.mustCount.
 type billing struct {
-	w        *world
-	accounts []*account
-	incident incident // the present one
-	sending  bool
-	split    bool // the network was split during this incident
-	faults   int  // counts the cuts and repairs of the network, and the ends of processes after a cut
-	lastRun  uint64
-	checked  int // how many bills were compared
+	w            *world
+	accounts     []*account
+	reservations []*billedReservation // of the present incident
+	incident     incident             // the present one
+	sending      bool
+	split        bool             // the network was split during this incident
+	isFar        func(*node) bool // tells the sides apart while the network is split; otherwise nil
+	faults       int              // counts the cuts and repairs of the network, and the ends of processes after a cut
+	ends         int              // counts only those ends
+	lastRun      uint64
+	checked      int // how many bills were compared
 }
 
 // An account is what is known of one customer during an incident.
@@ -77,8 +89,6 @@ type account struct {
 type billedRequest struct {
 	entry
 	least, most int    // what it may cost
-	faults      int    // billing.faults when it was reserved
-	afterCut    bool   // it was reserved after the network was cut
 	shown       counts // what its node counted afterwards
 }
 
@@ -104,7 +114,8 @@ func (b *billing) useForWeeks(n *node) {
 		}
 		n.machine.Replicate(n.local())
 	}
-	n.machine.Tick(n.local()) // withdraws the permits, as after any pause
+	n.clock.origin += limiter.Instant(2 * time.Hour) // so that nothing leaves the short window during the run
+	n.machine.Tick(n.local())                        // withdraws the permits, as after any pause
 	n.flush()
 }
 
@@ -154,7 +165,7 @@ func (b *billing) begin() {
 	for _, a := range b.accounts {
 		*a = account{key: a.key, earlier: b.billOf(a).counts}
 	}
-	b.sending, b.split = true, false
+	b.sending, b.split, b.reservations = true, false, nil
 	b.send()
 }
 
@@ -167,15 +178,31 @@ func (b *billing) send() {
 	a := b.accounts[w.rand.IntN(len(b.accounts))]
 	c := new(w.newCall(a.key.p))
 	switch {
-	case a.key.n == reservingCustomer && w.chance(0.5):
+	case (a.key.n == reservingCustomer || a.isSided()) && w.chance(0.5):
 		c.decide = func(n *node, _ instant, _ moment) bool { return b.reserve(c, n, a) }
 	case a.key.n == meddledCustomer && w.chance(0.01):
 		c.decide = func(n *node, _ instant, _ moment) bool { return b.meddle(n, a) }
 	default:
 		c.decide = func(n *node, _ instant, _ moment) bool { return b.charge(c, n, a) }
 	}
+	b.sendFor(a, c)
+	w.schedule(w.now.add(w.between(0, 45*time.Millisecond)), b.send)
+}
+
+func (a *account) isSided() bool { return a.key.n == nearCustomer || a.key.n == farCustomer }
+
+// sendFor sends a call of a customer. If the customer has a side, the other side drops the call. If the
+// logs overflow, so does every node before and after the split, when there may be two leaders too.
+func (b *billing) sendFor(a *account, c *call) {
+	decide := c.decide
+	c.decide = func(n *node, read instant, readAt moment) bool {
+		onOtherSide := b.isFar != nil && b.isFar(n) != (a.key.n == farCustomer)
+		if a.isSided() && (onOtherSide || b.incident.overflows && b.isFar == nil) {
+			return true
+		}
+		return decide(n, read, readAt)
+	}
 	c.send()
-	w.schedule(w.now.add(w.between(0, 60*time.Millisecond)), b.send)
 }
 
 func (b *billing) charge(c *call, n *node, a *account) bool {
@@ -203,43 +230,6 @@ func (b *billing) meddle(n *node, a *account) bool {
 	return true
 }
 
-func (b *billing) reserve(c *call, n *node, a *account) bool {
-	w := b.w
-	b.lastRun++
-	run := b.lastRun
-	nonce, ok := n.store.(biller).chargeEstimate(a.key, run, estimate)
-	if !ok {
-		return false
-	}
-	r := a.record(n, estimate)
-	r.faults, r.afterCut = b.faults, b.split
-	c.whenReplicated(n, func(safe bool) {
-		if r.answered = safe; safe {
-			w.schedule(w.now.add(w.between(0, maxTTL-time.Second)), func() { b.settle(a, r, run, nonce) })
-		}
-	})
-	return true
-}
-
-func (b *billing) settle(a *account, r *billedRequest, run, nonce uint64) {
-	c, cost := new(b.w.newCall(a.key.p)), b.w.rand.IntN(10)
-	c.decide = func(n *node, _ instant, _ moment) bool {
-		decided, settled := n.store.(biller).settleEstimate(a.key, run, nonce, cost)
-		if decided {
-			r.least = cost
-		}
-		if settled {
-			c.whenReplicated(n, func(safe bool) {
-				if safe && (b.faults == r.faults || b.incident.isSimple && r.afterCut) && len(n.machine.RegisteredCopies(a.key.p)) > 0 {
-					r.most = cost
-				}
-			})
-		}
-		return decided
-	}
-	c.send()
-}
-
 func (a *account) record(n *node, cost int) *billedRequest {
 	r := &billedRequest{entry: entry{at: n.w.now, node: n, life: n.life}, least: cost, most: cost}
 	a.requests = append(a.requests, r)
@@ -251,6 +241,7 @@ func (a *account) record(n *node, cost int) *billedRequest {
 func (b *billing) noteEnd(n *node) {
 	if b.split {
 		b.faults++
+		b.ends++
 	}
 	for _, a := range b.accounts {
 		p := a.key.p
@@ -267,17 +258,16 @@ func (b *billing) noteEnd(n *node) {
 // forgetOpenReservations allows that reservations cost nothing if they are still open. After a late disk
 // nobody may know how they have ended.
 func (b *billing) forgetOpenReservations() {
-	for _, a := range b.accounts {
-		for _, r := range a.requests {
-			if r.least == estimate {
-				r.least = 0
-			}
-		}
+	for _, r := range b.reservations {
+		r.mayBeFree = true
 	}
 }
 
 // check compares the bills of a settled cluster with their bounds.
 func (b *billing) check() {
+	for _, r := range b.reservations {
+		r.setBounds()
+	}
 	for _, a := range b.accounts {
 		got := b.billOf(a)
 		for i, name := range countNames {
@@ -315,6 +305,7 @@ func (b *billing) verify(a *account, i int, actual bill) error {
 		}
 	}
 	switch {
+	case i == shortCount && b.split && b.w.base != nil: // the last release may count such requests twice
 	case got > most:
 		return fmt.Errorf("it has used %d at most", most)
 	case a.meddled:
@@ -324,7 +315,7 @@ func (b *billing) verify(a *account, i int, actual bill) error {
 		return errors.New("earlier usage is lost")
 	case got < shown:
 		return fmt.Errorf("one side had %d", shown)
-	case got < confirmed && b.incident.isSimple:
+	case got < confirmed && (b.incident.isSimple || b.incident.overflows && a.isSided() && b.w.base == nil):
 		return fmt.Errorf("it has used %d at least", confirmed)
 	}
 	return nil

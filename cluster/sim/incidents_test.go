@@ -38,6 +38,7 @@ type incident struct {
 	name       string
 	needsDisks bool
 	isSimple   bool // it has a single fault, and must lose no confirmed request
+	overflows  bool // the logs have no room for the changes of a split
 	happen     func(*billing)
 }
 
@@ -48,7 +49,7 @@ var incidents = []incident{
 	{name: "a pause", isSimple: true, happen: (*billing).pause},
 	{name: "a restart of all nodes", isSimple: true, needsDisks: true, happen: (*billing).restartAll},
 	{name: "a split", isSimple: true, happen: func(b *billing) { b.duringSplit(func() {}) }},
-	{name: "a busy split", happen: func(b *billing) { b.duringSplit(b.overflowLogs) }},
+	{name: "a busy split", overflows: true, happen: func(b *billing) { b.duringSplit(b.overflowLogs) }},
 	{name: "a restart of one side", needsDisks: true, happen: (*billing).restartSide},
 	{name: "a split into three", happen: (*billing).splitInThree},
 	{name: "a flapping link", happen: (*billing).flap},
@@ -131,7 +132,7 @@ func (b *billing) wait(least, most time.Duration) { b.w.run(b.w.now.add(b.w.betw
 // awaitCalm runs until all calls have ended, all disks are merged and the cluster has settled.
 func (b *billing) awaitCalm(when string) {
 	w := b.w
-	b.wait(lateMergeTime, lateMergeTime)
+	b.wait(lateMergeTime+maxTTL, lateMergeTime+maxTTL)
 	for began := w.now; w.failed == nil && w.settledError() != nil; b.wait(100*time.Millisecond, 100*time.Millisecond) {
 		if w.now.since(began) > settleTime {
 			w.fail("%s: %v", when, w.settledError())
@@ -236,14 +237,18 @@ func (b *billing) cut(side func(*node) bool) {
 			b.w.logf("%s is cut off", n.name)
 		}
 	}
-	b.split = true
-	b.faults++
+	if b.faults++; b.isFar == nil { // otherwise some nodes notice nothing
+		b.noteLiveLeases()
+	}
+	b.split, b.isFar = true, side
 	b.w.net.split(side)
 }
 
 func (b *billing) heal() {
 	b.w.logf("the network heals")
+	b.isFar = nil
 	b.faults++
+	b.noteLiveLeases()
 	b.w.net.heal()
 }
 
@@ -272,6 +277,7 @@ func (b *billing) restartSide() {
 	b.cut(side)
 	b.wait(time.Second, 6*time.Second)
 	b.faults++
+	b.ends++
 	for _, n := range w.nodes {
 		if n.up && side(n) {
 			n.draining = true

@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -9,7 +11,7 @@ import (
 
 // todayPlans are the tiers of customers who are billed. Each counts requests and a meter, in a calendar
 // month and in a sliding window of 30 days. The second also has a short window, which makes the ticks of
-// its sliding history so fine that old entries are thinned.
+// its sliding history so fine that old entries are thinned. Another meter has only a window of an hour.
 var todayPlans = sync.OnceValue(func() (plans [2]*limiter.Tier) {
 	windows := []limiter.Window{
 		{Limit: limiter.MaxLimit, Per: limiter.CalendarMonth},
@@ -18,7 +20,10 @@ var todayPlans = sync.OnceValue(func() (plans [2]*limiter.Tier) {
 	}
 	for i := range plans {
 		var err error
-		spec := limiter.TierSpec{Name: "plan", Windows: windows[:2+i], Meters: []limiter.MeterSpec{{Name: "tokens", Windows: windows[:2+i]}}}
+		spec := limiter.TierSpec{Name: "plan", Windows: windows[:2+i], Meters: []limiter.MeterSpec{
+			{Name: "tokens", Windows: windows[:2+i]},
+			{Name: "work", Windows: []limiter.Window{{Limit: limiter.MaxLimit, Per: time.Hour}}},
+		}}
 		if plans[i], err = limiter.NewTier(spec); err != nil {
 			panic(err) // of constants
 		}
@@ -34,7 +39,7 @@ func todayAccountOf(e todayEngine, k key) (limiter.Key, *limiter.Tier) {
 }
 
 func todayTokens(cost int) limiter.Meters {
-	return limiter.Meters{{Name: "tokens", Cost: limiter.Cost(cost)}}
+	return limiter.Meters{{Name: "tokens", Cost: limiter.Cost(cost)}, {Name: "work", Cost: limiter.Cost(cost)}}
 }
 
 func (e todayEngine) charge(k key, cost int) bool {
@@ -52,11 +57,18 @@ func (e todayEngine) chargeEstimate(k key, run uint64, cost int) (nonce uint64, 
 	return g.Nonce, g.Granted
 }
 
+func (e todayEngine) renewEstimate(k key, run, nonce uint64) (decided, renewed bool) {
+	account, tier := todayAccountOf(e, k)
+	ref := limiter.LeaseRef{Key: account, Run: limiter.RunHashOf(run, 0), Nonce: nonce, NoSlot: true}
+	_, err := e.Renew(ref, maxTTL, tier, limiter.Instant(e.node.local()))
+	return !errors.Is(err, limiter.ErrUndecided), err == nil
+}
+
 func (e todayEngine) settleEstimate(k key, run, nonce uint64, cost int) (decided, settled bool) {
 	account, _ := todayAccountOf(e, k)
 	ref := limiter.LeaseRef{Key: account, Run: limiter.RunHashOf(run, 0), Nonce: nonce, NoSlot: true}
-	released, settled, err := e.SettleMeters(ref, new(limiter.Cost(cost)), todayTokens(cost), limiter.Instant(e.node.local()))
-	return err == nil, released && settled
+	_, settled, err := e.SettleMeters(ref, new(limiter.Cost(cost)), todayTokens(cost), limiter.Instant(e.node.local()))
+	return err == nil, settled
 }
 
 func (e todayEngine) correct(k key, used int) bool {
@@ -79,7 +91,9 @@ func (e todayEngine) bill(k key) (b bill, ok bool) {
 		return b, false
 	}
 	b.exact = u.Exactness == limiter.Exact
-	b.counts = counts{int(u.Windows[0].Used), int(u.Windows[1].Used), int(u.Meters[0][0].Used), int(u.Meters[0][1].Used)}
+	for i, w := range slices.Concat(u.Windows[:2], u.Meters[0][:2], u.Meters[1]) {
+		b.counts[i] = int(w.Used)
+	}
 	return b, true
 }
 

@@ -20,7 +20,7 @@ func (v *todayVersion) start(n *node, random *rand.Rand, wake func()) (machine, 
 	c := ownership.Config{
 		Name: n.name, Boot: n.boot, Partitions: w.partitions, BootstrapAfter: bootstrapAfter, Rand: random,
 		LongestWindow: w.window, MinMembers: w.minMembers, Start: limiter.Instant(n.local()),
-		NewFrame: v.frames.get, NewReplicationBatch: v.batches.get,
+		MaxKeptLogs: 2 << 20, NewFrame: v.frames.get, NewReplicationBatch: v.batches.get,
 		OnRejected: func(p limiter.PartitionID, from string, err error) {
 			w.fail("the store of %s refuses what %s sent for partition %d: %v", n.name, from, p, err)
 		},
@@ -41,7 +41,7 @@ func (v *todayVersion) start(n *node, random *rand.Rand, wake func()) (machine, 
 	var s store
 	if w.engine {
 		e := todayEngineOf(n, wake)
-		s, m.table, c.Store = e, e.Table, todayWatched{e.Table, n}
+		s, m.table, c.Store = e, e.Table, todayWatchedTable{todayWatched{e.Table, n}, e.Table}
 		if n.files != nil {
 			c.Files = todayFiles{n.files, e.Table, map[limiter.PartitionID]*limiter.Decoded{}}
 		}

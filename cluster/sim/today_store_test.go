@@ -47,6 +47,19 @@ func (s todayWatched) Merge(p limiter.PartitionID, other *limiter.Decoded, budge
 	return all, err
 }
 
+// todayWatchedTable also has what a machine needs of a table during a split.
+type todayWatchedTable struct {
+	todayWatched
+	todaySplitKeeper
+}
+
+type todaySplitKeeper interface {
+	BeginSplit(p limiter.PartitionID, away []string, recent []limiter.Changes, now limiter.Instant)
+	EndSplit(p limiter.PartitionID, number uint64, now limiter.Instant)
+	Splits(p limiter.PartitionID) []limiter.Split
+	Decisions(p limiter.PartitionID) uint64
+}
+
 // todayNaive makes a naiveStore an ownership.Store.
 type todayNaive struct {
 	s       *naiveStore

@@ -1,0 +1,3 @@
+package sim
+
+// Both versions use today_accounts_test.go, which has replaced this file.
