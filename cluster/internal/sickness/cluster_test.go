@@ -43,6 +43,7 @@ type node struct {
 	boot     uint64
 	load     Load
 	dropped  bool                                      // by gossip
+	alone    bool                                      // its own gossip has dropped all others
 	resumes  func(now limiter.Instant) limiter.Instant // returns when the process next runs; may be nil
 	arrival  map[*node]limiter.Instant                 // of the last message to each peer
 }
@@ -98,7 +99,7 @@ func (c *cluster) run(d time.Duration) {
 func (c *cluster) members(viewer *node) []Member {
 	members := make([]Member, 0, len(c.nodes))
 	for _, n := range c.nodes {
-		if !n.dropped || n == viewer {
+		if !n.dropped && !viewer.alone || n == viewer {
 			members = append(members, n.Member)
 		}
 	}

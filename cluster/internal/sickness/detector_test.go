@@ -1,6 +1,7 @@
 package sickness
 
 import (
+	"fmt"
 	"math"
 	"testing"
 	"time"
@@ -197,6 +198,66 @@ func TestTheWaitDoublesAndStartsOver(t *testing.T) {
 	check(30 * time.Second)
 }
 
+// flap cuts n off from the others and repairs its link, so many times. Gossip drops n halfway through each outage.
+func (c *cluster) flap(n *node, times int, down, up time.Duration) {
+	for range times {
+		c.delayLinks(n, steady(time.Hour))
+		c.run(down / 2)
+		n.dropped, n.alone = true, true
+		c.run(down / 2)
+		c.delay, n.dropped, n.alone = nil, false, false
+		c.run(up)
+	}
+}
+
+func TestAFlappingLinkIsOneIncident(t *testing.T) {
+	const s = time.Second
+	for _, link := range []struct{ down, up time.Duration }{{4 * s, 4 * s}, {2 * s, 2 * s}, {10 * s, 3 * s}, {3 * s, 15 * s}} {
+		t.Run(fmt.Sprint(link.down, " down, ", link.up, " up"), func(t *testing.T) {
+			for _, size := range []int{3, 5} {
+				forSeeds(t, size, func(c *cluster) {
+					n := c.nodes[0]
+					c.flap(n, 6, link.down, link.up)
+					if got := n.status(); got.Times < 2 || got.ReturnsIn > firstWait {
+						c.Errorf("got %+v, want it set aside several times, and the first wait", got)
+					}
+					c.await(n, false, firstWait+alertFor)
+					c.wantNeverAside(c.nodes[1:])
+				})
+			}
+		})
+	}
+}
+
+func TestAnEarlyReturnNeitherDoublesNorResetsTheWait(t *testing.T) {
+	c := newCluster(t, 3, 1)
+	n, other := c.nodes[0], c.nodes[1]
+	for _, want := range []time.Duration{firstWait, 2 * firstWait, 4 * firstWait} {
+		c.setAside()
+		other.Draining = true
+		c.await(n, false, time.Second)
+		other.Draining = false
+		c.await(n, true, time.Second)
+		if got := n.status().ReturnsIn; got != want {
+			t.Errorf("it returns in %v, want %v", got, want)
+		}
+		n.resumes = nil
+		c.await(n, false, want+alertFor)
+	}
+}
+
+func TestANodeThatRecoversAfterAnEarlyReturnWaitsLongerTheNextTime(t *testing.T) {
+	c := newCluster(t, 3, 1)
+	n, other := c.setAside(), c.nodes[1]
+	n.resumes, other.Draining = nil, true
+	c.await(n, false, time.Second)
+	c.run(2 * firstWait)
+	other.Draining = false
+	if got := c.setAside().status().ReturnsIn; got != 2*firstWait {
+		t.Errorf("it returns in %v, want %v", got, 2*firstWait)
+	}
+}
+
 func TestNoiseOnTheOthersDoesNotMakeANodeWell(t *testing.T) {
 	forSeeds(t, 3, func(c *cluster) {
 		n := c.setAside()
@@ -375,6 +436,9 @@ func TestANodeThatTheOthersNeedStaysLongerEachTime(t *testing.T) {
 		if took := c.await(n, true, want+time.Second); took < want-time.Second {
 			t.Errorf("it served for %v, want %v", took, want)
 		}
+	}
+	if got := n.status().ReturnsIn; got != firstWait {
+		t.Errorf("it has been sick only once, and returns in %v", got)
 	}
 }
 

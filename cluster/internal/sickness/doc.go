@@ -45,6 +45,7 @@
 //	the others can't take its work  It returns, and stays for a time that doubles.
 //	it recovers, another falls sick Its old delays would hide that, so the window's end is judged too.
 //	it is sick only while it works  It returns, is set aside again, and then waits twice as long.
+//	its link flaps                  Each outage makes it return early. That is one incident, with one wait.
 package sickness
 
 import "time"
@@ -79,8 +80,9 @@ const (
 
 // Deciding.
 const (
-	// A node returns when it has been well for firstWait. The wait doubles each time that it is set
-	// aside, up to longestWait, and starts over once the node has served for that long.
+	// A node returns when it has been well for firstWait. The wait doubles each time that it
+	// recovers and is then set aside again, up to longestWait, and starts over once the node has
+	// served for that long.
 	firstWait   = 30 * time.Second
 	longestWait = 32 * time.Minute
 

@@ -27,10 +27,17 @@ type standing struct {
 	lastSick  limiter.Instant
 	wellSince limiter.Instant
 	wait      time.Duration // for how long it must be well to return
+	// inIncident is true from when the node is set aside until it serves and has been well for the
+	// whole wait. An obstacle may bring it back many times in between.
+	inIncident bool
 
 	returned    limiter.Instant
-	neededUntil limiter.Instant // the others couldn't take its load
+	neededFor   time.Duration // how long it had to serve when the others last couldn't take its load
+	neededUntil limiter.Instant
 }
+
+// doubled returns the time that follows d, which is 0 at first, in a backoff.
+func doubled(d time.Duration) time.Duration { return min(max(2*d, firstWait), longestWait) }
 
 func (st *standing) update(s *situation) {
 	verdict := s.verdict()
@@ -55,6 +62,9 @@ func (st *standing) update(s *situation) {
 	case !st.Sick:
 		st.Obstacle = ""
 	}
+	if !st.Aside && s.now.Sub(st.wellSince) >= st.wait {
+		st.inIncident = false
+	}
 }
 
 func (st *standing) considerAside(s *situation) {
@@ -66,9 +76,11 @@ func (st *standing) considerAside(s *situation) {
 		return
 	}
 	if s.now.Sub(st.returned) >= longestWait {
-		st.wait = 0
+		st.wait, st.neededFor, st.inIncident = 0, 0, false
 	}
-	st.wait = min(max(2*st.wait, firstWait), longestWait)
+	if !st.inIncident {
+		st.wait, st.inIncident = doubled(st.wait), true
+	}
 	st.Aside, st.ReturnsIn = true, st.wait
 	st.Times++
 }
@@ -82,9 +94,9 @@ func (st *standing) considerReturn(s *situation) {
 	switch {
 	case st.Obstacle != "":
 	case overloaded != "":
-		st.Obstacle, st.neededUntil = Obstacle(overloaded+" is overloaded"), s.now.Add(st.wait)
+		st.noteNeeded(Obstacle(overloaded+" is overloaded"), s.now)
 	case full != "":
-		st.Obstacle, st.neededUntil = Obstacle(full+" is "+shortOfMemory), s.now.Add(st.wait)
+		st.noteNeeded(Obstacle(full+" is "+shortOfMemory), s.now)
 	case sicker != "" && well >= lately:
 		st.Obstacle = Obstacle(sicker + " needs to be set aside instead")
 	case well < st.wait:
@@ -95,4 +107,10 @@ func (st *standing) considerReturn(s *situation) {
 		return
 	}
 	st.Aside, st.ReturnsIn, st.returned = false, 0, s.now
+}
+
+// noteNeeded keeps the node serving for a time that doubles, because the others can't take its load.
+func (st *standing) noteNeeded(why Obstacle, now limiter.Instant) {
+	st.neededFor = doubled(st.neededFor)
+	st.Obstacle, st.neededUntil = why, now.Add(st.neededFor)
 }
