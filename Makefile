@@ -98,7 +98,7 @@ fuzz: ## Run each fuzz target for FUZZ (default 30s)
 
 SEEDS ?= 200000
 FIRST ?= 1
-SIM   ?= TestSeeds|TestZones|TestRestarts|TestCalendars|TestSetUsage|TestBilling|TestSameSeedSameRun
+SIM   ?= TestSeeds|TestZones|TestRestarts|TestCleanStops|TestCalendars|TestSetUsage|TestBilling|TestSameSeedSameRun
 SIMULATE = -timeout 0 -run '^($(SIM))$$' ./cluster/sim -v -seeds $(SEEDS) -first $(FIRST) $(ARGS)
 .PHONY: sim
 sim: ## Simulate failures in SEEDS clusters (default 200000), including mixed-version clusters

@@ -18,6 +18,8 @@ import (
 //
 //   - The node keeps its files until the offer has ended, and refuses a snapshot that lacks the state, as that would overwrite
 //     them. So it may restart at any time, and then offers the state again.
+//   - A snapshot that has all of the state ends the offer too. A merge that adds nothing sends the copies no change, so the next
+//     holder may not know of it, and would ask for a state that the snapshot has replaced.
 //   - Messages may be lost, repeated or late, because a second merge of a state changes nothing.
 //   - After the merge the holder begins a generation above the stored one. Otherwise a disk that still has the stored state would win
 //     the next start of all nodes.
@@ -92,10 +94,14 @@ func (m *Machine) acceptsState(pt *partition, s *Snapshot, state *limiter.Decode
 	end := o.sections.LastVersion()
 	isIncluded := versions(s.Versions).include(end) || versions{s.Position}.include(end) || state.Sections().Has(end)
 	fit := state.Sections().Fit(o.sections)
-	if hasState && (fit == limiter.Missing || fit == limiter.Conflicting && m.awaitsMerge(pt, o) || o.HasLastingHits && o.mergedAt == 0 && !isIncluded) {
+	if hasState && (fit == limiter.Missing || fit == limiter.Conflicting && m.awaitsMerge(pt, o) || o.HasLastingHits && !isIncluded) {
 		return false
 	}
-	o.inStore, o.state, o.Whole = false, nil, false
+	if fit == limiter.Included {
+		m.endOffer(pt, Included)
+	} else {
+		o.inStore, o.state, o.Whole = false, nil, false
+	}
 	return true
 }
 

@@ -110,7 +110,8 @@ func (m *Machine) describeOverlap(pt *partition, g *merging) {
 func (m *Machine) offerOverlap(pt *partition, o *Offer, sections limiter.Sections, fit limiter.Fit) limiter.Overlap {
 	s := &m.merges.parts[pt.id]
 	_, isKnown := s.versions.of(o.Position.Gen) // but not up to that position
-	overlap := limiter.Overlap{Until: s.unlistedUntil.Add(overlapMargin), Diverged: isKnown || fit != limiter.Included}
+	// isKnown shows no divergence, because an older disk of the same generation may have been compared first.
+	overlap := limiter.Overlap{Until: s.unlistedUntil.Add(overlapMargin), Diverged: fit != limiter.Included}
 	// A section has the id of its first generation.
 	if isKnown || slices.ContainsFunc(s.versions, func(p Position) bool { return p.Gen.hash() == sections.LastID() }) {
 		overlap.Until = always

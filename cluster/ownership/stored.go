@@ -325,6 +325,7 @@ func (m *Machine) Stop(now limiter.Instant) (clean bool) {
 		clean = clean && (m.disk.parts[i].stored == nil || pt.hasBegun() || m.disk.lastRun.Clean) && !m.hasWantedOffer(pt.id)
 		if pt.holding != nil {
 			m.updatePermit(pt)
+			m.outdateFormerCopies(pt)
 			m.logChanges(pt)
 			m.sendToCopies(pt)
 			m.RequestAcks(pt.id)
@@ -332,6 +333,13 @@ func (m *Machine) Stop(now limiter.Instant) (clean bool) {
 	}
 	m.evaluateQueued()
 	return clean
+}
+
+// outdateFormerCopies records a change without any real effect, as the last one of a holder that stops. A node that has left
+// may have the same position on its disk otherwise, and begin the partition at the next start. The nodes that went on without it
+// can't know that it has missed nothing, so exactnessWith would make the answers degraded.
+func (m *Machine) outdateFormerCopies(pt *partition) {
+	m.Store.Prolong(pt.id, time.Nanosecond, m.now)
 }
 
 // CopiesAreComplete reports whether each registered copy of each partition that this node holds has acknowledged all logged

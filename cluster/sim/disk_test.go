@@ -138,7 +138,7 @@ func (n *node) write(p limiter.PartitionID, mayBeLast bool) {
 	}
 	at, ok := n.files.positions[p]
 	if !ok {
-		if n.files.cleared[p] {
+		if n.files.cleared[p] && !w.restarts.keepsFormerStates {
 			delete(d.states, p)
 		}
 		return
@@ -150,7 +150,7 @@ func (n *node) write(p limiter.PartitionID, mayBeLast bool) {
 		at: at, written: n.wallTime(), life: n.life, clock: n.clock,
 		complete: n.completeUntil(p),
 	}
-	if mayBeLast {
+	if mayBeLast || w.restarts.keepsFormerStates {
 		s.bytes = n.store.(engine).save(p)
 	}
 	if had && old.at == at {

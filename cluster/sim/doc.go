@@ -80,6 +80,7 @@
 //	slow, aside            slow nodes, their requests to be set aside, and what is checked of those
 //	zones                  nodes' zones, and the loss of one
 //	restart, disk, forks   nodes with disks, which all end at once and start again
+//	cleanstop              nodes with disks that stop in turn, after which nothing may be reported as lost
 //	late                   what a node that starts late must bring
 //	setusage               an operator who sets counts, and what is checked of them after restarts
 //	billing, incidents     customers with weeks of usage, the incidents of a month, and the bounds of their bills

@@ -13,6 +13,8 @@ import (
 type restarts struct {
 	w          *world
 	writeEvery time.Duration // the longest time between two writes of a partition's state
+	// keepsFormerStates leaves a state on the disk after its node has given it up, as real files do for a while.
+	keepsFormerStates bool
 
 	ends  int    // how often all nodes have ended
 	ended moment // when they did last
