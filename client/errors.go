@@ -41,6 +41,7 @@ var (
 	// what was reserved stays counted: the lease had ended before, the reservation was lost in a crash, the limiter refused
 	// a name or a number, or not all nodes of the limiter can do it yet. A meter that was not reserved also fails
 	// to count if the lease's tier was removed or the limiter's table is full. The slot is freed nonetheless, as by Release.
+	// It also matches if the lease was already settled with other amounts, which then stay counted.
 	ErrNotSettled = errors.New("client: the cost was not settled")
 )
 
@@ -197,15 +198,15 @@ func codeOf(c codes.Code) contract.Code {
 func errNotSettled(what string) *Error {
 	return &Error{
 		Code: contract.Gone, GRPC: codes.FailedPrecondition, cause: ErrNotSettled,
-		Message: "the lease is released, and " + what + " does not count: what was reserved stays counted",
+		Message: "the lease is released, and " + what + " does not count: what was reserved or settled first stays counted",
 	}
 }
 
-// errTooLate returns the error for a cost of a lease that is not held any more, and was given up without one.
+// errTooLate returns the error for a cost of a lease that is not held any more, and was given up without that cost.
 func errTooLate() *Error {
 	return &Error{
 		Code: contract.Gone, GRPC: codes.FailedPrecondition, cause: ErrNotSettled,
-		Message: "the lease was released, detached or lost before, so its cost does not count: what was reserved stays counted",
+		Message: "the lease was released, detached or lost before, so its cost does not count: what was reserved or settled first stays counted",
 	}
 }
 

@@ -177,8 +177,9 @@ func (l *Lease) Release(ctx context.Context) error {
 // the key's next requests wait. If several holders of this client say a cost, the last one counts. Settling again
 // changes nothing.
 //
-// The error is ErrNotSettled (errors.Is) if the cost does not count, as after Release: what was reserved stays counted
-// then. After ErrUndecided the client keeps trying, and logs a settlement that fails in the end.
+// The error is ErrNotSettled (errors.Is) if the cost does not count, as after Release or after a Settle with another cost.
+// What was reserved or settled first stays counted then. After ErrUndecided the client keeps trying, and logs a
+// settlement that fails in the end.
 //
 // Settle also a lease that was lost in an outage. Nodes extend leases by the time for which they
 // were away, so the cost may still count.
@@ -207,8 +208,8 @@ func (l *Lease) SettleMeters(ctx context.Context, cost *uint32, used Meters) err
 
 // noteUsage notes, for the release of l's slot, what the run really cost, unless cost is nil, and what it used of meters. It
 // returns true. The cost, and the units of each meter in used, replace earlier ones. If l is neither held nor lapsed it notes nothing.
-// It then returns false if the numbers come too late: cost is given and the slot has none, or used has meters and the slot has
-// none. l must have a slot. noteUsage locks renewals.mu. It neither validates nor sends: the caller releases l afterwards.
+// It then returns false if the numbers come too late: the slot lacks one of them, or has another amount.
+// l must have a slot. noteUsage locks renewals.mu. It neither validates nor sends: the caller releases l afterwards.
 func (l *Lease) noteUsage(cost *uint32, used Meters) bool {
 	s := l.slot
 	s.client.renewals.mu.Lock()
@@ -217,7 +218,7 @@ func (l *Lease) noteUsage(cost *uint32, used Meters) bool {
 		s.cost = cmp.Or(copyOf(cost), s.cost)
 		s.used = s.used.merge(used, func(_, last uint32) uint32 { return last })
 	}
-	return (cost == nil || s.cost != nil) && (used.isNone() || !s.used.isNone())
+	return (cost == nil || s.cost != nil && *s.cost == *cost) && s.used.includes(used)
 }
 
 // Detach ends this holder's part in the run but leaves the slot taken, for a worker in another process that takes over

@@ -74,6 +74,11 @@ func (m Meters) merge(other Meters, combine func(a, b uint32) uint32) Meters {
 	return MetersOf(all)
 }
 
+// includes reports whether m has each meter of other, with the same units.
+func (m Meters) includes(other Meters) bool {
+	return m == other || m.merge(other, func(_, theirs uint32) uint32 { return theirs }) == m
+}
+
 // All returns the name and the units of each meter, in alphabetical order.
 func (m Meters) All() iter.Seq2[string, uint32] {
 	return func(yield func(string, uint32) bool) {

@@ -280,6 +280,21 @@ func TestSlotIsFreeIfNothingIsSettled(t *testing.T) {
 		if err := errors.Join(late.Settle(t.Context(), 0), late.SettleMeters(t.Context(), nil, tokens(1))); !errors.Is(err, client.ErrNotSettled) {
 			t.Errorf("meters after the release: %v", err)
 		}
+		limiter.IgnoresMeters = false
+		twice := acquire(t, c, client.AcquireRequest{Key: "k", Meters: tokens(10)})
+		for _, tt := range []struct {
+			used client.Meters
+			want error
+		}{
+			{tokens(5).And(client.Meter("search", 2)), nil},
+			{tokens(7), client.ErrNotSettled},
+			{client.Meter("images", 1), client.ErrNotSettled},
+			{tokens(5), nil},
+		} {
+			if err := twice.SettleMeters(t.Context(), nil, tt.used); !errors.Is(err, tt.want) {
+				t.Errorf("settling %v: %v, want %v", tt.used, err, tt.want)
+			}
+		}
 		if err := c.Shutdown(t.Context()); err != nil {
 			t.Error(err)
 		}

@@ -95,8 +95,8 @@ func TestReservationsAreSettled(t *testing.T) {
 	if err := g.Settle(t.Context(), 25); err != nil || left("key") != 75 || left("organization") != 975 {
 		t.Errorf("after a cost of 25: %v, %d and %d left", err, left("key"), left("organization"))
 	}
-	if err := g.Settle(t.Context(), 5); err != nil || left("key") != 75 {
-		t.Errorf("settled again: %v, %d left", err, left("key"))
+	if err := g.Settle(t.Context(), 5); !errors.Is(err, client.ErrNotSettled) || left("key") != 75 {
+		t.Errorf("settled again with another cost: %v, %d left", err, left("key"))
 	}
 	g = reserve()
 	if err := g.Each[0].Lease.Settle(t.Context(), 90); err != nil || left("key") != 0 {
