@@ -223,7 +223,7 @@ func (s *state) apply(c *change, now Instant) {
 			s.holderDecided, s.holderEpoch = max(s.holderDecided, expiredAt), epochOf(c.lease.Nonce)
 		}
 	case changeTombstone, changeSettled:
-		c.dead.read = s.read
+		c.dead.setRead(s.read)
 		s.endLease(s.findOrInsert(c.id), c.dead, expiredAt)
 	case changeExtended:
 		s.extendLeases(c.by)

@@ -126,6 +126,9 @@ func (c *Capture) AppendTo(b []byte) []byte {
 		if h.copyTo(&hits, c.scope.Since); len(hits.entries) == 0 && r.leaseSet() == 0 {
 			continue
 		}
+		if n := r.leaseSet(); n > 0 {
+			b = c.appendAmounts(b, c.sets[n-1].tombstones)
+		}
 		b = hits.append(appendIdentity(append(b, snapKey), r.id), c.base)
 		if n := r.leaseSet(); n > 0 {
 			b = c.appendLeases(b, &c.sets[n-1])
@@ -153,10 +156,10 @@ func (c *Capture) appendLeases(b []byte, set *capturedSet) []byte {
 		b = l.appendToSnapshot(b, c.base)
 	}
 	for _, dead := range set.tombstones {
-		if c.scope.OnlyNew && dead.read {
+		if !c.hasTombstone(&dead) {
 			continue
 		}
-		if c.scope.Restored > 0 && !dead.read {
+		if c.scope.Restored > 0 && !dead.read() {
 			b = dead.appendMark(b, c.base)
 		}
 		b = dead.appendToSnapshot(b, c.base)
@@ -184,7 +187,7 @@ func appendEnded(b []byte, ended map[RunHash]endedLease, base Instant) []byte {
 
 // appendMark appends the mark of Scope.Restored. The lease or its tombstone must follow.
 func (t tombstone) appendMark(b []byte, base Instant) []byte {
-	t.settled = false
+	t.bits = 0 // a mark is never settled
 	return t.appendToSnapshot(b, base)
 }
 
@@ -197,7 +200,7 @@ func (l *Lease) appendToSnapshot(b []byte, base Instant) []byte {
 }
 
 func (t tombstone) appendToSnapshot(b []byte, base Instant) []byte {
-	if t.settled {
+	if t.settled() {
 		return t.append(append(b, snapSettledLease), base)
 	}
 	return t.append(append(b, snapTombstone), base)

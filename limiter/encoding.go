@@ -33,7 +33,7 @@ const (
 
 	changeSkippable // a field of an extension: see extension.go
 
-	changeSplit     = 0xfa // only in memory: a changeSkippable with one of the tags for splits
+	changeSplit     = 0xfb // only in memory: a changeSkippable with one of the tags for splits
 	changeAccepted  = 0xfc // only in memory: a changeSkippable with tagAccepted
 	changeUsageMark = 0xfd // only in memory: a changeSkippable with tagUsageMark
 	changeUsageSet  = 0xfe // only in memory: a changeSkippable with tagUsageSet
@@ -131,7 +131,7 @@ func (t tombstone) append(b []byte, base Instant) []byte {
 	b = binary.BigEndian.AppendUint64(b, t.run.lo)
 	b = binary.BigEndian.AppendUint64(b, t.nonce)
 	b = binary.AppendVarint(b, int64(t.expiry-base))
-	if t.settled {
+	if t.settled() {
 		b = binary.AppendUvarint(b, uint64(t.returned))
 	}
 	return b
@@ -163,6 +163,8 @@ type reader struct {
 	shift Instant // what to add to the sender's instants to make them this node's: whole milliseconds
 	now   Instant // this node's
 	err   error   // the first error
+
+	amounts []byte // what is left of the last record with tagAmounts
 
 	validateOnly bool // leases are returned without their strings, which saves allocations
 }
@@ -325,8 +327,9 @@ func (r *reader) string() string { return string(r.bytes()) }
 
 // tombstone reads what tombstone.append has written. The expiry is this node's instant.
 func (r *reader) tombstone(settled bool) tombstone {
-	t := tombstone{run: RunHash{r.uint64(), r.uint64()}, nonce: r.uint64(), expiry: r.instant("expiry"), settled: settled}
+	t := tombstone{run: RunHash{r.uint64(), r.uint64()}, nonce: r.uint64(), expiry: r.instant("expiry")}
 	if settled {
+		t.setSettled(r.nextAmount())
 		t.returned = uint32(r.number(0, MaxLimit, "returned units"))
 	}
 	return t

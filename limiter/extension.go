@@ -17,6 +17,7 @@ const (
 	tagUsageMark = iota + 1 // has a usage mark: see usagemark.go
 	tagUsageSet             // the same, only in changes: the count is being set, so the reader also empties it
 	tagAccepted             // has a doubtSet: see accept.go
+	tagAmounts              // has the amounts of the settled tombstones that follow: see settledamount.go
 )
 
 // The tags of the skippable records in splitencoding.go.
@@ -44,6 +45,8 @@ func (r *reader) skippable() skippable {
 		s.split = r.splitRecord(s.tag, field)
 	case s.tag == tagAccepted && len(field) > 0:
 		s.accepted = doubtSet(field[0])
+	case s.tag == tagAmounts:
+		r.amounts = field
 	default:
 		return skippable{}
 	}

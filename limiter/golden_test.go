@@ -120,8 +120,8 @@ func goldenCosts(t *testing.T, table *Table, now Instant) (steps []goldenStep, c
 			_, err := table.Renew(LeaseRef{Key: key, Run: RunHash{2, 6}, Nonce: 7, NoSlot: true}, 10*time.Minute, nil, now)
 			return err
 		}},
-		{"settled-below", changeSettled, settle(1, 8, false)},
-		{"settled-above", changeSettled, settle(3, 9, true)},
+		{"settled-below-amount", changeSettled, settle(1, 8, false)},
+		{"settled-above-amount", changeSettled, settle(3, 9, true)},
 	}
 	changes, state = play(t, table, steps, &now)
 	return steps, changes, state
@@ -136,7 +136,7 @@ func goldenTier(t *testing.T, spec TierSpec) *Tier {
 	return tier
 }
 
-// firstKind returns the kind of the first change in b.
+// firstKind returns the kind of the first change in b, apart from the amount of a tombstone.
 func firstKind(b []byte) byte {
 	if len(b) == 0 || b[0] != formatChanges {
 		return 0
@@ -145,6 +145,9 @@ func firstKind(b []byte) byte {
 	for range 2 { // the base, and the largest limit
 		_, n := binary.Uvarint(b)
 		b = b[n:]
+	}
+	if b[0] == changeSkippable && b[2] == tagAmounts {
+		b = b[4+b[3]:] // the kind, the time, the tag, the length and the content
 	}
 	return b[0]
 }
@@ -159,7 +162,7 @@ func TestEncodingIsStable(t *testing.T) {
 		name  string // of the file with the state
 		table *Table
 		play  func(*testing.T, *Table, Instant) ([]goldenStep, map[string][]byte, []byte)
-	}{{"state", table, goldenStory}, {"state-costs", costs, goldenCosts}} {
+	}{{"state", table, goldenStory}, {"state-amounts", costs, goldenCosts}} {
 		steps, changes, state := story.play(t, story.table, now)
 		for _, step := range steps {
 			if got := firstKind(changes[step.name]); got != step.kind {
@@ -230,6 +233,16 @@ func golden(t *testing.T, name string, got []byte) []byte {
 	}
 	if string(text) != hex.EncodeToString(got)+"\n" {
 		t.Errorf("%s is now %x, want %s", name, got, text)
+	}
+	return readGolden(t, name)
+}
+
+// readGolden returns what a golden file holds.
+func readGolden(t *testing.T, name string) []byte {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join("testdata", "golden", name+".hex"))
+	if err != nil {
+		t.Fatal(err)
 	}
 	b, err := hex.DecodeString(string(text[:len(text)-1]))
 	if err != nil {

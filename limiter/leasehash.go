@@ -35,6 +35,12 @@ func (h RunHash) former(nonce uint64) RunHash {
 	return h.marked(formerKind)
 }
 
+// ofMeter returns the hash by which a key keeps the tombstone of one meter of the lease h: see meterreceipt.go.
+func (h RunHash) ofMeter(name string) RunHash {
+	h.lo ^= hashMeterName(name)
+	return h.marked(receiptKind)
+}
+
 func (h RunHash) compare(other RunHash) int {
 	return cmp.Or(cmp.Compare(h.hi, other.hi), cmp.Compare(h.lo, other.lo))
 }

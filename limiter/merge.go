@@ -215,7 +215,7 @@ func (p *partition) mergeLeases(id Identity, other *leaseSet, m *overlapMerge, n
 	}
 	for _, dead := range other.tombstones.all {
 		_, refunded := set.leaseNamed(dead.run, dead.nonce) // it may have been prolonged here
-		if dead.read = false; (dead.expiry > now || refunded != nil && dead.returned > 0) && set.acceptsTombstone(&dead, p.epoch) {
+		if dead.setRead(false); (dead.expiry > now || refunded != nil && dead.returned > 0) && set.acceptsTombstone(&dead, p.epoch) {
 			p.findOrInsert(id)
 			set = p.sets.get(p.recordMergedEnd(id, dead, m, now))
 		}

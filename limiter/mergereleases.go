@@ -47,7 +47,7 @@ func (t *Table) reconcileReleases(p *partition, other *Decoded, now Instant) {
 }
 
 // takeReport handles a report of the other state. adds says that its units will be added to those of p.
-func (t *Table) takeReport(p, theirs *partition, adds bool, id leaseID, r *report, now Instant) {
+func (t *Table) takeReport(p, theirs *partition, adds bool, id leaseID, r *releaseReport, now Instant) {
 	_, own := p.splits.entry(id)
 	switch isOpen := p.grantedLease(id, now) != nil; {
 	case isOpen && !r.lacksLease: // its tombstones are enough
@@ -63,7 +63,7 @@ func (t *Table) takeReport(p, theirs *partition, adds bool, id leaseID, r *repor
 }
 
 // giveReport handles a report of the partition, which lacked the lease.
-func (t *Table) giveReport(theirs *partition, adds bool, id leaseID, r *report, now Instant) {
+func (t *Table) giveReport(theirs *partition, adds bool, id leaseID, r *releaseReport, now Instant) {
 	if l := theirs.grantedLease(id, now); l != nil {
 		acquired := l.Acquired - millis(maxJitter)
 		t.repeatRelease(theirs, id, r, now)
@@ -74,7 +74,7 @@ func (t *Table) giveReport(theirs *partition, adds bool, id leaseID, r *report, 
 }
 
 // repeatRelease settles a lease, which may have lapsed, as a report says. The caller counts new records.
-func (t *Table) repeatRelease(p *partition, id leaseID, r *report, now Instant) {
+func (t *Table) repeatRelease(p *partition, id leaseID, r *releaseReport, now Instant) {
 	if list, l := p.revive(id, now); l != nil {
 		records := p.records.n
 		t.settleAndReport(p, LeaseRef{Key: Key{ID: id.key}}, list.current(l), r.cost, slices.Clone(r.used), now)
@@ -95,11 +95,11 @@ func (s *state) uncount(isAdded bool, counted []countedUnits, since Instant) {
 
 // takeEnd ends a lease of the partition, live or lapsed, that the other state has settled.
 func (p *partition) takeEnd(key Identity, dead tombstone, m *overlapMerge, now Instant) {
-	if !dead.settled {
+	if !dead.settled() {
 		return
 	}
 	if _, l := p.revive(leaseID{key, dead.run, dead.nonce}, now); l != nil && p.sets.get(p.find(key)).acceptsTombstone(&dead, p.epoch) {
-		dead.read = false
+		dead.setRead(false)
 		p.recordMergedEnd(key, dead, m, now)
 	}
 }
@@ -136,7 +136,7 @@ func (s *state) isSettled(id leaseID) bool {
 		return true
 	}
 	dead := s.tombstoneOf(id)
-	return dead != nil && dead.settled
+	return dead != nil && dead.settled()
 }
 
 // lacksReservation reports whether s is known to have none of the units that a lease of another state has

@@ -26,6 +26,7 @@ type meterWorld struct {
 	now          Instant
 	lists        map[string]*oracle // by meter; "": the tier's windows
 	live         []*meteredLease
+	settled      *meteredLease // the last whose release has counted all its meters, or nil
 	away         *absentHolder // nil unless the partition is split
 	steps        int
 	counts       map[string]int
@@ -45,6 +46,7 @@ type meteredLease struct {
 	expiry Instant
 	named  Meters
 	took   map[string]*oracleLease // as meterWorld.lists
+	used   Meters                  // that its release has reported
 }
 
 // markEstimates notes which amounts of l are estimates. Without names that follows from the number of
@@ -75,6 +77,7 @@ func TestMetersEqualTheNaiveLists(t *testing.T) {
 		{name: "calls", checksReserved: true, covers: []string{
 			"allowed", "denied by a meter", "denied by the windows", "past full windows", "not limited", "granted",
 			"renewed", "expired", "less", "more", "not reserved", "kept", "taken over", "reserved outside the window", "early retry",
+			"repeated in part", "repeated with another amount",
 		}},
 		{name: "policy changes", policyChanges: true, covers: []string{"reserved, and gone from the policy", "unknown tier"}},
 		{name: "full table", fullTable: true, covers: []string{"no room"}},
@@ -181,7 +184,7 @@ type absentHolder struct {
 // split replaces the holder with one that starts empty.
 func (w *meterWorld) split() {
 	w.away = &absentHolder{w.holder, w.lists, w.live}
-	w.holder, w.lists, w.live = w.newTable(), newMeterLists(), nil
+	w.holder, w.lists, w.live, w.settled = w.newTable(), newMeterLists(), nil, nil
 	w.copyHolder()
 }
 
@@ -308,6 +311,9 @@ func (w *meterWorld) step() {
 		w.merge()
 	case op == 40 && w.merges:
 		w.split()
+	}
+	if w.settled != nil && w.now < w.settled.expiry {
+		w.repeatRelease(w.settled)
 	}
 	w.replicate(w.holder.Take(0))
 }
@@ -479,7 +485,7 @@ func (w *meterWorld) acquire(tier *Tier) {
 	if w.compare(tier, g.Decision, want, meters, each, *a.Windows); !g.Granted {
 		return
 	}
-	l := &meteredLease{LeaseRef{Key: meteredKey, Run: a.Run, Nonce: g.Nonce, NoSlot: a.NoSlot}, tier, w.now.Add(a.TTL), meters, map[string]*oracleLease{}}
+	l := &meteredLease{LeaseRef{Key: meteredKey, Run: a.Run, Nonce: g.Nonce, NoSlot: a.NoSlot}, tier, w.now.Add(a.TTL), meters, map[string]*oracleLease{}, nil}
 	for _, m := range append(Meters{{Cost: cost}}, meters...) {
 		if of := limitsOf(tier, m.Name); of != nil && (m.Cost > 0 || m.Name == "") {
 			l.took[m.Name] = &oracleLease{acquired: w.now, units: int(m.Cost), quantum: quantumOf(of), kept: w.lists[m.Name].retention}
@@ -523,6 +529,28 @@ func (w *meterWorld) settle(l *meteredLease) {
 		if settled != want || err != nil {
 			w.t.Fatalf("step %d: settled is %v, want %v; error %v", w.steps, settled, want, err)
 		}
+	}
+	if want {
+		l.used, w.settled = used, l
+	}
+}
+
+// repeatRelease reports one meter of a settled lease again, with the same amount or another one.
+func (w *meterWorld) repeatRelease(l *meteredLease) {
+	w.t.Helper()
+	first := l.used[w.r.IntN(len(l.used))]
+	again := Meter{Name: first.Name, Cost: []Cost{first.Cost, first.Cost + 1, 0}[w.r.IntN(3)]}
+	want := again.Cost == first.Cost
+	switch {
+	case want:
+		w.counts["repeated in part"]++
+	case l.took[first.Name] == nil && (w.policyChanges || l.tier.Meter(first.Name) == nil):
+		return // the meter may have no limit, and then no amount of it counts
+	default:
+		w.counts["repeated with another amount"]++
+	}
+	if _, settled, err := w.holder.SettleMeters(l.ref, nil, Meters{again}, w.now); settled != want || err != nil {
+		w.t.Fatalf("step %d: %s with %d after %d: settled is %v; error %v", w.steps, first.Name, again.Cost, first.Cost, settled, err)
 	}
 }
 

@@ -58,12 +58,18 @@ func (t *Table) tierOf(l *Lease) *Tier {
 	return t.tier(l.Tier)
 }
 
+// meterOrNil is Meter for a tier that may be nil.
+func (t *Tier) meterOrNil(name string) *Tier {
+	if t == nil {
+		return nil
+	}
+	return t.Meter(name)
+}
+
 // meterKey is k.Meter(name), without the hashing if tier has that meter. tier may be nil.
 func meterKey(k Key, tier *Tier, name string) Key {
-	if tier != nil {
-		if m := tier.Meter(name); m != nil {
-			return k.shifted(m.shift)
-		}
+	if m := tier.meterOrNil(name); m != nil {
+		return k.shifted(m.shift)
 	}
 	return k.Meter(name)
 }
@@ -101,10 +107,13 @@ func (t *Table) renewMeters(p *partition, k Key, l *Lease, expiry, now Instant) 
 func (t *Table) settleMeters(p *partition, k Key, l *Lease, used Meters, now Instant) (outcome settlement) {
 	tier := t.tierOf(l)
 	for i := range used {
-		if !t.settleMeter(p, k, l, tier, &used[i], used, now) {
-			used[i].Exactness, outcome.failed = Degraded, true
-		} else if l.Adopted && tier != nil {
-			t.returnLostReservation(p, k, l, tier, used[i].Name, used, now)
+		m := &used[i]
+		switch settled, recorded := t.settleMeter(p, k, l, tier, m, used, now); {
+		case !settled:
+			m.Exactness, outcome.failed = Degraded, true
+		case !recorded && m.Cost > 0:
+			outcome.unrecorded |= 1 << i
+			outcome.partial = outcome.partial || l.meter(m.Name).name != "" || tier.meterOrNil(m.Name) != nil
 		}
 	}
 	end := func(name string) {
@@ -132,20 +141,6 @@ func (t *Table) settleMeters(p *partition, k Key, l *Lease, used Meters, now Ins
 	return outcome
 }
 
-// returnLostReservation leaves a tombstone for what the adopted lease l may have reserved of a meter, whose
-// whole cost has just been counted. See tombstone.returnsAll.
-func (t *Table) returnLostReservation(p *partition, k Key, l *Lease, tier *Tier, name string, used Meters, now Instant) {
-	meter, limits := meterKey(k, tier, name), tier.Meter(name)
-	if limits == nil || p.sets.isFull() || p.tombstoneIn(meter, l.Run, l.Nonce) != nil {
-		return
-	}
-	if t.recordToSettle(p, k, meter.ID, limits, used, now) != nil {
-		dead := l.tombstone()
-		dead.settled, dead.returned = true, maxReturnable
-		p.recordEnd(meter.ID, dead, now)
-	}
-}
-
 // endUnusedMeter ends the reservation of l in a meter of which the release reports no units, and
 // reports whether the meter has a tombstone of l. named says that the release has it with a cost of 0.
 func (t *Table) endUnusedMeter(p *partition, meter Key, name string, l *Lease, named bool, now Instant) (hasTombstone bool) {
@@ -157,49 +152,66 @@ func (t *Table) endUnusedMeter(p *partition, meter Key, name string, l *Lease, n
 		return false
 	}
 	if !named && l.reservedNothingOf(name) {
-		p.replaceStaleTombstone(meter, l, false, now)
+		p.recordEnd(meter.ID, l.tombstone(), now) // replaces a stale one: see settleMeter
 	}
 	return true
 }
 
-// replaceStaleTombstone makes the tombstone in a meter that l didn't reserve describe the release of
-// l. It is left from an attempt that was given back, whose retry has the same nonce.
-func (p *partition) replaceStaleTombstone(meter Key, l *Lease, settled bool, now Instant) {
-	p.recordEnd(meter.ID, tombstone{run: l.Run, nonce: l.Nonce, expiry: l.Expiry, settled: settled}, now)
-}
-
 // settleMeter counts m, which is one of used, and reports whether its Cost now counts in place of
 // what was reserved. tier is the result of tierOf. A meter that the lease's tier doesn't limit has
-// nothing to count, and is reported as counted.
+// nothing to count, and is reported as counted. recorded says that the meter's record has a tombstone
+// of l afterwards.
 //
-// The result is false, and nothing is counted for the meter, in these cases:
+// settled is false, and nothing is counted for the meter, in these cases:
 //   - The key hasn't used the meter before, and the table has no room to add it.
 //   - The lease didn't reserve the meter, and its tier has since been renamed or removed.
 //   - The lease was lost in a crash and then restored, and its tier doesn't have the meter.
 //
-// The result is also false, and the reserved units stay counted, in these cases:
-//   - An earlier release ended the reservation without settling the meter.
+// settled is also false, and the reserved units stay counted, in these cases:
+//   - An earlier release ended the reservation without settling the meter, or with another amount.
 //   - The cost is lower than the reservation, but the difference can't be refunded. This can happen
 //     after a network partition.
-func (t *Table) settleMeter(p *partition, k Key, l *Lease, tier *Tier, m *Meter, used Meters, now Instant) bool {
-	meter := meterKey(k, tier, m.Name)
-	var limits *Tier
-	if tier != nil {
-		limits = tier.Meter(m.Name)
-	}
+func (t *Table) settleMeter(p *partition, k Key, l *Lease, tier *Tier, m *Meter, used Meters, now Instant) (settled, recorded bool) {
+	meter, limits := meterKey(k, tier, m.Name), tier.meterOrNil(m.Name)
 	if list, reservation := t.findReservation(p, meter, l, now); reservation != nil {
 		ended := list.current(reservation)
 		if more := p.settle(meter.ID, ended, &m.Cost, now); more > 0 {
 			t.settleInPeriods(p, meter.ID, &ended, limits, more, now)
 		}
-		return ended.canSettle(m.Cost)
+		return ended.canSettle(m.Cost), true
 	}
-	if dead := p.tombstoneIn(meter, l.Run, l.Nonce); dead != nil {
-		if !l.reservedNothingOf(m.Name) { // a merge has brought half of a release
-			return dead.settled
-		}
-		p.replaceStaleTombstone(meter, l, true, now)
+	old := p.tombstoneIn(meter, l.Run, l.Nonce)
+	if old != nil && !l.reservedNothingOf(m.Name) { // a merge has brought half of a release
+		return old.confirms(m.Cost), true
 	}
+	// Any other tombstone is stale: it is from an attempt that was given back, whose retry has the same nonce.
+	mustRecord, dead := old != nil, l.tombstone()
+	settled = l.uncounted || t.countUnreserved(p, k, l, tier, m, used, now)
+	if settled {
+		dead.setSettled(knownAmount(m.Cost))
+		mustRecord = mustRecord || m.Cost > 0
+	}
+	if settled && l.Adopted && limits != nil && !p.sets.isFull() {
+		dead.returned = maxReturnable // of a reservation that was lost: see tombstone.returnsAll
+		mustRecord = t.recordToSettle(p, k, meter.ID, limits, used, now) != nil
+	}
+	return settled, mustRecord && p.tryRecordEnd(meter.ID, dead, now)
+}
+
+// tryRecordEnd calls recordEnd if id has a record with room for a tombstone, and reports whether it has.
+func (p *partition) tryRecordEnd(id Identity, dead tombstone, now Instant) bool {
+	r := p.find(id)
+	if r == nil || p.sets.get(r) == nil && p.sets.isFull() {
+		return false
+	}
+	p.recordEnd(id, dead, now)
+	return true
+}
+
+// countUnreserved counts the Cost of m for settleMeter, which has found no reservation to correct. It
+// reports whether that Cost now counts.
+func (t *Table) countUnreserved(p *partition, k Key, l *Lease, tier *Tier, m *Meter, used Meters, now Instant) bool {
+	meter, limits := meterKey(k, tier, m.Name), tier.meterOrNil(m.Name)
 	listed, cost := l.meter(m.Name), uint32(min(m.Cost, MaxCost))
 	if cost <= listed.Units {
 		return cost == listed.Units

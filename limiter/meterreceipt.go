@@ -3,20 +3,26 @@ package limiter
 import "hash/fnv"
 
 // A repeated release must say whether its meters counted, when only tombstones are left of the lease.
-// A reservation's tombstone answers that for its meter. A meter that wasn't reserved has none, and
-// older nodes count it without leaving a trace, so by default it is taken as counted.
+// A meter that was reserved or has counted units has a tombstone in its record, which answers that: see
+// settledamount.go. Any other meter is taken as counted by default, because the tier doesn't limit it,
+// or because an older node has counted it without leaving a trace.
 //
 // Where that default would be wrong, the release leaves a receipt: a second tombstone in the key's
 // record, which older nodes store like any other.
 //
 //   - A receipt that is not settled says that a meter failed to count.
-//   - A settled one says that the release left out a meter that has no tombstone. It ends no lease, so
-//     its field returned is free to hold the checksum of the meters that did count.
+//   - A settled one says that a limited meter may have no tombstone. It ends no lease, so its field
+//     returned is free to hold the checksum of the meters that did count. That is needed only to read
+//     the receipts of release 0.5.0, and for that release to read ours.
+//
+// With a receipt, a meter that has no tombstone is taken to have counted no units. So each meter that
+// the release has settled with units, but that has no tombstone, then gets one in the key's record.
 
 // A settlement is the outcome of settling the meters of a lease.
 type settlement struct {
-	failed  bool // a meter of the release didn't count
-	partial bool // the key may have a meter that got neither units nor a tombstone
+	failed     bool   // a meter of the release didn't count
+	partial    bool   // the key may have a limited meter that got no tombstone
+	unrecorded uint64 // bit i: meter i of the release was settled with units, but got no tombstone
 }
 
 // leaveReceipt stores the receipt of the release of l, a lease of k, if it needs one. It also replaces
@@ -28,9 +34,17 @@ func (p *partition) leaveReceipt(k Key, l *Lease, used Meters, outcome settlemen
 		if !outcome.partial && p.tombstoneIn(k, receipt.run, receipt.nonce) == nil {
 			return
 		}
-		receipt.settled, receipt.returned = true, used.checksum()
+		receipt.setSettled(unknownAmount)
+		receipt.returned = used.checksum()
 	}
 	p.recordEnd(k.ID, receipt, now)
+	for i := range used {
+		if outcome.unrecorded&(1<<i) != 0 {
+			dead := tombstone{run: l.Run.ofMeter(used[i].Name), nonce: l.Nonce, expiry: receipt.expiry}
+			dead.setSettled(knownAmount(used[i].Cost))
+			p.recordEnd(k.ID, dead, now)
+		}
+	}
 }
 
 // checksum identifies the names of the meters with a cost above 0, in any order. It is stored, so it
@@ -39,27 +53,44 @@ func (ms Meters) checksum() uint32 {
 	var sum uint64
 	for i := range ms {
 		if ms[i].Cost > 0 {
-			hash := fnv.New64a()
-			_, _ = hash.Write([]byte(ms[i].Name))
-			sum += hash.Sum64()
+			sum += hashMeterName(ms[i].Name)
 		}
 	}
 	return uint32(sum % MaxLimit)
 }
 
-// settledMetersBefore reports whether the release that settled the lease ref also counted the meters
-// in used, and marks them as Degraded if not. A receipt doesn't name meters, so one failure marks them
-// all, and a checksum that differs marks all that have a cost and no tombstone.
+// hashMeterName returns a hash that is stored, so it must not change.
+func hashMeterName(name string) uint64 {
+	hash := fnv.New64a()
+	_, _ = hash.Write([]byte(name))
+	return hash.Sum64()
+}
+
+// settledMetersBefore reports whether the release that settled the lease ref also counted the amounts
+// in used. It marks the other meters as Degraded.
 func (p *partition) settledMetersBefore(ref LeaseRef, used Meters) (counted bool) {
 	receipt := p.tombstoneIn(ref.Key, ref.run().marked(receiptKind), ref.Nonce)
-	failed := receipt != nil && !receipt.settled
-	differs := receipt != nil && receipt.returned != used.checksum()
 	counted = true
 	for i := range used {
-		dead := p.tombstoneIn(ref.Key.Meter(used[i].Name), ref.run(), ref.Nonce)
-		if failed || dead != nil && !dead.settled || dead == nil && differs && used[i].Cost > 0 {
+		if !p.settledMeterBefore(ref, &used[i], used, receipt) {
 			used[i].Exactness, counted = Degraded, false
 		}
 	}
 	return counted
+}
+
+// settledMeterBefore is settledMetersBefore for m, which is one of used. receipt may be nil.
+func (p *partition) settledMeterBefore(ref LeaseRef, m *Meter, used Meters, receipt *tombstone) bool {
+	dead := p.tombstoneIn(ref.Key.Meter(m.Name), ref.run(), ref.Nonce)
+	if dead == nil {
+		dead = p.tombstoneIn(ref.Key, ref.run().ofMeter(m.Name), ref.Nonce)
+	}
+	failed := receipt != nil && !receipt.settled()
+	switch {
+	case failed: // the receipt doesn't say which meter, so only an amount proves that m counted
+		return dead != nil && dead.amount() == knownAmount(m.Cost)
+	case dead != nil:
+		return dead.confirms(m.Cost)
+	}
+	return receipt == nil || m.Cost == 0 || receipt.returned == used.checksum()
 }

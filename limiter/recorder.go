@@ -215,8 +215,11 @@ func (r *recorder) lease(id Identity, l *Lease, now Instant) {
 // tombstone records for the copies that a lease of the key id was released at now.
 func (r *recorder) tombstone(id Identity, dead *tombstone, now Instant) {
 	kind := byte(changeTombstone)
-	if dead.settled {
+	if dead.settled() {
 		kind = changeSettled
+	}
+	if dead.amount() != unknownAmount {
+		r.amount(dead.amount(), now)
 	}
 	r.begin(kind, now)
 	r.buf = dead.append(appendIdentity(r.buf, id), now)

@@ -15,7 +15,7 @@ func (s *state) applyRefunds(id Identity, settled *state, now Instant) {
 	s.records.eachOfFamily(id, func(r *record) {
 		var refunds []tombstone // ending a lease moves the others
 		for l := range s.sets.get(r).liveAt(beforeAll) {
-			if dead := settled.tombstoneOf(leaseID{r.id, l.Run, l.Nonce}); dead != nil && dead.settled {
+			if dead := settled.tombstoneOf(leaseID{r.id, l.Run, l.Nonce}); dead != nil && dead.settled() {
 				refunds = append(refunds, *dead)
 			}
 		}

@@ -132,7 +132,7 @@ func (p *partition) decideLocked(a *Acquisition, ev *evaluation, mayRetake bool)
 			err := a.again(ev, of.current(l), &g)
 			return g, false, err
 		}
-		if dead := set.tombstones.get(run); dead != nil && SameAttempt(dead.nonce, a.Nonce) && !(mayRetake && dead.settled) {
+		if dead := set.tombstones.get(run); dead != nil && SameAttempt(dead.nonce, a.Nonce) && !(mayRetake && dead.settled()) {
 			return Grant{}, false, ErrGone
 		}
 	}

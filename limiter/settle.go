@@ -34,7 +34,8 @@ func (t *Table) KeepsCosts() bool { return true }
 //
 // released is what Release returns. settled reports whether the cost counts: by this call or, if the lease was released
 // before, by that release. It is false for a lease that has expired or is not known, for one that was granted by
-// a node that knew no costs, and for a refund that Taken.Kept prevents. Then what was taken stays.
+// a node that knew no costs, and for a refund that Taken.Kept prevents. Then what was taken stays. It is also false if
+// an earlier release has counted another cost, which then stays.
 func (t *Table) Settle(ref LeaseRef, cost *Cost, now Instant) (released, settled bool, err error) {
 	return t.SettleMeters(ref, cost, nil, now)
 }
@@ -51,7 +52,7 @@ func (t *Table) Settle(ref LeaseRef, cost *Cost, now Instant) (released, settled
 // is settled whatever the policy says now. A meter fails to settle if
 //   - it needs a new record, and the table has no room;
 //   - the acquisition didn't name it, and the lease's tier is gone;
-//   - an earlier release ended the lease without it; or
+//   - an earlier release ended the lease without it, or with another amount of it; or
 //   - the run used less than it reserved, and the rest can't be given back: see Taken.Kept.
 //
 // Then settled is false. If cost does count, the meter's Exactness in used is set to Degraded to
@@ -81,7 +82,7 @@ func (t *Table) SettleMeters(ref LeaseRef, cost *Cost, used Meters, now Instant)
 		if set.mayBeUnstored(ref, now) {
 			return true, cost != nil || len(used) > 0, nil
 		}
-		settled = set.hasSettled(ref) && p.settledMetersBefore(ref, used)
+		settled = p.settledBefore(ref, cost, used)
 		if t.releaseUnknown(p, set, ref, now) {
 			t.reportUnknown(p, ref, cost, used, now)
 		}
@@ -118,17 +119,13 @@ func (t *Table) settleLease(p *partition, ref LeaseRef, ended Lease, cost *Cost,
 	case cost == nil && len(used) > 0: // so that the tombstone tells a repeated release that they count
 		cost = new(Cost(ended.Taken.Units))
 	}
-	counted := used
-	if ended.uncounted && cost != nil {
-		cost, counted = new(Cost), used.withoutCosts()
-	}
 	if more := p.settle(ref.Key.ID, own, cost, now); more > 0 {
 		t.settleInPeriods(p, ref.Key.ID, &ended, t.tierOf(&ended), more, now)
 	}
 	if cost != nil && !ended.canSettle(*cost) {
-		cost, counted = nil, slices.Clone(counted) // a mark in used would say that the cost counts
+		cost, used = nil, slices.Clone(used) // a mark in used would say that the cost counts
 	}
-	outcome := t.settleMeters(p, ref.Key, &ended, counted, now)
+	outcome := t.settleMeters(p, ref.Key, &ended, used, now)
 	if cost == nil {
 		return false
 	}
@@ -147,7 +144,10 @@ func (p *partition) settle(id Identity, ended Lease, cost *Cost, now Instant) (m
 	}
 	if cost != nil && ended.canSettle(*cost) {
 		real := uint32(min(*cost, MaxCost))
-		dead.settled = true
+		if ended.uncounted {
+			real = 0
+		}
+		dead.setSettled(knownAmount(*cost))
 		dead.returned, more = taken.Units-min(taken.Units, real), real-min(taken.Units, real)
 		if ended.Adopted {
 			dead.returned = maxReturnable
@@ -182,15 +182,6 @@ func (p *partition) countMore(r *record, units uint32, quantum, retention int64,
 	if p.recorder != nil {
 		p.recorder.hit(r.id, units, quantum, retention, now)
 	}
-}
-
-// hasSettled reports whether the lease ref was released and settled. s may be nil.
-func (s *leaseSet) hasSettled(ref LeaseRef) bool {
-	if s == nil {
-		return false
-	}
-	dead := s.tombstones.find(ref.run(), ref.Nonce)
-	return dead != nil && dead.settled
 }
 
 // endLease ends the lease with the run and nonce of dead, if the key of r has it, and takes up to dead.returned of its units out

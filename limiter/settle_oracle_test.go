@@ -19,7 +19,8 @@ type oracleLease struct {
 	kept     time.Duration // for how long the history was kept at the acquisition
 	reset    bool          // its units were forgotten
 
-	estimated bool // its units are an estimate
+	estimated bool  // its units are an estimate
+	cost      *Cost // that it was settled with, or nil
 
 	tier      string // of leases of several keys, as the next two
 	released  bool
@@ -181,9 +182,12 @@ func (w *costWorld) step() {
 	case len(w.ended) > 0:
 		l := w.ended[r.IntN(len(w.ended))]
 		cost := Cost(r.IntN(5))
-		released, _, err := w.table.Settle(l.ref, &cost, w.now)
+		released, settled, err := w.table.Settle(l.ref, &cost, w.now)
 		if released || err != nil {
 			w.t.Fatalf("step %d: a lease that had ended was released again, %v", w.steps, err)
+		}
+		if counts := l.cost != nil && *l.cost == cost; settled != counts && (settled || w.now < l.expiry) {
+			w.t.Fatalf("step %d: a repeated release with %d says that settled is %v", w.steps, cost, settled)
 		}
 		w.counts["again"]++
 	}
@@ -271,6 +275,7 @@ func (w *costWorld) settleLease(l *oracleLease) {
 	if _, again, _ := w.table.Settle(l.ref, &real, w.now); !again {
 		w.t.Fatalf("step %d: the repeated release does not say that the cost counts", w.steps)
 	}
+	l.cost = &real
 	if w.settle(l, cost, w.now); !l.mayReturn(w.now) {
 		w.counts["long after"]++
 		cost = max(cost, l.units)

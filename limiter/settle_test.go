@@ -122,7 +122,7 @@ func TestSettleCountsTheRealCostOnce(t *testing.T) {
 		b.now = start.Add(c.after)
 		for i, cost := range c.real {
 			released, settled := b.settle(ref, cost)
-			if released != (i == 0 && c.settled) || settled != c.settled {
+			if released != (i == 0 && c.settled) || settled != (c.settled && cost == c.real[0]) {
 				t.Errorf("%s: release %d: released %v, settled %v", c.name, i, released, settled)
 			}
 		}

@@ -58,12 +58,3 @@ func (s *leaseSet) uncountedSlots(now Instant) uint32 {
 	}
 	return uint32(n)
 }
-
-// withoutCosts returns new meters with the same names, and costs of 0.
-func (ms Meters) withoutCosts() Meters {
-	free := make(Meters, len(ms))
-	for i := range ms {
-		free[i].Name = ms[i].Name
-	}
-	return free
-}

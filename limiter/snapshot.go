@@ -172,7 +172,7 @@ func (r *reader) leases(s *state, rec *record) {
 		set := s.sets.getOrCreate(rec)
 		mark := set.tombstones.get(dead.run)
 		marked := mark != nil && mark.nonce == dead.nonce // it was renewed or released since the state came from a disk
-		if dead.read = !marked; live {
+		if dead.setRead(!marked); live {
 			set.replaceRun(l).granted.read = !marked
 		} else {
 			set.addTombstone(dead)

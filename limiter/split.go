@@ -45,8 +45,8 @@ type splits struct {
 	entries map[leaseID]splitEntry
 	bytes   int64 // about how much memory the entries take
 
-	counting     *report // of the release that is being settled, or nil
-	mergingUntil Instant // a merge is expected to bring more leases before this instant
+	counting     *releaseReport // of the release that is being settled, or nil
+	mergingUntil Instant        // a merge is expected to bring more leases before this instant
 }
 
 // A leaseID names a lease or a meter's reservation within a partition.
@@ -61,11 +61,11 @@ type splitEntry struct {
 	first, last uint64     // the numbers of the splits that need the entry
 	lease       *Lease     // as it was granted; nil once it has ended, or if this side has never had it
 	dead        *tombstone // nil unless it has ended
-	report      *report
+	report      *releaseReport
 }
 
-// A report is what a release has said.
-type report struct {
+// A releaseReport is what a release has said.
+type releaseReport struct {
 	cost    *Cost
 	used    Meters // only the names and the costs
 	at      Instant
@@ -358,8 +358,8 @@ func (s *splits) noteMerging(hasLeases bool, now Instant) {
 // expectsLeases reports whether a merge is under way that may bring a lease which the state lacks.
 func (s *splits) expectsLeases(now Instant) bool { return s != nil && now < s.mergingUntil }
 
-func newReport(cost *Cost, used Meters, lacksLease bool, now Instant) *report {
-	r := &report{at: now, lacksLease: lacksLease}
+func newReport(cost *Cost, used Meters, lacksLease bool, now Instant) *releaseReport {
+	r := &releaseReport{at: now, lacksLease: lacksLease}
 	if cost != nil {
 		r.cost = new(min(*cost, MaxCost))
 	}
@@ -402,7 +402,7 @@ func (t *Table) reportUnknown(p *partition, ref LeaseRef, cost *Cost, used Meter
 }
 
 // keepReport stores the report of a lease for as long as any present split lasts, unless it has one.
-func (p *partition) keepReport(id leaseID, r *report, now Instant) {
+func (p *partition) keepReport(id leaseID, r *releaseReport, now Instant) {
 	if id, e := p.splits.entry(id); e.report == nil {
 		e.last, e.report = p.splits.lastNumber(), r
 		p.recordEntry(id, e, now)

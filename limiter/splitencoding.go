@@ -98,6 +98,7 @@ func (r *reader) split() (s Split) {
 }
 
 // append encodes the entry. Its lease or tombstone is as in a snapshot, and noMoreLeases stands for neither.
+// A tombstone is followed by its amount.
 func (e splitEntry) append(b []byte, id leaseID, base Instant) []byte {
 	b = appendIdentity(b, id.key)
 	for _, n := range [...]uint64{id.run.hi, id.run.lo, id.nonce} {
@@ -110,6 +111,7 @@ func (e splitEntry) append(b []byte, id leaseID, base Instant) []byte {
 		b = e.lease.appendToSnapshot(b, base)
 	case e.dead != nil:
 		b = e.dead.appendToSnapshot(b, base)
+		b = binary.AppendUvarint(b, uint64(e.dead.amount()))
 	default:
 		b = append(b, noMoreLeases)
 	}
@@ -129,6 +131,9 @@ func (r *reader) splitEntry() (id leaseID, e splitEntry) {
 			e.lease = &l
 		} else {
 			e.dead = &dead
+			if amount := r.number(0, uint64(knownAmount(MaxCost)), "amount"); dead.settled() {
+				dead.setSettled(optionalAmount(amount))
+			}
 		}
 	}
 	if r.bool() {
@@ -137,7 +142,7 @@ func (r *reader) splitEntry() (id leaseID, e splitEntry) {
 	return id, e
 }
 
-func (r *report) append(b []byte) []byte {
+func (r *releaseReport) append(b []byte) []byte {
 	b = binary.AppendUvarint(b, uint64(r.at))
 	b = append(b, boolByte(r.lacksLease), boolByte(r.cost != nil))
 	if r.cost != nil {
@@ -154,8 +159,8 @@ func (r *report) append(b []byte) []byte {
 	return b
 }
 
-func (r *reader) report() *report {
-	decoded := &report{at: r.optionalInstant(), lacksLease: r.bool()}
+func (r *reader) report() *releaseReport {
+	decoded := &releaseReport{at: r.optionalInstant(), lacksLease: r.bool()}
 	if r.bool() {
 		decoded.cost = new(Cost(r.number(0, uint64(MaxCost), "cost")))
 	}

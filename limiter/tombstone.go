@@ -13,8 +13,7 @@ type tombstone struct {
 	nonce    uint64
 	expiry   Instant // when the lease would have expired
 	returned uint32  // how many units the release gives back, or all that the lease has if those are fewer
-	settled  bool    // the release said what the run really cost
-	read     bool    // it came with a whole state: see Scope.OnlyNew
+	bits     tombstoneBits
 }
 
 // tombstone returns the tombstone that l leaves if it ends without a settlement.
@@ -149,7 +148,7 @@ func (s *leaseSet) addTombstone(dead tombstone) {
 // supersedeLease removes old from its list, to make way for the lease or tombstone with this nonce.
 func (s *leaseSet) supersedeLease(list *leases, old *lease, nonce uint64) {
 	dead := list.tombstoneOf(old)
-	dead.read = old.granted.read
+	dead.setRead(old.granted.read)
 	list.remove(old)
 	s.keepAsFormer(dead, nonce)
 }

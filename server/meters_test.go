@@ -151,6 +151,22 @@ func decidesMetersTogether(t *testing.T, c *nodes, i int) {
 	}
 }
 
+// settleAgain repeats what settle has said, in whole, in part and with other amounts.
+func (m *member) settleAgain(t *testing.T, lease string) {
+	t.Helper()
+	for want, repeats := range map[bool][]units{
+		true:  {{"tokens": 10, "search": 1}, {"tokens": 10}, {"search": 1}},
+		false: {{"tokens": 20}, {"search": 2}, {"search": 0}},
+	} {
+		for _, used := range repeats {
+			ended, err := m.rpc.Release(t.Context(), &sluicev1.ReleaseRequest{LeaseId: lease, Meters: used})
+			if err != nil || ended.GetMetersSettled() != want {
+				t.Fatalf("repeated release with %v: %v, %v", used, ended, err)
+			}
+		}
+	}
+}
+
 // Leases are settled after handoffs, after a restart from disk, and after copies have taken over.
 func TestMetersOutliveTheirHolder(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
@@ -162,6 +178,8 @@ func TestMetersOutliveTheirHolder(t *testing.T) {
 		for i := range leases {
 			leases[i] = a.reserve(t, key(i))
 		}
+		early := a.reserve(t, "early")
+		a.settle(t, early)
 		for round, change := range []func(){
 			func() { c.start("b", keep, withMeters(t)) },
 			func() {
@@ -177,12 +195,16 @@ func TestMetersOutliveTheirHolder(t *testing.T) {
 			},
 		} {
 			change()
+			c.any(round).settleAgain(t, early)
 			for i, lease := range leases {
 				want := [3]uint32{10, 90, 0}
-				if i/10 == round {
+				switch {
+				case i/10 == round:
 					c.any(i).settle(t, lease)
-				} else if i/10 > round {
+				case i/10 > round:
 					want = [3]uint32{10, 40, 1}
+				default:
+					c.any(i).settleAgain(t, lease)
 				}
 				if got := c.any(i).left(t, key(i)); got != want {
 					t.Fatalf("after change %d: %s has %v, want %v", round, key(i), got, want)

@@ -179,6 +179,30 @@ func TestARunOfAKeyAndItsOrganizationIsSettledOnce(t *testing.T) {
 	}
 }
 
+func TestEachIDOfALeaseConfirmsOnlyTheFirstAmounts(t *testing.T) {
+	for _, key := range []string{"sk_a", "sk_own"} { // one shares the organization's lease, and the other is paired with it
+		t.Run(key, func(t *testing.T) {
+			onOneAndThree(t, func(t *testing.T, c *customers) {
+				c.app.Set("sk_own", `{"tier": "company", "organization": {"id": "acme", "tier": "company"}}`)
+				w := c.ways[0]
+				results := w.acquireTogether(jobOf(key, 2, 50), jobOf("acme", 2, 50)).GetResults()
+				paired := results[1].GetPairedLeaseId()
+				w.settle(paired, new(uint32(4)), new(uint32(90)))
+				for i, id := range []string{paired, results[0].GetLeaseId(), results[1].GetLeaseId()} {
+					for amounts, want := range map[[2]uint32][2]bool{{4, 90}: {true, true}, {4, 70}: {true, false}, {5, 90}: {false, false}} {
+						req := &sluicev1.ReleaseRequest{LeaseId: id, Cost: &amounts[0], Meters: units{"tokens": amounts[1]}}
+						resp, err := c.ways[i%len(c.ways)].rpc.Release(t.Context(), req)
+						if err != nil || [2]bool{resp.GetSettled(), resp.GetMetersSettled()} != want {
+							t.Errorf("ID %d with %v: %v, %v", i, amounts, resp, err)
+						}
+					}
+				}
+				c.expectAcme(t, 4, 90)
+			})
+		})
+	}
+}
+
 func TestRunsOfTwoKeysOfOneOrganizationInOneCall(t *testing.T) {
 	onOneAndThree(t, func(t *testing.T, c *customers) {
 		w := c.ways[0]

@@ -104,6 +104,7 @@ func TestMeters(t *testing.T) {
 		c.has("/statusz", "key=sk_b", "tokens per 1d", "800 tokens reserved")
 		c.answers(0, `^released; settled tokens=70\n`, "release", "--lease-id", lease, "--cost", "tokens=70")
 		c.answers(0, `already settled`, "release", "--lease-id", lease, "--meter", "tokens=70")
+		c.answers(2, `the reported cost is ignored`, "release", "--lease-id", lease, "--meter", "tokens=90")
 		c.says(0, `\n60 per 1d +0 (?s:.*)tokens per 1d +70 +930 .*\n\n`, "inspect", "--key", "sk_b")
 		c.has("/metrics", "", `{kind="reserved",meter="tokens",tier="std"} 800`+"\n", `{kind="settled",meter="tokens",tier="std"} 70`+"\n")
 		lease = c.answers(0, ``, "acquire", "--key", "sk_b", "--ttl", "10m")

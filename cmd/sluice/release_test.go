@@ -45,7 +45,8 @@ func TestReserveAndRelease(t *testing.T) {
 	}
 	id = strings.TrimSpace(id)
 	release("released: 5 units stay counted\n", "--lease-id", id, "--cost", "5")
-	release("already settled, so the first reported cost stays counted\n", "--lease-id", id, "--cost", "7")
+	release("already settled, so the first reported cost stays counted\n", "--lease-id", id, "--cost", "5")
+	release("the reported cost is ignored", "--lease-id", id, "--cost", "7")
 	release("the lease had already ended\n", "--lease-id", id)
 	if left := remaining(t, addr, "k"); left != 5 {
 		t.Errorf("%d units are left of 10, and 5 are used", left)

@@ -414,8 +414,8 @@ components:
       required: [released, settled, meters_settled]
       properties:
         released: {type: boolean, description: "True if this call released the lease. False if the lease had already been released or had expired."}
-        settled: {type: boolean, description: "True if Sluice counted the actual cost, either in this call or in an earlier release of the same lease."}
-        meters_settled: {type: boolean, description: "True if Sluice counted the actual usage of the meters, either in this call or in an earlier release of the same lease."}
+        settled: {type: boolean, description: "True if Sluice counted the actual cost, either in this call or in an earlier release of the same lease. False if an earlier release counted another cost."}
+        meters_settled: {type: boolean, description: "True if Sluice counted the actual usage of the meters, either in this call or in an earlier release of the same lease. False if an earlier release counted other amounts."}
     UsageRequest:
       type: object
       properties: {organizations: {type: array, maxItems: 1000, items: {$ref: "#/components/schemas/Organization"}}}

@@ -390,7 +390,8 @@ func TestSettle(t *testing.T) {
 		released, settled, left uint32
 	}{
 		{reserved.GetLeaseId(), proto.Uint32(0), 1, 1, 2},
-		{reserved.GetLeaseId(), proto.Uint32(2), 0, 1, 2},
+		{reserved.GetLeaseId(), proto.Uint32(2), 0, 0, 2},
+		{reserved.GetLeaseId(), proto.Uint32(0), 0, 1, 2},
 		{running.GetLeaseId(), proto.Uint32(3), 1, 1, 0},
 		{running.GetLeaseId(), nil, 0, 1, 0},
 	} {

@@ -2153,10 +2153,12 @@ type ReleaseResponse struct {
 	Released bool `protobuf:"varint,1,opt,name=released,proto3" json:"released,omitempty"`
 	// Whether the actual `cost` has been counted, by this call or by an earlier release of the lease.
 	// It is false if no cost was sent, if the lease had expired, or if the node couldn't apply the
-	// cost. It is also false if the earlier release is no longer among the key's last 1,024.
+	// cost. A lease is settled only once, so a repeated release gets true only if its `cost` is the
+	// one that counts. It is also false if the earlier release is no longer among the key's last 1,024.
 	Settled bool `protobuf:"varint,2,opt,name=settled,proto3" json:"settled,omitempty"`
 	// The same as `settled`, for the request's `meters`. It is false if any of them couldn't be
-	// settled.
+	// settled, if an earlier release counted another amount of one, or if the request has a `cost`
+	// that doesn't count.
 	MetersSettled bool `protobuf:"varint,3,opt,name=meters_settled,json=metersSettled,proto3" json:"meters_settled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -90,17 +90,24 @@ type releaseJSON struct {
 	MetersSettled bool `json:"meters_settled,omitempty"`
 }
 
+// whyNotSettled explains a release whose cost or meters don't count.
+func (r releaseJSON) whyNotSettled(hasMeters bool) string {
+	switch {
+	case hasMeters && r.Released:
+		return "the lease is released, but not all meters were settled: its tier was removed, the node's key table is full, or reserved units could not be returned"
+	case r.Settled:
+		return "the lease was already settled with this cost, but not with these meters, so they are ignored"
+	}
+	return "the lease had already ended, so the reported cost is ignored and the reserved units stay counted, unless an earlier release settled them"
+}
+
 // printRelease writes to w what the release req did. resp is the answer to req. If the cost or the meters that req named do not
 // count, it returns an error for the caller to print: it then writes the JSON, but no text. Any other error comes from writing to
 // w.
 func printRelease(w io.Writer, output cli.OutputFlag, req *sluicev1.ReleaseRequest, resp *sluicev1.ReleaseResponse) error {
 	out, meters := releaseJSON{resp.GetReleased(), resp.GetSettled(), resp.GetMetersSettled()}, meterUnits(req.GetMeters())
 	if req.Cost != nil && !out.Settled || len(meters) > 0 && !out.MetersSettled {
-		problem := "the lease had already ended, so the reported cost is ignored and the reserved units stay counted"
-		if len(meters) > 0 && (out.Released || out.Settled) {
-			problem = "the lease is released, but not all meters were settled: its tier was removed, the node's key table is full, or reserved units could not be returned"
-		}
-		return errors.Join(output.Print(w, out, func(io.Writer) {}), errors.New(problem))
+		return errors.Join(output.Print(w, out, func(io.Writer) {}), errors.New(out.whyNotSettled(len(meters) > 0)))
 	}
 	text := "released"
 	switch {
