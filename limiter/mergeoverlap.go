@@ -79,6 +79,7 @@ type overlapMerge struct {
 	since       Instant // when that part began; 0: not known
 	disjoint    bool    // the partition has no hit of that part
 	comparesAll bool    // the totals of whole histories are compared too
+	isUnchecked bool    // there was no SetOverlap, so disjoint is only assumed
 	mayLose     bool    // the partition is to be marked as recovering once the merge meets a hit
 
 	theirOnly map[leaseID]bool // the open reservations whose units the partition lacked when the merge began
@@ -92,7 +93,7 @@ type overlapMerge struct {
 // prepareOverlap must be called before the first batch.
 func (t *Table) prepareOverlap(p *partition, other *Decoded, now Instant) {
 	if other.overlap == nil {
-		other.overlap = &overlapMerge{theirs: other.state, recentAfter: math.MinInt64, since: other.since, disjoint: true}
+		other.overlap = &overlapMerge{theirs: other.state, recentAfter: math.MinInt64, since: other.since, disjoint: true, isUnchecked: true}
 	} else {
 		other.overlap.measure(&p.state, other.since)
 	}

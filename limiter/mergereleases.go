@@ -77,7 +77,8 @@ func (t *Table) giveReport(theirs *partition, adds bool, id leaseID, r *releaseR
 func (t *Table) repeatRelease(p *partition, id leaseID, r *releaseReport, now Instant) {
 	if list, l := p.revive(id, now); l != nil {
 		records := p.records.n
-		t.settleAndReport(p, LeaseRef{Key: Key{ID: id.key}}, list.current(l), r.cost, slices.Clone(r.used), now)
+		p.ensureSplits()
+		t.settleAs(p, LeaseRef{Key: Key{ID: id.key}}, list.current(l), newReport(r.cost, r.used, false, min(r.at, now)), slices.Clone(r.used), now)
 		t.keys.Add(int64(records) - int64(p.records.n))
 	}
 }

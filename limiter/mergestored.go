@@ -124,15 +124,35 @@ func (plan *mergePlan) choose(key Identity, own, theirs *timeline, lastReset int
 		if t.had != nil && !t.supersedes(key, i+1 == lastReset, markHere, own, part) {
 			continue
 		}
-		if t.had != nil { // In a split a section may go on after the next one has started. That part can only be continued.
-			part.drop(until, t.had.end.ceilMillis())
-		}
 		kept.drop(after, until)
+		if t.had != nil && t.had.end.ceilMillis() > until {
+			part.continueAround(kept, until, t.had.end.ceilMillis())
+		}
 		taken.entries = append(taken.entries, part.entries...)
 	}
 	kept.clampLastHit()
 	taken.clampLastHit()
 	return kept, taken
+}
+
+// continueAround is for a section that went on in a split after the next one had started. Its hits after the tick
+// from, up to the tick to, are mixed with others in living, and can't be replaced. So p loses that part.
+//
+// The two versions may have put a hit into different entries. If living has more in that part than p had, the entries
+// next to it lose the difference.
+func (p *timeline) continueAround(living *timeline, from, to int64) {
+	doubtful := living.between(from, to).total()
+	doubtful -= min(doubtful, p.between(from, to).total())
+	p.drop(from, to)
+	next := len(p.between(math.MinInt64, to).entries)
+	for _, i := range [...]int{next, next - 1} {
+		if 0 <= i && i < len(p.entries) {
+			units := min(doubtful, uint64(p.entries[i].units))
+			p.entries[i].units -= uint32(units)
+			doubtful -= units
+		}
+	}
+	p.entries = slices.DeleteFunc(p.entries, func(e entry) bool { return e.units == 0 })
 }
 
 // supersedes reports whether part, the hits that t has of a key, may replace those of t.had in own. If their generations differ,

@@ -108,7 +108,7 @@ func (s *state) reservedUnits(id Identity, now Instant, pred func(key Identity, 
 // addsUnitsOf reports whether m adds the units of l, a live lease of the key id in the other state, to own. Only
 // then may l still return them. m may be nil.
 func (m *overlapMerge) addsUnitsOf(own *state, id Identity, l *Lease, now Instant) bool {
-	if m == nil || !m.isRecent(l) || !m.disjoint && !m.theirOnly[leaseID{id, l.Run, l.Nonce}] {
+	if m == nil || m.isUnchecked || !m.isRecent(l) || !m.disjoint && !m.theirOnly[leaseID{id, l.Run, l.Nonce}] {
 		return false
 	}
 	set := m.theirs.sets.get(m.theirs.find(id))
@@ -128,10 +128,13 @@ func (l *Lease) countsIn(key, id Identity) bool {
 	return id == key || all[unit].end != 0 && id == key.ofPeriod(unit, all[unit])
 }
 
-// lacksUnitsOf reports whether the closed sections of s are known to lack the units of l, a lease of the key id.
+// lacksUnitsOf reports whether s is known to lack the units of l, a lease of the key id.
 // That s doesn't have the lease proves nothing, as it may have expired there.
 func (s *state) lacksUnitsOf(id Identity, l *Lease) bool {
 	if set := s.sets.get(s.find(id)); set != nil {
+		if _, own := set.leaseNamed(l.Run, l.Nonce); own != nil && own.granted.returnable() > 0 {
+			return false
+		}
 		if dead := set.tombstones.find(l.Run, l.Nonce); dead != nil {
 			return dead.returned == l.returnable()
 		}

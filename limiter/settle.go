@@ -177,8 +177,11 @@ func (p *partition) recordEnd(id Identity, dead tombstone, now Instant) *record 
 // countMore counts units in r whatever its limits say, and records that for the copies. quantum and retention are the length of a tick and the
 // longest period, in milliseconds.
 func (p *partition) countMore(r *record, units uint32, quantum, retention int64, now Instant) {
+	if at := p.splits.noteCounted(r.id, units, now); at < now { // a merge repeats a release of the other side
+		p.addHits(r.id, &timeline{retention, at, []entry{{at.ceilMillis(), units}}}, at, now)
+		return
+	}
 	p.applyHit(r, &hitChange{at: now, units: units, quantum: quantum, retention: retention}, now)
-	p.splits.noteCounted(r.id, units)
 	if p.recorder != nil {
 		p.recorder.hit(r.id, units, quantum, retention, now)
 	}

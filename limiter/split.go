@@ -145,11 +145,15 @@ func (s *splits) entry(id leaseID) (leaseID, splitEntry) {
 	return id, splitEntry{}
 }
 
+func (s *state) ensureSplits() {
+	if s.splits == nil {
+		s.splits = &splits{entries: make(map[leaseID]splitEntry)}
+	}
+}
+
 // addSplit adds a split without any entries.
 func (s *state) addSplit(split Split) {
-	if s.splits == nil {
-		s.splits = new(splits)
-	}
+	s.ensureSplits()
 	s.splits.open = append(slices.Clip(s.splits.open), split)
 }
 
@@ -205,7 +209,8 @@ func (s *state) endSplit(number uint64) {
 	if len(open) == 0 {
 		return
 	}
-	s.splits = &splits{open: open, mergingUntil: old.mergingUntil} // with a new map, as a map never shrinks
+	s.ensureSplits() // with a new map, as a map never shrinks
+	s.splits.open, s.splits.mergingUntil = open, old.mergingUntil
 	for id, e := range old.entries {
 		if slices.ContainsFunc(open, func(x Split) bool { return e.first <= x.Number && x.Number <= e.last }) {
 			s.putEntry(id, e)
@@ -222,12 +227,7 @@ func (s *state) forgetSplits() {
 
 // putEntry adds or replaces an entry. Its memory counts as that of leases.
 func (s *state) putEntry(id leaseID, e splitEntry) {
-	if s.splits == nil {
-		s.splits = new(splits)
-	}
-	if s.splits.entries == nil {
-		s.splits.entries = make(map[leaseID]splitEntry)
-	}
+	s.ensureSplits()
 	growth := e.bytes()
 	if old, ok := s.splits.entries[id]; ok {
 		growth -= old.bytes()
@@ -371,25 +371,33 @@ func newReport(cost *Cost, used Meters, lacksLease bool, now Instant) *releaseRe
 
 // settleAndReport is settleLease. During a split it keeps a report, if another side may need one.
 func (t *Table) settleAndReport(p *partition, ref LeaseRef, l Lease, cost *Cost, used Meters, now Instant) (settled bool) {
-	id, e := p.splits.entry(leaseID{ref.Key.ID, l.Run, l.Nonce})
-	if !p.splits.areOpen() || e.lease == nil && !l.Adopted || cost == nil && len(used) == 0 {
+	if !p.splits.areOpen() || cost == nil && len(used) == 0 {
 		return t.settleLease(p, ref, l, cost, used, now)
 	}
-	r := newReport(cost, used, l.Adopted, now)
+	return t.settleAs(p, ref, l, newReport(cost, used, l.Adopted, now), used, now)
+}
+
+// settleAs is settleLease for the release that r describes, and fills in r.counted. used must equal r.used.
+// p.splits must not be nil.
+func (t *Table) settleAs(p *partition, ref LeaseRef, l Lease, r *releaseReport, used Meters, now Instant) (settled bool) {
+	id, e := p.splits.entry(leaseID{ref.Key.ID, l.Run, l.Nonce})
 	p.splits.counting = r
-	settled = t.settleLease(p, ref, l, cost, used, now)
+	settled = t.settleLease(p, ref, l, r.cost, used, now)
 	p.splits.counting = nil
-	if r.lacksLease || len(r.counted) > 0 {
+	if r.lacksLease || e.lease != nil && len(r.counted) > 0 {
 		p.keepReport(id, r, now)
 	}
 	return settled
 }
 
-// noteCounted adds units to the report of the release that is being settled, if it has one.
-func (s *splits) noteCounted(record Identity, units uint32) {
-	if s != nil && s.counting != nil {
-		s.counting.counted = append(s.counting.counted, countedUnits{record, units})
+// noteCounted adds units to the report of the release that is being settled, if it has one. It returns when
+// that release was made.
+func (s *splits) noteCounted(record Identity, units uint32, now Instant) Instant {
+	if s == nil || s.counting == nil {
+		return now
 	}
+	s.counting.counted = append(s.counting.counted, countedUnits{record, units})
+	return s.counting.at
 }
 
 // reportUnknown keeps what the release of an unknown lease says, if another side may have the lease and

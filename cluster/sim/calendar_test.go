@@ -166,7 +166,7 @@ func (c *calendar) settlement(ref limiter.LeaseRef, units []*periodUnit) *call {
 			return false
 		}
 		released, settled, err := table.SettleMeters(ref, new(limiter.Cost(cost)), limiter.Meters{{Name: "tokens", Cost: limiter.Cost(cost)}}, read)
-		if !released {
+		if err != nil || !released && !w.leases.inexact() { // otherwise a merge may count it
 			return err == nil
 		}
 		more, less := c.record(n, p, units[0].ends, cost-len(units), readAt), units[min(cost, len(units)):]
@@ -174,9 +174,9 @@ func (c *calendar) settlement(ref limiter.LeaseRef, units []*periodUnit) *call {
 			u.returned = true
 		}
 		call.whenReplicated(n, func(safe bool) {
-			c.confirm(more, safe && settled)
+			c.confirm(more, safe && released && settled)
 			for _, u := range less {
-				if safe && settled && u.at >= w.ledger.inexactUntil { // otherwise it was open during a split
+				if safe && settled && u.at >= w.ledger.inexactUntil { // otherwise the other side of a split may have it
 					u.freedAt, u.returnUncopied = w.now, len(n.machine.RegisteredCopies(p)) == 0
 				}
 			}

@@ -15,7 +15,7 @@ type ledger struct {
 
 	answered, denied, undecided int    // how many answers were yes and no, and how often a call had to wait
 	settled                     int    // how many reservations got their real cost, as clients know
-	inexactUntil                moment // until then units may be lost or count twice, as after a crash or in a split
+	inexactUntil                moment // until then units and refunds may be lost, as after a crash or in a split
 }
 
 // entry is one unit that a node admitted.
@@ -104,10 +104,10 @@ func (l *ledger) bounds(k key) (least, most int) {
 	return min(least, limit), most
 }
 
-// mayCountTwice reports whether the window of k still has a unit that a split may have counted twice. That is
-// allowed for windows as short as these. billing and calendar have the bounds for longer ones.
+// mayCountTwice reports whether the window of k still has a unit that a node of the last release may have counted
+// twice after a split. Today's nodes must not.
 func (l *ledger) mayCountTwice(k key) bool {
-	return slices.ContainsFunc(l.byKey[k], func(e *entry) bool {
+	return l.w.base != nil && slices.ContainsFunc(l.byKey[k], func(e *entry) bool {
 		return e.decided < l.inexactUntil && l.w.now.since(e.decided) < l.w.window+max(expirySlack, l.w.net.maxLateExpiry())
 	})
 }
@@ -169,9 +169,10 @@ func (l *ledger) checkDenied(n *node, k key, units int, read moment) {
 }
 
 // wasFreed reports whether a reservation had returned a unit by the moment at, so that it must not count any more. A unit
-// that is returned within the last millisecond of its window may stay until that is over.
+// that is returned within the last millisecond of its window may stay until that is over. During a split,
+// the other side doesn't know of the refund. billing checks that it does afterwards.
 func (l *ledger) wasFreed(e *entry, at moment) bool {
-	return !e.mayStay && e.freedAt > 0 && e.freedAt <= at && e.freedAt.since(e.at) < l.w.window-time.Millisecond
+	return !e.mayStay && e.decided >= l.inexactUntil && e.freedAt > 0 && e.freedAt <= at && e.freedAt.since(e.at) < l.w.window-time.Millisecond
 }
 
 // allowLoss allows that the units which a node admitted within a time before now are lost. With MinMembers
@@ -222,7 +223,7 @@ func (e *entry) forgetRefundAfter(at moment) {
 	}
 }
 
-// allowErrors allows for the time d from now on that units are lost or count twice.
+// allowErrors allows for the time d from now on that units and refunds are lost.
 func (l *ledger) allowErrors(d time.Duration) { l.inexactUntil = max(l.inexactUntil, l.w.now.add(d)) }
 
 // describeMissing returns which of the units that must count a node lacks, for a failure's message; "" if

@@ -199,10 +199,14 @@ func (s *naiveStore) dirty(each func(limiter.PartitionID)) {
 	}
 }
 
-// merge adds another holder's units and leases. Units that both have count twice.
+// merge adds another holder's units and leases. Units that both have count twice, unless a real store could
+// have compared the states.
 func (s *naiveStore) merge(p limiter.PartitionID, other state, now limiter.Instant) {
 	np := &s.partitions[p]
 	for _, h := range other.admitted {
+		if other.isComparable && !s.isMissing(key{p, h.key}, h.uid) {
+			continue
+		}
 		s.record(np, change{kind: unitAdmitted, key: h.key, a: h.uid, at: h.at}, now)
 	}
 	for _, l := range other.leases {

@@ -97,8 +97,11 @@ func (r *reservation) settle() {
 			return false
 		}
 		var more []*entry
-		if v.ok && settled {
+		switch {
+		case v.ok && settled:
 			more = r.recordCost(n)
+		case !settled && w.leases.inexact(): // a merge may count it, if another holder has the lease
+			r.recordCost(n)
 		}
 		c.whenReplicated(n, func(safe bool) {
 			if !safe || r.done {

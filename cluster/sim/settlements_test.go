@@ -112,6 +112,11 @@ func (r *meteredRun) settleAt(n *node, read limiter.Instant, readAt moment) *set
 	s := &settlement{node: n, at: w.now, released: v.ok, counted: counted}
 	if !v.ok {
 		r.checkEnded(n, v)
+		if !counted && r.mayBeElsewhere() { // a merge may count it, if another holder has the lease
+			for m := range meterNames {
+				r.recordUsed(n, m, readAt)
+			}
+		}
 		return s
 	}
 	r.lease.releaseSeen, r.unsure = true, r.unsure || adopted
@@ -139,6 +144,12 @@ func (r *meteredRun) settleAt(n *node, read limiter.Instant, readAt moment) *set
 		}
 	}
 	return s
+}
+
+// mayBeElsewhere reports whether a holder that doesn't know the lease may have lost it, or never had it.
+func (r *meteredRun) mayBeElsewhere() bool {
+	l := &r.w.leases
+	return l.inexact() || max(l.lastLoss, l.takenOver[r.key.p]) >= r.lease.grantedAt
 }
 
 // unitsAt returns how many units node n counts in each meter of the run's key.

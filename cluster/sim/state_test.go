@@ -17,6 +17,7 @@ type state struct {
 	exactness     limiter.Exactness // whether counts and leases may be missing,
 	inexactSince  limiter.Instant   // and since when
 	degradedSince limiter.Instant   // when the state began with nothing; 0: it did not
+	isComparable  bool              // it was decoded from a snapshot, or together with one
 }
 
 // countedUnit is one admitted unit.

@@ -47,7 +47,7 @@ func (v *todayVersion) start(n *node, random *rand.Rand, wake func()) (machine, 
 		}
 	} else {
 		naive := newNaiveStore(w.partitions, wake)
-		s, c.Store = naive, todayWatched{todayNaive{naive, map[*limiter.Decoded]state{}}, n}
+		s, c.Store = naive, todayWatched{&todayNaive{s: naive, decoded: map[*limiter.Decoded]state{}}, n}
 	}
 	m.Machine = ownership.New(c)
 	return m, s

@@ -64,49 +64,50 @@ type todaySplitKeeper interface {
 type todayNaive struct {
 	s       *naiveStore
 	decoded map[*limiter.Decoded]state // what the results of Decode stand for, until they are used
+	last    *limiter.Decoded           // its latest result
 }
 
-func (a todayNaive) Permit(p limiter.PartitionID, until limiter.Instant) uint64 {
+func (a *todayNaive) Permit(p limiter.PartitionID, until limiter.Instant) uint64 {
 	return a.s.setPermit(partitionID(p), instant(until))
 }
 
-func (a todayNaive) SetEpoch(p limiter.PartitionID, e limiter.Epoch) {
+func (a *todayNaive) SetEpoch(p limiter.PartitionID, e limiter.Epoch) {
 	a.s.partitions[p].epoch = uint64(e)
 }
-func (a todayNaive) Record(p limiter.PartitionID, on bool) { a.s.setRecording(partitionID(p), on) }
-func (a todayNaive) Pause(p limiter.PartitionID, on bool) uint64 {
+func (a *todayNaive) Record(p limiter.PartitionID, on bool) { a.s.setRecording(partitionID(p), on) }
+func (a *todayNaive) Pause(p limiter.PartitionID, on bool) uint64 {
 	return a.s.pause(partitionID(p), on)
 }
 
-func (a todayNaive) Doubt(p limiter.PartitionID, e limiter.Exactness, since limiter.Instant, _ bool) {
+func (a *todayNaive) Doubt(p limiter.PartitionID, e limiter.Exactness, since limiter.Instant, _ bool) {
 	a.s.doubt(partitionID(p), exactness(e), instant(since))
 }
 
 // Only runs with disks have sections, and those use the engine.
-func (todayNaive) BeginSection(limiter.PartitionID, uint64, []string, limiter.Instant) {}
-func (todayNaive) StopAwaiting(limiter.PartitionID, string, limiter.Instant)           {}
-func (todayNaive) Sections(limiter.PartitionID) limiter.Sections                       { return nil }
+func (*todayNaive) BeginSection(limiter.PartitionID, uint64, []string, limiter.Instant) {}
+func (*todayNaive) StopAwaiting(limiter.PartitionID, string, limiter.Instant)           {}
+func (*todayNaive) Sections(limiter.PartitionID) limiter.Sections                       { return nil }
 
-func (a todayNaive) Prolong(p limiter.PartitionID, d time.Duration, now limiter.Instant) {
+func (a *todayNaive) Prolong(p limiter.PartitionID, d time.Duration, now limiter.Instant) {
 	a.s.prolong(partitionID(p), d, instant(now))
 }
 
-func (a todayNaive) Dirty(dst []limiter.PartitionID) []limiter.PartitionID {
+func (a *todayNaive) Dirty(dst []limiter.PartitionID) []limiter.PartitionID {
 	a.s.dirty(func(p partitionID) { dst = append(dst, limiter.PartitionID(p)) })
 	return dst
 }
 
-func (a todayNaive) TakeInto(buf []byte, p limiter.PartitionID) (limiter.Changes, []byte) {
+func (a *todayNaive) TakeInto(buf []byte, p limiter.PartitionID) (limiter.Changes, []byte) {
 	c := a.s.take(partitionID(p))
 	return limiter.Changes{First: c.first, Last: c.last, Since: limiter.Instant(c.since), Bytes: c.bytes}, buf
 }
 
-func (a todayNaive) Capture(p limiter.PartitionID, scope limiter.Scope) (*limiter.Capture, uint64) {
+func (a *todayNaive) Capture(p limiter.PartitionID, scope limiter.Scope) (*limiter.Capture, uint64) {
 	np := &a.s.partitions[p]
 	return limiter.CaptureOf(np.encode(nil, instant(scope.Since))), np.seq
 }
 
-func (a todayNaive) Decode(snapshot []byte, changes []limiter.Piece, shift time.Duration, _ limiter.Instant) (*limiter.Decoded, error) {
+func (a *todayNaive) Decode(snapshot []byte, changes []limiter.Piece, shift time.Duration, _ limiter.Instant) (*limiter.Decoded, error) {
 	var all state
 	for _, o := range append([]limiter.Piece{{Bytes: snapshot}}, changes...) {
 		if o.Bytes == nil {
@@ -116,12 +117,17 @@ func (a todayNaive) Decode(snapshot []byte, changes []limiter.Piece, shift time.
 			return nil, err
 		}
 	}
-	d := new(limiter.Decoded)
-	a.decoded[d] = all
-	return d, nil
+	// A machine decodes the sender's whole state right after the changes that came with it.
+	if before, ok := a.decoded[a.last]; ok && snapshot != nil {
+		before.isComparable = true
+		a.decoded[a.last] = before
+	}
+	all.isComparable, a.last = snapshot != nil, new(limiter.Decoded)
+	a.decoded[a.last] = all
+	return a.last, nil
 }
 
-func (a todayNaive) Replace(p limiter.PartitionID, d *limiter.Decoded, _ limiter.Instant) limiter.Instant {
+func (a *todayNaive) Replace(p limiter.PartitionID, d *limiter.Decoded, _ limiter.Instant) limiter.Instant {
 	defer delete(a.decoded, d)
 	a.s.partitions[p].state = a.decoded[d]
 	if since := a.decoded[d].degradedSince; since != 0 {
@@ -130,11 +136,11 @@ func (a todayNaive) Replace(p limiter.PartitionID, d *limiter.Decoded, _ limiter
 	return 0
 }
 
-func (a todayNaive) ApplyFrom(p limiter.PartitionID, changes []byte, from, first uint64, shift time.Duration, _ limiter.Instant) error {
+func (a *todayNaive) ApplyFrom(p limiter.PartitionID, changes []byte, from, first uint64, shift time.Duration, _ limiter.Instant) error {
 	return a.s.partitions[p].decode(changes, from, first, shift)
 }
 
-func (a todayNaive) Merge(p limiter.PartitionID, other *limiter.Decoded, _ int, now limiter.Instant) (limiter.Merged, error) {
+func (a *todayNaive) Merge(p limiter.PartitionID, other *limiter.Decoded, _ int, now limiter.Instant) (limiter.Merged, error) {
 	defer delete(a.decoded, other)
 	a.s.merge(partitionID(p), a.decoded[other], instant(now))
 	batch, _ := a.TakeInto(nil, p)
