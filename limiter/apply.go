@@ -302,7 +302,7 @@ func (s *state) unitsToKeep(r *record) uint32 {
 	if isPeriodRetention(int64(r.retention)) {
 		return periodUnits
 	}
-	return s.sets.get(r).unitsToKeep(s.largest)
+	return s.slidingUnitsToKeep(r)
 }
 
 // extendRetention drops the entries that have expired at now by the record's retention. Then it raises that retention

@@ -32,6 +32,7 @@ type state struct {
 	doubts    *doubts  // nil: the histories are complete
 	periods   *periods // of the table
 	sections  Sections // nil unless the partition has begun in a cluster with disks
+	splits    *splits  // nil unless there is a split
 	marks     *usageMarks
 	// replayed is the latest instant at which changes of another holder were made that this state has: entries may have
 	// been dropped that had expired then.
@@ -42,8 +43,7 @@ type state struct {
 	holderEpoch   Epoch
 	// isLog says that the state has only the last changes of another holder, without the state that they
 	// were made to.
-	isLog  bool
-	splits *splits // nil unless there is or was a split
+	isLog bool
 }
 
 // newState returns an empty state whose memory comes from the table's arenas. It belongs to no partition yet.

@@ -227,13 +227,17 @@ func (s *leaseSet) taken(tier *Tier, units, retention uint32) Taken {
 	}
 }
 
-// unitsToKeep returns how many units a history must keep for limits up to largest: as many more as leases may return.
-// s may be nil.
-func (s *leaseSet) unitsToKeep(largest uint32) uint32 {
-	if s == nil {
-		return largest
+// slidingUnitsToKeep returns how many units the sliding history in r must keep for limits up to s.largest: as many
+// more as leases may return.
+func (s *state) slidingUnitsToKeep(r *record) uint32 {
+	var returnable uint64
+	if set := s.sets.get(r); set != nil {
+		returnable = set.returnable()
 	}
-	return largest + uint32(min(s.returnable(), maxReturnable))
+	if s.splits != nil {
+		returnable += s.splits.returnable
+	}
+	return s.largest + uint32(min(returnable, maxReturnable))
 }
 
 // maxReturnable bounds how many units the leases of a key may return together, so that a history that keeps them can be
@@ -249,7 +253,7 @@ func (s *state) clearHistory(h *history) {
 		if set := s.leasesOf(h.record); set != nil {
 			set.resetAt = max(set.resetAt, h.lastHit)
 		}
-		s.splits.noteReset(h.record.id)
+		s.noteReset(h.record.id)
 	}
 	h.clear()
 }

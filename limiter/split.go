@@ -44,6 +44,8 @@ type splits struct {
 	open    []Split // the oldest first. The slice is replaced and never changed, as others share it
 	entries map[leaseID]splitEntry
 	bytes   int64 // about how much memory the entries take
+	// returnable is what the open leases of all keys may return together, and so an upper bound for each key.
+	returnable uint64
 
 	counting     *releaseReport // of the release that is being settled, or nil
 	mergingUntil Instant        // a merge is expected to bring more leases before this instant
@@ -86,6 +88,13 @@ func (e splitEntry) bytes() int64 {
 		return entryBytes
 	}
 	return entryBytes + reportBytes + itemBytes*int64(len(e.report.used)+len(e.report.counted))
+}
+
+func (e splitEntry) returnable() uint64 {
+	if e.lease == nil {
+		return 0
+	}
+	return uint64(e.lease.returnable())
 }
 
 // Splits returns the splits of p that haven't ended. The caller must not change them. Only nodes call it.
@@ -231,7 +240,9 @@ func (s *state) putEntry(id leaseID, e splitEntry) {
 	growth := e.bytes()
 	if old, ok := s.splits.entries[id]; ok {
 		growth -= old.bytes()
+		s.splits.returnable -= old.returnable()
 	}
+	s.splits.returnable += e.returnable()
 	s.splits.entries[id] = e
 	s.splits.bytes += growth
 	s.sets.memory.Add(growth)
@@ -271,14 +282,14 @@ func (s *state) noteEnd(key Identity, dead tombstone) {
 
 // noteReset keeps the leases of a key from returning units after its history was emptied. id is the key,
 // or one of its period records.
-func (s *splits) noteReset(id Identity) {
-	if s == nil {
+func (s *state) noteReset(id Identity) {
+	if s.splits == nil {
 		return
 	}
-	for lease, e := range s.entries {
+	for lease, e := range s.splits.entries {
 		if e.lease != nil && lease.key.family() == id.family() {
 			e.lease = e.lease.withoutRefund()
-			s.entries[lease] = e
+			s.putEntry(lease, e)
 		}
 	}
 }

@@ -136,7 +136,7 @@ func (p *partition) admit(id Identity, ev *evaluation, cost Cost) {
 	if ev.tier.hasCalendar {
 		p.admitToPeriods(id, ev, uint32(cost))
 	}
-	ev.admit(cost, p.sets.get(ev.h.record).unitsToKeep(p.largest), p.periods.with(ev.tier), p.sections)
+	ev.admit(cost, p.slidingUnitsToKeep(ev.h.record), p.periods.with(ev.tier), p.sections)
 	if p.recorder != nil {
 		p.recorder.hit(id, uint32(cost), ev.tier.quantum, ev.tier.longest, ev.now)
 	}
