@@ -1,9 +1,11 @@
 package limiter
 
 import (
+	"cmp"
 	"errors"
 	"iter"
 	"math/bits"
+	"slices"
 	"time"
 )
 
@@ -64,18 +66,28 @@ func (t *Table) Merge(p PartitionID, other *Decoded, budget int, now Instant) (M
 	part.raiseLargest(other.state.largest, now)
 	keys, work := part.records.n, 0
 	t.prepareMerge(part, other, now)
-	for ; len(other.leases) > 0 && work < budget; other.leases = other.leases[1:] {
-		l := other.leases[0]
-		if part.mergeLeases(l.id, l.set, other.overlap, now) {
-			work += part.mergeFamilyNow(other, l.id, now)
-		}
-		work += keyWork * (1 + l.set.len())
+	for len(other.leases) > 0 && work < budget {
+		work += part.mergeNextLeases(other, now)
 	}
 	part.splits.noteMerging(len(other.leases) > 0, now)
 	more, done := part.mergeHits(other, budget-work, now)
 	batch, _ := part.recorder.takeInto(nil)
 	t.keys.Add(int64(part.records.n) - int64(keys))
 	return Merged{before, batch, work + more, done, other.overlap != nil && other.overlap.hasReplaced}, nil
+}
+
+// mergeNextLeases merges all leases of the next key. If one of them can return units, it merges the key's histories too.
+func (p *partition) mergeNextLeases(other *Decoded, now Instant) (work int) {
+	key, anyRefundable := other.leases[0].id, false
+	for ; len(other.leases) > 0 && other.leases[0].id == key; other.leases = other.leases[1:] {
+		set := other.leases[0].set
+		anyRefundable = p.mergeLeases(key, set, other.overlap, now) || anyRefundable
+		work += keyWork * (1 + set.len())
+	}
+	if anyRefundable {
+		work += p.mergeFamilyNow(other, key, now)
+	}
+	return work
 }
 
 // prepareMerge does what is needed before the first batch.
@@ -133,27 +145,20 @@ func (s *state) appendLeases(dst []keyLeases) []keyLeases {
 	return dst
 }
 
-// metersFirst returns all with the keys that are meters with reservations at the front. The entries
-// of one key keep their order.
+// metersFirst returns all with the entries of each key next to each other, in their order. The keys that are
+// meters with reservations come first.
 func metersFirst(all []keyLeases) []keyLeases {
-	isMeter := map[Identity]bool{}
-	for _, k := range all {
-		if l := k.set.reservations.ordered().first(); l != nil && l.granted.isOfMeter() {
-			isMeter[k.id] = true
+	rank := make(map[Identity]int)
+	for i, k := range all {
+		if _, ok := rank[k.id]; !ok {
+			rank[k.id] = i
+		}
+		if l := k.set.reservations.ordered().first(); l != nil && l.granted.isOfMeter() && rank[k.id] >= 0 {
+			rank[k.id] -= len(all)
 		}
 	}
-	if len(isMeter) == 0 {
-		return all
-	}
-	var meters, others []keyLeases
-	for _, k := range all {
-		if isMeter[k.id] {
-			meters = append(meters, k)
-		} else {
-			others = append(others, k)
-		}
-	}
-	return append(meters, others...)
+	slices.SortStableFunc(all, func(a, b keyLeases) int { return cmp.Compare(rank[a.id], rank[b.id]) })
+	return all
 }
 
 // scattered yields the records from place from on, with their places, in an order of which each part is spread evenly over all

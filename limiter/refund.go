@@ -25,13 +25,16 @@ func (s *state) applyRefunds(id Identity, settled *state, now Instant) {
 	})
 }
 
-// recordMergedEnd is recordEnd for a tombstone of another leader. m may be nil. If that leader had lost the lease,
-// it may not have known in which calendar period to count the real cost, so the partition is marked as recovering.
+// recordMergedEnd is recordEnd for a tombstone of another leader. m may be nil. If that leader had lost the lease
+// and left no report, it may not have known in which calendar period to count the real cost. The partition is then
+// marked as recovering.
 func (p *partition) recordMergedEnd(id Identity, dead tombstone, m *overlapMerge, now Instant) *record {
-	if set := p.sets.get(p.find(id)); m != nil && set != nil && dead.returnsAll() {
-		if _, l := set.leaseNamed(dead.run, dead.nonce); l != nil && l.granted.returnable() > 0 {
-			p.doubtMerge(m, now)
-		}
+	switch _, l := p.sets.get(p.find(id)).leaseNamed(dead.run, dead.nonce); {
+	case l != nil && m != nil && dead.returnsAll() && l.granted.returnable() > 0:
+		p.doubtMerge(m, now)
+	case l == nil && dead.returned > 0:
+		// A copy may still have the lease after it has expired here, and must not return its units either.
+		p.recordEnd(id, tombstone{run: dead.run, nonce: dead.nonce, expiry: dead.expiry}, now)
 	}
 	return p.recordEnd(id, dead, now)
 }
