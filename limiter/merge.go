@@ -246,9 +246,12 @@ func (p *partition) mergeLease(id Identity, l Lease, refundable bool, now Instan
 	if _, e := p.splits.entry(lease); e.dead != nil {
 		return
 	}
-	p.revive(lease, now)
+	_, own := p.revive(lease, now)
 	if set := p.sets.get(p.find(id)); set != nil && !set.acceptsLease(&l) {
 		return
+	}
+	if own == nil && l.hasCost() && !refundable {
+		p.forgetOnCopies(id, l.Run, l.Nonce, now)
 	}
 	p.sets.getOrCreate(p.findOrInsert(id)).replaceRun(l)
 	switch {

@@ -33,10 +33,17 @@ func (p *partition) recordMergedEnd(id Identity, dead tombstone, m *overlapMerge
 	case l != nil && m != nil && dead.returnsAll() && l.granted.returnable() > 0:
 		p.doubtMerge(m, now)
 	case l == nil && dead.returned > 0:
-		// A copy may still have the lease after it has expired here, and must not return its units either.
-		p.recordEnd(id, tombstone{run: dead.run, nonce: dead.nonce, expiry: dead.expiry}, now)
+		p.forgetOnCopies(id, dead.run, dead.nonce, now)
 	}
 	return p.recordEnd(id, dead, now)
+}
+
+// forgetOnCopies is for a lease that a merge brings, and that the partition doesn't have. The lease may have expired
+// here, which copies find out later. They must forget it, or they would return units that the holder keeps.
+func (p *partition) forgetOnCopies(id Identity, run RunHash, nonce uint64, now Instant) {
+	if p.recorder != nil {
+		p.recorder.tombstone(id, &tombstone{run: run, nonce: nonce, expiry: now}, now)
+	}
 }
 
 // returnStoredLeases ends the leases that s has from a disk, and returns all units that they may.
