@@ -1,6 +1,9 @@
 package limiter
 
-import "sync/atomic"
+import (
+	"math"
+	"sync/atomic"
+)
 
 // Leases and tombstones are in Go's heap. The table estimates how much of it they take, and grants no
 // new leases above Config.MaxLeaseMemory. Nothing else is refused for that: a release, a renewal or
@@ -98,9 +101,9 @@ func (s *leaseSet) tidy() {
 	if s.live == nil && s.reservations == nil {
 		s.pending = nil
 	}
-	if bytes := s.bytes(); bytes != s.counted {
-		s.memory.Add(bytes - s.counted)
-		s.counted = bytes
+	if bytes := min(s.bytes(), math.MaxUint32); bytes != int64(s.counted) {
+		s.memory.Add(bytes - int64(s.counted))
+		s.counted = uint32(bytes)
 	}
 }
 

@@ -24,7 +24,8 @@ type leaseSet struct {
 	unstoredUntil Instant
 
 	memory  *atomic.Int64 // that of its leaseSets
-	counted int64         // how much of that is this set's: see tidy
+	counted uint32        // how much of that is this set's: see tidy
+	keyHash uint32        // the upper half of Identity.lo, by which eachSet finds the key's record
 }
 
 // lists returns the set's lists of leases. Each may be nil.
@@ -182,7 +183,7 @@ func (s *leaseSets) getOrCreate(r *record) *leaseSet {
 	if set := s.get(r); set != nil {
 		return set
 	}
-	set := &leaseSet{memory: s.memory}
+	set := &leaseSet{memory: s.memory, keyHash: uint32(r.id.lo >> 32)}
 	if n := len(s.free); n > 0 {
 		r.setLeaseSet(s.free[n-1] + 1)
 		s.free = s.free[:n-1]
@@ -206,7 +207,7 @@ func (s *leaseSets) expire(r *record, now Instant, lost lostLeases) (forgotten i
 	if !set.isEmpty() {
 		return forgotten
 	}
-	s.memory.Add(-set.counted)
+	s.memory.Add(-int64(set.counted))
 	s.sets[r.leaseSet()-1] = nil
 	s.free = append(s.free, r.leaseSet()-1)
 	r.setLeaseSet(0)
@@ -216,12 +217,28 @@ func (s *leaseSets) expire(r *record, now Instant, lost lostLeases) (forgotten i
 	return forgotten
 }
 
+// eachSet calls f for each key that has a set. It doesn't read the records of most other keys, of which there may be
+// millions. f must not insert or remove records or sets.
+func (s *state) eachSet(f func(key Identity, set *leaseSet)) {
+	for number, set := range s.sets.sets {
+		if set == nil {
+			continue
+		}
+		for i := s.records.homeOf(Identity{lo: uint64(set.keyHash) << 32}); i < s.records.slots(); i++ {
+			if r := s.records.at(i); r.occupied() && int(r.leaseSet()) == number+1 {
+				f(r.id, set)
+				break
+			}
+		}
+	}
+}
+
 // release removes all sets. Whoever still has one may read it, but not change it.
 func (s *leaseSets) release() {
 	var bytes int64
 	for _, set := range s.sets {
 		if set != nil {
-			bytes += set.counted
+			bytes += int64(set.counted)
 		}
 	}
 	s.memory.Add(-bytes)

@@ -41,7 +41,9 @@ func (t *Table) reconcileReleases(p *partition, other *Decoded, now Instant) {
 	*m.theirs = theirs.state
 	for _, k := range slices.Concat(other.leases, m.theirs.appendLeases(nil)) {
 		for _, dead := range k.set.tombstones.all {
-			p.takeEnd(k.id, dead, m, now)
+			if dead.settled() { // mergeLeases takes the others
+				p.takeEnd(k.id, dead, m, now)
+			}
 		}
 	}
 }
@@ -94,11 +96,8 @@ func (s *state) uncount(isAdded bool, counted []countedUnits, since Instant) {
 	}
 }
 
-// takeEnd ends a lease of the partition, live or lapsed, that the other state has settled.
+// takeEnd ends a lease of the partition, live or lapsed, that the other state has released.
 func (p *partition) takeEnd(key Identity, dead tombstone, m *overlapMerge, now Instant) {
-	if !dead.settled() {
-		return
-	}
 	if _, l := p.revive(leaseID{key, dead.run, dead.nonce}, now); l != nil && p.sets.get(p.find(key)).acceptsTombstone(&dead, p.epoch) {
 		dead.setRead(false)
 		p.recordMergedEnd(key, dead, m, now)

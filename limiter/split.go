@@ -164,15 +164,15 @@ func (s *state) ensureSplits() {
 func (s *state) addSplit(split Split) {
 	s.ensureSplits()
 	s.splits.open = append(slices.Clip(s.splits.open), split)
+	if open := s.splits.open; len(open) > maxSplits {
+		s.endSplit(open[1].Number)
+	}
 }
 
 // beginSplit adds a split, with an entry for each lease that can be settled.
 func (s *state) beginSplit(split Split) {
-	s.addSplit(split)
 	s.addEntries(split.Number)
-	if open := s.splits.open; len(open) > maxSplits {
-		s.endSplit(open[1].Number)
-	}
+	s.addSplit(split)
 }
 
 // addEntries gives each lease that can be settled an entry, which stays for the split with this number.
@@ -191,13 +191,9 @@ func (s *state) addEntries(number uint64) {
 
 // eachLease calls f for every lease of s, including those that have expired and aren't forgotten yet.
 func (s *state) eachLease(f func(key Identity, set *leaseSet, l *Lease)) {
-	if len(s.sets.sets) == 0 {
-		return
-	}
-	s.forEach(func(r *record) {
-		set := s.sets.get(r)
+	s.eachSet(func(key Identity, set *leaseSet) {
 		for l := range set.liveAt(beforeAll) {
-			f(r.id, set, l)
+			f(key, set, l)
 		}
 	})
 }

@@ -10,3 +10,13 @@ func (m *Machine) CountUnsteady() (n int) {
 	}
 	return n
 }
+
+// KeptLogBytes returns how much memory the logs of all held partitions take, with their spare room.
+func (m *Machine) KeptLogBytes() (bytes int) {
+	for i := range m.parts {
+		if h := m.parts[i].holding; h != nil {
+			bytes += m.keptBytes(&m.parts[i]) + (cap(h.log.segments)-len(h.log.segments))*new(LogSegment).size()
+		}
+	}
+	return bytes
+}

@@ -10,7 +10,7 @@ import (
 
 // During a split each side may admit the whole limit. When the sides meet, the holder that yields keeps what it admitted
 // until the other one has merged it. Each change is merged once. If it is not known whether the other one has counted a
-// request, a short history counts it again, and a lasting one keeps the higher count: see overlap.go.
+// request, it keeps the higher count: see overlap.go.
 
 // merges is what this node knows for merging.
 type merges struct {
@@ -44,14 +44,12 @@ type mergeLoad struct {
 // lack, as after a split. This node keeps them until that holder has merged them. The docs and the metrics
 // call them a remainder.
 //
-// It sends as little as it can, as what both nodes have would count twice in short histories: first only the changes that were
-// not replicated; if the holder lacks earlier ones too, the state since the first change that a dropped copy
-// lacks; and if that is not enough, the whole state. States stay in the store until they change there, as
-// they are large and seldom needed.
+// Only changes can be added exactly, so it first sends those that were not replicated. If the holder lacks earlier ones
+// too, it sends its whole state, which the holder compares with its own. States stay in the store until they change
+// there, as they are large and seldom needed.
 //
-// Each form saves keys from being denied what they have left. A state since an instant cannot leave out the changes that
-// a copy got and did not acknowledge, so with that form alone they count twice, even after a mere pause. With the changes
-// alone, a long split would count twice all that was admitted before it.
+// Holders of 0.5.0 add short histories instead of comparing them. For them, the state since the first change that a
+// dropped copy lacks is sent too, so that they don't count twice all that was admitted before the split.
 type unmergedWrites struct {
 	log         GenerationLog   // the changes of the earlier holding that the holder may lack
 	before      []GenerationLog // those of the holdings that led to it: see fork.go
@@ -193,7 +191,8 @@ func (m *Machine) offerCopy(pt *partition) {
 }
 
 // isOrphaned reports whether this node's copy may be all that is left of one side of a split, because its holder has gone
-// before the sides met. That is only worth a merge if there are lasting histories: short ones would count twice.
+// before the sides met. That is only worth a merge if there are lasting histories. Holders of 0.5.0 would count
+// short ones twice.
 func (m *Machine) isOrphaned(pt *partition) bool {
 	g := pt.position.Gen
 	return pt.hasCopy && g != pt.latestGen && m.merges.parts[pt.id].unmerged == nil && m.LongestWindow > limiter.ShortHistory &&

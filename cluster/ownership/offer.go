@@ -24,7 +24,7 @@ import (
 //   - After the merge the holder begins a generation above the stored one. Otherwise a disk that still has the stored state would win
 //     the next start of all nodes.
 //   - A holder that yields offers what it had from disks in the same way, as the other one may or may not have that.
-//   - If the sections don't fit, as after a split, the holder keeps the higher count of each lasting history: see overlap.go.
+//   - If the sections don't fit, as after a split, the holder keeps the higher count of each history: see overlap.go.
 //   - If it can't use a state at all that has hits it may lack, it marks its answers as degraded, and the node counts a loss.
 
 // An offer is a state that this node has from a disk, and the holder may lack.

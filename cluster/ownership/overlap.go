@@ -9,8 +9,7 @@ import (
 )
 
 // This file decides whether the holder may already have requests that another node asks it to merge.
-// For calendar records and other lasting histories, limiter/mergeoverlap.go then keeps the higher
-// count instead of adding.
+// limiter/mergeoverlap.go then keeps the higher count instead of adding.
 //
 // A state has a request for one of three reasons, and each is recorded in its own way:
 //

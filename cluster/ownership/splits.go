@@ -45,8 +45,12 @@ type splitState struct {
 	idleGen   Generation // of another node, which was last reported as idle
 }
 
-// splitEndsAfter is how long the nodes of a split must have been back before it ends.
-const splitEndsAfter = 2 * rejoinTime
+const (
+	// splitEndsAfter is how long the nodes of a split must have been back before it ends.
+	splitEndsAfter = 2 * rejoinTime
+	// maxSplitsPerTick keeps a tick short, because noting a split takes time for each lease.
+	maxSplitsPerTick = 128
+)
 
 // reviewSplits notes and ends splits. Tick calls it.
 func (m *Machine) reviewSplits() {
@@ -106,21 +110,24 @@ func (m *Machine) hasSplitWith(pt *partition, pred func(node string) bool) bool 
 	return slices.ContainsFunc(m.splits.store.Splits(pt.id), func(s limiter.Split) bool { return slices.ContainsFunc(s.Away, pred) })
 }
 
+// beginDueSplits notes the next splits that are due.
 func (m *Machine) beginDueSplits() {
 	m.splits.anyDue = false
+	begun := 0
 	for i := range m.parts {
 		switch pt, s := &m.parts[i], &m.splits.parts[i]; {
 		case len(s.due) == 0:
-		case pt.role() == roleFrozen:
+		case pt.holding == nil:
+			s.due = nil
+		case pt.role() == roleFrozen || begun == maxSplitsPerTick:
 			m.splits.anyDue = true
-		case pt.role() == roleHolder:
+		default:
 			m.logChanges(pt)
 			m.beginSplit(pt, s.due)
 			m.logChanges(pt)
 			m.sendToCopies(pt)
-			fallthrough
-		default:
 			s.due = nil
+			begun++
 		}
 	}
 }

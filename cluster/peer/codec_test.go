@@ -152,6 +152,17 @@ func historiesFrame() *ownership.Frame {
 	}
 }
 
+// idleFrame says which generations have decided nothing during a split.
+func idleFrame() *ownership.Frame {
+	return &ownership.Frame{
+		Heartbeat: &ownership.Heartbeat{View: 0xabcdef, Held: []ownership.HeldPartition{
+			{Partition: 3, Number: 5, Permitted: true}, {Partition: 4, Number: 5, Permitted: true, Idle: true},
+		}},
+		PledgeReplies: []ownership.PledgeReply{{Partition: 3, Number: 5, Latest: gen(), LatestIdle: true}},
+		Commits:       []ownership.HandoffCommit{{Partition: 3, Position: ownership.Position{Gen: gen(), Seq: 300}, Idle: true}},
+	}
+}
+
 // storedFrame says what nodes have on disk.
 func storedFrame() *ownership.Frame {
 	at := ownership.Position{Gen: gen(), Seq: 300}
@@ -210,6 +221,7 @@ func TestNumbersOutOfRangeAreRefused(t *testing.T) {
 		"frame: process":                     &peerv1.Frame{VoteReplies: []*peerv1.VoteReply{{Latest: &peerv1.Generation{Process: 0}}}},
 		"frame: purpose":                     &peerv1.Frame{VoteRequests: []*peerv1.VoteRequest{{Purpose: 257}}},
 		"frame: numbers":                     &peerv1.Frame{Heartbeat: &peerv1.Heartbeat{Held: []int32{1}}},
+		"frame: idle":                        &peerv1.Frame{Heartbeat: &peerv1.Heartbeat{Idle: []uint32{0}}},
 		"frame: not permitted":               &peerv1.Frame{Heartbeat: &peerv1.Heartbeat{NotPermitted: []uint32{0}}},
 		"frame: held":                        &peerv1.Frame{Heartbeat: &peerv1.Heartbeat{Held: []int32{math.MaxInt32}, Numbers: []uint64{1}}},
 		"batch: snapshot's partition":        &peerv1.ReplicationBatch{Snapshots: []*peerv1.Snapshot{{Partition: 65536}}},

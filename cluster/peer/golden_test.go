@@ -68,6 +68,7 @@ func goldenFiles(t *testing.T) map[string]goldenFile {
 		"frame_checks":        {checks, new(peerv1.Frame)},
 		"frame_deaf":          {deaf, new(peerv1.Frame)},
 		"frame_histories":     {histories, new(peerv1.Frame)},
+		"frame_idle":          {appendFrame(nil, idleFrame()), new(peerv1.Frame)},
 		"frame_stored":        {stored, new(peerv1.Frame)},
 		"frame_offers":        {offers, new(peerv1.Frame)},
 		"frame_overlap":       {appendFrame(nil, overlapFrame()), new(peerv1.Frame)},
@@ -482,6 +483,9 @@ func TestGoldenMessagesAreUnderstood(t *testing.T) {
 	}
 	if f, err := decodeFrame(goldenBytes(t, "frame_stored")); err != nil || !reflect.DeepEqual(f, storedFrame()) {
 		t.Errorf("frame_stored: %+v, %v", f, err)
+	}
+	if f, err := decodeFrame(goldenBytes(t, "frame_idle")); err != nil || !reflect.DeepEqual(f, idleFrame()) {
+		t.Errorf("frame_idle is read as %+v, %v", f, err)
 	}
 	if f, err := decodeFrame(goldenBytes(t, "frame_offers")); err != nil || !reflect.DeepEqual(f, offersFrame()) {
 		t.Errorf("frame_offers: %+v, %v", f, err)

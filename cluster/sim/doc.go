@@ -25,7 +25,7 @@
 //   - A table reports that it is full only if it is, and no settlement takes it beyond its limit on keys.
 //
 // During a split, and for a while after it, some of this need not hold: see ledger.allowErrors. But no split
-// counts a unit twice in a calendar window or a long one. TestBilling checks that for customers with weeks of
+// counts a unit twice, and a settled cost stands afterwards. TestBilling checks that for customers with weeks of
 // usage, while links flap and nodes restart, crash and join.
 //
 // A run is given by its seed: the same seed always gives the same run, and a failure prints it. Most seeds
@@ -58,7 +58,8 @@
 // change of today's code reaches the old side. Only a file that BASE lacks is taken from today.
 // If others must differ, a folder in testdata/base that is named after the commit has replacements.
 //
-// Both versions must keep the same promises.
+// Both versions must keep the same promises, except that after a split the old one may count a unit of a short window
+// twice, or an estimate in place of its cost.
 // Outside TestBilling only today's nodes get calls for calendar windows, but the old side must carry those
 // counts exactly.
 //
@@ -84,6 +85,7 @@
 //	late                   what a node that starts late must bring
 //	setusage               an operator who sets counts, and what is checked of them after restarts
 //	billing, incidents     customers with weeks of usage, the incidents of a month, and the bounds of their bills
+//	estimates              their reservations, which are renewed and settled on any side of a split
 //	trace                  the last lines of what happened
 //
 // The stories in testdata are scripts of single clusters, with what happens in them: see TestStories.

@@ -2149,12 +2149,14 @@ func (x *ReleaseRequest) GetMeters() map[string]uint32 {
 type ReleaseResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Whether this call ended the lease. It is false if the lease had already been released or had
+	// expired. A lease that was open when a node became unreachable can still be settled after it has
 	// expired.
 	Released bool `protobuf:"varint,1,opt,name=released,proto3" json:"released,omitempty"`
 	// Whether the actual `cost` has been counted, by this call or by an earlier release of the lease.
 	// It is false if no cost was sent, if the lease had expired, or if the node couldn't apply the
 	// cost. A lease is settled only once, so a repeated release gets true only if its `cost` is the
 	// one that counts. It is also false if the earlier release is no longer among the key's last 1,024.
+	// During a network partition, a cost can still be counted later: see docs/cluster.md.
 	Settled bool `protobuf:"varint,2,opt,name=settled,proto3" json:"settled,omitempty"`
 	// The same as `settled`, for the request's `meters`. It is false if any of them couldn't be
 	// settled, if an earlier release counted another amount of one, or if the request has a `cost`

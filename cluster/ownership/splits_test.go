@@ -1,0 +1,97 @@
+package ownership_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/overten/sluice/cluster/ownership"
+	"github.com/overten/sluice/limiter"
+)
+
+// The node b is cut off and takes over the partition whose copy it had. It has the later generation, but goes on only
+// if it has served a request.
+func TestASideThatHasDecidedNothingYields(t *testing.T) {
+	for name, test := range map[string]struct {
+		servedByB int
+		loser     string
+	}{
+		"b is idle":    {0, "b"},
+		"b has served": {1, "a"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c, tier := newCluster(t, 31, 1, "a", "b", "c"), tierOf(t, 10)
+			p := c.partitionOf("a", "b")
+			c.move("b", 1)
+			c.run(5 * time.Second)
+			c.admit("a", p, tier, 3)
+			c.admit("b", p, tier, test.servedByB)
+			c.onMessage = func(from, _ string, msg *ownership.Message) {
+				for i := 0; msg.Frame != nil && i < len(msg.Frame.MergeRequests); i++ {
+					if msg.Frame.MergeRequests[i].Partition == p && from != test.loser {
+						t.Errorf("%s has yielded, want %s", from, test.loser)
+					}
+				}
+			}
+			c.move("b", 0)
+			c.run(5 * time.Second)
+			if used := 10 - int(c.remaining(p, tier)); used != 3+test.servedByB {
+				t.Errorf("%d units count, want %d", used, 3+test.servedByB)
+			}
+		})
+	}
+}
+
+func TestASplitEndsWhenItsNodesHaveBeenBackForAWhile(t *testing.T) {
+	c := newCluster(t, 3, 1, "a", "b", "c")
+	countSplits := func() (n int) {
+		for _, table := range c.tables {
+			for p := range limiter.PartitionID(c.partitions) {
+				for _, split := range table.Splits(p) {
+					n += min(len(split.Away), 1)
+				}
+			}
+		}
+		return n
+	}
+	c.move("b", 1)
+	c.run(3 * time.Minute) // the nodes forget each other
+	during := countSplits()
+	c.move("b", 0)
+	c.run(10 * time.Second)
+	soonAfter := countSplits()
+	c.run(30 * time.Second)
+	if after := countSplits(); during == 0 || soonAfter == 0 || after > 0 {
+		t.Errorf("the nodes have %d splits, then %d, and %d in the end", during, soonAfter, after)
+	}
+}
+
+// Each log is far below what one partition may keep, but together they don't fit. The largest are given up.
+func TestTheLogsForAMissingNodeHaveOneLimit(t *testing.T) {
+	const partitions, limit = 60, 1_000_000
+	c, tier := newCluster(t, partitions, 1, "a", "b"), tierOf(t, limit)
+	c.move("b", 1)
+	c.run(5 * time.Second)
+	requests := func(p limiter.PartitionID) int { return 10 + 4000*min(int(p), 1) }
+	for p := range limiter.PartitionID(partitions) {
+		c.admit("a", p, tier, requests(p))
+		c.admit("b", p, tier, 1)
+		c.run(ownership.TickInterval)
+		if kept := c.up["a"].KeptLogBytes(); kept > maxKeptLogs+maxKeptLogs/8 {
+			t.Fatalf("the logs take %d bytes", kept)
+		}
+	}
+	c.move("b", 0)
+	c.run(10 * time.Second)
+	compared := 0
+	for p := range limiter.PartitionID(partitions) {
+		switch used := limit - int(c.remaining(p, tier)); {
+		case used == requests(p) && p > 0:
+			compared++
+		case used != requests(p)+1:
+			t.Errorf("partition %d counts %d of %d requests", p, used, requests(p)+1)
+		}
+	}
+	if compared == 0 {
+		t.Error("no log was given up")
+	}
+}
