@@ -48,6 +48,7 @@ func (t *Table) SetEpoch(p PartitionID, e Epoch) {
 type lostLeases struct {
 	until Instant // no lease can be lost from then on: all that were live at the crash have expired
 	epoch Epoch   // the present epoch, none of whose leases can be lost; 0: not known
+	split *state  // the partition's state during a split, which keeps leases that expire; otherwise nil
 }
 
 // lostLeases returns which leases the partition may have lost: those of other epochs than the present
@@ -56,7 +57,7 @@ type lostLeases struct {
 func (s *state) lostLeases() lostLeases {
 	l := lostLeases{epoch: s.epoch}
 	if s.splits.areOpen() {
-		l.until = forEver
+		l.until, l.split = forEver, s
 	}
 	if s.doubts != nil {
 		for _, d := range s.doubts {

@@ -25,7 +25,7 @@ type leaseSet struct {
 
 	memory  *atomic.Int64 // that of its leaseSets
 	counted uint32        // how much of that is this set's: see tidy
-	keyHash uint32        // the upper half of Identity.lo, by which eachSet finds the key's record
+	keyHash uint32        // the upper half of Identity.lo, by which keyOf finds the key's record
 }
 
 // lists returns the set's lists of leases. Each may be nil.
@@ -88,6 +88,9 @@ func (s *leaseSet) expireRun(run RunHash, now Instant, lost lostLeases) {
 func (s *leaseSet) forget(list *leases, l *lease, now Instant, lost lostLeases) {
 	if lost.mayInclude(l.granted.Nonce, now) {
 		s.rememberEnded(l.granted.Run, endedLease{nonce: l.granted.Nonce, expiry: list.expiry(l)})
+	}
+	if lost.split != nil {
+		lost.split.keepLapsed(s, &l.granted)
 	}
 	list.remove(l)
 }
@@ -217,20 +220,14 @@ func (s *leaseSets) expire(r *record, now Instant, lost lostLeases) (forgotten i
 	return forgotten
 }
 
-// eachSet calls f for each key that has a set. It doesn't read the records of most other keys, of which there may be
-// millions. f must not insert or remove records or sets.
-func (s *state) eachSet(f func(key Identity, set *leaseSet)) {
-	for number, set := range s.sets.sets {
-		if set == nil {
-			continue
-		}
-		for i := s.records.homeOf(Identity{lo: uint64(set.keyHash) << 32}); i < s.records.slots(); i++ {
-			if r := s.records.at(i); r.occupied() && int(r.leaseSet()) == number+1 {
-				f(r.id, set)
-				break
-			}
+// keyOf returns the key that a set of s belongs to. It reads only a few records, of which there may be millions.
+func (s *state) keyOf(set *leaseSet) Identity {
+	for i := s.records.homeOf(Identity{lo: uint64(set.keyHash) << 32}); i < s.records.slots(); i++ {
+		if r := s.records.at(i); r.occupied() && s.sets.get(r) == set {
+			return r.id
 		}
 	}
+	return Identity{}
 }
 
 // release removes all sets. Whoever still has one may read it, but not change it.

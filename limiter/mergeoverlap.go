@@ -114,7 +114,7 @@ func (t *Table) prepareOverlap(p *partition, other *Decoded, now Instant) {
 		}
 	}
 	if !m.disjoint {
-		m.findTheirOnly(&p.state, now)
+		m.findTheirOnly(&p.state)
 	}
 	if m.Diverged && p.sections.Fit(sections) >= Conflicting {
 		p.noteMixed(sections.firstUnknownTo(p.sections), now) // so that they are not reported as lost

@@ -18,19 +18,12 @@ import "slices"
 func (t *Table) reconcileReleases(p *partition, other *Decoded, now Instant) {
 	m := other.overlap
 	theirs := &partition{state: *m.theirs}
-	if theirs.isLog { // it has every lease that was granted in it, also those that have expired since
-		theirs.addEntries(0)
-	}
 	for _, id := range theirs.splits.sortedIDs() {
 		if _, e := theirs.splits.entry(id); e.report != nil {
 			t.takeReport(p, theirs, m.disjoint, id, e.report, now)
 		}
 	}
-	for _, id := range p.splits.sortedIDs() {
-		if _, e := p.splits.entry(id); e.report != nil && e.report.lacksLease {
-			t.giveReport(theirs, m.disjoint, id, e.report, now)
-		}
-	}
+	t.giveReports(p, theirs, m.disjoint, now)
 	for _, id := range theirs.splits.sortedIDs() {
 		if _, e := theirs.splits.entry(id); e.dead != nil {
 			p.takeEnd(id.key, *e.dead, m, now)
@@ -51,7 +44,7 @@ func (t *Table) reconcileReleases(p *partition, other *Decoded, now Instant) {
 // takeReport handles a report of the other state. adds says that its units will be added to those of p.
 func (t *Table) takeReport(p, theirs *partition, adds bool, id leaseID, r *releaseReport, now Instant) {
 	_, own := p.splits.entry(id)
-	switch isOpen := p.grantedLease(id, now) != nil; {
+	switch isOpen := p.grantedLease(id) != nil; {
 	case isOpen && !r.lacksLease: // its tombstones are enough
 	case isOpen:
 		t.repeatRelease(p, id, r, now)
@@ -64,9 +57,22 @@ func (t *Table) takeReport(p, theirs *partition, adds bool, id leaseID, r *relea
 	}
 }
 
-// giveReport handles a report of the partition, which lacked the lease.
+// giveReports handles the reports of p about leases that it lacked.
+func (t *Table) giveReports(p, theirs *partition, adds bool, now Instant) {
+	ids := slices.DeleteFunc(p.splits.sortedIDs(), func(id leaseID) bool {
+		r := p.splits.entries[id].report
+		return r == nil || !r.lacksLease
+	})
+	if len(ids) > 0 {
+		theirs.addEntries(0) // or one release would make the state forget the other leases that have expired
+	}
+	for _, id := range ids {
+		t.giveReport(theirs, adds, id, p.splits.entries[id].report, now)
+	}
+}
+
 func (t *Table) giveReport(theirs *partition, adds bool, id leaseID, r *releaseReport, now Instant) {
-	if l := theirs.grantedLease(id, now); l != nil {
+	if l := theirs.grantedLease(id); l != nil {
 		acquired := l.Acquired - millis(maxJitter)
 		t.repeatRelease(theirs, id, r, now)
 		theirs.uncount(adds, r.counted, acquired)
@@ -105,8 +111,8 @@ func (p *partition) takeEnd(key Identity, dead tombstone, m *overlapMerge, now I
 }
 
 // grantedLease returns a lease that s has as it was granted and that hasn't ended, or nil. It may have lapsed.
-func (s *state) grantedLease(id leaseID, now Instant) *Lease {
-	if list, l := s.sets.get(s.find(id.key)).leaseNamed(id.run, id.nonce); l != nil && list.expiry(l) > now && s.hasGrant(&l.granted) {
+func (s *state) grantedLease(id leaseID) *Lease {
+	if _, l := s.sets.get(s.find(id.key)).leaseNamed(id.run, id.nonce); l != nil && s.hasGrant(&l.granted) {
 		return &l.granted
 	}
 	if _, e := s.splits.entry(id); e.lease != nil && s.hasGrant(e.lease) {
@@ -141,6 +147,6 @@ func (s *state) isSettled(id leaseID) bool {
 
 // lacksReservation reports whether s is known to have none of the units that a lease of another state has
 // reserved. Only a state that has noted a split would still remember the lease if it had them.
-func (s *state) lacksReservation(id leaseID, now Instant) bool {
-	return s.splits.areOpen() && s.grantedLease(id, now) == nil && !s.isSettled(id)
+func (s *state) lacksReservation(id leaseID) bool {
+	return s.splits.areOpen() && s.grantedLease(id) == nil && !s.isSettled(id)
 }

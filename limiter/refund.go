@@ -66,10 +66,10 @@ func (s *state) returnStoredLeases(now Instant) (hadUnits bool) {
 }
 
 // findTheirOnly sets m.theirOnly. It must be called before own gets any lease of the other state.
-func (m *overlapMerge) findTheirOnly(own *state, now Instant) {
+func (m *overlapMerge) findTheirOnly(own *state) {
 	m.theirOnly = make(map[leaseID]bool)
 	m.theirs.eachLease(func(key Identity, _ *leaseSet, l *Lease) {
-		if id := (leaseID{key, l.Run, l.Nonce}); m.isRecent(l) && own.lacksReservation(id, now) {
+		if id := (leaseID{key, l.Run, l.Nonce}); m.isRecent(l) && own.lacksReservation(id) {
 			m.theirOnly[id] = true
 		}
 	})
@@ -82,7 +82,7 @@ func (m *overlapMerge) isRecent(l *Lease) bool { return l.Acquired.ceilMillis() 
 func (m *overlapMerge) missingReservations(own *state, id Identity, now Instant) (_, _ *timeline) {
 	isTheirOnly := func(key Identity, l *Lease) bool { return m.theirOnly[leaseID{key, l.Run, l.Nonce}] }
 	isOwnOnly := func(key Identity, l *Lease) bool {
-		return m.isRecent(l) && m.theirs.lacksReservation(leaseID{key, l.Run, l.Nonce}, now)
+		return m.isRecent(l) && m.theirs.lacksReservation(leaseID{key, l.Run, l.Nonce})
 	}
 	return m.theirs.reservedUnits(id, now, isTheirOnly), own.reservedUnits(id, now, isOwnOnly)
 }

@@ -58,7 +58,7 @@ func (t *Table) Settle(ref LeaseRef, cost *Cost, now Instant) (released, settled
 // Then settled is false. If cost does count, the meter's Exactness in used is set to Degraded to
 // tell the caller so. Nothing else in used is changed.
 //
-// A lease that was open when a split began can be settled after it has expired. If the lease may be on
+// During a split, a lease can be settled after it has expired. If the lease may be on
 // another side of a split, settled is false, and the cost counts when the sides meet: see split.go.
 //
 // The error is ErrUndecided if the partition may not be decided for at now, or if a merge may be about to
@@ -235,7 +235,7 @@ func (s *state) slidingUnitsToKeep(r *record) uint32 {
 		returnable = set.returnable()
 	}
 	if s.splits != nil {
-		returnable += s.splits.returnable
+		returnable += uint64(s.splits.returnable)
 	}
 	return s.largest + uint32(min(returnable, maxReturnable))
 }

@@ -11,21 +11,23 @@ import (
 //
 // A lease that is open when the network splits may be known on both sides, and released on either.
 // Leases and tombstones expire within minutes, and a split can last for days. So the holder notes a
-// split whenever it loses or regains contact with a member, and the state then keeps an entry for each
-// lease that is open at that moment:
+// split whenever it loses contact with a member, and the state then keeps an entry for each lease that is
+// open at that moment:
 //
 //	      a release here, or one that is merged
 //	open ───────────────────────────────────────▶ ended: the entry has the tombstone
 //
 // An open lease that has expired is called lapsed. It has no slot, and its estimate stays counted, but a
-// release can still settle it.
+// release can still settle it. A lease that is granted during the split gets an entry when it lapses, because
+// its release may have gone to another side.
 //
 // A release that can't be described by tombstones alone also leaves a report in the entry. That is a
 // release of a lease that this side has never had, or one that has counted more units.
 //
 // What holds:
-//   - An entry stays until all splits during which its lease was open have ended. So the memory depends
-//     on the leases that were open at up to maxSplits moments, and not on how long a member is missing.
+//   - An entry stays until all splits during which its lease was open have ended.
+//   - The memory doesn't depend on how long a member is missing. The entries are those of the leases that
+//     were open at up to maxSplits moments, and more only up to maxKeptLeaseBytes and Config.MaxLeaseMemory.
 //   - Copies and disks have the entries too. Release 0.5.0 drops them, and merges as it did before.
 
 // A Split is a time during which other nodes may decide for a partition too. Only nodes need it.
@@ -35,17 +37,22 @@ type Split struct {
 	Away   []string // the nodes that may be on another side
 }
 
-// maxSplits is how many splits a state remembers: the first, which may last long, and the latest.
-const maxSplits = 16
+const (
+	// maxSplits is how many splits a state remembers: the first, which may last long, and the latest.
+	maxSplits = 8
+	// maxKeptLeaseBytes is how much the leases of a table's entries may take before no more lapsed ones are added.
+	maxKeptLeaseBytes = 4 << 20
+)
 
 // splits are the splits of a state that haven't ended, with the entries of their leases. The methods
 // that only read accept a nil receiver.
 type splits struct {
-	open    []Split // the oldest first. The slice is replaced and never changed, as others share it
-	entries map[leaseID]splitEntry
-	bytes   int64 // about how much memory the entries take
+	open       []Split // the oldest first. The slice is replaced and never changed, as others share it
+	entries    map[leaseID]splitEntry
+	bytes      int64 // about how much memory the entries take, without their leases
+	leaseBytes int64 // and how much those take. It is part of state.keptLeaseBytes
 	// returnable is what the open leases of all keys may return together, and so an upper bound for each key.
-	returnable uint64
+	returnable int64
 
 	counting     *releaseReport // of the release that is being settled, or nil
 	mergingUntil Instant        // a merge is expected to bring more leases before this instant
@@ -90,11 +97,18 @@ func (e splitEntry) bytes() int64 {
 	return entryBytes + reportBytes + itemBytes*int64(len(e.report.used)+len(e.report.counted))
 }
 
-func (e splitEntry) returnable() uint64 {
+func (e splitEntry) leaseBytes() int64 {
 	if e.lease == nil {
 		return 0
 	}
-	return uint64(e.lease.returnable())
+	return leaseBytes + int64(e.lease.size())
+}
+
+func (e splitEntry) returnable() int64 {
+	if e.lease == nil {
+		return 0
+	}
+	return int64(e.lease.returnable())
 }
 
 // Splits returns the splits of p that haven't ended. The caller must not change them. Only nodes call it.
@@ -178,24 +192,42 @@ func (s *state) beginSplit(split Split) {
 // addEntries gives each lease that can be settled an entry, which stays for the split with this number.
 func (s *state) addEntries(number uint64) {
 	s.eachLease(func(key Identity, set *leaseSet, l *Lease) {
-		if !l.hasCost() || l.Adopted {
-			return
-		}
-		if l.Acquired <= set.resetAt {
-			l = l.withoutRefund()
-		}
-		id, e := s.splits.entry(leaseID{key, l.Run, l.Nonce})
-		s.putEntry(id, splitEntry{first: cmp.Or(e.first, number), last: number, lease: l})
+		s.addEntry(key, set, l, number, number)
 	})
+}
+
+// addEntry gives a lease of set an entry for the splits from first to last, if it can be settled.
+func (s *state) addEntry(key Identity, set *leaseSet, l *Lease, first, last uint64) {
+	if !l.hasCost() || l.Adopted {
+		return
+	}
+	if l.Acquired <= set.resetAt {
+		l = l.withoutRefund()
+	}
+	id, e := s.splits.entry(leaseID{key, l.Run, l.Nonce})
+	s.putEntry(id, splitEntry{first: cmp.Or(e.first, first), last: last, lease: l})
+}
+
+// keepLapsed gives a lease of set that has expired during a split an entry, if there is room. A check of several
+// keys leaves a lease that nobody settles.
+func (s *state) keepLapsed(set *leaseSet, l *Lease) {
+	isOfCheck := l.Pending && l.Expiry.Sub(l.Acquired) <= MinTTL
+	if !isOfCheck && s.keptLeaseBytes.Load() < maxKeptLeaseBytes {
+		s.addEntry(s.keyOf(set), set, l, s.splits.open[0].Number, s.splits.lastNumber())
+	}
 }
 
 // eachLease calls f for every lease of s, including those that have expired and aren't forgotten yet.
 func (s *state) eachLease(f func(key Identity, set *leaseSet, l *Lease)) {
-	s.eachSet(func(key Identity, set *leaseSet) {
+	for _, set := range s.sets.sets {
+		if set == nil {
+			continue
+		}
+		key := s.keyOf(set)
 		for l := range set.liveAt(beforeAll) {
 			f(key, set, l)
 		}
-	})
+	}
 }
 
 func (l Lease) withoutRefund() *Lease {
@@ -226,6 +258,7 @@ func (s *state) endSplit(number uint64) {
 func (s *state) forgetSplits() {
 	if s.splits != nil {
 		s.sets.memory.Add(-s.splits.bytes)
+		s.keptLeaseBytes.Add(-s.splits.leaseBytes)
 		s.splits = nil
 	}
 }
@@ -233,15 +266,20 @@ func (s *state) forgetSplits() {
 // putEntry adds or replaces an entry. Its memory counts as that of leases.
 func (s *state) putEntry(id leaseID, e splitEntry) {
 	s.ensureSplits()
-	growth := e.bytes()
 	if old, ok := s.splits.entries[id]; ok {
-		growth -= old.bytes()
-		s.splits.returnable -= old.returnable()
+		s.countEntry(old, -1)
 	}
-	s.splits.returnable += e.returnable()
 	s.splits.entries[id] = e
-	s.splits.bytes += growth
-	s.sets.memory.Add(growth)
+	s.countEntry(e, 1)
+}
+
+// countEntry adds an entry to the totals if sign is 1, and subtracts it if sign is -1.
+func (s *state) countEntry(e splitEntry, sign int64) {
+	s.splits.bytes += sign * e.bytes()
+	s.splits.leaseBytes += sign * e.leaseBytes()
+	s.splits.returnable += sign * e.returnable()
+	s.sets.memory.Add(sign * e.bytes())
+	s.keptLeaseBytes.Add(sign * e.leaseBytes())
 }
 
 // recordEntry is putEntry, and records that for the copies.

@@ -264,6 +264,10 @@ func TestALeaseOfOneSideIsReleasedOnTheOther(t *testing.T) {
 		r.use(r.near, nearKey, 5000)
 		r.split(true)
 		r.settle(r.far, r.reserve(r.near, nearKey), 7, false)
+		adopted := r.reserve(r.near, nearKey)
+		r.renew(r.far, adopted)
+		r.settle(r.far, adopted, 0, true)
+		r.wait(2 * MaxTTL)
 		for _, table := range repair() {
 			r.want(table, nearKey, 5007, 0)
 		}
@@ -293,10 +297,10 @@ func TestALapsedLeaseIsSettledOnlyWhileItsSplitLasts(t *testing.T) {
 	r.want(r.near, nearKey, 3*splitEstimate, 0)
 	r.settle(r.near, first, 7, true)
 	r.settle(r.near, first, 7, true)
-	r.settle(r.near, later, 7, false)
+	r.settle(r.near, later, 7, true)
 	r.near.EndSplit(0, r.near.Splits(0)[0].Number, r.now)
 	r.settle(r.near, second, 7, false)
-	r.want(r.near, nearKey, 2*splitEstimate+7, 0)
+	r.want(r.near, nearKey, splitEstimate+2*7, 0)
 	r.wait(2 * MaxTTL)
 	if n := r.near.LeaseMemory(); n != 0 {
 		t.Errorf("leases take %d bytes after the split", n)
@@ -325,15 +329,19 @@ func TestALapsedLeaseReturnsNothingToACorrectedCount(t *testing.T) {
 	}
 }
 
-func TestAFlappingLinkLeavesFewSplits(t *testing.T) {
+func TestALongOrFlappingSplitTakesLimitedMemory(t *testing.T) {
 	r := newSplitRig(t)
 	first := r.reserve(r.near, nearKey)
 	var memory int64
 	for i := range 5 * maxSplits {
 		r.near.BeginSplit(0, []string{"far"}, nil, r.now)
-		r.wait(2 * MaxTTL)
-		r.reserve(r.near, farKey)
-		if i == 2*maxSplits {
+		for range 500 {
+			r.reserve(r.near, farKey)
+		}
+		for range 50 {
+			r.wait(splitTTL)
+		}
+		if i == 3*maxSplits {
 			memory = r.near.LeaseMemory()
 		}
 	}

@@ -11,6 +11,7 @@ import "github.com/overten/sluice/limiter"
 //	fork.go      also if it has changed hands meanwhile,
 //	overlap.go   or keeps the higher count if it may have those requests already
 //	logroom.go   or if the changes took too much memory
+//	orphan.go    a copy stands in for a holder that has failed before the merge
 //	rejoin.go    each side keeps a copy until the views agree, because the link may fail again
 //	stored.go    a partition that no node has begins with the state on disk that has the latest generation and change,
 //	lost.go      or with none,

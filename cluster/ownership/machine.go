@@ -303,9 +303,7 @@ func (m beside) generationBegins(pt *partition, parent Position, g Generation) {
 }
 
 func (m beside) replacingState(pt *partition) {
-	if m.isOrphaned(pt) {
-		m.keepCopy(pt)
-	}
+	m.keepOrphan(pt)
 	m.saveUnmergedState(pt)
 	m.saveOffered(pt)
 }

@@ -65,6 +65,7 @@ type unmergedWrites struct {
 	form      mergeForm // what the next request carries
 	withWhole bool      // the holder has asked for the whole state together with the changes
 	delivery
+	standbyUntil limiter.Instant // see keepOrphan; 0: the writes are to be sent
 
 	// earlier are the writes of an earlier holding that this node's own store refused to merge, or nil. They
 	// are sent once these are merged.
@@ -169,36 +170,6 @@ func (m *Machine) unmergedVersions(pt *partition) versions {
 	return slices.Clone(m.merges.parts[pt.id].versions)
 }
 
-// keepCopy keeps the state of this node's copy as unmerged writes, for the present holder to merge. It is for a copy that
-// this holder does not use and that may have writes which the holder lacks. The copy must be deleted or replaced next, and the
-// partition must have no other unmerged writes.
-func (m *Machine) keepCopy(pt *partition) {
-	s := &m.merges.parts[pt.id]
-	s.unmerged = &unmergedWrites{
-		log:      GenerationLog{Gen: pt.position.Gen, Last: pt.position.Seq},
-		versions: m.unmergedVersions(pt), hasUnlisted: s.unlistedUntil > 0, form: sendWholeState,
-	}
-	m.offerRestored(pt)
-	m.trace(pt, "offers its copy of %v/%d to %v", pt.position.Gen, pt.position.Seq, pt.holder.gen)
-}
-
-// offerCopy deletes this node's copy after keepCopy. It does nothing while the partition has other unmerged writes.
-func (m *Machine) offerCopy(pt *partition) {
-	if m.merges.parts[pt.id].unmerged == nil {
-		m.keepCopy(pt)
-		m.becomeNone(pt)
-	}
-}
-
-// isOrphaned reports whether this node's copy may be all that is left of one side of a split, because its holder has gone
-// before the sides met. That is only worth a merge if there are lasting histories. Holders of 0.5.0 would count
-// short ones twice.
-func (m *Machine) isOrphaned(pt *partition) bool {
-	g := pt.position.Gen
-	return pt.hasCopy && g != pt.latestGen && m.merges.parts[pt.id].unmerged == nil && m.LongestWindow > limiter.ShortHistory &&
-		g.Name != m.Name && !(m.sameProcess(g.Name, g.Boot) && m.reachable(g.Name))
-}
-
 // sendMergeRequest sends a partition's unmerged writes to its holder, if it is time to and there is room. If this node is the
 // holder, it merges them itself, unless the partition is frozen. There must be such writes. load describes the requests for that
 // holder, and is updated.
@@ -245,7 +216,7 @@ func (m *Machine) sendMergeRequests() {
 	}
 	for pt := range m.unsteady {
 		u := m.merges.parts[pt.id].unmerged
-		if u == nil {
+		if u == nil || m.reviewStandby(pt) {
 			continue
 		}
 		unmerged = append(unmerged, pt)

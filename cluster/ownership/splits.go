@@ -8,7 +8,7 @@ import (
 )
 
 // A node can't tell a member that has died from one that goes on deciding behind a broken link. So whenever
-// it loses or regains contact with a member, it notes a split in each partition that it holds. The store then
+// it loses contact with a member, it notes a split in each partition that it holds. The store then
 // remembers the leases that are open: see limiter/split.go. A split ends when its nodes have been back
 // for long enough to merge.
 //
@@ -57,8 +57,8 @@ func (m *Machine) reviewSplits() {
 	if m.splits.store == nil || m.disk.stopped {
 		return
 	}
-	if lost, returned := m.updateContacts(); len(lost)+len(returned) > 0 {
-		m.scheduleSplits(lost, returned)
+	if lost := m.updateContacts(); len(lost) > 0 {
+		m.scheduleSplits(lost)
 	}
 	if m.splits.anyDue {
 		m.beginDueSplits()
@@ -69,8 +69,8 @@ func (m *Machine) reviewSplits() {
 	}
 }
 
-// updateContacts returns the nodes that have fallen silent since the last call, and those that are heard again.
-func (m *Machine) updateContacts() (lost, returned []string) {
+// updateContacts returns the nodes that have fallen silent since the last call.
+func (m *Machine) updateContacts() (lost []string) {
 	for name := range m.splits.heardSince {
 		if m.reachable(name) {
 			continue
@@ -82,32 +82,20 @@ func (m *Machine) updateContacts() (lost, returned []string) {
 	}
 	for name := range m.peers {
 		if _, ok := m.splits.heardSince[name]; !ok && m.reachable(name) {
-			m.splits.heardSince[name], returned = m.now, append(returned, name)
+			m.splits.heardSince[name] = m.now
 		}
 	}
-	return lost, returned
+	return lost
 }
 
-// scheduleSplits makes a split due in the partitions that this node holds. A node that returns matters only where it
-// was away. Its side may have released any lease that is open now.
-func (m *Machine) scheduleSplits(lost, returned []string) {
+// scheduleSplits makes a split due in the partitions that this node holds.
+func (m *Machine) scheduleSplits(away []string) {
 	for i := range m.parts {
-		pt, s := &m.parts[i], &m.splits.parts[i]
-		if pt.holding == nil {
-			continue
+		if s := &m.splits.parts[i]; m.parts[i].holding != nil {
+			s.due = append(s.due, away...)
 		}
-		s.due = append(s.due, lost...)
-		for _, name := range returned {
-			if m.hasSplitWith(pt, func(away string) bool { return away == name }) {
-				s.due = append(s.due, name)
-			}
-		}
-		m.splits.anyDue = m.splits.anyDue || len(s.due) > 0
 	}
-}
-
-func (m *Machine) hasSplitWith(pt *partition, pred func(node string) bool) bool {
-	return slices.ContainsFunc(m.splits.store.Splits(pt.id), func(s limiter.Split) bool { return slices.ContainsFunc(s.Away, pred) })
+	m.splits.anyDue = true
 }
 
 // beginDueSplits notes the next splits that are due.
@@ -135,11 +123,12 @@ func (m *Machine) beginDueSplits() {
 // beginSplit notes a split in pt, which this node holds. It sorts away, and keeps it.
 func (m *Machine) beginSplit(pt *partition, away []string) {
 	isAway := func(name string) bool { return !m.reachable(name) }
-	s, isFirst := &m.splits.parts[pt.id], slices.ContainsFunc(away, isAway) && !m.hasSplitWith(pt, isAway)
-	wasIdle := m.isIdle(pt)
+	lasts := func(s limiter.Split) bool { return slices.ContainsFunc(s.Away, isAway) }
+	isFirst := slices.ContainsFunc(away, isAway) && !slices.ContainsFunc(m.splits.store.Splits(pt.id), lasts)
+	s, idle := &m.splits.parts[pt.id], isFirst || m.isIdle(pt)
 	slices.Sort(away)
 	m.splits.store.BeginSplit(pt.id, slices.Compact(away), pt.holding.log.since(m.now.Add(-2*FailoverTimeout)), m.now)
-	s.idle, s.decisions = isFirst || wasIdle, m.splits.store.Decisions(pt.id)
+	s.idle, s.decisions = idle, m.splits.store.Decisions(pt.id)
 }
 
 // beginSplitOfHolding notes a split in a partition that this node has just begun to hold, if nodes are missing. A
@@ -157,6 +146,12 @@ func (m *Machine) beginSplitOfHolding(pt *partition) {
 	if len(away) > 0 || !hasParent && m.disk.parts[pt.id].restored == 0 {
 		m.beginSplit(pt, away)
 	}
+}
+
+// wasApartFrom reports whether this node's state of pt has a split from the named node that hasn't ended.
+func (m *Machine) wasApartFrom(pt *partition, name string) bool {
+	names := func(s limiter.Split) bool { return slices.Contains(s.Away, name) }
+	return m.splits.store != nil && slices.ContainsFunc(m.splits.store.Splits(pt.id), names)
 }
 
 // endSplits ends the splits whose nodes are back, and those that are older than any window.

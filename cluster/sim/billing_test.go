@@ -54,8 +54,8 @@ const estimate = 500 // of each reservation
 //
 //   - No count is above the earlier usage plus the requests that nodes have counted since.
 //   - A reservation counts with its real cost if a node has confirmed that. So it does if the cost was
-//     reported on a side of a split that doesn't know the lease, and the lease was alive when the
-//     network was cut or repaired. Only the end of a process during a split can undo either.
+//     reported in time on a side of a split that doesn't know the lease.
+//     Only the end of a process during a split can undo either.
 //   - No count is below the earlier usage, or below what any node has shown meanwhile.
 //   - A count that lacks a confirmed request isn't reported as exact.
 //   - After an incident with a single fault, no confirmed request is missing. If the logs have

@@ -11,14 +11,13 @@ type billedReservation struct {
 	run, nonce uint64
 	cost       int
 
-	expires       moment // not after any node lets the lease expire, as far as the client knows
-	faults, ends  int    // those of billing when it was reserved
-	afterCut      bool   // it was reserved after the network was cut
-	aliveAtChange bool   // the lease was alive when the network was cut or repaired
-	mayBeFree     bool   // see forgetOpenReservations
-	adopted       bool   // a node may have made the lease again from its renewal
+	expires      moment // not after any node lets the lease expire, as far as the client knows
+	faults, ends int    // those of billing when it was reserved
+	afterCut     bool   // it was reserved after the network was cut
+	mayBeFree    bool   // see forgetOpenReservations
+	adopted      bool   // a node may have made the lease again from its renewal
 
-	sent        bool // a node has got the cost
+	sent        int  // how often a node has got the cost
 	reported    bool // a node and its copy have got it in time, during a split
 	confirmed   bool // a node and its copy have counted it
 	undisturbed bool // nothing has failed between the reservation and its confirmation
@@ -64,7 +63,7 @@ func (r *billedReservation) scheduleEnd() {
 func (r *billedReservation) renew() {
 	c := new(r.b.w.newCall(r.account.key.p))
 	c.decide = func(n *node, _ instant, _ moment) bool {
-		if r.sent { // a client doesn't renew a lease that it has released
+		if r.sent > 0 { // a client doesn't renew a lease that it has released
 			return true
 		}
 		decided, renewed := n.store.(biller).renewEstimate(r.account.key, r.run, r.nonce)
@@ -84,7 +83,7 @@ func (r *billedReservation) settle() {
 		}
 		b.w.logf("%s gets the cost %d of run %d of %v, settled: %v", n.name, r.cost, r.run, r.account.key, settled)
 		inTime := b.split && b.w.now < r.expires
-		r.sent = true
+		r.sent++
 		c.whenReplicated(n, func(safe bool) {
 			// Without a copy, a crash can lose the release. A node that is alone on its side has none.
 			if !safe || len(n.machine.RegisteredCopies(r.account.key.p)) == 0 && (!b.split || b.w.base != nil) {
@@ -98,14 +97,6 @@ func (r *billedReservation) settle() {
 	b.sendFor(r.account, c)
 }
 
-// noteLiveLeases must be called when the network is cut or repaired.
-func (b *billing) noteLiveLeases() {
-	const noticed = time.Second // by then all nodes know
-	for _, r := range b.reservations {
-		r.aliveAtChange = r.aliveAtChange || b.w.now.add(noticed) < r.expires
-	}
-}
-
 // mustCount reports whether the real cost must count in the end. With nodes of the last release, a
 // split may bring the estimate back.
 func (r *billedReservation) mustCount() bool {
@@ -114,7 +105,7 @@ func (r *billedReservation) mustCount() bool {
 		return r.undisturbed || r.confirmed && b.incident.isSimple && r.afterCut
 	}
 	survives := b.ends == r.ends && !r.mayBeFree
-	return r.undisturbed && !b.split || survives && (r.confirmed && !r.adopted || r.reported && r.aliveAtChange)
+	return r.undisturbed && !b.split || survives && (r.confirmed || r.reported)
 }
 
 // setBounds sets what the request may cost. Call it when the incident is over.
@@ -122,9 +113,12 @@ func (r *billedReservation) setBounds() {
 	switch {
 	case r.mustCount():
 		r.least, r.most = r.cost, r.cost
-	case r.sent && (r.adopted || r.b.ends != r.ends): // the cost may count next to the estimate
+		if r.adopted && r.afterCut { // its own side may have forgotten the first release by the time of the merge
+			r.most *= r.sent
+		}
+	case r.sent > 0 && (r.adopted || r.b.ends != r.ends): // the cost may count next to the estimate
 		r.least, r.most = 0, estimate+2*r.cost
-	case r.sent:
+	case r.sent > 0:
 		r.least, r.most = min(r.cost, estimate), max(r.cost, estimate)
 	case r.mayBeFree:
 		r.least = 0

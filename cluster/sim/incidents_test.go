@@ -237,9 +237,7 @@ func (b *billing) cut(side func(*node) bool) {
 			b.w.logf("%s is cut off", n.name)
 		}
 	}
-	if b.faults++; b.isFar == nil { // otherwise some nodes notice nothing
-		b.noteLiveLeases()
-	}
+	b.faults++
 	b.split, b.isFar = true, side
 	b.w.net.split(side)
 }
@@ -248,7 +246,6 @@ func (b *billing) heal() {
 	b.w.logf("the network heals")
 	b.isFar = nil
 	b.faults++
-	b.noteLiveLeases()
 	b.w.net.heal()
 }
 
