@@ -51,13 +51,12 @@ type lostLeases struct {
 	split *state  // the partition's state during a split, which keeps leases that expire; otherwise nil
 }
 
-// lostLeases returns which leases the partition may have lost: those of other epochs than the present
-// one, or any if that is not known. That is so for MaxTTL after a Doubt, and during a split, when another side
-// may grant leases. At other times there are none.
+// lostLeases returns which leases the partition may have lost: for MaxTTL after a Doubt, those of other epochs than
+// the present one, or any if that is not known. Without a Doubt there are none. The partition must be locked.
 func (s *state) lostLeases() lostLeases {
 	l := lostLeases{epoch: s.epoch}
 	if s.splits.areOpen() {
-		l.until, l.split = forEver, s
+		l.split = s
 	}
 	if s.doubts != nil {
 		for _, d := range s.doubts {
@@ -74,4 +73,17 @@ func (s *state) lostLeases() lostLeases {
 // whether the partition saw the lease end.
 func (l lostLeases) mayInclude(nonce uint64, now Instant) bool {
 	return now < l.until && (l.epoch == 0 || epochOf(nonce) != l.epoch)
+}
+
+// mayLack reports whether the lease ref, which the partition doesn't have, may have been lost in a crash or
+// granted on another side of a split.
+func (s *state) mayLack(ref LeaseRef, now Instant) bool {
+	if _, e := s.splits.entry(leaseID{ref.Key.ID, ref.run(), ref.Nonce}); e.dead != nil || e.report != nil {
+		return false
+	}
+	lost := s.lostLeases()
+	if lost.split != nil {
+		lost.until = forEver
+	}
+	return lost.mayInclude(ref.Nonce, now)
 }

@@ -52,7 +52,7 @@ func (t *Table) takeReport(p, theirs *partition, adds bool, id leaseID, r *relea
 	case own.report != nil && own.report.lacksLease && !r.lacksLease: // see giveReport
 	case p.isSettled(id):
 		theirs.uncount(adds, r.counted, r.at)
-	case p.splits.areOpen(): // a third side may have the lease
+	case p.splits.areOpen() && t.hasReportRoom(): // a third side may have the lease
 		p.keepReport(id, r, now)
 	}
 }
@@ -83,12 +83,14 @@ func (t *Table) giveReport(theirs *partition, adds bool, id leaseID, r *releaseR
 
 // repeatRelease settles a lease, which may have lapsed, as a report says. The caller counts new records.
 func (t *Table) repeatRelease(p *partition, id leaseID, r *releaseReport, now Instant) {
-	if list, l := p.revive(id, now); l != nil {
-		records := p.records.n
-		p.ensureSplits()
-		t.settleAs(p, LeaseRef{Key: Key{ID: id.key}}, list.current(l), newReport(r.cost, r.used, false, min(r.at, now)), slices.Clone(r.used), now)
-		t.keys.Add(int64(records) - int64(p.records.n))
+	list, l := p.revive(id, now)
+	if l == nil {
+		return
 	}
+	p.ensureSplits()
+	records, repeated := p.records.n, newReport(r.cost, r.used, false, min(r.at, now))
+	t.settleAs(p, LeaseRef{Key: Key{ID: id.key}}, list.current(l), repeated, slices.Clone(r.used), now)
+	t.keys.Add(int64(records) - int64(p.records.n)) // settling has counted them
 }
 
 // uncount takes units out of the histories of s if it is about to be added to a state that has them too.
@@ -104,7 +106,8 @@ func (s *state) uncount(isAdded bool, counted []countedUnits, since Instant) {
 
 // takeEnd ends a lease of the partition, live or lapsed, that the other state has released.
 func (p *partition) takeEnd(key Identity, dead tombstone, m *overlapMerge, now Instant) {
-	if _, l := p.revive(leaseID{key, dead.run, dead.nonce}, now); l != nil && p.sets.get(p.find(key)).acceptsTombstone(&dead, p.epoch) {
+	_, l := p.revive(leaseID{key, dead.run, dead.nonce}, now)
+	if l != nil && p.sets.get(p.find(key)).acceptsTombstone(&dead, p.epoch) {
 		dead.setRead(false)
 		p.recordMergedEnd(key, dead, m, now)
 	}

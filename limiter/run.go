@@ -284,7 +284,7 @@ func (p *partition) addLease(id Identity, set *leaseSet, l Lease, now Instant) {
 // ErrGone if the lease has ended, or ErrUndecided if the partition may not be decided for at now: then the caller asks again, or
 // another node.
 //
-// After a crash the partition may have lost a lease that a run still holds. So for MaxTTL after a Doubt, Renew adopts
+// After a crash the partition may have lost a lease that a run still holds. So for MaxTTL after a Doubt, and during a split, Renew adopts
 // a lease of an earlier epoch that the partition does not know: the run gets a new lease with the tier adopt, even
 // beyond that tier's limit. The caller finds that tier by ref.Tier. If adopt is nil, no lease is adopted. A lease that was
 // released is adopted too if it would have expired before the crash: to remember each release for MaxTTL longer would take
@@ -325,7 +325,7 @@ func (p *partition) extend(id Identity, of *leases, l *lease, expiry, now Instan
 // found no lease for ref; set is the one that it has returned, and may be nil. adopt makes and counts a missing record itself,
 // even in a full table. Pointers to records of p may be void afterwards. p must be locked. The copies learn of the new lease.
 func (t *Table) adopt(p *partition, set *leaseSet, ref LeaseRef, ttl time.Duration, tier *Tier, now Instant) (time.Duration, error) {
-	if tier == nil || !p.lostLeases().mayInclude(ref.Nonce, now) || p.sets.isFull() || set.provesEnded(ref) {
+	if tier == nil || !p.mayLack(ref, now) || p.sets.isFull() || set.provesEnded(ref) || p.hasLapsed(ref) {
 		return 0, ErrGone
 	}
 	r := t.recordOf(p, ref.Key.ID)
@@ -366,7 +366,7 @@ func (t *Table) Release(ref LeaseRef, now Instant) (bool, error) {
 // set is what findLease has returned, and may be nil. The result says that a new tombstone was stored, which
 // invalidates record pointers.
 func (t *Table) releaseUnknown(p *partition, set *leaseSet, ref LeaseRef, now Instant) (isNew bool) {
-	if !p.lostLeases().mayInclude(ref.Nonce, now) || p.sets.isFull() {
+	if !p.mayLack(ref, now) || p.sets.isFull() {
 		return false
 	}
 	dead := tombstone{run: ref.run(), nonce: ref.Nonce, expiry: now.Add(MaxTTL)}

@@ -27,7 +27,7 @@ import (
 // What holds:
 //   - An entry stays until all splits during which its lease was open have ended.
 //   - The memory doesn't depend on how long a member is missing. The entries are those of the leases that
-//     were open at up to maxSplits moments, and more only up to maxKeptLeaseBytes and Config.MaxLeaseMemory.
+//     were open at up to maxSplits moments, and more only while there is room: see lapsedRoom and hasReportRoom.
 //   - Copies and disks have the entries too. Release 0.5.0 drops them, and merges as it did before.
 
 // A Split is a time during which other nodes may decide for a partition too. Only nodes need it.
@@ -40,8 +40,8 @@ type Split struct {
 const (
 	// maxSplits is how many splits a state remembers: the first, which may last long, and the latest.
 	maxSplits = 8
-	// maxKeptLeaseBytes is how much the leases of a table's entries may take before no more lapsed ones are added.
-	maxKeptLeaseBytes = 4 << 20
+	// lapsedRoom is how much the entries of a table may take before leases that lapse get none.
+	lapsedRoom = 4 << 20
 )
 
 // splits are the splits of a state that haven't ended, with the entries of their leases. The methods
@@ -50,7 +50,7 @@ type splits struct {
 	open       []Split // the oldest first. The slice is replaced and never changed, as others share it
 	entries    map[leaseID]splitEntry
 	bytes      int64 // about how much memory the entries take, without their leases
-	leaseBytes int64 // and how much those take. It is part of state.keptLeaseBytes
+	leaseBytes int64 // and how much those take
 	// returnable is what the open leases of all keys may return together, and so an upper bound for each key.
 	returnable int64
 
@@ -71,22 +71,6 @@ type splitEntry struct {
 	lease       *Lease     // as it was granted; nil once it has ended, or if this side has never had it
 	dead        *tombstone // nil unless it has ended
 	report      *releaseReport
-}
-
-// A releaseReport is what a release has said.
-type releaseReport struct {
-	cost    *Cost
-	used    Meters // only the names and the costs
-	at      Instant
-	counted []countedUnits // what the release has added to histories
-	// lacksLease says that the lease was unknown or adopted, so that its estimate is still counted where
-	// it was granted.
-	lacksLease bool
-}
-
-type countedUnits struct {
-	record Identity
-	units  uint32
 }
 
 func (e splitEntry) bytes() int64 {
@@ -208,15 +192,6 @@ func (s *state) addEntry(key Identity, set *leaseSet, l *Lease, first, last uint
 	s.putEntry(id, splitEntry{first: cmp.Or(e.first, first), last: last, lease: l})
 }
 
-// keepLapsed gives a lease of set that has expired during a split an entry, if there is room. A check of several
-// keys leaves a lease that nobody settles.
-func (s *state) keepLapsed(set *leaseSet, l *Lease) {
-	isOfCheck := l.Pending && l.Expiry.Sub(l.Acquired) <= MinTTL
-	if !isOfCheck && s.keptLeaseBytes.Load() < maxKeptLeaseBytes {
-		s.addEntry(s.keyOf(set), set, l, s.splits.open[0].Number, s.splits.lastNumber())
-	}
-}
-
 // eachLease calls f for every lease of s, including those that have expired and aren't forgotten yet.
 func (s *state) eachLease(f func(key Identity, set *leaseSet, l *Lease)) {
 	for _, set := range s.sets.sets {
@@ -228,11 +203,6 @@ func (s *state) eachLease(f func(key Identity, set *leaseSet, l *Lease)) {
 			f(key, set, l)
 		}
 	}
-}
-
-func (l Lease) withoutRefund() *Lease {
-	l.Taken.Kept = true
-	return &l
 }
 
 // endSplit removes a split, and the entries that no other one needs.
@@ -258,7 +228,7 @@ func (s *state) endSplit(number uint64) {
 func (s *state) forgetSplits() {
 	if s.splits != nil {
 		s.sets.memory.Add(-s.splits.bytes)
-		s.keptLeaseBytes.Add(-s.splits.leaseBytes)
+		s.splitMemory.Add(-s.splits.bytes - s.splits.leaseBytes)
 		s.splits = nil
 	}
 }
@@ -279,7 +249,7 @@ func (s *state) countEntry(e splitEntry, sign int64) {
 	s.splits.leaseBytes += sign * e.leaseBytes()
 	s.splits.returnable += sign * e.returnable()
 	s.sets.memory.Add(sign * e.bytes())
-	s.keptLeaseBytes.Add(sign * e.leaseBytes())
+	s.splitMemory.Add(sign * (e.bytes() + e.leaseBytes()))
 }
 
 // recordEntry is putEntry, and records that for the copies.
@@ -314,78 +284,6 @@ func (s *state) noteEnd(key Identity, dead tombstone) {
 	}
 }
 
-// noteReset keeps the leases of a key from returning units after its history was emptied. id is the key,
-// or one of its period records.
-func (s *state) noteReset(id Identity) {
-	if s.splits == nil {
-		return
-	}
-	for lease, e := range s.splits.entries {
-		if e.lease != nil && lease.key.family() == id.family() {
-			e.lease = e.lease.withoutRefund()
-			s.putEntry(lease, e)
-		}
-	}
-}
-
-// revive makes sure that a lease which hasn't ended is in its key's set, here and on the copies, so that it can be
-// ended or renewed like any other. If it has expired, it stays so. revive returns the lease with its list, or nil
-// for both if there is none or no room. It invalidates record pointers, and the caller counts a new record.
-func (p *partition) revive(id leaseID, now Instant) (*leases, *lease) {
-	list, found := p.sets.get(p.find(id.key)).leaseNamed(id.run, id.nonce)
-	var l Lease
-	switch _, e := p.splits.entry(id); {
-	case found != nil && list.expiry(found) > now:
-		return list, found
-	case found != nil && found.granted.hasCost(): // a copy may have forgotten it
-		l = list.current(found)
-	case e.lease != nil && !p.sets.isFull(): // found may be a note that it has expired: see appendEnded
-		l = *e.lease
-	default:
-		return list, found
-	}
-	if found != nil {
-		list.remove(found)
-	}
-	set := p.sets.getOrCreate(p.findOrInsert(id.key))
-	l.Taken.Kept = l.Taken.Kept || l.Acquired <= set.resetAt
-	l.Expiry = min(l.Expiry, now)
-	if _, next := set.liveOf(l.Run); next != nil {
-		l.Run = l.Run.former(l.Nonce)
-	}
-	for unit := range calendarUnits {
-		if mark, ok := p.marks.get(id.key.count(unit), now); ok && l.Acquired <= mark.at {
-			l = l.detachedFrom(unit, mark.period)
-		}
-	}
-	// A copy converts the instant with another clock offset than it had for the lease's units.
-	l.Acquired -= millis(maxJitter)
-	p.addLease(id.key, set, l, now)
-	return set.liveOf(l.Run)
-}
-
-// detachedFrom returns l as SetUsage would have left it: see detachLeases.
-func (l Lease) detachedFrom(unit calendarUnit, target period) Lease {
-	if periods, _ := l.periods(); periods[unit].end > target.start {
-		details := *l.details
-		details.periods[unit] = period{}
-		l.details = &details
-	}
-	return l
-}
-
-// findOrRevive is findLease, but also revives a lapsed lease. It invalidates record pointers.
-func (t *Table) findOrRevive(p *partition, ref LeaseRef, now Instant) (*leaseSet, *leases, *lease) {
-	set, list, l := p.findLease(ref, now)
-	if l != nil || p.splits == nil {
-		return set, list, l
-	}
-	records := p.records.n
-	list, l = p.revive(leaseID{ref.Key.ID, ref.run(), ref.Nonce}, now)
-	t.keys.Add(int64(p.records.n) - int64(records))
-	return p.sets.get(p.find(ref.Key.ID)), list, l
-}
-
 // mergePause is the longest time between two batches of a merge that hasn't been given up.
 const mergePause = 250 * time.Millisecond
 
@@ -402,62 +300,3 @@ func (s *splits) noteMerging(hasLeases bool, now Instant) {
 
 // expectsLeases reports whether a merge is under way that may bring a lease which the state lacks.
 func (s *splits) expectsLeases(now Instant) bool { return s != nil && now < s.mergingUntil }
-
-func newReport(cost *Cost, used Meters, lacksLease bool, now Instant) *releaseReport {
-	r := &releaseReport{at: now, lacksLease: lacksLease}
-	if cost != nil {
-		r.cost = new(min(*cost, MaxCost))
-	}
-	for i := range used {
-		r.used = append(r.used, Meter{Name: used[i].Name, Cost: min(used[i].Cost, MaxCost)})
-	}
-	return r
-}
-
-// settleAndReport is settleLease. During a split it keeps a report, if another side may need one.
-func (t *Table) settleAndReport(p *partition, ref LeaseRef, l Lease, cost *Cost, used Meters, now Instant) (settled bool) {
-	if !p.splits.areOpen() || cost == nil && len(used) == 0 {
-		return t.settleLease(p, ref, l, cost, used, now)
-	}
-	return t.settleAs(p, ref, l, newReport(cost, used, l.Adopted, now), used, now)
-}
-
-// settleAs is settleLease for the release that r describes, and fills in r.counted. used must equal r.used.
-// p.splits must not be nil.
-func (t *Table) settleAs(p *partition, ref LeaseRef, l Lease, r *releaseReport, used Meters, now Instant) (settled bool) {
-	id, e := p.splits.entry(leaseID{ref.Key.ID, l.Run, l.Nonce})
-	p.splits.counting = r
-	settled = t.settleLease(p, ref, l, r.cost, used, now)
-	p.splits.counting = nil
-	if r.lacksLease || e.lease != nil && len(r.counted) > 0 {
-		p.keepReport(id, r, now)
-	}
-	return settled
-}
-
-// noteCounted adds units to the report of the release that is being settled, if it has one. It returns when
-// that release was made.
-func (s *splits) noteCounted(record Identity, units uint32, now Instant) Instant {
-	if s == nil || s.counting == nil {
-		return now
-	}
-	s.counting.counted = append(s.counting.counted, countedUnits{record, units})
-	return s.counting.at
-}
-
-// reportUnknown keeps what the release of an unknown lease says, if another side may have the lease and
-// there is room.
-func (t *Table) reportUnknown(p *partition, ref LeaseRef, cost *Cost, used Meters, now Instant) {
-	limit := t.MaxLeaseMemory()
-	if p.splits.areOpen() && (cost != nil || len(used) > 0) && (limit <= 0 || t.LeaseMemory() < limit) {
-		p.keepReport(leaseID{ref.Key.ID, ref.run(), ref.Nonce}, newReport(cost, used, true, now), now)
-	}
-}
-
-// keepReport stores the report of a lease for as long as any present split lasts, unless it has one.
-func (p *partition) keepReport(id leaseID, r *releaseReport, now Instant) {
-	if id, e := p.splits.entry(id); e.report == nil {
-		e.last, e.report = p.splits.lastNumber(), r
-		p.recordEntry(id, e, now)
-	}
-}

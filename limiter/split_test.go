@@ -351,6 +351,28 @@ func TestALongOrFlappingSplitTakesLimitedMemory(t *testing.T) {
 	r.settle(r.near, first, 7, true)
 }
 
+// With a member missing for good, leases expire and are released late, and others were granted elsewhere.
+func TestLateAndUnknownReleasesTakeLimitedMemory(t *testing.T) {
+	r := newSplitRig(t)
+	r.near.BeginSplit(0, []string{"far"}, nil, r.now)
+	for range 400 {
+		var refs []LeaseRef
+		for range 100 {
+			refs = append(refs, r.reserve(r.near, nearKey))
+		}
+		r.wait(splitTTL)
+		for _, ref := range refs {
+			r.near.SettleMeters(ref, new(Cost(7)), tokens(7), r.now)
+			ref.Run.lo, ref.Nonce = 1, Epoch(2).stamp(ref.Nonce)
+			r.near.SettleMeters(ref, new(Cost(7)), tokens(7), r.now)
+		}
+	}
+	r.wait(2 * MaxTTL)
+	if n := r.near.LeaseMemory(); n > 2*lapsedRoom+1000 || n < lapsedRoom {
+		t.Errorf("the entries take %d bytes", n)
+	}
+}
+
 func TestAReleaseWaitsForTheMergeThatBringsItsLease(t *testing.T) {
 	r := newSplitRig(t)
 	r.split(true)

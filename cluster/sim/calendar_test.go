@@ -55,8 +55,9 @@ type periodEnds [2]limiter.Date
 // A periodUnit is a unit, and the ends of the periods in which it was taken.
 type periodUnit struct {
 	entry
-	ends     periodEnds
-	reserved bool // by a reservation
+	ends            periodEnds
+	reserved        bool // by a reservation
+	refundConfirmed bool // a node has said that the settlement counts, perhaps during a split
 }
 
 // scheduleCalendar lets clients ask until the given moment. The clocks stop at stopped.
@@ -176,6 +177,7 @@ func (c *calendar) settlement(ref limiter.LeaseRef, units []*periodUnit) *call {
 		call.whenReplicated(n, func(safe bool) {
 			c.confirm(more, safe && released && settled)
 			for _, u := range less {
+				u.refundConfirmed = safe && settled
 				if safe && settled && u.at >= w.ledger.inexactUntil { // otherwise the other side of a split may have it
 					u.freedAt, u.returnUncopied = w.now, len(n.machine.RegisteredCopies(p)) == 0
 				}
@@ -188,7 +190,7 @@ func (c *calendar) settlement(ref limiter.LeaseRef, units []*periodUnit) *call {
 
 func (c *calendar) record(n *node, p limiter.PartitionID, ends periodEnds, count int, at moment) (units []*periodUnit) {
 	for range count {
-		units = append(units, &periodUnit{entry{at: at, node: n, life: n.life}, ends, false})
+		units = append(units, &periodUnit{entry: entry{at: at, node: n, life: n.life}, ends: ends})
 	}
 	c.units[p], c.periods[ends[1]] = append(c.units[p], units...), true
 	return units
@@ -237,7 +239,8 @@ func (c *calendar) bounds(p limiter.PartitionID, count int, end limiter.Date) (l
 		if u.ends[count] == end && required {
 			least++
 		}
-		if u.ends[count] == end && u.freedAt == 0 {
+		refunded := u.freedAt > 0 || merged && u.refundConfirmed && c.w.base == nil
+		if u.ends[count] == end && !refunded {
 			most++
 		}
 	}
