@@ -179,25 +179,24 @@ func (s *state) scattered(from uint32) iter.Seq2[uint32, *record] {
 }
 
 // addHits adds hits of another holder to the history of a key, and records that for the copies. since is
-// when that holder's requests begin, or 0. It returns how many entries it has read.
-func (p *partition) addHits(id Identity, hits *timeline, since, now Instant) (read int) {
+// when that holder's requests begin, or 0.
+func (p *partition) addHits(id Identity, hits *timeline, since, now Instant) {
 	if len(hits.entries) == 0 {
-		return 0
+		return
 	}
 	hits.bound(now)
 	p.rememberMixed(hits, since, now)
-	read = p.mergeHistory(p.findOrInsert(id), hits, now)
+	p.mergeHistory(p.findOrInsert(id), hits, now)
 	if p.recorder != nil {
 		p.recorder.merged(id, hits, now)
 	}
-	return read
 }
 
 // mergeHistory adds the entries of theirs to the history that is in r. Units that both have are counted twice. Entries that have
 // expired at now are dropped, and so are old entries that no limit needs. It neither changes theirs nor records anything for the
-// copies. It returns how many entries it has read, of both. It updates r itself, which keeps the longer retention. If s is a
+// copies. It updates r itself, which keeps the longer retention. If s is a
 // partition's, that must be locked.
-func (s *state) mergeHistory(r *record, theirs *timeline, now Instant) (read int) {
+func (s *state) mergeHistory(r *record, theirs *timeline, now Instant) {
 	h := s.history(r)
 	h.extendRetention(theirs.retention, now)
 	var own timeline
@@ -206,7 +205,6 @@ func (s *state) mergeHistory(r *record, theirs *timeline, now Instant) (read int
 	merged.dropExpired(now)
 	merged.trim(s.unitsToKeep(r))
 	h.rebuild(merged)
-	return len(own.entries) + len(theirs.entries)
 }
 
 // mergeLeases merges other, the live leases and tombstones that another holder has of the key id, with those of the partition,

@@ -253,7 +253,7 @@ func (s *state) clearHistory(h *history) {
 		if set := s.leasesOf(h.record); set != nil {
 			set.resetAt = max(set.resetAt, h.lastHit)
 		}
-		s.noteReset(h.record.id)
+		s.noteReset(h.id)
 	}
 	h.clear()
 }
