@@ -34,7 +34,7 @@ import (
 type Split struct {
 	Number uint64 // higher for later splits of the same state
 	Began  Instant
-	Away   []string // the nodes that may be on another side
+	Away   []string // the nodes that may be on another side; none if they are not known
 }
 
 const (

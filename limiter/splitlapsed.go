@@ -1,12 +1,15 @@
 package limiter
 
+import "slices"
+
 // This file handles lapsed leases, which have expired during a split and can still be settled: see split.go.
 
 // keepLapsed gives a lease of set that has expired during a split an entry, if there is room. A check of several
-// keys leaves a lease that nobody settles.
+// keys leaves a lease that nobody settles. A split without names is usually just the cluster's first start.
 func (s *state) keepLapsed(set *leaseSet, l *Lease) {
 	isOfCheck := l.Pending && l.Expiry.Sub(l.Acquired) <= MinTTL
-	if !isOfCheck && s.splitMemory.Load() < lapsedRoom {
+	hasNames := slices.ContainsFunc(s.splits.open, func(x Split) bool { return len(x.Away) > 0 })
+	if !isOfCheck && hasNames && s.splitMemory.Load() < lapsedRoom {
 		s.addEntry(s.keyOf(set), set, l, s.splits.open[0].Number, s.splits.lastNumber())
 	}
 }
@@ -57,7 +60,12 @@ func (p *partition) revive(id leaseID, now Instant) (*leases, *lease) {
 	}
 	set := p.sets.getOrCreate(p.findOrInsert(id.key))
 	l = p.revived(id.key, set, l, now)
-	p.addLease(id.key, set, l, now)
+	set.add(l)
+	if p.recorder != nil {
+		// A copy converts the instant with another clock offset than it had for the lease's units.
+		l.Acquired -= millis(maxJitter)
+		p.recorder.lease(id.key, &l, now)
+	}
 	return set.liveOf(l.Run)
 }
 
@@ -73,8 +81,6 @@ func (s *state) revived(key Identity, set *leaseSet, l Lease, now Instant) Lease
 			l = l.detachedFrom(unit, mark.period)
 		}
 	}
-	// A copy converts the instant with another clock offset than it had for the lease's units.
-	l.Acquired -= millis(maxJitter)
 	return l
 }
 
