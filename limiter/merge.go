@@ -71,6 +71,9 @@ func (t *Table) Merge(p PartitionID, other *Decoded, budget int, now Instant) (M
 	}
 	part.splits.noteMerging(len(other.leases) > 0, now)
 	more, done := part.mergeHits(other, budget-work, now)
+	if done && other.overlap != nil {
+		t.inheritEntries(part, other.overlap, now)
+	}
 	batch, _ := part.recorder.takeInto(nil)
 	t.keys.Add(int64(part.records.n) - int64(keys))
 	return Merged{before, batch, work + more, done, other.overlap != nil && other.overlap.hasReplaced}, nil

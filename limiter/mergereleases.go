@@ -113,6 +113,37 @@ func (p *partition) takeEnd(key Identity, dead tombstone, m *overlapMerge, now I
 	}
 }
 
+// inheritEntries gives p the entries of the other state that it lacks, after it has got that state's units. A third
+// side may still have those leases as open, or may have settled them.
+func (t *Table) inheritEntries(p *partition, m *overlapMerge, now Instant) {
+	if !p.splits.areOpen() || m.isUnchecked {
+		return
+	}
+	m.theirs.eachLease(func(key Identity, set *leaseSet, l *Lease) {
+		if p.grantedLease(leaseID{key, l.Run, l.Nonce}) == nil { // it has expired, so the merge has left it out
+			m.theirs.addEntry(key, set, l, 0, 0)
+		}
+	})
+	for _, id := range m.theirs.splits.sortedIDs() {
+		e := m.theirs.splits.entries[id]
+		if m.bringsNews(&p.state, id, e, now) && t.hasReportRoom() {
+			p.recordEntry(id, splitEntry{last: p.splits.lastNumber(), lease: e.lease, dead: e.dead}, now)
+		}
+	}
+}
+
+// bringsNews reports whether e, an entry of the other state, is about a lease whose units own has got, and that
+// own doesn't know.
+func (m *overlapMerge) bringsNews(own *state, id leaseID, e splitEntry, now Instant) bool {
+	if _, known := own.splits.entry(id); known != (splitEntry{}) || own.grantedLease(id) != nil {
+		return false
+	}
+	if e.lease == nil {
+		return e.dead != nil
+	}
+	return own.tombstoneOf(id) == nil && m.isRecent(e.lease) && m.theirs.hasGrant(e.lease) && own.lastCorrection(id.key, now).at < e.lease.Acquired
+}
+
 // grantedLease returns a lease that s has as it was granted and that hasn't ended, or nil. It may have lapsed.
 func (s *state) grantedLease(id leaseID) *Lease {
 	if _, l := s.sets.get(s.find(id.key)).leaseNamed(id.run, id.nonce); l != nil && s.hasGrant(&l.granted) {

@@ -2149,8 +2149,7 @@ func (x *ReleaseRequest) GetMeters() map[string]uint32 {
 type ReleaseResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Whether this call ended the lease. It is false if the lease had already been released or had
-	// expired. A lease that was open when a node became unreachable can still be settled after it has
-	// expired.
+	// expired. While a node is unreachable, a lease can still be settled after it has expired.
 	Released bool `protobuf:"varint,1,opt,name=released,proto3" json:"released,omitempty"`
 	// Whether the actual `cost` has been counted, by this call or by an earlier release of the lease.
 	// It is false if no cost was sent, if the lease had expired, or if the node couldn't apply the
