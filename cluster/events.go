@@ -53,6 +53,7 @@ type losses struct {
 
 	late       ownership.LateCounts
 	lastStored limiter.Instant // when stored counts were last missed or dropped
+	overflow   limiter.Instant // the last overflow of the kept changes that was logged
 
 	// The counters when an operator last accepted the counts. The status reports only what came later.
 	acceptedLate ownership.LateCounts
@@ -80,6 +81,17 @@ func (l *losses) log(log *diagnosis.Log, promoted, begun, lost uint64, late owne
 		l.lastStored = now
 	}
 	l.next, l.logged, l.late = now.Add(lossesEvery), counts, late
+}
+
+// overflowEvery limits the lines about kept changes, which overflow partition by partition while a member is missing.
+const overflowEvery = time.Hour
+
+// logOverflow logs that the node has given up changes at the instant last, unless it has logged that recently.
+func (l *losses) logOverflow(log *diagnosis.Log, last limiter.Instant) {
+	if last > 0 && (l.overflow == 0 || last.Sub(l.overflow) >= overflowEvery) {
+		l.overflow = last
+		log.Note(diagnosis.LogsFull)
+	}
 }
 
 // partitionLog returns a function that logs each step of a partition, of which there are many. It is nil unless the log has debug

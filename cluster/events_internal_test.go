@@ -72,3 +72,16 @@ func TestTheLogNamesWhoseDataIsRejected(t *testing.T) {
 		}
 	})
 }
+
+func TestFullLogsAreReportedOnceAnHour(t *testing.T) {
+	var log testlog.Log
+	var l losses
+	logger := diagnosis.NewLog(log.Logger(slog.LevelInfo))
+	first := limiter.Instant(1)
+	for _, last := range []limiter.Instant{0, first, first, first.Add(overflowEvery / 2), first.Add(overflowEvery)} {
+		l.logOverflow(logger, last)
+	}
+	if got := log.String(); strings.Count(got, "\n") != 2 {
+		t.Errorf("logged is %s", got)
+	}
+}

@@ -62,6 +62,7 @@ func (n *Node) tickLocked(m *ownership.Machine, now limiter.Instant) {
 	rounds := m.Rounds()
 	begun := rounds[ownership.Begin].Won - m.RestoredPartitions() // the journal has logged what it read
 	n.losses.log(n.incidents, rounds[ownership.Promote].Won, begun, m.LostPartitions(), m.LateCounts(), now)
+	n.losses.logOverflow(n.incidents, m.LastLogOverflow())
 	for p := range n.uncopied.waiting {
 		n.recheckLocked(p)
 	}

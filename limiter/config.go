@@ -86,6 +86,7 @@ func NewTable(c Config) (*Table, error) {
 	t.dirty.words, t.dirty.wake = make([]atomic.Uint64, (c.Partitions+63)/64), c.Wake
 	t.records, t.chunks = newArena[record](PageRecords), newArena[chunk](pageChunks)
 	t.recordPages = make([]atomic.Pointer[recordPages], c.Partitions)
+	t.splitRoom.maxLeaseMemory = &t.maxLeaseMemory
 	for i := range t.partitions {
 		t.partitions[i].state = t.newState()
 		t.partitions[i].sets.countIn(&t.leaseMemory)

@@ -125,6 +125,7 @@
 //	refund                     how their reservations are made comparable
 //	section, note              which parts of a partition's history a state has, and how that is encoded
 //	split, mergereleases       the leases that are open during a split, and their releases on either side
+//	mergeretries               an acquisition that both sides have granted
 //	fit, mergestored           the counts of a disk that arrives after the partition has begun
 //	encoding, leasetext        all of this as bytes
 //	extension                  what later releases may add to those bytes

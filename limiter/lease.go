@@ -59,6 +59,11 @@ func (l *Lease) isNamedBy(nonce uint64) bool {
 // or for what another lease has taken of a meter.
 func (l *Lease) isListed() bool { return l.RunID != "" || !l.Pending && l.Tier != "" }
 
+// isOfCheck reports whether l, as it was granted, may stand for a check of several keys, which nobody settles.
+func (l *Lease) isOfCheck() bool {
+	return l.Pending && l.RunID == "" && l.Expiry.Sub(l.Acquired) <= MinTTL
+}
+
 // isOfMeter reports whether l is the reservation that another lease has in a meter.
 func (l *Lease) isOfMeter() bool { return l.NoSlot && l.Tier == "" }
 

@@ -72,7 +72,7 @@ func (t *Table) Merge(p PartitionID, other *Decoded, budget int, now Instant) (M
 	part.splits.noteMerging(len(other.leases) > 0, now)
 	more, done := part.mergeHits(other, budget-work, now)
 	if done && other.overlap != nil {
-		t.inheritEntries(part, other.overlap, now)
+		part.inheritEntries(other.overlap, now)
 	}
 	batch, _ := part.recorder.takeInto(nil)
 	t.keys.Add(int64(part.records.n) - int64(keys))
@@ -98,7 +98,7 @@ func (t *Table) prepareMerge(p *partition, other *Decoded, now Instant) {
 	switch {
 	case other.prepared:
 	case other.stored && other.overlap == nil:
-		p.prepareStored(other, now)
+		t.prepareStored(p, other, now)
 	default:
 		t.prepareOverlap(p, other, now)
 	}
@@ -229,6 +229,9 @@ func (p *partition) mergeLeases(id Identity, other *leaseSet, m *overlapMerge, n
 	for _, of := range other.lists() {
 		for live := range of.liveAt(now) {
 			l := of.current(live)
+			if m != nil && m.theirs.tombstoneOf(leaseID{id, l.Run, l.Nonce}) != nil {
+				continue
+			}
 			refundable := m.addsUnitsOf(&p.state, id, &l, now)
 			p.mergeLease(id, l, refundable, now)
 			anyRefundable = anyRefundable || refundable
@@ -244,10 +247,10 @@ func (p *partition) mergeLease(id Identity, l Lease, refundable bool, now Instan
 		l.Acquired -= millis(maxJitter)
 	}
 	lease := leaseID{id, l.Run, l.Nonce}
-	if _, e := p.splits.entry(lease); e.dead != nil {
+	_, own := p.revive(lease, now)
+	if _, e := p.splits.entry(lease); own == nil && e.dead != nil {
 		return
 	}
-	_, own := p.revive(lease, now)
 	if set := p.sets.get(p.find(id)); set != nil && !set.acceptsLease(&l) {
 		return
 	}

@@ -17,21 +17,22 @@ import "slices"
 // reach the other state later, just before each key is merged: see applyRefunds.
 func (t *Table) reconcileReleases(p *partition, other *Decoded, now Instant) {
 	m := other.overlap
-	theirs := &partition{state: *m.theirs}
-	for _, id := range theirs.splits.sortedIDs() {
-		if _, e := theirs.splits.entry(id); e.report != nil {
-			t.takeReport(p, theirs, m.disjoint, id, e.report, now)
+	m.theirs.asPartition(func(theirs *partition) {
+		for _, id := range theirs.splits.sortedIDs() {
+			if _, e := theirs.splits.entry(id); e.report != nil {
+				t.takeReport(p, theirs, m.disjoint, id, e.report, now)
+			}
 		}
-	}
-	t.giveReports(p, theirs, m.disjoint, now)
-	for _, id := range theirs.splits.sortedIDs() {
-		if _, e := theirs.splits.entry(id); e.dead != nil {
-			p.takeEnd(id.key, *e.dead, m, now)
-		} else {
-			theirs.revive(id, now)
+		t.giveReports(p, theirs, m.disjoint, now)
+		t.returnDuplicates(p, theirs, now)
+		for _, id := range theirs.splits.sortedIDs() {
+			if _, e := theirs.splits.entry(id); e.dead != nil && theirs.tombstoneOf(id) != nil {
+				p.takeEnd(id.key, *e.dead, m, now)
+			} else {
+				theirs.revive(id, now)
+			}
 		}
-	}
-	*m.theirs = theirs.state
+	})
 	for _, k := range slices.Concat(other.leases, m.theirs.appendLeases(nil)) {
 		for _, dead := range k.set.tombstones.all {
 			if dead.settled() { // mergeLeases takes the others
@@ -39,6 +40,14 @@ func (t *Table) reconcileReleases(p *partition, other *Decoded, now Instant) {
 			}
 		}
 	}
+}
+
+// asPartition lets f change a decoded state with the methods of a partition. Nothing is recorded, and the sections stay.
+func (s *state) asPartition(f func(*partition)) {
+	p := &partition{state: *s}
+	f(p)
+	p.sections = s.sections
+	*s = p.state
 }
 
 // takeReport handles a report of the other state. adds says that its units will be added to those of p.
@@ -52,7 +61,7 @@ func (t *Table) takeReport(p, theirs *partition, adds bool, id leaseID, r *relea
 	case own.report != nil && own.report.lacksLease && !r.lacksLease: // see giveReport
 	case p.isSettled(id):
 		theirs.uncount(adds, r.counted, r.at)
-	case p.splits.areOpen() && t.hasReportRoom(): // a third side may have the lease
+	case p.splits.areOpen() && p.splitRoom.has(roomForForeign): // a third side may have the lease
 		p.keepReport(id, r, now)
 	}
 }
@@ -68,6 +77,17 @@ func (t *Table) giveReports(p, theirs *partition, adds bool, now Instant) {
 	}
 	for _, id := range ids {
 		t.giveReport(theirs, adds, id, p.splits.entries[id].report, now)
+		p.confirmReport(id, theirs.tombstoneOf(id), now)
+	}
+}
+
+// confirmReport lets a repeated release know that its report counts. dead is the other state's tombstone of the lease, or nil.
+func (p *partition) confirmReport(id leaseID, dead *tombstone, now Instant) {
+	own := p.tombstoneIn(Key{ID: id.key}, id.run, id.nonce)
+	if own != nil && !own.settled() && dead != nil && dead.settled() {
+		confirmed := *own
+		confirmed.setSettled(dead.amount())
+		p.recordEnd(id.key, confirmed, now)
 	}
 }
 
@@ -83,7 +103,7 @@ func (t *Table) giveReport(theirs *partition, adds bool, id leaseID, r *releaseR
 
 // repeatRelease settles a lease, which may have lapsed, as a report says. The caller counts new records.
 func (t *Table) repeatRelease(p *partition, id leaseID, r *releaseReport, now Instant) {
-	list, l := p.revive(id, now)
+	list, l := p.reviveToEnd(id, now)
 	if l == nil {
 		return
 	}
@@ -106,7 +126,7 @@ func (s *state) uncount(isAdded bool, counted []countedUnits, since Instant) {
 
 // takeEnd ends a lease of the partition, live or lapsed, that the other state has released.
 func (p *partition) takeEnd(key Identity, dead tombstone, m *overlapMerge, now Instant) {
-	_, l := p.revive(leaseID{key, dead.run, dead.nonce}, now)
+	_, l := p.reviveToEnd(leaseID{key, dead.run, dead.nonce}, now)
 	if l != nil && p.sets.get(p.find(key)).acceptsTombstone(&dead, p.epoch) {
 		dead.setRead(false)
 		p.recordMergedEnd(key, dead, m, now)
@@ -115,7 +135,7 @@ func (p *partition) takeEnd(key Identity, dead tombstone, m *overlapMerge, now I
 
 // inheritEntries gives p the entries of the other state that it lacks, after it has got that state's units. A third
 // side may still have those leases as open, or may have settled them.
-func (t *Table) inheritEntries(p *partition, m *overlapMerge, now Instant) {
+func (p *partition) inheritEntries(m *overlapMerge, now Instant) {
 	if !p.splits.areOpen() || m.isUnchecked {
 		return
 	}
@@ -126,7 +146,7 @@ func (t *Table) inheritEntries(p *partition, m *overlapMerge, now Instant) {
 	})
 	for _, id := range m.theirs.splits.sortedIDs() {
 		e := m.theirs.splits.entries[id]
-		if m.bringsNews(&p.state, id, e, now) && t.hasReportRoom() {
+		if m.bringsNews(&p.state, id, e, now) && p.splitRoom.has(roomForForeign) {
 			p.recordEntry(id, splitEntry{last: p.splits.lastNumber(), lease: e.lease, dead: e.dead}, now)
 		}
 	}
@@ -160,15 +180,16 @@ func (s *state) hasGrant(l *Lease) bool {
 	return l.hasCost() && !l.Adopted && !(s.isLog && l.Taken.Kept)
 }
 
-// tombstoneOf returns what s has of a lease that was released, or nil.
+// tombstoneOf returns what s has of a lease that was released, and not granted again since. Otherwise it returns nil.
 func (s *state) tombstoneOf(id leaseID) *tombstone {
-	if _, e := s.splits.entry(id); e.dead != nil {
+	set := s.sets.get(s.find(id.key))
+	if _, l := set.leaseNamed(id.run, id.nonce); l != nil {
+		return nil
+	}
+	if _, e := s.splits.entry(id); e.dead != nil || set == nil {
 		return e.dead
 	}
-	if set := s.sets.get(s.find(id.key)); set != nil {
-		return set.tombstones.find(id.run, id.nonce)
-	}
-	return nil
+	return set.tombstones.find(id.run, id.nonce)
 }
 
 func (s *state) isSettled(id leaseID) bool {

@@ -26,13 +26,14 @@ func (d *Decoded) MarkStored() { d.stored = true }
 
 // prepareStored must be called before the first batch of a merge of a stored state. It gives other a record for each key of the
 // partition, because a key that other lacks loses its hits in the sections that are replaced.
-func (p *partition) prepareStored(other *Decoded, now Instant) {
+func (t *Table) prepareStored(p *partition, other *Decoded, now Instant) {
 	plan := planMerge(p.sections, other.state.sections)
 	if plan.fit != Missing {
 		other.leases = nil
 		return
 	}
 	p.detachFromNewMarks(plan, other.state.marks, now)
+	other.state.asPartition(func(stored *partition) { t.giveReports(p, stored, true, now) })
 	for _, l := range other.leases {
 		other.state.returnSettled(l, &p.state, now)
 	}
@@ -138,12 +139,16 @@ func (plan *mergePlan) choose(key Identity, own, theirs *timeline, lastReset int
 // continueAround is for a section that went on in a split after the next one had started. Its hits after the tick
 // from, up to the tick to, are mixed with others in living, and can't be replaced. So p loses that part.
 //
-// The two versions may have put a hit into different entries. If living has more in that part than p had, the entries
-// next to it lose the difference.
+// The two versions may have put a hit into different entries. So p keeps what it had more than living in that part. If it
+// had less, the entries next to that part lose the difference.
 func (p *timeline) continueAround(living *timeline, from, to int64) {
-	doubtful := living.between(from, to).total()
-	doubtful -= min(doubtful, p.between(from, to).total())
+	doubtful, own := living.between(from, to).total(), p.between(from, to).total()
 	p.drop(from, to)
+	if own > doubtful {
+		*p = *mergeTimelines(p, &timeline{p.retention, millis(to), []entry{{to, uint32(min(own-doubtful, MaxLimit))}}})
+		return
+	}
+	doubtful -= own
 	next := len(p.between(math.MinInt64, to).entries)
 	for _, i := range [...]int{next, next - 1} {
 		if 0 <= i && i < len(p.entries) {
@@ -218,9 +223,8 @@ func (p *partition) replaceHits(id Identity, own, kept, taken *timeline, now Ins
 
 // keepAfterLeases delays those of hits, the new history of r, that a lease may return. A copy converts the new history with
 // another estimate of the clock offset than it had for the lease, which only finds units that are not older than itself.
-// Short histories stay as they are, because their windows need exact times.
 func (s *state) keepAfterLeases(r *record, hits *timeline) {
-	if !isLasting(r) || s.leasesOf(r) == nil {
+	if r == nil || s.leasesOf(r) == nil {
 		return
 	}
 	oldest := forEver

@@ -81,7 +81,7 @@ func (p *partition) settledMetersBefore(ref LeaseRef, used Meters) (counted bool
 
 // settledMeterBefore is settledMetersBefore for m, which is one of used. receipt may be nil.
 func (p *partition) settledMeterBefore(ref LeaseRef, m *Meter, used Meters, receipt *tombstone) bool {
-	dead := p.tombstoneIn(ref.Key.Meter(m.Name), ref.run(), ref.Nonce)
+	dead := p.tombstoneOf(leaseID{ref.Key.Meter(m.Name).ID, ref.run(), ref.Nonce})
 	if dead == nil {
 		dead = p.tombstoneIn(ref.Key, ref.run().ofMeter(m.Name), ref.Nonce)
 	}

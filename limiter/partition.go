@@ -20,22 +20,22 @@ type partition struct {
 
 // A state is what a partition knows of its keys. Leaving expired data in it changes no decision.
 type state struct {
-	records     recordTable
-	lastDoubt   Instant // since of the latest open doubt; noDoubt if there is none
-	largest     uint32  // the largest limit of any tier, in units: histories keep so many
-	doubtful    verdict // of tiers whose longest window reaches back to lastDoubt; the zero verdict: see doubts
-	read        bool    // it belongs to a Decoded: see lease.read
-	wasFull     bool    // a new key found the table full: see firstStart
-	epoch       Epoch   // of the leases that are granted
-	counted     countedChecks
-	chunks      chunkPool // for the longer histories
-	sets        leaseSets
-	doubts      *doubts  // nil: the histories are complete
-	periods     *periods // of the table
-	sections    Sections // nil unless the partition has begun in a cluster with disks
-	splits      *splits  // nil unless there is a split
-	marks       *usageMarks
-	splitMemory *atomic.Int64 // of the table
+	records   recordTable
+	lastDoubt Instant // since of the latest open doubt; noDoubt if there is none
+	largest   uint32  // the largest limit of any tier, in units: histories keep so many
+	doubtful  verdict // of tiers whose longest window reaches back to lastDoubt; the zero verdict: see doubts
+	read      bool    // it belongs to a Decoded: see lease.read
+	wasFull   bool    // a new key found the table full: see firstStart
+	epoch     Epoch   // of the leases that are granted
+	counted   countedChecks
+	chunks    chunkPool // for the longer histories
+	sets      leaseSets
+	doubts    *doubts  // nil: the histories are complete
+	periods   *periods // of the table
+	sections  Sections // nil unless the partition has begun in a cluster with disks
+	splits    *splits  // nil unless there is a split
+	marks     *usageMarks
+	splitRoom *splitRoom // of the table
 	// replayed is the latest instant at which changes of another holder were made that this state has: entries may have
 	// been dropped that had expired then.
 	replayed Instant
@@ -54,7 +54,7 @@ func (t *Table) newState() state {
 	return state{
 		records: newRecords(t.records, nil), lastDoubt: noDoubt, largest: t.largest, chunks: chunkPool{arena: t.chunks}, periods: t.periods,
 		sets: leaseSets{memory: new(atomic.Int64)}, counted: t.repeats.forNewState(), marks: new(usageMarks),
-		splitMemory: &t.splitMemory,
+		splitRoom: &t.splitRoom,
 	}
 }
 
@@ -69,7 +69,7 @@ func (s *state) release() {
 	*s = state{
 		records:   newRecords(s.records.arena, s.records.published),
 		lastDoubt: noDoubt, largest: s.largest, chunks: chunkPool{arena: s.chunks.arena}, periods: s.periods, sets: s.sets,
-		counted: s.counted.memory.forNewState(), marks: s.marks, splitMemory: s.splitMemory,
+		counted: s.counted.memory.forNewState(), marks: s.marks, splitRoom: s.splitRoom,
 	}
 }
 

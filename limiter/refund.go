@@ -108,6 +108,9 @@ func (s *state) reservedUnits(id Identity, now Instant, pred func(key Identity, 
 	})
 	slices.SortFunc(entries, func(a, b entry) int { return cmp.Compare(a.tick, b.tick) })
 	reserved := new(timeline)
+	if r := s.find(id); r != nil { // the history that gets the units may be empty
+		reserved.retention = int64(r.retention)
+	}
 	for _, e := range entries {
 		reserved.add(e)
 		reserved.lastHit = millis(e.tick)

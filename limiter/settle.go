@@ -72,7 +72,7 @@ func (t *Table) SettleMeters(ref LeaseRef, cost *Cost, used Meters, now Instant)
 		return false, false, ErrUndecided
 	}
 	set, of, l := p.findLease(ref, now)
-	if l == nil && (cost != nil || len(used) > 0) {
+	if p.splits != nil && (cost != nil || len(used) > 0) {
 		set, of, l = t.findOrRevive(p, ref, now)
 	}
 	if (l == nil || l.granted.Adopted) && p.splits.expectsLeases(now) {
@@ -84,7 +84,7 @@ func (t *Table) SettleMeters(ref LeaseRef, cost *Cost, used Meters, now Instant)
 		}
 		settled = p.settledBefore(ref, cost, used)
 		if t.releaseUnknown(p, set, ref, now) {
-			t.reportUnknown(p, ref, cost, used, now)
+			p.reportUnknown(ref, cost, used, now)
 		}
 		return false, settled, nil
 	}
@@ -199,8 +199,11 @@ func (s *state) endLease(r *record, dead tombstone, now Instant) {
 			s.counted.forget(&l.granted)
 		}
 	}
+	if s.splits != nil {
+		_, l := set.leaseNamed(dead.run, dead.nonce)
+		s.noteEnd(r.id, dead, l != nil && dead.settled())
+	}
 	set.addTombstone(dead)
-	s.noteEnd(r.id, dead)
 }
 
 // returnUnits takes so many units out of the history in r and out of the periods of l, but no more than l.returnable, the oldest since l was acquired first.

@@ -63,7 +63,7 @@ func (t *tombstone) confirms(units Cost) bool {
 // settledBefore reports whether an earlier release of the lease ref has counted cost, unless that is
 // nil, and all of used. If only meters didn't count, it marks those as Degraded.
 func (p *partition) settledBefore(ref LeaseRef, cost *Cost, used Meters) bool {
-	dead := p.tombstoneIn(ref.Key, ref.run(), ref.Nonce)
+	dead := p.tombstoneOf(leaseID{ref.Key.ID, ref.run(), ref.Nonce})
 	if dead == nil || !dead.settled() || cost != nil && !dead.confirms(*cost) {
 		return false
 	}

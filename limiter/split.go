@@ -18,8 +18,8 @@ import (
 //	open ───────────────────────────────────────▶ ended: the entry has the tombstone
 //
 // An open lease that has expired is called lapsed. It has no slot, and its estimate stays counted, but a
-// release can still settle it. A lease that is granted during the split gets an entry when it lapses, because
-// its release may have gone to another side.
+// release can still settle it. A lease that is granted during the split gets an entry when it lapses or ends,
+// because another side may have got its release, or may have got the lease while the link was up for a moment.
 //
 // A release that can't be described by tombstones alone also leaves a report in the entry. That is a
 // release of a lease that this side has never had, or one that has counted more units.
@@ -27,7 +27,7 @@ import (
 // What holds:
 //   - An entry stays until all splits during which its lease was open have ended.
 //   - The memory doesn't depend on how long a member is missing. The entries are those of the leases that
-//     were open at up to maxSplits moments, and more only while there is room: see lapsedRoom and hasReportRoom.
+//     were open at up to maxSplits moments, and more only while there is room: see splitroom.go.
 //   - Copies and disks have the entries too. Release 0.5.0 drops them, and merges as it did before.
 
 // A Split is a time during which other nodes may decide for a partition too. Only nodes need it.
@@ -37,12 +37,8 @@ type Split struct {
 	Away   []string // the nodes that may be on another side; none if they are not known
 }
 
-const (
-	// maxSplits is how many splits a state remembers: the first, which may last long, and the latest.
-	maxSplits = 8
-	// lapsedRoom is how much the entries of a table may take before leases that lapse get none.
-	lapsedRoom = 4 << 20
-)
+// maxSplits is how many splits a state remembers: the first, which may last long, and the latest.
+const maxSplits = 8
 
 // splits are the splits of a state that haven't ended, with the entries of their leases. The methods
 // that only read accept a nil receiver.
@@ -139,6 +135,11 @@ func (s *splits) lastNumber() uint64 {
 
 func (s *splits) areOpen() bool { return s != nil && len(s.open) > 0 }
 
+// haveNames reports whether any node is known to be away. A split without names is usually just the cluster's first start.
+func (s *splits) haveNames() bool {
+	return s != nil && slices.ContainsFunc(s.open, func(x Split) bool { return len(x.Away) > 0 })
+}
+
 // entry returns the entry of a lease, or the zero entry. The run may be that of a former lease.
 func (s *splits) entry(id leaseID) (leaseID, splitEntry) {
 	if s != nil {
@@ -228,7 +229,7 @@ func (s *state) endSplit(number uint64) {
 func (s *state) forgetSplits() {
 	if s.splits != nil {
 		s.sets.memory.Add(-s.splits.bytes)
-		s.splitMemory.Add(-s.splits.bytes - s.splits.leaseBytes)
+		s.splitRoom.used.Add(-s.splits.bytes - s.splits.leaseBytes)
 		s.splits = nil
 	}
 }
@@ -249,7 +250,7 @@ func (s *state) countEntry(e splitEntry, sign int64) {
 	s.splits.leaseBytes += sign * e.leaseBytes()
 	s.splits.returnable += sign * e.returnable()
 	s.sets.memory.Add(sign * e.bytes())
-	s.splitMemory.Add(sign * (e.bytes() + e.leaseBytes()))
+	s.splitRoom.used.Add(sign * (e.bytes() + e.leaseBytes()))
 }
 
 // recordEntry is putEntry, and records that for the copies.
@@ -276,12 +277,18 @@ func (p *partition) rememberSettlements(changes Changes, now Instant) {
 	}
 }
 
-// noteEnd ends the entry of the lease that dead ends, if it has an open one.
-func (s *state) noteEnd(key Identity, dead tombstone) {
-	if id, e := s.splits.entry(leaseID{key, dead.run, dead.nonce}); e.lease != nil {
-		e.lease, e.dead = nil, new(dead)
-		s.putEntry(id, e)
+// noteEnd keeps dead in the entry of the lease that it ends. isKnown says that the state had that lease until now.
+func (s *state) noteEnd(key Identity, dead tombstone, isKnown bool) {
+	id, e := s.splits.entry(leaseID{key, dead.run, dead.nonce})
+	switch {
+	case e.lease != nil, isKnown && e.dead != nil: // a lease that was given back can be granted again
+	case isKnown && e == splitEntry{} && s.splits.haveNames() && s.splitRoom.has(roomForEnded):
+		e.last = s.splits.lastNumber()
+	default:
+		return
 	}
+	e.lease, e.dead = nil, new(dead)
+	s.putEntry(id, e)
 }
 
 // mergePause is the longest time between two batches of a merge that hasn't been given up.

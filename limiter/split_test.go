@@ -274,6 +274,78 @@ func TestALeaseOfOneSideIsReleasedOnTheOther(t *testing.T) {
 	})
 }
 
+// The near side's response is lost in the split. The client repeats the acquisition on the far side.
+func TestAnAcquisitionThatBothSidesHaveGrantedCountsOnce(t *testing.T) {
+	for _, releasedEarly := range []bool{true, false} {
+		eachRepair(t, func(r *splitRig, repair func() []*Table) {
+			r.use(r.near, nearKey, 5000)
+			r.wait(time.Second)
+			r.far = r.copyOf(r.near, 2)
+			r.far.Doubt(0, Recovering, r.now, false)
+			r.far.Record(0, true)
+			r.near.Record(0, true)
+			r.reserve(r.near, nearKey)
+			r.near.BeginSplit(0, []string{"far"}, nil, r.now)
+			r.far.BeginSplit(0, []string{"near"}, nil, r.now)
+			r.runs--
+			ref := r.reserve(r.far, nearKey)
+			if releasedEarly {
+				r.settle(r.far, ref, 7, true)
+				r.wait(2 * MaxTTL)
+			}
+			for _, table := range repair() {
+				if !releasedEarly {
+					r.want(table, nearKey, 5000+splitEstimate, 1)
+					r.settle(table, ref, 7, true)
+				}
+				r.want(table, nearKey, 5007, 0)
+			}
+		})
+	}
+}
+
+func TestALeaseThatIsRenewedOnTheOtherSideIsSettledAfterTheRepair(t *testing.T) {
+	eachRepair(t, func(r *splitRig, repair func() []*Table) {
+		r.use(r.near, nearKey, 5000)
+		r.split(true)
+		ref := r.reserve(r.near, nearKey)
+		for range 4 {
+			r.renew(r.far, ref)
+			r.wait(splitTTL / 2)
+		}
+		for _, table := range repair() {
+			r.want(table, nearKey, 5000+splitEstimate, 1)
+			r.settle(table, ref, 7, true)
+			r.want(table, nearKey, 5007, 0)
+		}
+	})
+}
+
+func TestAKeysOnlyUsageIsAnOpenReservation(t *testing.T) {
+	eachRepair(t, func(r *splitRig, repair func() []*Table) {
+		r.split(true)
+		ref := r.reserve(r.near, nearKey)
+		for _, table := range repair() {
+			r.want(table, nearKey, splitEstimate, 1)
+			r.settle(table, ref, splitEstimate+7, true)
+			r.want(table, nearKey, splitEstimate+7, 0)
+		}
+	})
+}
+
+func TestARepeatedReleaseIsConfirmedAfterTheRepair(t *testing.T) {
+	eachRepair(t, func(r *splitRig, repair func() []*Table) {
+		r.split(true)
+		ref := r.reserve(r.near, nearKey)
+		r.settle(r.far, ref, 7, false)
+		for _, table := range repair() {
+			r.settle(table, ref, 7, true)
+			r.settle(table, ref, 8, false)
+			r.want(table, nearKey, 7, 0)
+		}
+	})
+}
+
 func TestASettlementJustBeforeTheSplitIsNoticedStands(t *testing.T) {
 	r := newSplitRig(t)
 	ref := r.reserve(r.near, nearKey)
@@ -368,7 +440,7 @@ func TestLateAndUnknownReleasesTakeLimitedMemory(t *testing.T) {
 		}
 	}
 	r.wait(2 * MaxTTL)
-	if n := r.near.LeaseMemory(); n > 2*lapsedRoom+1000 || n < lapsedRoom {
+	if n := r.near.LeaseMemory(); n > minSplitRoom+1000 || n < minSplitRoom/2 {
 		t.Errorf("the entries take %d bytes", n)
 	}
 }

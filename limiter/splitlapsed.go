@@ -1,15 +1,10 @@
 package limiter
 
-import "slices"
-
 // This file handles lapsed leases, which have expired during a split and can still be settled: see split.go.
 
-// keepLapsed gives a lease of set that has expired during a split an entry, if there is room. A check of several
-// keys leaves a lease that nobody settles. A split without names is usually just the cluster's first start.
+// keepLapsed gives a lease of set that has expired during a split an entry, if there is room.
 func (s *state) keepLapsed(set *leaseSet, l *Lease) {
-	isOfCheck := l.Pending && l.Expiry.Sub(l.Acquired) <= MinTTL
-	hasNames := slices.ContainsFunc(s.splits.open, func(x Split) bool { return len(x.Away) > 0 })
-	if !isOfCheck && hasNames && s.splitMemory.Load() < lapsedRoom {
+	if s.splits.haveNames() && !l.isOfCheck() && s.splitRoom.has(roomForLapsed) {
 		s.addEntry(s.keyOf(set), set, l, s.splits.open[0].Number, s.splits.lastNumber())
 	}
 }
@@ -69,6 +64,16 @@ func (p *partition) revive(id leaseID, now Instant) (*leases, *lease) {
 	return set.liveOf(l.Run)
 }
 
+// reviveToEnd is revive for a lease that is about to end. If a renewal has adopted the lease, and a merge has since
+// brought the lapsed original, that takes its place.
+func (p *partition) reviveToEnd(id leaseID, now Instant) (*leases, *lease) {
+	list, l := p.sets.get(p.find(id.key)).leaseNamed(id.run, id.nonce)
+	if _, e := p.splits.entry(id); l != nil && l.granted.Adopted && e.lease != nil {
+		list.remove(l)
+	}
+	return p.revive(id, now)
+}
+
 // revived returns l, which has expired, with the changes that it has missed meanwhile. set is that of its key.
 func (s *state) revived(key Identity, set *leaseSet, l Lease, now Instant) Lease {
 	l.Taken.Kept = l.Taken.Kept || l.Acquired <= set.resetAt
@@ -94,14 +99,14 @@ func (l Lease) detachedFrom(unit calendarUnit, target period) Lease {
 	return l
 }
 
-// findOrRevive is findLease, but also revives a lapsed lease. It invalidates record pointers.
+// findOrRevive is findLease, but also revives a lapsed lease, to settle it. It invalidates record pointers.
 func (t *Table) findOrRevive(p *partition, ref LeaseRef, now Instant) (*leaseSet, *leases, *lease) {
 	set, list, l := p.findLease(ref, now)
-	if l != nil || p.splits == nil {
+	if p.splits == nil || l != nil && !l.granted.Adopted {
 		return set, list, l
 	}
 	records := p.records.n
-	list, l = p.revive(leaseID{ref.Key.ID, ref.run(), ref.Nonce}, now)
+	list, l = p.reviveToEnd(leaseID{ref.Key.ID, ref.run(), ref.Nonce}, now)
 	t.keys.Add(int64(p.records.n) - int64(records))
 	return p.sets.get(p.find(ref.Key.ID)), list, l
 }

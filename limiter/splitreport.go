@@ -46,7 +46,7 @@ func (t *Table) settleAs(p *partition, ref LeaseRef, l Lease, r *releaseReport, 
 	p.splits.counting = r
 	settled = t.settleLease(p, ref, l, r.cost, used, now)
 	p.splits.counting = nil
-	if r.lacksLease && t.hasReportRoom() || e.lease != nil && len(r.counted) > 0 {
+	if r.lacksLease && p.splitRoom.has(roomForForeign) || e.lease != nil && len(r.counted) > 0 {
 		p.keepReport(id, r, now)
 	}
 	return settled
@@ -64,15 +64,10 @@ func (s *splits) noteCounted(record Identity, units uint32, now Instant) Instant
 
 // reportUnknown keeps what the release of an unknown lease says, if another side may have the lease and
 // there is room.
-func (t *Table) reportUnknown(p *partition, ref LeaseRef, cost *Cost, used Meters, now Instant) {
-	if p.splits.areOpen() && (cost != nil || len(used) > 0) && t.hasReportRoom() {
+func (p *partition) reportUnknown(ref LeaseRef, cost *Cost, used Meters, now Instant) {
+	if p.splits.areOpen() && (cost != nil || len(used) > 0) && p.splitRoom.has(roomForForeign) {
 		p.keepReport(leaseID{ref.Key.ID, ref.run(), ref.Nonce}, newReport(cost, used, true, now), now)
 	}
-}
-
-// hasReportRoom reports whether a lease of another side may get an entry. Lapsed leases can't take all of this room.
-func (t *Table) hasReportRoom() bool {
-	return t.splitMemory.Load() < max(2*lapsedRoom, t.MaxLeaseMemory()/8)
 }
 
 // keepReport stores the report of a lease for as long as any present split lasts, unless it has one.

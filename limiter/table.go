@@ -33,7 +33,7 @@ type Table struct {
 
 	maxLeaseMemory      atomic.Int64 // at first Config.MaxLeaseMemory
 	leaseMemory         atomic.Int64 // bytes: see leasememory.go
-	splitMemory         atomic.Int64 // bytes of the entries of splits, with their leases: see split.go
+	splitRoom           splitRoom
 	lastLeaseMemoryFull atomic.Int64 // Instant; 0: never
 
 	sweeping       sync.Mutex // guards both below: where the next sweep begins

@@ -94,5 +94,6 @@ var (
 	DiskMerged   = info("counts from the --data-dir of a node that started late were merged")
 	DiskMissed   = warning("stored counts may be lost, because a node was forgotten, came back without its files, or runs a release that drops them")
 	Bypassed     = warning("dropped the counts on this node's disk, because other nodes started without them and can't merge them")
+	LogsFull     = warning("the memory for changes that a missing member lacks is full. If that member still serves requests behind a network partition, some requests will be forgotten when the counts are merged")
 	DataRejected = warning("could not apply partition data from another node, which will send the data again")
 )

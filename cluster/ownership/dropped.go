@@ -44,14 +44,14 @@ func (m *Machine) hasDroppedCopy(pt *partition) bool {
 // dropped last, and then none. seq is MaxUint64 then, with keeps true. This node must hold pt.
 func (m *Machine) keepsForDropped(pt *partition) (seq uint64, keeps bool) {
 	d, log := m.merges.parts[pt.id].dropped, &pt.holding.log
-	switch fits := m.logFits(pt); {
+	switch {
 	case m.keepsForParent(pt):
 		return 0, true
 	case !m.hasDroppedCopy(pt):
 		return 0, false
-	case fits && log.hasAllAfter(d.acked):
+	case log.hasAllAfter(d.acked) && m.logFits(pt):
 		return d.acked, true
-	case log.hasAllAfter(d.lastAcked) && (fits || log.segments[0].Last <= d.lastAcked):
+	case log.hasAllAfter(d.lastAcked) && (m.logFits(pt) || log.segments[0].Last <= d.lastAcked):
 		return d.lastAcked, true
 	}
 	return math.MaxUint64, true
@@ -63,7 +63,7 @@ func (m *Machine) keepsForDropped(pt *partition) (seq uint64, keeps bool) {
 func (m *Machine) keepsForParent(pt *partition) bool {
 	h := pt.holding
 	return m.mayBeForked(pt) || pt.parent != (Position{}) && h.log.hasAllAfter(0) && !h.hasRegisteredCopy() &&
-		m.logFits(pt) && m.now.Sub(pt.holdingBegan) <= m.LongestWindow+time.Minute
+		m.now.Sub(pt.holdingBegan) <= m.LongestWindow+time.Minute && m.logFits(pt)
 }
 
 // oldestRequestAfter returns an instant that is not after any request that the changes after number seq

@@ -3,6 +3,8 @@ package ownership
 import (
 	"cmp"
 	"slices"
+
+	"github.com/overten/sluice/limiter"
 )
 
 // A holder keeps its changes for nodes that are away: see dropped.go and fork.go. A machine that has died stays
@@ -53,5 +55,14 @@ func (m *Machine) keptBytes(pt *partition) int {
 	return pt.holding.log.bytes + m.merges.parts[pt.id].fork.bytes
 }
 
-// logFits reports whether pt, which this node holds, may keep its changes.
-func (m *Machine) logFits(pt *partition) bool { return m.keptBytes(pt) <= m.merges.maxLog }
+// logFits reports whether pt, which this node holds, may keep its changes for another side. If not, it notes the time.
+func (m *Machine) logFits(pt *partition) bool {
+	fits := m.keptBytes(pt) <= m.merges.maxLog
+	if !fits {
+		m.merges.lastOverflow = m.now
+	}
+	return fits
+}
+
+// LastLogOverflow returns when this node last gave up changes that it had kept for a missing node, or 0 if it never has.
+func (m *Machine) LastLogOverflow() limiter.Instant { return m.merges.lastOverflow }

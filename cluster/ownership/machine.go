@@ -299,6 +299,8 @@ func (m beside) generationBegins(pt *partition, parent Position, g Generation) {
 	m.setPosition(pt, Position{Gen: g})
 	if pt.holding != nil {
 		m.beginSplitOfHolding(pt)
+	} else {
+		m.splits.parts[pt.id].copySince = m.now
 	}
 }
 
@@ -318,6 +320,7 @@ func (m beside) stateReplaced(pt *partition, from *peer, s *Snapshot, began limi
 	}
 	d.stored, d.restored = nil, m.instantOf(from, s.Restored)
 	m.setPosition(pt, s.Position)
+	m.splits.parts[pt.id].copySince = m.now
 	h.began = max(began, d.restored)
 	m.learnHistory(pt, s.Position.Gen, h.began)
 	merge.versions, merge.unlistedUntil = slices.Clone(s.Versions), from.convert(s.UnlistedUntil)

@@ -14,12 +14,13 @@ import (
 
 // merges is what this node knows for merging.
 type merges struct {
-	parts      []mergeState
-	queue      []*merging // under way, the oldest first
-	work       int        // of batches since the last Tick or ContinueMerges
-	savedBytes int        // of unmerged states that were captured since the last tick
-	maxLog     int        // see reviewLogRoom
-	logSizes   []int      // its scratch
+	parts        []mergeState
+	queue        []*merging      // under way, the oldest first
+	work         int             // of batches since the last Tick or ContinueMerges
+	savedBytes   int             // of unmerged states that were captured since the last tick
+	maxLog       int             // see reviewLogRoom
+	logSizes     []int           // its scratch
+	lastOverflow limiter.Instant // see LastLogOverflow
 }
 
 // mergeState is the same for one partition.

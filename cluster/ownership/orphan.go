@@ -47,7 +47,7 @@ func (m *Machine) keepOrphan(pt *partition) {
 	switch {
 	case !m.stillRuns(g):
 		m.keepCopy(pt)
-	case m.wasApartFrom(pt, pt.latestGen.Name):
+	case m.isFromOtherSide(pt, pt.latestGen.Name):
 		m.keepCopy(pt)
 		s.unmerged.standbyUntil = m.now.Add(standbyTime)
 	}

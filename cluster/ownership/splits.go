@@ -39,10 +39,11 @@ type splits struct {
 
 // splitState is the same for one partition.
 type splitState struct {
-	due       []string   // the nodes of a split that has to be noted once the partition takes changes
-	idle      bool       // this node's holding is idle, unless the store's Decisions
-	decisions uint64     // differ from these
-	idleGen   Generation // of another node, which was last reported as idle
+	due       []string        // the nodes of a split that has to be noted once the partition takes changes
+	idle      bool            // this node's holding is idle, unless the store's Decisions
+	decisions uint64          // differ from these
+	idleGen   Generation      // of another node, which was last reported as idle
+	copySince limiter.Instant // when this node's copy began to follow its generation
 }
 
 const (
@@ -148,10 +149,12 @@ func (m *Machine) beginSplitOfHolding(pt *partition) {
 	}
 }
 
-// wasApartFrom reports whether this node's state of pt has a split from the named node that hasn't ended.
-func (m *Machine) wasApartFrom(pt *partition, name string) bool {
-	names := func(s limiter.Split) bool { return slices.Contains(s.Away, name) }
-	return m.splits.store != nil && slices.ContainsFunc(m.splits.store.Splits(pt.id), names)
+// isFromOtherSide reports whether this node's copy of pt is still as it was during a split from the named node.
+func (m *Machine) isFromOtherSide(pt *partition, name string) bool {
+	if since, isBack := m.splits.heardSince[name]; m.splits.store == nil || isBack && m.splits.parts[pt.id].copySince >= since {
+		return false
+	}
+	return slices.ContainsFunc(m.splits.store.Splits(pt.id), func(s limiter.Split) bool { return slices.Contains(s.Away, name) })
 }
 
 // endSplits ends the splits whose nodes are back, and those that are older than any window.

@@ -91,7 +91,7 @@ func TestTheLogsForAMissingNodeHaveOneLimit(t *testing.T) {
 			t.Errorf("partition %d counts %d of %d requests", p, used, requests(p)+1)
 		}
 	}
-	if compared == 0 {
-		t.Error("no log was given up")
+	if compared == 0 || c.up["a"].LastLogOverflow() == 0 || c.up["b"].LastLogOverflow() != 0 {
+		t.Errorf("%d logs were given up, a last at %d and b at %d", compared, c.up["a"].LastLogOverflow(), c.up["b"].LastLogOverflow())
 	}
 }

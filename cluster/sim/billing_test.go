@@ -69,6 +69,7 @@ type billing struct {
 	incident     incident             // the present one
 	sending      bool
 	split        bool             // the network was split during this incident
+	cutAt        moment           // when that happened first
 	isFar        func(*node) bool // tells the sides apart while the network is split; otherwise nil
 	faults       int              // counts the cuts and repairs of the network, and the ends of processes after a cut
 	ends         int              // counts only those ends

@@ -132,7 +132,7 @@ func (b *billing) wait(least, most time.Duration) { b.w.run(b.w.now.add(b.w.betw
 // awaitCalm runs until all calls have ended, all disks are merged and the cluster has settled.
 func (b *billing) awaitCalm(when string) {
 	w := b.w
-	b.wait(lateMergeTime+maxTTL, lateMergeTime+maxTTL)
+	b.wait(lateMergeTime+2*maxTTL, lateMergeTime+2*maxTTL)
 	for began := w.now; w.failed == nil && w.settledError() != nil; b.wait(100*time.Millisecond, 100*time.Millisecond) {
 		if w.now.since(began) > settleTime {
 			w.fail("%s: %v", when, w.settledError())
@@ -237,7 +237,9 @@ func (b *billing) cut(side func(*node) bool) {
 			b.w.logf("%s is cut off", n.name)
 		}
 	}
-	b.faults++
+	if b.faults++; !b.split {
+		b.cutAt = b.w.now
+	}
 	b.split, b.isFar = true, side
 	b.w.net.split(side)
 }
@@ -274,7 +276,6 @@ func (b *billing) restartSide() {
 	b.cut(side)
 	b.wait(time.Second, 6*time.Second)
 	b.faults++
-	b.ends++
 	for _, n := range w.nodes {
 		if n.up && side(n) {
 			n.draining = true
@@ -282,6 +283,7 @@ func (b *billing) restartSide() {
 		}
 	}
 	b.wait(1500*time.Millisecond, 3*time.Second)
+	b.ends++
 	if w.chance(0.5) {
 		b.startMissing()
 		b.wait(0, 3*bootstrapAfter)

@@ -24,6 +24,7 @@ type node struct {
 	boot         uint64 // counts its processes
 	life         int    // counts starts and ends: what was scheduled in an earlier life does not happen
 	vanishedLife int    // the last life that ended with the whole machine
+	started      moment // when the process did
 	wokeAt       moment // when the process started or last woke
 	clock        clock
 	version      version
@@ -85,7 +86,7 @@ func (n *node) start(alone bool) {
 	}
 	n.reported = make(map[limiter.PartitionID]string)
 	n.onRoute, n.onMessage = n.reportRoute, n.send
-	n.wokeAt = w.now
+	n.started, n.wokeAt = w.now, w.now
 	life := n.life
 	w.schedule(w.now.add(bootstrapAfter), func() { n.mayStartAlone = n.mayStartAlone || n.life == life })
 	w.logf("%s starts, boot %d, the release before: %v", n.name, n.boot, n.isBase())

@@ -2152,7 +2152,7 @@ type ReleaseResponse struct {
 	// expired. While a node is unreachable, a lease can still be settled after it has expired.
 	Released bool `protobuf:"varint,1,opt,name=released,proto3" json:"released,omitempty"`
 	// Whether the actual `cost` has been counted, by this call or by an earlier release of the lease.
-	// It is false if no cost was sent, if the lease had expired, or if the node couldn't apply the
+	// It is false if no release has sent a cost, if the lease had expired, or if the node couldn't apply the
 	// cost. A lease is settled only once, so a repeated release gets true only if its `cost` is the
 	// one that counts. It is also false if the earlier release is no longer among the key's last 1,024.
 	// During a network partition, a cost can still be counted later: see docs/cluster.md.
