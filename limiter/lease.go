@@ -49,11 +49,10 @@ type Taken struct {
 	Kept bool
 }
 
-// isNamedBy reports whether a reference with this nonce means the lease: it has the lease's nonce or, while the lease is
-// pending, that of its acquisition. Who gives a pending lease back may not have received an answer.
-func (l *Lease) isNamedBy(nonce uint64) bool {
-	return l.Nonce == nonce || l.Pending && SameAttempt(l.Nonce, nonce)
-}
+// isNamedBy reports whether a reference with this nonce means the lease, which it does if it comes from the same
+// acquisition. A node that gives a pending lease back may not have received a response, and a client may have got
+// its lease from another side of a split: see mergeretries.go.
+func (l *Lease) isNamedBy(nonce uint64) bool { return SameAttempt(l.Nonce, nonce) }
 
 // isListed reports whether operators see the lease. They do not if it only stands for a check of several keys, whose units nobody settles,
 // or for what another lease has taken of a meter.

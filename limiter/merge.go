@@ -220,6 +220,9 @@ func (p *partition) mergeLeases(id Identity, other *leaseSet, m *overlapMerge, n
 		set = new(leaseSet) // empty; there is a real one once something is added
 	}
 	for _, dead := range other.tombstones.all {
+		if m != nil && m.theirs.isGivenBack(leaseID{id, dead.run, dead.nonce}) && set.hasTwinOf(dead.run, dead.nonce) {
+			continue
+		}
 		_, refunded := set.leaseNamed(dead.run, dead.nonce) // it may have been prolonged here
 		if dead.setRead(false); (dead.expiry > now || refunded != nil && dead.returned > 0) && set.acceptsTombstone(&dead, p.epoch) {
 			p.findOrInsert(id)
@@ -251,8 +254,13 @@ func (p *partition) mergeLease(id Identity, l Lease, refundable bool, now Instan
 	if _, e := p.splits.entry(lease); own == nil && e.dead != nil {
 		return
 	}
-	if set := p.sets.get(p.find(id)); set != nil && !set.acceptsLease(&l) {
-		return
+	if set := p.sets.get(p.find(id)); set != nil {
+		if dead := set.tombstones.get(l.Run); dead != nil && SameAttempt(dead.nonce, l.Nonce) && p.isGivenBack(leaseID{id, l.Run, dead.nonce}) {
+			set.supersedeTombstone(l.Run, l.Nonce) // a twin that was given back doesn't end l
+		}
+		if !set.acceptsLease(&l) {
+			return
+		}
 	}
 	if own == nil && l.hasCost() && !refundable {
 		p.forgetOnCopies(id, l.Run, l.Nonce, now)

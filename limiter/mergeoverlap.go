@@ -133,6 +133,9 @@ func (m *overlapMerge) measure(own *state, logBegan Instant) {
 	}
 	sections := m.theirs.sections
 	m.recentAfter, m.since, m.disjoint = sections.boundary(len(sections)-2), m.theirs.began(), own.lacksAllOf(m.theirs, m.Until)
+	if n := len(sections); n > 0 && sections[n-1].isOpen() && sections.End() > sections.Start() {
+		m.recentAfter, m.disjoint = math.MinInt64, false // its hits are mixed with those of a disk from the same time
+	}
 	m.comparesAll, m.mayLose = m.Diverged, !m.disjoint || m.Diverged || m.theirs.isRecoveringSince(m.since)
 }
 

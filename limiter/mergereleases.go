@@ -24,7 +24,7 @@ func (t *Table) reconcileReleases(p *partition, other *Decoded, now Instant) {
 			}
 		}
 		t.giveReports(p, theirs, m.disjoint, now)
-		t.returnDuplicates(p, theirs, now)
+		t.returnTwins(p, theirs, now)
 		for _, id := range theirs.splits.sortedIDs() {
 			if _, e := theirs.splits.entry(id); e.dead != nil && theirs.tombstoneOf(id) != nil {
 				p.takeEnd(id.key, *e.dead, m, now)
@@ -147,7 +147,7 @@ func (p *partition) inheritEntries(m *overlapMerge, now Instant) {
 	for _, id := range m.theirs.splits.sortedIDs() {
 		e := m.theirs.splits.entries[id]
 		if m.bringsNews(&p.state, id, e, now) && p.splitRoom.has(roomForForeign) {
-			p.recordEntry(id, splitEntry{last: p.splits.lastNumber(), lease: e.lease, dead: e.dead}, now)
+			p.recordEntry(id, splitEntry{last: p.splits.lastNumber(), lease: e.lease, dead: e.dead, isGivenBack: e.isGivenBack}, now)
 		}
 	}
 }

@@ -1,66 +1,89 @@
 package limiter
 
-import "time"
-
-// An acquisition that is in flight when the network splits can be granted twice. The old holder grants it, and its
-// response is lost. The client then repeats it at the new holder, which lacks the lease, either to start the run or to
-// give the lease back. The two leases have the same run, and the same nonce apart from the epoch.
+// An acquisition that is in flight when the network splits can be granted on both sides. The client repeats it
+// when a response is lost, either to start the run or to give the lease back. The two leases are twins: they have
+// the same run, and the same nonce apart from the epoch.
 //
-// The client only ever has one of them, so a merge gives the other one back. For that, a holder that has just taken
-// over during a split keeps an entry for each lease that it grants.
+// The run must count once, and nobody knows which of the twins the client has:
+//
+//	the other twin                  what a merge does with an open one
+//	was released                    gives it back, as the run is over
+//	is open, and expires later      gives it back. The other twin answers to both nonces: see isNamedBy
+//	was given back by a node        nothing, as that says nothing about the client's other tries
 
-// retryTime is how long after a takeover clients may still repeat an acquisition whose response they have lost.
-const retryTime = 10 * time.Second
-
-// rememberGrant gives l, a lease of the key id that was just granted, an entry if it may be such a repetition.
-func (p *partition) rememberGrant(id Identity, l *Lease, now Instant) {
-	if p.splits.haveNames() && p.mayBeRetry(l) && !l.isOfCheck() && p.splitRoom.has(roomForForeign) {
-		p.recordEntry(leaseID{id, l.Run, l.Nonce}, splitEntry{last: p.splits.lastNumber(), lease: new(*l)}, now)
-	}
-}
-
-// mayBeRetry reports whether l was granted soon after the latest takeover.
-func (s *state) mayBeRetry(l *Lease) bool {
-	since := l.Acquired.Sub(s.lostLeases().until.Add(-MaxTTL))
-	return 0 <= since && since < retryTime
-}
-
-// attempt returns what the leases of one acquisition have in common.
+// attempt returns what twins have in common.
 func (id leaseID) attempt() leaseID {
 	id.nonce = Epoch(1).stamp(id.nonce)
 	return id
 }
 
-// returnDuplicates gives back the first lease of each acquisition that both sides have granted. If that one has ended,
-// a call for several keys has given it back already.
-func (t *Table) returnDuplicates(p, theirs *partition, now Instant) {
-	theirAttempts := make(map[leaseID]leaseID)
-	for _, id := range theirs.splits.sortedIDs() {
-		if _, known := p.splits.entry(id); known == (splitEntry{}) {
-			theirAttempts[id.attempt()] = id
-		}
+// returnTwins gives back one lease of each acquisition that both sides have granted.
+func (t *Table) returnTwins(p, theirs *partition, now Instant) {
+	if p.splits == nil {
+		return
 	}
-	for _, ownID := range p.splits.sortedIDs() {
-		theirID, ok := theirAttempts[ownID.attempt()]
-		if !ok {
-			continue
+	own := make(map[leaseID]leaseID) // by attempt
+	for _, id := range p.splits.sortedIDs() {
+		own[id.attempt()] = id
+	}
+	for _, other := range theirs.knownLeases() {
+		id, ok := own[other.attempt()]
+		if set := p.sets.get(p.find(other.key)); set != nil && set.hasTwinOf(other.run, other.nonce) {
+			_, l := set.liveOf(other.run)
+			id, ok = leaseID{other.key, other.run, l.granted.Nonce}, true
 		}
-		own, other := p.splits.entries[ownID].lease, theirs.splits.entries[theirID].lease
-		switch {
-		case p.isFirstTry(own, other):
-			t.returnLease(p, ownID, own, now)
-		case theirs.isFirstTry(other, own):
-			t.returnLease(theirs, theirID, other, now)
+		if ok && id.nonce != other.nonce {
+			t.returnTwin(p, theirs, id, other, now)
 		}
 	}
 }
 
-// isFirstTry reports whether l, a lease of s, was granted before its twin. Each is nil if it has ended.
-func (s *state) isFirstTry(l, twin *Lease) bool {
-	if l != nil && twin != nil {
-		return l.Acquired < twin.Acquired
+// returnTwin gives back own, a lease of p, or other, its twin in theirs.
+func (t *Table) returnTwin(p, theirs *partition, own, other leaseID, now Instant) {
+	ownLease, otherLease := p.grantedLease(own), theirs.grantedLease(other)
+	switch {
+	case ownLease != nil && (theirs.isReleased(other) || otherLease != nil && p.expiryOf(own) < theirs.expiryOf(other)):
+		t.returnLease(p, own, ownLease, now)
+	case otherLease != nil && (ownLease != nil || p.isReleased(own)):
+		t.returnLease(theirs, other, otherLease, now)
 	}
-	return l != nil && !s.mayBeRetry(l)
+}
+
+// knownLeases returns the leases that s has in its sets or its entries, in a fixed order.
+func (s *state) knownLeases() []leaseID {
+	ids := s.splits.sortedIDs()
+	s.eachLease(func(key Identity, _ *leaseSet, l *Lease) {
+		if id, e := s.splits.entry(leaseID{key, l.Run, l.Nonce}); e == (splitEntry{}) {
+			ids = append(ids, id)
+		}
+	})
+	return ids
+}
+
+// expiryOf returns when a lease expires, or 0 if it is in no set any more.
+func (s *state) expiryOf(id leaseID) Instant {
+	if list, l := s.sets.get(s.find(id.key)).leaseNamed(id.run, id.nonce); l != nil {
+		return list.expiry(l)
+	}
+	return 0
+}
+
+// isReleased reports whether a client has released a lease that s has granted.
+func (s *state) isReleased(id leaseID) bool {
+	_, e := s.splits.entry(id)
+	return e.dead != nil && !e.isGivenBack && s.tombstoneOf(id) != nil
+}
+
+// isGivenBack reports whether a node has ended a lease that s has granted.
+func (s *state) isGivenBack(id leaseID) bool {
+	_, e := s.splits.entry(id)
+	return e.isGivenBack
+}
+
+// hasTwinOf reports whether s has a lease of the same acquisition as the given one, from another epoch.
+func (s *leaseSet) hasTwinOf(run RunHash, nonce uint64) bool {
+	_, l := s.liveOf(run)
+	return l != nil && l.granted.Nonce != nonce && SameAttempt(l.granted.Nonce, nonce)
 }
 
 // returnLease ends a lease as if its run had used nothing. That ends its reservations in meters too.
@@ -73,4 +96,13 @@ func (t *Table) returnLease(p *partition, id leaseID, l *Lease, now Instant) {
 		unused.used = append(unused.used, Meter{Name: m.name})
 	}
 	t.repeatRelease(p, id, &unused, now)
+	p.noteGivenBack(id, now)
+}
+
+// noteGivenBack notes that a node, and not a client, has ended a lease.
+func (p *partition) noteGivenBack(id leaseID, now Instant) {
+	if id, e := p.splits.entry(id); e.dead != nil {
+		e.isGivenBack = true
+		p.recordEntry(id, e, now)
+	}
 }

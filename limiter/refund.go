@@ -142,7 +142,7 @@ func (l *Lease) countsIn(key, id Identity) bool {
 }
 
 // lacksUnitsOf reports whether s is known to lack the units of l, a lease of the key id.
-// That s doesn't have the lease proves nothing, as it may have expired there.
+// Outside a split it proves nothing that s doesn't have the lease, as it may have expired there.
 func (s *state) lacksUnitsOf(id Identity, l *Lease) bool {
 	if set := s.sets.get(s.find(id)); set != nil {
 		if _, own := set.leaseNamed(l.Run, l.Nonce); own != nil && own.granted.returnable() > 0 {
@@ -152,7 +152,7 @@ func (s *state) lacksUnitsOf(id Identity, l *Lease) bool {
 			return dead.returned == l.returnable()
 		}
 	}
-	return s.isAfterStored(l)
+	return s.isAfterStored(l) || s.lacksReservation(leaseID{id, l.Run, l.Nonce})
 }
 
 // isAfterStored reports whether l is known to have been granted after the closed sections of s.

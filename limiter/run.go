@@ -183,9 +183,6 @@ func (t *Table) grant(p *partition, a *Acquisition, ev *evaluation, meters []met
 	l.Taken = set.taken(a.Tier, uint32(units), ev.h.retention)
 	l.amount = a.costKind(units)
 	p.addLease(a.Key.ID, set, l, ev.now) // before its units are counted, see settle.go
-	if p.splits != nil {
-		p.rememberGrant(a.Key.ID, &l, ev.now)
-	}
 	if a.Pending && !a.Last {
 		set.notePending(l.Run)
 	}

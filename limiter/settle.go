@@ -106,7 +106,10 @@ func (t *Table) Cancel(ref LeaseRef, meters Meters, now Instant) (released, sett
 	if l == nil || !l.granted.Pending {
 		return false, false, nil
 	}
-	return true, t.settleLease(p, ref, list.current(l), new(Cost), meters, now), nil
+	canceled := list.current(l)
+	settled = t.settleLease(p, ref, canceled, new(Cost), meters, now)
+	p.noteGivenBack(leaseID{ref.Key.ID, canceled.Run, canceled.Nonce}, now)
+	return true, settled, nil
 }
 
 // settleLease is SettleMeters for the live lease that ref names.
@@ -201,7 +204,7 @@ func (s *state) endLease(r *record, dead tombstone, now Instant) {
 	}
 	if s.splits != nil {
 		_, l := set.leaseNamed(dead.run, dead.nonce)
-		s.noteEnd(r.id, dead, l != nil && dead.settled())
+		s.noteEnd(r.id, dead, l)
 	}
 	set.addTombstone(dead)
 }

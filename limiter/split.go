@@ -66,6 +66,7 @@ type splitEntry struct {
 	first, last uint64     // the numbers of the splits that need the entry
 	lease       *Lease     // as it was granted; nil once it has ended, or if this side has never had it
 	dead        *tombstone // nil unless it has ended
+	isGivenBack bool       // a node has ended it, and not a client
 	report      *releaseReport
 }
 
@@ -260,7 +261,7 @@ func (p *partition) recordEntry(id leaseID, e splitEntry, now Instant) {
 }
 
 // rememberSettlements adds an entry for each lease that the changes settle. Another side may still have it
-// as open.
+// as open. The changes don't say whether a client has released it.
 func (p *partition) rememberSettlements(changes Changes, now Instant) {
 	r := newReader(changes.Bytes, formatChanges, 0, now)
 	r.number(0, MaxLimit, "largest limit")
@@ -272,23 +273,36 @@ func (p *partition) rememberSettlements(changes Changes, now Instant) {
 		}
 		id, e := p.splits.entry(leaseID{c.id, c.dead.run, c.dead.nonce})
 		if e.lease == nil {
-			p.recordEntry(id, splitEntry{last: number, dead: new(c.dead), report: e.report}, now)
+			p.recordEntry(id, splitEntry{last: number, dead: new(c.dead), isGivenBack: e.isGivenBack || e.dead == nil, report: e.report}, now)
 		}
 	}
 }
 
-// noteEnd keeps dead in the entry of the lease that it ends. isKnown says that the state had that lease until now.
-func (s *state) noteEnd(key Identity, dead tombstone, isKnown bool) {
+// retryTime is how long after a split has begun clients may still repeat an acquisition whose response they have lost.
+const retryTime = 10 * time.Second
+
+// noteEnd keeps dead in the entry of the lease that it ends. l is that lease, or nil if it is in no set.
+func (s *state) noteEnd(key Identity, dead tombstone, l *lease) {
 	id, e := s.splits.entry(leaseID{key, dead.run, dead.nonce})
 	switch {
-	case e.lease != nil, isKnown && e.dead != nil: // a lease that was given back can be granted again
-	case isKnown && e == splitEntry{} && s.splits.haveNames() && s.splitRoom.has(roomForEnded):
+	case e.lease != nil, l != nil && e.dead != nil: // a lease that was given back can be granted again
+	case l != nil && e == splitEntry{} && dead.settled() && s.hasRoomForEnded(&l.granted):
 		e.last = s.splits.lastNumber()
 	default:
 		return
 	}
-	e.lease, e.dead = nil, new(dead)
+	e.lease, e.dead, e.isGivenBack = nil, new(dead), false
 	s.putEntry(id, e)
+}
+
+// hasRoomForEnded reports whether l, which was granted during a split, gets an entry when it ends. One that may have a
+// twin on another side comes first.
+func (s *state) hasRoomForEnded(l *Lease) bool {
+	if !s.splits.haveNames() {
+		return false
+	}
+	mayHaveTwin := l.Acquired.Sub(s.splits.open[len(s.splits.open)-1].Began) < retryTime
+	return s.splitRoom.has(roomForEnded) || mayHaveTwin && s.splitRoom.has(roomForTwins)
 }
 
 // mergePause is the longest time between two batches of a merge that hasn't been given up.

@@ -17,6 +17,7 @@ type splitRig struct {
 	near, far *Table
 	logs      map[*Table][]Piece
 	runs      uint64
+	pending   bool // leases are for several keys
 }
 
 const (
@@ -87,7 +88,7 @@ func (r *splitRig) reserve(side *Table, key Key) LeaseRef {
 	r.Helper()
 	r.runs++
 	a := Acquisition{
-		Key: key, Tier: r.tier, Run: RunHashOf(r.runs, 0), TTL: splitTTL, Nonce: r.runs,
+		Key: key, Tier: r.tier, Run: RunHashOf(r.runs, 0), TTL: splitTTL, Nonce: r.runs, RunID: "run", Pending: r.pending,
 		Cost: new(Cost(splitEstimate)), Meters: new(tokens(splitEstimate)),
 	}
 	g, err := side.Acquire(&a, r.now)
@@ -274,34 +275,54 @@ func TestALeaseOfOneSideIsReleasedOnTheOther(t *testing.T) {
 	})
 }
 
-// The near side's response is lost in the split. The client repeats the acquisition on the far side.
+// twins splits the network while an acquisition is in flight, and has both sides grant it.
+func (r *splitRig) twins() (near, far LeaseRef) {
+	r.use(r.near, nearKey, 5000)
+	r.split(true)
+	near = r.reserve(r.near, nearKey)
+	r.runs--
+	return near, r.reserve(r.far, nearKey)
+}
+
 func TestAnAcquisitionThatBothSidesHaveGrantedCountsOnce(t *testing.T) {
-	for _, releasedEarly := range []bool{true, false} {
-		eachRepair(t, func(r *splitRig, repair func() []*Table) {
-			r.use(r.near, nearKey, 5000)
-			r.wait(time.Second)
-			r.far = r.copyOf(r.near, 2)
-			r.far.Doubt(0, Recovering, r.now, false)
-			r.far.Record(0, true)
-			r.near.Record(0, true)
-			r.reserve(r.near, nearKey)
-			r.near.BeginSplit(0, []string{"far"}, nil, r.now)
-			r.far.BeginSplit(0, []string{"near"}, nil, r.now)
-			r.runs--
-			ref := r.reserve(r.far, nearKey)
-			if releasedEarly {
-				r.settle(r.far, ref, 7, true)
-				r.wait(2 * MaxTTL)
-			}
-			for _, table := range repair() {
-				if !releasedEarly {
-					r.want(table, nearKey, 5000+splitEstimate, 1)
-					r.settle(table, ref, 7, true)
+	for _, hasNear := range []bool{true, false} {
+		for _, releasesEarly := range []bool{true, false} {
+			eachRepair(t, func(r *splitRig, repair func() []*Table) {
+				near, ref := r.twins()
+				side := r.far
+				if hasNear {
+					ref, side = near, r.near
 				}
-				r.want(table, nearKey, 5007, 0)
-			}
-		})
+				if releasesEarly {
+					r.settle(side, ref, 7, true)
+					r.wait(2 * MaxTTL)
+				}
+				for _, table := range repair() {
+					if !releasesEarly {
+						r.want(table, nearKey, 5000+splitEstimate, 1)
+						r.renew(table, ref)
+						r.settle(table, ref, 7, true)
+					}
+					r.want(table, nearKey, 5007, 0)
+				}
+			})
+		}
 	}
+}
+
+func TestACanceledTwinLeavesTheOtherOneAlone(t *testing.T) {
+	eachRepair(t, func(r *splitRig, repair func() []*Table) {
+		r.pending = true
+		near, far := r.twins()
+		if released, _, _ := r.far.Cancel(far, tokens(0), r.now); !released {
+			r.Fatal("the lease was not canceled")
+		}
+		for _, table := range repair() {
+			r.want(table, nearKey, 5000+splitEstimate, 1)
+			r.settle(table, near, 7, true)
+			r.want(table, nearKey, 5007, 0)
+		}
+	})
 }
 
 func TestALeaseThatIsRenewedOnTheOtherSideIsSettledAfterTheRepair(t *testing.T) {

@@ -115,7 +115,7 @@ func (e splitEntry) append(b []byte, id leaseID, base Instant) []byte {
 	default:
 		b = append(b, noMoreLeases)
 	}
-	b = append(b, boolByte(e.report != nil))
+	b = append(b, boolByte(e.isGivenBack), boolByte(e.report != nil))
 	if e.report != nil {
 		b = e.report.append(b)
 	}
@@ -136,6 +136,7 @@ func (r *reader) splitEntry() (id leaseID, e splitEntry) {
 			}
 		}
 	}
+	e.isGivenBack = r.bool()
 	if r.bool() {
 		e.report = r.report()
 	}

@@ -15,8 +15,9 @@ type roomShare int64
 
 const (
 	roomForEnded   roomShare = 1 // leases that were granted and settled on this side
+	roomForTwins   roomShare = 2 // the same, right after the split began: see mergeretries.go
 	roomForLapsed  roomShare = 3 // leases that have expired on this side
-	roomForForeign roomShare = 4 // releases and repeated acquisitions of leases that another side has granted
+	roomForForeign roomShare = 4 // releases of leases that another side has granted
 )
 
 // minSplitRoom is the size of the room, unless an eighth of the limit on lease memory is more.
