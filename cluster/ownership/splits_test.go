@@ -95,3 +95,31 @@ func TestTheLogsForAMissingNodeHaveOneLimit(t *testing.T) {
 		t.Errorf("%d logs were given up, a last at %d and b at %d", compared, c.up["a"].LastLogOverflow(), c.up["b"].LastLogOverflow())
 	}
 }
+
+// The holder a yields to z, and dies before its changes have arrived. Its copy has been replaced by then.
+func TestACopyStandsInForAHolderThatDiesAtTheRepair(t *testing.T) {
+	const limit = 400
+	c, tier := newCluster(t, 31, 1, "a", "b", "z"), dayTier(t, limit)
+	for _, m := range c.up {
+		m.LongestWindow = 24 * time.Hour
+	}
+	p := c.partitionOf("a", "z")
+	c.move("z", 1)
+	c.run(5 * time.Second)
+	c.admit("a", p, tier, 8)
+	c.admit("z", p, tier, 1)
+	c.run(time.Second)
+	c.delay = func(f *ownership.Frame) time.Duration {
+		if _, runs := c.up["a"]; runs && len(f.MergeRequests) > 0 {
+			return time.Hour
+		}
+		return 0
+	}
+	c.move("z", 0)
+	c.run(2 * time.Second)
+	c.kill("a")
+	c.run(10 * time.Second)
+	if used := limit - c.remaining(p, tier); used != 8 {
+		t.Errorf("%d units count, want the 8 of the side with more", used)
+	}
+}

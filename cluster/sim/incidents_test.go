@@ -21,6 +21,8 @@ func TestIncidentsThatFoundFaults(t *testing.T) {
 	shorttest.Skip(t)
 	for seed, fault := range map[uint64]string{
 		317:  "a reservation that had expired on the other side counted twice",
+		395:  "the refund of a reservation from a split took the units of a disk that had overlapped it",
+		508:  "the last hits of a late disk were added as those of the section that had begun without it",
 		2347: "a side that had restarted twice got only its oldest section merged",
 		2545: "a copy missed a refund, as a merge had rewritten the reservation with an earlier tick",
 		3752: "the refund of a reservation that a late disk lacked took that disk's units",
