@@ -125,9 +125,15 @@ func (plan *mergePlan) choose(key Identity, own, theirs *timeline, lastReset int
 		if t.had != nil && !t.supersedes(key, i+1 == lastReset, markHere, own, part) {
 			continue
 		}
-		kept.drop(after, until)
-		if t.had != nil && t.had.end.ceilMillis() > until {
-			part.continueAround(kept, until, t.had.end.ceilMillis())
+		// In a split a section may go on after the next one has started. Those hits can't be replaced.
+		switch isMixed := t.had != nil && t.had.end.ceilMillis() > until; {
+		case !isMixed:
+			kept.drop(after, until)
+		case t.resetAt(key) > t.had.resetAt(key)+millis(maxJitter) || markHere.owner == markOfStored:
+			kept.drop(after, until)
+			part.drop(until, t.had.end.ceilMillis())
+		default:
+			part.keepNew(kept.between(after, t.had.end.ceilMillis()+maxJitter).total(), t.had.end.ceilMillis()+maxJitter)
 		}
 		taken.entries = append(taken.entries, part.entries...)
 	}
@@ -136,28 +142,17 @@ func (plan *mergePlan) choose(key Identity, own, theirs *timeline, lastReset int
 	return kept, taken
 }
 
-// continueAround is for a section that went on in a split after the next one had started. Its hits after the tick
-// from, up to the tick to, are mixed with others in living, and can't be replaced. So p loses that part.
-//
-// The two versions may have put a hit into different entries. So p keeps what it had more than living in that part. If it
-// had less, the entries next to that part lose the difference.
-func (p *timeline) continueAround(living *timeline, from, to int64) {
-	doubtful, own := living.between(from, to).total(), p.between(from, to).total()
-	p.drop(from, to)
-	if own > doubtful {
-		*p = *mergeTimelines(p, &timeline{p.retention, millis(to), []entry{{to, uint32(min(own-doubtful, MaxLimit))}}})
-		return
+// keepNew leaves only the newest units of p, which an earlier version of its section is known to lack. That version
+// ended at the tick end, and had at most so many units. Entries can't be matched up, and the first one after end may
+// have old and new hits.
+func (p *timeline) keepNew(had uint64, end int64) {
+	units := p.total() - min(p.total(), had)
+	if later := p.between(end, math.MaxInt64); len(later.entries) > 0 {
+		units = max(units, later.total()-uint64(later.entries[0].units))
 	}
-	doubtful -= own
-	next := len(p.between(math.MinInt64, to).entries)
-	for _, i := range [...]int{next, next - 1} {
-		if 0 <= i && i < len(p.entries) {
-			units := min(doubtful, uint64(p.entries[i].units))
-			p.entries[i].units -= uint32(units)
-			doubtful -= units
-		}
+	if p.trim(uint32(min(units, MaxLimit))); len(p.entries) > 0 {
+		p.entries[0].units -= uint32(p.total() - min(p.total(), units))
 	}
-	p.entries = slices.DeleteFunc(p.entries, func(e entry) bool { return e.units == 0 })
 }
 
 // supersedes reports whether part, the hits that t has of a key, may replace those of t.had in own. If their generations differ,

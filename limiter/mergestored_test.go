@@ -359,18 +359,18 @@ func TestTooManyResetsAreNotUndone(t *testing.T) {
 // A section went on while the next one had started, and the living state has its last entry, of 98 units.
 func TestAnotherVersionOfAnOverlappingSectionAddsOnlyWhatIsNew(t *testing.T) {
 	const from, to = 100, 200
-	living := &timeline{entries: []entry{{to, 98}}}
 	for name, test := range map[string]struct {
 		entries []entry
 		want    uint64
 	}{
 		"the same hits in a later tick":    {[]entry{{to + 50, 98}}, 0},
 		"the same hits in two entries":     {[]entry{{from - 50, 16}, {to + 50, 82}}, 0},
+		"fewer hits, and later ones":       {[]entry{{to + 50, 10}, {to + 90, 4}}, 4},
 		"more hits in the same entry":      {[]entry{{to, 100}}, 2},
 		"more hits in an entry that moved": {[]entry{{to + 50, 103}, {to + 90, 4}}, 9},
 	} {
 		part := &timeline{entries: test.entries}
-		if part.continueAround(living, from, to); part.total() != test.want {
+		if part.keepNew(98, to); part.total() != test.want {
 			t.Errorf("%s: %d units are added, want %d", name, part.total(), test.want)
 		}
 	}
