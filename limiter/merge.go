@@ -232,7 +232,7 @@ func (p *partition) mergeLeases(id Identity, other *leaseSet, m *overlapMerge, n
 	for _, of := range other.lists() {
 		for live := range of.liveAt(now) {
 			l := of.current(live)
-			if m != nil && m.theirs.tombstoneOf(leaseID{id, l.Run, l.Nonce}) != nil {
+			if m != nil && m.theirs.hasSettledTombstone(leaseID{id, l.Run, l.Nonce}) { // other is from before that
 				continue
 			}
 			refundable := m.addsUnitsOf(&p.state, id, &l, now)

@@ -23,6 +23,7 @@ func (t *Table) reconcileReleases(p *partition, other *Decoded, now Instant) {
 				t.takeReport(p, theirs, m.disjoint, id, e.report, now)
 			}
 		}
+		p.uncountRepeatedReleases(theirs, m.disjoint)
 		t.giveReports(p, theirs, m.disjoint, now)
 		t.returnTwins(p, theirs, now)
 		for _, id := range theirs.splits.sortedIDs() {
@@ -61,8 +62,23 @@ func (t *Table) takeReport(p, theirs *partition, adds bool, id leaseID, r *relea
 	case own.report != nil && own.report.lacksLease && !r.lacksLease: // see giveReport
 	case p.isSettled(id):
 		theirs.uncount(adds, r.counted, r.at)
+	case own.report != nil && len(r.counted) > 0: // a third side must know that those units count here
+		id, own = p.splits.entry(id)
+		own.report = r
+		p.recordEntry(id, own, now)
 	case p.splits.areOpen() && p.splitRoom.has(roomForForeign): // a third side may have the lease
 		p.keepReport(id, r, now)
+	}
+}
+
+// uncountRepeatedReleases is for releases that the other side has settled before it noticed the split, so that it
+// kept no report, and that their clients have repeated here.
+func (p *partition) uncountRepeatedReleases(theirs *partition, adds bool) {
+	for _, id := range theirs.splits.sortedIDs() {
+		_, own := p.splits.entry(id)
+		if own.report != nil && !own.report.lacksLease && theirs.splits.entries[id].report == nil && theirs.isSettled(id) {
+			theirs.uncount(adds, own.report.counted, 0)
+		}
 	}
 }
 
@@ -93,24 +109,41 @@ func (p *partition) confirmReport(id leaseID, dead *tombstone, now Instant) {
 
 func (t *Table) giveReport(theirs *partition, adds bool, id leaseID, r *releaseReport, now Instant) {
 	if l := theirs.grantedLease(id); l != nil {
-		acquired := l.Acquired - millis(maxJitter)
-		t.repeatRelease(theirs, id, r, now)
-		theirs.uncount(adds, r.counted, acquired)
+		acquired := l.Acquired
+		excess, reserved := divideCounted(r.counted, t.repeatRelease(theirs, id, r, now))
+		theirs.uncount(adds, excess, r.at)
+		theirs.uncount(adds, reserved, acquired)
 	} else if _, e := theirs.splits.entry(id); theirs.isSettled(id) && (e.report == nil || !e.report.lacksLease) {
 		theirs.uncount(adds, r.counted, 0)
 	}
 }
 
-// repeatRelease settles a lease, which may have lapsed, as a report says. The caller counts new records.
-func (t *Table) repeatRelease(p *partition, id leaseID, r *releaseReport, now Instant) {
+// divideCounted divides what a release has counted without its lease. excess is the part that it has counted
+// again with the lease. The lease had reserved the rest.
+func divideCounted(without, with []countedUnits) (excess, reserved []countedUnits) {
+	for _, c := range without {
+		var units uint32
+		if i := slices.IndexFunc(with, func(x countedUnits) bool { return x.record == c.record }); i >= 0 {
+			units = min(c.units, with[i].units)
+		}
+		excess = append(excess, countedUnits{c.record, units})
+		reserved = append(reserved, countedUnits{c.record, c.units - units})
+	}
+	return excess, reserved
+}
+
+// repeatRelease settles a lease, which may have lapsed, as a report says. It returns what it has counted beyond
+// the lease's reservations. The caller counts new records.
+func (t *Table) repeatRelease(p *partition, id leaseID, r *releaseReport, now Instant) []countedUnits {
 	list, l := p.reviveToEnd(id, now)
 	if l == nil {
-		return
+		return nil
 	}
 	p.ensureSplits()
 	records, repeated := p.records.n, newReport(r.cost, r.used, false, min(r.at, now))
 	t.settleAs(p, LeaseRef{Key: Key{ID: id.key}}, list.current(l), repeated, slices.Clone(r.used), now)
 	t.keys.Add(int64(records) - int64(p.records.n)) // settling has counted them
+	return repeated.counted
 }
 
 // uncount takes units out of the histories of s if it is about to be added to a state that has them too.
@@ -120,7 +153,7 @@ func (s *state) uncount(isAdded bool, counted []countedUnits, since Instant) {
 	}
 	for _, c := range counted {
 		h := s.history(s.find(c.record))
-		h.removeSince(since, c.units)
+		h.removeSince(since-millis(maxJitter), c.units)
 	}
 }
 
@@ -192,12 +225,14 @@ func (s *state) tombstoneOf(id leaseID) *tombstone {
 	return set.tombstones.find(id.run, id.nonce)
 }
 
-func (s *state) isSettled(id leaseID) bool {
-	if _, e := s.splits.entry(id); e.report != nil && len(e.report.counted) > 0 {
-		return true
-	}
+func (s *state) hasSettledTombstone(id leaseID) bool {
 	dead := s.tombstoneOf(id)
 	return dead != nil && dead.settled()
+}
+
+func (s *state) isSettled(id leaseID) bool {
+	_, e := s.splits.entry(id)
+	return e.report != nil && len(e.report.counted) > 0 || s.hasSettledTombstone(id)
 }
 
 // lacksReservation reports whether s is known to have none of the units that a lease of another state has

@@ -42,6 +42,7 @@ func (t *Table) returnTwins(p, theirs *partition, now Instant) {
 func (t *Table) returnTwin(p, theirs *partition, own, other leaseID, now Instant) {
 	ownLease, otherLease := p.grantedLease(own), theirs.grantedLease(other)
 	switch {
+	case p.tombstoneOf(other) != nil || theirs.tombstoneOf(own) != nil: // an earlier merge has chosen between them
 	case ownLease != nil && (theirs.isReleased(other) || otherLease != nil && p.expiryOf(own) < theirs.expiryOf(other)):
 		t.returnLease(p, own, ownLease, now)
 	case otherLease != nil && (ownLease != nil || p.isReleased(own)):

@@ -73,8 +73,8 @@ func (r *billedReservation) retry() {
 	b.sendFor(r.account, c)
 }
 
-// scheduleEnd has the client settle the reservation. Some renew it first, or run for longer than the first lease, and some send the release
-// twice, as after a lost response.
+// scheduleEnd has the client settle the reservation. Some renew it first, or run for longer than the
+// first lease. Some send the release twice, as after a lost response.
 func (r *billedReservation) scheduleEnd() {
 	w := r.b.w
 	end := w.now.add(w.between(0, maxTTL-time.Second))
@@ -138,7 +138,10 @@ func (r *billedReservation) mustCount() bool {
 		return r.undisturbed || r.confirmed && b.incident.isSimple && r.afterCut
 	}
 	survives := b.ends == r.ends && !r.mayBeFree
-	return r.undisturbed && !b.split || survives && (r.confirmed && !r.adopted || !r.isOnNewNode && (r.confirmed || r.reported))
+	if r.isOnNewNode { // it may forget the lease when that expires
+		return survives && r.confirmed && !r.adopted
+	}
+	return r.undisturbed && !b.split || survives && (r.confirmed || r.reported)
 }
 
 // setBounds sets what the request may cost. Call it when the incident is over.

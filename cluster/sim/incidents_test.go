@@ -24,7 +24,10 @@ func TestIncidentsThatFoundFaults(t *testing.T) {
 		395:  "the refund of a reservation from a split took the units of a disk that had overlapped it",
 		508:  "the last hits of a late disk were added as those of the section that had begun without it",
 		2347: "a side that had restarted twice got only its oldest section merged",
+		2542: "two disks had the last hits of a section in different entries, and some counted twice",
 		2545: "a copy missed a refund, as a merge had rewritten the reservation with an earlier tick",
+		2766: "two sides that lacked a lease got its release, and only one of them had counted it",
+		3085: "a release just before a split was repeated on the other side, and its excess counted twice",
 		3752: "the refund of a reservation that a late disk lacked took that disk's units",
 	} {
 		if r := RunIncidents(seed, Options{}); r.Err != nil {

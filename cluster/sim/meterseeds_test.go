@@ -12,6 +12,7 @@ func TestMeterSeedsThatFoundFaults(t *testing.T) {
 		17:    "a release left units reserved in a meter that the tier had lost",
 		375:   "a reservation expired while the policy lacked its meter, and after a rollback the settlement counted on top of it",
 		56:    "a settlement added a record to a full table",
+		4759:  "a merge moved the units of other runs to the instant of a release that it repeated",
 		25117: "none: a settlement was repeated between two batches of the merge that had its units",
 	} {
 		o := optionsOf(seed)
