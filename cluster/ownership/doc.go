@@ -16,8 +16,8 @@
 // its copy, the successor. Views may differ for seconds, so no permit depends on them.
 //
 //   - A [Generation] is a term. Two nodes that do not hear each other may choose the same number, so the holder's name and
-//     process are part of it. A holder that hears of a later generation yields, except
-//     after some splits: see hooks.go.
+//     process are part of it. A holder that hears of a later generation yields, unless
+//     a hook says otherwise.
 //   - A permit is a leader lease: the holder decides only while it has one. Every 100 ms it asks each registered copy for
 //     a pledge, the promise neither to take over nor to vote for another for 550 ms. The permit ends 500 ms after the
 //     request was sent. Without such a copy, the pledge of any other node will do.

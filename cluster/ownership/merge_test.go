@@ -175,7 +175,7 @@ func TestRefusedWritesSurviveAYield(t *testing.T) {
 	if u := m.merges.parts[pt.id].unmerged; u == nil || u.log.Gen != held || u.earlier == nil || u.earlier.log.Gen != refused {
 		t.Fatalf("after the yield these are unmerged: %+v", u)
 	}
-	m.handleMergeReply(&m.parts[0], nil, &MergeReply{Gen: held, First: 1})
+	m.handleMergeReply(&m.parts[0], nil, &MergeReply{Gen: held, First: 1, Last: m.merges.parts[pt.id].unmerged.log.Last})
 	if u := m.merges.parts[pt.id].unmerged; u == nil || u.log.Gen != refused {
 		t.Errorf("once the new writes are merged these are left: %+v", u)
 	}

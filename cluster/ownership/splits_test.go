@@ -115,8 +115,12 @@ func TestACopyStandsInForAHolderThatDiesAtTheRepair(t *testing.T) {
 		}
 		return 0
 	}
+	c.noReplication = true // or a would get the partition back at once, and merge its changes itself
 	c.move("z", 0)
-	c.run(2 * time.Second)
+	c.run(200 * time.Millisecond)
+	c.draining["a"], c.noReplication = true, false
+	c.updateViews()
+	c.run(2500 * time.Millisecond)
 	c.kill("a")
 	c.run(10 * time.Second)
 	if used := limit - c.remaining(p, tier); used != 8 {
