@@ -189,6 +189,11 @@ func (p *partition) addHits(id Identity, hits *timeline, since, now Instant) {
 	}
 	hits.bound(now)
 	p.rememberMixed(hits, since, now)
+	p.insertHits(id, hits, now)
+}
+
+// insertHits adds hits to the history of a key, at their own ticks, and records that for the copies.
+func (p *partition) insertHits(id Identity, hits *timeline, now Instant) {
 	p.mergeHistory(p.findOrInsert(id), hits, now)
 	if p.recorder != nil {
 		p.recorder.merged(id, hits, now)

@@ -82,6 +82,17 @@ func (p *partition) uncountRepeatedReleases(theirs *partition, adds bool) {
 	}
 }
 
+// uncountTakenReports takes out of a stored state what it has counted for leases that it lacked, if p has settled them since.
+func (p *partition) uncountTakenReports(stored *partition) {
+	for _, id := range stored.splits.sortedIDs() {
+		r := stored.splits.entries[id].report
+		_, own := p.splits.entry(id)
+		if r != nil && r.lacksLease && p.hasSettledTombstone(id) && (own.report == nil || !own.report.lacksLease) {
+			stored.uncount(true, r.counted, r.at)
+		}
+	}
+}
+
 // giveReports handles the reports of p about leases that it lacked.
 func (t *Table) giveReports(p, theirs *partition, adds bool, now Instant) {
 	ids := slices.DeleteFunc(p.splits.sortedIDs(), func(id leaseID) bool {

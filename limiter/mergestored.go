@@ -33,7 +33,10 @@ func (t *Table) prepareStored(p *partition, other *Decoded, now Instant) {
 		return
 	}
 	p.detachFromNewMarks(plan, other.state.marks, now)
-	other.state.asPartition(func(stored *partition) { t.giveReports(p, stored, true, now) })
+	other.state.asPartition(func(stored *partition) {
+		p.uncountTakenReports(stored)
+		t.giveReports(p, stored, true, now)
+	})
 	for _, l := range other.leases {
 		other.state.returnSettled(l, &p.state, now)
 	}
@@ -210,10 +213,7 @@ func (p *partition) replaceHits(id Identity, own, kept, taken *timeline, now Ins
 		return
 	}
 	taken.bound(now)
-	p.mergeHistory(p.findOrInsert(id), taken, now)
-	if p.recorder != nil {
-		p.recorder.merged(id, taken, now)
-	}
+	p.insertHits(id, taken, now)
 }
 
 // keepAfterLeases delays those of hits, the new history of r, that a lease may return. A copy converts the new history with

@@ -181,7 +181,9 @@ func (p *partition) recordEnd(id Identity, dead tombstone, now Instant) *record 
 // longest period, in milliseconds.
 func (p *partition) countMore(r *record, units uint32, quantum, retention int64, now Instant) {
 	if at := p.splits.noteCounted(r.id, units, now); at < now { // a merge repeats a release of the other side
-		p.addHits(r.id, &timeline{retention, at, []entry{{at.ceilMillis(), units}}}, at, now)
+		hits := &timeline{retention, at, []entry{{at.ceilMillis(), units}}}
+		hits.bound(now)
+		p.insertHits(r.id, hits, now) // not addHits: a mixed section would refuse that side's disks
 		return
 	}
 	p.applyHit(r, &hitChange{at: now, units: units, quantum: quantum, retention: retention}, now)

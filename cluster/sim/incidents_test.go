@@ -29,6 +29,7 @@ func TestIncidentsThatFoundFaults(t *testing.T) {
 		2766: "two sides that lacked a lease got its release, and only one of them had counted it",
 		3085: "a release just before a split was repeated on the other side, and its excess counted twice",
 		3752: "the refund of a reservation that a late disk lacked took that disk's units",
+		4996: "a release that a merge had repeated made the holder refuse the other side's disk",
 	} {
 		if r := RunIncidents(seed, Options{}); r.Err != nil {
 			t.Errorf("%v\nthe fault was: %s", r, fault)
