@@ -98,6 +98,10 @@ func (n *Node) storedCountsLocked(m *ownership.Machine) *peer.StoredCounts {
 // writes that a power failure loses.
 const outdatedAfter = 3 * time.Second
 
+// startMargin is how long before the start of a node's process an activity must be, to count as that of an
+// earlier process. It is short, because a clean stop is an activity too.
+const startMargin = 250 * time.Millisecond
+
 // reportOutdatedFiles adds a problem to s if the files of another member show that the node was
 // active after its own files end, and before its present process started. That happens if only some
 // nodes were restored.
@@ -109,9 +113,10 @@ func reportOutdatedFiles(s *peer.NodeStatus, members []*peer.NodeStatus, horizon
 		if other.Stored == nil || other.ClockOffset == nil || s.ClockOffset == nil {
 			continue
 		}
-		// Translate the time to the clock of s, and take the earliest that it can be.
-		active := other.Stored.Active[s.Name].Add(s.ClockOffset.Min - other.ClockOffset.Max)
-		if active.Sub(s.Stored.AsOf) <= outdatedAfter || active.After(s.Wall.Add(-s.Uptime-time.Second)) {
+		// Translate the time to the clock of s.
+		active := other.Stored.Active[s.Name]
+		earliest, latest := active.Add(s.ClockOffset.Min-other.ClockOffset.Max), active.Add(s.ClockOffset.Max-other.ClockOffset.Min)
+		if earliest.Sub(s.Stored.AsOf) <= outdatedAfter || latest.After(s.Wall.Add(-s.Uptime-startMargin)) {
 			continue
 		}
 		problem := diagnosis.RestoreFailed.Message(fmt.Sprintf("the node's stored counts are as of %s, but %s has newer ones, which win. "+
