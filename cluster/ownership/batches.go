@@ -172,7 +172,8 @@ func (m *Machine) applyBatch(pt *partition, g *merging) (ended bool) {
 	var batch limiter.Merged
 	batch, g.err = m.Store.Merge(pt.id, g.other, mergeBudget, m.now)
 	m.merges.work += batch.Work
-	if s.unlistedUntil = m.now; batch.Done && (g.isListed || g.takesSections) {
+	isOutdatedDisk := g.offer != nil && !batch.Replaces // it has added no hits
+	if s.unlistedUntil = m.now; batch.Done && (g.isListed || g.takesSections || isOutdatedDisk) {
 		s.unlistedUntil = g.unlistedBefore
 	}
 	merged := partlyMerged
