@@ -49,9 +49,8 @@ type Taken struct {
 	Kept bool
 }
 
-// isNamedBy reports whether a reference with this nonce means the lease, which it does if it comes from the same
-// acquisition. A node that gives a pending lease back may not have received a response, and a client may have got
-// its lease from another side of a split: see mergeretries.go.
+// isNamedBy reports whether nonce comes from the same acquisition as l. It ignores the epoch, because a caller may
+// not know it: the response may have been lost, or may have come from another side of a split. See mergeretries.go.
 func (l *Lease) isNamedBy(nonce uint64) bool { return SameAttempt(l.Nonce, nonce) }
 
 // isListed reports whether operators see the lease. They do not if it only stands for a check of several keys, whose units nobody settles,

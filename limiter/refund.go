@@ -77,8 +77,8 @@ func (m *overlapMerge) findTheirOnly(own *state) {
 
 func (m *overlapMerge) isRecent(l *Lease) bool { return l.Acquired.ceilMillis() > m.recentAfter }
 
-// missingReservations returns the units that open reservations have in the record id on only one side: first those
-// that own lacks, then those that the other state lacks.
+// missingReservations finds the open reservations in the record id that only one side has. The first result has
+// the units of those that own lacks, and the second of those that the other state lacks.
 func (m *overlapMerge) missingReservations(own *state, id Identity, now Instant) (_, _ *timeline) {
 	isTheirOnly := func(key Identity, l *Lease) bool { return m.theirOnly[leaseID{key, l.Run, l.Nonce}] }
 	isOwnOnly := func(key Identity, l *Lease) bool {
