@@ -104,3 +104,30 @@ func TestAHolderThatStopsIsAheadOfAFormerCopy(t *testing.T) {
 		t.Errorf("the former copy is at %v, and the holder at change %d of %v", left, last, c.up[holder].Route(0).Gen)
 	}
 }
+
+// On the far side of a split, c begins from its disk and compares b's outdated one. That adds no
+// requests, so what c admits afterwards can still be added at the repair.
+func TestAnOutdatedDiskDoesNotKeepASideFromBeingAdded(t *testing.T) {
+	c, tier := stoppedCluster(t, 5, 5)
+	c.start("d")
+	c.run(5 * time.Second)
+	for p := range limiter.PartitionID(c.partitions) {
+		c.admit("d", p, tier, 6)
+	}
+	for _, name := range []string{"a", "b", "c"} {
+		c.side[name] = 1
+	}
+	c.start("a", "b", "c")
+	c.run(15 * time.Second)
+	for p := range limiter.PartitionID(c.partitions) {
+		c.admit("d", p, tier, 1)
+		c.admit(c.holder(p, 1), p, tier, 2)
+	}
+	c.move("d", 1)
+	c.run(10 * time.Second)
+	for p := range limiter.PartitionID(c.partitions) {
+		if left := c.tables[c.holder(p, 1)].Check(keyIn(p), tier, 0, c.now).Remaining; left != 20-6-1-2 {
+			t.Errorf("%d units are left in partition %d, want 11", left, p)
+		}
+	}
+}
