@@ -73,6 +73,9 @@ func (t *Table) SettleMeters(ref LeaseRef, cost *Cost, used Meters, now Instant)
 	}
 	set, of, l := p.findLease(ref, now)
 	if p.splits != nil && (cost != nil || len(used) > 0) {
+		if p.hasLapsed(ref) && !t.hasRoomToRevive(p, ref.Key.ID) {
+			return true, t.settleWithoutRecord(p, ref, cost, used, now), nil
+		}
 		set, of, l = t.findOrRevive(p, ref, now)
 	}
 	if (l == nil || l.granted.Adopted) && p.splits.expectsLeases(now) {

@@ -23,6 +23,7 @@ type splitRig struct {
 const (
 	splitEstimate = 1000
 	splitTTL      = 30 * time.Second
+	splitMaxKeys  = 100
 )
 
 var nearKey, farKey = Key{ID: IdentityOf(1<<41, 1<<60)}, Key{ID: IdentityOf(2<<41, 2<<60)}
@@ -36,7 +37,7 @@ func newSplitRig(t *testing.T) *splitRig {
 }
 
 func (r *splitRig) newTable(epoch Epoch) *Table {
-	table, err := NewTable(Config{Partitions: 1, MaxKeys: 100, Tier: func(string) *Tier { return r.tier }})
+	table, err := NewTable(Config{Partitions: 1, MaxKeys: splitMaxKeys, Tier: func(string) *Tier { return r.tier }})
 	r.must(err)
 	table.SetEpoch(0, epoch)
 	return table
@@ -397,6 +398,33 @@ func TestALapsedLeaseIsSettledOnlyWhileItsSplitLasts(t *testing.T) {
 	r.wait(2 * MaxTTL)
 	if n := r.near.LeaseMemory(); n != 0 {
 		t.Errorf("leases take %d bytes after the split", n)
+	}
+}
+
+// Only the meter is limited for long, so the key's own record goes once its lease has expired.
+func TestALapsedLeaseIsSettledInAFullTable(t *testing.T) {
+	for _, cost := range []Cost{7, splitEstimate + 7} {
+		r := newSplitRig(t)
+		windows, meters := []Window{{MaxLimit, time.Second}}, []MeterSpec{{"tokens", []Window{{MaxLimit, time.Hour}}}}
+		r.tier = goldenTier(t, TierSpec{Name: "t", Windows: windows, Concurrent: 1, Meters: meters})
+		ref := r.reserve(r.near, nearKey)
+		r.split(true)
+		r.wait(2 * MaxTTL)
+		for i := uint64(3); r.near.Keys() < splitMaxKeys; i++ {
+			r.near.Check(Key{ID: IdentityOf(i<<41, i<<50)}, r.tier, 1, r.now)
+		}
+		for range 2 {
+			_, settled, err := r.near.SettleMeters(ref, nil, tokens(cost), r.now)
+			if r.must(err); !settled || r.near.Keys() != splitMaxKeys {
+				t.Errorf("settled is %v, and the table has %d keys", settled, r.near.Keys())
+			}
+		}
+		for _, table := range []*Table{r.near, r.merge(r.far, r.near, true)} {
+			usage, err := table.Usage(UsageQuery{Key: nearKey, Tier: r.tier}, r.now)
+			if r.must(err); usage.Meters[0][0].Used != uint32(cost) {
+				t.Errorf("the meter counts %d tokens, want %d", usage.Meters[0][0].Used, cost)
+			}
+		}
 	}
 }
 

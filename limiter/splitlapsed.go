@@ -1,5 +1,7 @@
 package limiter
 
+import "slices"
+
 // This file handles lapsed leases, which have expired during a split and can still be settled: see split.go.
 
 // keepLapsed gives a lease of set that has expired during a split an entry, if there is room.
@@ -99,14 +101,50 @@ func (l Lease) detachedFrom(unit calendarUnit, target period) Lease {
 	return l
 }
 
-// findOrRevive is findLease, but also revives a lapsed lease, to settle it. It invalidates record pointers.
+// findOrRevive is findLease, but also revives a lapsed lease, to settle it. It leaves the lease
+// lapsed if there is no room for its record. It invalidates record pointers.
 func (t *Table) findOrRevive(p *partition, ref LeaseRef, now Instant) (*leaseSet, *leases, *lease) {
 	set, list, l := p.findLease(ref, now)
-	if p.splits == nil || l != nil && !l.granted.Adopted {
+	if p.splits == nil || l != nil && !l.granted.Adopted || !t.hasRoomToRevive(p, ref.Key.ID) {
 		return set, list, l
 	}
 	records := p.records.n
 	list, l = p.reviveToEnd(leaseID{ref.Key.ID, ref.run(), ref.Nonce}, now)
 	t.keys.Add(int64(p.records.n) - int64(records))
 	return p.sets.get(p.find(ref.Key.ID)), list, l
+}
+
+// hasRoomToRevive reports whether the key or meter id has a record, or may get one as in claimRoom.
+// If not, none of its units are left, so its lapsed leases have nothing to return.
+func (t *Table) hasRoomToRevive(p *partition, id Identity) bool {
+	return t.keys.Load() < t.maxKeys || p.find(id) != nil || p.knowsFamily(id)
+}
+
+// settleWithoutRecord settles a lapsed lease whose key has no room in the table. The key's meters may
+// still have its estimates. A cost above the estimate can't be counted, and nor is it for a new key.
+func (t *Table) settleWithoutRecord(p *partition, ref LeaseRef, cost *Cost, used Meters, now Instant) (settled bool) {
+	id, e := p.splits.entry(leaseID{ref.Key.ID, ref.run(), ref.Nonce})
+	l := *e.lease
+	l.Expiry = now.Add(MaxTTL) // for the tombstones
+	amount, report := Cost(l.Taken.Units), newReport(cost, used, false, now)
+	if cost != nil {
+		amount = *cost
+	}
+	costCounts := amount <= Cost(l.Taken.Units)
+	if !costCounts {
+		used = slices.Clone(used) // a mark in used would say that the cost counts
+	}
+	p.splits.counting = report
+	outcome := t.settleMeters(p, ref.Key, &l, used, now)
+	p.splits.counting = nil
+	settled = costCounts && !outcome.failed
+	e.lease, e.dead = nil, new(l.tombstone())
+	if settled {
+		e.dead.setSettled(knownAmount(amount))
+	}
+	if len(report.counted) > 0 {
+		e.report = report
+	}
+	p.recordEntry(id, e, now)
+	return settled
 }

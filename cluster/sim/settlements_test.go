@@ -104,7 +104,6 @@ func (r *meteredRun) settleAt(n *node, read limiter.Instant, readAt moment) *set
 	}
 	w, e := r.w, n.store.(engine)
 	keys, before, adopted := e.keys(), r.unitsAt(n), e.isAdopted(r.key, r.lease.nonce, read)
-	hasLapsed := w.now >= r.lease.liveUntil
 	v, counted := e.settleMeters(r.request, r.lease.nonce, r.used, read)
 	if !v.decided {
 		return nil
@@ -123,10 +122,6 @@ func (r *meteredRun) settleAt(n *node, read limiter.Instant, readAt moment) *set
 	r.lease.releaseSeen, r.unsure = true, r.unsure || adopted
 	r.noteLive()
 	r.settlements = append(r.settlements, s)
-	// A lease that has expired during a split may need its records back, so that its estimate can be returned.
-	if hasLapsed {
-		keys += recordsPerKey
-	}
 	if now := e.keys(); now > max(keys, r.maxKeys) {
 		w.fail("the release of %v took %s from %d to %d keys, limit %d", r, n.name, keys, now, r.maxKeys)
 	}
