@@ -100,7 +100,9 @@ func (r *reservation) settle() {
 		switch {
 		case v.ok && settled:
 			more = r.recordCost(n)
-		case !settled && w.leases.inexact(): // a merge may count it, if another holder has the lease
+		case !settled && (w.leases.inexact() || w.leases.lastLoss >= r.units[0].at):
+			// A merge may count it, if another holder or a late disk has the lease.
+			w.logf("%s may keep the cost %d of %d units of %v for a merge", n.name, r.cost, len(r.units), r.key)
 			r.recordCost(n)
 		}
 		c.whenReplicated(n, func(safe bool) {
