@@ -240,6 +240,9 @@ func (p *partition) mergeLeases(id Identity, other *leaseSet, m *overlapMerge, n
 			if m != nil && m.theirs.hasSettledTombstone(leaseID{id, l.Run, l.Nonce}) { // other is from before that
 				continue
 			}
+			if m != nil && m.adopted[runLease{l.Run, l.Nonce}] {
+				continue
+			}
 			refundable := m.addsUnitsOf(&p.state, id, &l, now)
 			p.mergeLease(id, l, refundable, now)
 			anyRefundable = anyRefundable || refundable

@@ -82,7 +82,8 @@ type overlapMerge struct {
 	isUnchecked bool    // there was no SetOverlap, so disjoint is only assumed
 	mayLose     bool    // the partition is to be marked as recovering once the merge meets a hit
 
-	theirOnly map[leaseID]bool // the open reservations whose units the partition lacked when the merge began
+	theirOnly map[leaseID]bool  // the open reservations whose units the partition lacked when the merge began
+	adopted   map[runLease]bool // see adoptStoredLeases
 
 	place       uint32            // see scattered
 	early       map[Identity]bool // the records that mergeFamilyNow has merged
@@ -103,7 +104,8 @@ func (t *Table) prepareOverlap(p *partition, other *Decoded, now Instant) {
 		other.leases = nil
 	}
 	t.reconcileReleases(p, other, now)
-	if other.stored || m.Diverged && m.Whole != nil { // the partition won't get those leases
+	if other.stored || m.Diverged && m.Whole != nil { // the partition won't get the units of those leases
+		t.adoptStoredLeases(p, m, now)
 		if m.theirs.returnStoredLeases(now) && m.Diverged {
 			p.doubtMerge(m, now)
 		}

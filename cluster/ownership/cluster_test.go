@@ -20,6 +20,7 @@ const clusterStep = 10 * time.Millisecond
 // are on side 0.
 type cluster struct {
 	t          *testing.T
+	tier       *limiter.Tier // of all leases, or nil
 	partitions int
 	minMembers int
 	now        limiter.Instant
@@ -66,7 +67,10 @@ func (c *cluster) start(names ...string) {
 
 // startWithoutView adds a node that gossip has not told of any member yet.
 func (c *cluster) startWithoutView(name string) {
-	table, err := limiter.NewTable(limiter.Config{Partitions: c.partitions, MaxKeys: 1_000_000, LargestLimit: 1_000_000, Shared: true})
+	table, err := limiter.NewTable(limiter.Config{
+		Partitions: c.partitions, MaxKeys: 1_000_000, LargestLimit: 1_000_000, Shared: true,
+		Tier: func(string) *limiter.Tier { return c.tier },
+	})
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -1,6 +1,7 @@
 package ownership_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -126,4 +127,72 @@ func TestACopyStandsInForAHolderThatDiesAtTheRepair(t *testing.T) {
 	if used := limit - c.remaining(p, tier); used != 8 {
 		t.Errorf("%d units count, want the 8 of the side with more", used)
 	}
+}
+
+// b is alone on its side, grants a reservation, and restarts from its disk before the run ends.
+func TestAReservationOutlivesTheRestartOfItsSide(t *testing.T) {
+	for _, order := range []string{
+		"start settle repair", "start repair settle", "start renew repair settle",
+		"repair start settle", "repair renew start settle", "repair settle start",
+	} {
+		t.Run(order, func(t *testing.T) {
+			const limit = 400
+			c, tier := newCluster(t, 1, 1, "a", "b"), dayTier(t, limit)
+			c.tier = tier
+			c.admit(c.holder(0, 0), 0, tier, 6)
+			c.run(time.Second)
+			c.move("b", 1)
+			c.run(5 * time.Second)
+			c.admit("b", 0, tier, 2)
+			ref := c.reserve("b", tier, 100)
+			c.run(time.Second)
+			c.stopToDisk("b", "a", "b")
+			for step := range strings.FieldsSeq(order) {
+				switch step {
+				case "start":
+					c.start("b")
+				case "repair":
+					c.move("b", 0)
+				case "renew":
+					table := c.tables[c.holder(0, c.side["b"])]
+					if _, err := table.Renew(ref, time.Minute, tier, c.now); err != nil {
+						t.Fatal(err)
+					}
+				case "settle":
+					table := c.tables[c.holder(0, c.side["b"])]
+					if _, _, err := table.Settle(ref, new(limiter.Cost(3)), c.now); err != nil {
+						t.Fatal(err)
+					}
+				}
+				for _, m := range c.up {
+					m.LongestWindow = 24 * time.Hour
+				}
+				c.run(5 * time.Second)
+			}
+			if used := limit - c.remaining(0, tier); used != 6+2+3 {
+				t.Errorf("%d units count, want 11", used)
+			}
+		})
+	}
+}
+
+// reserve has a node grant a reservation of the key in partition 0.
+func (c *cluster) reserve(name string, tier *limiter.Tier, estimate limiter.Cost) limiter.LeaseRef {
+	c.t.Helper()
+	a := limiter.Acquisition{Key: keyIn(0), Tier: tier, Run: limiter.RunHashOf(1, 0), TTL: time.Minute, Nonce: 1, NoSlot: true, Cost: &estimate}
+	g, err := c.tables[name].Acquire(&a, c.now)
+	if err != nil || !g.Granted {
+		c.t.Fatal(g, err)
+	}
+	return limiter.LeaseRef{Key: a.Key, Run: a.Run, Nonce: g.Nonce, NoSlot: true}
+}
+
+// stopToDisk ends the holder of partition 0, and leaves its state in files that name the members.
+func (c *cluster) stopToDisk(name string, members ...string) {
+	f := filesOf(c.tables[name].Table, 1, 0, members...)
+	_, last := c.tables[name].Capture(0, limiter.Scope{})
+	f.lastRun.Clean, f.stored.Position = true, ownership.Position{Gen: c.up[name].Route(0).Gen, Seq: last}
+	c.files = map[string]*memoryFiles{name: f}
+	delete(c.up, name)
+	c.updateViews()
 }
