@@ -246,8 +246,21 @@ func (s *state) isSettled(id leaseID) bool {
 	return e.report != nil && len(e.report.counted) > 0 || s.hasSettledTombstone(id)
 }
 
-// lacksReservation reports whether s is known to have none of the units that a lease of another state has
-// reserved. Only a state that has noted a split would still remember the lease if it had them.
-func (s *state) lacksReservation(id leaseID) bool {
-	return s.splits.areOpen() && s.grantedLease(id) == nil && !s.isSettled(id)
+// lacksReservation reports whether s is known to have none of the units of l, a lease of key in
+// another state. If s had them it would remember the lease, unless that expired before s noted a split.
+func (s *state) lacksReservation(key Identity, l *Lease) bool {
+	if !s.splits.areOpen() || l.Acquired.Add(MinTTL) < s.remembersLeasesSince() {
+		return false
+	}
+	id := leaseID{key, l.Run, l.Nonce}
+	return s.grantedLease(id) == nil && !s.isSettled(id)
+}
+
+// remembersLeasesSince returns since when s has forgotten no lease. s must have an open split.
+func (s *state) remembersLeasesSince() Instant {
+	since := s.splits.open[0].Began
+	if began := s.began(); began > 0 && since.Sub(began).Abs() < MinTTL {
+		return s.sections.End() // it began empty, or from a disk that ends there
+	}
+	return since
 }

@@ -69,8 +69,8 @@ func (s *state) returnStoredLeases(now Instant) (hadUnits bool) {
 func (m *overlapMerge) findTheirOnly(own *state) {
 	m.theirOnly = make(map[leaseID]bool)
 	m.theirs.eachLease(func(key Identity, _ *leaseSet, l *Lease) {
-		if id := (leaseID{key, l.Run, l.Nonce}); m.isRecent(l) && own.lacksReservation(id) {
-			m.theirOnly[id] = true
+		if m.isRecent(l) && own.lacksReservation(key, l) {
+			m.theirOnly[leaseID{key, l.Run, l.Nonce}] = true
 		}
 	})
 }
@@ -82,7 +82,7 @@ func (m *overlapMerge) isRecent(l *Lease) bool { return l.Acquired.ceilMillis() 
 func (m *overlapMerge) missingReservations(own *state, id Identity, now Instant) (_, _ *timeline) {
 	isTheirOnly := func(key Identity, l *Lease) bool { return m.theirOnly[leaseID{key, l.Run, l.Nonce}] }
 	isOwnOnly := func(key Identity, l *Lease) bool {
-		return m.isRecent(l) && m.theirs.lacksReservation(leaseID{key, l.Run, l.Nonce})
+		return m.isRecent(l) && m.theirs.lacksReservation(key, l)
 	}
 	return m.theirs.reservedUnits(id, now, isTheirOnly), own.reservedUnits(id, now, isOwnOnly)
 }
@@ -152,7 +152,7 @@ func (s *state) lacksUnitsOf(id Identity, l *Lease) bool {
 			return dead.returned == l.returnable()
 		}
 	}
-	return s.isAfterStored(l) || s.lacksReservation(leaseID{id, l.Run, l.Nonce})
+	return s.isAfterStored(l) || s.lacksReservation(id, l)
 }
 
 // isAfterStored reports whether l is known to have been granted after the closed sections of s.

@@ -103,14 +103,15 @@ func (t *Table) Splits(p PartitionID) []Split {
 	return part.splits.open
 }
 
-// BeginSplit notes that the nodes in away may decide for p too, and records that for the copies. recent are
-// the last changes of p, which those nodes may lack. Only nodes call it.
-func (t *Table) BeginSplit(p PartitionID, away []string, recent []Changes, now Instant) {
+// BeginSplit notes that the nodes in away may decide for p too, and records that for the copies.
+// recent are the last changes of p, which those nodes may lack. p must have forgotten no lease
+// since the instant began. Only nodes call it.
+func (t *Table) BeginSplit(p PartitionID, away []string, recent []Changes, began, now Instant) {
 	part := &t.partitions[p]
 	part.mu.Lock()
 	defer part.mu.Unlock()
 	now = part.advanceClock(now)
-	split := Split{Number: part.splits.lastNumber() + 1, Began: now, Away: away[:min(len(away), maxAwaited)]}
+	split := Split{Number: part.splits.lastNumber() + 1, Began: began, Away: away[:min(len(away), maxAwaited)]}
 	part.beginSplit(split)
 	part.recorder.split(tagSplitBegins, &split, now)
 	for _, changes := range recent {

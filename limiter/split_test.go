@@ -67,7 +67,7 @@ func (r *splitRig) split(hasCopy bool) {
 	}
 	for _, side := range []*Table{r.near, r.far} {
 		side.Record(0, true)
-		side.BeginSplit(0, []string{"other"}, nil, r.now)
+		side.BeginSplit(0, []string{"other"}, nil, r.now, r.now)
 	}
 }
 
@@ -373,13 +373,34 @@ func TestASettlementJustBeforeTheSplitIsNoticedStands(t *testing.T) {
 	ref := r.reserve(r.near, nearKey)
 	r.far = r.copyOf(r.near, 2)
 	r.far.Record(0, true)
-	r.far.BeginSplit(0, []string{"near"}, nil, r.now)
+	r.far.BeginSplit(0, []string{"near"}, nil, r.now, r.now)
 	r.near.Record(0, true)
 	_, _, err := r.near.SettleMeters(ref, new(Cost(7)), tokens(7), r.now)
 	r.must(err)
-	r.near.BeginSplit(0, []string{"far"}, []Changes{r.near.Take(0)}, r.now)
+	r.near.BeginSplit(0, []string{"far"}, []Changes{r.near.Take(0)}, r.now, r.now)
 	r.wait(2 * MaxTTL)
 	r.want(r.merge(r.far, r.near, false), nearKey, 7, 0)
+}
+
+// The far side takes over an old copy, and prolongs a lease that the near side has long forgotten.
+func TestALeaseThatExpiredBeforeTheSplitCountsOnce(t *testing.T) {
+	for _, nearWins := range []bool{true, false} {
+		r := newSplitRig(t)
+		r.reserve(r.near, nearKey)
+		oldCopy := r.copyOf(r.near, 2)
+		r.wait(2 * splitTTL)
+		r.near.Record(0, true)
+		r.near.BeginSplit(0, []string{"far"}, nil, r.now, r.now)
+		r.far = oldCopy
+		r.far.Record(0, true)
+		r.far.BeginSplit(0, []string{"near"}, nil, r.now.Add(-2*splitTTL), r.now)
+		r.far.Prolong(0, 2*splitTTL, r.now)
+		winner, loser := r.far, r.near
+		if nearWins {
+			winner, loser = loser, winner
+		}
+		r.want(r.merge(winner, loser, false), nearKey, splitEstimate, 1)
+	}
 }
 
 func TestALapsedLeaseIsSettledOnlyWhileItsSplitLasts(t *testing.T) {
@@ -455,7 +476,7 @@ func TestALongOrFlappingSplitTakesLimitedMemory(t *testing.T) {
 	first := r.reserve(r.near, nearKey)
 	var memory int64
 	for i := range 5 * maxSplits {
-		r.near.BeginSplit(0, []string{"far"}, nil, r.now)
+		r.near.BeginSplit(0, []string{"far"}, nil, r.now, r.now)
 		for range 500 {
 			r.reserve(r.near, farKey)
 		}
@@ -475,7 +496,7 @@ func TestALongOrFlappingSplitTakesLimitedMemory(t *testing.T) {
 // With a member missing for good, leases expire and are released late, and others were granted elsewhere.
 func TestLateAndUnknownReleasesTakeLimitedMemory(t *testing.T) {
 	r := newSplitRig(t)
-	r.near.BeginSplit(0, []string{"far"}, nil, r.now)
+	r.near.BeginSplit(0, []string{"far"}, nil, r.now, r.now)
 	for range 400 {
 		var refs []LeaseRef
 		for range 100 {
@@ -522,8 +543,8 @@ func TestTheEncodingOfSplitsIsStable(t *testing.T) {
 	settled := r.reserve(r.near, nearKey)
 	follower := r.copyOf(r.near, 0)
 	r.near.Record(0, true)
-	r.near.BeginSplit(0, []string{"n2", "n3"}, nil, r.now)
-	r.near.BeginSplit(0, []string{"n4"}, nil, r.now)
+	r.near.BeginSplit(0, []string{"n2", "n3"}, nil, r.now, r.now)
+	r.near.BeginSplit(0, []string{"n4"}, nil, r.now, r.now)
 	r.near.SettleMeters(settled, new(Cost(splitEstimate+7)), nil, r.now)
 	r.near.SettleMeters(LeaseRef{Key: farKey, Run: RunHash{9, 9}, Nonce: 9}, nil, tokens(5), r.now)
 	r.near.EndSplit(0, 2, r.now)

@@ -22,7 +22,7 @@ import (
 
 // A splitKeeper is a Store that remembers leases during a split, as limiter.Table does.
 type splitKeeper interface {
-	BeginSplit(p limiter.PartitionID, away []string, recent []limiter.Changes, now limiter.Instant)
+	BeginSplit(p limiter.PartitionID, away []string, recent []limiter.Changes, began, now limiter.Instant)
 	EndSplit(p limiter.PartitionID, number uint64, now limiter.Instant)
 	Splits(p limiter.PartitionID) []limiter.Split
 	Decisions(p limiter.PartitionID) uint64
@@ -112,7 +112,7 @@ func (m *Machine) beginDueSplits() {
 			m.splits.anyDue = true
 		default:
 			m.logChanges(pt)
-			m.beginSplit(pt, s.due)
+			m.beginSplit(pt, s.due, m.now)
 			m.logChanges(pt)
 			m.sendToCopies(pt)
 			s.due = nil
@@ -122,13 +122,14 @@ func (m *Machine) beginDueSplits() {
 }
 
 // beginSplit notes a split in pt, which this node holds. It sorts away, and keeps it.
-func (m *Machine) beginSplit(pt *partition, away []string) {
+func (m *Machine) beginSplit(pt *partition, away []string, began limiter.Instant) {
 	isAway := func(name string) bool { return !m.reachable(name) }
 	lasts := func(s limiter.Split) bool { return slices.ContainsFunc(s.Away, isAway) }
 	isFirst := slices.ContainsFunc(away, isAway) && !slices.ContainsFunc(m.splits.store.Splits(pt.id), lasts)
 	s, idle := &m.splits.parts[pt.id], isFirst || m.isIdle(pt)
 	slices.Sort(away)
-	m.splits.store.BeginSplit(pt.id, slices.Compact(away), pt.holding.log.since(m.now.Add(-2*FailoverTimeout)), m.now)
+	recent := pt.holding.log.since(m.now.Add(-2 * FailoverTimeout))
+	m.splits.store.BeginSplit(pt.id, slices.Compact(away), recent, began, m.now)
 	s.idle, s.decisions = idle, m.splits.store.Decisions(pt.id)
 }
 
@@ -140,12 +141,15 @@ func (m *Machine) beginSplitOfHolding(pt *partition) {
 	if m.splits.store == nil || isRenewal {
 		return
 	}
-	away, hasParent := m.silentPeers(), pt.parent != Position{}
-	if !hasParent {
+	away, hasParent, began := m.silentPeers(), pt.parent != Position{}, m.now
+	switch {
+	case !hasParent:
 		away = append(away, m.missingDisks()...)
+	case !pt.handedOver: // no lease has expired in the copy since it last heard of its holder
+		began = max(pt.lastDecided, m.now.Add(-limiter.MaxTTL), 1)
 	}
 	if len(away) > 0 || !hasParent && m.disk.parts[pt.id].restored == 0 {
-		m.beginSplit(pt, away)
+		m.beginSplit(pt, away, began)
 	}
 }
 

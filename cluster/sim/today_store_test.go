@@ -54,7 +54,7 @@ type todayWatchedTable struct {
 }
 
 type todaySplitKeeper interface {
-	BeginSplit(p limiter.PartitionID, away []string, recent []limiter.Changes, now limiter.Instant)
+	BeginSplit(p limiter.PartitionID, away []string, recent []limiter.Changes, began, now limiter.Instant)
 	EndSplit(p limiter.PartitionID, number uint64, now limiter.Instant)
 	Splits(p limiter.PartitionID) []limiter.Split
 	Decisions(p limiter.PartitionID) uint64
