@@ -91,6 +91,8 @@ func (p *partition) settledMeterBefore(ref LeaseRef, m *Meter, used Meters, rece
 		return dead != nil && dead.amount() == knownAmount(m.Cost)
 	case dead != nil:
 		return dead.confirms(m.Cost)
+	case p.tombstoneIn(ref.Key, ref.run(), ref.Nonce) == nil: // only a split's entry is left, and no receipt
+		return m.Cost == 0
 	}
 	return receipt == nil || m.Cost == 0 || receipt.returned == used.checksum()
 }

@@ -117,6 +117,7 @@ func (t *Table) Cancel(ref LeaseRef, meters Meters, now Instant) (released, sett
 
 // settleLease is SettleMeters for the live lease that ref names.
 func (t *Table) settleLease(p *partition, ref LeaseRef, ended Lease, cost *Cost, used Meters, now Instant) (settled bool) {
+	ended = ended.withTimeToRepeat(now)
 	own := ended
 	own.Adopted = ended.Adopted && cost != nil // without a cost, the estimate of the lost lease stays
 	switch {
@@ -144,10 +145,8 @@ func (t *Table) settleLease(p *partition, ref LeaseRef, ended Lease, cost *Cost,
 // is counted at now, whatever the limits, and returned for settleInPeriods. If cost is nil or can't be settled, what was
 // taken stays. cost must be nil if ended.Taken.Period is 0.
 func (p *partition) settle(id Identity, ended Lease, cost *Cost, now Instant) (more uint32) {
+	ended = ended.withTimeToRepeat(now)
 	taken, dead := ended.Taken, ended.tombstone()
-	if dead.expiry <= now { // the lease had lapsed, and its release may be repeated
-		dead.expiry = now.Add(MaxTTL)
-	}
 	if cost != nil && ended.canSettle(*cost) {
 		real := uint32(min(*cost, MaxCost))
 		if ended.uncounted {

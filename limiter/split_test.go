@@ -422,6 +422,22 @@ func TestALapsedLeaseIsSettledOnlyWhileItsSplitLasts(t *testing.T) {
 	}
 }
 
+func TestARepeatedReleaseOfALapsedLeaseDoesNotConfirmAFailedMeter(t *testing.T) {
+	r := newSplitRig(t)
+	ref := r.reserve(r.near, nearKey)
+	r.split(true)
+	r.tier = nil // so a meter that the lease hasn't reserved can't count
+	for range 3 {
+		r.wait(2 * MaxTTL)
+		for range 2 {
+			if _, settled, _ := r.near.SettleMeters(ref, nil, Meters{{Name: "images", Cost: 3}}, r.now); settled {
+				t.Error("the release says that the meter counts")
+			}
+			r.wait(time.Second)
+		}
+	}
+}
+
 // Only the meter is limited for long, so the key's own record goes once its lease has expired.
 func TestALapsedLeaseIsSettledInAFullTable(t *testing.T) {
 	for _, cost := range []Cost{7, splitEstimate + 7} {

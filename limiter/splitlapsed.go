@@ -16,6 +16,15 @@ func (l Lease) withoutRefund() *Lease {
 	return &l
 }
 
+// withTimeToRepeat returns l with the expiry for its tombstones. The release of a lapsed lease may
+// be repeated too, so they must not expire with it.
+func (l Lease) withTimeToRepeat(now Instant) Lease {
+	if l.Expiry <= now {
+		l.Expiry = now.Add(MaxTTL)
+	}
+	return l
+}
+
 // noteReset keeps the leases of a key from returning units after its history was emptied. id is the key,
 // or one of its period records.
 func (s *state) noteReset(id Identity) {
@@ -124,8 +133,7 @@ func (t *Table) hasRoomToRevive(p *partition, id Identity) bool {
 // still have its estimates. A cost above the estimate can't be counted, and nor is it for a new key.
 func (t *Table) settleWithoutRecord(p *partition, ref LeaseRef, cost *Cost, used Meters, now Instant) (settled bool) {
 	id, e := p.splits.entry(leaseID{ref.Key.ID, ref.run(), ref.Nonce})
-	l := *e.lease
-	l.Expiry = now.Add(MaxTTL) // for the tombstones
+	l := e.lease.withTimeToRepeat(now)
 	amount, report := Cost(l.Taken.Units), newReport(cost, used, false, now)
 	if cost != nil {
 		amount = *cost
