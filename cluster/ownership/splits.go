@@ -123,14 +123,22 @@ func (m *Machine) beginDueSplits() {
 
 // beginSplit notes a split in pt, which this node holds. It sorts away, and keeps it.
 func (m *Machine) beginSplit(pt *partition, away []string, began limiter.Instant) {
-	isAway := func(name string) bool { return !m.reachable(name) }
-	lasts := func(s limiter.Split) bool { return slices.ContainsFunc(s.Away, isAway) }
-	isFirst := slices.ContainsFunc(away, isAway) && !slices.ContainsFunc(m.splits.store.Splits(pt.id), lasts)
+	isFirst := m.isAnyAway(away) && !m.isSplit(pt)
 	s, idle := &m.splits.parts[pt.id], isFirst || m.isIdle(pt)
 	slices.Sort(away)
 	recent := pt.holding.log.since(m.now.Add(-2 * FailoverTimeout))
 	m.splits.store.BeginSplit(pt.id, slices.Compact(away), recent, began, m.now)
 	s.idle, s.decisions = idle, m.splits.store.Decisions(pt.id)
+}
+
+func (m *Machine) isAnyAway(names []string) bool {
+	return slices.ContainsFunc(names, func(name string) bool { return !m.reachable(name) })
+}
+
+// isSplit reports whether pt has a split with a node that is still away.
+func (m *Machine) isSplit(pt *partition) bool {
+	lasts := func(s limiter.Split) bool { return m.isAnyAway(s.Away) }
+	return m.splits.store != nil && slices.ContainsFunc(m.splits.store.Splits(pt.id), lasts)
 }
 
 // beginSplitOfHolding notes a split in a partition that this node has just begun to hold, if nodes are missing. A
