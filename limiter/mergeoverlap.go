@@ -82,8 +82,9 @@ type overlapMerge struct {
 	isUnchecked bool    // there was no SetOverlap, so disjoint is only assumed
 	mayLose     bool    // the partition is to be marked as recovering once the merge meets a hit
 
-	theirOnly map[leaseID]bool  // the open reservations whose units the partition lacked when the merge began
-	adopted   map[runLease]bool // see adoptStoredLeases
+	theirOnly map[leaseID]bool       // the open reservations whose units the partition lacked when the merge began
+	adopted   map[runLease]bool      // see adoptStoredLeases
+	ownLapsed map[Identity][]leaseID // by family: the leases that had lapsed in the partition then
 
 	place       uint32            // see scattered
 	early       map[Identity]bool // the records that mergeFamilyNow has merged
@@ -106,7 +107,7 @@ func (t *Table) prepareOverlap(p *partition, other *Decoded, now Instant) {
 	t.reconcileReleases(p, other, now)
 	if other.stored || m.Diverged && m.Whole != nil { // the partition won't get the units of those leases
 		t.adoptStoredLeases(p, m, now)
-		if m.theirs.returnStoredLeases(now) && m.Diverged {
+		if m.theirs.returnStoredLeases(p.sections, now) && m.Diverged {
 			p.doubtMerge(m, now)
 		}
 	}
@@ -117,6 +118,9 @@ func (t *Table) prepareOverlap(p *partition, other *Decoded, now Instant) {
 	}
 	if !m.disjoint {
 		m.findTheirOnly(&p.state)
+	}
+	if !m.disjoint || m.comparesAll {
+		m.findOwnLapsed(&p.state, now)
 	}
 	if m.Diverged && p.sections.Fit(sections) >= Conflicting {
 		p.noteMixed(sections.firstUnknownTo(p.sections), now) // so that they are not reported as lost
@@ -220,11 +224,11 @@ func (p *partition) mergeRecord(m *overlapMerge, id Identity, now Instant) (read
 	}
 	if !m.disjoint {
 		theirOnly, ownOnly := m.missingReservations(&p.state, id, now)
-		kept, recent, all = withUnits(kept, theirOnly), withUnits(recent, ownOnly), withUnits(all, ownOnly)
+		kept, recent = withUnits(kept, theirOnly), withUnits(recent, ownOnly)
 	}
 	merged := m.withRecent(kept, recent)
-	if m.comparesAll && (m.disjoint || m.recentAfter == math.MaxInt64) { // it has nothing of the partition's that is later
-		all = withUnits(all, p.reservedUnits(id, now, m.theirs.lacksUnitsOf))
+	if m.comparesAll {
+		all = withUnits(all, m.ownReservations(&p.state, id, now, m.wholeLacks))
 	}
 	if m.comparesAll && all.total() > merged.total() {
 		p.doubtMerge(m, now)

@@ -128,6 +128,12 @@ func (plan *mergePlan) choose(key Identity, own, theirs *timeline, lastReset int
 		if t.had != nil && !t.supersedes(key, i+1 == lastReset, markHere, own, part) {
 			continue
 		}
+		if t.stored > 0 && plan.stored[t.stored-1].end >= t.start-millis(maxJitter) {
+			// The stored state may have some hits of the previous section in this one.
+			from := plan.result.boundary(i - 2)
+			moved := kept.between(from, after).unitsBeyond(theirs.between(from, after).total())
+			part.keepNewest(part.unitsBeyond(moved))
+		}
 		// In a split a section may go on after the next one has started. Those hits can't be replaced.
 		switch isMixed := t.had != nil && t.had.end.ceilMillis() > until; {
 		case !isMixed:
@@ -145,18 +151,29 @@ func (plan *mergePlan) choose(key Identity, own, theirs *timeline, lastReset int
 	return kept, taken
 }
 
-// keepNew leaves only the newest units of p, which an earlier version of its section is known to lack. That version
-// ended at the tick end, and had at most so many units. Entries can't be matched up, and the first one after end may
-// have old and new hits.
+// keepNew leaves only the newest units of p, which an earlier version of its section is known to lack.
+// That version ended at the tick end, and had at most so many units. Entries can't be matched up.
+// Old hits may be in a coarse tick after end, or thinned into the first entry beyond that.
 func (p *timeline) keepNew(had uint64, end int64) {
-	units := p.total() - min(p.total(), had)
-	if later := p.between(end, math.MaxInt64); len(later.entries) > 0 {
+	units := p.unitsBeyond(had)
+	if later := p.between(end+p.retention/1000, math.MaxInt64); len(later.entries) > 0 {
 		units = max(units, later.total()-uint64(later.entries[0].units))
 	}
+	p.keepNewest(units)
+}
+
+// keepNewest drops the oldest units of p, until at most so many are left.
+func (p *timeline) keepNewest(units uint64) {
+	if units >= p.total() {
+		return
+	}
 	if p.trim(uint32(min(units, MaxLimit))); len(p.entries) > 0 {
-		p.entries[0].units -= uint32(p.total() - min(p.total(), units))
+		p.entries[0].units -= uint32(p.unitsBeyond(units))
 	}
 }
+
+// unitsBeyond returns how many more units p has than the given number, or 0.
+func (p *timeline) unitsBeyond(units uint64) uint64 { return p.total() - min(p.total(), units) }
 
 // supersedes reports whether part, the hits that t has of a key, may replace those of t.had in own. If their generations differ,
 // t may come from the other side of a split. wasReset says that either version has reset the key. mark is zero unless it is

@@ -363,13 +363,14 @@ func TestAnotherVersionOfAnOverlappingSectionAddsOnlyWhatIsNew(t *testing.T) {
 		entries []entry
 		want    uint64
 	}{
-		"the same hits in a later tick":    {[]entry{{to + 50, 98}}, 0},
-		"the same hits in two entries":     {[]entry{{from - 50, 16}, {to + 50, 82}}, 0},
-		"fewer hits, and later ones":       {[]entry{{to + 50, 10}, {to + 90, 4}}, 4},
-		"more hits in the same entry":      {[]entry{{to, 100}}, 2},
-		"more hits in an entry that moved": {[]entry{{to + 50, 103}, {to + 90, 4}}, 9},
+		"the same hits in a later tick":     {[]entry{{to + 50, 98}}, 0},
+		"the same hits in two entries":      {[]entry{{from - 50, 16}, {to + 50, 82}}, 0},
+		"the same hits in two coarse ticks": {[]entry{{to + 10, 16}, {to + 11, 82}}, 0},
+		"fewer hits, and later ones":        {[]entry{{to + 50, 10}, {to + 90, 4}}, 4},
+		"more hits in the same entry":       {[]entry{{to, 100}}, 2},
+		"more hits in an entry that moved":  {[]entry{{to + 50, 103}, {to + 90, 4}}, 9},
 	} {
-		part := &timeline{entries: test.entries}
+		part := &timeline{retention: 20_000, entries: test.entries}
 		if part.keepNew(98, to); part.total() != test.want {
 			t.Errorf("%s: %d units are added, want %d", name, part.total(), test.want)
 		}

@@ -2,6 +2,7 @@ package limiter
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 )
@@ -48,11 +49,11 @@ func (p *partition) forgetOnCopies(id Identity, run RunHash, nonce uint64, now I
 
 // returnStoredLeases ends the leases that s has from a disk, and returns all units that they may.
 // It reports whether there were any such units.
-func (s *state) returnStoredLeases(now Instant) (hadUnits bool) {
+func (s *state) returnStoredLeases(living Sections, now Instant) (hadUnits bool) {
 	for _, k := range s.appendLeases(nil) {
 		var ended []tombstone // ending a lease moves the others
-		for l := range k.set.liveAt(s.sections.End()) {
-			if dead := l.tombstone(); !s.isAfterStored(l) {
+		for l := range k.set.liveAt(beforeAll) {
+			if dead := l.tombstone(); s.wasOpenOnDisk(k.id, l, living) {
 				dead.returned = l.returnable()
 				ended = append(ended, dead)
 			}
@@ -63,6 +64,18 @@ func (s *state) returnStoredLeases(now Instant) (hadUnits bool) {
 		}
 	}
 	return hadUnits
+}
+
+// wasOpenOnDisk reports whether l, a lease of key, was live when s was last written to a disk. So it
+// does for an earlier disk, if the living state has gone on with that section and so knows l's cost.
+func (s *state) wasOpenOnDisk(key Identity, l *Lease, living Sections) bool {
+	expiry := s.expiryOf(leaseID{key, l.Run, l.Nonce})
+	return slices.ContainsFunc(s.sections, func(x section) bool {
+		wasOpen := !x.isOpen() && l.Acquired.Sub(x.end) <= maxJitter*time.Millisecond && x.end < expiry
+		i := living.index(x.id)
+		isOutdated := i >= 0 && (living[i].isOpen() || living[i].version.after(x.version))
+		return wasOpen && (x.end == s.sections.End() || isOutdated)
+	})
 }
 
 // findTheirOnly sets m.theirOnly. It must be called before own gets any lease of the other state.
@@ -77,14 +90,67 @@ func (m *overlapMerge) findTheirOnly(own *state) {
 
 func (m *overlapMerge) isRecent(l *Lease) bool { return l.Acquired.ceilMillis() > m.recentAfter }
 
-// missingReservations finds the open reservations in the record id that only one side has. The first result has
-// the units of those that own lacks, and the second of those that the other state lacks.
+// findOwnLapsed sets m.ownLapsed. It leaves out the leases from before the other side's latest
+// split, because an earlier merge may have given that side their units without them.
+func (m *overlapMerge) findOwnLapsed(own *state, now Instant) {
+	if !m.theirs.splits.areOpen() {
+		return
+	}
+	m.ownLapsed = make(map[Identity][]leaseID)
+	for _, id := range own.knownLeases() {
+		if l := own.grantedLease(id); l != nil && own.expiryOf(id) <= now && l.Acquired >= m.theirs.splits.latest().Began {
+			m.ownLapsed[id.key.family()] = append(m.ownLapsed[id.key.family()], id)
+		}
+	}
+}
+
+// missingReservations finds the open reservations in the record id that only one side has. The
+// first result has the units of those that own lacks, and the second of those that the recent part
+// of the other state lacks.
 func (m *overlapMerge) missingReservations(own *state, id Identity, now Instant) (_, _ *timeline) {
 	isTheirOnly := func(key Identity, l *Lease) bool { return m.theirOnly[leaseID{key, l.Run, l.Nonce}] }
-	isOwnOnly := func(key Identity, l *Lease) bool {
-		return m.isRecent(l) && m.theirs.lacksReservation(key, l)
+	isOwnOnly := func(key Identity, l *Lease) bool { return m.isRecent(l) && m.theirs.lacksReservation(key, l) }
+	theirOnly := m.theirs.reservedUnits(id, m.theirs.familyLeases(id, now), isTheirOnly)
+	return theirOnly, m.ownReservations(own, id, now, isOwnOnly)
+}
+
+// wholeLacks reports whether all of the other state is known to lack the units of l, a lease of key.
+func (m *overlapMerge) wholeLacks(key Identity, l *Lease) bool {
+	if m.disjoint || m.recentAfter == math.MaxInt64 { // it has nothing of the partition's that is later
+		return m.theirs.lacksUnitsOf(key, l)
 	}
-	return m.theirs.reservedUnits(id, now, isTheirOnly), own.reservedUnits(id, now, isOwnOnly)
+	return m.theirs.lacksReservation(key, l)
+}
+
+// ownReservations is reservedUnits for own. It includes lapsed leases, because they can still be
+// refunded.
+func (m *overlapMerge) ownReservations(own *state, id Identity, now Instant, pred leasePredicate) *timeline {
+	all := own.familyLeases(id, now)
+	for _, lease := range m.ownLapsed[id.family()] {
+		if l := own.grantedLease(lease); l != nil && own.expiryOf(lease) <= now {
+			set := cmp.Or(own.sets.get(own.find(lease.key)), new(leaseSet))
+			all = append(all, keyLease{lease.key, new(own.revived(lease.key, set, *l, now))})
+		}
+	}
+	return own.reservedUnits(id, all, pred)
+}
+
+type leasePredicate func(key Identity, l *Lease) bool
+
+// A keyLease is a lease with its key.
+type keyLease struct {
+	key Identity
+	*Lease
+}
+
+// familyLeases returns the leases in the family of id that are live at the given instant.
+func (s *state) familyLeases(id Identity, at Instant) (all []keyLease) {
+	s.records.eachOfFamily(id, func(r *record) {
+		for l := range s.sets.get(r).liveAt(at) {
+			all = append(all, keyLease{r.id, l})
+		}
+	})
+	return all
 }
 
 // withUnits returns hits with the units in more, or hits itself if there are none.
@@ -95,17 +161,16 @@ func withUnits(hits, more *timeline) *timeline {
 	return mergeTimelines(hits, more)
 }
 
-// reservedUnits returns the units that the live leases which satisfy pred may still return to the record id.
-func (s *state) reservedUnits(id Identity, now Instant, pred func(key Identity, l *Lease) bool) *timeline {
+// reservedUnits returns the units that those of the leases which satisfy pred may still return to the record id.
+func (s *state) reservedUnits(id Identity, leases []keyLease, pred leasePredicate) *timeline {
 	var entries []entry
-	s.records.eachOfFamily(id, func(r *record) {
-		set := s.sets.get(r)
-		for l := range set.liveAt(now) {
-			if l.returnable() > 0 && l.Acquired > set.resetAt && l.countsIn(r.id, id) && pred(r.id, l) {
-				entries = append(entries, entry{l.Acquired.ceilMillis(), l.returnable()})
-			}
+	for _, l := range leases {
+		set := s.sets.get(s.find(l.key))
+		wasReset := set != nil && l.Acquired <= set.resetAt
+		if l.returnable() > 0 && !wasReset && l.countsIn(l.key, id) && pred(l.key, l.Lease) {
+			entries = append(entries, entry{l.Acquired.ceilMillis(), l.returnable()})
 		}
-	})
+	}
 	slices.SortFunc(entries, func(a, b entry) int { return cmp.Compare(a.tick, b.tick) })
 	reserved := new(timeline)
 	if r := s.find(id); r != nil { // the history that gets the units may be empty

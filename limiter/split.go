@@ -132,8 +132,10 @@ func (s *splits) lastNumber() uint64 {
 	if !s.areOpen() {
 		return 0
 	}
-	return s.open[len(s.open)-1].Number
+	return s.latest().Number
 }
+
+func (s *splits) latest() Split { return s.open[len(s.open)-1] }
 
 func (s *splits) areOpen() bool { return s != nil && len(s.open) > 0 }
 
@@ -302,7 +304,7 @@ func (s *state) hasRoomForEnded(l *Lease) bool {
 	if !s.splits.haveNames() {
 		return false
 	}
-	mayHaveTwin := l.Acquired.Sub(s.splits.open[len(s.splits.open)-1].Began) < retryTime
+	mayHaveTwin := l.Acquired.Sub(s.splits.latest().Began) < retryTime
 	return s.splitRoom.has(roomForEnded) || mayHaveTwin && s.splitRoom.has(roomForTwins)
 }
 

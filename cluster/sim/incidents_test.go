@@ -37,6 +37,22 @@ func TestIncidentsThatFoundFaults(t *testing.T) {
 	}
 }
 
+func TestRepeatedRestartsOfASideThatFoundFaults(t *testing.T) {
+	shorttest.Skip(t)
+	for seed, fault := range map[uint64]string{
+		104:  "a refund took earlier usage, as its reservation was older than the other side's restart",
+		380:  "reservations that had lapsed in an earlier split were added to a side that had them",
+		614:  "two disks had the same hits in different coarse ticks, or in different sections",
+		982:  "a disk lost lapsed reservations of which the living state knew nothing",
+		990:  "the refund of a lapsed reservation took the units of a disk with a higher count",
+		1570: "a side began from an outdated disk and restarted, and its old estimates stayed",
+	} {
+		if r := RunIncidents(seed, Options{Incident: "a restart of one side"}); r.Err != nil {
+			t.Errorf("%v\nthe fault was: %s", r, fault)
+		}
+	}
+}
+
 const incidentsInARun = 3
 
 // An incident is trouble after which the cluster settles again.
@@ -83,13 +99,17 @@ func RunIncidents(seed uint64, o Options) Result {
 			n.home = string(rune('a' + i%3))
 		}
 	}
-	if w.chance(0.6) {
+	if w.chance(0.6) || o.Incident != "" {
 		w.useDisks()
 	}
 	b := newBilling(w)
 	b.startCluster()
 	for i := 0; i < incidentsInARun && w.failed == nil; i++ {
-		b.suffer(incidents[w.rand.IntN(len(incidents))])
+		next := w.rand.IntN(len(incidents))
+		if o.Incident != "" {
+			next = slices.IndexFunc(incidents, func(in incident) bool { return in.name == o.Incident })
+		}
+		b.suffer(incidents[next])
 	}
 	r := Result{Seed: seed, Err: w.failed, Kind: "billing", Nodes: len(w.nodes), Engine: true, Bills: b.checked, BothWays: w.upgrades > 0 && w.waysBack > 0}
 	if t != nil {

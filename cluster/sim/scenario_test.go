@@ -7,17 +7,18 @@ import (
 
 // Options say how a seed is run.
 type Options struct {
-	Lines       int  // how many lines of the trace to return at least, if there are as many; 0: no trace
-	Engine      bool // keep state in limiter.Tables, as some seeds do anyway
-	Sleepers    bool // some clients stop for longer than their leases live, and renew them then
-	Repeats     bool // each run begins once again after its release, under the same id
-	Partial     bool // one part of the network fails for long, instead of the usual trouble
-	Meters      bool // if state is kept in limiter.Tables, clients also settle meters, the policy changes, and tables may be full
-	Calendar    bool // clients also use calendar windows, and wall clocks disagree; it needs Engine
-	SetUsage    bool // an operator sets counts, and more disks are late or outdated; only for RunRestarts
-	Slow        bool // nodes become slow, are set aside, and return
-	Zones       bool // nodes have zones, or get them when they restart, and whole zones fail
-	TwoVersions bool // nodes of the release before run beside today's, and change their version when they start again
+	Incident    string // if set, the name of the only incident that RunIncidents picks
+	Lines       int    // how many lines of the trace to return at least, if there are as many; 0: no trace
+	Engine      bool   // keep state in limiter.Tables, as some seeds do anyway
+	Sleepers    bool   // some clients stop for longer than their leases live, and renew them then
+	Repeats     bool   // each run begins once again after its release, under the same id
+	Partial     bool   // one part of the network fails for long, instead of the usual trouble
+	Meters      bool   // if state is kept in limiter.Tables, clients also settle meters, the policy changes, and tables may be full
+	Calendar    bool   // clients also use calendar windows, and wall clocks disagree; it needs Engine
+	SetUsage    bool   // an operator sets counts, and more disks are late or outdated; only for RunRestarts
+	Slow        bool   // nodes become slow, are set aside, and return
+	Zones       bool   // nodes have zones, or get them when they restart, and whole zones fail
+	TwoVersions bool   // nodes of the release before run beside today's, and change their version when they start again
 }
 
 // Result says what happened in a run.
