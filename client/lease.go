@@ -177,9 +177,9 @@ func (l *Lease) Release(ctx context.Context) error {
 // the key's next requests wait. If several holders of this client say a cost, the last one counts. Settling again
 // changes nothing.
 //
-// The error is ErrNotSettled (errors.Is) if the cost does not count, as after Release or after a Settle with another cost.
-// What was reserved or settled first stays counted then. After ErrUndecided the client keeps trying, and logs a
-// settlement that fails in the end.
+// The error is ErrNotSettled (errors.Is) if the cost does not count, as after Release or after a
+// Settle with another cost. What was reserved or settled first stays counted then. After ErrUndecided
+// the client keeps trying, and logs a settlement that fails in the end.
 //
 // Settle also a lease that was lost in an outage. Nodes extend leases by the time for which they
 // were away, so the cost may still count.

@@ -115,7 +115,8 @@ func reportOutdatedFiles(s *peer.NodeStatus, members []*peer.NodeStatus, horizon
 		}
 		// Translate the time to the clock of s.
 		active := other.Stored.Active[s.Name]
-		earliest, latest := active.Add(s.ClockOffset.Min-other.ClockOffset.Max), active.Add(s.ClockOffset.Max-other.ClockOffset.Min)
+		earliest := active.Add(s.ClockOffset.Min - other.ClockOffset.Max)
+		latest := active.Add(s.ClockOffset.Max - other.ClockOffset.Min)
 		if earliest.Sub(s.Stored.AsOf) <= outdatedAfter || latest.After(s.Wall.Add(-s.Uptime-startMargin)) {
 			continue
 		}

@@ -72,7 +72,8 @@ func (s *state) capture(scope Scope, base Instant) *Capture {
 	}
 	s.forEach(func(r *record) { c.records = append(c.records, *r) })
 	const perKey, perChunk = 80, 96
-	c.size = len(c.head) + len(c.records)*perKey + int(s.chunks.used)*perChunk + len(c.marks)*maxMarkSize + c.splits.size() + 1
+	c.size = len(c.head) + len(c.records)*perKey + int(s.chunks.used)*perChunk + len(c.marks)*maxMarkSize + 1
+	c.size += c.splits.size()
 	for i, set := range s.sets.sets {
 		if set == nil {
 			continue

@@ -79,7 +79,8 @@ func (t *Table) Merge(p PartitionID, other *Decoded, budget int, now Instant) (M
 	return Merged{before, batch, work + more, done, other.overlap != nil && other.overlap.hasReplaced}, nil
 }
 
-// mergeNextLeases merges all leases of the next key. If one of them can return units, it merges the key's histories too.
+// mergeNextLeases merges all leases of the next key. If one of them can return units, it merges the
+// key's histories too.
 func (p *partition) mergeNextLeases(other *Decoded, now Instant) (work int) {
 	key, anyRefundable := other.leases[0].id, false
 	for ; len(other.leases) > 0 && other.leases[0].id == key; other.leases = other.leases[1:] {
@@ -229,7 +230,8 @@ func (p *partition) mergeLeases(id Identity, other *leaseSet, m *overlapMerge, n
 			continue
 		}
 		_, refunded := set.leaseNamed(dead.run, dead.nonce) // it may have been prolonged here
-		if dead.setRead(false); (dead.expiry > now || refunded != nil && dead.returned > 0) && set.acceptsTombstone(&dead, p.epoch) {
+		matters := dead.expiry > now || refunded != nil && dead.returned > 0
+		if dead.setRead(false); matters && set.acceptsTombstone(&dead, p.epoch) {
 			p.findOrInsert(id)
 			set = p.sets.get(p.recordMergedEnd(id, dead, m, now))
 		}
@@ -263,7 +265,8 @@ func (p *partition) mergeLease(id Identity, l Lease, refundable bool, now Instan
 		return
 	}
 	if set := p.sets.get(p.find(id)); set != nil {
-		if dead := set.tombstones.get(l.Run); dead != nil && SameAttempt(dead.nonce, l.Nonce) && p.isGivenBack(leaseID{id, l.Run, dead.nonce}) {
+		dead := set.tombstones.get(l.Run)
+		if dead != nil && SameAttempt(dead.nonce, l.Nonce) && p.isGivenBack(leaseID{id, l.Run, dead.nonce}) {
 			set.supersedeTombstone(l.Run, l.Nonce) // a twin that was given back doesn't end l
 		}
 		if !set.acceptsLease(&l) {

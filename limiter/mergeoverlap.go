@@ -95,7 +95,9 @@ type overlapMerge struct {
 // prepareOverlap must be called before the first batch.
 func (t *Table) prepareOverlap(p *partition, other *Decoded, now Instant) {
 	if other.overlap == nil {
-		other.overlap = &overlapMerge{theirs: other.state, recentAfter: math.MinInt64, since: other.since, disjoint: true, isUnchecked: true}
+		other.overlap = &overlapMerge{
+			theirs: other.state, recentAfter: math.MinInt64, since: other.since, disjoint: true, isUnchecked: true,
+		}
 	} else {
 		other.overlap.measure(&p.state, other.since)
 	}
@@ -138,7 +140,8 @@ func (m *overlapMerge) measure(own *state, logBegan Instant) {
 		return
 	}
 	sections := m.theirs.sections
-	m.recentAfter, m.since, m.disjoint = sections.boundary(len(sections)-2), m.theirs.began(), own.lacksAllOf(m.theirs, m.Until)
+	m.recentAfter, m.since = sections.boundary(len(sections)-2), m.theirs.began()
+	m.disjoint = own.lacksAllOf(m.theirs, m.Until)
 	if n := len(sections); n > 0 && sections[n-1].isOpen() && sections.End() > sections.Start() {
 		m.recentAfter, m.disjoint = math.MinInt64, false // its hits are mixed with those of a disk from the same time
 	}

@@ -43,7 +43,8 @@ func (t *Table) reconcileReleases(p *partition, other *Decoded, now Instant) {
 	}
 }
 
-// asPartition lets f change a decoded state with the methods of a partition. Nothing is recorded, and the sections stay.
+// asPartition lets f change a decoded state with the methods of a partition. Nothing is recorded, and
+// the sections stay.
 func (s *state) asPartition(f func(*partition)) {
 	p := &partition{state: *s}
 	f(p)
@@ -82,7 +83,8 @@ func (p *partition) uncountRepeatedReleases(theirs *partition, adds bool) {
 	}
 }
 
-// uncountTakenReports takes out of a stored state what it has counted for leases that it lacked, if p has settled them since.
+// uncountTakenReports takes out of a stored state what it has counted for leases that it lacked, if p
+// has settled them since.
 func (p *partition) uncountTakenReports(stored *partition) {
 	for _, id := range stored.splits.sortedIDs() {
 		r := stored.splits.entries[id].report
@@ -108,7 +110,8 @@ func (t *Table) giveReports(p, theirs *partition, adds bool, now Instant) {
 	}
 }
 
-// confirmReport lets a repeated release know that its report counts. dead is the other state's tombstone of the lease, or nil.
+// confirmReport lets a repeated release know that its report counts. dead is the other state's
+// tombstone of the lease, or nil.
 func (p *partition) confirmReport(id leaseID, dead *tombstone, now Instant) {
 	own := p.tombstoneIn(Key{ID: id.key}, id.run, id.nonce)
 	if own != nil && !own.settled() && dead != nil && dead.settled() {
@@ -191,7 +194,8 @@ func (p *partition) inheritEntries(m *overlapMerge, now Instant) {
 	for _, id := range m.theirs.splits.sortedIDs() {
 		e := m.theirs.splits.entries[id]
 		if m.bringsNews(&p.state, id, e, now) && p.splitRoom.has(roomForForeign) {
-			p.recordEntry(id, splitEntry{last: p.splits.lastNumber(), lease: e.lease, dead: e.dead, isGivenBack: e.isGivenBack}, now)
+			e.first, e.last, e.report = 0, p.splits.lastNumber(), nil
+			p.recordEntry(id, e, now)
 		}
 	}
 }
@@ -205,7 +209,8 @@ func (m *overlapMerge) bringsNews(own *state, id leaseID, e splitEntry, now Inst
 	if e.lease == nil {
 		return e.dead != nil
 	}
-	return own.tombstoneOf(id) == nil && m.isRecent(e.lease) && m.theirs.hasGrant(e.lease) && own.lastCorrection(id.key, now).at < e.lease.Acquired
+	isCorrected := own.lastCorrection(id.key, now).at >= e.lease.Acquired
+	return own.tombstoneOf(id) == nil && m.isRecent(e.lease) && m.theirs.hasGrant(e.lease) && !isCorrected
 }
 
 // grantedLease returns a lease that s has as it was granted and that hasn't ended, or nil. It may have lapsed.

@@ -68,8 +68,9 @@ func (s *state) returnSettled(stored keyLeases, living *state, now Instant) {
 	}
 }
 
-// mergeStored merges the next histories of a stored state, until the work has reached budget. The sections and usage marks change with the last batch. If the merge is
-// given up before, the next one does all keys again, which leaves those of the earlier batches as they are.
+// mergeStored merges the next histories of a stored state, until the work has reached budget. The
+// sections and usage marks change with the last batch. If the merge is given up before, the next one
+// does all keys again, which leaves those of the earlier batches as they are.
 func (p *partition) mergeStored(other *Decoded, budget int, now Instant) (work int, done bool) {
 	plan := planMerge(p.sections, other.state.sections) // for each batch, as keys may be reset in between
 	if plan.fit != Missing {

@@ -47,37 +47,6 @@ func (p *partition) forgetOnCopies(id Identity, run RunHash, nonce uint64, now I
 	}
 }
 
-// returnStoredLeases ends the leases that s has from a disk, and returns all units that they may.
-// It reports whether there were any such units.
-func (s *state) returnStoredLeases(living Sections, now Instant) (hadUnits bool) {
-	for _, k := range s.appendLeases(nil) {
-		var ended []tombstone // ending a lease moves the others
-		for l := range k.set.liveAt(beforeAll) {
-			if dead := l.tombstone(); s.wasOpenOnDisk(k.id, l, living) {
-				dead.returned = l.returnable()
-				ended = append(ended, dead)
-			}
-		}
-		for _, dead := range ended {
-			s.endLease(s.find(k.id), dead, now)
-			hadUnits = hadUnits || dead.returned > 0
-		}
-	}
-	return hadUnits
-}
-
-// wasOpenOnDisk reports whether l, a lease of key, was live when s was last written to a disk. So it
-// does for an earlier disk, if the living state has gone on with that section and so knows l's cost.
-func (s *state) wasOpenOnDisk(key Identity, l *Lease, living Sections) bool {
-	expiry := s.expiryOf(leaseID{key, l.Run, l.Nonce})
-	return slices.ContainsFunc(s.sections, func(x section) bool {
-		wasOpen := !x.isOpen() && l.Acquired.Sub(x.end) <= maxJitter*time.Millisecond && x.end < expiry
-		i := living.index(x.id)
-		isOutdated := i >= 0 && (living[i].isOpen() || living[i].version.after(x.version))
-		return wasOpen && (x.end == s.sections.End() || isOutdated)
-	})
-}
-
 // findTheirOnly sets m.theirOnly. It must be called before own gets any lease of the other state.
 func (m *overlapMerge) findTheirOnly(own *state) {
 	m.theirOnly = make(map[leaseID]bool)

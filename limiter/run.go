@@ -284,10 +284,11 @@ func (p *partition) addLease(id Identity, set *leaseSet, l Lease, now Instant) {
 // ErrGone if the lease has ended, or ErrUndecided if the partition may not be decided for at now: then the caller asks again, or
 // another node.
 //
-// After a crash the partition may have lost a lease that a run still holds. So for MaxTTL after a Doubt, and during a split, Renew adopts
-// a lease of an earlier epoch that the partition does not know: the run gets a new lease with the tier adopt, even
-// beyond that tier's limit. The caller finds that tier by ref.Tier. If adopt is nil, no lease is adopted. A lease that was
-// released is adopted too if it would have expired before the crash: to remember each release for MaxTTL longer would take
+// After a crash the partition may have lost a lease that a run still holds. So for MaxTTL after a
+// Doubt, and during a split, Renew adopts a lease of an earlier epoch that the partition does not
+// know: the run gets a new lease with the tier adopt, even beyond that tier's limit. The caller finds
+// that tier by ref.Tier. If adopt is nil, no lease is adopted. A lease that was released is adopted
+// too if it would have expired before the crash: to remember each release for MaxTTL longer would take
 // more memory than the live leases of short runs do, and what comes back is one slot for one ttl.
 //
 // A run of a shadow tier may have been granted without a lease, for lack of room. Its renewal succeeds too.

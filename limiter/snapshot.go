@@ -22,7 +22,8 @@ type Decoded struct {
 // node goes on. Release the result after its use. Only nodes call Decode. The error says that the bytes are not valid, or that
 // too many keys have leases; the result is nil then.
 //
-// changes are only for Merge: successive changes of another holder, which follow its snapshot or, if that is nil, in its place.
+// changes are only for Merge: successive changes of another holder, which follow its snapshot or, if
+// that is nil, in its place.
 //
 // The instants in both are the sender's; now is this node's. shift is what to add to make them this node's. It is rounded up to
 // whole milliseconds, so units may leave windows a little late, never early. An instant that would be before this node's

@@ -139,7 +139,8 @@ func (s *splits) latest() Split { return s.open[len(s.open)-1] }
 
 func (s *splits) areOpen() bool { return s != nil && len(s.open) > 0 }
 
-// haveNames reports whether any node is known to be away. A split without names is usually just the cluster's first start.
+// haveNames reports whether any node is known to be away. A split without names is usually just the
+// cluster's first start.
 func (s *splits) haveNames() bool {
 	return s != nil && slices.ContainsFunc(s.open, func(x Split) bool { return len(x.Away) > 0 })
 }
@@ -276,7 +277,8 @@ func (p *partition) rememberSettlements(changes Changes, now Instant) {
 		}
 		id, e := p.splits.entry(leaseID{c.id, c.dead.run, c.dead.nonce})
 		if e.lease == nil {
-			p.recordEntry(id, splitEntry{last: number, dead: new(c.dead), isGivenBack: e.isGivenBack || e.dead == nil, report: e.report}, now)
+			isGivenBack := e.isGivenBack || e.dead == nil
+			p.recordEntry(id, splitEntry{last: number, dead: new(c.dead), isGivenBack: isGivenBack, report: e.report}, now)
 		}
 	}
 }

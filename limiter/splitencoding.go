@@ -74,7 +74,8 @@ func (s *splits) sortedIDs() []leaseID {
 		return nil
 	}
 	return slices.SortedFunc(maps.Keys(s.entries), func(a, b leaseID) int {
-		return cmp.Or(cmp.Compare(a.key.lo, b.key.lo), cmp.Compare(a.key.hi, b.key.hi), a.run.compare(b.run), cmp.Compare(a.nonce, b.nonce))
+		byKey := cmp.Or(cmp.Compare(a.key.lo, b.key.lo), cmp.Compare(a.key.hi, b.key.hi))
+		return cmp.Or(byKey, a.run.compare(b.run), cmp.Compare(a.nonce, b.nonce))
 	})
 }
 

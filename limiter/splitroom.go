@@ -2,9 +2,9 @@ package limiter
 
 import "sync/atomic"
 
-// A splitRoom limits the memory of a table's split entries, because a member may be missing for good. The leases that are
-// open when a split begins always get an entry. Others get one only while their share of the room isn't full, so that
-// the less important entries can't crowd out the rest.
+// A splitRoom limits the memory of a table's split entries, because a member may be missing for good.
+// The leases that are open when a split begins always get an entry. Others get one only while their
+// share of the room isn't full, so that the less important entries can't crowd out the rest.
 type splitRoom struct {
 	used           atomic.Int64  // bytes of the entries and their leases
 	maxLeaseMemory *atomic.Int64 // of the table

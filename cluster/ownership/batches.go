@@ -7,9 +7,10 @@ import (
 	"github.com/overten/sluice/limiter"
 )
 
-// A merge goes in batches of whole keys, which copies get as ordinary changes. In one step a large one would let all calls of
-// holder and copy wait for up to seconds, and other nodes would take over. Only the last batch adds to the versions: if the holder
-// fails or yields before that, the next one merges all of the request. It may have the first batches, so it compares the counts.
+// A merge goes in batches of whole keys, which copies get as ordinary changes. In one step a large one
+// would let all calls of holder and copy wait for up to seconds, and other nodes would take over. Only
+// the last batch adds to the versions: if the holder fails or yields before that, the next one merges
+// all of the request. It may have the first batches, so it compares the counts.
 
 const (
 	mergeBudget = 40_000 // the work of a batch: about 2 ms. An event begins no further batch after as much

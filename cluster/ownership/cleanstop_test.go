@@ -11,8 +11,9 @@ import (
 // stoppedPartitions is enough for every order of owner and successor among three nodes.
 const stoppedPartitions = 31
 
-// stoppedCluster returns a cluster whose nodes a, b and c have stopped in turn. All have the same 6 units of a daily limit on their
-// disks. c has the latest generation, and a and b have these changes of the one before.
+// stoppedCluster returns a cluster whose nodes a, b and c have stopped in turn. All have the same 6
+// units of a daily limit on their disks. c has the latest generation, and a and b have these changes
+// of the one before.
 func stoppedCluster(t *testing.T, seqOfA, seqOfB uint64) (*cluster, *limiter.Tier) {
 	t.Helper()
 	tier, err := limiter.NewTier(limiter.TierSpec{Name: "t", Windows: []limiter.Window{{Limit: 20, Per: 24 * time.Hour}}})

@@ -103,7 +103,10 @@ func (m *Machine) outranksLatest(pt *partition) bool {
 		own = pt.position.Gen
 	}
 	h := &m.histories[pt.id]
-	return pt.latestGen.After(own) && (m.reachesFurther(h.began, h.latestBegan) && m.decidedLately(pt) || m.outranksIdle(pt))
+	if !pt.latestGen.After(own) {
+		return false
+	}
+	return m.reachesFurther(h.began, h.latestBegan) && m.decidedLately(pt) || m.outranksIdle(pt)
 }
 
 // compareWithCandidate returns -1, 0 or 1 if this node's state of a partition, which is at the given position, is a worse one to

@@ -46,7 +46,8 @@ type hooks interface {
 	isOldNews(msg any) bool
 	// nextHolder: "", which means the owner. A minority names a node that sees enough members.
 	nextHolder(pt *partition) string
-	// keepsState, though a later generation is known: no. Yes if this node's state has the longer history, or that one is idle.
+	// keepsState, though a later generation is known: no. Yes if this node's state has the longer history,
+	// or that one is idle.
 	keepsState(pt *partition) bool
 	// compareStates of this node and of candidate p: own.Compare(r.Position). Histories count before that, disks after.
 	compareStates(pt *partition, own Position, p *peer, r *VoteRequest) int

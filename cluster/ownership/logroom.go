@@ -64,5 +64,6 @@ func (m *Machine) logFits(pt *partition) bool {
 	return fits
 }
 
-// LastLogOverflow returns when this node last gave up changes that it had kept for a missing node, or 0 if it never has.
+// LastLogOverflow returns when this node last gave up changes that it had kept for a missing node, or
+// 0 if it never has.
 func (m *Machine) LastLogOverflow() limiter.Instant { return m.merges.lastOverflow }

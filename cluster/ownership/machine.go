@@ -138,7 +138,8 @@ func (m beside) allowsAnySteady() bool { return !m.disk.stopped && m.seesEnoughM
 func (m beside) isOldNews(msg any) bool {
 	switch msg := msg.(type) {
 	case *HeldPartition:
-		return m.knowsHistory(msg.Partition, msg.History) && msg.Idle == (m.splits.parts[msg.Partition].idleGen != Generation{})
+		wasIdle := m.splits.parts[msg.Partition].idleGen != Generation{}
+		return m.knowsHistory(msg.Partition, msg.History) && msg.Idle == wasIdle
 	case *PledgeRequest:
 		return m.knowsHistory(msg.Partition, msg.History)
 	}

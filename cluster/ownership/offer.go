@@ -94,7 +94,8 @@ func (m *Machine) acceptsState(pt *partition, s *Snapshot, state *limiter.Decode
 	end := o.sections.LastVersion()
 	isIncluded := versions(s.Versions).include(end) || versions{s.Position}.include(end) || state.Sections().Has(end)
 	fit := state.Sections().Fit(o.sections)
-	if hasState && (fit == limiter.Missing || fit == limiter.Conflicting && m.awaitsMerge(pt, o) || o.HasLastingHits && !isIncluded) {
+	lacksSections := fit == limiter.Missing || fit == limiter.Conflicting && m.awaitsMerge(pt, o)
+	if hasState && (lacksSections || o.HasLastingHits && !isIncluded) {
 		return false
 	}
 	if fit == limiter.Included {

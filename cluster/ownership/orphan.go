@@ -12,9 +12,9 @@ import (
 // standbyTime is how long a copy stands in for a holder that is about to send its own changes.
 const standbyTime = 3 * time.Second
 
-// keepCopy keeps the state of this node's copy as unmerged writes, for the present holder to merge. It is for a copy that
-// this holder does not use and that may have writes which the holder lacks. The copy must be deleted or replaced next, and the
-// partition must have no other unmerged writes.
+// keepCopy turns this node's copy into unmerged writes, so that the present holder merges the requests
+// that only the copy has. The partition must have no other unmerged writes, and the caller must
+// delete or replace the copy next.
 func (m *Machine) keepCopy(pt *partition) {
 	s := &m.merges.parts[pt.id]
 	s.unmerged = &unmergedWrites{
@@ -33,15 +33,16 @@ func (m *Machine) offerCopy(pt *partition) {
 	}
 }
 
-// keepOrphan calls keepCopy if this node's copy, which is about to be replaced, may be all that is left of one side of a
-// split. It is so if its holder has gone before the sides met. That is only worth a merge if there are lasting
-// histories, because holders of 0.5.0 would count short ones twice.
+// keepOrphan calls keepCopy if this node's copy, which is about to be replaced, may be all that is
+// left of one side of a split. It is so if its holder has gone before the sides met. That is only
+// worth a merge if there are lasting histories, because holders of 0.5.0 would count short ones twice.
 //
 // A holder that still runs sends its own changes, which can be added exactly. But it may fail first, so the copy of a
 // side that has just met the other one is kept on standby.
 func (m *Machine) keepOrphan(pt *partition) {
 	s, g := &m.merges.parts[pt.id], pt.position.Gen
-	if !pt.hasCopy || g == pt.latestGen || g.Name == m.Name || s.unmerged != nil || m.LongestWindow <= limiter.ShortHistory {
+	isOfOtherHolder := pt.hasCopy && g != pt.latestGen && g.Name != m.Name
+	if !isOfOtherHolder || s.unmerged != nil || m.LongestWindow <= limiter.ShortHistory {
 		return
 	}
 	switch {
@@ -58,8 +59,8 @@ func (m *Machine) stillRuns(g Generation) bool {
 	return m.sameProcess(g.Name, g.Boot) && m.reachable(g.Name)
 }
 
-// reviewStandby reports whether the unmerged writes of pt must not be sent, because the holder that made them still runs.
-// It forgets them once they aren't needed any more.
+// reviewStandby reports whether the unmerged writes of pt must not be sent, because the holder that
+// made them still runs. It forgets them once they aren't needed any more.
 func (m *Machine) reviewStandby(pt *partition) (isOnStandby bool) {
 	s := &m.merges.parts[pt.id]
 	u := s.unmerged

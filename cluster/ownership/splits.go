@@ -163,10 +163,12 @@ func (m *Machine) beginSplitOfHolding(pt *partition) {
 
 // isFromOtherSide reports whether this node's copy of pt is still as it was during a split from the named node.
 func (m *Machine) isFromOtherSide(pt *partition, name string) bool {
-	if since, isBack := m.splits.heardSince[name]; m.splits.store == nil || isBack && m.splits.parts[pt.id].copySince >= since {
+	since, isBack := m.splits.heardSince[name]
+	if m.splits.store == nil || isBack && m.splits.parts[pt.id].copySince >= since {
 		return false
 	}
-	return slices.ContainsFunc(m.splits.store.Splits(pt.id), func(s limiter.Split) bool { return slices.Contains(s.Away, name) })
+	hasName := func(s limiter.Split) bool { return slices.Contains(s.Away, name) }
+	return slices.ContainsFunc(m.splits.store.Splits(pt.id), hasName)
 }
 
 // endSplits ends the splits whose nodes are back, and those that are older than any window.

@@ -93,7 +93,8 @@ func TestTheLogsForAMissingNodeHaveOneLimit(t *testing.T) {
 		}
 	}
 	if compared == 0 || c.up["a"].LastLogOverflow() == 0 || c.up["b"].LastLogOverflow() != 0 {
-		t.Errorf("%d logs were given up, a last at %d and b at %d", compared, c.up["a"].LastLogOverflow(), c.up["b"].LastLogOverflow())
+		t.Errorf("%d logs were given up, a last at %d and b at %d",
+			compared, c.up["a"].LastLogOverflow(), c.up["b"].LastLogOverflow())
 	}
 }
 
@@ -179,7 +180,9 @@ func TestAReservationOutlivesTheRestartOfItsSide(t *testing.T) {
 // reserve has a node grant a reservation of the key in partition 0.
 func (c *cluster) reserve(name string, tier *limiter.Tier, estimate limiter.Cost) limiter.LeaseRef {
 	c.t.Helper()
-	a := limiter.Acquisition{Key: keyIn(0), Tier: tier, Run: limiter.RunHashOf(1, 0), TTL: time.Minute, Nonce: 1, NoSlot: true, Cost: &estimate}
+	a := limiter.Acquisition{
+		Key: keyIn(0), Tier: tier, Run: limiter.RunHashOf(1, 0), TTL: time.Minute, Nonce: 1, NoSlot: true, Cost: &estimate,
+	}
 	g, err := c.tables[name].Acquire(&a, c.now)
 	if err != nil || !g.Granted {
 		c.t.Fatal(g, err)

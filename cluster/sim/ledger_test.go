@@ -172,7 +172,8 @@ func (l *ledger) checkDenied(n *node, k key, units int, read moment) {
 // that is returned within the last millisecond of its window may stay until that is over. During a split,
 // the other side doesn't know of the refund. billing checks that it does afterwards.
 func (l *ledger) wasFreed(e *entry, at moment) bool {
-	return !e.mayStay && e.decided >= l.inexactUntil && e.freedAt > 0 && e.freedAt <= at && e.freedAt.since(e.at) < l.w.window-time.Millisecond
+	isFreed := e.freedAt > 0 && e.freedAt <= at
+	return !e.mayStay && e.decided >= l.inexactUntil && isFreed && e.freedAt.since(e.at) < l.w.window-time.Millisecond
 }
 
 // allowLoss allows that the units which a node admitted within a time before now are lost. With MinMembers
