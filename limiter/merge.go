@@ -226,7 +226,11 @@ func (p *partition) mergeLeases(id Identity, other *leaseSet, m *overlapMerge, n
 		set = new(leaseSet) // empty; there is a real one once something is added
 	}
 	for _, dead := range other.tombstones.all {
-		if m != nil && m.theirs.isGivenBack(leaseID{id, dead.run, dead.nonce}) && set.hasTwinOf(dead.run, dead.nonce) {
+		lease := leaseID{id, dead.run, dead.nonce}
+		if m != nil && (m.isRetaken(lease) || m.theirs.isGivenBack(lease) && set.hasTwinOf(dead.run, dead.nonce)) {
+			continue
+		}
+		if p.hasOwnSettlement(lease) { // its amount counts, so a repeated release must be compared with that
 			continue
 		}
 		_, refunded := set.leaseNamed(dead.run, dead.nonce) // it may have been prolonged here
@@ -239,10 +243,7 @@ func (p *partition) mergeLeases(id Identity, other *leaseSet, m *overlapMerge, n
 	for _, of := range other.lists() {
 		for live := range of.liveAt(now) {
 			l := of.current(live)
-			if m != nil && m.theirs.hasSettledTombstone(leaseID{id, l.Run, l.Nonce}) { // other is from before that
-				continue
-			}
-			if m != nil && m.adopted[runLease{l.Run, l.Nonce}] {
+			if m != nil && !p.prepareLease(m, id, &l, now) {
 				continue
 			}
 			refundable := m.addsUnitsOf(&p.state, id, &l, now)
@@ -251,6 +252,21 @@ func (p *partition) mergeLeases(id Identity, other *leaseSet, m *overlapMerge, n
 		}
 	}
 	return anyRefundable
+}
+
+// prepareLease applies what the start of the merge has found out about l, a live lease of the other
+// state. It reports whether l is still to be merged.
+func (p *partition) prepareLease(m *overlapMerge, key Identity, l *Lease, now Instant) bool {
+	id := leaseID{key, l.Run, l.Nonce}
+	if m.theirs.hasSettledTombstone(id) || m.adopted[runLease{l.Run, l.Nonce}] {
+		return false
+	}
+	if m.retaken[id] {
+		delete(m.retaken, id)
+		p.forgetEnd(id, now)
+	}
+	l.Pending = l.Pending && !m.joined[runLease{l.Run, l.Nonce}]
+	return true
 }
 
 // mergeLease merges a live lease of another holder. refundable says that the merge adds its units.

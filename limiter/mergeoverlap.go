@@ -56,8 +56,10 @@ func (d *Decoded) SetOverlap(o Overlap) {
 	}
 }
 
-// HasLastingHits reports whether any hit in a calendar record or another lasting history of d still counts.
+// HasLastingHits reports whether any hit in a calendar record or another lasting history of d still counts,
+// or if d has kept a cost that is yet to be counted where its lease is.
 func (d *Decoded) HasLastingHits(now Instant) (found bool) {
+	found = d.state.splits.haveForeignCosts()
 	d.state.forEach(func(r *record) {
 		if !found && isLasting(r) {
 			h := d.state.history(r)
@@ -84,6 +86,8 @@ type overlapMerge struct {
 
 	theirOnly map[leaseID]bool       // the open reservations whose units the partition lacked when the merge began
 	adopted   map[runLease]bool      // see adoptStoredLeases
+	retaken   map[leaseID]bool       // see noteRetaken
+	joined    map[runLease]bool      // the leases of the other state whose twins were given back here
 	ownLapsed map[Identity][]leaseID // by family: the leases that had lapsed in the partition then
 
 	place       uint32            // see scattered

@@ -25,7 +25,7 @@ func (t *Table) reconcileReleases(p *partition, other *Decoded, now Instant) {
 		}
 		p.uncountRepeatedReleases(theirs, m.disjoint)
 		t.giveReports(p, theirs, m.disjoint, now)
-		t.returnTwins(p, theirs, now)
+		t.returnTwins(p, theirs, m, now)
 		for _, id := range theirs.splits.sortedIDs() {
 			if _, e := theirs.splits.entry(id); e.dead != nil && theirs.tombstoneOf(id) != nil {
 				p.takeEnd(id.key, *e.dead, m, now)
@@ -37,6 +37,7 @@ func (t *Table) reconcileReleases(p *partition, other *Decoded, now Instant) {
 	for _, k := range slices.Concat(other.leases, m.theirs.appendLeases(nil)) {
 		for _, dead := range k.set.tombstones.all {
 			if dead.settled() { // mergeLeases takes the others
+				m.noteRetaken(&p.state, leaseID{k.id, dead.run, dead.nonce})
 				p.takeEnd(k.id, dead, m, now)
 			}
 		}
@@ -244,6 +245,13 @@ func (s *state) tombstoneOf(id leaseID) *tombstone {
 func (s *state) hasSettledTombstone(id leaseID) bool {
 	dead := s.tombstoneOf(id)
 	return dead != nil && dead.settled()
+}
+
+// hasOwnSettlement reports whether p has settled a lease that it had, and still has the tombstone.
+func (p *partition) hasOwnSettlement(id leaseID) bool {
+	dead := p.tombstoneIn(Key{ID: id.key}, id.run, id.nonce)
+	_, e := p.splits.entry(id)
+	return dead != nil && dead.settled() && (e.report == nil || !e.report.lacksLease)
 }
 
 func (s *state) isSettled(id leaseID) bool {

@@ -10,6 +10,8 @@ package limiter
 //	was released                    gives it back, as the run is over
 //	is open, and expires later      gives it back. The other twin answers to both nonces: see isNamedBy
 //	was given back by a node        nothing, as that says nothing about the client's other tries
+//
+// The twin that stays is no longer pending, so the try that was granted it can't cancel it.
 
 // attempt returns what twins have in common.
 func (id leaseID) attempt() leaseID {
@@ -18,10 +20,11 @@ func (id leaseID) attempt() leaseID {
 }
 
 // returnTwins gives back one lease of each acquisition that both sides have granted.
-func (t *Table) returnTwins(p, theirs *partition, now Instant) {
+func (t *Table) returnTwins(p, theirs *partition, m *overlapMerge, now Instant) {
 	if p.splits == nil {
 		return
 	}
+	m.joined = make(map[runLease]bool)
 	own := make(map[leaseID]leaseID) // by attempt
 	for _, id := range p.splits.sortedIDs() {
 		own[id.attempt()] = id
@@ -33,20 +36,38 @@ func (t *Table) returnTwins(p, theirs *partition, now Instant) {
 			id, ok = leaseID{other.key, other.run, l.granted.Nonce}, true
 		}
 		if ok && id.nonce != other.nonce {
-			t.returnTwin(p, theirs, id, other, now)
+			t.returnTwin(p, theirs, m, id, other, now)
 		}
 	}
 }
 
 // returnTwin gives back own, a lease of p, or other, its twin in theirs.
-func (t *Table) returnTwin(p, theirs *partition, own, other leaseID, now Instant) {
+func (t *Table) returnTwin(p, theirs *partition, m *overlapMerge, own, other leaseID, now Instant) {
 	ownLease, otherLease := p.grantedLease(own), theirs.grantedLease(other)
 	switch {
 	case p.tombstoneOf(other) != nil || theirs.tombstoneOf(own) != nil: // an earlier merge has chosen between them
 	case ownLease != nil && (theirs.isReleased(other) || otherLease != nil && p.expiryOf(own) < theirs.expiryOf(other)):
 		t.returnLease(p, own, ownLease, now)
+		m.joined[runLease{other.run, other.nonce}] = true
 	case otherLease != nil && (ownLease != nil || p.isReleased(own)):
 		t.returnLease(theirs, other, otherLease, now)
+		p.makeFinal(own, now)
+	}
+}
+
+// makeFinal keeps a lease from being canceled, because another try of its acquisition now relies on it.
+func (p *partition) makeFinal(id leaseID, now Instant) {
+	set := p.sets.get(p.find(id.key))
+	list, l := set.leaseNamed(id.run, id.nonce)
+	if l == nil || !l.granted.Pending {
+		return
+	}
+	held := list.current(l)
+	held.Pending = false
+	list.replaceGranted(l, held)
+	set.tidy()
+	if p.recorder != nil {
+		p.recorder.renewed(id.key, held, now)
 	}
 }
 
@@ -104,6 +125,37 @@ func (t *Table) returnLease(p *partition, id leaseID, l *Lease, now Instant) {
 func (p *partition) noteGivenBack(id leaseID, now Instant) {
 	if id, e := p.splits.entry(id); e.dead != nil {
 		e.isGivenBack = true
+		p.recordEntry(id, e, now)
+	}
+}
+
+// isRetaken reports whether the other state has a lease of which it also has a tombstone. Its changes
+// have both if a try was canceled, and a retry was granted the same lease again.
+func (m *overlapMerge) isRetaken(id leaseID) bool {
+	_, l := m.theirs.sets.get(m.theirs.find(id.key)).leaseNamed(id.run, id.nonce)
+	return l != nil
+}
+
+// noteRetaken must be called before a tombstone of the other state ends the lease id in own. If that
+// was only a canceled try, the merge may then add the lease again.
+func (m *overlapMerge) noteRetaken(own *state, id leaseID) {
+	if !m.isRetaken(id) || own.tombstoneOf(id) != nil {
+		return
+	}
+	if m.retaken == nil {
+		m.retaken = make(map[leaseID]bool)
+	}
+	m.retaken[id] = true
+}
+
+// forgetEnd removes the tombstone of a lease that is about to be added again. The copies drop theirs
+// when they get the lease.
+func (p *partition) forgetEnd(id leaseID, now Instant) {
+	if p.tombstoneIn(Key{ID: id.key}, id.run, id.nonce) != nil {
+		p.sets.get(p.find(id.key)).supersedeTombstone(id.run, id.nonce)
+	}
+	if id, e := p.splits.entry(id); e.dead != nil {
+		e.dead, e.isGivenBack = nil, false
 		p.recordEntry(id, e, now)
 	}
 }

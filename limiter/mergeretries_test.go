@@ -1,6 +1,10 @@
 package limiter
 
-import "testing"
+import (
+	"strings"
+	"testing"
+	"time"
+)
 
 // twins splits the network while an acquisition is in flight, and has both sides grant it.
 func (r *splitRig) twins() (near, far LeaseRef) {
@@ -50,4 +54,61 @@ func TestACanceledTwinLeavesTheOtherOneAlone(t *testing.T) {
 			r.want(table, nearKey, 5007, 0)
 		}
 	})
+}
+
+// An acquisition for several keys is tried again and again while another key's leader is missing. The
+// client ends up with the lease of the last "far", if there is one. Other tries are canceled, or reach the near side
+// late because they were stuck in the network.
+func TestCanceledTriesLeaveTheGrantedLeaseAlone(t *testing.T) {
+	for _, order := range []string{
+		"far near cancel repair", "far near repair cancel", "near far repair cancel", "far repair near cancel",
+		"far cancel far repair", "far cancel far cancel far repair", "near cancel far repair",
+		"far cancel far near cancel repair", "far cancel far near repair cancel",
+		"far near cancel near cancel repair", "far near cancel near repair cancel",
+		"near split cancel near repair",
+	} {
+		t.Run(order, func(t *testing.T) {
+			eachRepair(t, func(r *splitRig, repair func() []*Table) {
+				r.use(r.near, nearKey, 5000)
+				r.pending = true
+				if !strings.Contains(order, "split") {
+					r.split(true)
+				}
+				leader, granted := r.tryInOrder(order, repair)
+				r.want(leader, nearKey, 5000+splitEstimate, 1)
+				r.settle(leader, granted, 7, true)
+				r.want(leader, nearKey, 5007, 0)
+			})
+		})
+	}
+}
+
+// tryInOrder makes the tries of one acquisition. A cancel undoes the near side's try, if it has one.
+func (r *splitRig) tryInOrder(order string, repair func() []*Table) (leader *Table, granted LeaseRef) {
+	var late *LeaseRef
+	leader = r.near
+	run := r.runs
+	for step := range strings.FieldsSeq(order) {
+		var err error
+		switch r.runs = run; {
+		case step == "far":
+			granted = r.reserve(r.far, nearKey)
+		case step == "near":
+			late = new(r.reserve(leader, nearKey))
+		case step == "split":
+			r.split(true)
+		case step == "repair":
+			leader = repair()[0]
+		case late != nil:
+			_, _, err = leader.Cancel(*late, tokens(0), r.now)
+		default:
+			_, _, err = r.far.Cancel(granted, tokens(0), r.now)
+		}
+		r.must(err)
+		r.wait(10 * time.Millisecond)
+	}
+	if !strings.Contains(order, "far") {
+		granted = *late
+	}
+	return leader, granted
 }

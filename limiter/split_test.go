@@ -61,6 +61,22 @@ func TestAReleaseOnBothSidesCountsOnce(t *testing.T) {
 	}
 }
 
+func TestOnlyTheCostThatCountsIsConfirmedAfterTwoDifferentReleases(t *testing.T) {
+	for _, costs := range [][2]Cost{{5, 9}, {9, 5}, {5, splitEstimate + 9}} {
+		r := newSplitRig(t)
+		r.use(r.near, nearKey, 5000)
+		ref := r.reserve(r.near, nearKey)
+		r.split(true)
+		r.renew(r.far, ref) // so that its tombstone lasts longer
+		r.settle(r.near, ref, costs[0], true)
+		r.settle(r.far, ref, costs[1], true)
+		r.merge(r.near, r.far, true)
+		r.want(r.near, nearKey, 5000+uint32(costs[0]), 0)
+		r.settle(r.near, ref, costs[0], true)
+		r.settle(r.near, ref, costs[1], false)
+	}
+}
+
 // The far side has never had the lease. If the run renews it there, that side adopts it.
 func TestACostCountsOnASideThatLacksTheLease(t *testing.T) {
 	for _, renews := range []bool{false, true} {

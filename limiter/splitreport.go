@@ -77,3 +77,16 @@ func (p *partition) keepReport(id leaseID, r *releaseReport, now Instant) {
 		p.recordEntry(id, e, now)
 	}
 }
+
+// haveForeignCosts reports whether s has the report of a lease that another side may have as open.
+func (s *splits) haveForeignCosts() bool {
+	if !s.haveNames() {
+		return false
+	}
+	for _, e := range s.entries {
+		if e.report != nil && e.report.lacksLease {
+			return true
+		}
+	}
+	return false
+}

@@ -1,6 +1,7 @@
 package ownership_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -198,4 +199,27 @@ func (c *cluster) stopToDisk(name string, members ...string) {
 	c.files = map[string]*memoryFiles{name: f}
 	delete(c.up, name)
 	c.updateViews()
+}
+
+// c has neither the partition nor its copy. It gets only a release, and is down at the repair.
+func TestACostOnTheDiskOfASideWithoutHitsCounts(t *testing.T) {
+	const limit = 400
+	c, tier := newCluster(t, 1, 1, "a", "b", "c"), dayTier(t, limit)
+	holder := c.holder(0, 0)
+	far := slices.DeleteFunc(c.names(), func(name string) bool {
+		return name == holder || slices.Contains(c.up[holder].RegisteredCopies(0), name)
+	})[0]
+	ref := c.reserve(holder, tier, 100)
+	c.move(far, 1)
+	c.run(15 * time.Second)
+	if _, settled, err := c.tables[far].Settle(ref, new(limiter.Cost(3)), c.now); settled || err != nil {
+		t.Fatal(settled, err)
+	}
+	c.stopToDisk(far, "a", "b", "c")
+	c.side[far] = 0
+	c.start(far)
+	c.run(10 * time.Second)
+	if used := limit - c.remaining(0, tier); used != 3 {
+		t.Errorf("%d units count, want 3", used)
+	}
 }
