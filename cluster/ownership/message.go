@@ -272,7 +272,8 @@ type Offer struct {
 	HasHits  bool     // it has hits that still count
 	Whole    bool     // the request has all of the state, and not only its sections
 	// HasLastingHits says that some of the hits are in calendar records or other lasting histories, and
-	// that the sender keeps the state until the holder has compared those.
+	// that the sender keeps the state until the holder has compared those. The cost of another side's
+	// lease counts as such a hit.
 	HasLastingHits bool
 }
 
