@@ -59,15 +59,17 @@ func (m *overlapMerge) findTheirOnly(own *state) {
 
 func (m *overlapMerge) isRecent(l *Lease) bool { return l.Acquired.ceilMillis() > m.recentAfter }
 
-// findOwnLapsed sets m.ownLapsed. It leaves out the leases from before the other side's latest
-// split, because an earlier merge may have given that side their units without them.
+// findOwnLapsed sets m.ownLapsed, to the leases that the other side would remember if it had their
+// units: see keepLapsed. That leaves out those from before its latest split, because an earlier merge
+// may have given it their units without them.
 func (m *overlapMerge) findOwnLapsed(own *state, now Instant) {
-	if !m.theirs.splits.areOpen() {
+	if !m.theirs.splits.haveNames() || !own.splitRoom.has(roomForLapsed) {
 		return
 	}
 	m.ownLapsed = make(map[Identity][]leaseID)
 	for _, id := range own.knownLeases() {
-		if l := own.grantedLease(id); l != nil && own.expiryOf(id) <= now && l.Acquired >= m.theirs.splits.latest().Began {
+		l := own.grantedLease(id)
+		if l != nil && !l.isOfCheck() && own.expiryOf(id) <= now && l.Acquired >= m.theirs.splits.latest().Began {
 			m.ownLapsed[id.key.family()] = append(m.ownLapsed[id.key.family()], id)
 		}
 	}
