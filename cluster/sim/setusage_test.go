@@ -17,6 +17,15 @@ func TestSetUsage(t *testing.T) {
 	})
 }
 
+// A disk from outside a split has the units of lapsed reservations, but not their leases.
+func TestAnOutdatedDiskGetsNoLapsedReservations(t *testing.T) {
+	for _, seed := range []uint64{110, 173} {
+		if r := RunRestarts(seed, Options{SetUsage: true}); r.Err != nil {
+			t.Error(r)
+		}
+	}
+}
+
 const (
 	busyCounts  = 6    // of each partition: they get requests, and are set one by one
 	largeImport = 1100 // counts of one partition, which is more than a section remembers resets
