@@ -24,7 +24,6 @@ type disk struct {
 	clean     bool           // the last process wrote everything before it ended, and none has used the disk since
 	lastWrite map[int]moment // by the life of the node: when that wrote anything last
 	metOthers moment         // when its node last knew who held the partitions
-	joinedAt  moment         // when the last process started that other disks have named as a member
 	isBackup  bool           // it was put in the place of a later one, which no node can notice
 }
 

@@ -44,19 +44,15 @@ func (r *restarts) noteRestored(d *disk, p limiter.PartitionID) {
 }
 
 // showsFork reports whether any disk can tell that p went on without the state that d has of it. None can if a backup has
-// replaced all that was written of p since, and the other disks still have the same generation as d.
+// replaced all that was written of p since.
 func (r *restarts) showsFork(d *disk, p limiter.PartitionID) bool {
 	at := r.forks.bypassed[fork{p, d.states[p].at.Gen}]
-	if d.joinedAt > at { // the other disks name its node as a member again
-		return false
-	}
 	return slices.ContainsFunc(r.w.nodes, func(o *node) bool {
 		if o.disk == nil || o.disk == d {
 			return false
 		}
 		state, has := o.disk.states[p]
-		isAsOld := o.disk.isBackup || state.at.Gen == d.states[p].at.Gen
-		return has && (!isAsOld || state.complete >= at)
+		return has && (!o.disk.isBackup || state.complete >= at)
 	})
 }
 
@@ -65,10 +61,6 @@ func (r *restarts) noteMet() {
 	for _, n := range r.w.nodes {
 		if n.up && n.disk != nil && r.w.now.since(n.files.opened) > 2*time.Second {
 			n.disk.metOthers = r.w.now
-		}
-		isNamed := func(o *node) bool { return o != n && o.up && o.disk != nil && slices.Contains(o.disk.members, n.name) }
-		if n.up && n.disk != nil && slices.ContainsFunc(r.w.nodes, isNamed) {
-			n.disk.joinedAt = n.started
 		}
 	}
 }
