@@ -254,8 +254,9 @@ func (p *partition) mergeLeases(id Identity, other *leaseSet, m *overlapMerge, n
 	return anyRefundable
 }
 
-// prepareLease applies what the start of the merge has found out about l, a live lease of the other
-// state. It reports whether l is still to be merged.
+// prepareLease reports whether l, a live lease of the other state, should be merged. It shouldn't if
+// it was settled later, or if the partition has adopted it. If l was granted again after a cancel,
+// prepareLease removes the old tombstone. If l replaces a twin, it is no longer pending.
 func (p *partition) prepareLease(m *overlapMerge, key Identity, l *Lease, now Instant) bool {
 	id := leaseID{key, l.Run, l.Nonce}
 	if m.theirs.hasSettledTombstone(id) || m.adopted[runLease{l.Run, l.Nonce}] {

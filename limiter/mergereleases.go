@@ -259,8 +259,9 @@ func (s *state) isSettled(id leaseID) bool {
 	return e.report != nil && len(e.report.counted) > 0 || s.hasSettledTombstone(id)
 }
 
-// lacksReservation reports whether s is known to have none of the units of l, a lease of key in
-// another state. If s had them it would remember the lease, unless that expired before s noted a split.
+// lacksReservation reports whether s has certainly not counted l, a lease of key in another state.
+// During a split, s remembers the leases that it has counted, so an unknown lease is not among them.
+// That proves nothing for a lease that is old enough to have expired before the split.
 func (s *state) lacksReservation(key Identity, l *Lease) bool {
 	if !s.splits.areOpen() || l.Acquired.Add(MinTTL) < s.remembersLeasesSince() {
 		return false

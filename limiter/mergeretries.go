@@ -129,8 +129,8 @@ func (p *partition) noteGivenBack(id leaseID, now Instant) {
 	}
 }
 
-// isRetaken reports whether the other state has a lease of which it also has a tombstone. Its changes
-// have both if a try was canceled, and a retry was granted the same lease again.
+// isRetaken is for a lease that has a tombstone in the other side's changes. It reports whether a
+// retry was granted that lease again afterwards.
 func (m *overlapMerge) isRetaken(id leaseID) bool {
 	_, l := m.theirs.sets.get(m.theirs.find(id.key)).leaseNamed(id.run, id.nonce)
 	return l != nil

@@ -78,7 +78,8 @@ func (p *partition) keepReport(id leaseID, r *releaseReport, now Instant) {
 	}
 }
 
-// haveForeignCosts reports whether s has the report of a lease that another side may have as open.
+// haveForeignCosts reports whether a client has sent this side the real cost of a lease that another
+// side has granted.
 func (s *splits) haveForeignCosts() bool {
 	if !s.haveNames() {
 		return false
