@@ -14,8 +14,8 @@ const (
 
 // A ClockOffset estimates the difference between another node's clock and ours: what to add to an instant of
 // the other clock to make it one of ours. It is the lowest difference between a message's arrival and its
-// sending in the last 2 to 4 s, so it is too high by the time that the quickest message took. The zero
-// ClockOffset has seen no message.
+// sending in the last 2 to 4 s that this node was awake, so it is too high by the time that the quickest
+// message took. The zero ClockOffset has seen no message.
 //
 // Each node records request times on its own monotonic clock, so a node that receives counts must
 // convert their times. An estimate that is 1 ms too high makes every converted request stay in its
@@ -42,6 +42,18 @@ func (o *ClockOffset) Observe(sent, received limiter.Instant) {
 	default:
 		o.current = min(o.current, difference)
 	}
+}
+
+// skipPause keeps a pause of this node from ending a window. The messages that it reads on waking
+// have waited, so after two pauses in a row both windows might have only such messages.
+func (o *ClockOffset) skipPause(pause time.Duration) {
+	if !o.known {
+		return
+	}
+	drift := pause / maxDrift
+	o.current += drift
+	o.previous += drift
+	o.windowBegan = o.windowBegan.Add(pause)
 }
 
 // observeReply takes a reply into account: the request was sent at the instant asked of our clock, and the reply at

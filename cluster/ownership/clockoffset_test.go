@@ -52,3 +52,22 @@ func TestClockOffsetIgnoresSleeps(t *testing.T) {
 	observe(6100, 7500, soon)
 	observe(7500, 11_500, func(int) int { return 11_500 })
 }
+
+// A node that keeps freezing reads only messages that have waited, for longer than two windows.
+func TestClockOffsetSkipsPauses(t *testing.T) {
+	var o ClockOffset
+	o.Observe(ms(0), ms(1))
+	for woke := 2500; woke <= 10_000; woke += 2500 {
+		o.skipPause(2490 * time.Millisecond)
+		o.Observe(ms(woke-80), ms(woke))
+	}
+	if got := o.upperBound(); got < 10*time.Millisecond || got > 12*time.Millisecond {
+		t.Errorf("after the pauses the offset is %v, want 1ms and what clocks drift in 10 s", got)
+	}
+	for sent := 10_000; sent < 14_500; sent += 100 {
+		o.Observe(ms(sent), ms(sent+300)) // the other clock has stood still
+	}
+	if got := o.Min(); got != 300*time.Millisecond {
+		t.Errorf("after two windows without a pause the offset is %v, want 300ms", got)
+	}
+}

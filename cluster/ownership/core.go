@@ -167,6 +167,7 @@ func (m *core) advanceClock(now limiter.Instant) {
 // handlePause withdraws all permits and rounds, as others may have taken over. Holdings stay, but need new pledges. Other nodes
 // count as heard just now: what they sent meanwhile may still arrive. New views wait for 2 s.
 func (m *core) handlePause() {
+	pause := m.now.Sub(m.lastTick)
 	m.lastTick, m.lastWake = m.now, m.now
 	m.disturbAll()
 	m.viewsHeldUntil, m.notAloneBefore = m.now.Add(viewDelay), m.now.Add(PledgeDuration)
@@ -175,6 +176,7 @@ func (m *core) handlePause() {
 			p.lastHeard = m.now
 		}
 		p.firstSeen = m.now
+		p.clockOffset.skipPause(pause)
 	}
 	for i := range m.parts {
 		pt := &m.parts[i]
