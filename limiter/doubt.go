@@ -106,6 +106,13 @@ func (s *state) exactness(longest time.Duration, now Instant) (e Exactness, half
 	return Exact, false
 }
 
+// LacksCounts reports whether d would give Degraded decisions for a window of this length, for another
+// reason than a first start. Only nodes need it.
+func (d *Decoded) LacksCounts(window time.Duration, now Instant) bool {
+	_, isFirstStart := d.state.firstStart()
+	return !isFirstStart && d.state.doubts.active(window, now).exactness == Degraded
+}
+
 // Doubt notes that the partition p may lack some of what happened before the instant since. Each tier is affected until its own
 // longest window has passed after since, and the periods of its calendar windows that contain since have ended: until then, decisions by that tier have the Exactness e. e must be Recovering or
 // Degraded; for any other e, Doubt does nothing. While a tier is affected by a doubt of each kind, its decisions are Degraded. A

@@ -189,13 +189,27 @@ func (m *Machine) storedExactness() limiter.Exactness {
 }
 
 // exactnessWith returns how exact a partition is, as far as this node's files tell, if the candidate p begins it. It is
-// degraded if they have a state that p may lack, whatever its generation, as p was no member when this node wrote last.
+// degraded if they have a state of another generation that p may lack.
 func (m *Machine) exactnessWith(pt *partition, p *peer, r *VoteRequest) limiter.Exactness {
-	own, members := m.disk.parts[pt.id].stored, m.disk.lastRun.Members
-	if own != nil && own.Position.Gen != r.Stored.Position.Gen && members != nil && !slices.Contains(members, p.name) {
+	own := m.disk.parts[pt.id].stored
+	if own != nil && own.Position.Gen != r.Stored.Position.Gen && m.mayHaveRunWithout(pt, p) {
 		return limiter.Degraded
 	}
 	return m.storedExactness()
+}
+
+// mayHaveRunWithout reports whether the state of pt in this node's files may have gone on while p was away.
+//
+// If the files name p, it may still have returned just before a crash, too late for a merge. The only sign
+// of that is that the state lacks counts. A false alarm costs little, because p's state then descends from
+// this one, and is degraded too.
+func (m *Machine) mayHaveRunWithout(pt *partition, p *peer) bool {
+	last := m.disk.lastRun
+	if last.Members != nil && !slices.Contains(last.Members, p.name) {
+		return true
+	}
+	state := m.Files.State(pt.id)
+	return !last.Clean && state != nil && state.LacksCounts(m.LongestWindow, m.now)
 }
 
 // noteExactness records what the vote v of p says of states on disk, if this node's round waits for it. Call it before the core

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"slices"
+	"testing"
 	"time"
 
 	"github.com/overten/sluice/limiter"
@@ -43,8 +44,8 @@ func (r *restarts) noteRestored(d *disk, p limiter.PartitionID) {
 	}
 }
 
-// showsFork reports whether any disk can tell that p went on without the state that d has of it. None can if a backup has
-// replaced all that was written of p since.
+// showsFork reports whether any disk can tell that p went on without the state that d has of it. A disk can't
+// if it has nothing of p from after the fork, because it is a backup or still has the same generation as d.
 func (r *restarts) showsFork(d *disk, p limiter.PartitionID) bool {
 	at := r.forks.bypassed[fork{p, d.states[p].at.Gen}]
 	return slices.ContainsFunc(r.w.nodes, func(o *node) bool {
@@ -52,7 +53,8 @@ func (r *restarts) showsFork(d *disk, p limiter.PartitionID) bool {
 			return false
 		}
 		state, has := o.disk.states[p]
-		return has && (!o.disk.isBackup || state.complete >= at)
+		isAsOld := o.disk.isBackup || state.at.Gen == d.states[p].at.Gen
+		return has && (!isAsOld || state.complete >= at)
 	})
 }
 
@@ -62,5 +64,12 @@ func (r *restarts) noteMet() {
 		if n.up && n.disk != nil && r.w.now.since(n.files.opened) > 2*time.Second {
 			n.disk.metOthers = r.w.now
 		}
+	}
+}
+
+// The node with the older state had rejoined just before all nodes were killed, so the others' files name it.
+func TestARestoredForkIsDegradedAfterAShortRejoin(t *testing.T) {
+	if r := RunRestarts(1965, Options{Slow: true}); r.Err != nil {
+		t.Error(r)
 	}
 }
