@@ -56,10 +56,8 @@ func (d *Decoded) SetOverlap(o Overlap) {
 	}
 }
 
-// HasLastingHits reports whether d has usage that matters for more than an hour: unexpired hits in a
-// calendar record or another lasting history, or a real cost that d got for another side's lease.
+// HasLastingHits reports whether any hit in a calendar record or another lasting history of d still counts.
 func (d *Decoded) HasLastingHits(now Instant) (found bool) {
-	found = d.state.splits.haveForeignCosts()
 	d.state.forEach(func(r *record) {
 		if !found && isLasting(r) {
 			h := d.state.history(r)

@@ -78,13 +78,13 @@ func (p *partition) keepReport(id leaseID, r *releaseReport, now Instant) {
 	}
 }
 
-// haveForeignCosts reports whether a client has sent this side the real cost of a lease that another
-// side has granted.
-func (s *splits) haveForeignCosts() bool {
-	if !s.haveNames() {
+// HasForeignCosts reports whether d has the real cost of a lease that another side of a split has
+// granted. Only nodes need it.
+func (d *Decoded) HasForeignCosts() bool {
+	if !d.state.splits.haveNames() {
 		return false
 	}
-	for _, e := range s.entries {
+	for _, e := range d.state.splits.entries {
 		if e.report != nil && e.report.lacksLease {
 			return true
 		}

@@ -272,10 +272,15 @@ type Offer struct {
 	HasHits  bool     // it has hits that still count
 	Whole    bool     // the request has all of the state, and not only its sections
 	// HasLastingHits says that some of the hits are in calendar records or other lasting histories, and
-	// that the sender keeps the state until the holder has compared those. The cost of another side's
-	// lease counts as such a hit.
+	// that the sender keeps the state until the holder has compared those.
 	HasLastingHits bool
+	// HasForeignCosts says that the state has the real cost of a lease that another side of a split has
+	// granted. The sender keeps such a state too.
+	HasForeignCosts bool
 }
+
+// needsComparing reports whether the holder must compare the state with its own, even if the sections don't fit.
+func (o *Offer) needsComparing() bool { return o.HasLastingHits || o.HasForeignCosts }
 
 // A Verdict is a holder's answer to an Offer.
 type Verdict uint8

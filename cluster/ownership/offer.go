@@ -44,7 +44,10 @@ const confirmAfter = 3 * time.Second
 func (m *Machine) offerStored(p limiter.PartitionID, at Position) {
 	state := m.Files.State(p)
 	state.Close(limiter.Version{Generation: at.Gen.Number, Holder: at.Gen.hash(), Seq: at.Seq})
-	o := Offer{Position: at, HasHits: state.HasHits(m.now), HasLastingHits: state.HasLastingHits(m.now)}
+	o := Offer{
+		Position: at, HasHits: state.HasHits(m.now), HasLastingHits: state.HasLastingHits(m.now),
+		HasForeignCosts: state.HasForeignCosts(),
+	}
 	m.disk.offers[p] = &offer{Offer: o, sections: state.Sections()}
 }
 
@@ -95,7 +98,7 @@ func (m *Machine) acceptsState(pt *partition, s *Snapshot, state *limiter.Decode
 	isIncluded := versions(s.Versions).include(end) || versions{s.Position}.include(end) || state.Sections().Has(end)
 	fit := state.Sections().Fit(o.sections)
 	lacksSections := fit == limiter.Missing || fit == limiter.Conflicting && m.awaitsMerge(pt, o)
-	if hasState && (lacksSections || o.HasLastingHits && !isIncluded) {
+	if hasState && (lacksSections || o.needsComparing() && !isIncluded) {
 		return false
 	}
 	if fit == limiter.Included {

@@ -118,11 +118,11 @@ func (m *Machine) offerOverlap(pt *partition, o *Offer, sections limiter.Section
 	return overlap
 }
 
-// mayLackOffered reports whether an offered state may have lasting hits that the state of pt, which this
-// node holds, lacks.
+// mayLackOffered reports whether an offered state may have lasting hits or real costs that the
+// state of pt, which this node holds, lacks.
 func (m *Machine) mayLackOffered(pt *partition, o *Offer, sections limiter.Sections) bool {
 	v := sections.LastVersion()
-	return o.HasLastingHits && !m.hasVersion(pt, v) && !m.Store.Sections(pt.id).Has(v)
+	return o.needsComparing() && !m.hasVersion(pt, v) && !m.Store.Sections(pt.id).Has(v)
 }
 
 // hasVersion reports whether the versions of pt, which this node holds, list all changes up to v.

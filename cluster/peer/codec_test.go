@@ -163,6 +163,13 @@ func idleFrame() *ownership.Frame {
 	}
 }
 
+// costsFrame offers a state that has the real cost of another side's lease.
+func costsFrame() *ownership.Frame {
+	return &ownership.Frame{MergeRequests: []ownership.MergeRequest{
+		{Partition: 4, State: []byte("st"), Offer: &ownership.Offer{HasForeignCosts: true}},
+	}}
+}
+
 // storedFrame says what nodes have on disk.
 func storedFrame() *ownership.Frame {
 	at := ownership.Position{Gen: gen(), Seq: 300}

@@ -82,7 +82,10 @@ func (e *encoder) setMergeRequest(m *peerv1.MergeRequest, r *ownership.MergeRequ
 	encoded.Encode()
 	if o := r.Offer; o != nil {
 		m.Partition = uint32(r.Partition)
-		m.Offer = &peerv1.Offer{Position: e.position(&o.Position), HasHits: o.HasHits, HasLastingHits: o.HasLastingHits, Whole: o.Whole, State: encoded.State}
+		m.Offer = &peerv1.Offer{
+			Position: e.position(&o.Position), Whole: o.Whole, State: encoded.State,
+			HasHits: o.HasHits, HasLastingHits: o.HasLastingHits, HasForeignCosts: o.HasForeignCosts,
+		}
 		return
 	}
 	m.Partition, m.Generation, m.First, m.Last = uint32(r.Partition), e.generation(&r.Gen), r.First, r.Last
@@ -237,7 +240,10 @@ func (d *frameDecoder) setFrame(m *peerv1.Frame) {
 func (d *frameDecoder) setMergeRequest(r *ownership.MergeRequest, m *peerv1.MergeRequest) {
 	if o := m.Offer; o != nil {
 		r.Partition, r.State = d.partition(m.Partition), bytes.Clone(o.State)
-		r.Offer = &ownership.Offer{Position: d.position(o.Position), HasHits: o.HasHits, HasLastingHits: o.HasLastingHits, Whole: o.Whole}
+		r.Offer = &ownership.Offer{
+			Position: d.position(o.Position), Whole: o.Whole,
+			HasHits: o.HasHits, HasLastingHits: o.HasLastingHits, HasForeignCosts: o.HasForeignCosts,
+		}
 		return
 	}
 	r.Partition, r.Gen, r.First, r.Last = d.partition(m.Partition), d.generation(m.Generation), m.First, m.Last

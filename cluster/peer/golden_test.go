@@ -66,6 +66,7 @@ func goldenFiles(t *testing.T) map[string]goldenFile {
 		"frame":               {frame, new(peerv1.Frame)},
 		"frame_epoch":         {epoch, new(peerv1.Frame)},
 		"frame_checks":        {checks, new(peerv1.Frame)},
+		"frame_costs":         {appendFrame(nil, costsFrame()), new(peerv1.Frame)},
 		"frame_deaf":          {deaf, new(peerv1.Frame)},
 		"frame_histories":     {histories, new(peerv1.Frame)},
 		"frame_idle":          {appendFrame(nil, idleFrame()), new(peerv1.Frame)},
@@ -483,6 +484,9 @@ func TestGoldenMessagesAreUnderstood(t *testing.T) {
 	}
 	if f, err := decodeFrame(goldenBytes(t, "frame_stored")); err != nil || !reflect.DeepEqual(f, storedFrame()) {
 		t.Errorf("frame_stored: %+v, %v", f, err)
+	}
+	if f, err := decodeFrame(goldenBytes(t, "frame_costs")); err != nil || !reflect.DeepEqual(f, costsFrame()) {
+		t.Errorf("frame_costs is read as %+v, %v", f, err)
 	}
 	if f, err := decodeFrame(goldenBytes(t, "frame_idle")); err != nil || !reflect.DeepEqual(f, idleFrame()) {
 		t.Errorf("frame_idle is read as %+v, %v", f, err)

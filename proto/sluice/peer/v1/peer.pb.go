@@ -2236,8 +2236,10 @@ type Offer struct {
 	State []byte `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
 	// Whether some of the hits are in calendar counts or histories of more than an hour.
 	HasLastingHits bool `protobuf:"varint,5,opt,name=has_lasting_hits,json=hasLastingHits,proto3" json:"has_lasting_hits,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Whether it has the real cost of a lease that another side of a split has granted.
+	HasForeignCosts bool `protobuf:"varint,6,opt,name=has_foreign_costs,json=hasForeignCosts,proto3" json:"has_foreign_costs,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Offer) Reset() {
@@ -2301,6 +2303,13 @@ func (x *Offer) GetState() []byte {
 func (x *Offer) GetHasLastingHits() bool {
 	if x != nil {
 		return x.HasLastingHits
+	}
+	return false
+}
+
+func (x *Offer) GetHasForeignCosts() bool {
+	if x != nil {
+		return x.HasForeignCosts
 	}
 	return false
 }
@@ -6716,13 +6725,14 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\fhas_unlisted\x18\v \x01(\bR\vhasUnlisted\x127\n" +
 	"\aearlier\x18\f \x03(\v2\x1d.sluice.peer.v1.GenerationLogR\aearlierB\b\n" +
 	"\x06_stateB\b\n" +
-	"\x06_whole\"\xae\x01\n" +
+	"\x06_whole\"\xda\x01\n" +
 	"\x05Offer\x124\n" +
 	"\bposition\x18\x01 \x01(\v2\x18.sluice.peer.v1.PositionR\bposition\x12\x19\n" +
 	"\bhas_hits\x18\x02 \x01(\bR\ahasHits\x12\x14\n" +
 	"\x05whole\x18\x03 \x01(\bR\x05whole\x12\x14\n" +
 	"\x05state\x18\x04 \x01(\fR\x05state\x12(\n" +
-	"\x10has_lasting_hits\x18\x05 \x01(\bR\x0ehasLastingHits\"\xa8\x01\n" +
+	"\x10has_lasting_hits\x18\x05 \x01(\bR\x0ehasLastingHits\x12*\n" +
+	"\x11has_foreign_costs\x18\x06 \x01(\bR\x0fhasForeignCosts\"\xa8\x01\n" +
 	"\n" +
 	"LogSegment\x121\n" +
 	"\achanges\x18\x01 \x01(\v2\x17.sluice.peer.v1.ChangesR\achanges\x120\n" +

@@ -1637,6 +1637,16 @@ func (m *Offer) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.HasForeignCosts {
+		i--
+		if m.HasForeignCosts {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x30
+	}
 	if m.HasLastingHits {
 		i--
 		if m.HasLastingHits {
@@ -4392,6 +4402,9 @@ func (m *Offer) SizeVT() (n int) {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	if m.HasLastingHits {
+		n += 2
+	}
+	if m.HasForeignCosts {
 		n += 2
 	}
 	n += len(m.unknownFields)
@@ -9265,6 +9278,26 @@ func (m *Offer) UnmarshalVTUnsafe(dAtA []byte) error {
 				}
 			}
 			m.HasLastingHits = bool(v != 0)
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field HasForeignCosts", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.HasForeignCosts = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
