@@ -227,7 +227,7 @@ func (p *partition) mergeLeases(id Identity, other *leaseSet, m *overlapMerge, n
 	}
 	for _, dead := range other.tombstones.all {
 		lease := leaseID{id, dead.run, dead.nonce}
-		if m != nil && (m.isRetaken(lease) || m.theirs.isGivenBack(lease) && set.hasTwinOf(dead.run, dead.nonce)) {
+		if m != nil && m.endsOnlyATry(lease, set) {
 			continue
 		}
 		if p.hasOwnSettlement(lease) { // its amount counts, so a repeated release must be compared with that
@@ -259,14 +259,14 @@ func (p *partition) mergeLeases(id Identity, other *leaseSet, m *overlapMerge, n
 // prepareLease removes the old tombstone. If l replaces a twin, it is no longer pending.
 func (p *partition) prepareLease(m *overlapMerge, key Identity, l *Lease, now Instant) bool {
 	id := leaseID{key, l.Run, l.Nonce}
-	if m.theirs.hasSettledTombstone(id) || m.adopted[runLease{l.Run, l.Nonce}] {
+	if m.theirs.hasSettledTombstone(id) || m.verdicts.of(l.Run, l.Nonce) == leaseAdopted {
 		return false
 	}
 	if m.retaken[id] {
 		delete(m.retaken, id)
 		p.forgetEnd(id, now)
 	}
-	l.Pending = l.Pending && !m.joined[runLease{l.Run, l.Nonce}]
+	l.Pending = l.Pending && m.verdicts.of(l.Run, l.Nonce) != leaseJoined
 	return true
 }
 

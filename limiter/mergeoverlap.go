@@ -83,10 +83,9 @@ type overlapMerge struct {
 	mayLose     bool    // the partition is to be marked as recovering once the merge meets a hit
 
 	theirOnly map[leaseID]bool       // the open reservations whose units the partition lacked when the merge began
-	adopted   map[runLease]bool      // see adoptStoredLeases
-	retaken   map[leaseID]bool       // see noteRetaken
-	joined    map[runLease]bool      // the leases of the other state whose twins were given back here
 	ownLapsed map[Identity][]leaseID // by family: the leases that had lapsed in the partition then
+	retaken   map[leaseID]bool       // see noteRetaken
+	verdicts  leaseVerdicts
 
 	place       uint32            // see scattered
 	early       map[Identity]bool // the records that mergeFamilyNow has merged

@@ -17,6 +17,7 @@ import "slices"
 // reach the other state later, just before each key is merged: see applyRefunds.
 func (t *Table) reconcileReleases(p *partition, other *Decoded, now Instant) {
 	m := other.overlap
+	m.overruleCancels(&p.state)
 	m.theirs.asPartition(func(theirs *partition) {
 		for _, id := range theirs.splits.sortedIDs() {
 			if _, e := theirs.splits.entry(id); e.report != nil {
@@ -174,6 +175,9 @@ func (s *state) uncount(isAdded bool, counted []countedUnits, since Instant) {
 
 // takeEnd ends a lease of the partition, live or lapsed, that the other state has released.
 func (p *partition) takeEnd(key Identity, dead tombstone, m *overlapMerge, now Instant) {
+	if m.verdicts.of(dead.run, dead.nonce) == leaseNotCanceled {
+		return
+	}
 	_, l := p.reviveToEnd(leaseID{key, dead.run, dead.nonce}, now)
 	if l != nil && p.sets.get(p.find(key)).acceptsTombstone(&dead, p.epoch) {
 		dead.setRead(false)

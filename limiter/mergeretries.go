@@ -24,7 +24,6 @@ func (t *Table) returnTwins(p, theirs *partition, m *overlapMerge, now Instant) 
 	if p.splits == nil {
 		return
 	}
-	m.joined = make(map[runLease]bool)
 	own := make(map[leaseID]leaseID) // by attempt
 	for _, id := range p.splits.sortedIDs() {
 		own[id.attempt()] = id
@@ -48,7 +47,7 @@ func (t *Table) returnTwin(p, theirs *partition, m *overlapMerge, own, other lea
 	case p.tombstoneOf(other) != nil || theirs.tombstoneOf(own) != nil: // an earlier merge has chosen between them
 	case ownLease != nil && (theirs.isReleased(other) || otherLease != nil && p.expiryOf(own) < theirs.expiryOf(other)):
 		t.returnLease(p, own, ownLease, now)
-		m.joined[runLease{other.run, other.nonce}] = true
+		m.verdicts.set(other.run, other.nonce, leaseJoined)
 	case otherLease != nil && (ownLease != nil || p.isReleased(own)):
 		t.returnLease(theirs, other, otherLease, now)
 		p.makeFinal(own, now)
@@ -58,16 +57,8 @@ func (t *Table) returnTwin(p, theirs *partition, m *overlapMerge, own, other lea
 // makeFinal keeps a lease from being canceled, because another try of its acquisition now relies on it.
 func (p *partition) makeFinal(id leaseID, now Instant) {
 	set := p.sets.get(p.find(id.key))
-	list, l := set.leaseNamed(id.run, id.nonce)
-	if l == nil || !l.granted.Pending {
-		return
-	}
-	held := list.current(l)
-	held.Pending = false
-	list.replaceGranted(l, held)
-	set.tidy()
-	if p.recorder != nil {
-		p.recorder.renewed(id.key, held, now)
+	if list, l := set.leaseNamed(id.run, id.nonce); l != nil && l.granted.Pending {
+		p.finalize(id.key, set, list.current(l), now)
 	}
 }
 
@@ -127,6 +118,29 @@ func (p *partition) noteGivenBack(id leaseID, now Instant) {
 		e.isGivenBack = true
 		p.recordEntry(id, e, now)
 	}
+}
+
+// overruleCancels finds the leases that were pending when the network split, and that the other side has
+// canceled while a retry has joined them in own. The client has those leases, so they must stay.
+func (m *overlapMerge) overruleCancels(own *state) {
+	for _, id := range m.theirs.splits.sortedIDs() {
+		_, atSplit := own.splits.entry(id)
+		if !m.theirs.isGivenBack(id) || atSplit.lease == nil || !atSplit.lease.Pending {
+			continue
+		}
+		if l := own.grantedLease(id); l != nil && !l.Pending {
+			m.verdicts.set(id.run, id.nonce, leaseNotCanceled)
+		}
+	}
+}
+
+// endsOnlyATry reports whether the other side's tombstone of a lease is that of a try which was given
+// back, while the run goes on. own is the partition's set of the key.
+func (m *overlapMerge) endsOnlyATry(id leaseID, own *leaseSet) bool {
+	if m.isRetaken(id) || m.verdicts.of(id.run, id.nonce) == leaseNotCanceled {
+		return true
+	}
+	return m.theirs.isGivenBack(id) && own.hasTwinOf(id.run, id.nonce)
 }
 
 // isRetaken is for a lease that has a tombstone in the other side's changes. It reports whether a

@@ -83,6 +83,28 @@ func TestCanceledTriesLeaveTheGrantedLeaseAlone(t *testing.T) {
 	}
 }
 
+// The lease was replicated just before the split. The side that took over has decided since, so it wins.
+func TestACancelLeavesALeaseThatARetryHasJoinedOnTheOtherSide(t *testing.T) {
+	for _, byLog := range []bool{true, false} {
+		for _, releasesEarly := range []bool{true, false} {
+			r := newSplitRig(t)
+			r.use(r.near, nearKey, 5000)
+			r.pending = true
+			_, granted := r.tryInOrder("near split cancel far", nil)
+			if releasesEarly {
+				r.settle(r.far, granted, 7, true)
+			}
+			for _, table := range []*Table{r.far, r.merge(r.far, r.near, byLog)} {
+				if !releasesEarly {
+					r.want(table, nearKey, 5000+splitEstimate, 1)
+					r.settle(table, granted, 7, true)
+				}
+				r.want(table, nearKey, 5007, 0)
+			}
+		}
+	}
+}
+
 // tryInOrder makes the tries of one acquisition. A cancel undoes the near side's try, if it has one.
 func (r *splitRig) tryInOrder(order string, repair func() []*Table) (leader *Table, granted LeaseRef) {
 	var late *LeaseRef

@@ -262,11 +262,18 @@ func (p *partition) rejoin(a *Acquisition, now Instant) {
 		held.RunID, held.TaskID, held.RequestID, held.Adopted = a.RunID, a.TaskID, a.RequestID, false
 		held.Tier = a.Tier.leaseTier() // which, unlike a renewal's tier, has the key's own meters
 	}
+	p.finalize(a.Key.ID, set, held, now)
+}
+
+// finalize replaces a live lease of the key id with held, which is then no longer pending, and records
+// that for the copies.
+func (p *partition) finalize(id Identity, set *leaseSet, held Lease, now Instant) {
+	list, l := set.liveOf(held.Run)
 	held.Pending = false
-	of.replaceGranted(l, held)
+	list.replaceGranted(l, held)
 	set.tidy()
 	if p.recorder != nil {
-		p.recorder.renewed(a.Key.ID, held, now)
+		p.recorder.renewed(id, held, now)
 	}
 }
 
