@@ -77,8 +77,8 @@ func (l *Lease) reservedNothingOf(name string) bool {
 	return len(l.meters()) > 0 && l.meter(name).Units == 0
 }
 
-// periods returns those of l. dated is false if l was adopted, or if neither its tier nor a meter of that
-// had calendar windows.
+// periods returns those of l. dated is false if a renewal has adopted l, or if neither its tier nor a
+// meter of that had calendar windows.
 func (l *Lease) periods() (all leasePeriods, dated bool) {
 	if l.details == nil {
 		return all, false

@@ -27,10 +27,23 @@ func (t *Table) adoptStoredLeases(p *partition, m *overlapMerge, now Instant) {
 		_, _ = t.adopt(p, p.sets.get(p.find(key)), ref, ttl, t.tierOf(l), now) // fails if p knows the lease
 		if list, own := p.sets.get(p.find(key)).leaseNamed(l.Run, l.Nonce); own != nil && own.granted.Adopted {
 			p.extend(key, list, own, now.Add(ttl), now)
+			p.inheritPeriods(key, l, now)
 			m.verdicts.set(l.Run, l.Nonce, leaseAdopted)
 		}
 	})
 	t.keys.Add(int64(records) - int64(p.records.n)) // adopt has counted them
+}
+
+// inheritPeriods gives an adopted lease the day and month of its original. Without them, its cost would
+// count only in a period that the key has already begun: see periodsNow.
+func (p *partition) inheritPeriods(key Identity, original *Lease, now Instant) {
+	set := p.sets.get(p.find(key))
+	list, own := set.leaseNamed(original.Run, original.Nonce)
+	if periods, dated := original.periods(); dated && own.granted.details == nil {
+		held := list.current(own)
+		held.details = &leaseDetails{periods: periods, dated: true}
+		p.finalize(key, set, held, now)
+	}
 }
 
 // returnStoredLeases ends the leases that s has from a disk, and returns all units that they may.

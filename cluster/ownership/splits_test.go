@@ -133,48 +133,61 @@ func TestACopyStandsInForAHolderThatDiesAtTheRepair(t *testing.T) {
 
 // b is alone on its side, grants a reservation, and restarts from its disk before the run ends.
 func TestAReservationOutlivesTheRestartOfItsSide(t *testing.T) {
+	const limit = 400
+	monthly, err := limiter.NewTier(limiter.TierSpec{Name: "t", Windows: []limiter.Window{{Limit: limit, Per: limiter.CalendarMonth}}})
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, order := range []string{
 		"start settle repair", "start repair settle", "start renew repair settle",
-		"repair start settle", "repair renew start settle", "repair settle start",
+		"repair start settle", "repair renew start settle", "repair settle start", "repair renew settle start",
 	} {
-		t.Run(order, func(t *testing.T) {
-			const limit = 400
-			c, tier := newCluster(t, 1, 1, "a", "b"), dayTier(t, limit)
-			c.tier = tier
-			c.admit(c.holder(0, 0), 0, tier, 6)
-			c.run(time.Second)
-			c.move("b", 1)
-			c.run(5 * time.Second)
-			c.admit("b", 0, tier, 2)
-			ref := c.reserve("b", tier, 100)
-			c.run(time.Second)
-			c.stopToDisk("b", "a", "b")
-			for step := range strings.FieldsSeq(order) {
-				switch step {
-				case "start":
-					c.start("b")
-				case "repair":
-					c.move("b", 0)
-				case "renew":
-					table := c.tables[c.holder(0, c.side["b"])]
-					if _, err := table.Renew(ref, time.Minute, tier, c.now); err != nil {
-						t.Fatal(err)
-					}
-				case "settle":
-					table := c.tables[c.holder(0, c.side["b"])]
-					if _, _, err := table.Settle(ref, new(limiter.Cost(3)), c.now); err != nil {
-						t.Fatal(err)
-					}
-				}
-				for _, m := range c.up {
-					m.LongestWindow = 24 * time.Hour
-				}
+		for name, key := range map[string]struct {
+			tier   *limiter.Tier
+			checks int // on each side
+		}{"a key in use": {dayTier(t, limit), 4}, "the first call of a month": {monthly, 0}} {
+			t.Run(order+"/"+name, func(t *testing.T) {
+				c := newCluster(t, 1, 1, "a", "b")
+				c.tier = key.tier
+				c.admit(c.holder(0, 0), 0, key.tier, key.checks)
+				c.run(time.Second)
+				c.move("b", 1)
 				c.run(5 * time.Second)
-			}
-			if used := limit - c.remaining(0, tier); used != 6+2+3 {
-				t.Errorf("%d units count, want 11", used)
-			}
-		})
+				c.admit("b", 0, key.tier, key.checks)
+				ref := c.reserve("b", key.tier, 100)
+				c.run(time.Second)
+				c.stopToDisk("b", "a", "b")
+				c.endRunInOrder(order, ref, 3)
+				if used, want := limit-c.remaining(0, key.tier), 2*key.checks+3; int(used) != want {
+					t.Errorf("%d units count, want %d", used, want)
+				}
+			})
+		}
+	}
+}
+
+// endRunInOrder starts b, repairs the network, and renews and settles a lease on b's side, in the given order.
+func (c *cluster) endRunInOrder(order string, ref limiter.LeaseRef, cost limiter.Cost) {
+	c.t.Helper()
+	for step := range strings.FieldsSeq(order) {
+		var err error
+		switch step {
+		case "start":
+			c.start("b")
+		case "repair":
+			c.move("b", 0)
+		case "renew":
+			_, err = c.tables[c.holder(0, c.side["b"])].Renew(ref, time.Minute, c.tier, c.now)
+		case "settle":
+			_, _, err = c.tables[c.holder(0, c.side["b"])].Settle(ref, &cost, c.now)
+		}
+		if err != nil {
+			c.t.Fatal(err)
+		}
+		for _, m := range c.up {
+			m.LongestWindow = 24 * time.Hour
+		}
+		c.run(5 * time.Second)
 	}
 }
 
