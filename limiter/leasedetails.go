@@ -77,8 +77,8 @@ func (l *Lease) reservedNothingOf(name string) bool {
 	return len(l.meters()) > 0 && l.meter(name).Units == 0
 }
 
-// periods returns those of l. dated is false if a renewal has adopted l, or if neither its tier nor a
-// meter of that had calendar windows.
+// periods returns the day and the month in which l counts. dated is false if they weren't recorded, either
+// because a renewal has restored the lost lease, or because its tier and meters have no calendar windows.
 func (l *Lease) periods() (all leasePeriods, dated bool) {
 	if l.details == nil {
 		return all, false

@@ -227,7 +227,7 @@ func (p *partition) mergeLeases(id Identity, other *leaseSet, m *overlapMerge, n
 	}
 	for _, dead := range other.tombstones.all {
 		lease := leaseID{id, dead.run, dead.nonce}
-		if m != nil && m.endsOnlyATry(lease, set) {
+		if m != nil && m.ignoresTombstone(lease, set) {
 			continue
 		}
 		if p.hasOwnSettlement(lease) { // its amount counts, so a repeated release must be compared with that

@@ -120,8 +120,8 @@ func (p *partition) noteGivenBack(id leaseID, now Instant) {
 	}
 }
 
-// overruleCancels finds the leases that were pending when the network split, and that the other side has
-// canceled while a retry has joined them in own. The client has those leases, so they must stay.
+// overruleCancels handles leases that were pending when the network split. If the other side canceled
+// such a lease but a retry was granted it on this side, the client is using it, so the merge keeps it.
 func (m *overlapMerge) overruleCancels(own *state) {
 	for _, id := range m.theirs.splits.sortedIDs() {
 		_, atSplit := own.splits.entry(id)
@@ -134,9 +134,10 @@ func (m *overlapMerge) overruleCancels(own *state) {
 	}
 }
 
-// endsOnlyATry reports whether the other side's tombstone of a lease is that of a try which was given
-// back, while the run goes on. own is the partition's set of the key.
-func (m *overlapMerge) endsOnlyATry(id leaseID, own *leaseSet) bool {
+// ignoresTombstone reports whether the merge must skip the other side's tombstone for a lease. That is
+// the case if the other side only canceled one attempt to acquire it, and a retry holds the lease now.
+// own has this partition's leases for the same key.
+func (m *overlapMerge) ignoresTombstone(id leaseID, own *leaseSet) bool {
 	if m.isRetaken(id) || m.verdicts.of(id.run, id.nonce) == leaseNotCanceled {
 		return true
 	}

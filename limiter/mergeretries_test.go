@@ -83,7 +83,8 @@ func TestCanceledTriesLeaveTheGrantedLeaseAlone(t *testing.T) {
 	}
 }
 
-// The lease was replicated just before the split. The side that took over has decided since, so it wins.
+// A pending lease is replicated just before the split. The old leader cancels it, and the new leader grants
+// it to a retry. The new leader then wins the merge.
 func TestACancelLeavesALeaseThatARetryHasJoinedOnTheOtherSide(t *testing.T) {
 	for _, byLog := range []bool{true, false} {
 		for _, releasesEarly := range []bool{true, false} {

@@ -10,7 +10,7 @@ const (
 	leaseNotCanceled                         // the other side has canceled it, but a retry relies on it here
 )
 
-// leaseVerdicts has the verdicts of a merge. Most leases have none.
+// leaseVerdicts records the leases that a merge must treat specially. All others are merged normally.
 type leaseVerdicts map[runLease]leaseVerdict
 
 // A runLease names a lease together with its reservations in meters.

@@ -118,8 +118,8 @@ func (m *Machine) offerOverlap(pt *partition, o *Offer, sections limiter.Section
 	return overlap
 }
 
-// mayLackOffered reports whether an offered state may have lasting hits or real costs that the
-// state of pt, which this node holds, lacks.
+// mayLackOffered reports whether pt may be missing long-window counts or settled costs that are in an
+// offered state. This node must hold pt.
 func (m *Machine) mayLackOffered(pt *partition, o *Offer, sections limiter.Sections) bool {
 	v := sections.LastVersion()
 	return o.needsComparing() && !m.hasVersion(pt, v) && !m.Store.Sections(pt.id).Has(v)

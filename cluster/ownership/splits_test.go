@@ -134,7 +134,8 @@ func TestACopyStandsInForAHolderThatDiesAtTheRepair(t *testing.T) {
 // b is alone on its side, grants a reservation, and restarts from its disk before the run ends.
 func TestAReservationOutlivesTheRestartOfItsSide(t *testing.T) {
 	const limit = 400
-	monthly, err := limiter.NewTier(limiter.TierSpec{Name: "t", Windows: []limiter.Window{{Limit: limit, Per: limiter.CalendarMonth}}})
+	month := limiter.Window{Limit: limit, Per: limiter.CalendarMonth}
+	monthly, err := limiter.NewTier(limiter.TierSpec{Name: "t", Windows: []limiter.Window{month}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -200,9 +200,9 @@ func (m *Machine) exactnessWith(pt *partition, p *peer, r *VoteRequest) limiter.
 
 // mayHaveRunWithout reports whether the state of pt in this node's files may have gone on while p was away.
 //
-// If the files name p, it may still have returned just before a crash, too late for a merge. The only sign
-// of that is that the state lacks counts. A false alarm costs little, because p's state then descends from
-// this one, and is degraded too.
+// Even if the files list p as a member, p may have rejoined just before a crash, with no time to merge.
+// A state that began without p is degraded, so that serves as the evidence. If p's state was in fact
+// derived from this one, it is already degraded, and a wrong guess only makes that last longer.
 func (m *Machine) mayHaveRunWithout(pt *partition, p *peer) bool {
 	last := m.disk.lastRun
 	if last.Members != nil && !slices.Contains(last.Members, p.name) {

@@ -44,8 +44,8 @@ func (r *restarts) noteRestored(d *disk, p limiter.PartitionID) {
 	}
 }
 
-// showsFork reports whether any disk can tell that p went on without the state that d has of it. A disk can't
-// if it has nothing of p from after the fork, because it is a backup or still has the same generation as d.
+// showsFork reports whether another disk has evidence that partition p continued without d's state. A backup,
+// or a disk with the same generation as d, is evidence only if its state was written after the fork.
 func (r *restarts) showsFork(d *disk, p limiter.PartitionID) bool {
 	at := r.forks.bypassed[fork{p, d.states[p].at.Gen}]
 	return slices.ContainsFunc(r.w.nodes, func(o *node) bool {
