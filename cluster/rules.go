@@ -68,7 +68,11 @@ func (n *Node) tier(c *peer.Call) *limiter.Tier {
 	if c.Of != nil {
 		return c.Of
 	}
-	return n.rules.Load().tierWithQuota(c.Tier, c.Quota)
+	tier := n.rules.Load().tierWithQuota(c.Tier, c.Quota)
+	if tier != nil && c.Secondary {
+		return tier.Secondary()
+	}
+	return tier
 }
 
 // tierWithQuota returns the tier or meter with this Ref under a customer's quota, or nil if there is none.

@@ -12,32 +12,51 @@ import (
 // While one holder denies a call over several keys, the others hold its units for a round trip. A
 // flood on one key would thus use up a limit that the key shares with others. So holders are asked
 // in stages, and once one has denied, the rest are only asked for their numbers.
+//
+// Secondary keys come last, because a denied call would leave a record for each new one.
 const (
 	deniedStage       = iota // the holder of the key that was denied most recently
 	usualStage               // all other holders, at the same time
 	organizationStage        // holders of organizations
+	secondaryStage           // holders of secondary keys
 	stageCount
 )
 
-// stages returns the indexes of the calls in each stage that has any. The calls of one holder stay
-// together, because it decides them in one step.
+// stages returns the indexes of the calls in each stage that has any.
 func (n *Node) stages(calls []*peer.Call) [][]int {
 	suspect := n.lastDenied.latest(calls, n.Clock())
+	spread := slices.ContainsFunc(calls, func(c *peer.Call) bool { return !n.haveOneHolder(c, calls[0]) })
 	var all [stageCount][]int
 	for i, c := range calls {
 		stage := usualStage
-		for j, other := range calls {
-			switch {
-			case c.Peek || !n.haveOneHolder(c, other):
-			case other.IsOrganization:
-				stage = organizationStage
-			case j == suspect && stage == usualStage:
-				stage = deniedStage
-			}
+		switch {
+		case c.Peek || !spread:
+		case !c.IsSecondary():
+			stage = n.holderStage(c, calls, suspect)
+		case i == suspect:
+			stage = deniedStage
+		default:
+			stage = secondaryStage
 		}
 		all[stage] = append(all[stage], i)
 	}
 	return slices.DeleteFunc(all[:], func(stage []int) bool { return len(stage) == 0 })
+}
+
+// holderStage returns the stage of c, one of calls. The calls of one holder stay together unless
+// they are secondary, because it decides them in one step. suspect is the result of lastDenied.latest.
+func (n *Node) holderStage(c *peer.Call, calls []*peer.Call, suspect int) int {
+	stage := usualStage
+	for i, other := range calls {
+		switch {
+		case other.IsSecondary() || !n.haveOneHolder(c, other):
+		case other.IsOrganization:
+			return organizationStage
+		case i == suspect:
+			stage = deniedStage
+		}
+	}
+	return stage
 }
 
 func (n *Node) haveOneHolder(a, b *peer.Call) bool {

@@ -212,10 +212,16 @@ const fullFor = time.Minute
 
 // problems returns what is wrong with this node's key table, leases, disk and gossip.
 func (n *Node) problems() (all []diagnosis.Message) {
-	if at, ever := n.table.LastFull(); n.table.Keys() >= n.MaxKeys || ever && n.Clock().Sub(at) < fullFor {
+	if at, ever := n.table.LastFull(); n.table.Keys() >= n.table.Capacity() || ever && n.Clock().Sub(at) < fullFor {
 		kind, effect := whenFull(n.WhenFull)
 		all = append(all, kind.Message(fmt.Sprintf(
 			diagnosis.KeyTableFull+"%s (%d keys including replicas, --max-keys is %d)", effect, n.table.Keys(), n.MaxKeys)))
+	}
+	if at, ever := n.table.LastFullForSecondary(); ever && n.Clock().Sub(at) < fullFor {
+		all = append(all, diagnosis.NoRoomForItems.Message(fmt.Sprintf(
+			"there is no room for new items of a gateway's also, which need the key table to be less than three quarters full "+
+				"(%d keys including replicas, --max-keys is %d): look for a customer that invents IDs with sluice top --by requests, or raise --max-keys",
+			n.table.Keys(), n.MaxKeys)))
 	}
 	if effect := n.leaseMemoryEffect(); effect != "" {
 		all = append(all, diagnosis.LeaseMemoryFull.Message(fmt.Sprintf(

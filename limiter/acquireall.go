@@ -135,7 +135,7 @@ func (r *acquiredKey) hasMemory(t *Table) bool {
 	if r.Tier.Shadow() {
 		return !r.unstored
 	}
-	return t.hasLeaseMemory(r.partition, r.id, r.ev.now)
+	return t.hasLeaseMemory(r.partition, r.id, r.Tier, r.ev.now)
 }
 
 // insertAll makes the missing records of the key and of the meters that the lease takes units of. It displaces no key in kept. It

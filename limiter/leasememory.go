@@ -46,10 +46,13 @@ func (t *Table) LastLeaseMemoryFull() (at Instant, ever bool) {
 }
 
 // hasLeaseMemory reports whether the key id may have another lease of an enforced tier, and notes now
-// if not.
-func (t *Table) hasLeaseMemory(p *partition, id Identity, now Instant) bool {
+// if not. The last quarter of the memory is kept for keys that have few leases and are not secondary.
+func (t *Table) hasLeaseMemory(p *partition, id Identity, tier *Tier, now Instant) bool {
 	limit, used := t.MaxLeaseMemory(), t.LeaseMemory()
-	if limit <= 0 || used < limit-limit/4 || hasFewLeases(p.sets.get(p.records.find(id)).countLive(now), limit-used) {
+	if limit <= 0 || used < limit-limit/4 {
+		return true
+	}
+	if !tier.isSecondary && hasFewLeases(p.sets.get(p.records.find(id)).countLive(now), limit-used) {
 		return true
 	}
 	t.lastLeaseMemoryFull.Store(int64(now))

@@ -391,7 +391,7 @@ func (t *Table) releaseUnknown(p *partition, set *leaseSet, ref LeaseRef, now In
 			dead.run = dead.run.former(dead.nonce)
 		}
 	}
-	if p.find(ref.Key.ID) == nil && t.keys.Load() >= t.maxKeys {
+	if p.find(ref.Key.ID) == nil && t.isFull() {
 		return false
 	}
 	t.recordOf(p, ref.Key.ID)

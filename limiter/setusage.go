@@ -120,7 +120,7 @@ func (s *state) planUpdate(u *UsageUpdate, unit calendarUnit, today Date, now In
 // hasRoomFor reports whether the family of id may get another record. It follows claimRoom, but
 // displaces no other key.
 func (t *Table) hasRoomFor(p *partition, id Identity) bool {
-	return t.records.hasRoom() && t.chunks.hasRoom() && (t.keys.Load() < t.maxKeys || p.knowsFamily(id))
+	return t.records.hasRoom() && t.chunks.hasRoom() && (!t.isFull() || p.knowsFamily(id))
 }
 
 // noteRewrite empties the history of id, and records that for the copies. Unlike after a reset, the

@@ -126,7 +126,7 @@ func (t *Table) findOrRevive(p *partition, ref LeaseRef, now Instant) (*leaseSet
 // hasRoomToRevive reports whether the key or meter id has a record, or may get one as in claimRoom.
 // If not, none of its units are left, so its lapsed leases have nothing to return.
 func (t *Table) hasRoomToRevive(p *partition, id Identity) bool {
-	return t.keys.Load() < t.maxKeys || p.find(id) != nil || p.knowsFamily(id)
+	return !t.isFull() || p.find(id) != nil || p.knowsFamily(id)
 }
 
 // settleWithoutRecord settles a lapsed lease whose key has no room in the table. The key's meters may

@@ -31,6 +31,9 @@ type Table struct {
 	reports     ExpectedReports
 	repeats     *repeatMemory
 
+	hasSecondary         atomic.Bool  // a secondary key has asked for room: see secondary.go
+	lastFullForSecondary atomic.Int64 // as lastFull
+
 	maxLeaseMemory      atomic.Int64 // at first Config.MaxLeaseMemory
 	leaseMemory         atomic.Int64 // bytes: see leasememory.go
 	splitRoom           splitRoom
@@ -152,7 +155,7 @@ func (p *partition) recordRetention(id Identity, ev *evaluation) {
 }
 
 // insertKey makes a record for the new key id, sets it in ev, and counts it in Table.keys; pointers to other records of p are
-// then void. If the table holds Config.MaxKeys keys or gets no more memory, insertKey returns false and changes no record. But
+// then void. If the table is at its Capacity or gets no more memory, insertKey returns false and changes no record. But
 // with Displace it first tries to remove a little used key instead; if that works, ev.exactness is Degraded. p must be locked.
 func (t *Table) insertKey(p *partition, ev *evaluation, id Identity) bool {
 	if !t.claimRoom(p, ev, id) {
@@ -173,11 +176,12 @@ func (t *Table) claimRoom(p *partition, ev *evaluation, id Identity) bool {
 		t.noteSmallest(ev.tier)
 	}
 	hasMemory := t.records.hasRoom() && t.chunks.hasRoom()
-	if t.keys.Add(1) <= t.maxKeys && hasMemory {
+	room, lastFull := t.roomFor(ev.tier)
+	if t.keys.Add(1) <= room && hasMemory {
 		return true
 	}
 	t.keys.Add(-1)
-	t.lastFull.Store(int64(ev.now))
+	lastFull.Store(int64(ev.now))
 	p.wasFull = true
 	if t.displace(p, ev, id) {
 		return true

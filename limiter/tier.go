@@ -2,6 +2,7 @@ package limiter
 
 import (
 	"fmt"
+	"sync/atomic"
 	"time"
 )
 
@@ -91,6 +92,9 @@ type Tier struct {
 	renewals     *renewals            // nil: neither the tier nor a meter has a CalendarMonth
 	quota        Quota                // see WithQuota
 	quotas       *quotaVariants       // shared by all variants of the tier; nil if renewals is
+
+	isSecondary bool
+	secondary   *atomic.Pointer[Tier] // caches the result of Secondary
 }
 
 // A window is a Window in the units that decisions are made in.
@@ -144,6 +148,7 @@ func newTier(spec TierSpec) (*Tier, error) {
 	}
 	spec.Windows = append([]Window(nil), spec.Windows...)
 	t := &Tier{spec: spec, n: len(spec.Windows), minLimit: spec.Windows[0].Limit, ref: spec.Name, renewsOn: 1}
+	t.secondary = new(atomic.Pointer[Tier])
 	if spec.Variant != "" {
 		t.ref += "~" + spec.Variant
 	}

@@ -65,7 +65,7 @@ func (s *leaseSet) mayBeUnstored(ref LeaseRef, now Instant) bool {
 // renewUnstored reports whether the renewal of ref succeeds as that of an unstored run. set is what
 // findLease has returned without a lease, and tier is that of the renewal. Both may be nil.
 func (t *Table) renewUnstored(set *leaseSet, ref LeaseRef, ttl time.Duration, tier *Tier, now Instant) bool {
-	lacksRoom := tier != nil && tier.Shadow() && (!t.hasShadowMemory(set, now) || t.keys.Load() >= t.maxKeys)
+	lacksRoom := tier != nil && tier.Shadow() && (!t.hasShadowMemory(set, now) || t.isFull())
 	if !set.mayBeUnstored(ref, now) && (!lacksRoom || set.provesEnded(ref)) {
 		return false
 	}

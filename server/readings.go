@@ -16,8 +16,8 @@ func (n *Node) readings() metrics.Readings {
 	r.TableTaken, r.TableUsed = n.table.Memory()
 	r.LeaseMemory, r.MaxLeaseMemory = n.table.LeaseMemory(), n.table.MaxLeaseMemory()
 	now, _ := n.clock()
-	lastFull, ever := n.table.LastFull()
-	r.TableFull, r.Displaced = ever && now.Sub(lastFull) < time.Minute, n.table.Displaced()
+	isRecent := func(at limiter.Instant, ever bool) bool { return ever && now.Sub(at) < time.Minute }
+	r.TableFull, r.Displaced = isRecent(n.table.LastFull()) || isRecent(n.table.LastFullForSecondary()), n.table.Displaced()
 	r.Lookups, r.Repeats = n.lookups.Status(), n.table.RepeatStats()
 	r.Queued = n.decider.Admission.Queued()
 	if n.xds != nil {

@@ -105,6 +105,8 @@ const (
 	// A restart would make requests fail that the node still serves.
 	RemovedTierInUse   // Problem: Cached keys have a tier that the policy no longer has, so they would get 503 after a restart.
 	DefaultTierMissing // Problem: The policy now has several tiers but no default_tier, so requests without a tier would fail after a restart.
+
+	NoRoomForItems // Problem: The key table has no room for new items of a route's also. Other routes are not affected. See docs/sizing.md#room-for-items.
 )
 
 // codes are part of the protocols and of sluice status -o json. Never change or reuse one.
@@ -194,6 +196,8 @@ var codes = [...]string{
 
 	RemovedTierInUse:   "removed_tier_in_use",
 	DefaultTierMissing: "default_tier_missing",
+
+	NoRoomForItems: "no_room_for_items",
 }
 
 // Code returns the stable name of k, such as "key_table_full".

@@ -33,6 +33,8 @@ type Call struct {
 	Of *limiter.Tier
 	// Quota is what another node has sent next to Tier. A caller that sets Of needn't set it: see TierQuota.
 	Quota limiter.Quota
+	// Secondary is what another node has sent to say that Tier is for a secondary key. Read it with IsSecondary.
+	Secondary bool
 
 	Cost    uint32 // in units. Check; Acquire and Release: if HasCost
 	HasCost bool   // Acquire: the windows of the tier count too, even if Cost is 0. Release: Cost is what the run has really cost
@@ -98,6 +100,9 @@ func (c *Call) TierQuota() limiter.Quota {
 	}
 	return c.Of.Quota()
 }
+
+// IsSecondary reports whether the call's tier is a [limiter.Tier.Secondary].
+func (c *Call) IsSecondary() bool { return c.Secondary || c.Of.IsSecondary() }
 
 // SetEstimates sets c.Estimates to those of names that stand for the cost or for one of meters. The
 // result doesn't refer to names.

@@ -32,7 +32,7 @@ func appendCall(b []byte, id uint64, c *Call, remaining time.Duration) []byte {
 	m := peerv1.Call{
 		Id: id, Kind: peerv1.Kind(c.Kind), Partition: uint32(key.Partition), Tier: c.Tier, Explain: c.Explain,
 		Hops: uint32(min(max(c.Hops, 0), math.MaxUint8)), RemainingUs: uint64(max(remaining.Microseconds(), 1)),
-		ExpectsReport: c.ExpectsReport, ClaimsReport: c.ClaimsReport, Quota: c.TierQuota().String(),
+		ExpectsReport: c.ExpectsReport, ClaimsReport: c.ClaimsReport, Quota: c.TierQuota().String(), Secondary: c.IsSecondary(),
 	}
 	m.IdentityHi, m.IdentityLo = key.ID.Words()
 	m.CheckIdHi, m.CheckIdLo = c.CheckID.Words()
@@ -65,7 +65,7 @@ func appendCall(b []byte, id uint64, c *Call, remaining time.Duration) []byte {
 
 // maxCallSize returns an upper bound of the encoded size of c, in bytes.
 func maxCallSize(c *Call) int {
-	return 224 + len(c.Tier) + len(c.TierQuota().String()) + len(c.RunID) + len(c.TaskID) + len(c.RequestID) +
+	return 227 + len(c.Tier) + len(c.TierQuota().String()) + len(c.RunID) + len(c.TaskID) + len(c.RequestID) +
 		len(c.Meters)*(24+2*contract.MaxMeterName)
 }
 
@@ -157,7 +157,7 @@ func (c *receivedCall) set(m *peerv1.Call, likelyTier string) error {
 	c.ExpectsReport, c.ClaimsReport = m.ExpectsReport, m.ClaimsReport
 	c.RunID, c.TaskID, c.RequestID = strings.Clone(m.RunId), strings.Clone(m.TaskId), strings.Clone(m.RequestId)
 	c.TTL, c.Pending, c.Group, c.Peek = time.Duration(m.TtlNs), m.Pending, m.Group, m.Peek
-	c.Last, c.AnyTier, c.Uncounted = m.Last, m.AnyTier, m.Uncounted
+	c.Last, c.AnyTier, c.Uncounted, c.Secondary = m.Last, m.AnyTier, m.Uncounted, m.Secondary
 	if m.Quota != "" {
 		c.Quota = quotaOf(strings.Clone(m.Quota))
 	}

@@ -8,6 +8,7 @@ package lookedup
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"net/netip"
 	"strings"
 	"time"
 )
@@ -54,6 +55,19 @@ func IsUnverifiedKey(key string) bool { return strings.HasSuffix(key, unverified
 // AddressPrefix begins the key of a client's address. It has a colon, so no key that the gateway
 // accepts from a client begins with it.
 const AddressPrefix = "ip:"
+
+// AddressKey returns the key under which requests from a are counted: AddressPrefix and the address. All
+// IPv6 addresses of a /64 network share a key, because a single client usually has the whole network. An
+// IPv4 address must not be in IPv6 notation.
+func AddressKey(a netip.Addr) string {
+	switch {
+	case !a.IsValid():
+		return AddressPrefix + "unknown" // as for a peer on a Unix socket
+	case a.Is4():
+		return AddressPrefix + a.String()
+	}
+	return AddressPrefix + netip.PrefixFrom(a, 64).Masked().String()
+}
 
 // AddressTier is the tier that a gateway tries for addresses unless it is told another. A policy
 // doesn't need it: the gateway then names no tier, or counts addresses by itself.

@@ -74,6 +74,9 @@ func (p *Policy) computeFingerprint() string {
 	if p.countOrganizations {
 		w.text("count organizations")
 	}
+	for _, name := range slices.Sorted(maps.Keys(p.anyKey)) {
+		w.text("any key in " + name)
+	}
 	w.names(p)
 	return hex.EncodeToString(w.hash.Sum(nil)[:8])
 }

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/overten/sluice/internal/lookedup"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -109,6 +110,7 @@ type contents struct {
 	organizations       []*Organization
 	organizationsByName map[string]*Organization
 	requireKnown        bool
+	anyKey              map[string]bool           // the names of the tiers with any_key
 	callLimits          *CallLimits               // nil: calls may not bring limits
 	meters              map[string]string         // the names of all meters, each by itself
 	meterBounds         map[string]limiter.Window // call_limits.meters; nil: it is absent
@@ -121,7 +123,9 @@ type contents struct {
 	droppedQuotas       []string
 }
 
-func newPolicy() *Policy { return &Policy{contents: contents{byName: make(map[string]*limiter.Tier)}} }
+func newPolicy() *Policy {
+	return &Policy{contents: contents{byName: make(map[string]*limiter.Tier), anyKey: make(map[string]bool)}}
+}
 
 // Default returns a new copy of the policy of a node without a policy file: the tiers free (the default), pro
 // and enterprise, and no directory.
@@ -169,37 +173,41 @@ func (p *Policy) add(t *limiter.Tier) {
 // key. It is [ErrNoTier] if there is no tier at all. With [OrganizationTier] as the tier, key is the name of an
 // organization, whose tier counts; if there is none the error is [ErrUnknownOrganization]. A key that must not be used is no error: look at the Status.
 //
-// For a key that the application must be asked about, the result has only LookUp and SHA256.
+// For a key that the application must be asked about, the result has only LookUp and SHA256. If the call
+// names a tier with any_key, a key that isn't listed is active without a lookup.
 //
 // Resolve allocates nothing, but for limits that no call has brought lately, and keeps no reference to key.
 func (p *Policy) Resolve(key, tier string) (Resolution, error) {
 	if tier == OrganizationTier {
 		return p.resolveOrganization(key)
 	}
-	t := p.defaultTier
+	t, anyKey := p.defaultTier, false
 	if tier != "" {
 		named, err := p.OfCall(tier)
 		if err != nil {
 			return Resolution{}, err
 		}
-		t = named
+		t, anyKey = named, p.anyKey[named.Name()]
 	}
 	if covered := p.keyLookup.Covers(key); covered || len(p.keys) > 0 { // otherwise the hash is not needed
 		hash := hashOf(key)
 		if r := p.Listed(hash); r.Known {
 			return r, nil
 		}
-		if covered {
+		if covered && !anyKey {
 			return Resolution{LookUp: true, SHA256: hash}, nil
 		}
 	}
 	switch {
-	case p.requireKnown:
+	case p.requireKnown && !anyKey:
 		return Resolution{Status: Unknown}, nil
 	case t == nil:
 		return Resolution{}, ErrNoTier
 	case tier == "" && p.keptDefaultUsed != nil && !p.keptDefaultUsed.Load():
 		p.keptDefaultUsed.Store(true)
+	}
+	if lookedup.IsItem(key) { // so that items never crowd customers out of the key table
+		t = t.Secondary()
 	}
 	return Resolution{Tier: t, Status: Active}, nil
 }
@@ -298,15 +306,15 @@ func (p *Policy) Overrides() int { return len(p.overrides) }
 func (p *Policy) Tiers() []*limiter.Tier { return append([]*limiter.Tier(nil), p.tiers...) }
 
 // KeyTiers returns the tiers that keys have when calls name none, in the order of the file: those of active keys in the
-// directory, the default tier unless unknown keys are refused, and all tiers if keys are looked up. It leaves out the tiers of single keys. The caller owns
-// the slice.
+// directory, the default tier unless unknown keys are refused, and all tiers without any_key if keys are looked up. It leaves out
+// the tiers of single keys. The caller owns the slice.
 func (p *Policy) KeyTiers() (tiers []*limiter.Tier) {
 	used := make([]bool, len(p.tiers)+len(p.overrides))
 	for _, e := range p.keys {
 		used[e.tier] = used[e.tier] || e.status == Active
 	}
 	for i, t := range p.tiers {
-		if used[i] || p.keyLookup != nil || t == p.defaultTier && !p.requireKnown {
+		if used[i] || p.keyLookup != nil && !p.anyKey[t.Name()] || t == p.defaultTier && !p.requireKnown {
 			tiers = append(tiers, t)
 		}
 	}
@@ -364,6 +372,10 @@ func (p *Policy) DefaultTier() *limiter.Tier { return p.defaultTier }
 
 // RequireKnownKeys reports whether a key is refused that is not in the directory.
 func (p *Policy) RequireKnownKeys() bool { return p.requireKnown }
+
+// AcceptsAnyKey reports whether the tier with this name has any_key. A call that names such a tier
+// may have a key that is neither listed nor known to the application.
+func (p *Policy) AcceptsAnyKey(tier string) bool { return p.anyKey[tier] }
 
 // Keys returns the number of keys in the directory.
 func (p *Policy) Keys() int { return len(p.keys) }

@@ -95,7 +95,7 @@ func validName(name string) bool {
 // tier reads f, which must be given, as the tier of this name, which the caller has checked, or returns nil after it has reported
 // what is wrong. The caller adds it to the policy.
 func (b *builder) tier(f field, name string) *limiter.Tier {
-	m, ok := b.Mapping(f, "windows", "concurrent", "max_body", "shadow", "meters")
+	m, ok := b.Mapping(f, "windows", "concurrent", "max_body", "shadow", "meters", "any_key")
 	if !ok {
 		return nil
 	}
@@ -108,6 +108,9 @@ func (b *builder) tier(f field, name string) *limiter.Tier {
 		Shadow:     b.Bool(m.Get("shadow")),
 		MaxBody:    b.size(m.Get("max_body")),
 		Meters:     b.meters(m.Get("meters")),
+	}
+	if b.Bool(m.Get("any_key")) {
+		b.policy.anyKey[name] = true
 	}
 	if b.Count() > before {
 		return nil

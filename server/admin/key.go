@@ -7,6 +7,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/overten/sluice/internal/lookedup"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
@@ -65,7 +66,7 @@ func (s *service) findSubject(ctx context.Context, n *names, req keyRequest) (su
 		return subject{key: key, organization: raw, unlisted: true}, nil
 	}
 	r, _ := n.policy.Resolve(raw, "") // an error is about the tier of a key that is not listed
-	if r.LookUp {
+	if r.LookUp && !lookedup.IsItem(raw) && !n.policy.AcceptsAnyKey(req.GetTier()) {
 		return s.lookedUp(ctx, n, subject{key: key, sha256: r.SHA256}), nil
 	}
 	return n.of(key, r.SHA256), nil
@@ -142,8 +143,9 @@ func (n *names) resolveText(key, tier string, last lastUse) (r policy.Resolution
 	if r.Known || tier != "" {
 		return r, false, err
 	}
-	// With require_known_keys an unlisted key is denied whatever tier it had before, unless it is a scope of a listed key.
-	if used := last(); used.Known || used.Tier != nil && !n.policy.RequireKnownKeys() {
+	// With require_known_keys an unlisted key is denied whatever tier it had before, unless it is a scope of a listed key
+	// or that tier has any_key.
+	if used := last(); used.Known || used.Tier != nil && (!n.policy.RequireKnownKeys() || n.policy.AcceptsAnyKey(used.Tier.Name())) {
 		return used, false, nil
 	}
 	return r, r.Tier != nil, err

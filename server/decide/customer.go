@@ -36,7 +36,14 @@ func (r *resolver) startWithoutTier(it *resolved, item *Item, cause error) error
 }
 
 // isAPIKey reports whether the application can know a key that a gateway has sent.
-func isAPIKey(key string) bool { return !lookedup.IsAddress(key) && !lookedup.IsUnverifiedKey(key) }
+func isAPIKey(key string) bool {
+	return !lookedup.IsAddress(key) && !lookedup.IsUnverifiedKey(key) && !lookedup.IsItem(key)
+}
+
+// isCustomerOfGateway reports whether a gateway has sent the item for an API key that the application may know.
+func (r *resolver) isCustomerOfGateway(item *Item) bool {
+	return r.isFromGateway(item) && isAPIKey(item.Key) && r.rules.policy.KeyLookup().Covers(item.Key)
+}
 
 // planOfAddress returns the plan of a client's address for which a gateway has named no tier.
 func planOfAddress(p *policy.Policy) account.Plan {

@@ -98,6 +98,9 @@ func (r *resolver) start(it *resolved, item *Item, place int, keys []resolved) e
 	if err != nil {
 		return r.startWithoutTier(it, item, err)
 	}
+	if p := r.rules.policy; p.KeyLookup() != nil && !of.LookUp && !of.Known && r.isCustomerOfGateway(item) {
+		of, _ = p.Resolve(item.Key, "") // the customer's plan has any_key, so the lookup was skipped
+	}
 	r.identify(it, item, &of)
 	if of.LookUp || of.Organization != nil || item.Organization != "" {
 		return r.startCustomer(it, item, &of)

@@ -273,6 +273,7 @@ func nodeFindings(answered []*adminv1.Member) (all findings) {
 	}
 	all.about(answered, noRules, affected, "%s [has|have] no xDS rules, so Envoy's calls fail")
 	all.about(answered, hasProblem(diagnosis.TableDenies), affected, "New keys are denied: the key table is full on %s")
+	all.about(answered, hasProblem(diagnosis.NoRoomForItems), affected, "Routes with also have no room for new items on %s")
 	all.about(answered, hasProblem(diagnosis.LeaseMemoryFull), affected, "New runs are denied: the memory for leases is full on %s")
 	all.about(answered, hasProblem(diagnosis.Overloaded), affected, "%s [is|are] overloaded")
 	all = slices.Concat(all, lookupFindings(answered), credentialFindings(answered))

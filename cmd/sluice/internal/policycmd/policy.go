@@ -191,6 +191,7 @@ type tierJSON struct {
 	Concurrent uint32      `json:"concurrent"`
 	MaxBody    int64       `json:"max_body_bytes,omitempty"`
 	Shadow     bool        `json:"shadow,omitempty"`
+	AnyKey     bool        `json:"any_key,omitempty"`
 
 	Meters map[string][]limitJSON `json:"meters,omitempty"`
 }
@@ -225,7 +226,9 @@ func policyToJSON(p *policy.Policy) policyJSON {
 		}
 	}
 	for _, t := range p.Tiers() {
-		out.Tiers = append(out.Tiers, tierToJSON(t))
+		tier := tierToJSON(t)
+		tier.AnyKey = p.AcceptsAnyKey(t.Name())
+		out.Tiers = append(out.Tiers, tier)
 	}
 	return out
 }
@@ -300,6 +303,7 @@ func printPolicy(w io.Writer, p *policy.Policy) {
 	rows := [][]string{{"tier", "windows", "runs", "max body"}}
 	for _, tier := range p.Tiers() {
 		name := tier.Name() + cli.TextUnless(tier != p.DefaultTier(), " (default)") + cli.TextUnless(!tier.Shadow(), " (shadow)")
+		name += cli.TextUnless(!p.AcceptsAnyKey(tier.Name()), " (any key)")
 		body := "any"
 		if n := tier.MaxBody(); n > 0 {
 			body = fmt.Sprintf("%d bytes", n)

@@ -3127,7 +3127,10 @@ type Call struct {
 	// Its last eight bytes.
 	CheckIdLo uint64 `protobuf:"fixed64,32,opt,name=check_id_lo,json=checkIdLo,proto3" json:"check_id_lo,omitempty"`
 	// Only of an Acquire: which of its amounts are estimates. Absent: the default applies.
-	Estimates     *Estimates `protobuf:"bytes,33,opt,name=estimates,proto3" json:"estimates,omitempty"`
+	Estimates *Estimates `protobuf:"bytes,33,opt,name=estimates,proto3" json:"estimates,omitempty"`
+	// Of a Check or an Acquire: whether the key is an item of a gateway's also, which gets less room in
+	// the key table than a customer. A node that ignores this field treats it like any other key.
+	Secondary     bool `protobuf:"varint,34,opt,name=secondary,proto3" json:"secondary,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3391,6 +3394,13 @@ func (x *Call) GetEstimates() *Estimates {
 		return x.Estimates
 	}
 	return nil
+}
+
+func (x *Call) GetSecondary() bool {
+	if x != nil {
+		return x.Secondary
+	}
+	return false
 }
 
 // Estimates lists the amounts of an acquisition that are estimates.
@@ -6793,7 +6803,7 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x06run_hi\x18\x02 \x01(\x06R\x05runHi\x12\x15\n" +
 	"\x06run_lo\x18\x03 \x01(\x06R\x05runLo\x12\x17\n" +
 	"\ano_slot\x18\x04 \x01(\bR\x06noSlot\x12\x16\n" +
-	"\x06meters\x18\x05 \x03(\tR\x06meters\"\xba\a\n" +
+	"\x06meters\x18\x05 \x03(\tR\x06meters\"\xd8\a\n" +
 	"\x04Call\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12(\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x14.sluice.peer.v1.KindR\x04kind\x12\x1c\n" +
@@ -6832,7 +6842,8 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\tuncounted\x18\x1e \x01(\bR\tuncounted\x12\x1e\n" +
 	"\vcheck_id_hi\x18\x1f \x01(\x06R\tcheckIdHi\x12\x1e\n" +
 	"\vcheck_id_lo\x18  \x01(\x06R\tcheckIdLo\x127\n" +
-	"\testimates\x18! \x01(\v2\x19.sluice.peer.v1.EstimatesR\testimatesB\a\n" +
+	"\testimates\x18! \x01(\v2\x19.sluice.peer.v1.EstimatesR\testimates\x12\x1c\n" +
+	"\tsecondary\x18\" \x01(\bR\tsecondaryB\a\n" +
 	"\x05_cost\"!\n" +
 	"\tEstimates\x12\x14\n" +
 	"\x05names\x18\x01 \x03(\tR\x05names\"\\\n" +

@@ -29,7 +29,7 @@ func (f *Facts) explain(v *adminv1.Verdict, gap string) (sentences []string) {
 		if gap != "" {
 			sentences = append(sentences, "Other limits may apply too: "+gap)
 		} else if v.GetOutcome() == adminv1.Outcome_OUTCOME_PARTLY_DENIED {
-			sentences = append(sentences, "Other requests would pass now.")
+			sentences = append(sentences, otherRequests(v.GetCauses()))
 		}
 	}
 	if v.GetUncertain() {
@@ -192,6 +192,17 @@ func requests(n uint64) string {
 }
 
 // unitOf returns what a window counts, which is also its name in a quota.
+// otherRequests returns the sentence about the requests that none of the causes denies. A gateway names
+// the meter of its on_denial in every request, and nodes don't know which meter that is.
+func otherRequests(causes []*adminv1.Cause) string {
+	for _, c := range causes {
+		if c.GetMeter() != "" && !c.GetShadow() {
+			return "Other requests would pass now, unless on_denial uses that meter. In that case, this is a lockout, which blocks all requests."
+		}
+	}
+	return "Other requests would pass now."
+}
+
 func unitOf(meter string) string { return cmp.Or(meter, limiter.QuotaRequests) }
 
 func upperFirst(text string) string { return strings.ToUpper(text[:1]) + text[1:] }
