@@ -18,6 +18,7 @@ var may = []string{
 	module + "internal/address",
 	module + "internal/admit",
 	module + "internal/failopen",
+	module + "internal/httptext",
 	module + "internal/lookedup",
 	module + "internal/modelapi",
 	module + "internal/rpcerror",

@@ -5,13 +5,14 @@ import (
 	"log/slog"
 	"maps"
 	"net/http"
+	"net/netip"
 	"time"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/limiter/contract"
 )
 
-// Config says how a handler is limited. Only Key is required.
+// Config says how a handler is limited. Only Key or KeyFrom is required.
 type Config struct {
 	// Key returns the key whose limits apply to a request, and its tier: "" for the limiter's default, or limits as text,
 	// such as client.PerMinute(60).String(). [Bearer] returns a function that suits most APIs.
@@ -21,6 +22,27 @@ type Config struct {
 	// For any other error the client gets invalid_api_key, and the types of the error are logged. Its text is not, as it
 	// may have the key.
 	Key func(*http.Request) (key, tier string, err error)
+
+	// KeyFrom lists the places where a request may have its API key, such as FromBearer() and
+	// FromQuery("api_key"). Use it instead of Key. A key has one count, whatever its source, and a request
+	// with two different keys gets 401. The tier is always "", as with [Bearer].
+	KeyFrom []KeySource
+
+	// KeyPrefixes are what the keys of KeyFrom begin with, as for [Bearer].
+	KeyPrefixes []string
+
+	// TrustedProxies are the networks from which [FromTrustedHeader] counts. They are compared with the
+	// request's RemoteAddr, so put this middleware outside any that sets RemoteAddr from a header.
+	TrustedProxies []netip.Prefix
+
+	// OnDenial locks a key out after a rate limit has denied it. With client.Meter("lockout", 1), each
+	// denial takes 1 unit of the key's meter lockout, and the key gets 429 while that meter is used up.
+	// Further requests don't extend the lock. It also locks a key of Also whose tier has the meter.
+	OnDenial client.Meters
+
+	// Charge gives some of the Meters back unless the response has one of its statuses. A key of Also
+	// that has Meters of its own keeps those. The zero value gives nothing back.
+	Charge Charge
 
 	// Refuse writes the response to a request that may not pass, for APIs with an error body of their own. All headers
 	// of the contract are set before, and e has a message for the client. If Refuse writes no status, that of e is
@@ -102,12 +124,9 @@ type Config struct {
 // contractLimits are the units a minute of the contract's tiers.
 var contractLimits = map[string]uint32{"": 10, "free": 10, "pro": 60, "enterprise": 600}
 
-// complete checks Key, RunTTL and Limits, sets the defaults of Limits and Log, and gives c its own copy of Limits. The error
+// complete checks RunTTL and Limits, sets the defaults of Limits and Log, and gives c its own copy of Limits. The error
 // names the field that is wrong.
 func (c *Config) complete() error {
-	if c.Key == nil {
-		return errors.New("httplimit: Config.Key is missing")
-	}
 	if c.RunTTL < 0 || c.RunTTL > 0 && c.RunTTL < time.Second || c.RunTTL > 10*time.Minute {
 		return errors.New("httplimit: Config.RunTTL must be between 1s and 10m")
 	}

@@ -24,7 +24,7 @@ func SetCost(ctx context.Context, units uint32) {
 // said, and gives up the slot of a run. Call it before you write the end of a long or flushed response, so that a client which
 // has read the response finds the slot free and the cost settled. ctx is that of the request.
 //
-// Call it in the handler's goroutine, and after WriteHeader if the status is 202. It blocks as long as calls of the limiter may
+// Call it in the handler's goroutine, and after WriteHeader if the status is 202 or Config.Charge is set. It blocks as long as calls of the limiter may
 // take, and logs failures to Config.Log. It reaches all of nested middlewares. Later calls of Settle, SetCost and SetMeter do
 // nothing, and so does Settle for a request that is no run and has reserved nothing.
 func Settle(ctx context.Context) {

@@ -46,6 +46,8 @@
 // have X-RateLimit-Limit-Tokens, X-RateLimit-Remaining-Tokens and X-RateLimit-Reset-Tokens, with the meter's name at the
 // end. The handler of a run, or of a request that [Config].Reserve selects, says by [SetMeter] what it really used.
 //
+// With [Config].Charge, failed requests get their meters back. With [Config].OnDenial, a meter locks a key out after a denial.
+//
 // In front of a model, [Config].Usage reserves an estimate of each request's tokens, and [SettleUsage] counts what the
 // model's responses report.
 //

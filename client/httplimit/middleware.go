@@ -1,6 +1,7 @@
 package httplimit
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -33,13 +34,13 @@ func New(limiter Limiter, cfg Config) (func(http.Handler) http.Handler, error) {
 	if c, ok := limiter.(*client.Client); limiter == nil || ok && c == nil {
 		return nil, errors.New("httplimit: the limiter is nil: did client.New return an error?")
 	}
-	if err := cfg.complete(); err != nil {
+	m, err := newMiddleware(limiter, cfg)
+	if err != nil {
 		return nil, err
 	}
 	if _, ok := limiter.(admit.GroupLimiter); cfg.Also != nil && !ok {
 		return nil, errors.New("httplimit: Config.Also needs a limiter that has the methods CheckAll and AcquireAll, such as *client.Client")
 	}
-	m := &middleware{Config: cfg, limiter: limiter, known: admit.NewLastKnown(admit.LastKnownKeys)}
 	return func(next http.Handler) http.Handler {
 		if next == nil {
 			next = http.DefaultServeMux
@@ -48,9 +49,26 @@ func New(limiter Limiter, cfg Config) (func(http.Handler) http.Handler, error) {
 	}, nil
 }
 
+func newMiddleware(limiter Limiter, cfg Config) (*middleware, error) {
+	keys, keysErr := newKeyFinder(&cfg)
+	lockout, lockoutErr := newLockout(cfg.OnDenial)
+	charge, chargeErr := cfg.Charge.rule()
+	if err := cmp.Or(keysErr, cfg.complete(), lockoutErr, chargeErr); err != nil {
+		return nil, err
+	}
+	if cfg.Key == nil {
+		cfg.Key = keys.key
+	}
+	known := admit.NewLastKnown(admit.LastKnownKeys)
+	return &middleware{Config: cfg, limiter: limiter, keys: keys, lockout: lockout, charge: charge, known: known}, nil
+}
+
 type middleware struct {
 	Config
 	limiter   Limiter
+	keys      *keyFinder
+	lockout   admit.Lockout
+	charge    *admit.ChargeRule
 	known     *admit.LastKnown
 	shutdowns reply.Shutdowns
 	prompts   promptReader
@@ -63,7 +81,7 @@ type middleware struct {
 func (m *middleware) serve(out http.ResponseWriter, original *http.Request, next http.Handler) {
 	r := EnsureRequestID(out, original)
 	key, tier, err := m.Key(r)
-	if contract.TellsKey(client.RequestID(r.Context()), key) { // the id is logged, and so must not have the key
+	if id := client.RequestID(r.Context()); contract.TellsKey(id, key) || m.keys.reveals(id, r) { // IDs are logged
 		r.Header.Del(contract.HeaderRequestID)
 		r = EnsureRequestID(out, r)
 	}
@@ -91,6 +109,7 @@ type request struct {
 // keep them, and Fiber reuses their memory for the next request.
 func (m *middleware) classify(r *http.Request, key, tier string) request {
 	req := request{Request: admit.Request{Key: strings.Clone(key), Tier: strings.Clone(tier), Cost: 1, TTL: m.RunTTL}}
+	req.Lockout, req.Charge = m.lockout, m.charge
 	req.Run = m.Run != nil && m.Run(r)
 	if m.Cost != nil {
 		req.Cost = m.Cost(r)
@@ -109,7 +128,7 @@ func (m *middleware) classify(r *http.Request, key, tier string) request {
 			req.Tokens = &admit.Tokens{Meter: meter, Need: req.model.Need(m.MaxAnswerReservation)}
 		}
 	}
-	if m.RunID != nil && req.NeedsLease() {
+	if m.RunID != nil && (req.Run || req.Reserve || req.Tokens != nil) { // a lease for Charge is no run
 		req.RunID = strings.Clone(m.RunID(r))
 	}
 	return req
@@ -162,7 +181,7 @@ func (m *middleware) setHeaders(w *reply.Writer, req *request, verdict *admit.Ve
 func (m *middleware) serveHolding(w *reply.Writer, r *http.Request, next http.Handler, req request, ticket *admit.Ticket) {
 	s := &settlement{middleware: m, writer: w, request: req, ticket: ticket, httpRequest: r, outer: settlementOf(r.Context())}
 	ctx := context.WithValue(r.Context(), settlementContextKey{}, s)
-	if req.Run || ticket.Lease() != nil {
+	if req.Run || ticket.Lease() != nil && !ticket.IsOnlyForCharge() {
 		ctx = context.WithValue(ctx, leaseContextKey{}, ticket.Lease())
 	}
 	inner, panicked := r.WithContext(ctx), true

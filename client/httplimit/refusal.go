@@ -52,10 +52,10 @@ func (m *middleware) refuse(w *reply.Writer, r *http.Request, e contract.Error, 
 		contract.SetRetryAfter(h, wait)
 	}
 	w.KeepHeaders(nil)
+	if e.Code == contract.InvalidAPIKey {
+		m.keys.sources.SetChallenge(h)
+	}
 	if m.Refuse != nil {
-		if e.Code == contract.InvalidAPIKey {
-			contract.SetChallenge(h)
-		}
 		h.Set("Cache-Control", "no-store")
 		w.SetImplicitStatus(e.Status())
 		m.Refuse(w.ForHandler(), r, e)

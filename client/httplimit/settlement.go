@@ -89,6 +89,7 @@ func (s *settlement) end(failed bool) {
 		return
 	}
 	s.countUnreported(failed)
+	s.applyCharge(failed)
 	if message, err := s.ticket.Settle(s.writer.HandlerStatus()); err != nil {
 		s.middleware.warn(s.httpRequest, message, err)
 	}

@@ -24,15 +24,21 @@ type Tokens struct {
 	Unweighted uint32
 }
 
-// reservations are the Tokens and MoreTokens of a request. Either may be nil.
-type reservations [2]*Tokens
+// Reservations are the tokens that a request reserves, in each of its meters for tokens.
+type Reservations []*Tokens
 
-func (r *Request) reservations() reservations { return reservations{r.Tokens, r.MoreTokens} }
+// Reservations returns the request's Tokens and MoreTokens.
+func (r *Request) Reservations() Reservations {
+	if r.Tokens == nil {
+		return nil
+	}
+	return append(Reservations{r.Tokens}, r.MoreTokens...)
+}
 
 // of returns the Tokens that are reserved in a meter, or nil.
-func (all reservations) of(meter string) *Tokens {
+func (all Reservations) of(meter string) *Tokens {
 	for _, t := range all {
-		if t != nil && t.Meter == meter {
+		if t.Meter == meter {
 			return t
 		}
 	}
@@ -78,10 +84,15 @@ func acquire(ctx context.Context, l Limiter, req Request) (Verdict, *Ticket) {
 	g := all.Tightest()
 	v := Verdict{
 		Allowed: all.Granted, Decided: all.Decided(), Reason: g.Reason, Subject: g.Subject, RetryAfter: all.RetryAfter,
-		Decision: g.Decision, WouldDeny: g.WouldDeny, Err: err, checks: checks, tokens: req.reservations(), slots: g.Limit,
+		Decision: g.Decision, WouldDeny: g.WouldDeny, Err: err, checks: checks, tokens: req.Reservations(), slots: g.Limit,
 	}
 	if i := slices.IndexFunc(all.Each, func(one client.Grant) bool { return one.WouldDeny != nil }); i >= 0 && all.Granted {
-		v.slots, v.shadowLimit = all.Each[i].Limit, all.Each[i].Decision.Limit
+		v.slots, v.shadowLimit, v.Culprit = all.Each[i].Limit, all.Each[i].Decision.Limit, i
+	}
+	if !all.Granted {
+		v.Culprit = max(0, slices.IndexFunc(all.Each, func(one client.Grant) bool {
+			return one.Reason == g.Reason && one.RetryAfter == g.RetryAfter
+		}))
 	}
 	if err != nil {
 		return v, nil
@@ -89,7 +100,8 @@ func acquire(ctx context.Context, l Limiter, req Request) (Verdict, *Ticket) {
 	if all.Granted {
 		return v, &Ticket{
 			ctx: ctx, also: req.Also, checks: checks, grants: all.Each,
-			reserves: req.Reserve || req.Tokens != nil, returning: returning,
+			reserves: req.reserves(), returning: returning,
+			charge: req.Charge, onlyForCharge: !req.Run && !req.reserves(),
 		}
 	}
 	for _, one := range all.Each {
@@ -116,7 +128,8 @@ func acquireAll(ctx context.Context, l Limiter, req *Request, amounts []ask, id 
 	for i, c := range checks {
 		runs[i] = client.AcquireRequest{
 			Key: c.Key, Tier: c.Tier, Limits: c.Limits, Organization: c.Organization, Quota: c.Quota, RunID: id, NoJoin: true, TTL: req.TTL,
-			RequestCost: c.Cost, Meters: c.Meters, WithoutSlot: !req.Run, Estimates: new(req.estimates(i)),
+			RequestCost: c.Cost, Meters: req.Lockout.watch(c.Meters), Estimates: new(req.estimates(i)),
+			WithoutSlot: !req.Run || slices.Contains(req.WithoutSlot, i-1),
 			// A worker's settlement counts for both leases of a pair, so both must have the same units.
 			PairLease: i > 0 && req.Also[i-1].Cost == nil && req.hasRequestMeters(i),
 		}
@@ -124,6 +137,11 @@ func acquireAll(ctx context.Context, l Limiter, req *Request, amounts []ask, id 
 	for _, a := range amounts {
 		runs[a.key].MinMeters = runs[a.key].MinMeters.And(client.Meter(a.tokens.Meter, a.fixed+a.tokens.Need.Prompt))
 	}
+	return acquireRuns(ctx, l, runs)
+}
+
+// acquireRuns is AcquireAll. A single run needs no GroupLimiter.
+func acquireRuns(ctx context.Context, l Limiter, runs []client.AcquireRequest) (client.AllGrant, error) {
 	if len(runs) == 1 {
 		g, err := l.Acquire(ctx, runs[0])
 		return client.AllGrant{Granted: g.Granted, RetryAfter: g.RetryAfter, Each: []client.Grant{g}}, err
@@ -149,12 +167,10 @@ func (r *Request) estimates(i int) (names []string) {
 			names = append(names, name)
 		}
 	}
-	for _, t := range r.reservations() {
-		if t != nil {
-			names = append(names, t.Meter)
-		}
+	for _, t := range r.Reservations() {
+		names = append(names, t.Meter)
 	}
-	return names
+	return append(names, r.Charge.refundable(r.Meters)...)
 }
 
 // firstAmounts returns the tokens to ask for, or nil without Tokens. It leaves out keys that have
@@ -163,10 +179,11 @@ func (r *Request) firstAmounts() []ask {
 	if r.Tokens == nil {
 		return nil
 	}
-	amounts := make([]ask, 0, len(reservations{})*(1+len(r.Also)))
+	reservations := r.Reservations()
+	amounts := make([]ask, 0, len(reservations)*(1+len(r.Also)))
 	for key := range 1 + len(r.Also) {
-		for _, t := range r.reservations() {
-			if t == nil || !r.hasRequestMeters(key) {
+		for _, t := range reservations {
+			if !r.hasRequestMeters(key) {
 				continue
 			}
 			var limit uint32

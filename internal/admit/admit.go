@@ -41,12 +41,17 @@ type Request struct {
 	Cost   uint32
 	Meters client.Meters
 	Tokens *Tokens // nil: it is not a request to a model
-	// MoreTokens are reserved in a second meter, and fitted to that meter's limits. They need Tokens.
-	MoreTokens *Tokens
+	// MoreTokens are reserved in further meters, and fitted to each meter's limits. They need Tokens.
+	MoreTokens []*Tokens
 
 	// Also has further keys whose limits it must fit, which takes a GroupLimiter. A key without a
 	// Cost has that of the request, and one without Meters has its Meters and Tokens.
 	Also []client.CheckRequest
+	// WithoutSlot has the indexes in Also of the keys of which even a run takes no slot.
+	WithoutSlot []int
+
+	Lockout Lockout
+	Charge  *ChargeRule // nil: every response is paid for
 
 	Run     bool          // it takes a slot of each key
 	Reserve bool          // its real cost is settled afterwards, which Tokens imply
@@ -58,11 +63,24 @@ type Request struct {
 }
 
 // NeedsLease reports whether the request holds anything while it is served.
-func (r *Request) NeedsLease() bool { return r.Run || r.Reserve || r.Tokens != nil }
+func (r *Request) NeedsLease() bool {
+	return r.Run || r.reserves() || len(r.Charge.refundable(r.Meters)) > 0
+}
+
+// reserves reports whether the request's real cost or tokens are to be settled.
+func (r *Request) reserves() bool { return r.Reserve || r.Tokens != nil }
 
 // Admit asks the limiter whether req may pass. The Ticket is nil unless it may and NeedsLease. If
 // there is a Ticket, the caller must settle it.
-func Admit(ctx context.Context, l Limiter, req Request) (v Verdict, t *Ticket) {
+func Admit(ctx context.Context, l Limiter, req Request) (Verdict, *Ticket) {
+	if req.Lockout.Meter != "" {
+		return req.Lockout.admit(ctx, l, req)
+	}
+	return decide(ctx, l, req)
+}
+
+// decide is Admit, but counts no strike after a denial.
+func decide(ctx context.Context, l Limiter, req Request) (v Verdict, t *Ticket) {
 	if req.NeedsLease() {
 		v, t = acquire(ctx, l, req)
 	} else {
@@ -113,7 +131,9 @@ func (r *Request) hasRequestMeters(i int) bool {
 // check decides about a request that holds nothing.
 func check(ctx context.Context, l Limiter, req *Request) Verdict {
 	if len(req.Also) == 0 {
-		d, err := l.Check(ctx, req.own())
+		own := req.own()
+		own.Meters = req.Lockout.watch(own.Meters)
+		d, err := l.Check(ctx, own)
 		v := Local(req, d)
 		v.Err = err
 		return v
@@ -123,14 +143,26 @@ func check(ctx context.Context, l Limiter, req *Request) Verdict {
 		return Verdict{Err: errOneKey}
 	}
 	checks := req.checks()
-	all, err := group.CheckAll(ctx, checks...)
+	sent := checks
+	if req.Lockout.Meter != "" {
+		sent = slices.Clone(checks)
+		for i := range sent {
+			sent[i].Meters = req.Lockout.watch(sent[i].Meters)
+		}
+	}
+	all, err := group.CheckAll(ctx, sent...)
 	d := all.Tightest()
 	v := Verdict{
 		Allowed: all.Allowed, Decided: all.Decided(), Reason: d.Reason, Subject: d.Subject, RetryAfter: all.RetryAfter,
 		Decision: d, WouldDeny: d.WouldDeny, Err: err, checks: checks, each: all.Each,
 	}
 	if i := slices.IndexFunc(all.Each, func(one client.Decision) bool { return one.WouldDeny != nil }); i >= 0 {
-		v.shadowLimit = all.Each[i].Limit
+		v.shadowLimit, v.Culprit = all.Each[i].Limit, i
+	}
+	if !all.Allowed {
+		v.Culprit = max(0, slices.IndexFunc(all.Each, func(one client.Decision) bool {
+			return one.Reason == d.Reason && one.RetryAfter == d.RetryAfter
+		}))
 	}
 	return v
 }

@@ -68,7 +68,7 @@ func (v *Verdict) Shortage() Shortage {
 		}
 	}
 	if longest.RetryAfter > 0 {
-		longest.RetryAfter = cmp.Or(v.Decision.EarlyRetryAfter, longest.RetryAfter)
+		longest.RetryAfter = max(cmp.Or(v.Decision.EarlyRetryAfter, longest.RetryAfter), v.lock)
 		return longest
 	}
 	d := v.Decision // a call without meters gets no list of windows, and so no period

@@ -23,6 +23,9 @@ type Ticket struct {
 	reserves  bool // the request's real cost or tokens are to be settled
 	returning bool // the client is still giving back an earlier reservation of the request
 
+	charge        *ChargeRule
+	onlyForCharge bool
+
 	mu   sync.Mutex
 	cost *uint32 // nil: what was reserved stays
 	used map[string]uint32
@@ -97,6 +100,9 @@ func (t *Ticket) IsSet(meter string) bool {
 func (t *Ticket) Settle(status int) (message string, err error) {
 	if t == nil {
 		return "", nil
+	}
+	if t.onlyForCharge {
+		status = http.StatusOK
 	}
 	t.once.Do(func() { err = t.release(status) })
 	switch e, _ := errors.AsType[*client.Error](err); {

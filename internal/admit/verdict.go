@@ -21,6 +21,12 @@ type Verdict struct {
 	Decision   client.Decision   // the tightest numbers of all keys; zero if there are none
 	WouldDeny  *client.WouldDeny // nil unless the request passes only because of a shadow tier
 	Err        error             // of the call; the request is not allowed then
+	// Culprit is the index of the key that denies the request, or would deny it in a dry run. 0 is the
+	// request's own key, and 1 is the first key of Also.
+	Culprit int
+	// LockedOut says that RetryAfter is the end of a lock: see Lockout.
+	LockedOut bool
+	lock      time.Duration // until no key is locked; the client is never told a shorter wait
 
 	// What was asked of each key, and after a denial the decision about each. Both are nil for a
 	// single key without a lease, which has cost and meters instead.
@@ -28,7 +34,7 @@ type Verdict struct {
 	each   []client.Decision
 	cost   uint32
 	meters client.Meters
-	tokens reservations
+	tokens Reservations
 
 	slots       uint32 // the concurrency limit of the key that denies the request, or would deny it
 	shadowLimit uint32 // the request limit of the key that would deny it; 0: that of Decision
@@ -38,7 +44,7 @@ type Verdict struct {
 func Local(req *Request, d client.Decision) Verdict {
 	return Verdict{
 		Allowed: d.Allowed, Decided: d.Decided(), Reason: d.Reason, Subject: d.Subject, RetryAfter: d.RetryAfter, Decision: d,
-		WouldDeny: d.WouldDeny, cost: req.Cost, meters: req.Meters, tokens: req.reservations(),
+		WouldDeny: d.WouldDeny, cost: req.Cost, meters: req.Meters, tokens: req.Reservations(),
 	}
 }
 
@@ -51,9 +57,11 @@ func (v *Verdict) Refusal() (e contract.Error, wait time.Duration, refused bool)
 		return e, wait, true
 	case v.Allowed:
 		return e, 0, false
+	case v.LockedOut:
+		return contract.Error{Code: contract.RateLimitExceeded, Message: lockedOutMessage}, v.RetryAfter, true
 	}
 	switch tokens := v.tokens.of(v.Decision.DeniedBy); {
-	case v.tokens == reservations{}:
+	case len(v.tokens) == 0:
 	case v.Reason == client.RateLimited:
 		s := v.Shortage()
 		return contract.Explain(s.Cause()), s.RetryAfter, true

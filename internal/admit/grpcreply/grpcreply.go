@@ -3,6 +3,7 @@
 package grpcreply
 
 import (
+	"cmp"
 	"encoding/base64"
 	"fmt"
 	"net/http"
@@ -64,6 +65,12 @@ func ProtocolOfCall(r *http.Request) Protocol {
 // HasStatus reports whether h has a gRPC status. If h is the header of a response, that response has no
 // body. Over HTTP/2 it must not be flushed, because clients expect its one frame to end the stream.
 func HasStatus(h http.Header) bool { return len(h[HeaderStatus]) > 0 }
+
+// IsFailure reports whether a header or trailer has a gRPC status other than OK.
+func IsFailure(h http.Header) bool {
+	status := cmp.Or(h.Get(HeaderStatus), h.Get(http.TrailerPrefix+HeaderStatus))
+	return status != "" && status != "0"
+}
 
 // WriteError sends e as the whole response to a call. It takes the wait from Retry-After, if the caller
 // has set that header.

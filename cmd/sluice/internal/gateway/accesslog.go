@@ -74,7 +74,7 @@ type accessEntry struct {
 // A receipt is what the nodes have counted for a request. It is kept only for the access log.
 type receipt struct {
 	admitted    time.Time
-	charges     []admit.Charge // of the key, and then of its organization; nil: nothing was counted
+	charges     []admit.Charge // of the key, its organization and the items; nil: nothing was counted
 	unconfirmed bool           // the nodes may count something else
 	wouldDeny   *client.WouldDeny
 
@@ -140,7 +140,7 @@ func (x *exchange) describeCharge(e *accessEntry) {
 	if e.Organization != "" { // nothing was counted, or the key has only its organization's limits
 		e.OrganizationUnits = e.Units
 	}
-	if len(r.charges) > 1 {
+	if len(r.charges) > 1 && x.caller.shared.tier != nil {
 		e.OrganizationUnits = r.charges[1].Units
 	}
 	switch {
@@ -163,6 +163,9 @@ func (x *exchange) describeWouldDeny(e *accessEntry) {
 	e.WouldDeny, e.WouldDenySubject = w.Reason.String(), "key"
 	if w.Subject == client.OrganizationSubject {
 		e.WouldDenySubject = "organization"
+	}
+	if by := x.receipt.wouldDenyBy; by != nil && by.Subject == subjectAlso {
+		e.WouldDenySubject = subjectAlso
 	}
 }
 

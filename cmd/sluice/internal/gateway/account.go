@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/httptext"
+	"github.com/overten/sluice/internal/httptext"
 	"github.com/overten/sluice/internal/modelapi"
 )
 

@@ -54,15 +54,7 @@ func contains(networks []netip.Prefix, a netip.Addr) bool {
 	return slices.ContainsFunc(networks, func(p netip.Prefix) bool { return p.Contains(a) })
 }
 
-// addressKey returns the key under which requests from a are counted. All IPv6 addresses of a /64 network share a key, because
-// a single client usually has the whole network. The key is "ip:" and the address or network, or "ip:unknown" for the zero
-// Addr. An IPv4 address must not be in IPv6 notation.
-func addressKey(a netip.Addr) string {
-	switch {
-	case !a.IsValid():
-		return lookedup.AddressPrefix + "unknown" // as for a peer on a Unix socket
-	case a.Is4():
-		return lookedup.AddressPrefix + a.String()
-	}
-	return lookedup.AddressPrefix + netip.PrefixFrom(a, 64).Masked().String()
+// addressKeyOf returns the key under which the client that sent req is counted by its address.
+func (r *rules) addressKeyOf(req *http.Request) string {
+	return lookedup.AddressKey(clientAddress(req, r.TrustedProxies))
 }

@@ -55,7 +55,7 @@ func (c *addressCounter) withTier(tier *limiter.Tier) (*addressCounter, error) {
 }
 
 // check counts one request under key, and returns the decision. With a shadow tier the request is always allowed. key is
-// usually a result of addressKey, and now a recent result of time.Now. A denied request is not counted. check is safe for
+// usually a result of addressKeyOf, and now a recent result of time.Now. A denied request is not counted. check is safe for
 // concurrent use.
 func (c *addressCounter) check(key string, now time.Time) client.Decision {
 	at := limiter.Instant(now.Sub(c.origin))

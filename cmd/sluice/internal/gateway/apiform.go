@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/tokens"
 	"github.com/overten/sluice/internal/admit"
 	"github.com/overten/sluice/internal/modelapi"
 	"github.com/overten/sluice/limiter"
@@ -22,6 +24,7 @@ type modelFormat struct {
 	caller   *caller
 	refusals map[contract.Code]config.Refusal
 
+	model      tokens.ModelMeters
 	weighted   bool   // the units of route.Usage are not plain tokens
 	deniedUnit string // what the limit counts that denied the request; set by explainLimit
 }
@@ -74,9 +77,11 @@ func (*modelFormat) retryAfter(code contract.Code, wait time.Duration) time.Dura
 
 // explainLimit also sets f.deniedUnit, for the error's body.
 func (f *modelFormat) explainLimit(s admit.Shortage) (string, time.Duration) {
-	f.deniedUnit = s.Unit
-	if s.Unit == f.route.Usage || s.Unit == f.route.PlainUsage {
+	switch f.deniedUnit = s.Unit; s.Unit {
+	case f.route.Usage, f.route.PlainUsage, f.model.Tokens:
 		f.deniedUnit = "tokens"
+	case f.model.Requests:
+		f.deniedUnit = contract.Requests
 	}
 	message := f.limitMessage(s)
 	if f.weighted && s.Unit == f.route.Usage {
@@ -162,13 +167,17 @@ func waitText(wait time.Duration) string {
 
 func (f *modelFormat) setLimits(h http.Header, limits admit.Limits, windows []client.WindowState, now time.Time) {
 	// Clients compare these headers with real tokens, so a plain meter wins over a weighted one.
-	name := cmp.Or(f.route.PlainUsage, f.route.Usage, "tokens")
-	for _, m := range limits.Meters {
-		if m.Name == name {
-			f.route.API.SetLimit(h, "tokens", m.Limit, m.Remaining, m.Reset, m.Origin(now))
-		}
+	m := tightestMeter(limits, f.route.PlainUsage, f.model.Tokens)
+	if f.route.PlainUsage == "" && m == nil {
+		m = tightestMeter(limits, cmp.Or(f.route.Usage, "tokens"))
+	}
+	if m != nil {
+		f.route.API.SetLimit(h, "tokens", m.Limit, m.Remaining, m.Reset, m.Origin(now))
 	}
 	r := limits.Requests
+	if m := tightestMeter(limits, f.model.Requests); m != nil && m.Limit > 0 && m.Remaining < r.Remaining {
+		r, windows = m.Numbers, nil
+	}
 	if r.Limit == 0 {
 		return
 	}
@@ -181,4 +190,14 @@ func (f *modelFormat) setLimits(h http.Header, limits admit.Limits, windows []cl
 		}
 	}
 	f.route.API.SetLimit(h, contract.Requests, r.Limit, r.Remaining, r.Reset, r.Origin(now))
+}
+
+// tightestMeter returns the meter that has the fewest units left among those with these names, or nil.
+func tightestMeter(limits admit.Limits, names ...string) (tightest *admit.MeterLimit) {
+	for i, m := range limits.Meters {
+		if slices.Contains(names, m.Name) && (tightest == nil || m.Remaining < tightest.Remaining) {
+			tightest = &limits.Meters[i]
+		}
+	}
+	return tightest
 }

@@ -7,9 +7,9 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
-	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/httptext"
 	"github.com/overten/sluice/internal/account"
 	"github.com/overten/sluice/internal/admit"
+	"github.com/overten/sluice/internal/httptext"
 	"github.com/overten/sluice/internal/lookedup"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
@@ -19,8 +19,9 @@ import (
 
 // A caller is the API key that a request counts for, or the client's address if the request has no key.
 type caller struct {
-	key     string // the API key, or the result of addressKey
+	key     string // the API key, or the result of addressKeyOf
 	address bool   // the request has no API key
+	isID    bool   // key is no secret, but the ID by which a trusted proxy names the customer
 	named   string // tier to send to the limiter; empty: the node's default
 	// Plan has no Tier if the policy requires keys to be listed, and does not list this one.
 	account.Plan
@@ -121,9 +122,10 @@ func (c *caller) tierOwner() string {
 // requires known keys, and for one that is yet to be looked up.
 func (r *rules) callerOf(req *http.Request) caller {
 	p := r.Policy
-	key := r.keys.Of(req.Header)
+	found := r.keyOf(req)
+	key := found.Text
 	if key == "" {
-		key = addressKey(clientAddress(req, r.TrustedProxies))
+		key = r.addressKeyOf(req)
 		c := caller{key: key, address: true, named: r.addressTierName(), standIn: p.BuiltIn()}
 		c.Plan = account.Plan{Tier: r.anonymous.Local, Status: policy.Active}
 		// The policy requires no address to be known, but may block one.
@@ -135,7 +137,7 @@ func (r *rules) callerOf(req *http.Request) caller {
 		return c
 	}
 	res, _ := p.Resolve(key, "") // no error: without a default tier, an unlisted key is rejected or looked up
-	c := caller{key: key, hash: res.SHA256, standIn: p.BuiltIn(), Plan: account.Unverified()}
+	c := caller{key: key, isID: found.IsID, hash: res.SHA256, standIn: p.BuiltIn(), Plan: account.Unverified()}
 	if !res.LookUp {
 		c.usePlan(p, account.OfKey(&res))
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/budget"
+	"github.com/overten/sluice/internal/lookedup"
 	"github.com/overten/sluice/server/httpbody"
 	"github.com/overten/sluice/server/secure"
 )
@@ -56,7 +57,7 @@ func (l budgetedListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	peer := addressKey(parseHop(conn.RemoteAddr().String()))
+	peer := lookedup.AddressKey(parseHop(conn.RemoteAddr().String()))
 	c := &budgetedConn{Conn: conn, base: l.base, claim: l.budget.NewClaim(peer, func() { _ = conn.Close() })}
 	c.update(0)
 	return c, nil

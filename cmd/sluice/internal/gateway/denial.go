@@ -17,6 +17,7 @@ import (
 type denial struct {
 	Reason     string `json:"reason"`
 	Subject    string `json:"subject,omitempty"`
+	Tier       string `json:"tier,omitempty"` // only for an entry of also
 	Meter      string `json:"meter,omitempty"`
 	Limit      *int64 `json:"limit,omitempty"`
 	Window     string `json:"window,omitempty"`
@@ -32,6 +33,9 @@ const (
 	reasonUsageReads = "usage_reads_limited"
 )
 
+// subjectAlso is the subject of a limit in a route's also.
+const subjectAlso = "also"
+
 // noteDenial keeps what v says about a denial or a dry run for the access log.
 func (x *exchange) noteDenial(v *admit.Verdict) {
 	if x.gateway.accessLog == nil {
@@ -42,20 +46,25 @@ func (x *exchange) noteDenial(v *admit.Verdict) {
 	case errors.Is(v.Err, failopen.ErrAllowance):
 		r.deniedBy = &denial{Reason: reasonAllowance}
 	case v.Err == nil && !v.Allowed:
-		r.deniedBy = x.describeDenier(v.Denier())
+		r.deniedBy = x.describeDenier(v.Denier(), x.culprit(v))
 	case v.WouldDeny != nil:
-		r.wouldDenyBy = x.describeDenier(v.WouldBeDenier())
+		r.wouldDenyBy = x.describeDenier(v.WouldBeDenier(), x.culprit(v))
 	}
 }
 
-func (x *exchange) describeDenier(d admit.Denier) *denial {
+// describeDenier describes d. it is the item whose limit that is, or nil.
+func (x *exchange) describeDenier(d admit.Denier, it *item) *denial {
 	out := &denial{
 		Reason: d.Reason.String(), Subject: x.subjectName(d.Subject), Meter: d.Unit,
 		RetryAfter: int64((d.Window.RetryAfter + time.Second - 1) / time.Second),
 	}
+	tier := x.limitingTier(d.Subject)
+	if it != nil {
+		out.Subject, out.Tier, tier = subjectAlso, it.tier.Name(), it.tier
+	}
 	window := limiter.Window{Limit: d.Window.Limit, Per: policyPeriod(d.Window)}
 	if window.Per == 0 && d.Unit != "" {
-		window = x.completeWindow(d)
+		window = completeWindow(d, tier)
 	}
 	if window.Limit > 0 || d.Reason == client.ConcurrencyLimited {
 		out.Limit = new(int64(window.Limit))
@@ -69,11 +78,10 @@ func (x *exchange) describeDenier(d admit.Denier) *denial {
 	return out
 }
 
-// completeWindow finds the window of d, of which the nodes have reported only the limit, in the gateway's
-// own policy. The result has no Per unless exactly one window fits.
-func (x *exchange) completeWindow(d admit.Denier) limiter.Window {
+// completeWindow finds the window of d, of which the nodes have reported only the limit, in a tier of the
+// gateway's own policy, which may be nil. The result has no Per unless exactly one window fits.
+func completeWindow(d admit.Denier, tier *limiter.Tier) limiter.Window {
 	found := limiter.Window{Limit: d.Window.Limit}
-	tier := x.limitingTier(d.Subject)
 	if tier != nil && d.Unit != contract.Requests {
 		tier = tier.Meter(d.Unit)
 	}

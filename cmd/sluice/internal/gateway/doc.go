@@ -34,6 +34,8 @@
 //	settings         reload.go applies a new [config.Config], and rules.go has what is computed from it.
 //	connections      serve.go, connection.go, unparsed.go
 //	/readyz          readiness.go
+//	key_from         keyfrom.go
+//	also, charge     also.go, charge.go. Package admit has on_denial.
 //	routes           cors.go, and usageroute.go for a route that shows usage
 //	tier's settings  anonymous.go for requests without a key, and bodylimit.go for max_body
 //	gRPC APIs        grpc.go
@@ -52,8 +54,7 @@
 //	tokens       token accounting: prompts, prices, reservations and usage
 //	decompress   undoes a Content-Encoding within a size limit
 //	pathmatch    finds the patterns that an upstream may take a path for, in any spelling
-//	apikey       finds API keys in requests, and removes secrets from texts
-//	httptext     checks and compares the names of headers
+//	apikey       removes API keys and other secrets from texts
 //
 // # Invariants
 //
@@ -69,7 +70,8 @@
 // that has the id. Otherwise the gateway releases it when the response ends or breaks off.
 //
 // A request is settled exactly once, at the first of these events: its inspector knows the final
-// usage, the response's body ends, or exchange.end runs. A timeout, a client that leaves and an
+// usage, the response's body ends, or exchange.end runs. A lease that only charge needs is settled as
+// soon as the status is known. A timeout, a client that leaves and an
 // eviction from memory only interrupt the request, from another goroutine. The request's own goroutine
 // then settles it.
 package gateway

@@ -11,7 +11,6 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
-	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/apikey"
 	"github.com/overten/sluice/internal/admit"
 	"github.com/overten/sluice/internal/admit/grpcreply"
 	"github.com/overten/sluice/internal/admit/reply"
@@ -38,6 +37,7 @@ type exchange struct {
 	route         *config.Route
 	preflight     bool            // it counts against the address's limit of preflights
 	static        *contract.Error // what the request is refused with if its limit allows it; nil: it is forwarded
+	items         []item          // the entries of the route's also that apply
 	api           foreignAPI      // nil on a plain route
 	inspector     inspector       // nil on a plain route
 	bufferedBytes int64           // of the body, which the inspector has read
@@ -53,6 +53,7 @@ type exchange struct {
 	forwarded      time.Time       // when the call of the upstream began
 	ceiling        ceiling
 	upstreamStatus int         // 0 until the upstream has answered
+	grpcFailed     bool        // the upstream has sent a gRPC status other than OK
 	connection     []string    // the header Connection of the upstream's response
 	endless        bool        // the response is a gRPC stream, which has no ceiling
 	brokeOff       bool        // the upstream broke off its response
@@ -70,7 +71,7 @@ func (g *Gateway) newExchange(w http.ResponseWriter, r *http.Request) *exchange 
 	rules := g.rules.Load()
 	x := &exchange{gateway: g, rules: rules, begun: time.Now(), caller: rules.callerOf(r), route: config.DefaultRoute, grpc: grpcreply.ProtocolOfCall(r)}
 	id := r.Header.Get(contract.HeaderRequestID)
-	if id != "" && (!contract.ValidRequestID(id) || rules.keys.InID(id) || apikey.Reveals(id, rules.keys.Of(r.Header)) || contract.TellsKey(id, x.caller.key)) {
+	if id != "" && (!contract.ValidRequestID(id) || rules.revealsKey(id, r, &x.caller)) {
 		r.Header.Del(contract.HeaderRequestID)
 	}
 	x.id = admit.RequestID(r.Header)
@@ -129,7 +130,10 @@ func (x *exchange) classify() (denial *client.Decision) {
 	} else if x.caller.Organization.Name != "" {
 		x.updateOrganization()
 	}
-	if x.static = x.staticRefusal(route, plain); x.static == nil {
+	if x.static = x.staticRefusal(route, plain); x.static == nil && len(route.Also) > 0 {
+		x.items, x.static = x.findItems()
+	}
+	if x.static == nil {
 		x.static, denial = x.inspect()
 	}
 	return denial
@@ -172,6 +176,9 @@ func (x *exchange) refuse(e contract.Error, wait time.Duration) {
 	}
 	if wait > 0 {
 		contract.SetRetryAfter(x.out.Header(), wait)
+	}
+	if e.Code == contract.InvalidAPIKey {
+		x.rules.KeyFrom.SetChallenge(x.out.Header())
 	}
 	x.ceiling.lift()
 	if x.ceiling.reached() {
@@ -286,5 +293,9 @@ func (x *exchange) errorText(err error) string {
 
 // redact returns s without API keys, and without what the request sent in place of a key.
 func (x *exchange) redact(s string) string {
-	return x.rules.keys.RedactFor(x.request.Header, s, x.rules.UpstreamSecret())
+	secrets := append(x.rules.secretsOf(x.request), x.rules.UpstreamSecret())
+	if x.caller.isID {
+		secrets = append(secrets, x.caller.key)
+	}
+	return x.rules.keys.RedactFor(x.request.Header, s, secrets...)
 }

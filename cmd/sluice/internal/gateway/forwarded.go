@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/httptext"
+	"github.com/overten/sluice/internal/httptext"
 )
 
 // Proxies send these request headers to tell an upstream who the client is and what it asked for. From a client

@@ -27,6 +27,7 @@ func removeConnectionHeaders(h http.Header, connection []string) {
 // filterTrailer takes the cost out of the upstream's trailer, and removes what is not for the client.
 func (x *exchange) filterTrailer(trailer http.Header) {
 	x.readCost(trailer)
+	x.noteGRPCStatus(trailer)
 	removeOwnHeaders(trailer)
 	x.hideAccount(trailer)
 	removeConnectionHeaders(trailer, x.connection)

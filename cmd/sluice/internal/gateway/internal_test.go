@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/overten/sluice/internal/lookedup"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/policy"
 )
@@ -17,7 +18,7 @@ func TestAddressKey(t *testing.T) {
 		"[2001:db8:1:2:3::4%eth0]:80": "ip:2001:db8:1:2::/64", "2001:db8:1:2::9": "ip:2001:db8:1:2::/64", "[2001:db8::1]": "ip:2001:db8::/64",
 		"::1": "ip:::/64", "@": "ip:unknown", "": "ip:unknown", "[": "ip:unknown",
 	} {
-		if got := addressKey(parseHop(s)); got != want {
+		if got := lookedup.AddressKey(parseHop(s)); got != want {
 			t.Errorf("%q: %s, want %s", s, got, want)
 		}
 	}

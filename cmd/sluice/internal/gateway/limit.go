@@ -39,6 +39,9 @@ func (x *exchange) limits(verdict *admit.Verdict, now time.Time) admit.Limits {
 	if c.isUnverified() { // a flood of invented keys must not push out the numbers of customers
 		known = nil
 	}
+	if len(x.items) > 0 && verdict.Decided { // the numbers may be those of an item, and say nothing about other requests
+		known = nil
+	}
 	return known.Limits(x.key(), c.countedOrganization(), limit, verdict, now)
 }
 
@@ -66,27 +69,40 @@ func (x *exchange) key() string {
 	return x.caller.countedKey()
 }
 
+// callersRequest returns a request for one unit of the caller's own limits and its organization's.
+func (x *exchange) callersRequest() admit.Request {
+	c := &x.caller
+	req := admit.Request{
+		Key: x.key(), Tier: c.named, Organization: c.countedOrganization(), Quota: quotaOf(c.Tier),
+		Cost: 1, Lockout: x.rules.OnDenial,
+	}
+	if c.shared.tier != nil {
+		req.Also = []client.CheckRequest{c.shared.check()}
+	}
+	return req
+}
+
 // limiterRequest returns what the request takes from its limits. One that is rejected anyway takes
 // one unit and no slot.
 func (x *exchange) limiterRequest() admit.Request {
-	req := admit.Request{Key: x.key(), Tier: x.caller.named, Organization: x.caller.countedOrganization(), Quota: quotaOf(x.caller.Tier), Cost: 1}
-	if s := &x.caller.shared; s.tier != nil {
-		req.Also = []client.CheckRequest{s.check()}
-	}
+	req := x.callersRequest()
 	if x.static != nil || x.preflight || x.unlimited() {
+		x.items = nil
 		return req
 	}
 	r := x.route
 	req.Cost, req.Meters, req.Run, req.Reserve = max(r.Cost, 1), client.MetersOf(r.Meters), r.Run, r.CostHeader != ""
-	req.EstimatedCost = req.Reserve
+	req.EstimatedCost, req.Charge = req.Reserve, x.rules.Charge
 	if r.MetersOnly && len(r.Meters) > 0 {
 		req.Cost = 0
 	}
 	if x.inspector != nil {
-		return x.inspector.reserve(req)
-	}
-	if !req.NeedsLease() && x.gateway.upstreamFails.Load() { // a plain check can't be refunded
+		req = x.inspector.reserve(req)
+	} else if !req.NeedsLease() && x.gateway.upstreamFails.Load() { // a plain check can't be refunded
 		req.Reserve, x.precaution = true, true
+	}
+	for _, it := range x.items {
+		it.addTo(&req)
 	}
 	return req
 }
@@ -101,7 +117,7 @@ func (x *exchange) admit(earlyDenial *client.Decision) admit.Verdict {
 	case denial != client.NotDenied:
 		x.shareSuspension()
 		return admit.Local(&req, client.Decision{Reason: denial, Exactness: client.Exact})
-	case x.unlimited(), x.preflight && x.rules.preflights == nil:
+	case x.unlimited(), x.awaitsChallenge(), x.preflight && x.rules.preflights == nil:
 		return admit.Local(&req, client.Decision{Allowed: true}) // undecided, so the last known numbers are shown
 	case x.preflight:
 		return admit.Local(&req, x.rules.preflights.check(req.Key, asked))
@@ -147,6 +163,7 @@ func (x *exchange) askNodes(req admit.Request) (verdict admit.Verdict) {
 		req.Reserve, x.precaution = false, false
 		verdict, x.ticket = admit.Admit(ctx, x.gateway.limiter, req)
 	}
+	x.checkItemsAccepted(&verdict)
 	x.noteCharges(&verdict)
 	return verdict
 }
@@ -154,7 +171,8 @@ func (x *exchange) askNodes(req admit.Request) (verdict admit.Verdict) {
 // refusalOf returns the error for the client and the time for Retry-After, or nil if the request is
 // to be forwarded.
 func (x *exchange) refusalOf(verdict *admit.Verdict) (*contract.Error, time.Duration) {
-	if x.caller.address {
+	byItem := x.culprit(verdict) != nil
+	if x.caller.address || byItem {
 		verdict.Anonymize()
 	}
 	e, wait, refused := verdict.Refusal()
@@ -165,7 +183,9 @@ func (x *exchange) refusalOf(verdict *admit.Verdict) (*contract.Error, time.Dura
 		return x.caller.suspension(), 0
 	case e.Code == contract.InternalError && verdict.Err != nil:
 		x.gateway.warn("the limiter rejected the call with an error", "request_id", x.id, "tier", x.caller.named, "error", x.errorText(verdict.Err))
-	case x.api != nil && x.asked && verdict.Reason == client.RateLimited:
+	case byItem && verdict.Reason == client.ConcurrencyLimited:
+		e.Message = "Too many requests of this kind are in progress. Please wait until one of them has finished."
+	case x.api != nil && x.asked && verdict.Reason == client.RateLimited && !verdict.LockedOut:
 		e.Message, wait = x.api.explainLimit(verdict.Shortage())
 	case e.Code == contract.RateLimitExceeded && wait <= 0:
 		_, wait = admit.Unavailable()
@@ -188,6 +208,7 @@ func (x *exchange) settle() {
 		return
 	}
 	x.ticket = nil
+	x.applyCharge(ticket)
 	if !x.connected.Load() { // the upstream has seen nothing of the request
 		ticket.Cancel()
 		if x.static != nil {
@@ -207,9 +228,9 @@ func (x *exchange) settle() {
 
 // nodesCannotCount reports whether the caller is an address that the nodes are unable to count, because their policy requires
 // all keys to be listed or lacks the tier of addresses. reason and err are their answer. It warns unless the gateway's policy
-// expects that.
+// expects that. A request with items is never counted locally, because that would skip their limits.
 func (x *exchange) nodesCannotCount(reason client.Reason, err error) bool {
-	if !x.caller.address || err == nil && reason != client.KeyUnknown && reason != client.LookupPending {
+	if !x.caller.address || len(x.items) > 0 || err == nil && reason != client.KeyUnknown && reason != client.LookupPending {
 		return false
 	}
 	if e := (*client.Error)(nil); err != nil && !(errors.As(err, &e) && e.Code == contract.InvalidRequest) {
@@ -230,12 +251,14 @@ func (x *exchange) nodesCannotCount(reason client.Reason, err error) bool {
 //
 // Half the limit is no difference if the node has lost part of the key's history. The warning waits for policyGrace,
 // and is dropped if the gateway has new rules by then, because the node and the gateway read a changed policy at
-// slightly different times. comparePolicies itself does not wait. It warns once a minute at most, and never for a key that
-// has both limits of its own and an organization.
+// slightly different times. comparePolicies itself does not wait. It warns once a minute at most.
 func (x *exchange) comparePolicies(d client.Decision, now time.Time) {
 	t, g, rules := x.caller.Tier, x.gateway, x.rules
-	if t == nil || x.caller.countedHere || x.caller.shared.tier != nil || !d.Decided() || d.Limit == 0 || now.Before(rules.settled) {
+	if t == nil || x.caller.countedHere || !d.Decided() || d.Limit == 0 || now.Before(rules.settled) {
 		return
+	}
+	if x.caller.shared.tier != nil || len(x.items) > 0 {
+		return // d may be about one of the other keys
 	}
 	if x.caller.Source == account.Policy && x.caller.sharesLimits() && rules.Policy.QuotasPossible() {
 		return // the nodes may have cached a quota for the organization

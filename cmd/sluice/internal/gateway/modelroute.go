@@ -82,7 +82,7 @@ func newModelCall(x *exchange) *modelCall {
 	}
 	if x.caller.named == "" || x.caller.isUnverified() {
 		// Neither the policy nor the application knows the key, and a client can invent any number of those.
-		caller.MemoryOwner = addressKey(clientAddress(x.request, x.rules.TrustedProxies))
+		caller.MemoryOwner = x.rules.addressKeyOf(x.request)
 	}
 	return &modelCall{x, x.gateway.inspectors.accountant.NewCall(route, caller)}
 }
@@ -107,7 +107,7 @@ func (m *modelCall) readPrompt() (*contract.Error, *client.Decision) {
 		x.request.Body = http.NoBody
 	}
 	if format, ok := x.api.(*modelFormat); ok && read.Refusal == nil {
-		format.weighted = m.call.Weighted()
+		format.weighted, format.model = m.call.Weighted(), m.call.ModelMeters()
 	}
 	return read.Refusal, nil
 }
@@ -119,8 +119,10 @@ func (m *modelCall) checkKey() *client.Decision {
 	if x.caller.address || x.route.MetersOnly || x.unlimited() {
 		return nil
 	}
-	if d, err := x.gateway.limiter.Check(x.request.Context(), x.caller.peek()); err == nil && d.Decided() && !d.Allowed {
-		return &d
+	peek := x.callersRequest()
+	peek.Cost, peek.Also = 0, nil
+	if v, _ := admit.Admit(x.request.Context(), x.gateway.limiter, peek); v.Err == nil && v.Decided && !v.Allowed {
+		return &v.Decision
 	}
 	return nil
 }

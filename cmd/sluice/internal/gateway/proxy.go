@@ -76,19 +76,16 @@ func (x *exchange) forward() {
 func (x *exchange) rewrite(pr *httputil.ProxyRequest) {
 	in, out := pr.In.Header, pr.Out.Header
 	pr.SetURL(x.gateway.upstream)
-	pr.Out.URL.RawQuery = pr.In.URL.RawQuery // unchanged, as no rule of the gateway depends on the query
+	pr.Out.URL.RawQuery = pr.In.URL.RawQuery // unchanged, also where package url would not parse it
 	if !strings.EqualFold(out.Get("Upgrade"), "websocket") {
 		// Another protocol, such as h2c, could carry requests that the gateway would not count.
 		out.Del("Upgrade")
 		out.Del("Connection")
 		out.Del("Http2-Settings")
 	}
-	for _, name := range []string{"Authorization", "X-Api-Key"} {
-		if v := in[name]; v != nil {
-			out[name] = v // the upstream must get the key that was counted, even if the header Connection names it
-		}
-	}
+	restoreItemHeaders(out, in, x.route)
 	forwardedHeaders(pr, x.rules.trusts(pr.In))
+	x.rules.restoreKeyHeaders(pr)
 	if x.out.upload != nil {
 		x.out.upload.trailer = pr.Out.Trailer // which has only names yet
 	}
@@ -98,7 +95,7 @@ func (x *exchange) rewrite(pr *httputil.ProxyRequest) {
 	if x.route.KeepHost {
 		pr.Out.Host = pr.In.Host
 	}
-	if id := x.ticket.Lease().ID(); id != "" && !x.precaution {
+	if id := x.ticket.Lease().ID(); id != "" && !x.precaution && !x.ticket.IsOnlyForCharge() {
 		out.Set(LeaseHeader, id)
 	}
 	out.Set(contract.HeaderRequestID, x.id)
@@ -148,6 +145,7 @@ func (x *exchange) receive(res *http.Response) error {
 	x.hideAccount(res.Header)
 	ownLocation(res.Header, x.gateway.upstream)
 	x.filterTrailer(res.Trailer)
+	x.judgeResponse(res)
 	if res.StatusCode == http.StatusSwitchingProtocols {
 		x.ceiling.lift() // an upgraded connection may last any time
 		x.status = res.StatusCode

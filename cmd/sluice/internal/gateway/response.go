@@ -9,8 +9,8 @@ import (
 	"slices"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
-	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/httptext"
 	"github.com/overten/sluice/internal/admit/grpcreply"
+	"github.com/overten/sluice/internal/httptext"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/server/httpbody"
 	"github.com/overten/sluice/server/secure"

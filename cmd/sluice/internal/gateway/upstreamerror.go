@@ -54,7 +54,7 @@ func (x *exchange) checkError(res *http.Response) error {
 		x.replace(res, upstreamError(x.refusal))
 	}
 	if res.StatusCode == http.StatusUnauthorized {
-		contract.SetChallenge(res.Header)
+		x.rules.KeyFrom.SetChallenge(res.Header)
 	}
 	limited := res.StatusCode == http.StatusTooManyRequests || res.StatusCode == http.StatusServiceUnavailable
 	if limited && res.Header.Get(contract.HeaderRetryAfter) == "" {

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -17,13 +18,15 @@ func (x *exchange) swapKey(out *http.Request) {
 	names := x.keyHeaders(h)
 	x.removeAccountChoices(h)
 	x.removeAccountChoices(out.Trailer)
+	x.rules.removeKeySources(out)
 	if x.caller.address {
 		return
 	}
-	removeSecret(h, key)
 	out.Trailer = nil
-	params := slices.DeleteFunc(strings.Split(out.URL.RawQuery, "&"), func(p string) bool { return apikey.Reveals(p, key) })
-	out.URL.RawQuery = strings.Join(params, "&")
+	if !x.caller.isID {
+		removeSecret(h, key)
+		removeParameters(out.URL, func(p string) bool { return apikey.Reveals(p, key) })
+	}
 	if out.Method == http.MethodTrace {
 		return
 	}
@@ -34,6 +37,11 @@ func (x *exchange) swapKey(out *http.Request) {
 			h.Set(name, x.rules.UpstreamKey)
 		}
 	}
+}
+
+// removeParameters removes the name=value pairs for which remove is true from the query of u.
+func removeParameters(u *url.URL, remove func(pair string) bool) {
+	u.RawQuery = strings.Join(slices.DeleteFunc(strings.Split(u.RawQuery, "&"), remove), "&")
 }
 
 // keyHeaders returns the headers in which the upstream gets its key: upstream_key_header, or else

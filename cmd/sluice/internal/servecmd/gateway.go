@@ -55,7 +55,7 @@ const accessLogHelp = `Each line of the --access-log has those of the following 
   denied_by           the limit that denied the request
   would_deny_by       in a dry run, the limit that would have denied the request
   would_deny          in a dry run, the reason for that denial
-  would_deny_subject  in a dry run, whose limit it was: key or organization
+  would_deny_subject  in a dry run, whose limit it was: key, organization or also
   model               the AI model that the client requested
   tokens              the input, cached input, cache write and output tokens, which don't overlap
   weighted_tokens     the tokens multiplied by the model's prices
@@ -73,9 +73,10 @@ The field charge has one of these values:
                       too late may still have counted the request
   limiting_off        nothing was counted, because limiting is switched off
 
-The objects denied_by and would_deny_by have the fields reason, subject (key, organization or
-address), meter, limit, window and retry_after_seconds. The reason is one of the denial reasons in
-docs/counting.md, in lowercase, or one of the gateway's own:
+The objects denied_by and would_deny_by have the fields reason, subject (key, organization, address
+or also), meter, limit, window and retry_after_seconds. With the subject also, the field tier names
+the route's entry. The reason is one of the denial reasons in docs/counting.md, in lowercase, or one
+of the gateway's own:
 
   body_too_large       the tier's max_body
   allowance_used_up    the fail-open allowance
@@ -93,10 +94,10 @@ func NewGateway(version string) *cobra.Command {
 a Sluice node to check the API key and its limits. It enforces rate limits, concurrency limits and
 upload limits, and returns errors in the format that docs/contract.md describes.
 
-Clients send their API key as a bearer token or in X-Api-Key. Without --config, keys must begin with
-sk_live_, and the gateway calls the node at 127.0.0.1:7070 and enforces no concurrency limits. To
-change that, set key_prefixes, limiter and routes in the configuration file. The file also says
-whether to fail open or fail closed when no node responds. See docs/sluice-gateway.md.
+Without --config, clients send their API key as a bearer token or in X-Api-Key, and keys must begin
+with sk_live_. The gateway then calls the node at 127.0.0.1:7070 and enforces no concurrency limits.
+To change that, set key_from, key_prefixes, limiter and routes in the configuration file. The file
+also says whether to fail open or fail closed when no node responds. See docs/sluice-gateway.md.
 
 The gateway reloads its configuration and policy when the files change, and on SIGHUP. If a file is
 invalid, the gateway keeps the previous version. Changing these settings needs a restart: limiter,

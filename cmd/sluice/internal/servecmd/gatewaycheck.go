@@ -111,6 +111,10 @@ func printGatewayConfig(w io.Writer, c *config.Config) error {
 	if len(c.Models) > 0 {
 		fmt.Fprintln(w, priceTable(c.Models))
 	}
+	if slices.ContainsFunc(c.Routes, func(r config.Route) bool { return len(r.Also) > 0 }) {
+		fmt.Fprintln(w, alsoTable(c.Routes))
+	}
+	printKeyRules(w, c)
 	if text := passedErrorsText(c); text != "" {
 		fmt.Fprintln(w, text)
 	}
@@ -128,6 +132,40 @@ func printGatewayConfig(w io.Writer, c *config.Config) error {
 	}
 	_, failed := fmt.Fprintf(w, "fingerprint of the policy %s\n", c.Policy.Fingerprint())
 	return errors.Join(err, failed)
+}
+
+// alsoTable lists the further limits of routes.
+func alsoTable(routes []config.Route) string {
+	rows := [][]string{{"route", "also limited by", "one count for each", "applies to"}}
+	for _, r := range routes {
+		for _, a := range r.Also {
+			by := cmp.Or(joinTexts(a.By), "(one for all requests)")
+			rows = append(rows, []string{r.Pattern, a.Tier, by, cmp.Or(strings.Join(a.Tiers, ", "), "all tiers")})
+		}
+	}
+	return cli.Table("", rows)
+}
+
+// printKeyRules writes a line for each of key_from, on_denial and charge that is set.
+func printKeyRules(w io.Writer, c *config.Config) {
+	if len(c.KeyFrom) > 0 {
+		fmt.Fprintf(w, "API keys are read from: %s\n", joinTexts(c.KeyFrom))
+	}
+	if l := c.OnDenial; l.Meter != "" {
+		fmt.Fprintf(w, "a denial takes %d of the meter %s, and locks the key out while that meter is used up\n", l.Units, l.Meter)
+	}
+	if r := c.Charge; r != nil {
+		statuses := cmp.Or(joinTexts(r.Statuses), "all") + cli.TextUnless(len(r.Except) == 0, " except "+joinTexts(r.Except))
+		fmt.Fprintf(w, "statuses that are charged to %s: %s\n", strings.Join(r.Meters, ", "), statuses)
+	}
+}
+
+func joinTexts[T fmt.Stringer](list []T) string {
+	texts := make([]string, len(list))
+	for i, item := range list {
+		texts[i] = item.String()
+	}
+	return strings.Join(texts, ", ")
 }
 
 // passedErrorsText says where errors: pass applies. It returns "" if that is nowhere.
@@ -154,6 +192,9 @@ func priceTable(models []config.Model) string {
 	rows := [][]string{{"model", "input", "cached_input", "cache_write", "output", "allowed for"}}
 	for _, m := range models {
 		p, who := m.Price, "keys of "+cmp.Or(strings.Join(m.Tiers, ", "), "all tiers")
+		if names := m.Meters.Names(); len(names) > 0 {
+			who += "; also counts in " + strings.Join(names, " and ")
+		}
 		rows = append(rows, []string{m.Name, p.Input.String(), p.CachedInput.String(), p.CacheWrite.String(), p.Output.String(), who})
 	}
 	return cli.Table("", rows)

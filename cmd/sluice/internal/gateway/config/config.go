@@ -13,9 +13,11 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/apikey"
-	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/httptext"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/upstream"
 	"github.com/overten/sluice/internal/address"
+	"github.com/overten/sluice/internal/admit"
+	"github.com/overten/sluice/internal/admit/keysource"
+	"github.com/overten/sluice/internal/httptext"
 	"github.com/overten/sluice/internal/lookedup"
 	"github.com/overten/sluice/internal/modelapi"
 	"github.com/overten/sluice/internal/yamlfile"
@@ -60,6 +62,12 @@ type Config struct {
 	Policy *policy.Policy
 	// KeyPrefixes are what API keys begin with, up to 20. Empty: a key may begin with anything.
 	KeyPrefixes []string
+	// KeyFrom has the places in which a request may have its key. Empty: a bearer token and X-Api-Key.
+	KeyFrom keysource.List
+	// OnDenial locks a key out after a rate limit has denied it. It is zero without on_denial.
+	OnDenial admit.Lockout
+	// Charge says for which responses some meters are given back. nil: for none.
+	Charge *admit.ChargeRule
 	// Anonymous is for requests without a key.
 	Anonymous Anonymous
 	// TrustedProxies are the networks of proxies whose headers about the client, such as X-Forwarded-For, are believed.
@@ -116,6 +124,8 @@ type Route struct {
 	Meters map[string]uint32
 	// MetersOnly: a request that takes from a meter leaves the tier's windows out.
 	MetersOnly bool
+	// Also has further limits that a request must fit, up to MaxAlso.
+	Also []Also
 	// API is that of a model server, in whose form the route has errors and headers. Empty: the contract's.
 	API modelapi.API
 	// Usage names the meter that counts the tokens of a POST: see package tokens. It needs API.
@@ -230,6 +240,7 @@ func (c *Config) problems() []problem {
 		}
 	}
 	found = append(found, c.keyProblems()...)
+	found = append(found, c.keyFromProblems()...)
 	found = append(found, c.keyHeaderProblems()...)
 	if err := upstream.CheckProxy(c.UpstreamProxy); err != nil {
 		report("upstream_proxy", "%v", err)
@@ -243,6 +254,9 @@ func (c *Config) problems() []problem {
 	}
 	switch {
 	case c.Policy.DefaultTier() != nil || c.rejectsUnknownKeys():
+	case c.Policy.KeyLookup() != nil && c.KeyFrom.Has(keysource.TrustedHeader):
+		report("policy", "IDs in a trusted_header that don't match key_lookup.prefixes would have no tier: "+
+			"remove the prefixes, or set default_tier or require_known_keys in the policy")
 	case c.Policy.KeyLookup() != nil:
 		report("policy", "keys that don't match key_lookup.prefixes would have no tier: set default_tier or require_known_keys in the policy, "+
 			"or set key_prefixes to the same prefixes")
@@ -255,7 +269,7 @@ func (c *Config) problems() []problem {
 	case err != nil:
 		report("anonymous.tier", "%v", err)
 	}
-	return slices.Concat(found, c.modelProblems(), c.routeProblems())
+	return slices.Concat(found, c.modelProblems(), c.routeProblems(), c.lockoutProblems(), c.chargeProblems())
 }
 
 // How many prefixes of keys there may be, and how short and long each.
@@ -294,6 +308,8 @@ func (c *Config) routeProblems() []problem {
 		at := yamlfile.Index("routes", i)
 		found = append(found, r.meterProblems(at)...)
 		found = append(found, r.showProblems(at)...)
+		found = append(found, c.alsoProblems(at+".also", &r)...)
+		found = append(found, c.addedMeterProblems(at, &r)...)
 		if r.Unlimited && r.Run {
 			report(at+".unlimited", "a route with run cannot be unlimited, because the nodes enforce the concurrency limit")
 		}
@@ -337,9 +353,7 @@ func (c *Config) tierProblems(at, what string, tiers []string) (found []problem)
 		fix = ": set policy to the nodes' policy file"
 	}
 	for i, name := range tiers {
-		if _, ok := c.Policy.Tier(name); !ok {
-			found = append(found, problem{Field: yamlfile.Index(at, i), Text: fmt.Sprintf("the policy has no tier %q%s", name, fix)})
-		}
+		found = append(found, c.unknownTier(yamlfile.Index(at, i), name)...)
 	}
 	if d := c.Policy.DefaultTier(); len(tiers) > 0 && c.Policy.Keys() == 0 && c.Policy.KeyLookup() == nil && d != nil && !slices.Contains(tiers, d.Name()) {
 		found = append(found, problem{Field: at, Text: fmt.Sprintf(
@@ -359,7 +373,7 @@ func (r *Route) showProblems(at string) []problem {
 		return []problem{{Field: at + ".pattern", Text: "must start with GET on a route with show, such as GET /v1/usage"}}
 	case r.Public:
 		return []problem{{Field: at + ".public", Text: "a route with show cannot be public, because it shows the usage of an API key: remove public"}}
-	case r.Run || r.Unlimited || r.Cost > 0 || r.CostHeader != "" || len(r.meterNames()) > 0 || r.PassErrors || r.KeepHost:
+	case r.Run || r.Unlimited || r.Cost > 0 || r.CostHeader != "" || len(r.meterNames()) > 0 || len(r.Also) > 0 || r.PassErrors || r.KeepHost:
 		return []problem{{Field: at + ".show", Text: "the gateway serves this route itself and does not count it: " +
 			"remove all fields except pattern, api and tiers"}}
 	}

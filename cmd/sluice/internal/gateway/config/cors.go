@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/httptext"
+	"github.com/overten/sluice/internal/httptext"
 	"github.com/overten/sluice/internal/yamlfile"
 )
 

@@ -52,9 +52,9 @@ func parseConfig(data []byte, open namedFiles) (Config, []problem) {
 
 // topFields are the fields at the top level of the file.
 var topFields = []string{
-	"limiter", "target_only", "fail", "allowance", "timeout", "lookup_timeout", "limiting", "policy", "key_prefixes", "anonymous",
-	"trusted_proxies", "cors", "refusals", "errors", "sync_ceiling", "memory", "upstream_key_file",
-	"upstream_key_header", "upstream_proxy", "models", "routes",
+	"limiter", "target_only", "fail", "allowance", "timeout", "lookup_timeout", "limiting", "policy", "key_prefixes", "key_from",
+	"anonymous", "trusted_proxies", "cors", "refusals", "errors", "sync_ceiling", "memory", "upstream_key_file",
+	"upstream_key_header", "upstream_proxy", "on_denial", "charge", "models", "routes",
 }
 
 // flagsNotFields are flags of the gateway that people look for in its file.
@@ -100,6 +100,9 @@ func (d *decoder) config(c *Config, root field, open namedFiles) {
 	if f := m.Get("key_prefixes"); f.Given() {
 		c.KeyPrefixes = d.texts(f, "")
 	}
+	c.KeyFrom = d.keyFrom(m.Get("key_from"))
+	c.OnDenial = d.lockout(m.Get("on_denial"))
+	c.Charge = d.charge(m.Get("charge"))
 	d.cors(m.Get("cors"), &c.CORS)
 	d.refusals(m.Get("refusals"), c)
 	c.PassErrors = d.choice(m.Get("errors"), "replace", "pass")
@@ -140,13 +143,15 @@ func (d *decoder) addresses(f field, to *string) {
 // route must not be used then. It checks neither the pattern's syntax nor whether the fields fit together.
 func (d *decoder) route(f field) Route {
 	var r Route
-	m, ok := d.Mapping(f, "pattern", "run", "tiers", "public", "unlimited", "cost", "cost_header", "meters", "api", "usage", "plain_usage", "max_answer_reservation", "show", "errors", "host")
+	m, ok := d.Mapping(f, "pattern", "run", "tiers", "public", "unlimited", "cost", "cost_header", "meters", "also",
+		"api", "usage", "plain_usage", "max_answer_reservation", "show", "errors", "host")
 	if ok && !m.Get("pattern").Given() {
 		d.Report(f, "pattern is required")
 	}
 	d.text(m.Get("pattern"), &r.Pattern)
 	r.Run, r.Public, r.Unlimited = d.Bool(m.Get("run")), d.Bool(m.Get("public")), d.Bool(m.Get("unlimited"))
 	r.Meters = d.meters(m.Get("meters"))
+	r.Also = d.also(m.Get("also"), r.Pattern)
 	d.text(m.Get("api"), (*string)(&r.API))
 	d.text(m.Get("usage"), &r.Usage)
 	d.text(m.Get("plain_usage"), &r.PlainUsage)

@@ -4,12 +4,14 @@ import (
 	"context"
 	"slices"
 	"strings"
+
+	"github.com/overten/sluice/internal/admit/keysource"
 )
 
 // looksUpAllKeys reports whether every API key that the gateway accepts is listed or looked up.
 func (c *Config) looksUpAllKeys() bool {
 	l := c.Policy.KeyLookup()
-	if len(c.KeyPrefixes) == 0 {
+	if len(c.KeyPrefixes) == 0 || c.KeyFrom.Has(keysource.TrustedHeader) {
 		return l.Covers("")
 	}
 	return !slices.ContainsFunc(c.KeyPrefixes, func(prefix string) bool { return !l.Covers(prefix) })
@@ -27,7 +29,7 @@ func (c *Config) lookupMistakes() (all []Mistake) {
 	overlaps := func(own string) bool {
 		return l.Covers(own) || slices.ContainsFunc(l.Prefixes, func(prefix string) bool { return strings.HasPrefix(prefix, own) })
 	}
-	if len(c.KeyPrefixes) > 0 && !slices.ContainsFunc(c.KeyPrefixes, overlaps) {
+	if len(c.KeyPrefixes) > 0 && !c.KeyFrom.Has(keysource.TrustedHeader) && !slices.ContainsFunc(c.KeyPrefixes, overlaps) {
 		all = append(all, Mistake{Text: "no key will be looked up, because key_prefixes does not overlap with the policy's key_lookup.prefixes: " +
 			"add the policy's prefixes to key_prefixes"})
 	}

@@ -12,6 +12,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/overten/sluice/internal/modelapi"
+	"github.com/overten/sluice/internal/yamlfile"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/policy"
@@ -54,13 +55,40 @@ func (r *Route) meterNames() []string {
 	return names
 }
 
-// RouteMeters returns the name of each meter that a route uses, once.
+// RouteMeters returns the name of each meter that a route or a model uses, once.
 func (c *Config) RouteMeters() (names []string) {
 	for i := range c.Routes {
 		names = append(names, c.Routes[i].meterNames()...)
 	}
+	for i := range c.Models {
+		names = append(names, c.Models[i].Meters.Names()...)
+	}
 	slices.Sort(names)
 	return slices.Compact(names)
+}
+
+// addedMeterProblems returns the problems of the meters that on_denial and models add to the requests of
+// r. at is the path of r in the file.
+func (c *Config) addedMeterProblems(at string, r *Route) []problem {
+	own, added := r.meterNames(), 0
+	for i := 0; r.Usage != "" && i < len(c.Models); i++ {
+		m := &c.Models[i]
+		names := m.Meters.Names()
+		if j := slices.IndexFunc(names, func(name string) bool { return slices.Contains(own, name) }); j >= 0 {
+			return []problem{{Field: yamlfile.Join("models", m.Name) + ".meters", Text: fmt.Sprintf(
+				"the route %q already counts the meter %s: choose a separate meter for the model", r.Pattern, names[j])}}
+		}
+		added = max(added, len(names))
+	}
+	if c.OnDenial.Meter != "" {
+		added++
+	}
+	if len(own) <= contract.MaxMeters && len(own)+added > contract.MaxMeters {
+		return []problem{{Field: at + ".meters", Text: fmt.Sprintf(
+			"a request can use %d meters, but this route has %d, and on_denial and models add %d: remove %d",
+			contract.MaxMeters, len(own), added, len(own)+added-contract.MaxMeters)}}
+	}
+	return nil
 }
 
 // meterProblems returns the problems of Meters, Usage and API of r, or nil. at is the path of r in the file, such as
@@ -123,7 +151,7 @@ func (c *Config) misspelledMeters() (all []Mistake) {
 	for _, t := range c.Policy.KeyTiers() {
 		lacking := slices.IndexFunc(taken, func(name string) bool { return t.Meter(name) == nil })
 		for _, m := range t.Meters() {
-			if lacking >= 0 && !slices.Contains(taken, m.MeterName()) && policy.Showable(m.MeterName()) {
+			if lacking >= 0 && !slices.Contains(taken, m.MeterName()) && m.MeterName() != c.OnDenial.Meter && policy.Showable(m.MeterName()) {
 				all = append(all, Mistake{"a tier has a meter that no route uses, and is missing a meter that a route uses: check for a misspelled name, " +
 					"because the tier has no limit for the missing meter", []any{"tier", t.Name(), "has", m.MeterName(), "lacks", taken[lacking]}})
 			}

@@ -39,16 +39,17 @@ func (c *Config) Mistakes() (all []Mistake) {
 				"pattern", route.Pattern)
 		}
 		all = append(all, c.meterMistakes(&route)...)
+		all = append(all, c.alsoMistakes(&route)...)
 		if tiers := c.tiersBelowCost(&route); len(tiers) > 0 {
 			warn("a route costs more than a tier's smallest limit, so that tier's requests to the route always get 422: lower the cost, "+
 				"raise the limit, or restrict the route with tiers",
 				"pattern", route.Pattern, "cost", route.Cost, "tiers", strings.Join(tiers, ", "))
 		}
 	}
-	if len(c.KeyPrefixes) == 0 && !c.rejectsUnknownKeys() {
+	if len(c.KeyPrefixes) == 0 && c.clientsCanInventKeys() {
 		warn("any token is accepted as an API key and gets its own limit: set key_prefixes, or set require_known_keys in the policy")
 	}
-	if c.UpstreamKey != "" && !c.rejectsUnknownKeys() {
+	if c.UpstreamKey != "" && c.clientsCanInventKeys() {
 		warn("anyone can call the upstream with a random key, at the expense of the key in upstream_key_file: list your keys in the policy, " +
 			"and set require_known_keys")
 	}
@@ -61,7 +62,8 @@ func (c *Config) Mistakes() (all []Mistake) {
 		warn("the key in upstream_key_file is short, and the gateway hides every upstream error or header that contains the key as a word: "+
 			"use a longer key, or remove upstream_key_file if the upstream needs no key", "recommended_length", apikey.LongSecret)
 	}
-	return slices.Concat(all, c.lookupMistakes(), c.misspelledMeters(), c.usageMistakes(), c.modelMistakes())
+	return slices.Concat(all, c.lookupMistakes(), c.misspelledMeters(), c.usageMistakes(), c.modelMistakes(),
+		c.keyFromMistakes(), c.lockoutMistakes(), c.chargeMistakes())
 }
 
 // tiersBelowCost returns the names of the tiers whose limit is below the cost of r, so that their requests can never pass. It

@@ -38,7 +38,7 @@ func (d *decoder) models(f field) []Model {
 }
 
 func (d *decoder) model(name string, f field) Model {
-	m, ok := d.Mapping(f, "input", "cached_input", "cache_write", "output", "tiers")
+	m, ok := d.Mapping(f, "input", "cached_input", "cache_write", "output", "tiers", "meters")
 	if !ok {
 		return Model{Name: name}
 	}
@@ -54,8 +54,19 @@ func (d *decoder) model(name string, f field) Model {
 			Input: input, CachedInput: d.weight(m.Get("cached_input"), input), CacheWrite: d.weight(m.Get("cache_write"), input),
 			Output: d.weight(m.Get("output"), 0),
 		},
-		Tiers: d.texts(m.Get("tiers"), "must list at least one tier: omit the field to allow all tiers"),
+		Tiers:  d.texts(m.Get("tiers"), "must list at least one tier: omit the field to allow all tiers"),
+		Meters: d.modelMeters(m.Get("meters")),
 	}
+}
+
+func (d *decoder) modelMeters(f field) (meters tokens.ModelMeters) {
+	m, _ := d.Mapping(f, "requests", "tokens")
+	d.text(m.Get("requests"), &meters.Requests)
+	d.text(m.Get("tokens"), &meters.Tokens)
+	if meters.Tokens != "" && meters.Tokens == meters.Requests {
+		d.Report(m.Get("tokens"), "is also the meter for requests: choose a separate meter")
+	}
+	return meters
 }
 
 // weight returns the weight in f, or fallback if f is absent. It reads the digits as they are
@@ -86,6 +97,8 @@ func (c *Config) modelProblems() (found []problem) {
 		}
 		byLowerName[lower] = m.Name
 		found = append(found, c.tierProblems(at+".tiers", "model", m.Tiers)...)
+		found = append(found, c.unknownMeter(at+".meters.requests", m.Meters.Requests)...)
+		found = append(found, c.unknownMeter(at+".meters.tokens", m.Meters.Tokens)...)
 	}
 	return found
 }
@@ -94,6 +107,9 @@ func (c *Config) modelProblems() (found []problem) {
 func (c *Config) modelMistakes() (all []Mistake) {
 	if len(c.Models) > 0 && !slices.ContainsFunc(c.Routes, func(r Route) bool { return r.Usage != "" }) {
 		all = append(all, Mistake{Text: "models has no effect, because it applies only to routes with usage: add usage to the routes of your models"})
+	}
+	for _, m := range c.Models {
+		all = append(all, c.unverifiedMeters("a model", m.Meters.Names()...)...)
 	}
 	i := slices.IndexFunc(c.Models, func(m Model) bool { return m.Name == "*" })
 	if i < 0 {

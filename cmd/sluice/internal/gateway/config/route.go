@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/httptext"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/pathmatch"
+	"github.com/overten/sluice/internal/httptext"
 	"github.com/overten/sluice/internal/yamlfile"
 )
 
@@ -90,6 +90,9 @@ func (t *RouteTable) combine(candidates []pathmatch.Candidate) (*Route, bool) {
 		return route, true
 	}
 	for _, c := range candidates {
+		if c.Spelling&pathmatch.Host != 0 && t.routes[c.ID()].readsPath() {
+			ok = false // upstreams differ over which segment has the value
+		}
 		if ok && c != likeliest {
 			route, ok = strictest(route, &t.routes[c.ID()])
 		}

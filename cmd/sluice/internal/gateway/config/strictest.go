@@ -16,7 +16,7 @@ func strictest(a, b *Route) (*Route, bool) {
 	both.Unlimited = a.Unlimited && b.Unlimited
 	both.Run = a.Run || b.Run
 	both.Meters = largerUnits(a.Meters, b.Meters)
-	ok := both.restrictTiers(b) && both.raiseCost(a, b) && both.addUsage(b)
+	ok := both.restrictTiers(b) && both.raiseCost(a, b) && both.addUsage(b) && both.addAlso(b)
 	return &both, ok && len(both.meterProblems("")) == 0
 }
 
@@ -29,6 +29,12 @@ func largerUnits(a, b map[string]uint32) map[string]uint32 {
 		larger[name] = max(larger[name], units)
 	}
 	return larger
+}
+
+// addAlso gives r the further limits of other too. It returns false if there would be too many.
+func (r *Route) addAlso(other *Route) bool {
+	r.Also = slices.Concat(r.Also, other.Also)
+	return len(r.Also) <= MaxAlso
 }
 
 // restrictTiers keeps the tiers that may use other too. It returns false if there are none.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/apikey"
-	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/httptext"
+	"github.com/overten/sluice/internal/httptext"
 	"github.com/overten/sluice/internal/textfile"
 )
 

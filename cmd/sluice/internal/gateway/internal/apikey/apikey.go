@@ -1,4 +1,4 @@
-// Package apikey finds API keys in requests, and keeps them and other secrets out of logs and errors.
+// Package apikey keeps API keys and other secrets out of logs and errors.
 package apikey
 
 import (
@@ -10,10 +10,9 @@ import (
 	"github.com/overten/sluice/limiter/contract"
 )
 
-// A Form knows what API keys look like. It finds them in requests, and removes them from texts for the log.
+// A Form knows what API keys look like. It removes them from texts for the log.
 type Form struct {
-	prefixes []string       // empty: a key may begin with anything
-	like     *regexp.Regexp // matches what looks like a key; nil if keys have no prefix
+	like *regexp.Regexp // matches what looks like a key; nil if keys have no prefix
 }
 
 // distinctPrefix is the length from which a prefix is also searched within words. A shorter one occurs in ordinary
@@ -35,11 +34,8 @@ func NewForm(prefixes []string) *Form {
 	}
 	// A key may have full stops in it. One behind it belongs to the sentence.
 	like := regexp.MustCompile(`(` + strings.Join(forms, "|") + `)(?:\.*[A-Za-z0-9_~+/=%-])*`)
-	return &Form{prefixes, like}
+	return &Form{like}
 }
-
-// Of returns the API key in the headers of a request, or "" if there is none.
-func (f *Form) Of(h http.Header) string { return contract.KeyOf(h, f.prefixes...) }
 
 // Redact returns s with "…" in place of the rest of each API key, behind the key's prefix.
 func (f *Form) Redact(s string) string {

@@ -48,6 +48,7 @@ type Call struct {
 	estimate modelapi.Request
 	model    string         // as the request has it, also if it is rejected; "": unknown
 	price    modelapi.Price // of route.Meter
+	limits   ModelMeters
 
 	addedUsage bool             // the gateway asked for the usage of a stream, which the client must not see
 	answer     *modelapi.Answer // nil until a successful response has begun

@@ -16,7 +16,20 @@ type Model struct {
 	Name  string
 	Price modelapi.Price
 	// Tiers that may use the model. Empty: all.
-	Tiers []string
+	Tiers  []string
+	Meters ModelMeters
+}
+
+// ModelMeters name the meters that limit one model, in addition to those of the route. Both are
+// optional, and several models may share them.
+type ModelMeters struct {
+	Requests string // counts 1 for each request
+	Tokens   string // counts tokens without weights
+}
+
+// Names returns the meters that are set.
+func (m ModelMeters) Names() []string {
+	return slices.DeleteFunc([]string{m.Requests, m.Tokens}, func(name string) bool { return name == "" })
 }
 
 func (m *Model) isPattern() bool { return strings.Contains(m.Name, "*") }

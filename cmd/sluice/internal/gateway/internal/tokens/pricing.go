@@ -32,7 +32,7 @@ func (c *Call) findPrice(r *http.Request, sent, body []byte, whole bool) *contra
 		return &contract.Error{Code: contract.Forbidden, Message: fmt.Sprintf(
 			"The tier of %s may not use the model %s. %s", c.caller.TierOwner, c.quoteModel(), prices.advice(tier))}
 	default:
-		c.price = m.Price
+		c.price, c.limits = m.Price, m.Meters
 		return nil
 	}
 }
@@ -42,6 +42,9 @@ func (c *Call) quoteModel() string { return modelapi.Quote(c.caller.Redact(c.mod
 func invalidRequest(message string) *contract.Error {
 	return &contract.Error{Code: contract.InvalidRequest, Message: message}
 }
+
+// ModelMeters returns the meters of the call's model.
+func (c *Call) ModelMeters() ModelMeters { return c.limits }
 
 // Weighted reports whether the model has a price other than one unit for each token.
 func (c *Call) Weighted() bool { return c.price != modelapi.PlainPrice() }

@@ -1,6 +1,7 @@
 package tokens
 
 import (
+	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/internal/admit"
 	"github.com/overten/sluice/internal/modelapi"
 	"github.com/overten/sluice/limiter"
@@ -19,13 +20,19 @@ func (c *Call) meters(yield func(tokenMeter) bool) {
 	if c.price != (modelapi.Price{}) && !yield(tokenMeter{c.route.Meter, c.price}) {
 		return
 	}
-	if c.route.PlainMeter != "" {
-		yield(tokenMeter{c.route.PlainMeter, modelapi.PlainPrice()})
+	for _, name := range [...]string{c.route.PlainMeter, c.limits.Tokens} {
+		if name != "" && !yield(tokenMeter{name, modelapi.PlainPrice()}) {
+			return
+		}
 	}
 }
 
-// Reserve adds the call's estimate to req. It adds nothing for a free model without a plain meter.
+// Reserve adds the call's estimate to req, and one request to the model's meter for those. A free model
+// gets no estimate unless a meter counts its tokens without weights.
 func (c *Call) Reserve(req *admit.Request) {
+	if c.limits.Requests != "" {
+		req.Meters = req.Meters.And(client.Meter(c.limits.Requests, 1))
+	}
 	for m := range c.meters {
 		tokens := &admit.Tokens{Meter: m.name, Need: m.price.Need(c.estimate, c.route.MaxAnswerReservation)}
 		if tokens.Need.Prompt != c.estimate.KnownPrompt {
@@ -37,7 +44,7 @@ func (c *Call) Reserve(req *admit.Request) {
 		if req.Tokens == nil {
 			req.Tokens = tokens
 		} else {
-			req.MoreTokens = tokens
+			req.MoreTokens = append(req.MoreTokens, tokens)
 		}
 	}
 }
@@ -45,10 +52,7 @@ func (c *Call) Reserve(req *admit.Request) {
 // CheckReservation returns the error for the client if the prompt that Reserve added to req exceeds a
 // limit of the caller's tiers on its own. Such a prompt must not pass even while the gateway fails open.
 func (c *Call) CheckReservation(req *admit.Request) *contract.Error {
-	for _, tokens := range []*admit.Tokens{req.Tokens, req.MoreTokens} {
-		if tokens == nil {
-			continue
-		}
+	for _, tokens := range req.Reservations() {
 		for _, tier := range c.caller.Tiers {
 			if limit := meterLimit(tier, tokens.Meter); limit > 0 && tokens.Need.Prompt > limit && !tier.Shadow() {
 				return new(admit.PromptTooLarge(tokens, limit))

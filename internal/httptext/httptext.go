@@ -1,4 +1,4 @@
-// Package httptext checks the text of HTTP headers, and compares their names as upstreams do.
+// Package httptext checks the text of HTTP headers, and finds headers and query parameters as upstreams do.
 package httptext
 
 import (
@@ -27,16 +27,16 @@ func IsToken(name string) bool {
 
 // PlainName returns the name of a header in lower case, with a hyphen for each character that is neither a letter nor
 // a digit. Servers of CGI and similar ones change names like this, so to them X_Real.IP is X-Real-IP.
-func PlainName(name string) string {
-	return strings.Map(func(c rune) rune {
-		switch {
-		case 'A' <= c && c <= 'Z':
-			return c + 'a' - 'A'
-		case 'a' <= c && c <= 'z', '0' <= c && c <= '9':
-			return c
-		}
-		return '-'
-	}, name)
+func PlainName(name string) string { return strings.Map(plainRune, name) }
+
+func plainRune(c rune) rune {
+	switch {
+	case 'A' <= c && c <= 'Z':
+		return c + 'a' - 'A'
+	case 'a' <= c && c <= 'z', '0' <= c && c <= '9':
+		return c
+	}
+	return '-'
 }
 
 // BeginsWithX reports whether name begins with an X. It saves the allocation of PlainName for most headers.

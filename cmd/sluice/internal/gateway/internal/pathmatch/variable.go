@@ -1,0 +1,40 @@
+package pathmatch
+
+import "strings"
+
+// A Variable is a wildcard of a pattern, such as {id} or {rest...}.
+type Variable struct {
+	Name    string
+	segment int  // its index among the pattern's segments
+	rest    bool // it takes all further segments too
+}
+
+// Variables returns the wildcards of a pattern, in their order.
+func Variables(pattern string) (all []Variable) {
+	_, path, _ := strings.Cut(pattern, "/")
+	for i, raw := range strings.Split(path, "/") {
+		if name, ok := strings.CutPrefix(raw, "{"); ok && raw != "{$}" {
+			name, rest := strings.CutSuffix(strings.TrimSuffix(name, "}"), "...")
+			all = append(all, Variable{name, i, rest})
+		}
+	}
+	return all
+}
+
+// In returns the variable's value in a path that has its escapes, and matches the pattern in a spelling
+// without Host. Spellings that upstreams overlook give the same value: needless escapes, doubled or
+// final slashes, and parameters after a semicolon.
+func (v Variable) In(path string) string {
+	var texts []string
+	for i := 0; i <= v.segment || v.rest; i++ {
+		var raw string
+		if raw, path = cutSegment(path); raw == "" {
+			break
+		}
+		if i >= v.segment {
+			raw, _, _ = strings.Cut(raw, ";")
+			texts = append(texts, newSegment(raw).text)
+		}
+	}
+	return strings.Join(texts, "/")
+}
