@@ -46,6 +46,8 @@ While a node is unreachable, --name only prints the matching customer and stops,
 might know another customer with the same name. Run the command again with the --hash or
 --organization that it printed.
 
+` + alsoHelp + `
+
 To keep the key out of the process list, use --key - or set SLUICE_KEY.
 
 The exit code is 0 if the key was shown, whatever the verdict, and 2 on an error. Passing a name,
@@ -68,11 +70,12 @@ func NewInspect() *cobra.Command {
   sluice inspect --hash a36fe1e25db5
   sluice inspect --organization acme
   sluice inspect --organization org_17 --tier pro --renews-on 17
+  sluice inspect --also item --by customer --by path=42 --organization acme
   pass show api/key | sluice inspect --key - --admin 10.0.0.2:7090
   sluice inspect --key sk_live_abc --reset            # show the key, then reset its usage`,
 		Args: cli.OnlyFlags,
 		RunE: flags.WithAdmin(func(cmd *cobra.Command, _ []string, admin adminv1.AdminServiceClient) error {
-			req, err := query.read(cmd)
+			req, err := query.read(cmd, admin)
 			if err != nil {
 				return err
 			}
@@ -84,6 +87,10 @@ func NewInspect() *cobra.Command {
 				return errors.New("--organization: the node is too old to accept a plan: upgrade it, or remove --tier, --limit and --renews-on")
 			}
 			out := keyOf(resp)
+			if v := out.Verdict; v != nil && query.also.isSet() && !out.Found {
+				v.Sentences = append(v.Sentences, "Nothing is counted for this item. "+alsoHint+".",
+					"A new item gets 503 if sluice status reports that there is no room for items.")
+			}
 			if reset {
 				r, err := admin.Reset(cmd.Context(), resetRequest(req))
 				if err != nil {
@@ -105,21 +112,28 @@ func NewInspect() *cobra.Command {
 type inspectFlags struct {
 	subject  cli.KeyFlags
 	tier     cli.TierFlags
+	also     alsoFlags
 	renewsOn uint32
 }
 
 func (f *inspectFlags) add(cmd *cobra.Command) {
 	f.tier.Add(cmd)
 	f.subject.Add(cmd)
+	f.also.add(cmd)
 	cmd.Flags().Uint32Var(&f.renewsOn, "renews-on", 0, "billing `day` of an organization whose plan no node knows, from 1 to 31 (default the day on which its monthly count ends)")
 }
 
-func (f *inspectFlags) read(cmd *cobra.Command) (*adminv1.InspectRequest, error) {
-	req, err := f.subject.Read(cmd)
-	if err != nil {
-		return nil, err
-	}
+func (f *inspectFlags) read(cmd *cobra.Command, admin adminv1.AdminServiceClient) (*adminv1.InspectRequest, error) {
 	tier, err := f.tier.Text()
+	switch {
+	case err != nil:
+		return nil, err
+	case f.also.isSet() && (tier != "" || f.renewsOn > 0):
+		return nil, errors.New("--also: already names the tier: remove --tier, --limit and --renews-on")
+	case f.also.isSet():
+		return f.also.read(cmd, &f.subject, admin)
+	}
+	req, err := f.subject.Read(cmd)
 	if err != nil {
 		return nil, err
 	}
@@ -137,7 +151,7 @@ func (f *inspectFlags) explain(req *adminv1.InspectRequest, err error) error {
 	if e := cli.InvalidField(err, "organization_tier"); e != nil {
 		e.Field, e.Flag = "tier", "--tier"
 	}
-	return f.tier.Rename(cli.ExplainSubject(req.GetTier(), err))
+	return f.also.explain(f.tier.Rename(cli.ExplainSubject(req.GetTier(), err)))
 }
 
 // print writes k to w as text, in lines of at most cli.LineWidth columns where the content allows.

@@ -29,6 +29,7 @@ func NewReset() *cobra.Command {
 	var (
 		flags cli.NodeFlags
 		of    cli.KeyFlags
+		also  alsoFlags
 		meter string
 	)
 	cmd := &cobra.Command{
@@ -47,15 +48,20 @@ count too, if you pass --key.
 The value of --name or --hash must match exactly one key. See sluice inspect --help.
 
 If a meter is defined only by per-request limits, reset finds it only for one to two minutes after
-the key's latest request. To reset such a meter reliably, name it with --meter.`,
+the key's latest request. To reset such a meter reliably, name it with --meter.
+
+Reset also ends a gateway's lockout, which is a meter. With --meter lockout, it clears nothing else.
+
+` + alsoHelp,
 		Example: `  sluice reset --key sk_live_abc
   sluice reset --key sk_live_abc --meter tokens
   sluice reset --name 'Acme GmbH'
   sluice reset --organization acme
+  sluice reset --also item --by customer --by path=42 --key sk_live_abc
   pass show api/key | sluice reset --key -`,
 		Args: cli.OnlyFlags,
 		RunE: flags.WithAdmin(func(cmd *cobra.Command, _ []string, admin adminv1.AdminServiceClient) error {
-			req, err := of.Read(cmd)
+			req, err := readReset(cmd, &of, &also, admin)
 			if err != nil {
 				return err
 			}
@@ -71,6 +77,9 @@ the key's latest request. To reset such a meter reliably, name it with --meter.`
 				out.Identity = resp.GetIdentity()
 			}
 			line := resetLine(resp)
+			if !out.Found && also.isSet() {
+				line += ". " + alsoHint
+			}
 			if out.Name != "" || out.Identity != "" {
 				line += ", for " + cmp.Or(out.label(), out.Identity)
 			}
@@ -82,8 +91,17 @@ the key's latest request. To reset such a meter reliably, name it with --meter.`
 	}
 	flags.AddForOperators(cmd)
 	of.Add(cmd)
+	also.add(cmd)
 	cmd.Flags().StringVar(&meter, "meter", "", "reset only the meter with this `name`; use \"requests\" to reset only the request counts")
 	return cmd
+}
+
+// readReset returns a request for what the flags select.
+func readReset(cmd *cobra.Command, of *cli.KeyFlags, also *alsoFlags, admin adminv1.AdminServiceClient) (*adminv1.InspectRequest, error) {
+	if also.isSet() {
+		return also.read(cmd, of, admin)
+	}
+	return of.Read(cmd)
 }
 
 // resetKey makes the cluster forget what was admitted to the key or organization of req: of one meter, or all if that is "". req

@@ -30,16 +30,7 @@ func (f *KeyFlags) Add(cmd *cobra.Command) {
 // names a node. For "--key -" it reads the standard input to its end. The flags must be parsed, and CompleteFlags must have run.
 // Only a request for an organization has a Tier.
 func (f *KeyFlags) Read(cmd *cobra.Command) (req *adminv1.InspectRequest, err error) {
-	var typed, inherited []string
-	for _, name := range []string{"key", "organization", "name", "hash"} {
-		switch flag := cmd.Flags().Lookup(name); {
-		case len(flag.Annotations[SetByVariable]) == 0 && flag.Changed:
-			typed = append(typed, name)
-		case flag.Changed && name != "name":
-			inherited = append(inherited, name)
-		}
-	}
-	given := typed
+	given, inherited := f.given(cmd)
 	if len(given) == 0 {
 		given = inherited
 	}
@@ -62,6 +53,27 @@ func (f *KeyFlags) Read(cmd *cobra.Command) (req *adminv1.InspectRequest, err er
 		req.Key, err = ReadKey(cmd.InOrStdin())
 	}
 	return req, err
+}
+
+// Typed returns the name of one of the flags that is on the command line, or "" if none is.
+func (f *KeyFlags) Typed(cmd *cobra.Command) string {
+	if typed, _ := f.given(cmd); len(typed) > 0 {
+		return typed[0]
+	}
+	return ""
+}
+
+// given returns the names of the flags that are on the command line, and of those that variables have set.
+func (*KeyFlags) given(cmd *cobra.Command) (typed, inherited []string) {
+	for _, name := range []string{"key", "organization", "name", "hash"} {
+		switch flag := cmd.Flags().Lookup(name); {
+		case len(flag.Annotations[SetByVariable]) == 0 && flag.Changed:
+			typed = append(typed, name)
+		case flag.Changed && name != "name":
+			inherited = append(inherited, name)
+		}
+	}
+	return typed, inherited
 }
 
 // TextsValue is the value of a flag that may be given several times, each time with one text. A comma separates nothing,

@@ -1,0 +1,129 @@
+package admincmd
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/overten/sluice/cmd/sluice/internal/cli"
+	"github.com/overten/sluice/internal/lookedup"
+	"github.com/overten/sluice/limiter/policy"
+	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
+)
+
+// alsoHelp is a paragraph in the help of the commands that have alsoFlags.
+const alsoHelp = `To select a count of a gateway route's "also", pass the entry's tier as --also. Then pass one --by
+for each part of the entry's "by", in the same order:
+  - customer or key, which is the one that --key, --name, --hash or --organization names
+  - address=IP, also in place of customer or key for a request without an API key
+  - route=PATTERN
+  - path=VALUE, query=VALUE or header=VALUE. If the request had no value, pass customer instead.
+    With normalize, pass the value in lowercase and a number without leading zeros.`
+
+// alsoHint is for a count that is empty. Nodes can't tell that from flags that select no real count.
+const alsoHint = "Check that --also and --by match the route's entry, and that the parts are in its order"
+
+// alsoFlags select the count that an entry of a gateway route's also has for some values.
+type alsoFlags struct {
+	tier string
+	by   cli.TextsValue
+}
+
+func (f *alsoFlags) add(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.tier, "also", "", "select a count of a gateway route's \"also\", by the entry's `tier`")
+	cmd.Flags().Var(&f.by, "by", "one `part` of that entry, such as customer or path=42; repeat it for each part")
+}
+
+func (f *alsoFlags) isSet() bool { return f.tier != "" || len(f.by) > 0 }
+
+// read returns a request for the count. It calls a node to find out who the customer is.
+func (f *alsoFlags) read(cmd *cobra.Command, subject *cli.KeyFlags, admin adminv1.AdminServiceClient) (*adminv1.InspectRequest, error) {
+	if f.tier == "" {
+		return nil, errors.New("--by: needs --also, with the tier of the route's entry")
+	}
+	var who customer
+	var err error
+	if slices.Contains(f.by, "customer") || slices.Contains(f.by, "key") {
+		if who, err = findCustomer(cmd, subject, admin); err != nil {
+			return nil, err
+		}
+	} else if name := subject.Typed(cmd); name != "" {
+		return nil, fmt.Errorf("--%s: has no effect here: add --by customer or --by key if the entry has that part, or remove --%[1]s", name)
+	}
+	item := lookedup.NewItem(f.tier)
+	for _, part := range f.by {
+		if item, err = addPart(item, part, who); err != nil {
+			return nil, fmt.Errorf("--by: %w", err)
+		}
+	}
+	return &adminv1.InspectRequest{Key: item.Key(), Tier: f.tier, WithRecentDenials: true}, nil
+}
+
+// explain makes a node's error about the tier name the flag.
+func (f *alsoFlags) explain(err error) error {
+	if e := cli.InvalidField(err, "tier"); e != nil && f.isSet() {
+		e.Flag = "--also"
+	}
+	return err
+}
+
+// A customer is whom the parts customer and key stand for.
+type customer struct {
+	organization string
+	key          []byte // the SHA-256; empty for an organization itself
+}
+
+func findCustomer(cmd *cobra.Command, subject *cli.KeyFlags, admin adminv1.AdminServiceClient) (customer, error) {
+	req, err := subject.Read(cmd)
+	if err != nil || req.GetTier() == policy.OrganizationTier {
+		return customer{organization: req.GetKey()}, err
+	}
+	var who customer
+	if req.GetKey() != "" {
+		hash := sha256.Sum256([]byte(req.GetKey()))
+		who.key = hash[:]
+	} else if hash, _ := hex.DecodeString(req.GetHash()); len(hash) == sha256.Size {
+		who.key = hash
+	}
+	req.AllowUnknownCounts = true
+	resp, err := admin.Inspect(cmd.Context(), req)
+	// Nodes don't know the SHA-256 of a key that is neither listed nor looked up. It has no organization.
+	if err != nil && (who.key == nil || cli.InvalidField(err, "hash") == nil) {
+		return who, cli.ExplainSubject(req.GetTier(), err)
+	}
+	who.organization = cmp.Or(resp.GetMemberOf(), resp.GetOrganization())
+	if who.key == nil {
+		who.key, _ = hex.DecodeString(resp.GetSha256()) // empty if the nodes don't know it
+	}
+	return who, nil
+}
+
+// addPart adds what one --by says to item. The error doesn't repeat the part, which may be a key by mistake.
+func addPart(item lookedup.Item, part string, who customer) (lookedup.Item, error) {
+	switch kind, value, _ := strings.Cut(part, "="); {
+	case part == "customer" && who.organization != "":
+		return item.Organization(who.organization), nil
+	case (part == "customer" || part == "key") && len(who.key) == sha256.Size:
+		return item.APIKey([sha256.Size]byte(who.key)), nil
+	case part == "customer" || part == "key":
+		return item, errors.New("this count belongs to one API key: pass that key as --key")
+	case kind == "address":
+		address, err := netip.ParseAddr(strings.TrimSuffix(strings.TrimPrefix(value, lookedup.AddressPrefix), "/64"))
+		if err != nil {
+			return item, errors.New("address needs an IP address, as in address=203.0.113.7")
+		}
+		return item.Address(lookedup.AddressKey(address.Unmap().WithZone(""))), nil
+	case kind == "route" && value != "":
+		return item.Route(value), nil
+	case (kind == "path" || kind == "query" || kind == "header") && value != "":
+		return item.Value(value), nil
+	}
+	return item, errors.New("must be customer, key, address=IP, route=PATTERN, path=VALUE, query=VALUE or header=VALUE")
+}
