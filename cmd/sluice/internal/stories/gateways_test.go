@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"syscall"
@@ -41,10 +42,17 @@ routes:
 `, completionPath, meter, jobPath, reservedTokens)
 
 func openGateway(w *world) sender {
-	file := config.Open(w.write("gateway.yaml", gatewayConfig))
+	w.write("gateway.yaml", gatewayConfig)
+	upstream := w.serve(api(func(r *http.Request) string { return r.Header.Get(leaseHeader) }))
+	return w.httpSender(w.startGateway(upstream))
+}
+
+// startGateway starts a gateway with the file gateway.yaml, and returns its URL.
+func (w *world) startGateway(upstreamURL string) string {
+	file := config.Open(filepath.Join(w.dir, "gateway.yaml"))
 	cfg, err := file.Load()
 	w.must(err)
-	upstream, err := url.Parse(w.serve(api(func(r *http.Request) string { return r.Header.Get(leaseHeader) })))
+	upstream, err := url.Parse(upstreamURL)
 	w.must(err)
 	g, err := gateway.New(cfg, upstream, w.newClient(cfg.ClientOptions()...), w.logger())
 	w.must(err)
@@ -60,7 +68,7 @@ func openGateway(w *world) sender {
 		hangups <- syscall.SIGHUP
 		synctest.Wait()
 	})
-	return w.httpSender("http://" + l.Addr().String())
+	return "http://" + l.Addr().String()
 }
 
 func openHTTPLimit(w *world) sender {

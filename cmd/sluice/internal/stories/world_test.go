@@ -30,6 +30,7 @@ const (
 	token      = "the-token-of-a-trusted-caller"
 	keyPrefix  = "sk_live_story_"
 	lookupTTL  = 2 * time.Second
+	maxKeys    = 13_000 // the smallest size in docs/sizing.md
 )
 
 // A world is a cluster, an application and all ways in, with the customers of one story.
@@ -192,21 +193,32 @@ func (w *world) startCluster(size int) {
 			}
 		}
 	})
-	var seeds []string
+	w.nodes = make([]*server.Node, size)
 	for i := range size {
-		node, err := server.Start(server.Config{
-			GRPC: anyPort, HTTP: anyPort, Admin: anyPort, HTTPTokenFile: w.write("tokens", token), EnvoyAuthz: true, EnvoyRateLimit: true,
-			Policy: w.policy, Secret: []byte(secret), MaxKeys: 10_000, Log: w.logger(),
-			Cluster: &cluster.Config{Name: nodeName(i), Peer: anyPort, Gossip: anyPort, Join: seeds, Network: &w.network},
-		})
-		w.must(err)
-		w.nodes, seeds = append(w.nodes, node), append(seeds, node.Cluster().GossipAddr())
+		w.startNode(i)
 	}
 	testwait.NoError(w.t, "the cluster settles", w.settled)
 	secrets, err := limiter.NewSecrets([]byte(secret))
 	w.must(err)
 	w.hasher = limiter.NewHasher(secrets, partitions)
 	w.holders, _ = w.nodes[entryNode].Cluster().Placement()
+}
+
+// startNode starts w.nodes[i], which must be nil, and has it join the others.
+func (w *world) startNode(i int) {
+	var seeds []string
+	for _, node := range w.nodes {
+		if node != nil {
+			seeds = append(seeds, node.Cluster().GossipAddr())
+		}
+	}
+	var err error
+	w.nodes[i], err = server.Start(server.Config{
+		GRPC: anyPort, HTTP: anyPort, Admin: anyPort, HTTPTokenFile: w.write("tokens", token), EnvoyAuthz: true, EnvoyRateLimit: true,
+		Policy: w.policy, Secret: []byte(secret), MaxKeys: maxKeys, Log: w.logger(),
+		Cluster: &cluster.Config{Name: nodeName(i), Peer: anyPort, Gossip: anyPort, Join: seeds, Network: &w.network},
+	})
+	w.must(err)
 }
 
 // settled returns an error until every partition is held by its owner, and has a copy if it can.

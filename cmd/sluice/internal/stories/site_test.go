@@ -1,0 +1,157 @@
+package stories
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/limiter/policy"
+	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
+)
+
+// A site is three nodes and two gateways in front of an API.
+type site struct {
+	*world
+	gateways [2]string
+	client   httpClient
+	sent     atomic.Int64 // requests take turns between the gateways
+}
+
+// The API of a site does what these request headers say.
+const (
+	statusHeader = "X-Test-Status"
+	sleepHeader  = "X-Test-Sleep"
+	tokensHeader = "X-Test-Tokens"
+)
+
+func siteAPI(w http.ResponseWriter, r *http.Request) {
+	io.Copy(io.Discard, r.Body)
+	sleep, _ := time.ParseDuration(r.Header.Get(sleepHeader))
+	time.Sleep(sleep)
+	status, _ := strconv.Atoi(r.Header.Get(statusHeader))
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(cmp.Or(status, http.StatusOK))
+	fmt.Fprintf(w, `{"usage": {"prompt_tokens": %s, "completion_tokens": 0}}`, cmp.Or(r.Header.Get(tokensHeader), "0"))
+}
+
+// onSite runs test in a bubble, on a site with these two files. In the policy, APP stands for the URL
+// of w.app, and HASH(key) for the hash of a key.
+func onSite(t *testing.T, policyText, gatewayText string, test func(*site)) {
+	racetest.BubbleOnOneProcessor(t, func(t *testing.T) {
+		s := &site{world: &world{t: t, dir: t.TempDir()}}
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist and net/http leave timers behind
+		policyText = strings.ReplaceAll(policyText, "APP", s.serve(&s.app)+"/keys")
+		for strings.Contains(policyText, "HASH(") {
+			before, rest, _ := strings.Cut(policyText, "HASH(")
+			key, after, _ := strings.Cut(rest, ")")
+			policyText = before + policy.HashKey(key) + after
+		}
+		var err error
+		s.policy, err = policy.Load(s.write("policy.yaml", policyText))
+		s.must(err)
+		s.write("gateway.yaml", gatewayText)
+		s.startCluster(3)
+		api := s.serve(http.HandlerFunc(siteAPI))
+		s.gateways, s.client = [2]string{s.startGateway(api), s.startGateway(api)}, s.httpClient()
+		test(s)
+	})
+}
+
+// A call is a client's request to a site. headers has names and values in turn.
+type call struct {
+	target  string // a path, perhaps after a method
+	headers []string
+	body    string
+}
+
+func callOf(target string, headers ...string) call { return call{target: target, headers: headers} }
+
+func bearer(target, key string, headers ...string) call {
+	return callOf(target, append(headers, "Authorization", "Bearer "+key)...)
+}
+
+// A result is the status of a response and its Retry-After in seconds.
+type result struct{ status, retryAfter int }
+
+var passed = result{status: http.StatusOK}
+
+func limited(retryAfter int) result { return result{http.StatusTooManyRequests, retryAfter} }
+
+func (s *site) send(c call) result {
+	method, path, hasMethod := strings.Cut(c.target, " ")
+	if !hasMethod {
+		method, path = http.MethodGet, c.target
+	}
+	h := http.Header{}
+	for i := 0; i < len(c.headers); i += 2 {
+		h.Set(c.headers[i], c.headers[i+1])
+	}
+	res, _, err := s.client.do(context.Background(), method, s.gateways[s.sent.Add(1)%2]+path, h, strings.NewReader(c.body))
+	if err != nil {
+		s.t.Errorf("%v: %v", c, err)
+		return result{}
+	}
+	wait, _ := strconv.Atoi(res.Header.Get("Retry-After"))
+	return result{res.StatusCode, wait}
+}
+
+// want sends c so many times, one after the other, and requires this result each time.
+func (s *site) want(times int, c call, want result) {
+	s.t.Helper()
+	for i := range times {
+		if got := s.send(c); got != want {
+			s.t.Fatalf("request %d of %d, %v: got %+v, want %+v\n%s", i+1, times, c, got, want, strings.Join(s.log.Lines("WARN"), "\n"))
+		}
+	}
+}
+
+// wantLimit requires that c passes so many times, and then gets 429 with a wait of retryAfter seconds.
+func (s *site) wantLimit(times int, c call, retryAfter int) {
+	s.t.Helper()
+	s.want(times, c, passed)
+	s.want(1, c, limited(retryAfter))
+}
+
+// used returns what the first window of a key or an organization has counted, or that of its meter.
+func (s *site) used(key, tier, meter string) int {
+	s.t.Helper()
+	time.Sleep(100 * time.Millisecond) // nodes give units back after they have sent a denial
+	admin := adminv1.NewAdminServiceClient(s.dial(s.nodes[0].AdminAddr()))
+	resp, err := admin.Inspect(context.Background(), &adminv1.InspectRequest{Key: key, Tier: tier})
+	s.must(err)
+	windows := resp.GetWindows()
+	for _, m := range resp.GetMeters() {
+		if m.GetName() == meter {
+			windows = m.GetWindows()
+		}
+	}
+	return int(windows[0].GetUsed())
+}
+
+// keys returns how many keys the nodes have in their tables, including replicas.
+func (s *site) keys() (n int) {
+	time.Sleep(100 * time.Millisecond) // for the replicas
+	synctest.Wait()
+	for _, node := range s.nodes {
+		n += node.Cluster().Status().Keys
+	}
+	return n
+}
+
+// restart stops a node cleanly, and waits until a new one has taken its place.
+func (s *site) restart(i int) {
+	s.must(s.nodes[i].Shutdown(context.Background()))
+	s.nodes[i] = nil
+	s.startNode(i)
+	testwait.NoError(s.t, "the cluster settles", s.settled)
+}
