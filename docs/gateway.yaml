@@ -47,6 +47,10 @@ lookup_timeout: 1s
 # as the nodes. The path is relative to the folder of this file.
 policy: policy.yaml
 
+# Where clients send their API key. The default is the first two entries of this example:
+#     key_from: [bearer, {header: X-Api-Key}, basic, {scheme: Token}, {query: api_key}]
+# See "API keys" in sluice-gateway.md.
+
 # The prefixes that your API keys begin with. With [], a key can begin with anything.
 # Read "API keys" in sluice-gateway.md before you use [].
 key_prefixes: [sk_live_]
@@ -110,6 +114,12 @@ sync_ceiling: 300s
 #     memory: {prompts: 256MiB, connections: 512MiB}
 # See "Memory" in sluice-gateway.md.
 
+# Lock a caller out after a denial, for as long as this meter of its tier is used up:
+#     on_denial: {lockout: 1}
+
+# Give these meters back unless the response has one of these statuses:
+#     charge: {meters: [calls], statuses: [2xx, 404]}
+
 # Prices of AI models, for routes that have `usage`:
 #     models:
 #       large: {input: 10, cached_input: 1, output: 40, tiers: [pro]}
@@ -127,6 +137,8 @@ routes:
   - {pattern: GET /health, public: true, unlimited: true}
   # Let customers see how much of their limits they have used:
   #     - {pattern: GET /v1/usage, show: usage}
+  # Limit each item of each customer too, with the limits of the tier `item`:
+  #     - {pattern: "PUT /items/{id}", also: [{tier: item, by: [customer, {path: id}]}]}
   # Restrict a route to certain tiers. The policy must have `keys` or `key_lookup`,
   # because otherwise every key has the default tier.
   #     - {pattern: POST /templates, tiers: [enterprise]}

@@ -23,6 +23,8 @@ tiers:
   #   doesn't limit the size.
   # - shadow: Set this to true for a dry run. Sluice then counts the tier's requests, but doesn't
   #   deny requests that exceed the limits.
+  # - any_key: Set this to true in a tier for IP addresses or items. Such keys are then accepted in
+  #   this tier, even if the policy rejects unknown keys.
   free:
     windows: [{limit: 10, per: 1m}]
     concurrent: 2
