@@ -76,14 +76,17 @@ func runSQL(t *testing.T, database, script string) {
 	}
 }
 
+// freePort returns a port below the range from which the system assigns ports, so that no other test
+// gets it before the caller uses it.
 func freePort(t *testing.T) string {
-	lis, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
+	for port := 10_001; port < 10_100; port++ {
+		if lis, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port)); err == nil {
+			lis.Close()
+			return fmt.Sprint(port)
+		}
 	}
-	defer lis.Close()
-	_, port, _ := net.SplitHostPort(lis.Addr().String())
-	return port
+	t.Fatal("no port from 10001 to 10099 is free")
+	return ""
 }
 
 func call(t *testing.T, method, url, bearer string) (status int, limit string) {

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import itertools
 import os
 import signal
@@ -9,6 +10,7 @@ import socket
 import subprocess
 import time
 import urllib.request
+from collections.abc import Iterator
 from pathlib import Path
 
 POLICY = """
@@ -100,22 +102,32 @@ class Cluster:
             node.stop()
 
 
-_taken: set[int] = set()
+def _own_ports() -> Iterator[int]:
+    """Yields ports that nothing else takes before the caller uses them.
+
+    They are below the range from which the system assigns ports. Test processes that run at the same time
+    share them out in blocks: a block belongs to the process that listens on its first port.
+    """
+    with contextlib.ExitStack() as claims:
+        for first in range(11_000, 20_000, 100):
+            try:
+                claims.enter_context(socket.create_server(("127.0.0.1", first)))
+            except OSError:
+                continue
+            yield from range(first + 1, first + 100)
+
+
+_ports = _own_ports()
 
 
 def free_address() -> str:
     """Returns an address of loopback whose port is free for TCP and UDP, and that no other call has returned."""
-    while True:
-        with socket.socket() as tcp, socket.socket(type=socket.SOCK_DGRAM) as udp:
-            tcp.bind(("127.0.0.1", 0))
-            port = tcp.getsockname()[1]
-            try:
-                udp.bind(("127.0.0.1", port))
-            except OSError:
-                continue
-            if port not in _taken:
-                _taken.add(port)
-                return f"127.0.0.1:{port}"
+    for port in _ports:
+        with socket.socket() as tcp, socket.socket(type=socket.SOCK_DGRAM) as udp, contextlib.suppress(OSError):
+            tcp.bind(("127.0.0.1", port))
+            udp.bind(("127.0.0.1", port))
+            return f"127.0.0.1:{port}"
+    raise AssertionError("no port from 11000 to 19999 is free")
 
 
 _keys = itertools.count()

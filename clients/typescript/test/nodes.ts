@@ -2,7 +2,7 @@
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdtempSync, openSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { createServer, type AddressInfo } from 'node:net'
+import { createServer, type AddressInfo, type Server } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -54,12 +54,22 @@ export async function listen(t: TestContext, app: Express): Promise<string> {
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`
 }
 
+/**
+ * Returns a port that nothing else takes before the caller uses it. It is below the range from which the system assigns ports. Test
+ * files run in parallel, so each port belongs to the process that listens on the port before it.
+ */
 export async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1')
-  await new Promise(resolve => server.once('listening', resolve))
-  const { port } = server.address() as AddressInfo
-  await new Promise(resolve => server.close(resolve))
-  return port
+  for (let port = 10_101; port < 11_000; port += 2) {
+    const claim = await tryListen(port - 1)
+    const probe = claim && (await tryListen(port))
+    if (probe) return new Promise(resolve => probe.close(() => resolve(port)))
+  }
+  throw new Error('no port from 10100 to 10999 is free')
+}
+
+function tryListen(port: number): Promise<Server | undefined> {
+  const server = createServer().unref().listen(port, '127.0.0.1')
+  return once(server, 'listening').then(() => server, () => undefined)
 }
 
 let clusters = 0
