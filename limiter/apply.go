@@ -53,6 +53,7 @@ type change struct {
 	mark     markedCount
 	accepted doubtSet
 	split    *splitRecord
+	summary  *recordSummary
 }
 
 // A hitChange is the change that one admitted request made: most changes are hits.
@@ -182,6 +183,8 @@ func (r *reader) change(c *change) bool {
 			c.kind, c.split = changeSplit, record.split
 		case tagUsageSet:
 			c.kind, c.mark = changeUsageSet, record.mark
+		case tagSummary:
+			c.kind, c.summary = changeSummary, record.summary
 		case tagAccepted:
 			c.kind, c.accepted = changeAccepted, record.accepted
 		}
@@ -235,6 +238,8 @@ func (s *state) apply(c *change, now Instant) {
 		s.acceptDoubts(c.accepted)
 	case changeSplit:
 		s.applySplitRecord(c.split)
+	case changeSummary:
+		s.applySummary(c.summary, expiredAt)
 	case changeNote:
 		s.applyNote(&c.note)
 	case changeUsageMark:

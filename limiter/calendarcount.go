@@ -1,6 +1,7 @@
 package limiter
 
 import (
+	"math"
 	"slices"
 	"time"
 )
@@ -87,13 +88,17 @@ func (s *state) currentPeriod(id Identity, unit calendarUnit, renewsOn uint8, to
 	return c
 }
 
-// readCalendar reads the current periods of the key id, if the tier has calendar windows. Call it before
-// applyDoubts and measure.
-func (ev *evaluation) readCalendar(t *Table, s *state, id Identity) {
-	if !ev.tier.hasCalendar {
+// readPeriods reads the current periods of the key id, if the tier has calendar windows or a fixed one.
+// Call it before applyDoubts and measure.
+func (ev *evaluation) readPeriods(t *Table, s *state, id Identity) {
+	ev.state = s
+	if !ev.tier.hasCalendar && ev.tier.fixedPer == 0 {
 		return
 	}
-	ev.calendar.clock = t.wallClock()
+	ev.calendar.clock = t.wallClock(ev.tier.zone)
+	if ev.tier.fixedPer > 0 {
+		ev.fixed = ev.calendar.clock.fixedPeriodAt(ev.now, ev.tier.fixedPer)
+	}
 	today := ev.calendar.clock.date(ev.now)
 	for unit := range calendarUnits {
 		if ev.tier.counts(unit) {
@@ -120,15 +125,23 @@ func (ev *evaluation) untilEnd(unit calendarUnit) time.Duration {
 // early side, because a clock that was ahead may have begun the period.
 func (ev *evaluation) windowStart(i int) Instant {
 	w := ev.tier.windows[i]
-	if !w.isCalendar() {
+	switch w.kind {
+	case slidingWindow:
 		return ev.now - millis(w.per)
+	case bucketWindow:
+		return max(millis(ev.usage[i].oldest-1), ev.now-millis(ev.tier.bucket.refundWindow))
+	case fixedWindow:
+		return ev.fixed.start - 1
 	}
 	return min(ev.calendar.clock.instant(ev.calendar.of[w.unit].start), ev.now).Add(-clockSlack)
 }
 
 // reach returns how far back from now the tier's windows count units.
 func (ev *evaluation) reach() time.Duration {
-	reach := time.Duration(millis(ev.tier.longest))
+	reach := time.Duration(millis(ev.tier.reach))
+	if ev.tier.fixedPer > 0 {
+		reach = ev.now.Sub(ev.fixed.start) + 1
+	}
 	for _, c := range ev.calendar.of {
 		if c.end != 0 {
 			reach = max(reach, ev.now.Sub(ev.calendar.clock.instant(c.start))+1)
@@ -139,7 +152,10 @@ func (ev *evaluation) reach() time.Duration {
 
 // forgetsAt returns when no window of the tier counts what was admitted at the given instant any more.
 func (ev *evaluation) forgetsAt(admitted Instant) Instant {
-	at := admitted + millis(ev.tier.longest)
+	at := admitted + millis(ev.tier.reach)
+	if ev.tier.fixedPer > 0 && ev.fixed.start <= admitted {
+		at = max(at, ev.fixed.end)
+	}
 	for _, c := range ev.calendar.of {
 		if c.end != 0 && ev.calendar.clock.instant(c.start) <= admitted {
 			at = max(at, ev.calendar.clock.instant(c.renewal))
@@ -148,15 +164,22 @@ func (ev *evaluation) forgetsAt(admitted Instant) Instant {
 	return at
 }
 
-// setReset sets d.Reset, and d.ResetDate if a current period ends then.
+// setReset sets d.Reset, and d.ResetDate or d.ResetAt if a current period ends then. If a fixed window
+// and a calendar window both do, the one with fewer units left counts.
 func (ev *evaluation) setReset(d *Decision, wait time.Duration) {
-	d.Reset, d.ResetDate = wait, 0
-	if !ev.tier.hasCalendar {
+	d.Reset, d.ResetDate, d.ResetAt = wait, 0, Boundary{}
+	if !ev.tier.hasCalendar && ev.tier.fixedPer == 0 {
 		return
 	}
-	for unit := range calendarUnits {
-		if date := ev.calendar.of[unit].renewal; date != 0 && wait == ev.untilEnd(unit) {
-			d.ResetDate = date
+	least := uint32(math.MaxUint32)
+	for i, w := range ev.tier.windows[:ev.tier.n] {
+		remaining := ev.usage[i].remaining(w)
+		switch {
+		case w.kind == fixedWindow && remaining < least && wait == ev.fixed.remainder(ev.now):
+			least, d.ResetDate, d.ResetAt = remaining, 0, ev.calendar.clock.fixedBoundary(ev.fixed)
+		case w.kind == calendarWindow && remaining <= least && wait == ev.untilEnd(w.unit):
+			least, d.ResetAt = remaining, Boundary{}
+			ev.calendar.clock.markReset(d, ev.calendar.of[w.unit].renewal)
 		}
 	}
 }

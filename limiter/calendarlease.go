@@ -99,7 +99,7 @@ func (t *Table) periodsNow(p *partition, id Identity, limits *Tier, dated bool, 
 	if limits == nil || !limits.hasCalendar {
 		return all
 	}
-	today := t.wallClock().date(now)
+	today := t.wallClock(limits.zone).date(now)
 	for unit := range calendarUnits {
 		mark, _ := p.marks.get(id.count(unit), now)
 		switch _, latest := p.storedPeriods(nil, id, unit, now); {

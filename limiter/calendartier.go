@@ -75,20 +75,21 @@ func (t *Tier) addCalendarWindow(i int, w Window) {
 	if w.Per == CalendarMonth {
 		unit = months
 	}
-	t.windows[i] = window{limit: w.Limit, unit: unit, per: noPer}
+	t.windows[i] = window{limit: w.Limit, kind: calendarWindow, unit: unit}
 	if tick := min(w.quantum(), unit.coarsestTick()); !t.counts(unit) || tick < t.calendarTick[unit] {
 		t.calendarTick[unit] = tick
 	}
 	t.hasCalendar, t.anyCalendar = true, true
 }
 
-// slidingPart returns a tier with only the sliding window of t, if t has one such window and one calendar
-// window. Otherwise it returns nil.
-func (t *Tier) slidingPart() *Tier {
-	if t.n != 2 || t.windows[0].isCalendar() == t.windows[1].isCalendar() {
+// withoutCalendar returns a tier with only the other window of t, if t has one calendar window and one that
+// checkFast can decide. Otherwise it returns nil.
+func (t *Tier) withoutCalendar() *Tier {
+	if t.n != 2 || t.windows[0].isCalendar() == t.windows[1].isCalendar() || t.spec.Kind.Fixed {
 		return nil
 	}
-	part, _ := newTier(TierSpec{Windows: slices.DeleteFunc(slices.Clone(t.spec.Windows), Window.IsCalendar)}) // the window is valid
+	windows := slices.DeleteFunc(slices.Clone(t.spec.Windows), Window.IsCalendar)
+	part, _ := newTier(TierSpec{Windows: windows, Kind: t.spec.Kind}) // the window is valid
 	return part
 }
 

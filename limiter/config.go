@@ -50,6 +50,7 @@ type Config struct {
 	StepKeys int
 	// Tier returns the tier with this Ref, or nil if there is none. A lease uses it to settle meters that
 	// its acquisition didn't name, and for all its meters if it was adopted or granted by an older node.
+	// A bucket or a fixed window needs it to count a cost above the estimate as [Table.Settle] says.
 	// It may be nil, and is called as Wake is.
 	Tier func(ref string) *Tier
 }

@@ -26,8 +26,11 @@ type Decision struct {
 	Limit uint32
 	// Remaining is how many more units would pass now.
 	Remaining uint32
-	// ResetDate is the day at whose start Reset ends if that is the end of a calendar window's period, and otherwise 0.
+	// ResetDate is the day at whose start Reset ends if that is the end of a calendar window's period in UTC, and otherwise 0.
 	ResetDate Date
+	// ResetAt is when Reset ends, if that is the end of a period of a fixed window or of a calendar window in a
+	// time zone. It is zero otherwise, and for a period that doesn't end on a whole second.
+	ResetAt Boundary
 	// Reset is how long until Remaining next grows, in whole milliseconds, rounded up; 0 if it is as large as it
 	// gets. If RetryAfter is not 0, Reset equals it.
 	Reset time.Duration
@@ -37,7 +40,7 @@ type Decision struct {
 	// RetryAfter is how long until this cost would pass if nothing else is admitted, in whole milliseconds,
 	// rounded up; 0 if it passed or never can. It is at most the period of the longest window. For a key that
 	// changes between tiers, one with a limit above 10,000, it may be longer by less than one tick. A month
-	// whose renewal day has changed may last up to 61 days.
+	// whose renewal day has changed may last up to 61 days. An overdrawn bucket may take twice its period.
 	RetryAfter time.Duration
 	// FullRetryAfter is 0 unless RetryAfter was shortened to PendingWait. It is then the wait if the
 	// pending leases are kept.
@@ -54,18 +57,37 @@ func (d *Decision) IsProvisional() bool { return d.FullRetryAfter > 0 }
 // A WindowState is the state of one window of a tier for one key.
 type WindowState struct {
 	Window
-	Used       uint32        // units admitted in the period that ends now
+	Used       uint32        // units admitted in the period that ends now, or those that a bucket lacks
 	Remaining  uint32        // how many more units this window lets pass
 	Reset      time.Duration // how long until Remaining grows; 0: nothing is used
 	RetryAfter time.Duration // how long this window makes the request wait; 0: not at all, or no wait helps
-	End        Date          // when the period of a calendar window ends, even if nothing is used; 0 for a sliding window
+	End        Date          // the local date on which the period of a calendar window ends, even if nothing is used; else 0
 	WarmUp     time.Duration // how long the window still reaches back to before a first start; 0 also after a loss or a full table
+	Kind       Kind          // zero for a calendar window
+	EndAt      Boundary      // when the period ends, for the windows that have a Decision.ResetAt
+}
+
+// EndTime returns when the period of a calendar window or a fixed window ends, with the offset of its time
+// zone. It returns the zero time for other windows, and if that is not a whole second.
+func (s *WindowState) EndTime() time.Time { return endTime(s.End, s.EndAt) }
+
+// ResetTime is like [WindowState.EndTime] for the period at whose end Reset ends, if there is one.
+func (d *Decision) ResetTime() time.Time { return endTime(d.ResetDate, d.ResetAt) }
+
+func endTime(date Date, exact Boundary) time.Time {
+	switch {
+	case !exact.IsZero():
+		return exact.Time()
+	case date != 0:
+		return date.Time()
+	}
+	return time.Time{}
 }
 
 // A windowUsage says how much of one window is used at one instant. The zero value is that of a key without
 // history.
 type windowUsage struct {
-	oldest int64  // the tick of the oldest entry that a sliding window counts
+	oldest int64  // the tick of the oldest entry that a sliding window or a bucket counts
 	used   uint32 // units
 }
 
@@ -86,8 +108,12 @@ func (ev *evaluation) waitOf(i int, cost uint32) time.Duration {
 	switch {
 	case missing <= 0:
 		return 0
-	case w.isCalendar():
+	case w.kind == calendarWindow:
 		return ev.untilEnd(w.unit)
+	case w.kind == fixedWindow:
+		return ev.fixed.remainder(ev.now)
+	case w.kind == bucketWindow:
+		return ev.tier.bucket.wait(ev.debt, cost)
 	}
 	tick := u.oldest // has at least one unit
 	if missing > 1 {
@@ -109,7 +135,10 @@ type evaluation struct {
 	h        history // h.record is nil for a key without history
 	now      Instant
 	usage    [MaxWindows]windowUsage
-	calendar calendarCounts // set by readCalendar
+	state    *state // of the key's partition; set by readPeriods, like the next two
+	calendar calendarCounts
+	fixed    fixedPeriod
+	debt     int64 // of the bucket, in drops
 	// lostPrecision says that the newest entry has left a window by the exact time of its latest hit, but not yet by
 	// its tick. When another entry follows, only the tick is known, and the window counts the entry again.
 	lostPrecision bool
@@ -139,26 +168,39 @@ func (ev *evaluation) measure() {
 	}
 }
 
-// measureHistory sets the usage of the sliding windows. There must be a record.
+// measureHistory sets the usage of all but the calendar windows. There must be a record.
 func (ev *evaluation) measureHistory() {
 	h := &ev.h
 	h.expire(ev.now)
 	ev.lostPrecision = false
 	if h.total == 0 {
 		h.retention = uint32(ev.tier.longest)
-		ev.usage = [MaxWindows]windowUsage{}
+		ev.usage, ev.debt = [MaxWindows]windowUsage{}, 0
 		return
 	}
 	if h.retention < uint32(ev.tier.longest) {
 		h.retention, ev.retentionGrew = uint32(ev.tier.longest), true
 	}
 	for i := range ev.tier.n {
-		per := ev.tier.windows[i].per
-		if per == noPer {
+		w := &ev.tier.windows[i]
+		if w.kind != slidingWindow {
+			ev.measureKind(i)
 			continue
 		}
-		ev.usage[i] = h.usage(per, ev.now)
-		ev.lostPrecision = ev.lostPrecision || ev.usage[i].used == 0 && h.newest+per > ev.now.floorMillis()
+		ev.usage[i] = h.usage(w.per, ev.now)
+		ev.lostPrecision = ev.lostPrecision || ev.usage[i].used == 0 && h.newest+w.per > ev.now.floorMillis()
+	}
+}
+
+// measureKind sets the usage of window i if that is a bucket or a fixed window. Expired entries must have
+// been dropped from the history.
+func (ev *evaluation) measureKind(i int) {
+	switch ev.tier.windows[i].kind {
+	case bucketWindow:
+		k := ev.state.readBucket(ev.tier.bucket, &ev.h, ev.now)
+		ev.usage[i], ev.debt = windowUsage{k.level.since, k.used(k.level.debt)}, k.level.debt
+	case fixedWindow:
+		ev.usage[i] = windowUsage{used: ev.h.usedIn(ev.fixed)}
 	}
 }
 
@@ -287,8 +329,12 @@ func (ev *evaluation) windowStates(part *state, cost Cost, allowed bool) []Windo
 		if units := max(uint32(cost), 1); !allowed && units <= w.limit {
 			s.RetryAfter = ev.waitOf(i, units)
 		}
-		if w.isCalendar() {
+		switch s.Kind = ev.tier.KindOf(s.Window); w.kind {
+		case calendarWindow:
 			s.End = ev.calendar.of[w.unit].renewal
+			s.EndAt = ev.calendar.clock.boundary(s.End)
+		case fixedWindow:
+			s.EndAt = ev.calendar.clock.fixedBoundary(ev.fixed)
 		}
 		states[i] = s
 	}

@@ -17,7 +17,9 @@
 // # Words
 //
 //   - A window is a limit of so many units in any period of a given length. It slides: it has no fixed beginning.
-//   - A calendar window is a limit for each day or month in UTC. It alone depends on the wall clock: see [Table.SetWallClock].
+//   - A [Kind] can make a window a token bucket, or fix it to the clock. Both read the same history as a sliding window.
+//   - A calendar window is a limit for each day or month, in UTC or a time zone. Only calendar windows and fixed windows depend
+//     on the wall clock: see [Table.SetWallClock].
 //   - A tick is the resolution of time: a millisecond, or a thousandth of the period for limits above 10,000. A tick is
 //     named by its end.
 //   - An entry says that so many units were admitted in one tick. The entries of a key are its history.
@@ -58,6 +60,9 @@
 // about 4 KB of old entries, however many hits there were. What is younger than a minute is not touched, and no wait that was
 // returned becomes too short. thin.go has the rules.
 //
+// A token bucket refills once a millisecond, so it may have a unit less than a millisecond early. That never adds up. While
+// leases may give units back to a bucket that has hundreds of entries, it may lack up to a 250th of its burst.
+//
 // # How long a call takes
 //
 // A call locks the partition of its key, or those of its keys. Most take less than a microsecond. A key may have 100,000 leases that expire at
@@ -68,7 +73,8 @@
 // measures them.
 //
 // No decision takes longer as a key has more hits: a long history is never written anew, and one that has expired
-// is freed as a whole. BenchmarkLongestCall measures the longest calls for one key.
+// is freed as a whole. A token bucket is the exception: after a refund it replays the entries since its oldest lease.
+// BenchmarkLongestCall measures the longest calls for one key.
 //
 // # Copies
 //
@@ -98,6 +104,11 @@
 //	together, acquireall       those for several keys: all are counted, or none
 //	meter, meterlease          further counts of a key, and what leases take of them
 //	reserved                   how much of a meter may come back
+//	kind, fixed                windows that don't slide; those that are fixed to the clock
+//	bucket, bucketlevel        the arithmetic of a token bucket, and how its level follows from a history
+//	bucketcount, overdraft     how it counts, also beyond its burst
+//	summary                    what replaces the entries that these windows no longer need
+//	zone                       when the days of a time zone begin
 //	calendar, calendartier     dates, days and months; tiers that renew on another day
 //	quota                      tiers with one customer's monthly limits
 //	calendarcount              which period a key is in, and how its windows are decided

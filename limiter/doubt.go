@@ -119,8 +119,8 @@ func (d *Decoded) LacksCounts(window time.Duration, now Instant) bool {
 // second call with the same e replaces half, and replaces since if the new since is later. Replace replaces all doubts of p, so
 // call Doubt after it. Doubt locks p, and records the doubt for the copies.
 //
-// If half is true, each window of an affected tier has half its limit, rounded up. The tier's Concurrent limit stays:
-// leases that the partition does not know come back when they are renewed, see Renew. Only nodes call Doubt.
+// If half is true, each window of an affected tier has half its limit, rounded up, and a bucket half its rate too. The
+// tier's Concurrent limit stays: leases that the partition does not know come back when they are renewed, see Renew. Only nodes call Doubt.
 func (t *Table) Doubt(p PartitionID, e Exactness, since Instant, half bool) {
 	if e != Recovering && e != Degraded {
 		return
@@ -160,12 +160,14 @@ func (ev *evaluation) retryAfter(cost uint32) time.Duration {
 	if ev.fullTier == nil {
 		return ev.wait(cost)
 	}
-	half := *ev
-	ev.tier = ev.fullTier
-	wait := max(roundUp(ev.halfUntil.Sub(ev.now)), ev.wait(cost))
-	ev.tier = half.tier
-	if cost <= half.tier.minLimit {
-		wait = min(wait, half.wait(cost))
+	full := *ev
+	full.tier = ev.fullTier
+	if full.tier.bucket != nil { // it refills faster, and so has another level
+		full.measure()
+	}
+	wait := max(roundUp(ev.halfUntil.Sub(ev.now)), full.wait(cost))
+	if cost <= ev.tier.minLimit {
+		wait = min(wait, ev.wait(cost))
 	}
 	return wait
 }

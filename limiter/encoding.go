@@ -33,6 +33,7 @@ const (
 
 	changeSkippable // a field of an extension: see extension.go
 
+	changeSummary   = 0xfa // only in memory: a changeSkippable with tagSummary
 	changeSplit     = 0xfb // only in memory: a changeSkippable with one of the tags for splits
 	changeAccepted  = 0xfc // only in memory: a changeSkippable with tagAccepted
 	changeUsageMark = 0xfd // only in memory: a changeSkippable with tagUsageMark

@@ -18,6 +18,7 @@ const (
 	tagUsageSet             // the same, only in changes: the count is being set, so the reader also empties it
 	tagAccepted             // has a doubtSet: see accept.go
 	tagAmounts              // has the amounts of the settled tombstones that follow: see settledamount.go
+	tagSummary              // has a summary, only in changes: see summary.go
 )
 
 // The tags of the skippable records in splitencoding.go.
@@ -34,6 +35,7 @@ type skippable struct {
 	mark     markedCount
 	accepted doubtSet
 	split    *splitRecord
+	summary  *recordSummary
 }
 
 func (r *reader) skippable() skippable {
@@ -45,6 +47,8 @@ func (r *reader) skippable() skippable {
 		s.split = r.splitRecord(s.tag, field)
 	case s.tag == tagAccepted && len(field) > 0:
 		s.accepted = doubtSet(field[0])
+	case s.tag == tagSummary:
+		s.summary = r.summary(field)
 	case s.tag == tagAmounts:
 		r.amounts = field
 	default:

@@ -11,8 +11,11 @@ import "time"
 // the request. Before, the caller calls advanceClock for now, asks mayDecide and calls raiseLargest.
 func (p *partition) checkFast(r *record, tier *Tier, cost Cost, now Instant, d *Decision) bool {
 	w := &tier.windows[0]
-	if r == nil || tier.n > 1 || int64(r.retention) != w.per || cost == 0 {
+	if r == nil || cost == 0 {
 		return false
+	}
+	if int64(r.retention) != tier.plainPer {
+		return tier.bucket != nil && tier.n == 1 && p.checkBucketFast(r, tier, cost, now, d)
 	}
 	var half bool
 	exactness := Exact
@@ -44,19 +47,40 @@ func (p *partition) checkFast(r *record, tier *Tier, cost Cost, now Instant, d *
 	return true
 }
 
-// checkCalendarFast is checkFast for a tier with one sliding window and one calendar window, and a key that has counted in
-// the current period before.
-func (t *Table) checkCalendarFast(p *partition, r *record, tier *Tier, cost Cost, now Instant, d *Decision) bool {
-	if tier.sliding == nil || r == nil {
+// checkBucketFast is checkFast for a tier whose only window is a token bucket.
+func (p *partition) checkBucketFast(r *record, tier *Tier, cost Cost, now Instant, d *Decision) bool {
+	b, burst := tier.bucket, tier.minLimit
+	exactness, half := p.exactness(time.Duration(millis(b.fill)), now)
+	if half || uint32(cost) > burst {
 		return false
 	}
-	w, clock, isFirst := tier.windows[1], t.wallClock(), tier.windows[0].isCalendar()
+	h := history{record: r, chunks: &p.chunks}
+	h.load()
+	h.expire(now)
+	k := p.readBucket(b, &h, now)
+	if fits := k.level.debt+int64(cost)*b.perUnit <= b.capacity; !fits || d == nil {
+		return fits
+	}
+	p.takeFromBucket(&k, tier, uint32(cost))
+	d.Allowed, d.Exactness = true, exactness
+	d.Limit, d.Remaining = burst, burst-min(b.used(k.level.debt), burst)
+	d.Reset = b.wait(k.level.debt, d.Remaining+1)
+	return true
+}
+
+// checkCalendarFast is checkFast for a tier with one calendar window next to a sliding window or a bucket, and a key that has
+// counted in the current period before.
+func (t *Table) checkCalendarFast(p *partition, r *record, tier *Tier, cost Cost, now Instant, d *Decision) bool {
+	if tier.fastPart == nil || r == nil {
+		return false
+	}
+	w, clock, isFirst := tier.windows[1], t.wallClock(tier.zone), tier.windows[0].isCalendar()
 	if isFirst {
 		w = tier.windows[0]
 	}
 	c := p.currentPeriod(r.id, w.unit, tier.renewsOn, clock.date(now), now)
 	exactness, half := p.exactness(now.Sub(clock.instant(c.start))+1, now)
-	if half || !c.recorded || uint64(c.used)+uint64(cost) > uint64(w.limit) || !p.checkFast(r, tier.sliding, cost, now, d) {
+	if half || !c.recorded || uint64(c.used)+uint64(cost) > uint64(w.limit) || !p.checkFast(r, tier.fastPart, cost, now, d) {
 		return false
 	}
 	p.countMore(p.find(r.id.ofPeriod(w.unit, c.record)), uint32(cost), tier.calendarTick[w.unit], w.unit.retention(), now)
@@ -66,7 +90,7 @@ func (t *Table) checkCalendarFast(p *partition, r *record, tier *Tier, cost Cost
 		d.Limit, d.Remaining, d.Reset = w.limit, remaining, wait
 	}
 	if d.Reset == wait {
-		d.ResetDate = c.renewal
+		clock.markReset(d, c.renewal)
 	}
 	return true
 }

@@ -59,7 +59,7 @@ func (h *history) load() {
 
 // save ends each change of a history: it notes in the record that n of its words hold entries, and what load needs of the view.
 func (h *history) save(n int) {
-	h.meta = h.meta&^countMask | uint32(n)
+	h.meta = h.meta&^(countMask|cachedBit) | uint32(n)
 	if h.isLong() {
 		h.long().oldest, h.long().total = uint32(h.oldest), h.total
 	}
@@ -117,8 +117,12 @@ func (h *history) add(units uint32, quantum int64, now Instant) (grown bool) {
 	if quantum > 1 {
 		tick = (tick + quantum - 1) / quantum * quantum
 	}
-	if h.total > 0 && tick < h.newest {
+	switch {
+	case h.total == 0:
+	case tick < h.newest:
 		h.refineNewest()
+	case now < millis(h.newest-1): // a later tick would leave two entries in the future
+		tick = h.newest
 	}
 	return h.addAt(tick, units, now)
 }

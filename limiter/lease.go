@@ -41,8 +41,8 @@ type Lease struct {
 // Taken says what a run took of its tier's windows when it was acquired, so that Table.Settle can correct that.
 type Taken struct {
 	Units uint32 // 0: the acquisition had no cost
-	// Period is for how many milliseconds the key's history was kept then: as long as the longest window of the tier, or
-	// longer. 0: the lease cannot be settled.
+	// Period is for how many milliseconds the key's history can take the units back. For sliding windows that is as long as
+	// the longest, or longer. 0: the lease cannot be settled.
 	Period uint32
 	Tick   uint32 // ms: the length of the tier's ticks
 	// Kept says that the units stay counted although the run cost less: the history may lack them, or have them twice.
@@ -59,7 +59,7 @@ func (l *Lease) isListed() bool { return l.RunID != "" || !l.Pending && l.Tier !
 
 // isOfCheck reports whether l, as it was granted, may stand for a check of several keys, which nobody settles.
 func (l *Lease) isOfCheck() bool {
-	return l.Pending && l.RunID == "" && l.Expiry.Sub(l.Acquired) <= MinTTL
+	return l.Pending && l.RunID == "" && l.Expiry.Sub(l.Acquired) <= MinTTL+MinPer // see fixedPeriod.leaseTimes
 }
 
 // isOfMeter reports whether l is the reservation that another lease has in a meter.

@@ -78,7 +78,7 @@ func (ms Meters) join(d *Decision) {
 		d.Exactness, d.FullRetryAfter = max(d.Exactness, m.Exactness), max(d.FullRetryAfter, m.FullRetryAfter)
 		if !m.Allowed && (d.Allowed || d.Reason == ReasonConcurrencyLimited || d.RetryAfter > 0 && (m.RetryAfter == 0 || m.RetryAfter > d.RetryAfter)) {
 			if d.Allowed, d.Reason, d.RetryAfter = false, m.Reason, m.RetryAfter; m.RetryAfter > 0 {
-				d.Reset, d.ResetDate = m.RetryAfter, m.ResetDate
+				d.Reset, d.ResetDate, d.ResetAt = m.RetryAfter, m.ResetDate, m.ResetAt
 			}
 		}
 	}
@@ -105,7 +105,11 @@ func (k Key) Meter(name string) Key { return k.shifted(meterShift(name)) }
 // meterShift returns what turns the identity of a key into that of its meter. Identities are keyed hashes, so no client can make up a key
 // that has the result.
 func meterShift(name string) Identity {
-	sum := sha256.Sum256([]byte("sluice meter v1 " + name))
+	return shiftOf("sluice meter v1 " + name)
+}
+
+func shiftOf(text string) Identity {
+	sum := sha256.Sum256([]byte(text))
 	return Identity{binary.BigEndian.Uint64(sum[:]), binary.BigEndian.Uint64(sum[8:])}
 }
 
@@ -141,12 +145,19 @@ func (t *Tier) addMeters(specs []MeterSpec) error {
 		if spec.Name == "" || t.Meter(spec.Name) != nil {
 			return fmt.Errorf("meters[%d]: name must not be empty, nor that of another meter", i)
 		}
-		m, err := newTier(TierSpec{Name: t.spec.Name, Windows: spec.Windows, Shadow: t.spec.Shadow})
+		m, err := newTier(TierSpec{
+			Name: t.spec.Name, Windows: spec.Windows, Shadow: t.spec.Shadow, Kind: t.spec.MeterKinds[spec.Name], Zone: t.spec.Zone,
+		})
 		if err != nil {
 			return fmt.Errorf("meters[%d]: %w", i, err)
 		}
 		m.meter, m.shift, m.ref = spec.Name, meterShift(spec.Name), t.ref+"#"+spec.Name
 		t.meters = append(t.meters, m)
+	}
+	for name := range t.spec.MeterKinds {
+		if t.Meter(name) == nil {
+			return fmt.Errorf("meter kinds: there is no meter %q", name)
+		}
 	}
 	slices.SortFunc(t.meters, func(a, b *Tier) int { return strings.Compare(a.meter, b.meter) })
 	return nil

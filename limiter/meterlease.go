@@ -20,10 +20,10 @@ func (s *meterTally) reserve(a *Acquisition) {
 	s.findAgain()
 	set := p.sets.getOrCreate(s.ev.h.record)
 	l := Lease{
-		Run: a.run(), Nonce: p.epoch.stamp(a.Nonce), Acquired: now, Expiry: now.Add(a.TTL), NoSlot: true, Pending: a.Pending,
-		Taken: set.taken(s.ev.tier, uint32(s.Cost), s.ev.h.retention), details: s.ev.reservationDetails(),
-		amount: a.meterKind(s.Name),
+		Run: a.run(), Nonce: p.epoch.stamp(a.Nonce), Expiry: now.Add(a.TTL), NoSlot: true, Pending: a.Pending,
+		details: s.ev.reservationDetails(), amount: a.meterKind(s.Name),
 	}
+	s.ev.take(&l, set, s.Cost)
 	set.expireRun(l.Run, now, p.lostLeases())
 	set.replaceRun(l) // one may be left of an earlier lease of the run, whose tier had lost the meter
 	if p.recorder != nil {
@@ -35,9 +35,9 @@ func (s *meterTally) reserve(a *Acquisition) {
 }
 
 // leaseTier returns what a lease notes of its tier: the name, or the Ref if a key's own limits may have meters that the name does not tell, or
-// if it has a renewal day.
+// if a settlement needs its renewal day, its time zone or the kind of its window.
 func (t *Tier) leaseTier() string {
-	if len(t.meters) > 0 || t.renewsOn > 1 {
+	if len(t.meters) > 0 || t.renewsOn > 1 || t.zone != nil || !t.spec.Kind.IsSliding() {
 		return t.ref
 	}
 	return t.spec.Name
@@ -176,7 +176,7 @@ func (t *Table) settleMeter(p *partition, k Key, l *Lease, tier *Tier, m *Meter,
 	if list, reservation := t.findReservation(p, meter, l, now); reservation != nil {
 		ended := list.current(reservation)
 		if more := p.settle(meter.ID, ended, &m.Cost, now); more > 0 {
-			t.settleInPeriods(p, meter.ID, &ended, limits, more, now)
+			t.settleExcess(p, meter.ID, &ended, limits, more, now)
 		}
 		return ended.canSettle(m.Cost), true
 	}
@@ -219,20 +219,20 @@ func (t *Table) countUnreserved(p *partition, k Key, l *Lease, tier *Tier, m *Me
 	switch {
 	case limits != nil:
 	case listed.name != "":
-		limits = &Tier{longest: int64(listed.Period), quantum: int64(listed.Tick), minLimit: MaxLimit}
+		limits = listed.tier()
 	default:
 		return tier != nil && l.hasAllMetersIn(tier)
 	}
-	r := t.recordToSettle(p, k, meter.ID, limits, used, now)
-	if r == nil {
+	if t.recordToSettle(p, k, meter.ID, limits, used, now) == nil {
 		return false
 	}
 	p.raiseLargest(limits.maxLimit, now)
-	p.countMore(r, cost-listed.Units, limits.quantum, limits.longest, now)
+	more := excess{cost - listed.Units, listed.Units, l.Acquired}
+	t.countInHistory(p, meter.ID, limits, more, now)
 	if _, dated := l.periods(); !dated || listed.name == "" {
 		listed.periods = t.periodsNow(p, meter.ID, limits, dated, now)
 	}
-	t.countInPeriods(p, meter.ID, listed.periods, excess{cost - listed.Units, listed.Units, l.Acquired}, now)
+	t.countInPeriods(p, meter.ID, listed.periods, more, now)
 	return true
 }
 

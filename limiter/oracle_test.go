@@ -141,7 +141,7 @@ func (o *oracle) count(quantum time.Duration, cost int, now Instant) {
 	switch n := len(o.hits); {
 	case n == 0:
 		o.last = now
-	case tick <= o.hits[n-1].tick:
+	case tick <= o.hits[n-1].tick || now < o.hits[n-1].tick.Add(-time.Millisecond):
 		tick = o.hits[n-1].tick
 		o.last = max(o.last, now)
 	default:

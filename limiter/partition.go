@@ -15,7 +15,7 @@ type partition struct {
 	recorder *recorder // nil: changes are not recorded
 	state              // most decisions need only its first fields, which share a cache line with those above
 	paused   *recorder // the recorder during a Pause, when the field recorder is nil
-	_        [56]byte
+	_        [48]byte
 }
 
 // A state is what a partition knows of its keys. Leaving expired data in it changes no decision.
@@ -35,7 +35,8 @@ type state struct {
 	sections  Sections // nil unless the partition has begun in a cluster with disks
 	splits    *splits  // nil unless there is a split
 	marks     *usageMarks
-	splitRoom *splitRoom // of the table
+	levels    *levelCache // nil until a bucket needs it
+	splitRoom *splitRoom  // of the table
 	// replayed is the latest instant at which changes of another holder were made that this state has: entries may have
 	// been dropped that had expired then.
 	replayed Instant

@@ -44,11 +44,12 @@ func (s *tally) reserveFor(check *PendingCheck, cost Cost, tier string) {
 	if _, l := set.liveOf(run); l != nil || set.reservations.countLive(now) >= MaxConcurrent {
 		return
 	}
-	p.addLease(s.id, set, Lease{
-		Run: run, Tier: tier, Nonce: p.epoch.stamp(check.Nonce), Acquired: now, Expiry: now.Add(MinTTL), NoSlot: true, Pending: true,
-		Taken: set.taken(s.ev.tier, uint32(cost), s.ev.h.retention), details: s.ev.reservationDetails(),
-		amount: fixedAmount,
-	}, now)
+	l := Lease{
+		Run: run, Tier: tier, Nonce: p.epoch.stamp(check.Nonce), Expiry: now.Add(MinTTL), NoSlot: true, Pending: true,
+		details: s.ev.reservationDetails(), amount: fixedAmount,
+	}
+	s.ev.take(&l, set, cost)
+	p.addLease(s.id, set, l, now)
 	if !check.Last {
 		set.notePending(run)
 	}

@@ -39,7 +39,7 @@ func withoutCaches(t *Tier) *Tier {
 	}
 	c := *t
 	c.quota, c.quotas, c.renewals, c.meters = Quota{}, nil, nil, nil
-	c.half, c.sliding = withoutCaches(t.half), withoutCaches(t.sliding)
+	c.half, c.fastPart = withoutCaches(t.half), withoutCaches(t.fastPart)
 	for _, m := range t.meters {
 		c.meters = append(c.meters, withoutCaches(m))
 	}

@@ -71,12 +71,17 @@ func (s *state) renewalDay(q *UsageQuery, now Instant) int {
 // readWindows is what Explain returns for a peek, without the side effects of measure.
 func (t *Table) readWindows(p *partition, id Identity, tier *Tier, now Instant) ([]WindowState, Exactness) {
 	ev := evaluation{tier: tier, h: p.history(p.find(id)), now: now}
-	ev.readCalendar(t, &p.state, id)
+	ev.readPeriods(t, &p.state, id)
 	ev.applyDoubts(p.doubts)
 	ev.measureCalendar()
 	for i, w := range tier.windows[:tier.n] {
-		if !w.isCalendar() && ev.h.total > 0 {
+		switch {
+		case w.isCalendar() || ev.h.total == 0:
+		case w.kind == slidingWindow:
 			ev.usage[i] = ev.h.usage(min(w.per, int64(ev.h.retention)), now)
+		default:
+			ev.h.expire(now) // as a sweep would
+			ev.measureKind(i)
 		}
 	}
 	return ev.windowStates(&p.state, 0, true), ev.exactness

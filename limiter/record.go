@@ -8,8 +8,8 @@ type record struct {
 	id        Identity
 	lastHit   Instant // the time of the latest hit in the newest entry
 	retention uint32  // ms: the longest window that the history is kept for
-	// meta holds, from the highest bits down: leaseSet (21 bits), four unused, isLong (1), occupied (1), and how many words
-	// hold entries (5).
+	// meta holds, from the highest bits down: leaseSet (21 bits), three unused, cachedBit, isLong (1), occupied (1), and how
+	// many words hold entries (5).
 	meta uint32
 	// words holds the newest entries. Of a long history it holds up to maxEntryWords words, and behind these a longHistory.
 	words [recordWords]word
@@ -29,6 +29,7 @@ const (
 	countMask     = 1<<5 - 1
 	occupiedBit   = 1 << 5
 	longBit       = 1 << 6
+	cachedBit     = 1 << 7 // see levelCache
 	leaseSetShift = 11
 	maxLeaseSets  = 1<<(32-leaseSetShift) - 1
 )

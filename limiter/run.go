@@ -173,14 +173,14 @@ func (t *Table) grant(p *partition, a *Acquisition, ev *evaluation, meters []met
 	l := Lease{
 		Run: a.run(), RunID: a.RunID, TaskID: a.TaskID, Tier: a.Tier.leaseTier(),
 		RequestID: a.RequestID, details: ev.leaseDetails(meters, counts), uncounted: !counts, wouldDeny: g.Reason,
-		Nonce: p.epoch.stamp(a.Nonce), Acquired: ev.now, Expiry: ev.now.Add(a.TTL), NoSlot: a.NoSlot, Pending: a.Pending,
+		Nonce: p.epoch.stamp(a.Nonce), Expiry: ev.now.Add(a.TTL), NoSlot: a.NoSlot, Pending: a.Pending,
 	}
 	units := Cost(0)
 	if a.Cost != nil && counts {
 		units = *a.Cost
 	}
 	set := p.sets.getOrCreate(ev.h.record)
-	l.Taken = set.taken(a.Tier, uint32(units), ev.h.retention)
+	ev.take(&l, set, units)
 	l.amount = a.costKind(units)
 	p.addLease(a.Key.ID, set, l, ev.now) // before its units are counted, see settle.go
 	if a.Pending && !a.Last {

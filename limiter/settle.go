@@ -30,7 +30,8 @@ func (t *Table) KeepsCosts() bool { return true }
 // Settle is Release, and also says what the run has really cost, from 0 to MaxCost units. If that is less than its
 // acquisition took, it is as if the rest had never been taken: but other units may then leave a window up to one tick
 // later. If it is more, the difference is counted now, even if that exceeds a limit. If cost is nil, what was taken
-// stays. Calendar windows count either difference in the period of the acquisition.
+// stays. Calendar windows and fixed windows count either difference in the period of the acquisition. A token
+// bucket can be overdrawn by one burst, and gets units back for MaxTTL or its fill time, whichever is longer.
 //
 // released is what Release returns. settled reports whether the cost counts: by this call or, if the lease was released
 // before, by that release. It is false for a lease that has expired or is not known, for one that was granted by
@@ -127,7 +128,7 @@ func (t *Table) settleLease(p *partition, ref LeaseRef, ended Lease, cost *Cost,
 		cost = new(Cost(ended.Taken.Units))
 	}
 	if more := p.settle(ref.Key.ID, own, cost, now); more > 0 {
-		t.settleInPeriods(p, ref.Key.ID, &ended, t.tierOf(&ended), more, now)
+		t.settleExcess(p, ref.Key.ID, &ended, t.tierOf(&ended), more, now)
 	}
 	if cost != nil && !ended.canSettle(*cost) {
 		cost, used = nil, slices.Clone(used) // a mark in used would say that the cost counts
@@ -142,7 +143,7 @@ func (t *Table) settleLease(p *partition, ref LeaseRef, ended Lease, cost *Cost,
 
 // settle ends a live lease of the key id, leaves a tombstone, and records that for the copies. ended is the lease as
 // leases.current returns it. If *cost is less than the lease took, the rest leaves the history. If it is more, the difference
-// is counted at now, whatever the limits, and returned for settleInPeriods. If cost is nil or can't be settled, what was
+// is returned, and the caller counts it with settleExcess. If cost is nil or can't be settled, what was
 // taken stays. cost must be nil if ended.Taken.Period is 0.
 func (p *partition) settle(id Identity, ended Lease, cost *Cost, now Instant) (more uint32) {
 	ended = ended.withTimeToRepeat(now)
@@ -158,11 +159,38 @@ func (p *partition) settle(id Identity, ended Lease, cost *Cost, now Instant) (m
 			dead.returned = maxReturnable
 		}
 	}
-	r := p.recordEnd(id, dead, now)
-	if more > 0 {
-		p.countMore(r, more, int64(taken.Tick), int64(taken.Period), now)
-	}
+	p.recordEnd(id, dead, now)
 	return more
+}
+
+// settleExcess counts units that l, a lease or reservation of the key or meter id, has used beyond what it
+// took, whatever the limits. limits has the windows of that key or meter in the current policy, and may be
+// nil. It invalidates record pointers.
+func (t *Table) settleExcess(p *partition, id Identity, l *Lease, limits *Tier, units uint32, now Instant) {
+	own := limits
+	if own == nil || own.spec.Kind.IsSliding() {
+		own = l.Taken.tier()
+	}
+	t.countInHistory(p, id, own, excess{units, l.Taken.Units, l.Acquired}, now)
+	t.settleInPeriods(p, id, l, limits, units, now)
+}
+
+// tier returns a stand-in for the tier from which the units were taken. It has no windows.
+func (t Taken) tier() *Tier {
+	return &Tier{longest: int64(t.Period), quantum: int64(t.Tick), minLimit: MaxLimit}
+}
+
+// countInHistory counts an excess in the history of the key or meter id, which must have a record. It
+// invalidates record pointers.
+func (t *Table) countInHistory(p *partition, id Identity, limits *Tier, more excess, now Instant) {
+	switch {
+	case limits.bucket != nil:
+		t.settleInBucket(p, id, limits, more.units, now)
+	case limits.fixedPer > 0:
+		t.settleInFixed(p, id, limits, more, now)
+	default:
+		p.countMore(p.find(id), more.units, limits.quantum, limits.longest, now)
+	}
 }
 
 // canSettle reports whether cost can count in place of what l has taken.
@@ -188,6 +216,11 @@ func (p *partition) countMore(r *record, units uint32, quantum, retention int64,
 		p.insertHits(r.id, hits, now) // not addHits: a mixed section would refuse that side's disks
 		return
 	}
+	p.recordHit(r, units, quantum, retention, now)
+}
+
+// recordHit is countMore for units that are not part of a release's report.
+func (p *partition) recordHit(r *record, units uint32, quantum, retention int64, now Instant) {
 	p.applyHit(r, &hitChange{at: now, units: units, quantum: quantum, retention: retention}, now)
 	if p.recorder != nil {
 		p.recorder.hit(r.id, units, quantum, retention, now)
@@ -234,6 +267,17 @@ func (s *leaseSet) taken(tier *Tier, units, retention uint32) Taken {
 	return Taken{
 		Units: units, Period: max(retention, uint32(tier.longest)), Tick: uint32(tier.quantum),
 		Kept: s.returnable()+uint64(units) > maxReturnable,
+	}
+}
+
+// take sets Acquired and Taken of l, a lease of set that is about to take units of the windows of ev.
+func (ev *evaluation) take(l *Lease, set *leaseSet, units Cost) {
+	l.Acquired, l.Taken = ev.now, set.taken(ev.tier, uint32(units), ev.h.retention)
+	switch {
+	case ev.tier.bucket != nil:
+		l.Taken.Period = uint32(ev.tier.bucket.refundWindow)
+	case ev.tier.fixedPer > 0:
+		l.Acquired, l.Taken.Period = ev.fixed.leaseTimes(ev.now)
 	}
 }
 

@@ -38,6 +38,8 @@ type UsageUpdate struct {
 	Realign bool
 	// DryRun asks only for the result, and changes nothing.
 	DryRun bool
+	// Zone is that of the key's tier: see TierSpec.Zone.
+	Zone *time.Location
 }
 
 // A UsageChange is the result of a [UsageUpdate].
@@ -46,7 +48,15 @@ type UsageChange struct {
 	End    Date   // when the period ends
 	// OldEnd is the end of the stored period, if Realign has replaced it by one with another end. Otherwise it is 0.
 	OldEnd Date
+	// EndAt and OldEndAt are when those two dates begin in UsageUpdate.Zone. They are zero without one.
+	EndAt, OldEndAt Boundary
 }
+
+// EndTime returns when the period ends, with the offset of its time zone.
+func (c *UsageChange) EndTime() time.Time { return endTime(c.End, c.EndAt) }
+
+// OldEndTime is EndTime for OldEnd. It returns the zero time if that is 0.
+func (c *UsageChange) OldEndTime() time.Time { return endTime(c.OldEnd, c.OldEndAt) }
 
 // unit returns the kind of the period, or an error that names the invalid field.
 func (u *UsageUpdate) unit() (calendarUnit, error) {
@@ -80,7 +90,9 @@ func (t *Table) SetUsage(u UsageUpdate, now Instant) (UsageChange, error) {
 	if !t.mayDecide(p, now) {
 		return UsageChange{}, ErrUndecided
 	}
-	of, change := p.planUpdate(&u, unit, t.wallClock().date(now), now)
+	clock := t.wallClock(newZone(u.Zone))
+	of, change := p.planUpdate(&u, unit, clock.date(now), now)
+	change.EndAt, change.OldEndAt = clock.boundary(change.End), clock.boundary(change.OldEnd)
 	target := u.Key.ID.ofPeriod(unit, of)
 	if u.Used > 0 && p.find(target) == nil && !t.hasRoomFor(p, u.Key.ID) || !t.hasRoomForMark(p, u.Key.ID.count(unit)) {
 		return UsageChange{}, ErrTableFull

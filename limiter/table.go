@@ -100,7 +100,7 @@ func (t *Table) Explain(k Key, tier *Tier, cost Cost, now Instant) (d Decision, 
 // decision. Pointers to records of p may be void afterwards. Before, the caller locks p, asks mayDecide and calls
 // raiseLargest.
 func (t *Table) checkLocked(p *partition, id Identity, ev *evaluation, cost Cost, d *Decision) (counted bool) {
-	ev.readCalendar(t, &p.state, id)
+	ev.readPeriods(t, &p.state, id)
 	ev.applyDoubts(p.doubts)
 	ev.measure()
 	ev.decide(cost, d)
@@ -139,6 +139,15 @@ func (p *partition) conclude(id Identity, ev *evaluation, cost Cost, d *Decision
 func (p *partition) admit(id Identity, ev *evaluation, cost Cost) {
 	if ev.tier.hasCalendar {
 		p.admitToPeriods(id, ev, uint32(cost))
+	}
+	switch {
+	case ev.tier.bucket != nil:
+		k := p.readBucket(ev.tier.bucket, &ev.h, ev.now)
+		p.takeFromBucket(&k, ev.tier, uint32(cost))
+		ev.measure()
+		return
+	case ev.tier.fixedPer > 0:
+		p.dropEarlierPeriods(&ev.h, ev.tier, ev.h.usedIn(ev.fixed), ev.now)
 	}
 	ev.admit(cost, p.slidingUnitsToKeep(ev.h.record), p.periods.with(ev.tier), p.sections)
 	if p.recorder != nil {

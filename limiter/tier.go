@@ -2,6 +2,7 @@ package limiter
 
 import (
 	"fmt"
+	"maps"
 	"sync/atomic"
 	"time"
 )
@@ -21,12 +22,16 @@ const (
 	// fineQuota is fineLimit for windows of more than an hour. A history of so many entries stays exact.
 	fineQuota = enoughEntries
 
+	// maxQuantum is the length of the longest tick in milliseconds.
+	maxQuantum = int64(MaxPer/time.Millisecond) / 1000
+
 	// DefaultRunRetryHint is what a denied run is told to wait at most.
 	DefaultRunRetryHint = 5 * time.Second
 )
 
 // A Window is a limit of Limit units in any period of length Per, wherever the period begins. It is not tied
 // to clock minutes. With CalendarDay or CalendarMonth as Per, it is a limit for each day or month instead.
+// A [Kind] can make it a token bucket or a fixed window.
 type Window struct {
 	Limit uint32        // 1 to MaxLimit units
 	Per   time.Duration // MinPer to MaxPer in whole milliseconds, CalendarDay or CalendarMonth
@@ -67,6 +72,10 @@ type TierSpec struct {
 	Shadow     bool          // its limits deny nothing: see [Tier.Shade]
 	Variant    string        // tells tiers of one name apart; "": the tier itself
 	Meters     []MeterSpec   // up to MaxTierMeters, each with another name
+
+	Kind       Kind            // of Windows
+	MeterKinds map[string]Kind // by name, of the Meters whose windows don't slide
+	Zone       *time.Location  // in which the calendar windows of the tier and its meters begin; nil: UTC
 }
 
 // A Tier is a named policy, checked and ready to decide by. It is immutable and may be shared.
@@ -75,20 +84,26 @@ type Tier struct {
 	windows  [MaxWindows]window
 	n        int
 	quantum  int64  // ms: the finest of the sliding windows
-	longest  int64  // ms: for how long the sliding windows need a hit
+	longest  int64  // ms: for how long the key's own history is kept
+	plainPer int64  // ms: the period of the only window, if that slides; otherwise noPer
 	minLimit uint32 // the least limit of the windows: no cost above it can pass
-	maxLimit uint32 // the largest
+	maxLimit uint32 // how many units a history must keep: the largest limit, or more for a bucket
 	half     *Tier  // the same with half of each limit, rounded up
 	ref      string
 	meters   []*Tier  // sorted by name
 	meter    string   // if this is a meter of another tier: its name, and
 	shift    Identity // see meterShift
 
+	reach    int64   // ms: for how long a hit affects the sliding windows or the bucket
+	bucket   *bucket // nil unless one of the windows is a token bucket
+	fixedPer int64   // ms: the period of the fixed window; 0: there is none
+	zone     *zone   // nil for UTC, and without calendar windows
+
 	hasCalendar  bool                 // one of the windows is a calendar window
 	anyCalendar  bool                 // the same, with the windows of the meters
 	renewsOn     uint8                // the day on which months begin
 	calendarTick [calendarUnits]int64 // ms: the quantum of the windows with each unit; 0: there is none
-	sliding      *Tier                // for checkCalendarFast: the sliding window alone; nil for other tiers
+	fastPart     *Tier                // for checkCalendarFast: see withoutCalendar
 	renewals     *renewals            // nil: neither the tier nor a meter has a CalendarMonth
 	quota        Quota                // see WithQuota
 	quotas       *quotaVariants       // shared by all variants of the tier; nil if renewals is
@@ -100,14 +115,24 @@ type Tier struct {
 // A window is a Window in the units that decisions are made in.
 type window struct {
 	limit uint32
+	kind  windowKind
 	unit  calendarUnit // of a calendar window
-	per   int64        // ms; noPer for a calendar window
+	per   int64        // ms; of a bucket its fill time, and 0 for a calendar window
 }
 
-// noPer equals no retention, which keeps calendar windows off the fast path of sliding ones.
+type windowKind uint8
+
+const (
+	slidingWindow windowKind = iota
+	bucketWindow
+	fixedWindow
+	calendarWindow
+)
+
+// noPer equals no retention, which keeps other tiers off the fast path of a single sliding window.
 const noPer = -1
 
-func (w window) isCalendar() bool { return w.per == noPer }
+func (w window) isCalendar() bool { return w.kind == calendarWindow }
 
 // NewTier checks spec and returns its tier, or an error that names the wrong field and its range. It copies
 // spec.Windows, and takes DefaultRunRetryHint if RetryHint is 0.
@@ -119,6 +144,8 @@ func NewTier(spec TierSpec) (*Tier, error) {
 	if spec.Name == "" || len(spec.Name) > longestName {
 		return nil, fmt.Errorf("name has %d bytes, must have 1 to %d", len(spec.Name), longestName)
 	}
+	spec.MeterKinds = maps.Clone(spec.MeterKinds)
+	maps.DeleteFunc(spec.MeterKinds, func(_ string, k Kind) bool { return k.IsSliding() })
 	t, err := newTier(spec)
 	if err != nil {
 		return nil, err
@@ -143,6 +170,9 @@ func newTier(spec TierSpec) (*Tier, error) {
 	case spec.RetryHint < 0:
 		return nil, fmt.Errorf("retry hint is %v, must not be negative", spec.RetryHint)
 	}
+	if err := spec.Kind.validateList(spec.Windows); err != nil {
+		return nil, err
+	}
 	if spec.RetryHint == 0 {
 		spec.RetryHint = DefaultRunRetryHint
 	}
@@ -153,52 +183,88 @@ func newTier(spec TierSpec) (*Tier, error) {
 		t.ref += "~" + spec.Variant
 	}
 	for i, w := range spec.Windows {
-		if err := w.validate(); err != nil {
+		if err := spec.Kind.validate(w); err != nil {
 			return nil, fmt.Errorf("windows[%d]: %w", i, err)
 		}
 		t.addWindow(i, w)
 	}
 	// A key's own history counts its hits even if no sliding window reads them, and needs a valid retention.
-	t.quantum, t.longest = max(t.quantum, 1), max(t.longest, MinPer.Milliseconds())
-	if isPeriodRetention(t.longest) {
-		t.longest++
+	t.quantum, t.longest = max(t.quantum, 1), slidingRetention(t.longest)
+	if t.plainPer = noPer; t.n == 1 && t.windows[0].kind == slidingWindow {
+		t.plainPer = t.windows[0].per
 	}
-	t.half, t.sliding = t.halved(), t.slidingPart()
+	if spec.Kind.IsSliding() {
+		t.reach = t.longest
+	}
+	if t.hasCalendar {
+		t.zone = newZone(spec.Zone)
+	}
+	t.half, t.fastPart = t.halved(), t.withoutCalendar()
 	return t, nil
+}
+
+// slidingRetention returns the valid retention that is nearest to ms, for a record that is not a period record.
+func slidingRetention(ms int64) int64 {
+	if ms = min(max(ms, MinPer.Milliseconds()), MaxPer.Milliseconds()); isPeriodRetention(ms) {
+		ms++
+	}
+	return ms
 }
 
 // addWindow makes w, which is valid, window i of a new tier.
 func (t *Tier) addWindow(i int, w Window) {
 	t.minLimit, t.maxLimit = min(t.minLimit, w.Limit), max(t.maxLimit, w.Limit)
-	if w.IsCalendar() {
+	switch per := w.Per.Milliseconds(); {
+	case w.IsCalendar():
 		t.addCalendarWindow(i, w)
-		return
-	}
-	t.windows[i] = window{limit: w.Limit, per: w.Per.Milliseconds()}
-	t.longest = max(t.longest, w.Per.Milliseconds())
-	if t.quantum == 0 || w.quantum() < t.quantum {
-		t.quantum = w.quantum()
+	case t.spec.Kind.IsBucket():
+		t.setBucket(i, t.spec.Kind.Refill, w.Limit)
+		t.maxLimit = max(t.maxLimit, t.bucket.mostUnits())
+	case t.spec.Kind.Fixed:
+		t.windows[i] = window{limit: w.Limit, kind: fixedWindow, per: per}
+		t.fixedPer, t.quantum, t.longest = per, w.quantum(), per+skewOf(per).ceilMillis()
+	default:
+		t.windows[i] = window{limit: w.Limit, per: per}
+		t.longest = max(t.longest, per)
+		if t.quantum == 0 || w.quantum() < t.quantum {
+			t.quantum = w.quantum()
+		}
 	}
 }
 
-// LargestLimit returns the largest limit of the tier's windows, in units, for Config.LargestLimit.
+// setBucket makes window i a token bucket.
+func (t *Tier) setBucket(i int, refill Rate, burst uint32) {
+	t.bucket = newBucket(refill, burst)
+	t.spec.Kind.Refill, t.spec.Windows[i] = refill, refill.Bucket(burst)
+	t.windows[i] = window{limit: burst, kind: bucketWindow, per: t.bucket.fill}
+	t.longest, t.reach = t.bucket.retention, t.bucket.fill
+}
+
+// LargestLimit returns how many units a history must keep for the tier's windows, for Config.LargestLimit.
+// That is the largest of their limits, or more for a token bucket.
 func (t *Tier) LargestLimit() uint32 { return t.maxLimit }
 
-// halved returns a copy of the tier in which each window has half its limit, rounded up. Periods, quantum and Concurrent stay as
-// they are. Decisions use it while a partition may lack history, see Doubt. t must be complete but for half, which the caller
-// sets to the result. Meters are not halved: each has its own half.
+// halved returns a copy of the tier in which each window has half its limit, rounded up. A bucket also refills at half its
+// rate. Periods, quantum and Concurrent stay as they are. Decisions use it while a partition may lack history, see Doubt. t must
+// be complete but for half, which the caller sets to the result. Meters are not halved: each has its own half.
 func (t *Tier) halved() *Tier {
 	h := *t
-	h.minLimit, h.maxLimit = h.minLimit-h.minLimit/2, h.maxLimit-h.maxLimit/2
+	h.minLimit, h.maxLimit = halfOf(h.minLimit), halfOf(h.maxLimit)
 	h.spec.Windows = append([]Window(nil), h.spec.Windows...)
-	for i := range t.n {
-		h.windows[i].limit -= h.windows[i].limit / 2
-		h.spec.Windows[i].Limit = h.windows[i].limit
+	for i, w := range t.windows[:t.n] {
+		h.windows[i].limit, h.spec.Windows[i].Limit = halfOf(w.limit), halfOf(w.limit)
+		if refill := t.spec.Kind.Refill; w.kind == bucketWindow {
+			h.setBucket(i, Rate{halfOf(refill.Units), refill.Per}, halfOf(w.limit))
+			h.longest = max(h.longest, t.longest)
+		}
 	}
 	return &h
 }
 
+func halfOf(limit uint32) uint32 { return limit - limit/2 }
+
 // Longest returns the longest period of the tier's windows. That of a calendar window is one day, or 31.
+// That of a token bucket is the time that it takes to fill.
 func (t *Tier) Longest() (longest time.Duration) {
 	for _, w := range t.spec.Windows {
 		longest = max(longest, w.Per.Truncate(time.Millisecond))

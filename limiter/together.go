@@ -168,7 +168,7 @@ func (s *tally) begin(t *Table, key Key, tier *Tier, now Instant) {
 	p.raiseLargest(tier.maxLimit, now)
 	s.id, s.partition = key.ID, p
 	s.ev.tier, s.ev.h, s.ev.now = tier, p.history(p.find(key.ID)), now
-	s.ev.readCalendar(t, &p.state, key.ID)
+	s.ev.readPeriods(t, &p.state, key.ID)
 	s.ev.applyDoubts(p.doubts)
 }
 

@@ -39,7 +39,13 @@ func (ev *evaluation) warmUp(s *state, i int) time.Duration {
 		return 0
 	}
 	end := start.Add(ev.tier.spec.Windows[i].Per)
-	if w := ev.tier.windows[i]; w.isCalendar() {
+	switch w := ev.tier.windows[i]; w.kind {
+	case fixedWindow:
+		if ev.fixed.start > start {
+			return 0
+		}
+		end = ev.fixed.end
+	case calendarWindow:
 		period := ev.calendar.of[w.unit]
 		if period.end == 0 || ev.calendar.clock.instant(period.start) > start {
 			return 0

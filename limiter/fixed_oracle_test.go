@@ -1,0 +1,67 @@
+package limiter
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"time"
+)
+
+// A periodCounter has a count for each period of a fixed window.
+type periodCounter struct {
+	rig    *kindRig
+	counts map[time.Time]int64 // by the start of the period
+}
+
+func (o *periodCounter) per() time.Duration { return o.rig.tier.Windows()[0].Per }
+
+func (o *periodCounter) start() time.Time { return o.rig.wall.Truncate(o.per()) }
+
+func (o *periodCounter) typicalGap() time.Duration {
+	return o.per() / time.Duration(o.rig.tier.Limit())
+}
+
+func (o *periodCounter) decide(cost Cost) Decision {
+	limit, end := o.rig.tier.Limit(), o.start().Add(o.per())
+	d := Decision{Limit: limit, Remaining: uint32(max(int64(limit)-o.counts[o.start()], 0))}
+	if d.Remaining < limit {
+		d.Reset = roundUp(end.Sub(o.rig.wall))
+	}
+	if d.Remaining < limit && end.Nanosecond() == 0 {
+		d.ResetAt = Boundary{Unix: uint32(end.Unix())}
+	}
+	switch {
+	case uint32(cost) > limit:
+		d.Reason = ReasonCostExceedsLimit
+	case uint32(cost) > d.Remaining:
+		d.Reason, d.RetryAfter = ReasonRateLimited, d.Reset
+	default:
+		d.Allowed = true
+	}
+	return d
+}
+
+func (o *periodCounter) count(cost Cost) func(Cost) {
+	start := o.start()
+	o.counts[start] += int64(cost)
+	return func(real Cost) { o.counts[start] += int64(real) - int64(cost) }
+}
+
+// changeTier keeps the count, because the tiers of one trial differ only in their limits.
+func (o *periodCounter) changeTier() {}
+
+func TestFixedWindowAgainstCounter(t *testing.T) {
+	periods := []time.Duration{MinPer, 250 * time.Millisecond, time.Second, 10 * time.Second, 15 * time.Minute, FixedCycle}
+	for seed := range uint64(trials(300)) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			var specs []TierSpec
+			for _, limit := range []uint32{1, 3, 200, 20_000, 10_000_000} {
+				specs = append(specs, fixedSpec(limit, periods[int(seed)%len(periods)]))
+			}
+			r := newKindRig(t, specs[int(seed)%len(specs)])
+			oracle := &periodCounter{r, map[time.Time]int64{}}
+			trial := kindTrial{kindRig: r, oracle: oracle, random: rand.New(rand.NewPCG(seed, 2)), specs: specs}
+			trial.run(2000)
+		})
+	}
+}
