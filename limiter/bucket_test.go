@@ -70,7 +70,7 @@ func TestCachedLevelEqualsReplay(t *testing.T) {
 			if h.total == 0 {
 				return
 			}
-			cached, replayed := p.replayOf(r.tier.bucket, &h, r.now), p.replayHistory(r.tier.bucket, &h, r.now)
+			cached, replayed := p.readBucket(r.tier.bucket, &h, r.now).replay, p.replayHistory(r.tier.bucket, &h, r.now)
 			if got, want := cached.level(r.tier.bucket, &h), replayed.level(r.tier.bucket, &h); got.debt != want.debt {
 				t.Fatalf("seed %d: the cache has %+v, the history %+v", seed, got, want)
 			}

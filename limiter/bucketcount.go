@@ -42,15 +42,15 @@ func (k *keyBucket) update(s *state) {
 		k.replay, k.level = replay{}, level{}
 		return
 	}
-	k.replay = s.replayOf(k.bucket, k.h, k.now)
+	s.loadReplay(&k.replay, k.bucket, k.h, k.now)
 	k.level = k.at(k.replay.level(k.bucket, k.h), k.now.ceilMillis())
 }
 
 // takeFromBucket counts units, which must fit, in the bucket of tier. It updates k, and records the hit
-// for the copies. The key must have a record.
-func (p *partition) takeFromBucket(k *keyBucket, tier *Tier, units uint32) {
+// for the copies. The key must have a record. It returns the quantum and the retention of the hit.
+func (p *partition) takeFromBucket(k *keyBucket, tier *Tier, units uint32) (quantum, retention int64) {
 	h, refundable := k.h, p.awaitsRefunds(k.h.record)
-	quantum, retention := p.prepareHit(k, refundable)
+	quantum, retention = p.prepareHit(k, refundable)
 	wasEmpty, newest := h.total == 0, h.newest
 	if wasEmpty || int64(h.retention) < retention {
 		h.retention = uint32(retention)
@@ -70,9 +70,10 @@ func (p *partition) takeFromBucket(k *keyBucket, tier *Tier, units uint32) {
 	}
 	p.cacheReplay(k.bucket, h, &k.replay)
 	k.level = k.at(k.replay.level(k.bucket, h), k.now.ceilMillis())
-	if grown || k.isOverdue(refundable) || h.total > p.largest {
+	if grown || k.untilSummary(refundable) < 0 || h.total > p.largest {
 		p.shorten(k, tier, grown)
 	}
+	return quantum, retention
 }
 
 // awaitsRefunds reports whether leases may give units back to the history in r.
@@ -101,13 +102,14 @@ func (k *keyBucket) isTickTooLate() bool {
 	return k.at(byTick, k.level.tick).debt != k.level.debt
 }
 
-// isOverdue reports whether the history needs a summary now.
-func (k *keyBucket) isOverdue(refundable bool) bool {
+// untilSummary returns how many drops can still be taken before the history needs a summary. It is
+// negative if that is overdue.
+func (k *keyBucket) untilSummary(refundable bool) int64 {
 	longest := k.longestBusy
 	if refundable {
 		longest = (int64(k.h.retention) - retentionSlack) * k.perMilli
 	}
-	return k.level.debt+(k.level.tick-k.level.since)*k.perMilli > longest
+	return longest - k.level.debt - (k.level.tick-k.level.since)*k.perMilli
 }
 
 // shorten summarizes, thins and trims the history after a hit, as far as that is due, and updates k.
@@ -117,7 +119,7 @@ func (p *partition) shorten(k *keyBucket, tier *Tier, grown bool) {
 	chunks := h.chunkCount()
 	hasDoubled := grown && chunks > 1 && bits.OnesCount32(chunks) == 1
 	changed := false
-	if overdue := k.isOverdue(p.awaitsRefunds(h.record)); overdue || hasDoubled {
+	if overdue := k.untilSummary(p.awaitsRefunds(h.record)) < 0; overdue || hasDoubled {
 		changed = p.summarizeBucket(k, overdue)
 	}
 	if grown && h.thin(p.periods.with(tier), p.sections, k.now) {

@@ -51,6 +51,7 @@ type levelCache [8]cachedReplay
 type cachedReplay struct {
 	id, rule Identity
 	replay
+	latest latestHit
 }
 
 // fewWords is the length of a history that is replayed faster than it is looked up in memory that the CPU
@@ -59,16 +60,30 @@ const fewWords = 3
 
 func (c *levelCache) item(id Identity) *cachedReplay { return &c[id.lo%uint64(len(c))] }
 
-// replayOf is replayHistory with the cache.
-func (s *state) replayOf(b *bucket, h *history, now Instant) replay {
-	if h.meta&cachedBit != 0 {
-		if c := s.levels.item(h.id); c.id == h.id && c.rule == b.rule {
-			return c.replay
-		}
+// cachedReplayOf returns nil unless the cache has the replay of the history in r for b.
+func (s *state) cachedReplayOf(b *bucket, r *record) *cachedReplay {
+	if r.meta&cachedBit == 0 {
+		return nil
 	}
-	r := s.replayHistory(b, h, now)
-	s.cacheReplay(b, h, &r)
-	return r
+	if c := s.levels.item(r.id); c.id == r.id && c.rule == b.rule {
+		return c
+	}
+	return nil
+}
+
+// loadReplay is replayHistory with the cache. It stores the result in r.
+func (s *state) loadReplay(r *replay, b *bucket, h *history, now Instant) {
+	if c := s.cachedReplayOf(b, h.record); c != nil {
+		r.set(&c.replay)
+		return
+	}
+	*r = s.replayHistory(b, h, now)
+	s.cacheReplay(b, h, r)
+}
+
+// set copies other field by field. Copying it as a whole stalls the CPU if a field has just been written.
+func (r *replay) set(other *replay) {
+	r.older, r.ceiling, r.newest = other.older, other.ceiling, other.newest
 }
 
 // cacheReplay remembers r as the replay of h, unless h is short.
@@ -79,6 +94,8 @@ func (s *state) cacheReplay(b *bucket, h *history, r *replay) {
 	if s.levels == nil {
 		s.levels = new(levelCache)
 	}
-	*s.levels.item(h.id) = cachedReplay{h.id, b.rule, *r}
+	c := s.levels.item(h.id)
+	c.id, c.rule, c.latest.spare = h.id, b.rule, 0
+	c.set(r)
 	h.meta |= cachedBit
 }

@@ -107,6 +107,7 @@
 //	kind, fixed                windows that don't slide; those that are fixed to the clock
 //	bucket, bucketlevel        the arithmetic of a token bucket, and how its level follows from a history
 //	bucketcount, overdraft     how it counts, also beyond its burst
+//	bucketfast                 its shortcuts for the usual request
 //	summary                    what replaces the entries that these windows no longer need
 //	zone                       when the days of a time zone begin
 //	calendar, calendartier     dates, days and months; tiers that renew on another day

@@ -47,27 +47,6 @@ func (p *partition) checkFast(r *record, tier *Tier, cost Cost, now Instant, d *
 	return true
 }
 
-// checkBucketFast is checkFast for a tier whose only window is a token bucket.
-func (p *partition) checkBucketFast(r *record, tier *Tier, cost Cost, now Instant, d *Decision) bool {
-	b, burst := tier.bucket, tier.minLimit
-	exactness, half := p.exactness(time.Duration(millis(b.fill)), now)
-	if half || uint32(cost) > burst {
-		return false
-	}
-	h := history{record: r, chunks: &p.chunks}
-	h.load()
-	h.expire(now)
-	k := p.readBucket(b, &h, now)
-	if fits := k.level.debt+int64(cost)*b.perUnit <= b.capacity; !fits || d == nil {
-		return fits
-	}
-	p.takeFromBucket(&k, tier, uint32(cost))
-	d.Allowed, d.Exactness = true, exactness
-	d.Limit, d.Remaining = burst, burst-min(b.used(k.level.debt), burst)
-	d.Reset = b.wait(k.level.debt, d.Remaining+1)
-	return true
-}
-
 // checkCalendarFast is checkFast for a tier with one calendar window next to a sliding window or a bucket, and a key that has
 // counted in the current period before.
 func (t *Table) checkCalendarFast(p *partition, r *record, tier *Tier, cost Cost, now Instant, d *Decision) bool {
