@@ -6,13 +6,13 @@ import (
 	"time"
 )
 
-// A Calendar says whether a window slides, or returns its whole limit at 00:00 UTC of a day or a
-// month. Only the limiter's policy can have calendar windows; [Limits] can't.
+// A Calendar says whether a window returns its whole limit at the start of a day or a month, in UTC
+// or the tier's time zone. Only the limiter's policy can have calendar windows; [Limits] can't.
 type Calendar int32
 
 // The kinds of windows. Their numbers are those of the API.
 const (
-	Sliding Calendar = iota
+	Sliding Calendar = iota // also for a token bucket or a fixed window
 	CalendarDay
 	CalendarMonth // begins on the 1st, or on the key's renewal day
 )
@@ -30,12 +30,36 @@ func (c Calendar) String() string {
 	return "calendar_" + strconv.Itoa(int(c))
 }
 
-// boundary returns the end of a calendar window's period, or the zero time if isCalendar is false.
-func boundary(isCalendar bool, unix int64) time.Time {
-	if !isCalendar {
-		return time.Time{}
+// A Rate is the speed at which a token bucket refills.
+type Rate struct {
+	Units uint32
+	Per   time.Duration
+}
+
+// A periodEnd has the fields by which a message says that a time is exactly the end of a period.
+type periodEnd struct {
+	unix      int64
+	isUTC     bool
+	hasOffset bool
+	offset    int32
+}
+
+func newPeriodEnd(unix int64, isUTC bool, offset *int32) periodEnd {
+	if offset == nil {
+		return periodEnd{unix: unix, isUTC: isUTC}
 	}
-	return time.Unix(unix, 0).UTC()
+	return periodEnd{unix: unix, hasOffset: true, offset: *offset}
+}
+
+// time returns the zero time if e is not the end of a period.
+func (e periodEnd) time() time.Time {
+	switch {
+	case e.hasOffset:
+		return time.Unix(e.unix, 0).In(time.FixedZone("", int(e.offset)))
+	case e.isUTC:
+		return time.Unix(e.unix, 0).UTC()
+	}
+	return time.Time{}
 }
 
 // longestWait is the most that the API's fields in milliseconds can hold: 49 days. A month can last

@@ -55,9 +55,10 @@ type Decision struct {
 	// DeniedBy says which limit denied a request with Meters: the name of a meter, or "requests" for the tier's windows.
 	// Of several it is the one that refuses for longest. Empty: none did.
 	DeniedBy string `json:",omitzero"`
-	// ResetAt is set if Reset ends with the day or month of a calendar window, and is then exactly 00:00 UTC. Prefer it
-	// to the present time plus Reset, which is late by the time that the response took. If Reason is RateLimited, it is
-	// when the allowance renews that has denied the request.
+	// ResetAt is set if Reset ends with a period of a calendar window or a fixed window. Prefer it to the present time
+	// plus Reset, which is late by the time that the response took. If Reason is RateLimited, it is when the allowance
+	// renews that has denied the request. Its location is time.UTC only for a calendar window in UTC. Otherwise it has
+	// the offset of the tier's time zone, or the offset 0 for a fixed window.
 	ResetAt time.Time `json:",omitzero"`
 	// WouldDeny is set if the request is allowed only because its tier is a dry run. Nodes of 0.2.0 never set it.
 	WouldDeny *WouldDeny `json:",omitzero"`
@@ -87,7 +88,8 @@ const (
 	OrganizationSubject = contract.OrganizationSubject
 )
 
-// A WindowState is one window of a tier as it stands for a key: a limit of so many units in each period.
+// A WindowState is one window of a tier as it stands for a key: a limit of so many units in each period. For a token
+// bucket, Limit is the burst, Per is how long it takes to fill, and Used is what is missing from it.
 type WindowState struct {
 	Limit      uint32        // units that may pass in a period
 	Per        time.Duration // length of the period; 31 days for a CalendarMonth, however long the month is
@@ -97,7 +99,9 @@ type WindowState struct {
 	RetryAfter time.Duration // how long this window alone makes the request wait; 0: not at all, or forever if the cost is above Limit
 
 	Calendar Calendar  `json:",omitzero"` // Sliding, unless it is a calendar window
-	EndsAt   time.Time `json:",omitzero"` // when a calendar window's period ends, even if nothing is counted; zero if it slides
+	EndsAt   time.Time `json:",omitzero"` // when the period of a calendar window or a fixed window ends, even if nothing is counted
+	Refill   Rate      `json:",omitzero"` // zero unless it is a token bucket
+	Fixed    bool      `json:",omitzero"` // its periods are fixed to the clock
 
 	// WarmUp is how long the window still reaches back to a time before Sluice started without saved
 	// counts. Decisions are Degraded meanwhile. It is 0 if they are Degraded for another reason, and
@@ -157,7 +161,7 @@ func decisionFields(d *sluicev1.Decision) Decision {
 		Windows:    readWindows(d.GetWindows()),
 		Meters:     readMeters(d.GetMeters()),
 		DeniedBy:   d.GetDeniedBy(),
-		ResetAt:    boundary(d.GetCalendarReset(), d.GetResetUnix()),
+		ResetAt:    readResetAt(d),
 
 		Subject:        Subject(d.GetSubject()),
 		DeniedCalendar: Calendar(d.GetDeniedCalendar()),
@@ -171,6 +175,13 @@ func decisionFields(d *sluicev1.Decision) Decision {
 	}
 }
 
+func readResetAt(d *sluicev1.Decision) time.Time {
+	if d == nil {
+		return time.Time{}
+	}
+	return newPeriodEnd(d.ResetUnix, d.CalendarReset, d.ResetOffset).time()
+}
+
 // readWindows returns each of windows as a WindowState, or nil if there are none.
 func readWindows(windows []*sluicev1.WindowState) (out []WindowState) {
 	for _, w := range windows {
@@ -181,6 +192,10 @@ func readWindows(windows []*sluicev1.WindowState) (out []WindowState) {
 
 // readWindow returns w as a WindowState.
 func readWindow(w *sluicev1.WindowState) WindowState {
+	end := periodEnd{unix: w.GetEndsUnix(), isUTC: w.GetEndsUnix() != 0}
+	if local := w.GetPeriodEnd(); local != nil {
+		end = periodEnd{unix: local.GetUnix(), hasOffset: true, offset: local.GetOffset()}
+	}
 	return WindowState{
 		Limit:      w.GetLimit(),
 		Per:        millis(w.GetPerMs()),
@@ -189,9 +204,13 @@ func readWindow(w *sluicev1.WindowState) WindowState {
 		Reset:      millis(w.GetResetAfterMs()),
 		RetryAfter: millis(w.GetRetryAfterMs()),
 		Calendar:   Calendar(w.GetCalendar()),
-		EndsAt:     boundary(w.GetEndsUnix() != 0, w.GetEndsUnix()),
+		EndsAt:     end.time(),
+		Refill:     readRate(w.GetRefill()),
+		Fixed:      w.GetFixed(),
 		WarmUp:     millis(w.GetWarmUpMs()),
 	}
 }
+
+func readRate(r *sluicev1.Refill) Rate { return Rate{r.GetUnits(), millis(r.GetPerMs())} }
 
 func millis(ms uint32) time.Duration { return time.Duration(ms) * time.Millisecond }

@@ -133,13 +133,13 @@ type shortage struct {
 	meter string // empty for the request windows
 	wait  time.Duration
 
-	// These are set if the wait lasts until the end of a calendar window's period.
+	// These are set if the wait lasts until the end of a period of a calendar window or a fixed window.
 	renewal  time.Time
 	calendar Calendar
 	left     uint32 // in that window
 }
 
-// withWindow returns s with the numbers of the calendar window that causes its wait, if windows has that.
+// withWindow returns s with the numbers of the window whose period causes its wait, if windows has that.
 func (s shortage) withWindow(windows []WindowState) shortage {
 	for _, w := range windows {
 		if !w.EndsAt.IsZero() && w.RetryAfter > 0 && (w.EndsAt.Equal(s.renewal) || w.RetryAfter == s.wait) {
@@ -182,7 +182,8 @@ func (d *Decision) denialFor(s shortage) Decision {
 		Limit: d.Limit, Remaining: d.Remaining, Reset: s.wait, ResetAt: s.renewal, RetryAfter: s.wait,
 		Reason: RateLimited, Exactness: d.Exactness, Subject: d.Subject,
 	}
-	if !s.renewal.IsZero() && (d.DeniedCalendar != Sliding || d.Subject != NoSubject) { // nodes of 0.2.0 send neither
+	// Nodes of 0.2.0 send none of these.
+	if !s.renewal.IsZero() && (d.DeniedCalendar != Sliding || d.Subject != NoSubject || s.renewal.Location() != time.UTC) {
 		denial.DeniedCalendar = s.calendar
 	}
 	if s.meter != "" {

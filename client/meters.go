@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"maps"
@@ -186,7 +187,7 @@ type MeterState struct {
 	Reserved   uint32        // if Reason is RateLimited: units that leases have not settled yet, and may give back before RetryAfter
 	Windows    []WindowState // each window's own numbers, if the Decision has its Windows
 
-	// ResetAt is set if Reset ends with the day or month of a calendar window, as in [Decision].
+	// ResetAt is set if Reset ends with a period of a calendar window or a fixed window, as in [Decision].
 	ResetAt time.Time `json:",omitzero"`
 	// FullRetryAfter is set if RetryAfter is provisional, as in [Decision].
 	FullRetryAfter time.Duration `json:",omitzero"`
@@ -203,10 +204,11 @@ func readMeters(meters map[string]*sluicev1.MeterState) map[string]MeterState {
 	}
 	out := make(map[string]MeterState, len(meters))
 	for name, m := range meters {
+		m = cmp.Or(m, new(sluicev1.MeterState))
 		out[name] = MeterState{
 			Limit: m.GetLimit(), Remaining: m.GetRemaining(), Reset: millis(m.GetResetAfterMs()), RetryAfter: millis(m.GetRetryAfterMs()),
 			Reason: Reason(m.GetReason()), Reserved: m.GetReserved(), Windows: readWindows(m.GetWindows()),
-			ResetAt: boundary(m.GetCalendarReset(), m.GetResetUnix()), FullRetryAfter: millis(m.GetFullRetryAfterMs()),
+			ResetAt: newPeriodEnd(m.ResetUnix, m.CalendarReset, m.ResetOffset).time(), FullRetryAfter: millis(m.GetFullRetryAfterMs()),
 			Fitted: m.GetFitted(),
 		}
 	}

@@ -65,10 +65,15 @@ type WindowUsage struct {
 	Used uint32
 	// Remaining is how many more units the window would allow now. It is nil if no tier is known.
 	Remaining *uint32
-	// ResetAt is when a calendar window's period ends, or when Remaining of a sliding window next
-	// grows. It is zero for an unused sliding window, and for an unused month if neither a tier nor
-	// a billing day is known.
+	// ResetAt is when the period of a calendar window or a fixed window ends, with the offset of the
+	// tier's time zone. For other windows it is when Remaining next grows, or zero if nothing is used.
+	// It is also zero if that time is not known, because the tier isn't.
 	ResetAt time.Time `json:",omitzero"`
+	// Refill is zero unless the window is a token bucket. Limit is then the burst, and Per is how long
+	// it takes to fill.
+	Refill Rate `json:",omitzero"`
+	// Fixed says that the window's periods are fixed to the clock.
+	Fixed bool `json:",omitzero"`
 }
 
 // A PlanSource says which description of an organization a node used. The policy takes precedence
@@ -128,7 +133,9 @@ func readWindowUsages(windows []*sluicev1.WindowUsage) (out []WindowUsage) {
 			Limit:     w.Limit,
 			Used:      w.GetUsed(),
 			Remaining: w.Remaining,
-			ResetAt:   boundary(w.ResetUnix != nil, w.GetResetUnix()),
+			ResetAt:   newPeriodEnd(w.GetResetUnix(), w.ResetUnix != nil, w.ResetOffset).time(),
+			Refill:    readRate(w.GetRefill()),
+			Fixed:     w.GetFixed(),
 		})
 	}
 	return out

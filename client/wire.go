@@ -216,8 +216,7 @@ func (r *streamResult) parse(b []byte) bool {
 // decisionFields, so a new field must be added there too.
 func (r *streamResult) parseDecision(b []byte) bool {
 	d := &r.decision
-	var resetUnix int64
-	var isCalendar bool
+	var end periodEnd
 	for len(b) > 0 { // not by eachField, as this is the part that takes the time
 		var f field
 		var n int
@@ -241,7 +240,7 @@ func (r *streamResult) parseDecision(b []byte) bool {
 		case 3:
 			d.Remaining = v
 		case 4:
-			resetUnix = int64(f.varint)
+			end.unix = int64(f.varint)
 		case 5:
 			d.Reset = millis(v)
 		case 6:
@@ -251,7 +250,7 @@ func (r *streamResult) parseDecision(b []byte) bool {
 		case 8:
 			d.Exactness = Exactness(int32(v))
 		case 12:
-			isCalendar = f.varint != 0
+			end.isUTC = f.varint != 0
 		case 13:
 			d.Subject = Subject(v)
 		case 14:
@@ -266,9 +265,11 @@ func (r *streamResult) parseDecision(b []byte) bool {
 			d.MaxBody = int64(f.varint)
 		case 21:
 			d.EarlyRetryAfter = millis(v)
+		case 22:
+			end.hasOffset, end.offset = true, sint32(v)
 		}
 	}
-	d.ResetAt = boundary(isCalendar, resetUnix)
+	d.ResetAt = end.time()
 	return true
 }
 
@@ -331,8 +332,7 @@ func (d *Decision) parseMeter(b []byte) bool {
 // parse sets the fields of m that the message b has, and leaves the others except ResetAt; windows are added to those of m. It returns
 // false if b is not a MeterState: m is then of no use.
 func (m *MeterState) parse(b []byte) bool {
-	var resetUnix int64
-	var isCalendar bool
+	var end periodEnd
 	ok := eachField(b, func(f field) bool {
 		if f.typ != protowire.VarintType {
 			return !f.is(8, protowire.BytesType) || parseWindow(&m.Windows, f.bytes)
@@ -343,7 +343,7 @@ func (m *MeterState) parse(b []byte) bool {
 		case 2:
 			m.Remaining = v
 		case 3:
-			resetUnix = int64(f.varint)
+			end.unix = int64(f.varint)
 		case 4:
 			m.Reset = millis(v)
 		case 5:
@@ -353,17 +353,21 @@ func (m *MeterState) parse(b []byte) bool {
 		case 7:
 			m.Reserved = v
 		case 9:
-			isCalendar = f.varint != 0
+			end.isUTC = f.varint != 0
 		case 10:
 			m.FullRetryAfter = millis(v)
 		case 11:
 			m.Fitted = v
+		case 12:
+			end.hasOffset, end.offset = true, sint32(v)
 		}
 		return true
 	})
-	m.ResetAt = boundary(isCalendar, resetUnix)
+	m.ResetAt = end.time()
 	return ok
 }
+
+func sint32(varint uint32) int32 { return int32(protowire.DecodeZigZag(uint64(varint))) }
 
 // A field is one field of a protobuf message.
 type field struct {

@@ -45,7 +45,7 @@ func (t *pendingTry) tookLease(i int) bool {
 // uncount changes a decision and its windows to what they were before cost units were counted.
 func uncount(d *limiter.Decision, windows []limiter.WindowState, cost uint32, tier *limiter.Tier) {
 	if d.Remaining = min(d.Remaining+cost, d.Limit); d.Remaining >= tier.Limit() || d.Remaining == d.Limit {
-		d.Reset = 0
+		d.SetReset(0)
 	}
 	for i := range windows {
 		w := &windows[i]

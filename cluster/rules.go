@@ -50,7 +50,8 @@ func (r *Rules) policyAge() time.Duration {
 }
 
 // reach returns how far back the windows count requests at the time wall. A calendar month always
-// counts as 31 days, because any day can be a customer's billing day.
+// counts as 31 days, because any day can be a customer's billing day. A day in a time zone counts as
+// 25 hours, which is then the Horizon.
 func (r *Rules) reach(wall time.Time) time.Duration {
 	const day = 24 * time.Hour
 	if !r.CalendarWindows || r.Horizon > day {

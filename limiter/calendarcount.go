@@ -167,7 +167,7 @@ func (ev *evaluation) forgetsAt(admitted Instant) Instant {
 // setReset sets d.Reset, and d.ResetDate or d.ResetAt if a current period ends then. If a fixed window
 // and a calendar window both do, the one with fewer units left counts.
 func (ev *evaluation) setReset(d *Decision, wait time.Duration) {
-	d.Reset, d.ResetDate, d.ResetAt = wait, 0, Boundary{}
+	d.SetReset(wait)
 	if !ev.tier.hasCalendar && ev.tier.fixedPer == 0 {
 		return
 	}
@@ -177,8 +177,10 @@ func (ev *evaluation) setReset(d *Decision, wait time.Duration) {
 		switch {
 		case w.kind == fixedWindow && remaining < least && wait == ev.fixed.remainder(ev.now):
 			least, d.ResetDate, d.ResetAt = remaining, 0, ev.calendar.clock.fixedBoundary(ev.fixed)
+			d.FixedReset = !d.ResetAt.IsZero()
 		case w.kind == calendarWindow && remaining <= least && wait == ev.untilEnd(w.unit):
-			least, d.ResetAt = remaining, Boundary{}
+			least = remaining
+			d.SetReset(wait)
 			ev.calendar.clock.markReset(d, ev.calendar.of[w.unit].renewal)
 		}
 	}

@@ -28,6 +28,8 @@ type Decision struct {
 	Remaining uint32
 	// ResetDate is the day at whose start Reset ends if that is the end of a calendar window's period in UTC, and otherwise 0.
 	ResetDate Date
+	// FixedReset says that ResetAt belongs to a fixed window, and not to a calendar window.
+	FixedReset bool
 	// ResetAt is when Reset ends, if that is the end of a period of a fixed window or of a calendar window in a
 	// time zone. It is zero otherwise, and for a period that doesn't end on a whole second.
 	ResetAt Boundary
@@ -73,6 +75,16 @@ func (s *WindowState) EndTime() time.Time { return endTime(s.End, s.EndAt) }
 
 // ResetTime is like [WindowState.EndTime] for the period at whose end Reset ends, if there is one.
 func (d *Decision) ResetTime() time.Time { return endTime(d.ResetDate, d.ResetAt) }
+
+// SetReset replaces Reset by a wait that is not the end of a period.
+func (d *Decision) SetReset(wait time.Duration) {
+	d.Reset, d.ResetDate, d.ResetAt, d.FixedReset = wait, 0, Boundary{}, false
+}
+
+// HasCalendarReset reports whether Reset ends with the day or month of a calendar window, in any time zone.
+func (d *Decision) HasCalendarReset() bool {
+	return d.ResetDate != 0 || !d.ResetAt.IsZero() && !d.FixedReset
+}
 
 func endTime(date Date, exact Boundary) time.Time {
 	switch {

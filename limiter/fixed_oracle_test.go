@@ -28,7 +28,7 @@ func (o *periodCounter) decide(cost Cost) Decision {
 		d.Reset = roundUp(end.Sub(o.rig.wall))
 	}
 	if d.Remaining < limit && end.Nanosecond() == 0 {
-		d.ResetAt = Boundary{Unix: uint32(end.Unix())}
+		d.ResetAt, d.FixedReset = Boundary{Unix: uint32(end.Unix())}, true
 	}
 	switch {
 	case uint32(cost) > limit:

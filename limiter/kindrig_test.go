@@ -232,7 +232,8 @@ func (k *kindTrial) compare(cost Cost, got, want Decision) (settle func(Cost)) {
 	if want.Allowed {
 		settle = k.oracle.count(cost)
 		after := k.oracle.decide(1)
-		want.Remaining, want.Reset, want.ResetAt = after.Remaining, after.Reset, after.ResetAt
+		want.Remaining, want.Reset = after.Remaining, after.Reset
+		want.ResetAt, want.FixedReset = after.ResetAt, after.FixedReset
 	}
 	k.wantSame(cost, got, want)
 	return settle

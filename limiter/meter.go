@@ -78,7 +78,7 @@ func (ms Meters) join(d *Decision) {
 		d.Exactness, d.FullRetryAfter = max(d.Exactness, m.Exactness), max(d.FullRetryAfter, m.FullRetryAfter)
 		if !m.Allowed && (d.Allowed || d.Reason == ReasonConcurrencyLimited || d.RetryAfter > 0 && (m.RetryAfter == 0 || m.RetryAfter > d.RetryAfter)) {
 			if d.Allowed, d.Reason, d.RetryAfter = false, m.Reason, m.RetryAfter; m.RetryAfter > 0 {
-				d.Reset, d.ResetDate, d.ResetAt = m.RetryAfter, m.ResetDate, m.ResetAt
+				d.Reset, d.ResetDate, d.ResetAt, d.FixedReset = m.RetryAfter, m.ResetDate, m.ResetAt, m.FixedReset
 			}
 		}
 	}

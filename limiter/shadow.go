@@ -32,7 +32,7 @@ func (t *Tier) Shade(d *Decision) (denied Reason) {
 		d.Remaining = 0
 	}
 	if d.Remaining == 0 {
-		d.Reset, d.ResetDate, d.ResetAt = 0, 0, Boundary{}
+		d.SetReset(0)
 	}
 	return denied
 }

@@ -263,6 +263,9 @@ func (t *Tier) halved() *Tier {
 
 func halfOf(limit uint32) uint32 { return limit - limit/2 }
 
+// Retention returns for how long the tier has a key's history kept, if no lease needs it for longer.
+func (t *Tier) Retention() time.Duration { return time.Duration(millis(t.longest)) }
+
 // Longest returns the longest period of the tier's windows. That of a calendar window is one day, or 31.
 // That of a token bucket is the time that it takes to fill.
 func (t *Tier) Longest() (longest time.Duration) {

@@ -15,13 +15,9 @@ type Boundary struct {
 // IsZero reports whether b is the zero value.
 func (b Boundary) IsZero() bool { return b == Boundary{} }
 
-// Time returns b in a location with its offset.
+// Time returns b in a location with its offset. That is never time.UTC, even if the offset is 0.
 func (b Boundary) Time() time.Time {
-	at := time.Unix(int64(b.Unix), 0)
-	if b.Offset == 0 {
-		return at.UTC()
-	}
-	return at.In(time.FixedZone("", int(b.Offset)))
+	return time.Unix(int64(b.Unix), 0).In(time.FixedZone("", int(b.Offset)))
 }
 
 // Zone returns the time zone of the calendar windows of the tier and its meters. nil means UTC.

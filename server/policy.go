@@ -1,6 +1,8 @@
 package server
 
 import (
+	"github.com/overten/sluice/cluster/diagnosis"
+	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/reload"
 )
@@ -14,12 +16,33 @@ func (n *Node) initPolicy(c *Config) (err error) {
 	n.reloader, err = reload.New(reload.Config{
 		PolicyFile: c.PolicyFile, Policy: c.Policy, EnvoySettings: envoySettings(c),
 		Publish: func(next *reload.Snapshot) { n.publish(c, next) }, Metrics: n.metrics, Log: n.log,
+		MembersLacking: n.membersLacking,
 	})
 	if err != nil {
 		return err
 	}
 	c.Policy = n.currentPolicy()
 	return nil
+}
+
+// membersLacking returns the members that don't know all these fields of a policy. There are none before
+// the node has a cluster.
+func (n *Node) membersLacking(fields []string) []peer.OlderMember {
+	if n.cluster == nil {
+		return nil
+	}
+	return n.cluster.MembersLacking(fields)
+}
+
+// olderMemberProblems returns a problem if some members can't have the policy that this node uses. That
+// happens if this node has started with it, or if they have joined since it was applied.
+func (n *Node) olderMemberProblems() []diagnosis.Message {
+	older := n.membersLacking(n.currentPolicy().NewerFields())
+	if len(older) == 0 {
+		return nil
+	}
+	return []diagnosis.Message{diagnosis.PolicyUnsupported.Message("the cluster enforces two different policies, because " +
+		oneLine(reload.DescribeOlder(older)) + ". Upgrade all nodes, or remove those fields from the policy")}
 }
 
 // currentPolicy returns the policy in use. It never blocks, and any goroutine may call it.

@@ -107,6 +107,8 @@ const (
 	DefaultTierMissing // Problem: The policy now has several tiers but no default_tier, so requests without a tier would fail after a restart.
 
 	NoRoomForItems // Problem: The key table has no room for new items of a route's also. Other routes are not affected. See docs/sizing.md#room-for-items.
+
+	PolicyUnsupported // Problem: The policy uses fields that a node of an older release doesn't support, so that node enforces other limits. See docs/upgrade.md.
 )
 
 // codes are part of the protocols and of sluice status -o json. Never change or reuse one.
@@ -198,6 +200,8 @@ var codes = [...]string{
 	DefaultTierMissing: "default_tier_missing",
 
 	NoRoomForItems: "no_room_for_items",
+
+	PolicyUnsupported: "policy_unsupported",
 }
 
 // Code returns the stable name of k, such as "key_table_full".

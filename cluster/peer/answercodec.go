@@ -118,7 +118,7 @@ func decisionToProto(d *limiter.Decision) *peerv1.Decision {
 		Allowed: d.Allowed, Reason: uint32(d.Reason), Exactness: uint32(d.Exactness), Limit: d.Limit, Remaining: d.Remaining,
 		ResetNs: nonNegativeNanos(d.Reset), RetryAfterNs: nonNegativeNanos(d.RetryAfter), ResetDate: uint32(d.ResetDate),
 		FullRetryAfterNs: nonNegativeNanos(d.FullRetryAfter), Repeat: d.Repeat,
-		EarlyRetryAfterNs: nonNegativeNanos(d.EarlyRetryAfter),
+		EarlyRetryAfterNs: nonNegativeNanos(d.EarlyRetryAfter), ResetAt: boundaryToProto(d.ResetAt), FixedReset: d.FixedReset,
 	}
 }
 
@@ -131,17 +131,33 @@ func decisionOf(m *peerv1.Decision) limiter.Decision {
 		Allowed: m.Allowed, Reason: limiter.Reason(clampUint8(m.Reason)), Exactness: limiter.Exactness(clampUint8(m.Exactness)),
 		Limit: m.Limit, Remaining: m.Remaining, Reset: clampDuration(m.ResetNs), RetryAfter: clampDuration(m.RetryAfterNs),
 		ResetDate: dateOf(m.ResetDate), FullRetryAfter: clampDuration(m.FullRetryAfterNs), Repeat: m.Repeat,
-		EarlyRetryAfter: clampDuration(m.EarlyRetryAfterNs),
+		EarlyRetryAfter: clampDuration(m.EarlyRetryAfterNs), ResetAt: boundaryOf(m.ResetAt), FixedReset: m.FixedReset,
 	}
 }
 
 func dateOf(days uint32) limiter.Date { return limiter.Date(min(days, math.MaxUint16)) }
 
+func boundaryToProto(b limiter.Boundary) *peerv1.Boundary {
+	if b.IsZero() {
+		return nil
+	}
+	return &peerv1.Boundary{Unix: b.Unix, Offset: b.Offset}
+}
+
+func boundaryOf(m *peerv1.Boundary) limiter.Boundary {
+	return limiter.Boundary{Unix: m.GetUnix(), Offset: m.GetOffset()}
+}
+
+func kindOf(m *peerv1.WindowState) limiter.Kind {
+	return limiter.Kind{Refill: limiter.Rate{Units: m.GetRefillUnits(), Per: clampDuration(m.GetRefillPerNs())}, Fixed: m.GetFixed()}
+}
+
 func windowsToProto(windows []limiter.WindowState) []*peerv1.WindowState {
 	return toMessages(nil, windows, func(m *peerv1.WindowState, w *limiter.WindowState) {
 		m.Limit, m.PerNs, m.Used, m.Remaining = w.Limit, nonNegativeNanos(w.Per), w.Used, w.Remaining
 		m.ResetNs, m.RetryAfterNs, m.EndDate = nonNegativeNanos(w.Reset), nonNegativeNanos(w.RetryAfter), uint32(w.End)
-		m.WarmUpNs = nonNegativeNanos(w.WarmUp)
+		m.WarmUpNs, m.EndAt = nonNegativeNanos(w.WarmUp), boundaryToProto(w.EndAt)
+		m.RefillUnits, m.RefillPerNs, m.Fixed = w.Kind.Refill.Units, nonNegativeNanos(w.Kind.Refill.Per), w.Kind.Fixed
 	})
 }
 
@@ -149,7 +165,7 @@ func windowsOf(ms []*peerv1.WindowState) []limiter.WindowState {
 	return fromMessages(nil, ms, func(w *limiter.WindowState, m *peerv1.WindowState) {
 		w.Limit, w.Per, w.Used, w.Remaining = m.Limit, clampDuration(m.PerNs), m.Used, m.Remaining
 		w.Reset, w.RetryAfter, w.End = clampDuration(m.ResetNs), clampDuration(m.RetryAfterNs), dateOf(m.EndDate)
-		w.WarmUp = clampDuration(m.WarmUpNs)
+		w.WarmUp, w.EndAt, w.Kind = clampDuration(m.WarmUpNs), boundaryOf(m.EndAt), kindOf(m)
 	})
 }
 

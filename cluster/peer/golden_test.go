@@ -97,6 +97,13 @@ func goldenFiles(t *testing.T) map[string]goldenFile {
 			Decision: limiter.Decision{ResetDate: 20850},
 			Windows:  []limiter.WindowState{{Window: limiter.Window{Limit: 5, Per: limiter.CalendarMonth}, End: 20850}},
 		}), new(peerv1.ForwardResponse)},
+		"forward_kinds": {appendAnswer(nil, callID{id: 1, kind: Check}, &Answer{
+			Decision: limiter.Decision{ResetAt: limiter.Boundary{Unix: 1_800_000_900}, FixedReset: true},
+			Windows: []limiter.WindowState{
+				{Kind: limiter.Kind{Refill: limiter.Rate{Units: 2, Per: time.Second}}}, {Kind: limiter.Kind{Fixed: true}},
+				{End: 20850, EndAt: limiter.Boundary{Unix: 1_801_468_800, Offset: -28800}},
+			},
+		}), new(peerv1.ForwardResponse)},
 		"forward_warm_up": {appendAnswer(nil, callID{id: 1, kind: Check}, &Answer{
 			Windows: []limiter.WindowState{{WarmUp: time.Minute}},
 		}), new(peerv1.ForwardResponse)},

@@ -44,6 +44,8 @@ type node struct {
 
 	// The latest process of n that was seen, by its hello:
 	boot        uint64
+	release     string
+	abilities   []string
 	reachedAddr string // where this node has reached it; "": nowhere yet
 	openStreams int    // to and from it
 	ended       bool   // the Handler knows that it has ended
@@ -198,6 +200,7 @@ func (n *node) addStream(h *peerv1.Hello, addr string) bool {
 	}
 	if boot > n.boot {
 		n.boot, n.openStreams, n.reachedAddr = boot, 0, ""
+		n.release, n.abilities = h.GetRelease(), h.GetAbilities()
 	}
 	if addr != "" {
 		n.reachedAddr, n.unreachableReason = addr, ""

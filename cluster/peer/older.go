@@ -28,7 +28,11 @@ func (t *Transport) announcement() (release string, abilities []string) {
 	if t.Abilities != nil {
 		return "", t.Abilities
 	}
-	return thisRelease, slices.Clone(formerAbilities)
+	abilities = slices.Clone(formerAbilities)
+	for _, field := range policyFields {
+		abilities = append(abilities, abilityFor(field))
+	}
+	return thisRelease, abilities
 }
 
 // isTooOld reports whether the sender of a hello runs a release older than previousRelease.

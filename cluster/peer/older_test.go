@@ -76,7 +76,7 @@ func TestAnOldReleaseIsRejectedUntilItIsUpgraded(t *testing.T) {
 // 0.3.0 calls a node outdated if it lacks one of these abilities.
 func TestHelloHasWhatEarlierReleasesAskFor(t *testing.T) {
 	h := new(Transport).newHello("b")
-	if want := []string{"ranks-histories", "settles-costs", "meters", "calendar-windows"}; !slices.Equal(h.GetAbilities(), want) || !h.GetSigns() {
+	if want := []string{"ranks-histories", "settles-costs", "meters", "calendar-windows"}; !slices.Equal(h.GetAbilities()[:len(want)], want) || !h.GetSigns() {
 		t.Errorf("the hello is %v, want signs and %q", h, want)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/overten/sluice/internal/timezone"
 	"github.com/overten/sluice/limiter"
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 )
@@ -83,11 +84,15 @@ func (t *Transport) SetUsage(ctx context.Context, name string, updates []limiter
 	for i, u := range updates {
 		req.Updates[i] = &peerv1.UsageUpdate{
 			Key: keyToProto(u.Key), PerNs: int64(u.Per), RenewsOn: uint32(u.RenewsOn), Used: u.Used, Realign: u.Realign, DryRun: u.DryRun,
+			TimeZone: timezone.Name(u.Zone),
 		}
 	}
 	resp, err := callUsage(t, name, func(c peerv1.PeerUsageServiceClient) (*peerv1.SetUsageResponse, error) { return c.SetUsage(ctx, req) })
 	return resultsOf(len(updates), resp.GetResults(), err, func(_ int, m *peerv1.UsageChange) (limiter.UsageChange, error) {
-		return limiter.UsageChange{Before: m.GetBefore(), End: limiter.Date(m.GetEnd()), OldEnd: limiter.Date(m.GetOldEnd())}, nil
+		return limiter.UsageChange{
+			Before: m.GetBefore(), End: limiter.Date(m.GetEnd()), OldEnd: limiter.Date(m.GetOldEnd()),
+			EndAt: boundaryOf(m.GetEndAt()), OldEndAt: boundaryOf(m.GetOldEndAt()),
+		}, nil
 	})
 }
 
@@ -170,14 +175,20 @@ func (s *usageService) SetUsage(ctx context.Context, req *peerv1.SetUsageRequest
 		if err != nil {
 			return nil, err
 		}
+		zone, err := zoneOf(m.GetTimeZone())
+		if err != nil {
+			return nil, err
+		}
 		updates[i] = limiter.UsageUpdate{
 			Key: key, Per: time.Duration(m.GetPerNs()), RenewsOn: int(m.GetRenewsOn()), Used: m.GetUsed(), Realign: m.GetRealign(), DryRun: m.GetDryRun(),
+			Zone: zone,
 		}
 	}
 	resp := new(peerv1.SetUsageResponse)
 	for _, r := range s.handler.SetUsage(ctx, updates) {
 		resp.Results = append(resp.Results, &peerv1.UsageChange{
 			Failure: failureOf(r.Err), Before: r.Value.Before, End: uint32(r.Value.End), OldEnd: uint32(r.Value.OldEnd),
+			EndAt: boundaryToProto(r.Value.EndAt), OldEndAt: boundaryToProto(r.Value.OldEndAt),
 		})
 	}
 	return resp, nil

@@ -1,24 +1,29 @@
 package peer
 
 import (
+	"cmp"
 	"errors"
 	"math"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/overten/sluice/internal/timezone"
 	"github.com/overten/sluice/limiter"
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 )
 
 func usageQueryToProto(q limiter.UsageQuery) *peerv1.UsageQuery {
-	m := &peerv1.UsageQuery{Key: keyToProto(q.Key), RenewsOn: uint32(q.Tier.RenewsOn()), StoredRenewalDay: q.StoredRenewalDay}
+	m := &peerv1.UsageQuery{
+		Key: keyToProto(q.Key), RenewsOn: uint32(q.Tier.RenewsOn()), StoredRenewalDay: q.StoredRenewalDay, TimeZone: timezone.Name(q.Tier.Zone()),
+	}
 	for _, tier := range append([]*limiter.Tier{q.Tier}, q.Tier.Meters()...) {
-		count := &peerv1.UsageWindows{Meter: tier.MeterName()}
+		var windows []limiter.WindowState
 		for _, w := range tier.Windows() {
-			count.Windows = append(count.Windows, &peerv1.WindowState{Limit: w.Limit, PerNs: uint64(w.Per)})
+			windows = append(windows, limiter.WindowState{Window: w, Kind: tier.KindOf(w)})
 		}
-		m.Counts = append(m.Counts, count)
+		m.Counts = append(m.Counts, &peerv1.UsageWindows{Meter: tier.MeterName(), Windows: windowsToProto(windows)})
 	}
 	return m
 }
@@ -29,16 +34,21 @@ func usageQueryOf(m *peerv1.UsageQuery) (limiter.UsageQuery, error) {
 	if err != nil {
 		return limiter.UsageQuery{}, err
 	}
-	spec := limiter.TierSpec{Name: "query"}
+	spec := limiter.TierSpec{Name: "query", MeterKinds: make(map[string]limiter.Kind)}
+	if spec.Zone, err = zoneOf(m.GetTimeZone()); err != nil {
+		return limiter.UsageQuery{}, err
+	}
 	for i, count := range m.GetCounts() {
 		var windows []limiter.Window
-		for _, w := range count.GetWindows() {
-			windows = append(windows, limiter.Window{Limit: w.GetLimit(), Per: clampDuration(w.GetPerNs())})
+		var kind limiter.Kind
+		for _, w := range windowsOf(count.GetWindows()) {
+			windows, kind = append(windows, w.Window), cmp.Or(kind, w.Kind)
 		}
 		if i == 0 {
-			spec.Windows = windows
+			spec.Windows, spec.Kind = windows, kind
 		} else {
 			spec.Meters = append(spec.Meters, limiter.MeterSpec{Name: count.GetMeter(), Windows: windows})
+			spec.MeterKinds[count.GetMeter()] = kind
 		}
 	}
 	tier, err := limiter.NewTier(spec)
@@ -46,6 +56,15 @@ func usageQueryOf(m *peerv1.UsageQuery) (limiter.UsageQuery, error) {
 		return limiter.UsageQuery{}, status.Errorf(codes.InvalidArgument, "counts: %v", err)
 	}
 	return limiter.UsageQuery{Key: key, Tier: tier.RenewingOn(int(m.GetRenewsOn())), StoredRenewalDay: m.GetStoredRenewalDay()}, nil
+}
+
+// zoneOf returns the zone with this name, nil for an empty one, or a gRPC error.
+func zoneOf(name string) (*time.Location, error) {
+	zone, ok := timezone.Load(cmp.Or(name, "UTC"))
+	if !ok {
+		return nil, status.Error(codes.InvalidArgument, "time_zone: this node doesn't know the zone, so upgrade it")
+	}
+	return zone, nil
 }
 
 func usageToProto(r *Result[limiter.KeyUsage]) *peerv1.KeyUsage {

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/overten/sluice/internal/timezone"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -28,7 +29,7 @@ const (
 )
 
 // A calendar has clients that use up allowances, on nodes whose wall clocks disagree and jump. Days pass
-// fast enough for several boundaries in a run. Its methods may be called on nil.
+// fast enough for several boundaries in a run. Two of three runs have a time zone. Its methods may be called on nil.
 //
 // After each decision it checks, for the key's windows and for its meter:
 //   - The period is not before the node's own, nor before one that has units, nor after that of every clock.
@@ -70,7 +71,8 @@ func (w *world) scheduleCalendar(stopped, until moment) {
 	if w.chance(0.25) {
 		windows[0].Per, c.day = limiter.CalendarDay, periodLength
 	}
-	tier, err := limiter.NewTier(limiter.TierSpec{Name: "plan", Windows: windows, Meters: []limiter.MeterSpec{{Name: "tokens", Windows: windows}}})
+	zone, _ := timezone.Load([]string{"UTC", "America/Santiago", "Pacific/Kiritimati"}[w.rand.IntN(3)])
+	tier, err := limiter.NewTier(limiter.TierSpec{Name: "plan", Windows: windows, Meters: []limiter.MeterSpec{{Name: "tokens", Windows: windows}}, Zone: zone})
 	if err != nil {
 		panic(err) // of constants
 	}
@@ -103,7 +105,7 @@ func (c *calendar) tableOf(n *node, now instant) (*limiter.Table, limiter.Date) 
 		return nil, 0
 	}
 	noon := c.first.AddDate(0, 0, int((time.Duration(min(c.w.now, c.stopped))+c.skew[n.index]+maxClockSkew)/c.day))
-	e.SetWallClock(now, noon)
+	e.SetWallClock(now, c.localTime(noon))
 	end := noon.AddDate(0, 0, 1)
 	for c.day < periodLength && end.Day() != c.tier.RenewsOn() && (c.tier.RenewsOn() < 31 || end.AddDate(0, 0, 1).Day() != 1) {
 		end = end.AddDate(0, 0, 1)
@@ -111,6 +113,19 @@ func (c *calendar) tableOf(n *node, now instant) (*limiter.Table, limiter.Date) 
 	own := limiter.Date(end.Unix() / 86400)
 	c.latest = max(c.latest, own)
 	return e.Table, own
+}
+
+// localTime returns a time on the same date as noon, but in the tier's zone. In UTC it has another date.
+func (c *calendar) localTime(noon time.Time) time.Time {
+	zone := c.tier.Zone()
+	if zone == nil {
+		return noon
+	}
+	hour := 23
+	if _, offset := noon.In(zone).Zone(); offset > 0 {
+		hour = 2
+	}
+	return time.Date(noon.Year(), noon.Month(), noon.Day(), hour, 0, 0, 0, zone)
 }
 
 // request returns a check, or a reservation that is mostly settled later.
@@ -271,14 +286,6 @@ func (c *calendar) noteLateDisk() {
 		for _, u := range c.units[p] {
 			u.mayBeLost = u.mayBeLost || u.reserved && c.w.restarts.ended.since(u.at) < maxTTL+time.Second
 		}
-	}
-}
-
-// noteRestart allows that the disks lack what a partition admitted after the moment until.
-func (c *calendar) noteRestart(p int, until moment) {
-	for _, e := range c.entries(p) {
-		e.mayBeLost = e.mayBeLost || e.at > until
-		e.forgetRefundAfter(until)
 	}
 }
 

@@ -21,6 +21,7 @@
 //   - A meter has the same guarantees as a key's window. Its units are reserved only while their
 //     lease may be live.
 //   - While wall clocks disagree and jump, a calendar window counts each unit in one period, and grants no period twice.
+//   - A token bucket and a fixed window count no less than the units that clients got, and no more than those that nodes admitted.
 //   - A count that an operator has set is neither undone nor added to the old one, in whichever order the disks come back.
 //   - A table reports that it is full only if it is, and no settlement takes it beyond its limit on keys.
 //
@@ -74,6 +75,7 @@
 //	reservations           clients that reserve units, and say later what they have really cost
 //	meters, policy         clients that reserve and settle meters, and the policy that changes meanwhile
 //	calendar               clients with calendar windows, and what is checked of their periods
+//	kinds                  clients with token buckets and fixed windows, and the bounds of their counts
 //	settlements            what nodes did with those meters, and what is checked against that
 //	ledger, leases, check  which answers clients got, and what is checked against them
 //	scenario, faults       what happens in a run, and to its nodes

@@ -194,14 +194,14 @@ func (l *ledger) allowLoss(n *node, within time.Duration) {
 	}
 }
 
-// allEntries yields the units of each key, those of the calendar, and the changes of the operator.
+// allEntries yields the units of each key, those with other kinds of windows, and the changes of the operator.
 func (l *ledger) allEntries(yield func([]*entry) bool) {
 	for _, es := range l.byKey {
 		if !yield(es) {
 			return
 		}
 	}
-	if yield(l.w.calendar.entries(-1)) {
+	if yield(l.w.otherEntries(-1)) {
 		yield(l.w.operator.entries())
 	}
 }
@@ -214,7 +214,24 @@ func (l *ledger) noteLateDisk() {
 			e.mayStay = e.mayStay || e.freedAt == 0
 		}
 	}
+	for _, e := range l.w.kinds.entries(-1) {
+		e.mayStay = e.mayStay || e.freedAt == 0
+	}
 	l.w.calendar.noteLateDisk()
+}
+
+// otherEntries returns the units of a partition that count in other windows than sliding ones. For a
+// negative p it returns those of all partitions.
+func (w *world) otherEntries(p int) []*entry {
+	return append(w.calendar.entries(p), w.kinds.entries(p)...)
+}
+
+// noteRestart allows that the disks lack the otherEntries that a partition admitted after the moment until.
+func (w *world) noteRestart(p int, until moment) {
+	for _, e := range w.otherEntries(p) {
+		e.mayBeLost = e.mayBeLost || max(e.at, e.decided) > until
+		e.forgetRefundAfter(until)
+	}
 }
 
 // forgetRefundAfter allows that the unit counts again if its reservation was still open at the given moment.

@@ -80,6 +80,9 @@ func RunRestarts(seed uint64, o Options) Result {
 	if o.Calendar {
 		w.scheduleCalendar(1<<60, 1<<60)
 	}
+	if o.Kinds {
+		w.scheduleKinds(1 << 60)
+	}
 	if o.SetUsage {
 		w.scheduleOperator(seed%largeImportEvery == 0)
 	}
@@ -151,7 +154,7 @@ func (w *world) restartApart(n *node) {
 	n.kill()
 	for p := 0; n.disk != nil && p < w.partitions; p++ {
 		if s, ok := n.disk.states[limiter.PartitionID(p)]; ok {
-			for _, e := range w.calendar.entries(p) {
+			for _, e := range w.otherEntries(p) {
 				e.forgetRefundAfter(s.complete)
 			}
 		}
@@ -415,7 +418,7 @@ func (r *restarts) checkBegun(n *node) {
 				r.checkCounted(n, k, es, until)
 			}
 		}
-		r.w.calendar.noteRestart(p, until)
+		r.w.noteRestart(p, until)
 		for k, es := range r.w.leases.byKey {
 			if int(k.p) == p {
 				r.checkLeases(n, k, es, until)

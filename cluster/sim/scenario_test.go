@@ -15,6 +15,7 @@ type Options struct {
 	Partial     bool   // one part of the network fails for long, instead of the usual trouble
 	Meters      bool   // if state is kept in limiter.Tables, clients also settle meters, the policy changes, and tables may be full
 	Calendar    bool   // clients also use calendar windows, and wall clocks disagree; it needs Engine
+	Kinds       bool   // clients also use token buckets and fixed windows; it needs Engine
 	SetUsage    bool   // an operator sets counts, and more disks are late or outdated; only for RunRestarts
 	Slow        bool   // nodes become slow, are set aside, and return
 	Zones       bool   // nodes have zones, or get them when they restart, and whole zones fail
@@ -149,6 +150,9 @@ func Run(seed uint64, o Options) Result {
 	w.meters.schedule(end.add(calmTime - idleTime))
 	if o.Calendar {
 		w.scheduleCalendar(end, end.add(calmTime))
+	}
+	if o.Kinds {
+		w.scheduleKinds(end.add(calmTime - idleTime))
 	}
 	w.scheduleCalmCheck()
 	w.run(end)

@@ -33,10 +33,21 @@ var todayTiers = todayTiersOf(window)
 // todayTierAt returns the tier with this name in the present policy of a node, or nil.
 func todayTierAt(n *node, name string) *limiter.Tier {
 	if name != n.policy.tier {
-		return nil
+		return todayKindTiers[name]
 	}
 	return todayTiers[n.policy]
 }
+
+// todayKindTiers are the tiers of kindClients, by their Refs.
+var todayKindTiers = func() map[string]*limiter.Tier {
+	refill := limiter.Rate{Units: 1, Per: refillTime}
+	bucket, err1 := limiter.NewTier(limiter.TierSpec{Name: "bucket", Windows: []limiter.Window{refill.Bucket(burst)}, Kind: limiter.Kind{Refill: refill}})
+	fixed, err2 := limiter.NewTier(limiter.TierSpec{Name: "fixed", Windows: []limiter.Window{{Limit: fixedLimit, Per: fixedPeriod}}, Kind: limiter.Kind{Fixed: true}})
+	if err1 != nil || err2 != nil {
+		panic("a tier of constants is invalid")
+	}
+	return map[string]*limiter.Tier{"bucket": bucket, "fixed": fixed}
+}()
 
 // todayMeters returns the meters that a call names.
 func todayMeters(c costs) (meters limiter.Meters) {

@@ -37,8 +37,9 @@ type world struct {
 	ledger   ledger
 	leases   leases
 	meters   metering
-	calendar *calendar // nil: no client has calendar windows
-	operator *operator // nil: nobody sets counts
+	calendar *calendar    // nil: no client has calendar windows
+	kinds    *kindClients // nil: no client has a token bucket or a fixed window
+	operator *operator    // nil: nobody sets counts
 	calm     calmCheck
 	coverage coverage
 	faults   faultInjector

@@ -244,7 +244,7 @@ func deniesToo(amounts []ask, all client.AllGrant) bool {
 	})
 }
 
-// waitsForRenewal reports whether the decision all is a denial until the end of a day or month in which
+// waitsForRenewal reports whether the decision all is a denial until the end of a period in which
 // not even amounts would fit.
 func waitsForRenewal(amounts []ask, all client.AllGrant) bool {
 	return all.RetryAfter > 0 && slices.ContainsFunc(amounts, func(a ask) bool {

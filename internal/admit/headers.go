@@ -32,7 +32,7 @@ type Numbers struct {
 }
 
 // Origin returns the time to pass as now to whatever adds Reset to it. The sum is then exactly the
-// end of a calendar window's period, however long ago the node decided.
+// end of a period, however long ago the node decided.
 func (l *Numbers) Origin(now time.Time) time.Time {
 	if l.ResetAt.IsZero() {
 		return now

@@ -44,6 +44,9 @@ func (v *Verdict) Shortage() Shortage {
 		}
 		for _, w := range windows {
 			renewal := w.EndsAt
+			if w.Fixed {
+				renewal = time.Time{}
+			}
 			// The node may expect room sooner, because of reservations or as limits are halved for a while.
 			if expected := cmp.Or(d.EarlyRetryAfter, d.RetryAfter); w.RetryAfter > expected {
 				w.RetryAfter, renewal = expected, time.Time{}
@@ -54,7 +57,7 @@ func (v *Verdict) Shortage() Shortage {
 			if w.RetryAfter > longest.RetryAfter {
 				longest = Shortage{w, unit, requested, min(reserved, w.Used), renewal, d.Subject, client.Sliding}
 				if d.Subject != client.NoSubject || d.DeniedCalendar != client.Sliding {
-					longest.period = w.Calendar
+					longest.period = v.namedPeriod(w.Calendar)
 				}
 			}
 		}
@@ -73,5 +76,5 @@ func (v *Verdict) Shortage() Shortage {
 	}
 	d := v.Decision // a call without meters gets no list of windows, and so no period
 	w := client.WindowState{Limit: d.Limit, Used: d.Limit - d.Remaining, RetryAfter: max(v.suggestedWait(), 1)}
-	return Shortage{w, contract.Requests, *checks[0].Cost, 0, v.renewal(), v.Subject, d.DeniedCalendar}
+	return Shortage{w, contract.Requests, *checks[0].Cost, 0, v.renewal(), v.Subject, v.namedPeriod(d.DeniedCalendar)}
 }

@@ -26,6 +26,7 @@ type Verdict struct {
 	Culprit int
 	// LockedOut says that RetryAfter is the end of a lock: see Lockout.
 	LockedOut bool
+	anonymous bool          // see Anonymize
 	lock      time.Duration // until no key is locked; the client is never told a shorter wait
 
 	// What was asked of each key, and after a denial the decision about each. Both are nil for a
@@ -79,18 +80,28 @@ func (v *Verdict) suggestedWait() time.Duration {
 
 // renewal returns when the quota renews that a denied request must wait for, or the zero time.
 func (v *Verdict) renewal() time.Time {
-	if v.Decision.EarlyRetryAfter > 0 {
+	d := &v.Decision
+	// Nodes of 0.2.0 send no DeniedCalendar, but all their periods end in time.UTC, and no fixed window does.
+	if isQuota := d.DeniedCalendar != client.Sliding || d.ResetAt.Location() == time.UTC; !isQuota || d.EarlyRetryAfter > 0 {
 		return time.Time{}
 	}
-	return v.Decision.ResetAt
+	return d.ResetAt
 }
 
 // Anonymize keeps the message of a denial from blaming an API key, for a request that has none.
 func (v *Verdict) Anonymize() {
-	v.Subject, v.Decision.DeniedCalendar = client.NoSubject, client.Sliding
+	v.Subject, v.anonymous = client.NoSubject, true
 	for i := range v.each {
-		v.each[i].Subject, v.each[i].DeniedCalendar = client.NoSubject, client.Sliding
+		v.each[i].Subject = client.NoSubject
 	}
+}
+
+// namedPeriod returns the period that a message may name. Such a message also says whose quota it is.
+func (v *Verdict) namedPeriod(period client.Calendar) client.Calendar {
+	if v.anonymous {
+		return client.Sliding
+	}
+	return period
 }
 
 // cause returns what the limiter has said about a denial.
@@ -101,7 +112,7 @@ func (v *Verdict) cause() contract.Cause {
 	if m, ok := d.Meters[d.DeniedBy]; ok {
 		left = m.Remaining
 	}
-	c.Quota = quota(v.renewal(), d.DeniedCalendar, left)
+	c.Quota = quota(v.renewal(), v.namedPeriod(d.DeniedCalendar), left)
 	return c
 }
 

@@ -19,7 +19,7 @@ const (
 
 // A Quota is a calendar window that has denied a request.
 type Quota struct {
-	Renewal   time.Time // when its period ends
+	Renewal   time.Time // when its period ends, with the offset of the tier's time zone if it has one
 	Period    string    // Daily or Monthly; "" if the node doesn't say
 	Remaining uint32
 }
@@ -79,7 +79,7 @@ func (c *Cause) message(code Code) string {
 
 func (q *Quota) message(who, unit string) string {
 	quota := "its " + q.Period + " quota of " + unit
-	renews := ". It renews on " + q.Renewal.UTC().Format(time.DateOnly) + " at 00:00 UTC."
+	renews := ". " + renewalSentence(q.Renewal)
 	if q.Remaining > 0 {
 		return who + " has too little left of " + quota + " for this request" + renews
 	}

@@ -58,7 +58,7 @@ func NameMeter(e Error, deniedBy string) Error {
 }
 
 // NameRenewal is [NameMeter] for a denial that lasts until the period of a calendar window ends, at the time renewal. The
-// message names that date. If renewal is zero, as the ResetAt of a decision by a sliding window is, it is just NameMeter.
+// message names that time, with its offset unless it is in time.UTC or time.Local. If renewal is zero, as the ResetAt of a decision by a sliding window is, it is just NameMeter.
 func NameRenewal(e Error, deniedBy string, renewal time.Time) Error {
 	if e.Code != RateLimitExceeded || e.Message != "" || renewal.IsZero() {
 		return NameMeter(e, deniedBy)
@@ -66,6 +66,18 @@ func NameRenewal(e Error, deniedBy string, renewal time.Time) Error {
 	if deniedBy == "" {
 		deniedBy = Requests
 	}
-	e.Message = "Not enough of the " + deniedBy + " allowance is left. It renews on " + renewal.UTC().Format(time.DateOnly) + " at 00:00 UTC."
+	e.Message = "Not enough of the " + deniedBy + " allowance is left. " + renewalSentence(renewal)
 	return e
+}
+
+// renewalSentence says when a quota renews, in local time if at has the offset of a tier's time zone.
+func renewalSentence(at time.Time) string {
+	clock, zone := "15:04", " -07:00"
+	if at.Second() != 0 {
+		clock = time.TimeOnly
+	}
+	if at.Location() == time.UTC || at.Location() == time.Local {
+		at, zone = at.UTC(), " UTC"
+	}
+	return "It renews on " + at.Format(time.DateOnly+" at "+clock+zone) + "."
 }

@@ -81,6 +81,8 @@ func (p *Policy) HasCalendarWindow(name string, per time.Duration) bool {
 // if the policy has no calendar windows. It has each kind of calendar window that the policy has, for
 // requests and for each meter, with limiter.MaxLimit as the limit.
 //
+// Its time zone is the one in which the days begin last: see [Policy.HasSeveralTimeZones].
+//
 // If only meters have such windows, the tier's own window is a sliding one that means nothing.
 func (p *Policy) CalendarTier() *limiter.Tier {
 	p.calendar.once.Do(func() { p.calendar.tier = p.newCalendarTier() })
@@ -104,6 +106,7 @@ func (p *Policy) newCalendarTier() *limiter.Tier {
 		return nil
 	}
 	spec := limiter.TierSpec{Name: "(calendar)", Windows: []limiter.Window{{Limit: limiter.MaxLimit, Per: limiter.MinPer}}}
+	spec.Zone, p.calendar.severalZones = p.latestZone()
 	for meter, windows := range kinds {
 		if meter == "" {
 			spec.Windows = windows

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
+	"fmt"
 	"hash"
 	"maps"
 	"slices"
@@ -159,14 +160,20 @@ func (w fingerprintHash) renewalDay(t *limiter.Tier) {
 	}
 }
 
-// tier adds to the hash all that a tier means: name, windows in their order, concurrent runs, upload size, retry hint, shadow and
-// meters.
+// tier adds to the hash all that a tier means: name, windows in their order, their kind and time zone, concurrent runs, upload
+// size, retry hint, shadow and meters.
 func (w fingerprintHash) tier(t *limiter.Tier) {
 	w.text(t.Name())
 	w.number(int64(len(t.Windows())))
 	for _, win := range t.Windows() {
 		w.number(int64(win.Limit))
 		w.number(int64(win.Per))
+	}
+	if kind := t.Kind(); !kind.IsSliding() { // older nodes compute the same fingerprint for what they can read
+		w.text(fmt.Sprint("kind ", kind.Refill.Units, kind.Refill.Per.Milliseconds(), kind.Fixed))
+	}
+	if t.Zone() != nil {
+		w.text("time zone " + t.Zone().String())
 	}
 	w.number(int64(t.Concurrent()))
 	w.number(t.MaxBody())

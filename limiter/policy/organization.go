@@ -120,7 +120,7 @@ func (b *builder) useOrganizationTier(e *entry, m mapping) {
 	if f := m.Get("organization"); !f.Given() {
 		b.Report(f, "is required, because the key's tier is %s", OrganizationTier)
 	}
-	for _, name := range []string{"windows", "concurrent", "meters", "renews_on"} {
+	for _, name := range []string{"windows", "concurrent", "meters", "renews_on", "time_zone"} {
 		if f := m.Get(name); f.Given() {
 			b.Report(f, "cannot be set, because a key with the tier %s has only its organization's limits: remove it, or give the key a tier", OrganizationTier)
 		}

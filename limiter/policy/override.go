@@ -9,27 +9,32 @@ import (
 	"github.com/overten/sluice/limiter"
 )
 
-// addOverride adds a tier for a single key to the policy if m, the key's entry in the file, has windows, concurrent or meters,
+// addOverride adds a tier for a single key to the policy if m, the key's entry in the file, has windows, concurrent, meters or time_zone,
 // and sets e.tier to it. h is the key's hash. e.tier must be the index of the key's named tier, from which the new one takes its
 // name and all that m does not give. e stays as it is without such limits, and after any problem in the file so far.
 func (b *builder) addOverride(e *entry, h keyHash, m mapping) {
-	windows, concurrent := m.Get("windows"), m.Get("concurrent")
-	meters := b.meters(m.Get("meters"))
-	if !windows.Given() && !concurrent.Given() && len(meters) == 0 {
+	windows, concurrent, zone := m.Get("windows"), m.Get("concurrent"), b.newerField(m, "time_zone")
+	var spec limiter.TierSpec
+	b.addMeters(&spec, m.Get("meters"))
+	if !windows.Given() && !concurrent.Given() && !zone.Given() && len(spec.Meters) == 0 {
 		return
 	}
-	spec := limiter.TierSpec{Windows: b.windows(windows), Concurrent: b.concurrent(concurrent)}
+	own := b.windows(windows)
+	spec.Windows, spec.Kind, spec.Concurrent, spec.Zone = own.windows, own.kind, b.concurrent(concurrent), b.timeZone(zone)
 	if b.Count() > 0 {
 		return // its tier may not be there; and nothing becomes of the policy
 	}
 	base := b.policy.tiers[e.tier]
 	if !windows.Given() {
-		spec.Windows = base.Windows()
+		spec.Windows, spec.Kind = base.Windows(), base.Kind()
+	}
+	if !zone.Given() {
+		spec.Zone = base.Zone()
 	}
 	if !concurrent.Given() {
 		spec.Concurrent = base.Concurrent()
 	}
-	spec.Meters = withMetersOf(base, meters)
+	inheritMeters(&spec, base)
 	spec.Name, spec.MaxBody, spec.RetryHint, spec.Shadow, spec.Variant = base.Name(), base.MaxBody(), base.RetryHint(), base.Shadow(), variant(h)
 	t, err := limiter.NewTier(spec)
 	if err != nil { // a bound of the engine that is not checked above
@@ -37,6 +42,7 @@ func (b *builder) addOverride(e *entry, h keyHash, m mapping) {
 		return
 	}
 	b.noteDroppedQuotas(m, base, t)
+	b.noteTimeZone(zone, t)
 	e.tier = uint32(len(b.policy.tiers) + len(b.policy.overrides))
 	b.policy.overrides = append(b.policy.overrides, t)
 	b.policy.byRef[t.Ref()] = t

@@ -69,7 +69,7 @@ func TestOverrideProblems(t *testing.T) {
 		"windows: [{per: 1s}]":  "line 3: keys[0].windows[0].limit: is required",
 		"windows: [{limit: 0}]": "line 3: keys[0].windows[0].limit: must be from 1 to 1000000000, is 0",
 		"concurrent: -1":        "line 3: keys[0].concurrent: must be from 0 to 100000, is -1",
-		"shadow: true":          "line 3: keys[0]: unknown field; the fields here are sha256, tier, status, windows, concurrent, organization, name, meters, renews_on",
+		"shadow: true":          "line 3: keys[0]: unknown field; the fields here are sha256, tier, status, windows, concurrent, organization, name, meters, renews_on, time_zone",
 	} {
 		_, err := Parse([]byte(strings.NewReplacer("%", HashKey("k"), "@", wrong).Replace(file)))
 		if err == nil || err.Error() != want {

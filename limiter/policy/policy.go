@@ -93,8 +93,9 @@ type Policy struct {
 
 	parsed   parsedLimits
 	calendar struct { // see CalendarTier
-		once sync.Once
-		tier *limiter.Tier
+		once         sync.Once
+		tier         *limiter.Tier
+		severalZones bool
 	}
 }
 
@@ -121,6 +122,8 @@ type contents struct {
 	fingerprint         string
 	unusedRenewalDays   []string
 	droppedQuotas       []string
+	unusedTimeZones     []string
+	newerFields         []string
 }
 
 func newPolicy() *Policy {
@@ -336,6 +339,11 @@ func (p *Policy) limits(yield func(*limiter.Tier) bool) {
 func (p *Policy) Longest() (longest time.Duration) {
 	for t := range p.limits {
 		longest = max(longest, t.Longest())
+		for _, w := range t.Windows() {
+			if w.IsCalendar() && t.Zone() != nil {
+				longest = max(longest, w.Per.Truncate(time.Hour)+time.Hour) // the clocks may go back
+			}
+		}
 	}
 	if p.callLimits != nil {
 		longest = max(longest, p.callLimits.Per)
@@ -346,7 +354,7 @@ func (p *Policy) Longest() (longest time.Duration) {
 	return longest
 }
 
-// Periods returns the periods of all sliding windows, those of meters and of single keys included. Some may be there more than once. The caller
+// Periods returns the periods of all windows except calendar windows, those of meters and of single keys included. Some may be there more than once. The caller
 // owns the slice.
 func (p *Policy) Periods() (all []time.Duration) {
 	for t := range p.limits {

@@ -95,21 +95,24 @@ func validName(name string) bool {
 // tier reads f, which must be given, as the tier of this name, which the caller has checked, or returns nil after it has reported
 // what is wrong. The caller adds it to the policy.
 func (b *builder) tier(f field, name string) *limiter.Tier {
-	m, ok := b.Mapping(f, "windows", "concurrent", "max_body", "shadow", "meters", "any_key")
+	m, ok := b.Mapping(f, "windows", "concurrent", "max_body", "shadow", "meters", "any_key", "time_zone")
 	if !ok {
 		return nil
 	}
 	before := b.Count()
 	b.Require(m.Get("windows"))
+	own := b.windows(m.Get("windows"))
 	spec := limiter.TierSpec{
 		Name:       name,
-		Windows:    b.windows(m.Get("windows")),
+		Windows:    own.windows,
+		Kind:       own.kind,
 		Concurrent: b.concurrent(m.Get("concurrent")),
 		Shadow:     b.Bool(m.Get("shadow")),
 		MaxBody:    b.size(m.Get("max_body")),
-		Meters:     b.meters(m.Get("meters")),
+		Zone:       b.timeZone(b.newerField(m, "time_zone")),
 	}
-	if b.Bool(m.Get("any_key")) {
+	b.addMeters(&spec, m.Get("meters"))
+	if b.Bool(b.newerField(m, "any_key")) {
 		b.policy.anyKey[name] = true
 	}
 	if b.Count() > before {
@@ -119,46 +122,13 @@ func (b *builder) tier(f field, name string) *limiter.Tier {
 	if err != nil { // a bound of the engine that is not checked above
 		b.Report(f, "%v", err)
 	}
+	b.noteTimeZone(m.Get("time_zone"), t)
 	return t
 }
 
 // concurrent reads a limit of concurrent runs; 0 if f is absent.
 func (b *builder) concurrent(f field) uint32 {
 	return uint32(b.integer(f, 0, limiter.MaxConcurrent))
-}
-
-// windows reads a list of windows; nil if f is absent. If it reports a problem, the result must not be used.
-func (b *builder) windows(f field) []limiter.Window {
-	items, ok := b.Items(f)
-	if !ok {
-		return nil
-	}
-	if len(items) < 1 || len(items) > limiter.MaxWindows {
-		b.Report(f, "must have 1 to %d windows, has %d", limiter.MaxWindows, len(items))
-		return nil
-	}
-	windows := make([]limiter.Window, 0, len(items))
-	for _, item := range items {
-		windows = append(windows, b.window(item))
-	}
-	return windows
-}
-
-// window reads f, a mapping with a required limit and a per that is a minute if it is absent. f must be given. If it reports a
-// problem, the result must not be used.
-func (b *builder) window(f field) limiter.Window {
-	w := limiter.Window{Per: defaultPer}
-	m, ok := b.Mapping(f, "limit", "per")
-	if !ok {
-		return w
-	}
-	if limit := m.Get("limit"); b.Require(limit) {
-		w.Limit = uint32(b.integer(limit, 1, limiter.MaxLimit))
-	}
-	if per := m.Get("per"); per.Given() {
-		w.Per = b.windowPeriod(per)
-	}
-	return w
 }
 
 // tierName reads the name of a tier that the file declares; builder.tiers must have run. It returns "" if f is absent, if the
@@ -194,7 +164,7 @@ func (b *builder) keys(f field, hasDefault bool, organizations map[string]uint16
 	b.policy.byRef = make(map[string]*limiter.Tier)
 	lines := make(map[keyHash]int, len(items))
 	for _, item := range items {
-		m, ok := b.Mapping(item, "sha256", "tier", "status", "windows", "concurrent", "organization", "name", "meters", "renews_on")
+		m, ok := b.Mapping(item, "sha256", "tier", "status", "windows", "concurrent", "organization", "name", "meters", "renews_on", "time_zone")
 		if !ok {
 			continue
 		}

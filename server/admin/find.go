@@ -14,6 +14,7 @@ import (
 	"golang.org/x/text/unicode/norm"
 
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/internal/editdistance"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/keynames"
@@ -317,7 +318,7 @@ func nearest(all []subject, name string) string {
 		}
 		hasNames = true
 		a, b := []rune(name), []rune(other)
-		d := distance(a, b)
+		d := editdistance.Between(a, b)
 		if !strings.Contains(other, name) {
 			if 3*d > max(len(a), len(b)) {
 				continue
@@ -335,23 +336,4 @@ func nearest(all []subject, name string) string {
 		return ""
 	}
 	return ". The closest match is " + best.String()
-}
-
-// distance returns the Levenshtein distance of a and b.
-func distance(a, b []rune) int {
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range a {
-		diagonal := row[0]
-		row[0]++
-		for j := range b {
-			if a[i] != b[j] {
-				diagonal++
-			}
-			diagonal, row[j+1] = row[j+1], min(diagonal, row[j]+1, row[j+1]+1)
-		}
-	}
-	return row[len(b)]
 }

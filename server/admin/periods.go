@@ -88,6 +88,10 @@ func (in *inspection) addPeriods(ctx context.Context, key limiter.Key) {
 		in.notes = append(in.notes, "The daily and monthly usage can't be read: "+err.Error()+".")
 		return
 	}
+	knowsZone := !in.names.policy.HasSeveralTimeZones()
+	if !knowsZone {
+		in.notes = append(in.notes, "The policy has quotas in several time zones, so without a tier these counts may be of a day or month that has just ended.")
+	}
 	add := func(meter string, windows []limiter.WindowState) {
 		for _, w := range windows {
 			in.resp.WarmUpMs = max(in.resp.GetWarmUpMs(), ceilMillis(w.WarmUp))
@@ -95,8 +99,8 @@ func (in *inspection) addPeriods(ctx context.Context, key limiter.Key) {
 				continue
 			}
 			period := &adminv1.PeriodUsage{Meter: meter, Calendar: health.Calendar(w.Window), Used: uint64(w.Used)}
-			if w.Per != limiter.CalendarMonth || usage.RenewsOn > 0 {
-				period.EndsUnix = w.End.Time().Unix()
+			if knowsZone && (w.Per != limiter.CalendarMonth || usage.RenewsOn > 0) {
+				period.EndsUnix, period.EndsOffset = w.EndTime().Unix(), w.EndAt.Offset
 			}
 			in.resp.Periods = append(in.resp.Periods, period)
 		}

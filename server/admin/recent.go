@@ -52,7 +52,7 @@ func (n *names) tierKeeping(st peer.KeyStatus, guess *limiter.Tier) *limiter.Tie
 		}
 		return guess
 	}
-	if longestSliding(guess) == state.Horizon {
+	if horizonOf(guess) == state.Horizon {
 		return guess
 	}
 	var units uint64
@@ -61,15 +61,18 @@ func (n *names) tierKeeping(st peer.KeyStatus, guess *limiter.Tier) *limiter.Tie
 	}
 	explains := func(w limiter.Window) bool { return w.Per == state.Horizon && uint64(w.Limit) >= units }
 	for _, tier := range n.policy.Tiers() {
-		if longestSliding(tier) == state.Horizon && slices.ContainsFunc(tier.Windows(), explains) {
+		if horizonOf(tier) == state.Horizon && (!tier.Kind().IsSliding() || slices.ContainsFunc(tier.Windows(), explains)) {
 			return tier
 		}
 	}
 	return guess
 }
 
-// longestSliding returns the period of the tier's longest sliding window, or 0 if it has none.
-func longestSliding(tier *limiter.Tier) (longest time.Duration) {
+// horizonOf returns for how long the tier's windows need a history, or 0 if it has only calendar windows.
+func horizonOf(tier *limiter.Tier) (longest time.Duration) {
+	if !tier.Kind().IsSliding() {
+		return tier.Retention()
+	}
 	for _, w := range tier.Windows() {
 		if !w.IsCalendar() {
 			longest = max(longest, w.Per.Truncate(time.Millisecond))

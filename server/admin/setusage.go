@@ -76,6 +76,7 @@ func (b *usageBatch) set(ctx context.Context, dryRun bool) {
 	updates := make([]limiter.UsageUpdate, len(items))
 	for i, item := range items {
 		updates[i] = limiter.UsageUpdate{Key: item.of.key, Per: item.per, RenewsOn: item.tier.RenewsOn(), Used: item.GetUsed(), DryRun: dryRun}
+		updates[i].Zone = item.tier.Zone()
 		// An operator who names the billing day means the month that ends on it. That also corrects an import with a wrong day.
 		updates[i].Realign = item.per == limiter.CalendarMonth && int(item.GetRenewsOn()) == item.tier.RenewsOn()
 		if item.meter != contract.Requests {
@@ -115,13 +116,13 @@ func (item *usageItem) result() *adminv1.SetUsageResult {
 	change := &adminv1.UsageChange{
 		Identity: item.of.key.ID.String(), Name: item.of.name, Organization: item.shownOrganization(), IsOrganization: item.isOrganization(),
 		Meter: item.meter, Calendar: limiter.FormatPeriod(item.per), UsedBefore: item.change.Before, Used: item.GetUsed(),
-		ResetUnix: item.change.End.Time().Unix(), Tier: item.tier.Name(), TierSource: item.source,
+		ResetUnix: item.change.EndTime().Unix(), ResetOffset: item.change.EndAt.Offset, Tier: item.tier.Name(), TierSource: item.source,
 	}
 	if item.per == limiter.CalendarMonth {
 		change.RenewsOn = uint32(item.tier.RenewsOn())
 	}
 	if item.change.OldEnd != 0 {
-		change.OldResetUnix = new(item.change.OldEnd.Time().Unix())
+		change.OldResetUnix, change.OldResetOffset = new(item.change.OldEndTime().Unix()), item.change.OldEndAt.Offset
 	}
 	return &adminv1.SetUsageResult{Result: &adminv1.SetUsageResult_Change{Change: change}}
 }

@@ -30,32 +30,34 @@ func historyOf(st peer.KeyStatus) []admission {
 // windowProto returns a window as its holder has reported it.
 func windowProto(w limiter.WindowState) *adminv1.Window {
 	out := &adminv1.Window{Limit: w.Limit, PerMs: ceilMillis(w.Per), Used: uint64(w.Used), Remaining: w.Remaining, ResetAfterMs: ceilMillis(w.Reset)}
+	out.RefillUnits, out.RefillPerMs, out.Fixed = w.Kind.Refill.Units, ceilMillis(w.Kind.Refill.Per), w.Kind.Fixed
 	if w.IsCalendar() {
-		out.PerMs, out.Calendar, out.EndsUnix = floorMillis(w.Per), health.Calendar(w.Window), w.End.Time().Unix()
+		out.PerMs, out.Calendar = floorMillis(w.Per), health.Calendar(w.Window)
+		out.EndsUnix, out.EndsOffset = w.EndTime().Unix(), w.EndAt.Offset
 	}
 	return out
 }
 
-var errCalendarUnread = errors.New("the calendar windows can't be read. Either no node can make decisions for them right now, " +
+var errWindowsUnread = errors.New("the windows can't be read. Either no node can make decisions for them right now, " +
 	"or the nodes' policies differ. Run sluice status to see the cause")
 
 // windowsOf returns the windows of a key or a meter. st is what Inspect returned for it, and check.Tier
-// must not be nil. The history lacks what only calendar windows count, so for those it asks the holder
-// as a decision would, which blocks.
+// must not be nil. Only sliding windows are worked out from the history. For the others it asks the
+// holder as a decision would, which blocks.
 func (s *service) windowsOf(ctx context.Context, check limiter.KeyCheck, st peer.KeyStatus) (windows []*adminv1.Window, err error) {
 	var peeked []limiter.WindowState
-	if hasCalendarWindow(check.Tier) {
+	if hasCalendarWindow(check.Tier) || !check.Tier.Kind().IsSliding() {
 		peeked = s.cluster.Peek(ctx, []limiter.KeyCheck{check}, timeoutFor(ctx))[0]
 	}
 	history := historyOf(st)
 	for _, w := range check.Tier.Windows() {
-		if !w.IsCalendar() {
+		if !w.IsCalendar() && check.Tier.Kind().IsSliding() {
 			windows = append(windows, windowUsage(w, history))
 			continue
 		}
 		i := slices.IndexFunc(peeked, func(state limiter.WindowState) bool { return state.Window == w })
 		if i < 0 {
-			return nil, errCalendarUnread
+			return nil, errWindowsUnread
 		}
 		windows = append(windows, windowProto(peeked[i]))
 	}

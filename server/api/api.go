@@ -31,7 +31,7 @@ func Decision(r *decide.Result) *sluicev1.Decision {
 	d := &sluicev1.Decision{
 		Allowed: r.Allowed, Limit: r.Limit, Remaining: r.Remaining, ResetUnix: r.ResetUnix, ResetAfterMs: millis(r.Reset),
 		RetryAfterMs: wait(r.RetryAfter), Reason: sluicev1.Reason(r.Reason), Exactness: sluicev1.Exactness(r.Exactness),
-		Windows: windows(r.Windows), DeniedBy: r.DeniedBy(), CalendarReset: r.ResetDate != 0,
+		Windows: windows(r, r.Windows), DeniedBy: r.DeniedBy(), CalendarReset: r.ResetDate != 0, ResetOffset: offset(r.ResetAt),
 		Subject: sluicev1.Subject(r.Subject), FullRetryAfterMs: wait(r.FullRetryAfter), DeniedCalendar: r.DeniedCalendar,
 		WouldDeny: WouldDeny(r), Partition: route(r), EarlyRetryAfterMs: wait(r.EarlyRetryAfter),
 	}
@@ -84,35 +84,13 @@ func meterState(r *decide.Result, m *limiter.Meter) *sluicev1.MeterState {
 	}
 	state := &sluicev1.MeterState{
 		Limit: m.Limit, Remaining: m.Remaining, ResetUnix: r.ResetUnixOf(m), ResetAfterMs: millis(m.Reset), RetryAfterMs: wait(m.RetryAfter),
-		Reason: sluicev1.Reason(m.Reason), Reserved: m.Reserved, Windows: windows(m.Windows), CalendarReset: m.ResetDate != 0,
-		FullRetryAfterMs: wait(m.FullRetryAfter),
+		Reason: sluicev1.Reason(m.Reason), Reserved: m.Reserved, Windows: windows(r, m.Windows), CalendarReset: m.ResetDate != 0,
+		FullRetryAfterMs: wait(m.FullRetryAfter), ResetOffset: offset(m.ResetAt),
 	}
 	if m.Fitted {
 		state.Fitted = new(uint32(m.Cost))
 	}
 	return state
-}
-
-// windows returns states as messages, in their order; nil if there are none.
-func windows(states []limiter.WindowState) (all []*sluicev1.WindowState) {
-	for _, w := range states {
-		all = append(all, &sluicev1.WindowState{
-			Limit: w.Limit, PerMs: millis(w.Per), Used: w.Used, Remaining: w.Remaining, ResetAfterMs: millis(w.Reset), RetryAfterMs: wait(w.RetryAfter),
-			Calendar: Calendar(w.Per), EndsUnix: w.End.Time().Unix(), WarmUpMs: wait(w.WarmUp),
-		})
-	}
-	return all
-}
-
-// Calendar returns the kind of the window with this period.
-func Calendar(per time.Duration) sluicev1.Calendar {
-	switch per {
-	case limiter.CalendarDay:
-		return sluicev1.Calendar_CALENDAR_DAY
-	case limiter.CalendarMonth:
-		return sluicev1.Calendar_CALENDAR_MONTH
-	}
-	return sluicev1.Calendar_CALENDAR_UNSPECIFIED
 }
 
 // Meters returns the costs of meters by their names as decide.Item has them. Their order is random. Of those beyond

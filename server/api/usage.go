@@ -57,27 +57,28 @@ func organizationUsage(u *decide.OrganizationUsage) *sluicev1.OrganizationUsage 
 		}
 	}
 	if m.GetTier() != "" || u.Windows[0].IsCalendar() { // else it is the filler of Policy.CalendarTier
-		m.Windows = windowUsages(u.Windows, m, u.ReadAt)
+		m.Windows = windowUsages(u.Windows, m, u)
 	}
 	m.Meters = make(map[string]*sluicev1.MeterUsage)
 	for i, meter := range u.Tier.Meters() {
-		m.Meters[meter.MeterName()] = &sluicev1.MeterUsage{Windows: windowUsages(u.Meters[i], m, u.ReadAt)}
+		m.Meters[meter.MeterName()] = &sluicev1.MeterUsage{Windows: windowUsages(u.Meters[i], m, u)}
 	}
 	return m
 }
 
-// windowUsages returns the messages for windows of the organization of, which were read at the given time.
-func windowUsages(states []limiter.WindowState, of *sluicev1.OrganizationUsage, readAt time.Time) (all []*sluicev1.WindowUsage) {
+// windowUsages returns the messages for windows of u. of is the message for u so far.
+func windowUsages(states []limiter.WindowState, of *sluicev1.OrganizationUsage, u *decide.OrganizationUsage) (all []*sluicev1.WindowUsage) {
 	for _, w := range states {
-		m := &sluicev1.WindowUsage{Calendar: Calendar(w.Per), PerMs: millis(w.Per), Used: w.Used}
+		m := &sluicev1.WindowUsage{Calendar: Calendar(w.Per), PerMs: millis(w.Per), Used: w.Used, Refill: refill(w.Kind), Fixed: fixed(w.Kind)}
 		if of.GetTier() != "" {
 			m.Limit, m.Remaining = new(w.Limit), new(w.Remaining)
 		}
 		switch {
-		case w.Per == limiter.CalendarDay, w.Per == limiter.CalendarMonth && of.GetRenewsOn() > 0:
-			m.ResetUnix = new(w.End.Time().Unix())
+		case u.ZoneUnknown:
+		case w.Per == limiter.CalendarDay, w.Per == limiter.CalendarMonth && of.GetRenewsOn() > 0, w.Kind.Fixed && !w.EndAt.IsZero():
+			m.ResetUnix, m.ResetOffset = new(w.EndTime().Unix()), offset(w.EndAt)
 		case w.Reset > 0:
-			m.ResetUnix = new(readAt.Add(w.Reset + time.Second - 1).Unix())
+			m.ResetUnix = new(u.ReadAt.Add(w.Reset + time.Second - 1).Unix())
 		}
 		all = append(all, m)
 	}

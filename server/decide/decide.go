@@ -270,7 +270,7 @@ func (c *Call) record(it *resolved, item *Item, r *Result, by decidedBy) {
 	if it.refused == limiter.ReasonNone {
 		c.resolver.describeTier(it, r)
 	}
-	r.DecidedAt = by.wall.UnixNano()
+	r.DecidedAt, r.Explained = by.wall.UnixNano(), it.explain
 	r.ResetUnix = resetUnix(r.DecidedAt, &r.Decision)
 	if it.period {
 		r.Per = it.periodOf(r)
@@ -322,7 +322,7 @@ func (it *resolved) periodOf(r *Result) time.Duration {
 // deniedCalendar returns the kind of calendar window whose period must end before the item passes.
 // r is the item's denial.
 func (it *resolved) deniedCalendar(r *Result) sluicev1.Calendar {
-	if r.Reason != limiter.ReasonRateLimited || r.ResetDate == 0 {
+	if r.Reason != limiter.ReasonRateLimited || !r.HasCalendarReset() {
 		return sluicev1.Calendar_CALENDAR_UNSPECIFIED
 	}
 	tier, limit := it.tier, r.Limit
@@ -338,8 +338,12 @@ func (it *resolved) deniedCalendar(r *Result) sluicev1.Calendar {
 			month = w.Limit
 		}
 	}
+	longestDay := 24 * time.Hour
+	if tier.Zone() != nil && limit == day {
+		longestDay += time.Hour // the clocks may go back
+	}
 	// On a month's last day both windows end at once. The one with less left is then the cause.
-	if day == 0 || month != 0 && (r.RetryAfter > 24*time.Hour || limit == month) {
+	if day == 0 || month != 0 && (r.RetryAfter > longestDay || limit == month) {
 		return sluicev1.Calendar_CALENDAR_MONTH
 	}
 	return sluicev1.Calendar_CALENDAR_DAY

@@ -55,7 +55,7 @@ func (r *resolver) amend(it *resolved, result *Result, counted bool) {
 
 func shortenReset(d *limiter.Decision) {
 	if account.HidesReset(d.Remaining, d.Reset) {
-		d.Reset, d.ResetDate = contract.LookupRetryAfter, 0
+		d.SetReset(contract.LookupRetryAfter)
 	}
 }
 

@@ -92,6 +92,7 @@ type Result struct {
 	DeniedCalendar sluicev1.Calendar // the kind of calendar window whose period must end before the request passes
 	Subject        contract.Subject  // whose limit or status denied the request
 	Shadow         bool              // the item's tier is a shadow
+	Explained      bool              // the item has asked for Windows
 
 	// MaxBody and TierMeters describe the item's tier to sluice gateway, which may not have the policy.
 	// They are zero for other callers. TierMeters is set only if the item reads usage.
@@ -149,10 +150,10 @@ func (r *Result) Cause() contract.Cause {
 	cause := contract.Cause{
 		Reason: sluicev1.Reason(why).String(), Subject: r.Subject, DeniedBy: r.DeniedBy(), Run: r.Lease != nil, RetryAfter: wait,
 	}
-	if r.ResetDate == 0 || wait != r.RetryAfter || r.EarlyRetryAfter > 0 {
+	if !r.HasCalendarReset() || wait != r.RetryAfter || r.EarlyRetryAfter > 0 {
 		return cause
 	}
-	cause.Quota = contract.Quota{Renewal: r.ResetDate.Time(), Remaining: r.Remaining}
+	cause.Quota = contract.Quota{Renewal: r.ResetTime(), Remaining: r.Remaining}
 	if m := r.Meters.Denier(&r.Decision); m != nil {
 		cause.Quota.Remaining = m.Remaining
 	}
@@ -169,10 +170,13 @@ func (r *Result) Cause() contract.Cause {
 func (r *Result) ResetUnixOf(m *limiter.Meter) int64 { return resetUnix(r.DecidedAt, &m.Decision) }
 
 // resetUnix returns when the Reset of d ends if it begins at these Unix nanoseconds, in Unix seconds, rounded up. The end of a
-// calendar window's period is exact, however long the decision took to arrive.
+// period is exact, however long the decision took to arrive.
 func resetUnix(from int64, d *limiter.Decision) int64 {
-	if d.ResetDate != 0 {
+	switch {
+	case d.ResetDate != 0:
 		return d.ResetDate.Time().Unix()
+	case !d.ResetAt.IsZero():
+		return int64(d.ResetAt.Unix)
 	}
 	return (from + int64(d.Reset+time.Second-1)) / int64(time.Second)
 }

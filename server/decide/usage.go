@@ -35,6 +35,8 @@ type OrganizationUsage struct {
 	Name   string
 	limiter.KeyUsage
 	ReadAt time.Time // the waits in KeyUsage began no later
+	// ZoneUnknown says that no tier is known, and that the policy has quotas in several time zones.
+	ZoneUnknown bool
 
 	guessesRenewalDay bool
 }
@@ -100,7 +102,7 @@ func describedPlan(p *policy.Policy, o *lookup.OrganizationEntry) (OrganizationU
 	u := OrganizationUsage{Status: o.Status, Name: o.Name, guessesRenewalDay: o.RenewsOn == 0}
 	if o.Tier == "" {
 		if u.Tier = p.CalendarTier(); u.Tier != nil {
-			u.Tier = u.Tier.RenewingOn(o.RenewsOn)
+			u.Tier, u.ZoneUnknown = u.Tier.RenewingOn(o.RenewsOn), p.HasSeveralTimeZones()
 		}
 		return u, nil
 	}
@@ -150,7 +152,7 @@ func (u *OrganizationUsage) describes(o *policy.Organization) bool {
 func (u *OrganizationUsage) usePlan(o *policy.Organization, source sluicev1.PlanSource) {
 	u.Status, u.Name = o.Status, o.DisplayName
 	if o.Tier != nil { // a suspended organization needs none
-		u.Tier, u.Source, u.guessesRenewalDay = o.Tier, source, false
+		u.Tier, u.Source, u.guessesRenewalDay, u.ZoneUnknown = o.Tier, source, false, false
 	}
 }
 

@@ -330,7 +330,8 @@ components:
         windows: {type: array, items: {$ref: "#/components/schemas/WindowState"}, description: "The state of each window. The list is filled if the request set explain. It is also filled if a request that named meters exceeded a limit."}
         meters: {type: object, additionalProperties: {$ref: "#/components/schemas/MeterState"}, description: "The state of each meter that the request named."}
         denied_by: {type: string, description: "Which limit denied a request that named meters. The value is a meter's name, or `requests` for the tier's request limit."}
-        calendar_reset: {type: boolean, description: "True if reset_unix is the time at which a daily or monthly quota renews. Quotas renew at 00:00 UTC."}
+        calendar_reset: {type: boolean, description: "True if reset_unix is the time at which a daily or monthly quota renews, at 00:00 UTC. For a tier with a time_zone, reset_offset is present instead."}
+        reset_offset: {type: integer, example: -28800, description: "Present if reset_unix is exactly the end of a period of a fixed window, or of a quota in a time zone. The value is how many seconds that zone is then ahead of UTC, or 0 for a fixed window."}
         subject: {$ref: "#/components/schemas/Subject"}
         full_retry_after_ms: {type: integer, description: "Present if retry_after_ms is provisional, because the units in the way belong to a request that another node may still deny. The value is the wait if those units stay counted."}
         early_retry_after_ms: {type: integer, description: "A shorter wait than retry_after_ms that is worth trying. It is present if the long wait is due only to the estimates of open reservations, and Retry-After then has this wait."}
@@ -358,6 +359,7 @@ components:
         reserved: {type: integer, description: "How many units are reserved by unfinished work and may still be given back. The field is set only when the reason is REASON_RATE_LIMITED."}
         windows: {type: array, items: {$ref: "#/components/schemas/WindowState"}}
         calendar_reset: {type: boolean}
+        reset_offset: {type: integer, description: "Present if reset_unix is exactly the end of a period, as in Decision."}
         full_retry_after_ms: {type: integer, description: "Present if retry_after_ms is provisional, as in Decision."}
         fitted: {type: integer, description: "The amount that the node chose for a meter in min_meters. If it is absent, the decision is about the full amount."}
     WindowState:
@@ -371,8 +373,25 @@ components:
         reset_after_ms: {type: integer}
         retry_after_ms: {type: integer}
         calendar: {$ref: "#/components/schemas/Calendar"}
-        ends_unix: {type: string, format: int64, example: "1801440000", description: "The time at which a calendar window's current day or month ends, in Unix seconds. The value is 0 for a sliding window."}
+        ends_unix: {type: string, format: int64, example: "1801440000", description: "The time at which a calendar window's current day or month ends, in Unix seconds. The value is 0 for other windows, and if a request without explain must wait for a time other than 00:00 UTC. Prefer period_end if it is present."}
         warm_up_ms: {type: integer, description: "How long the window is still warming up after Sluice started without saved counts, in milliseconds. The field is absent at other times."}
+        refill: {$ref: "#/components/schemas/Refill"}
+        fixed: {type: boolean, description: "Present and true if the window is fixed to the clock."}
+        period_end: {$ref: "#/components/schemas/PeriodEnd"}
+    Refill:
+      description: "The rate at which a token bucket refills. Only a bucket has it. Its limit is the burst, and its per_ms is how long it takes to fill."
+      type: object
+      required: [units, per_ms]
+      properties:
+        units: {type: integer}
+        per_ms: {type: integer}
+    PeriodEnd:
+      description: "When the current period of a fixed window or of a quota in a time zone ends."
+      type: object
+      required: [unix, offset]
+      properties:
+        unix: {type: string, format: int64, example: "1801468800"}
+        offset: {type: integer, example: -28800, description: "How many seconds the time zone is then ahead of UTC."}
     AcquireResponse:
       type: object
       required: [granted, lease_id, expires_in_ms, in_use, limit, reason, exactness, joined, subject, paired_lease_id]
@@ -468,7 +487,10 @@ components:
         limit: {type: integer, description: "The field is absent if no tier is known."}
         used: {type: integer, description: "The count includes what runs in progress have reserved."}
         remaining: {type: integer, description: "The field is absent if no tier is known."}
-        reset_unix: {type: string, format: int64, example: "1801440000", description: "When a calendar window's period ends, or when a sliding window's remaining amount next increases, in Unix seconds. The field is absent for an unused sliding window, and for an unused month whose billing day isn't known."}
+        reset_unix: {type: string, format: int64, example: "1801440000", description: "When the period of a calendar window or a fixed window ends, or else when the remaining amount next increases, in Unix seconds. The field is absent if that time isn't known, and for an unused sliding window or a full token bucket."}
+        reset_offset: {type: integer, description: "Present if reset_unix is exactly the end of a period, as in Decision."}
+        refill: {$ref: "#/components/schemas/Refill"}
+        fixed: {type: boolean, description: "Present and true if the window is fixed to the clock."}
     PlanSource:
       description: "Where the tier and the billing day come from. The value is PLAN_SOURCE_UNSPECIFIED if no tier is known."
       type: string

@@ -59,9 +59,24 @@ func appendWindows(b []byte, windows []*sluicev1.WindowUsage) []byte {
 		if w.ResetUnix != nil {
 			b = append(strconv.AppendInt(append(b, `,"reset_unix":"`...), w.GetResetUnix(), 10), '"')
 		}
-		b = append(b, '}')
+		b = append(appendKind(b, w), '}')
 	}
 	return append(b, ']')
+}
+
+// appendKind appends the fields that only buckets, fixed windows and windows in a time zone have.
+func appendKind(b []byte, w *sluicev1.WindowUsage) []byte {
+	if w.ResetOffset != nil {
+		b = strconv.AppendInt(append(b, `,"reset_offset":`...), int64(w.GetResetOffset()), 10)
+	}
+	if refill := w.GetRefill(); refill != nil {
+		b = appendNumber(b, `,"refill":{"units":`, &refill.Units)
+		b = append(appendNumber(b, `,"per_ms":`, &refill.PerMs), '}')
+	}
+	if w.GetFixed() {
+		b = append(b, `,"fixed":true`...)
+	}
+	return b
 }
 
 // appendComma appends the separator that precedes item i of a list.

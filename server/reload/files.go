@@ -65,12 +65,13 @@ func (r *Reloader) FollowFiles(ctx context.Context) {
 	}
 }
 
-// poll applies the files that have changed. Unreadable files are read again at each poll, but the
+// poll applies the files that have changed, and a policy that was waiting for older members.
+// Unreadable files are read again at each poll, but the
 // same error is reported only once.
 func (r *Reloader) poll() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.policyFile != nil && r.policyFile.watch.Changed() {
+	if r.policyFile != nil && (r.policyFile.watch.Changed() || r.membersHaveChanged()) {
 		if p := r.readPolicy(); !r.policyFile.stillUnreadable(p.err) {
 			r.offerPolicy(p)
 		}
@@ -143,7 +144,11 @@ func (r *Reloader) readPolicy() policyCandidate {
 	if unreadable(err) {
 		r.policyFile.watch.ReadFailed()
 	}
-	return policyCandidate{policy: p, err: err}
+	candidate := policyCandidate{policy: p, err: err}
+	if err == nil && r.config.MembersLacking != nil {
+		candidate.older = r.config.MembersLacking(p.NewerFields())
+	}
+	return candidate
 }
 
 // readRules loads the rule files for use with p, and tells their watcher.

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"sync/atomic"
 
+	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/internal/chanlock"
 	"github.com/overten/sluice/internal/filewatch"
 	"github.com/overten/sluice/limiter/policy"
@@ -17,7 +18,7 @@ import (
 	"github.com/overten/sluice/server/metrics"
 )
 
-// Config is the configuration of a Reloader. All fields are required, except one of the first two, and the last.
+// Config is the configuration of a Reloader. All fields are required, except one of the first two, and the last two.
 type Config struct {
 	PolicyFile string
 	Policy     *policy.Policy // used if there is no PolicyFile
@@ -28,6 +29,8 @@ type Config struct {
 	Publish func(next *Snapshot)
 	Metrics *metrics.Metrics
 	Log     *slog.Logger
+	// MembersLacking returns the members that don't know all these fields of a policy. nil: there are none.
+	MembersLacking func(fields []string) []peer.OlderMember
 	// WithoutCalendarWindows is never called.
 	//
 	// Deprecated: every release that can be a member supports calendar windows.

@@ -1,6 +1,7 @@
 package reload
 
 import (
+	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/envoy/rules"
 )
@@ -10,7 +11,8 @@ import (
 type policyCandidate struct {
 	policy *policy.Policy
 	err    error
-	forced bool // from SetPolicy: accepted without any check
+	forced bool               // from SetPolicy: accepted without any check
+	older  []peer.OlderMember // the members that can't load the policy
 }
 
 // A rulesCandidate has rules that may replace the current ones, or the error of loading them.
@@ -45,6 +47,8 @@ func resolve(current Snapshot, p policyCandidate, r rulesCandidate) (next Snapsh
 	case p.policy == nil || p.err != nil:
 	case p.forced:
 		next.Policy = p.policy.KeepingTiersOf(current.Policy)
+	case len(p.older) > 0:
+		found.policy = olderMembersError{current.policyPath, p.policy.NewerFields(), p.older}
 	default:
 		found.policy = current.mismatch(p.policy, current.Rules)
 		if r.rules != nil && current.mismatch(p.policy, r.rules) == nil {

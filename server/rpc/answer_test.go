@@ -1,7 +1,6 @@
 package rpc
 
 import (
-	"reflect"
 	"testing"
 	"time"
 
@@ -10,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/overten/sluice/internal/rpcerror"
+	"github.com/overten/sluice/internal/testfill"
 	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server/api"
@@ -36,37 +36,10 @@ func anyDecision(t *rapid.T) *decide.Result {
 	return &decide.Result{Decision: d, Windows: windows, ResetUnix: rapid.Int64Min(0).Draw(t, "reset_unix")}
 }
 
-// fill sets every number and flag in v, each to another value, and gives each list one element.
-func fill(v reflect.Value, next *int64) {
-	*next++
-	switch {
-	case v.Type() == reflect.TypeFor[time.Duration]():
-		v.SetInt(*next * int64(time.Millisecond))
-	case v.CanInt():
-		v.SetInt(*next)
-	case v.CanUint():
-		v.SetUint(uint64(*next))
-	case v.Kind() == reflect.Bool:
-		v.SetBool(true)
-	case v.Kind() == reflect.Pointer:
-		v.Set(reflect.New(v.Type().Elem()))
-		fill(v.Elem(), next)
-	case v.Kind() == reflect.Slice:
-		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
-		fill(v.Index(0), next)
-	case v.Kind() == reflect.Struct:
-		for i := range v.NumField() {
-			if v.Field(i).CanSet() {
-				fill(v.Field(i), next)
-			}
-		}
-	}
-}
-
 // A result that has all its fields gives a Decision that has all of its own, by package api and by hand.
 func TestEveryFieldOfADecisionIsEncoded(t *testing.T) {
 	var r decide.Result
-	fill(reflect.ValueOf(&r).Elem(), new(int64))
+	testfill.All(&r)
 	m := &r.Meters[0]
 	r.Windows[0].Per, r.WouldDeny.Meters[0].Name = limiter.CalendarMonth, "search"
 	m.Name, m.Allowed, m.Reason, m.RetryAfter, r.Allowed = "tokens", false, r.Reason, r.RetryAfter, false

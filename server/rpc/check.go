@@ -211,10 +211,13 @@ func appendDecision(b []byte, r *decide.Result) []byte {
 	b = appendUint32(b, 7, uint32(r.Reason))
 	b = appendUint32(b, 8, uint32(r.Exactness))
 	for i := range r.Windows {
-		b = appendMessage(b, 9, func(b []byte) []byte { return appendWindow(b, &r.Windows[i]) })
+		b = appendMessage(b, 9, func(b []byte) []byte { return appendWindow(b, r, &r.Windows[i]) })
 	}
 	if r.ResetDate != 0 {
 		b = append(b, 12<<3, 1)
+	}
+	if !r.ResetAt.IsZero() {
+		b = appendSint32(b, 22, r.ResetAt.Offset)
 	}
 	b = appendUint32(b, 13, uint32(r.Subject))
 	b = appendUint32(b, 14, inMillis(r.FullRetryAfter))
@@ -288,10 +291,13 @@ func appendMeter(b []byte, r *decide.Result, m *limiter.Meter) []byte {
 	b = appendUint32(b, 6, uint32(m.Reason))
 	b = appendUint32(b, 7, m.Reserved)
 	for i := range m.Windows {
-		b = appendMessage(b, 8, func(b []byte) []byte { return appendWindow(b, &m.Windows[i]) })
+		b = appendMessage(b, 8, func(b []byte) []byte { return appendWindow(b, r, &m.Windows[i]) })
 	}
 	if m.ResetDate != 0 {
 		b = append(b, 9<<3, 1)
+	}
+	if !m.ResetAt.IsZero() {
+		b = appendSint32(b, 12, m.ResetAt.Offset)
 	}
 	if m.Fitted {
 		b = appendUint32(b, 11, uint32(m.Cost))
@@ -299,8 +305,8 @@ func appendMeter(b []byte, r *decide.Result, m *limiter.Meter) []byte {
 	return appendUint32(b, 10, inMillis(m.FullRetryAfter))
 }
 
-// appendWindow appends the fields of a WindowState. It writes no tag or length around them.
-func appendWindow(b []byte, w *limiter.WindowState) []byte {
+// appendWindow appends the fields of a WindowState of r. It writes no tag or length around them.
+func appendWindow(b []byte, r *decide.Result, w *limiter.WindowState) []byte {
 	b = appendUint32(b, 1, w.Limit)
 	b = appendUint32(b, 2, inMillis(w.Per))
 	b = appendUint32(b, 3, w.Used)
@@ -310,8 +316,23 @@ func appendWindow(b []byte, w *limiter.WindowState) []byte {
 		b = appendVarint(append(b, 6<<3), uint64(inMillis(w.RetryAfter)))
 	}
 	b = appendUint32(b, 7, uint32(api.Calendar(w.Per)))
-	b = appendUint64(b, 8, uint64(w.End.Time().Unix()))
-	return appendUint32(b, 9, inMillis(w.WarmUp))
+	b = appendUint64(b, 8, uint64(api.EndsUnix(r, w)))
+	b = appendUint32(b, 9, inMillis(w.WarmUp))
+	if refill := w.Kind.Refill; w.Kind.IsBucket() {
+		b = appendMessage(b, 10, func(b []byte) []byte { return appendUint32(appendUint32(b, 1, refill.Units), 2, inMillis(refill.Per)) })
+	}
+	if w.Kind.Fixed {
+		b = append(b, 11<<3, 1)
+	}
+	if end := w.EndAt; !end.IsZero() {
+		b = appendMessage(b, 12, func(b []byte) []byte { return appendSint32(appendUint32(b, 1, end.Unix), 2, end.Offset) })
+	}
+	return b
+}
+
+// appendSint32 appends a field even if its value is 0.
+func appendSint32(b []byte, number protowire.Number, value int32) []byte {
+	return appendVarint(protowire.AppendTag(b, number, protowire.VarintType), protowire.EncodeZigZag(int64(value)))
 }
 
 // inMillis returns a duration in milliseconds. The engine has only whole ones. A wait of more than 49 days, for a month that a

@@ -14,4 +14,5 @@
 //   - overcounted: units that the nodes count though nobody has asked for them.
 //
 // [JudgeQuotas] finds the last two for long windows, which no fault may count twice.
+// [InPeriod] and [JudgeBuckets] adapt it to fixed windows and token buckets.
 package audit

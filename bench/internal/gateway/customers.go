@@ -24,17 +24,34 @@ const (
 
 func customerNames() *Keys { return NameKeys("customer", customerKeys) }
 
-// QuotaPolicy returns the lines that customers need after those of Policy. Two of three customers have
-// a monthly quota, which renews about two weeks from now. The others have a sliding window of a day.
+// customerTiers are those of QuotaPolicy. Customers have them in turn.
+var customerTiers = []string{"monthly", "local", "daily", "bucket", "fixed"}
+
+func tierOfCustomer(k int) string { return customerTiers[k%len(customerTiers)] }
+
+const (
+	refillTime  = time.Minute // of one unit of the tier bucket
+	fixedPeriod = 12 * time.Hour
+)
+
+// QuotaPolicy returns the lines that customers need after those of Policy. Two of five customers have a
+// monthly quota, in UTC or a time zone, which renews about two weeks from now. The others have a sliding
+// window of a day, a token bucket that refills slowly, or a fixed window.
 func QuotaPolicy(now time.Time) string {
 	var b strings.Builder
-	b.WriteString(`  monthly: {windows: [{limit: 1000000, per: calendar_month}]}
+	fmt.Fprintf(&b, `  monthly: {windows: [{limit: 1000000, per: calendar_month}]}
+  local: {windows: [{limit: 1000000, per: calendar_month}], time_zone: America/Los_Angeles}
   daily: {windows: [{limit: 1000000, per: 24h}]}
+  bucket: {windows: [{limit: 1, per: %v, burst: 12900}]}
+  fixed: {windows: [{limit: 1000000, per: %v, fixed: true}]}
 keys:
-`)
-	monthly := fmt.Sprintf("monthly, renews_on: %d", now.UTC().AddDate(0, 0, 14).Day())
+`, refillTime, fixedPeriod)
 	for k, name := range customerNames().Names {
-		fmt.Fprintf(&b, "  - {sha256: \"%x\", tier: %s}\n", sha256.Sum256([]byte(name)), []string{monthly, monthly, "daily"}[k%3])
+		tier := tierOfCustomer(k)
+		if tier == "monthly" || tier == "local" {
+			tier += fmt.Sprintf(", renews_on: %d", now.UTC().AddDate(0, 0, 14).Day())
+		}
+		fmt.Fprintf(&b, "  - {sha256: \"%x\", tier: %s}\n", sha256.Sum256([]byte(name)), tier)
 	}
 	return b.String()
 }
@@ -44,18 +61,19 @@ keys:
 type customers struct {
 	*Desk
 	traffic *Traffic
-	since   time.Duration // when all had their earlier usage
+	opened  audit.Span // while they got their earlier usage
 }
 
 // openCustomers gives all customers their earlier usage.
 func (l *Load) openCustomers(ctx context.Context) (*customers, error) {
 	d := &Desk{Keys: customerNames(), Log: l.Log.Sibling(), defaultTier: l.defaultTier}
+	began := d.Log.Now()
 	if err := d.Fill(ctx, l.Circle, slices.Repeat([]uint32{earlierUsage}, customerKeys)); err != nil {
 		return nil, err
 	}
 	gateways := [][]Gateway{{d.OpenPlain(l.Circle, Patient, Deadlines[Patient])}}
 	traffic := &Traffic{Gateways: gateways, Keys: d.Keys, Rate: customerRate, Random: rand.New(rand.NewPCG(l.config.Seed, 1))}
-	return &customers{Desk: d, traffic: traffic, since: d.Log.Now()}, nil
+	return &customers{Desk: d, traffic: traffic, opened: audit.Span{From: began, To: d.Log.Now()}}, nil
 }
 
 // CheckQuotasExact returns an error unless the nodes report every customer's count as exact. The load
@@ -82,11 +100,32 @@ func (c *customers) audit(ctx context.Context, circle *Circle, nodes []adminv1.A
 			return nil, err
 		}
 	}
+	read := audit.Span{From: c.Log.Now()}
 	after, err := c.Inspect(ctx, nodes)
 	if err != nil {
 		return nil, err
 	}
+	read.To = c.Log.Now()
 	faults.Moves = map[int][]audit.Span{}
 	noteMoves(faults.Moves, before, after)
-	return c.byKey(audit.JudgeQuotas(c.Log.Tries(), countsOf(after), c.since, faults), after), nil
+	tries, counts := c.Log.Tries(), countsOf(after)
+	findings := audit.JudgeQuotas(tries, counts, c.opened.To, faults)
+	ofFixed := audit.JudgeQuotas(audit.InPeriod(tries, c.periodStart(read.From), c.periodStart(read.To)), counts, c.opened.To, faults)
+	ofBuckets := audit.JudgeBuckets(tries, counts, c.opened, read, refillTime, faults)
+	for k := range findings {
+		switch tierOfCustomer(k) {
+		case "bucket":
+			findings[k] = ofBuckets[k]
+		case "fixed":
+			findings[k] = ofFixed[k]
+		}
+	}
+	return c.byKey(findings, after), nil
+}
+
+// periodStart returns when the period of the tier fixed began that has the given time. Both are by the
+// clock of the log.
+func (c *customers) periodStart(at time.Duration) time.Duration {
+	origin := time.Now().Add(-c.Log.Now())
+	return origin.Add(at).Truncate(fixedPeriod).Sub(origin)
 }

@@ -120,6 +120,7 @@ function readAllowance(reader: Reader, end: number): Decision | undefined {
     else if (tag === tagOf(8, varint)) d.exactness = exactnesses[value] ?? value
     else if (tag === tagOf(12, varint)) d.calendarReset = value !== 0
     else if (tag === tagOf(18, varint)) d.partition = value
+    else if (tag === tagOf(22, varint)) d.resetOffset = (value >>> 1) ^ -(value & 1)
     else return undefined
   }
   return d.allowed ? d : undefined

@@ -1,4 +1,4 @@
-import { endOf, resetAtOf, withFullWaits } from './calendar.js'
+import { endOf, resetEndOf, withFullWaits } from './calendar.js'
 import { headersOf } from './headers.js'
 import { hasKeys } from './messages.js'
 import type * as message from './messages.js'
@@ -15,7 +15,16 @@ export type Reason =
   | 'lookup_pending'
   | (string & {})
 
-/** One window of a tier as it stands for a key: a limit of so many units in each period. */
+/** The rate of a token bucket: it gains `units` in `perMs`. */
+export interface Refill {
+  units: number
+  perMs: number
+}
+
+/**
+ * One window of a tier as it stands for a key: a limit of so many units in each period. For a token bucket, `limit` is the
+ * burst, `perMs` is how long it takes to fill, and `used` is what is missing from it.
+ */
 export interface Window {
   limit: number
   /** 31 days for a calendar month, however long the month is. */
@@ -25,10 +34,16 @@ export interface Window {
   remaining: number
   resetMs: number
   retryAfterMs?: number
-  /** Absent if the window slides. */
+  /** Absent unless it is a calendar window. */
   calendar?: 'calendar_day' | 'calendar_month' | (string & {})
-  /** When the period of a calendar window ends, even if nothing is counted. */
+  /** When the period of a calendar window or a fixed window ends, even if nothing is counted. */
   endsAt?: Date
+  /** Belongs to `endsAt`, as {@link Decision.resetOffset} does to `resetAt`. */
+  endsOffset?: number
+  /** Present only for a token bucket. */
+  refill?: Refill
+  /** Present and true if its periods are fixed to the clock. */
+  fixed?: boolean
 }
 
 /** One meter of a key, such as its tokens. The numbers are those of its window with the least left. */
@@ -39,6 +54,8 @@ export interface Meter {
   resetMs: number
   /** As in {@link Decision}. */
   resetAt?: Date
+  /** As in {@link Decision}. */
+  resetOffset?: number
   /** How long this meter alone makes the request wait. */
   retryAfterMs?: number
   /** As in {@link Decision}. */
@@ -73,8 +90,10 @@ export class Decision {
   readonly remaining: number
   /** How long until `remaining` grows. */
   readonly resetMs: number
-  /** If `resetMs` ends with the day or month of a calendar window: that midnight (UTC). */
+  /** If `resetMs` ends with a period of a calendar window or a fixed window: that time. */
   declare readonly resetAt?: Date
+  /** How many seconds the tier's time zone is ahead of UTC at `resetAt`. It is 0 for a fixed window, and absent for a calendar window in UTC. */
+  declare readonly resetOffset?: number
   /** How long until a denied request would pass, if no others come. Absent: no wait is known to help. It can be too long for `setTimeout`. */
   readonly retryAfterMs?: number
   /** Why it was denied. Empty if it was allowed. */
@@ -106,6 +125,8 @@ export class Decision {
   declare readonly earlyRetryAfterMs?: number
   /** Present if the request is allowed only because a tier is a dry run (`shadow: true`). Absent from nodes of 0.2.0. */
   declare readonly wouldDeny?: WouldDeny
+  /** Present and true if the key's tier is a dry run. */
+  declare readonly shadow?: boolean
 
   readonly #each: Decision[]
 
@@ -118,7 +139,7 @@ export class Decision {
     this.limit = d.limit ?? 0
     this.remaining = d.remaining ?? 0
     this.resetMs = d.resetAfterMs ?? 0
-    if (d.calendarReset) this.resetAt = resetAtOf(d)
+    if (resetEndOf(d)) Object.assign(this, resetOf(d))
     if (d.retryAfterMs) this.retryAfterMs = d.retryAfterMs
     this.reason = nameOf(d.reason ?? 0, 'REASON_')
     this.windows = windowsOf(d.windows)
@@ -130,6 +151,7 @@ export class Decision {
     if (d.fullRetryAfterMs) this.fullRetryAfterMs = d.fullRetryAfterMs
     if (d.earlyRetryAfterMs) this.earlyRetryAfterMs = d.earlyRetryAfterMs
     if (d.wouldDeny) this.wouldDeny = wouldDenyOf(d.wouldDeny)
+    if (d.shadow) this.shadow = true
     this.#each = each
   }
 
@@ -144,15 +166,27 @@ export class Decision {
   }
 }
 
+function resetOf(state: Partial<message.Decision | message.MeterState>): Pick<Meter, 'resetAt' | 'resetOffset'> {
+  const end = resetEndOf(state)
+  return end ? { resetAt: new Date(end.unix * 1000), ...(end.offset !== undefined && { resetOffset: end.offset }) } : {}
+}
+
 function windowsOf(windows: message.WindowState[] = []): Window[] {
-  return windows.map(window => {
-    const { resetAfterMs, calendar, endsUnix: _, ...w } = window
+  return windows.map(state => {
+    const { resetAfterMs, calendar, endsUnix: _, periodEnd: __, refill, fixed, ...numbers } = state
+    const window: Window = { ...numbers, resetMs: resetAfterMs }
     const kind = calendarOf(calendar)
-    return { ...w, resetMs: resetAfterMs, ...(kind && { calendar: kind, endsAt: endOf(window) }) }
+    const end = endOf(state)
+    if (kind) window.calendar = kind
+    if (end) window.endsAt = new Date(end.unix * 1000)
+    if (end?.offset !== undefined) window.endsOffset = end.offset
+    if (refill) window.refill = refill
+    if (fixed) window.fixed = true
+    return window
   })
 }
 
-/** Returns the kind of a calendar window, and '' for a sliding one. */
+/** Returns the kind of a calendar window, and '' for any other. */
 export function calendarOf(value: string | number = 0): string {
   const kind = nameOf(value, 'CALENDAR_')
   return kind && `calendar_${kind.replace('calendar_', '')}`
@@ -169,7 +203,7 @@ function metersOf(states: Record<string, message.MeterState> = {}): Record<strin
 
 function meterOf(state: Partial<message.MeterState>): Meter {
   const { limit = 0, remaining = 0, resetAfterMs = 0, retryAfterMs, fullRetryAfterMs, reason = 0, reserved = 0, fitted, windows } = state
-  const wait = { ...(retryAfterMs && { retryAfterMs }), ...(fullRetryAfterMs && { fullRetryAfterMs }), ...(state.calendarReset && { resetAt: resetAtOf(state) }) }
+  const wait = { ...(retryAfterMs && { retryAfterMs }), ...(fullRetryAfterMs && { fullRetryAfterMs }), ...resetOf(state) }
   return { limit, remaining, resetMs: resetAfterMs, ...wait, reason: nameOf(reason, 'REASON_'), reserved, ...(fitted && { fitted }), windows: windowsOf(windows) }
 }
 

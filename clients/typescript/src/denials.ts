@@ -9,7 +9,7 @@
 // Reserved units may come back at any moment, so a meter that has some counts as used up only if its calendar window is full
 // even without them.
 import { createHash, randomBytes } from 'node:crypto'
-import { endOf, withFullWaits } from './calendar.js'
+import { endOf, resetEndOf, resetFields, withFullWaits, type PeriodEnd } from './calendar.js'
 import type { CheckRequest, Decision, MeterState, ReleaseRequest, WindowState } from './messages.js'
 import { identityOf } from './options.js'
 
@@ -28,8 +28,8 @@ const provisionalWaitMs = 250
 interface Shortage {
   units: number
   waitMs: number
-  /** The end of the wait, if a calendar window renews then. */
-  endsUnix?: string | number
+  /** The end of the wait, if a window's period ends then. */
+  end?: PeriodEnd
   /** The kind of that window, if the node names it in its denials. */
   calendar?: string | number
   /**
@@ -119,7 +119,7 @@ function needsOf({ cost = 1, meters }: CheckRequest): Map<string, number> {
 
 /** Returns the denials with a new one. That of a smaller cost stays, and a short wait doesn't replace that of a calendar window. */
 function add(denials: Denial[], denial: Denial): Denial[] {
-  const old = denials.find(d => d.tier === denial.tier && d.limit === denial.limit && d.endsUnix === denial.endsUnix && !d.isDormant === !denial.isDormant)
+  const old = denials.find(d => d.tier === denial.tier && d.limit === denial.limit && d.end?.unix === denial.end?.unix && !d.isDormant === !denial.isDormant)
   return old && old.units < denial.units ? denials : [...denials.filter(d => d !== old), denial]
 }
 
@@ -141,7 +141,7 @@ function roomOf(decision: Decision, limit: string, units: number): number {
 /** Returns what a decision says about a limit, of which the request needed `units`. */
 function shortagesOf(decision: Decision, limit: string, units: number): Shortage[] {
   if (limit === requests && tookLastUnit(decision)) {
-    return [{ units: 1, waitMs: decision.resetAfterMs, endsUnix: decision.calendarReset ? decision.resetUnix : undefined, isDormant: true }]
+    return [{ units: 1, waitMs: decision.resetAfterMs, end: resetEndOf(decision), isDormant: true }]
   }
   const state = stateOf(decision, limit)
   if (state?.reason !== rateLimited) return []
@@ -152,20 +152,21 @@ function shortagesOf(decision: Decision, limit: string, units: number): Shortage
   return isCovered ? quotas : [...quotas, { units, waitMs }]
 }
 
-/** Returns a shortage for each calendar window of a limit that makes the request wait. */
+/** Returns a shortage for each calendar window or fixed window of a limit that makes the request wait. */
 function quotasOf({ deniedCalendar }: Decision, state: Decision | MeterState): Shortage[] {
-  const { windows, remaining, retryAfterMs = 0, calendarReset, resetUnix } = state
-  if (windows.length === 0) return calendarReset ? [{ units: remaining + 1, waitMs: retryAfterMs, endsUnix: resetUnix, calendar: deniedCalendar }] : []
+  const { windows, remaining, retryAfterMs = 0 } = state
+  const end = resetEndOf(state)
+  if (windows.length === 0) return end ? [{ units: remaining + 1, waitMs: retryAfterMs, end, calendar: deniedCalendar }] : []
   const isNamed = deniedCalendar && deniedCalendar !== 'CALENDAR_UNSPECIFIED'
   return windows
     .filter(w => endOf(w) && w.retryAfterMs)
-    .map(w => ({ units: w.remaining + 1, waitMs: w.retryAfterMs!, endsUnix: w.endsUnix, calendar: isNamed ? w.calendar : undefined }))
+    .map(w => ({ units: w.remaining + 1, waitMs: w.retryAfterMs!, end: endOf(w), calendar: isNamed || w.periodEnd ? w.calendar : undefined }))
 }
 
-/** Reports whether a meter waits for this calendar window, and the window would be full even if all reserved units came back. */
-function isOverdrawn({ windows, reserved, calendarReset, resetUnix }: MeterState, { endsUnix }: Shortage): boolean {
-  if (!calendarReset || endsUnix !== resetUnix) return false
-  return windows.some(w => w.endsUnix === endsUnix && w.used >= w.limit + reserved)
+/** Reports whether a meter waits for the end of this period, and the window would be full even if all reserved units came back. */
+function isOverdrawn(state: MeterState, { end }: Shortage): boolean {
+  if (!end || end.unix !== resetEndOf(state)?.unix) return false
+  return state.windows.some(w => endOf(w)?.unix === end.unix && w.used >= w.limit + state.reserved)
 }
 
 /** Returns how long one limit makes the request wait, or 0 if only a provisional wait is known. */
@@ -177,12 +178,12 @@ function waitOf(decision: Decision, state: Decision | MeterState): number {
 }
 
 /** Returns a denial as it stands now. Of the meters it has only the one that denies, as the others may have changed. */
-function repeat({ decision, limit, waitMs, endsUnix, calendar, receivedAt }: Denial, request: CheckRequest): Decision {
+function repeat({ decision, limit, waitMs, end, calendar, receivedAt }: Denial, request: CheckRequest): Decision {
   const ageMs = Math.floor(performance.now() - receivedAt)
   const retryAfterMs = Math.max(1, waitMs - ageMs)
   const agedState = <T extends Decision | MeterState>(state: T): T => ({ ...aged(state, ageMs), windows: state.windows.map(w => aged(w, ageMs)) })
   const wait = { reason: rateLimited, retryAfterMs, fullRetryAfterMs: undefined }
-  const reset = { resetAfterMs: retryAfterMs, calendarReset: endsUnix !== undefined, resetUnix: endsUnix }
+  const reset = { resetAfterMs: retryAfterMs, ...resetFields(end) }
   const denial = { ...agedState(decision), ...wait, earlyRetryAfterMs: undefined, allowed: false, deniedBy: request.meters ? limit : '', deniedCalendar: calendar }
   if (limit === requests) return { ...denial, ...reset, meters: {} }
   return { ...denial, meters: { [limit]: { ...agedState(decision.meters[limit]!), ...wait, ...reset } } }

@@ -1,6 +1,6 @@
 export { Sluice, type Work } from './sluice.js'
 export type { Lease } from './lease.js'
-export type { Decision, Meter, Reason, Window, WouldDeny } from './decision.js'
+export type { Decision, Meter, Reason, Refill, Window, WouldDeny } from './decision.js'
 export type { Meters } from './messages.js'
 export { AlreadyRunning, LimitReached, SluiceError, Undecided } from './errors.js'
 export type { AttachOptions, CheckOptions, Key, RunOptions, SluiceOptions, TLSFiles } from './options.js'

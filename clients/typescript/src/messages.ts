@@ -24,6 +24,14 @@ export interface WindowState {
   /** As CALENDAR_MONTH. */
   calendar?: string | number
   endsUnix?: string | number
+  refill?: Refill | null
+  fixed?: boolean
+  periodEnd?: { unix: string | number; offset: number } | null
+}
+
+export interface Refill {
+  units: number
+  perMs: number
 }
 
 export interface MeterState {
@@ -36,6 +44,7 @@ export interface MeterState {
   windows: WindowState[]
   resetUnix?: string | number
   calendarReset?: boolean
+  resetOffset?: number
   fullRetryAfterMs?: number
   fitted?: number
 }
@@ -55,6 +64,7 @@ export interface Decision {
   deniedBy: string
   resetUnix?: string | number
   calendarReset?: boolean
+  resetOffset?: number
   /** As SUBJECT_ORGANIZATION. */
   subject?: string | number
   fullRetryAfterMs?: number
@@ -62,13 +72,14 @@ export interface Decision {
   /** As CALENDAR_MONTH. */
   deniedCalendar?: string | number
   wouldDeny?: WouldDeny | null
+  shadow?: boolean
   /** Of the key, if the node has forwarded the check. */
   partition?: number
 }
 
 /** Returns a decision that allows a request, and has no details. */
 export function allowance(limit: number, remaining: number, resetAfterMs: number, exactness: string | number): Decision {
-  return { allowed: true, limit, remaining, resetAfterMs, reason: 0, exactness, windows: [], meters: {}, deniedBy: '', resetUnix: 0, calendarReset: false, partition: undefined }
+  return { allowed: true, limit, remaining, resetAfterMs, reason: 0, exactness, windows: [], meters: {}, deniedBy: '', resetUnix: 0, calendarReset: false, resetOffset: undefined, partition: undefined }
 }
 
 /** Reports whether a map, such as that of meters, has any entry. */
@@ -174,6 +185,9 @@ export interface WindowUsage {
   used: number
   remaining?: number
   resetUnix?: string | number
+  resetOffset?: number
+  refill?: Refill | null
+  fixed?: boolean
 }
 
 export interface OrganizationUsage {

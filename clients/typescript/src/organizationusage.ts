@@ -1,5 +1,5 @@
 // What Sluice.usage returns.
-import { calendarOf, nameOf } from './decision.js'
+import { calendarOf, nameOf, type Refill } from './decision.js'
 import type { SluiceError } from './errors.js'
 import type * as message from './messages.js'
 
@@ -8,7 +8,7 @@ export type UsageResult = { id: string; usage: OrganizationUsage; error?: undefi
 
 /** The usage of one window. */
 export interface WindowUsage {
-  /** Absent for a sliding window. */
+  /** Absent unless it is a calendar window. */
   calendar?: 'calendar_day' | 'calendar_month' | (string & {})
   /** 31 days for a calendar month, however long the month is. */
   perMs: number
@@ -19,10 +19,16 @@ export interface WindowUsage {
   /** Absent if no tier is known. */
   remaining?: number
   /**
-   * When a calendar window's period ends, or when `remaining` of a sliding window next grows. Absent for an unused sliding
-   * window, and for an unused month if neither a tier nor a billing day is known.
+   * When the period of a calendar window or a fixed window ends. For other windows it is when `remaining` next grows, or
+   * absent if nothing is used. It is also absent if that time is not known, because the tier isn't.
    */
   resetAt?: Date
+  /** How many seconds the tier's time zone is ahead of UTC at `resetAt`, as in a decision. */
+  resetOffset?: number
+  /** Present only for a token bucket. `limit` is then the burst, and `perMs` is how long it takes to fill. */
+  refill?: Refill
+  /** Present and true if its periods are fixed to the clock. */
+  fixed?: boolean
 }
 
 /** What an organization has used, and what its plan allows. */
@@ -73,12 +79,15 @@ export class OrganizationUsage {
   }
 }
 
-function windowOf({ calendar, perMs, limit, used, remaining, resetUnix }: message.WindowUsage): WindowUsage {
+function windowOf({ calendar, perMs, limit, used, remaining, resetUnix, resetOffset, refill, fixed }: message.WindowUsage): WindowUsage {
   const window: WindowUsage = { perMs, used }
   const kind = calendarOf(calendar)
   if (kind) window.calendar = kind
   if (limit !== undefined) window.limit = limit
   if (remaining !== undefined) window.remaining = remaining
   if (resetUnix !== undefined) window.resetAt = new Date(Number(resetUnix) * 1000)
+  if (resetOffset !== undefined) window.resetOffset = resetOffset
+  if (refill) window.refill = refill
+  if (fixed) window.fixed = true
   return window
 }

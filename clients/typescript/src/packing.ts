@@ -1,5 +1,6 @@
 // The common checks and results, as they cross between the threads. A flat list of numbers and strings is copied several times
 // faster than objects are.
+import { resetEndOf, resetFields } from './calendar.js'
 import { allowance, hasKeys } from './messages.js'
 import type { Call, Calls, Packed, Result, Terms } from './protocol.js'
 
@@ -29,16 +30,18 @@ export function unpackChecks(list: Packed, each: (call: Call, number: number) =>
 /** Adds the result of a check to the list, or returns false if it doesn't allow one key with nothing but numbers. */
 export function packResult(list: Packed, number: number, { answer }: Result<'check'>): boolean {
   const d = answer?.decisions.length === 1 ? answer.decisions[0]! : undefined
-  if (!d?.allowed || d.windows.length > 0 || d.wouldDeny || hasKeys(d.meters)) return false
-  list.push(number, d.limit, d.remaining, d.resetAfterMs, d.exactness, d.calendarReset ? Number(d.resetUnix) : 0)
+  if (!d?.allowed || d.windows.length > 0 || d.wouldDeny || d.shadow || hasKeys(d.meters)) return false
+  const end = resetEndOf(d)
+  list.push(number, d.limit, d.remaining, d.resetAfterMs, d.exactness, end?.unix ?? 0, end?.offset ?? '')
   return true
 }
 
 export function unpackResults(list: Packed, each: (number: number, result: Result<'check'>) => void): void {
-  for (let i = 0; i < list.length; i += 6) {
+  for (let i = 0; i < list.length; i += 7) {
     const decision = allowance(list[i + 1] as number, list[i + 2] as number, list[i + 3] as number, list[i + 4]!)
-    decision.resetUnix = list[i + 5]
-    decision.calendarReset = decision.resetUnix !== 0
+    const unix = list[i + 5] as number
+    const offset = list[i + 6]
+    if (unix) Object.assign(decision, resetFields({ unix, offset: typeof offset === 'number' ? offset : undefined }))
     each(list[i] as number, { answer: { allowed: true, decisions: [decision] } })
   }
 }

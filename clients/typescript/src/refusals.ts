@@ -75,16 +75,24 @@ export function refusalOfDenial(d: Denial, nowMs?: number): Refusal {
 
 /** Returns the message for a denial that lasts until a calendar window renews. A meter of '' stands for the tier's windows. */
 function renewalMessage(d: Denial, meter: string): string | undefined {
-  const { resetAt, resetMs, remaining } = d.meters[meter] ?? d
+  const { resetAt, resetOffset, resetMs, remaining } = d.meters[meter] ?? d
   // The wait is shorter than the reset if only reservations are in the way.
   if (!resetAt || (suggestedWaitMs(d) ?? 0) < resetMs) return undefined
+  if (resetOffset !== undefined && !d.deniedCalendar) return undefined // a fixed window is no quota
   const unit = meter || 'requests'
-  const renews = `It renews on ${resetAt.toISOString().slice(0, 10)} at 00:00 UTC.`
+  const renews = `It renews on ${localTime(resetAt, resetOffset)}.`
   const period = periods[d.deniedCalendar ?? '']
   if (!period) return `Not enough of the ${unit} allowance is left. ${renews}`
   const who = subjects[d.subject] ?? subjects.key
   const quota = `its ${period} quota of ${unit}`
   return remaining > 0 ? `${who} has too little left of ${quota} for this request. ${renews}` : `${who} has used up ${quota}. ${renews}`
+}
+
+/** Returns a time as "2027-01-05 at 00:00 -08:00", or in UTC if there is no offset. */
+function localTime(at: Date, offset: number | undefined): string {
+  const local = new Date(at.getTime() + (offset ?? 0) * 1000).toISOString().slice(0, 16).replace('T', ' at ')
+  if (offset === undefined) return `${local} UTC`
+  return `${local} ${offset < 0 ? '-' : '+'}${new Date(Math.abs(offset) * 1000).toISOString().slice(11, 16)}`
 }
 
 /** Returns the message for any other wait. `who` is undefined if the node names no subject. */

@@ -86,7 +86,7 @@ func (Subject) EnumDescriptor() ([]byte, []int) {
 type Calendar int32
 
 const (
-	// A sliding window.
+	// A sliding window, a fixed window or a token bucket.
 	Calendar_CALENDAR_UNSPECIFIED Calendar = 0
 	// A day.
 	Calendar_CALENDAR_DAY Calendar = 1
@@ -487,7 +487,8 @@ type Decision struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Whether the request is allowed. If it is, its cost has been counted.
 	Allowed bool `protobuf:"varint,1,opt,name=allowed,proto3" json:"allowed,omitempty"`
-	// The window's limit in units, from 1 to 1,000,000,000. It is 0 if the key has no known tier.
+	// The window's limit in units, from 1 to 1,000,000,000. For a token bucket it is the burst. It is
+	// 0 if the key has no known tier.
 	Limit uint32 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
 	// How many units the key could use right now, from 0 to `limit`.
 	Remaining uint32 `protobuf:"varint,3,opt,name=remaining,proto3" json:"remaining,omitempty"`
@@ -519,8 +520,9 @@ type Decision struct {
 	// else the one with the longest wait. It is empty if the request was allowed, or was denied for
 	// another reason.
 	DeniedBy string `protobuf:"bytes,11,opt,name=denied_by,json=deniedBy,proto3" json:"denied_by,omitempty"`
-	// Whether `reset_unix` is the end of a calendar window's day or month. If so, `reset_unix` is
-	// exactly 00:00 UTC, regardless of when the response was made.
+	// Whether `reset_unix` is the end of a calendar window's day or month in UTC. If so, `reset_unix`
+	// is exactly 00:00 UTC, regardless of when the response was made. For a tier with a `time_zone`,
+	// `reset_offset` is set instead.
 	CalendarReset bool `protobuf:"varint,12,opt,name=calendar_reset,json=calendarReset,proto3" json:"calendar_reset,omitempty"`
 	// Whether the key or its organization caused the denial.
 	Subject Subject `protobuf:"varint,13,opt,name=subject,proto3,enum=sluice.v1.Subject" json:"subject,omitempty"`
@@ -559,8 +561,12 @@ type Decision struct {
 	// `AcquireAll` it takes all keys into account, so use the decision of the key with the longest
 	// `retry_after_ms`.
 	EarlyRetryAfterMs *uint32 `protobuf:"varint,21,opt,name=early_retry_after_ms,json=earlyRetryAfterMs,proto3,oneof" json:"early_retry_after_ms,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// Set if `reset_unix` is exactly the end of a period of a fixed window, or of a calendar window in
+	// a tier with a `time_zone`. The value is how many seconds that zone is then ahead of UTC, such as
+	// -28800 for 00:00 -08:00. It is 0 for a fixed window.
+	ResetOffset   *int32 `protobuf:"zigzag32,22,opt,name=reset_offset,json=resetOffset,proto3,oneof" json:"reset_offset,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Decision) Reset() {
@@ -740,6 +746,13 @@ func (x *Decision) GetEarlyRetryAfterMs() uint32 {
 	return 0
 }
 
+func (x *Decision) GetResetOffset() int32 {
+	if x != nil && x.ResetOffset != nil {
+		return *x.ResetOffset
+	}
+	return 0
+}
+
 // A list of meters.
 type MeterNames struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -878,14 +891,16 @@ type MeterState struct {
 	Reserved uint32 `protobuf:"varint,7,opt,name=reserved,proto3" json:"reserved,omitempty"`
 	// The state of each of the meter's windows. The list is filled whenever `Decision.windows` is.
 	Windows []*WindowState `protobuf:"bytes,8,rep,name=windows,proto3" json:"windows,omitempty"`
-	// Whether `reset_unix` is the end of a calendar window's day or month.
+	// Whether `reset_unix` is the end of a calendar window's day or month in UTC.
 	CalendarReset bool `protobuf:"varint,9,opt,name=calendar_reset,json=calendarReset,proto3" json:"calendar_reset,omitempty"`
 	// Set if the denial is provisional, as in `Decision.full_retry_after_ms`.
 	FullRetryAfterMs *uint32 `protobuf:"varint,10,opt,name=full_retry_after_ms,json=fullRetryAfterMs,proto3,oneof" json:"full_retry_after_ms,omitempty"`
 	// The amount that the node chose for a meter in `AcquireRequest.min_meters`, from that minimum to
 	// the amount in `meters`. A grant has reserved it, and a denial is about it. If it is not set, the
 	// decision is about the full amount.
-	Fitted        *uint32 `protobuf:"varint,11,opt,name=fitted,proto3,oneof" json:"fitted,omitempty"`
+	Fitted *uint32 `protobuf:"varint,11,opt,name=fitted,proto3,oneof" json:"fitted,omitempty"`
+	// Set if `reset_unix` is exactly the end of a period, as in `Decision.reset_offset`.
+	ResetOffset   *int32 `protobuf:"zigzag32,12,opt,name=reset_offset,json=resetOffset,proto3,oneof" json:"reset_offset,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -997,16 +1012,25 @@ func (x *MeterState) GetFitted() uint32 {
 	return 0
 }
 
+func (x *MeterState) GetResetOffset() int32 {
+	if x != nil && x.ResetOffset != nil {
+		return *x.ResetOffset
+	}
+	return 0
+}
+
 // A key's usage of one window. A window is one limit, such as 60 requests a minute.
 type WindowState struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// How many units the window allows in each period, from 1 to 1,000,000,000.
+	// How many units the window allows in each period, from 1 to 1,000,000,000. For a token bucket it
+	// is the burst.
 	Limit uint32 `protobuf:"varint,1,opt,name=limit,proto3" json:"limit,omitempty"`
-	// The length of the window in milliseconds, from 10 to 2,592,000,000 (30 days). A calendar window
-	// reports the length of 1 day or of 31 days.
+	// The length of the window in milliseconds, up to 2,592,000,000 (30 days). A calendar window
+	// reports the length of 1 day or of 31 days, and a token bucket how long it takes to fill.
 	PerMs uint32 `protobuf:"varint,2,opt,name=per_ms,json=perMs,proto3" json:"per_ms,omitempty"`
-	// How many units are counted in the window. For a calendar window, these are the units of the
-	// current day or month. It can be above `limit`, for example if the limit was lowered.
+	// How many units are counted in the window. For a calendar window or a fixed window, these are the
+	// units of the current period. For a token bucket, they are the units that are missing from it.
+	// It can be above `limit`, for example if the limit was lowered.
 	Used uint32 `protobuf:"varint,3,opt,name=used,proto3" json:"used,omitempty"`
 	// How many more units this window would allow right now, from 0 to `limit`.
 	Remaining uint32 `protobuf:"varint,4,opt,name=remaining,proto3" json:"remaining,omitempty"`
@@ -1016,16 +1040,25 @@ type WindowState struct {
 	// How long the request must wait for this window alone, in milliseconds. It is not set if the
 	// window allows the request, or can never allow it.
 	RetryAfterMs *uint32 `protobuf:"varint,6,opt,name=retry_after_ms,json=retryAfterMs,proto3,oneof" json:"retry_after_ms,omitempty"`
-	// The kind of calendar window, or `CALENDAR_UNSPECIFIED` for a sliding window.
+	// The kind of calendar window, or `CALENDAR_UNSPECIFIED` for any other window.
 	Calendar Calendar `protobuf:"varint,7,opt,name=calendar,proto3,enum=sluice.v1.Calendar" json:"calendar,omitempty"`
 	// When a calendar window's current day or month ends, in Unix seconds. It is set even if nothing
-	// is counted. It is 0 for a sliding window.
+	// is counted. It is 0 for other windows. It is also 0 if the request has no `explain` and must wait
+	// for a time other than 00:00 UTC, because older clients would report that as 00:00 UTC. Prefer
+	// `period_end` if that is set.
 	EndsUnix int64 `protobuf:"varint,8,opt,name=ends_unix,json=endsUnix,proto3" json:"ends_unix,omitempty"`
 	// How much longer the window is warming up, in milliseconds. After a cluster starts without saved
 	// counts, a window warms up for as long as it reaches back to before that start. Decisions are
 	// `EXACTNESS_DEGRADED` during that time. The field is not set after the warm-up, or if counts
 	// were lost or the key table was full since the start.
-	WarmUpMs      *uint32 `protobuf:"varint,9,opt,name=warm_up_ms,json=warmUpMs,proto3,oneof" json:"warm_up_ms,omitempty"`
+	WarmUpMs *uint32 `protobuf:"varint,9,opt,name=warm_up_ms,json=warmUpMs,proto3,oneof" json:"warm_up_ms,omitempty"`
+	// How fast the window refills. It is set only for a token bucket.
+	Refill *Refill `protobuf:"bytes,10,opt,name=refill,proto3,oneof" json:"refill,omitempty"`
+	// True if the window is fixed to the clock, and otherwise not set.
+	Fixed *bool `protobuf:"varint,11,opt,name=fixed,proto3,oneof" json:"fixed,omitempty"`
+	// When the current period ends, for a fixed window and for a calendar window in a tier with a
+	// `time_zone`. It is not set if that is not a whole second.
+	PeriodEnd     *PeriodEnd `protobuf:"bytes,12,opt,name=period_end,json=periodEnd,proto3,oneof" json:"period_end,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1123,6 +1156,137 @@ func (x *WindowState) GetWarmUpMs() uint32 {
 	return 0
 }
 
+func (x *WindowState) GetRefill() *Refill {
+	if x != nil {
+		return x.Refill
+	}
+	return nil
+}
+
+func (x *WindowState) GetFixed() bool {
+	if x != nil && x.Fixed != nil {
+		return *x.Fixed
+	}
+	return false
+}
+
+func (x *WindowState) GetPeriodEnd() *PeriodEnd {
+	if x != nil {
+		return x.PeriodEnd
+	}
+	return nil
+}
+
+// The rate at which a token bucket refills.
+type Refill struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// How many units are added in `per_ms`.
+	Units uint32 `protobuf:"varint,1,opt,name=units,proto3" json:"units,omitempty"`
+	// The period in milliseconds.
+	PerMs         uint32 `protobuf:"varint,2,opt,name=per_ms,json=perMs,proto3" json:"per_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Refill) Reset() {
+	*x = Refill{}
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Refill) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Refill) ProtoMessage() {}
+
+func (x *Refill) ProtoReflect() protoreflect.Message {
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Refill.ProtoReflect.Descriptor instead.
+func (*Refill) Descriptor() ([]byte, []int) {
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *Refill) GetUnits() uint32 {
+	if x != nil {
+		return x.Units
+	}
+	return 0
+}
+
+func (x *Refill) GetPerMs() uint32 {
+	if x != nil {
+		return x.PerMs
+	}
+	return 0
+}
+
+// The end of a window's period, with what is needed to show it in local time.
+type PeriodEnd struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The time in Unix seconds.
+	Unix int64 `protobuf:"varint,1,opt,name=unix,proto3" json:"unix,omitempty"`
+	// How many seconds the tier's time zone is then ahead of UTC. It is 0 for a fixed window.
+	Offset        int32 `protobuf:"zigzag32,2,opt,name=offset,proto3" json:"offset,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PeriodEnd) Reset() {
+	*x = PeriodEnd{}
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PeriodEnd) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PeriodEnd) ProtoMessage() {}
+
+func (x *PeriodEnd) ProtoReflect() protoreflect.Message {
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PeriodEnd.ProtoReflect.Descriptor instead.
+func (*PeriodEnd) Descriptor() ([]byte, []int) {
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *PeriodEnd) GetUnix() int64 {
+	if x != nil {
+		return x.Unix
+	}
+	return 0
+}
+
+func (x *PeriodEnd) GetOffset() int32 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
 // The request of `CheckBatch`.
 type CheckBatchRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1139,7 +1303,7 @@ type CheckBatchRequest struct {
 
 func (x *CheckBatchRequest) Reset() {
 	*x = CheckBatchRequest{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[7]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1151,7 +1315,7 @@ func (x *CheckBatchRequest) String() string {
 func (*CheckBatchRequest) ProtoMessage() {}
 
 func (x *CheckBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[7]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1164,7 +1328,7 @@ func (x *CheckBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckBatchRequest.ProtoReflect.Descriptor instead.
 func (*CheckBatchRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{7}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *CheckBatchRequest) GetChecks() []*CheckRequest {
@@ -1192,7 +1356,7 @@ type CheckBatchResponse struct {
 
 func (x *CheckBatchResponse) Reset() {
 	*x = CheckBatchResponse{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[8]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1204,7 +1368,7 @@ func (x *CheckBatchResponse) String() string {
 func (*CheckBatchResponse) ProtoMessage() {}
 
 func (x *CheckBatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[8]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1217,7 +1381,7 @@ func (x *CheckBatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckBatchResponse.ProtoReflect.Descriptor instead.
 func (*CheckBatchResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{8}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CheckBatchResponse) GetResults() []*CheckResult {
@@ -1243,7 +1407,7 @@ type CheckResult struct {
 
 func (x *CheckResult) Reset() {
 	*x = CheckResult{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[9]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1255,7 +1419,7 @@ func (x *CheckResult) String() string {
 func (*CheckResult) ProtoMessage() {}
 
 func (x *CheckResult) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[9]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1268,7 +1432,7 @@ func (x *CheckResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckResult.ProtoReflect.Descriptor instead.
 func (*CheckResult) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{9}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CheckResult) GetResult() isCheckResult_Result {
@@ -1340,7 +1504,7 @@ type CheckStreamRequest struct {
 
 func (x *CheckStreamRequest) Reset() {
 	*x = CheckStreamRequest{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[10]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1352,7 +1516,7 @@ func (x *CheckStreamRequest) String() string {
 func (*CheckStreamRequest) ProtoMessage() {}
 
 func (x *CheckStreamRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[10]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1365,7 +1529,7 @@ func (x *CheckStreamRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStreamRequest.ProtoReflect.Descriptor instead.
 func (*CheckStreamRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{10}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *CheckStreamRequest) GetSequence() uint64 {
@@ -1409,7 +1573,7 @@ type CheckStreamResponse struct {
 
 func (x *CheckStreamResponse) Reset() {
 	*x = CheckStreamResponse{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[11]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1421,7 +1585,7 @@ func (x *CheckStreamResponse) String() string {
 func (*CheckStreamResponse) ProtoMessage() {}
 
 func (x *CheckStreamResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[11]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1434,7 +1598,7 @@ func (x *CheckStreamResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStreamResponse.ProtoReflect.Descriptor instead.
 func (*CheckStreamResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{11}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CheckStreamResponse) GetSequence() uint64 {
@@ -1520,7 +1684,7 @@ type AcquireRequest struct {
 
 func (x *AcquireRequest) Reset() {
 	*x = AcquireRequest{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[12]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1532,7 +1696,7 @@ func (x *AcquireRequest) String() string {
 func (*AcquireRequest) ProtoMessage() {}
 
 func (x *AcquireRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[12]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1545,7 +1709,7 @@ func (x *AcquireRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireRequest.ProtoReflect.Descriptor instead.
 func (*AcquireRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{12}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *AcquireRequest) GetKey() string {
@@ -1699,7 +1863,7 @@ type AcquireResponse struct {
 
 func (x *AcquireResponse) Reset() {
 	*x = AcquireResponse{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[13]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1711,7 +1875,7 @@ func (x *AcquireResponse) String() string {
 func (*AcquireResponse) ProtoMessage() {}
 
 func (x *AcquireResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[13]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1724,7 +1888,7 @@ func (x *AcquireResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireResponse.ProtoReflect.Descriptor instead.
 func (*AcquireResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{13}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *AcquireResponse) GetGranted() bool {
@@ -1836,7 +2000,7 @@ type RenewRequest struct {
 
 func (x *RenewRequest) Reset() {
 	*x = RenewRequest{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[14]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1848,7 +2012,7 @@ func (x *RenewRequest) String() string {
 func (*RenewRequest) ProtoMessage() {}
 
 func (x *RenewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[14]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1861,7 +2025,7 @@ func (x *RenewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRequest.ProtoReflect.Descriptor instead.
 func (*RenewRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{14}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RenewRequest) GetLeases() []*LeaseRenewal {
@@ -1889,7 +2053,7 @@ type LeaseRenewal struct {
 
 func (x *LeaseRenewal) Reset() {
 	*x = LeaseRenewal{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[15]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1901,7 +2065,7 @@ func (x *LeaseRenewal) String() string {
 func (*LeaseRenewal) ProtoMessage() {}
 
 func (x *LeaseRenewal) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[15]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1914,7 +2078,7 @@ func (x *LeaseRenewal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseRenewal.ProtoReflect.Descriptor instead.
 func (*LeaseRenewal) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{15}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *LeaseRenewal) GetLeaseId() string {
@@ -1949,7 +2113,7 @@ type RenewResponse struct {
 
 func (x *RenewResponse) Reset() {
 	*x = RenewResponse{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[16]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1961,7 +2125,7 @@ func (x *RenewResponse) String() string {
 func (*RenewResponse) ProtoMessage() {}
 
 func (x *RenewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[16]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1974,7 +2138,7 @@ func (x *RenewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewResponse.ProtoReflect.Descriptor instead.
 func (*RenewResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{16}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RenewResponse) GetResults() []*LeaseRenewalResult {
@@ -2000,7 +2164,7 @@ type LeaseRenewalResult struct {
 
 func (x *LeaseRenewalResult) Reset() {
 	*x = LeaseRenewalResult{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[17]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2012,7 +2176,7 @@ func (x *LeaseRenewalResult) String() string {
 func (*LeaseRenewalResult) ProtoMessage() {}
 
 func (x *LeaseRenewalResult) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[17]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2025,7 +2189,7 @@ func (x *LeaseRenewalResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseRenewalResult.ProtoReflect.Descriptor instead.
 func (*LeaseRenewalResult) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{17}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *LeaseRenewalResult) GetResult() isLeaseRenewalResult_Result {
@@ -2096,7 +2260,7 @@ type ReleaseRequest struct {
 
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[18]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2108,7 +2272,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[18]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2121,7 +2285,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{18}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ReleaseRequest) GetLeaseId() string {
@@ -2167,7 +2331,7 @@ type ReleaseResponse struct {
 
 func (x *ReleaseResponse) Reset() {
 	*x = ReleaseResponse{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[19]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2179,7 +2343,7 @@ func (x *ReleaseResponse) String() string {
 func (*ReleaseResponse) ProtoMessage() {}
 
 func (x *ReleaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[19]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2192,7 +2356,7 @@ func (x *ReleaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{19}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ReleaseResponse) GetReleased() bool {
@@ -2232,7 +2396,7 @@ type CheckAllRequest struct {
 
 func (x *CheckAllRequest) Reset() {
 	*x = CheckAllRequest{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[20]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2244,7 +2408,7 @@ func (x *CheckAllRequest) String() string {
 func (*CheckAllRequest) ProtoMessage() {}
 
 func (x *CheckAllRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[20]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2257,7 +2421,7 @@ func (x *CheckAllRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckAllRequest.ProtoReflect.Descriptor instead.
 func (*CheckAllRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{20}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *CheckAllRequest) GetChecks() []*CheckRequest {
@@ -2286,7 +2450,7 @@ type CheckAllResponse struct {
 
 func (x *CheckAllResponse) Reset() {
 	*x = CheckAllResponse{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[21]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2298,7 +2462,7 @@ func (x *CheckAllResponse) String() string {
 func (*CheckAllResponse) ProtoMessage() {}
 
 func (x *CheckAllResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[21]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2311,7 +2475,7 @@ func (x *CheckAllResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckAllResponse.ProtoReflect.Descriptor instead.
 func (*CheckAllResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{21}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *CheckAllResponse) GetAllowed() bool {
@@ -2351,7 +2515,7 @@ type AcquireAllRequest struct {
 
 func (x *AcquireAllRequest) Reset() {
 	*x = AcquireAllRequest{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[22]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2363,7 +2527,7 @@ func (x *AcquireAllRequest) String() string {
 func (*AcquireAllRequest) ProtoMessage() {}
 
 func (x *AcquireAllRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[22]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2376,7 +2540,7 @@ func (x *AcquireAllRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireAllRequest.ProtoReflect.Descriptor instead.
 func (*AcquireAllRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{22}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *AcquireAllRequest) GetRuns() []*AcquireRequest {
@@ -2404,7 +2568,7 @@ type AcquireAllResponse struct {
 
 func (x *AcquireAllResponse) Reset() {
 	*x = AcquireAllResponse{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[23]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2416,7 +2580,7 @@ func (x *AcquireAllResponse) String() string {
 func (*AcquireAllResponse) ProtoMessage() {}
 
 func (x *AcquireAllResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[23]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2429,7 +2593,7 @@ func (x *AcquireAllResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireAllResponse.ProtoReflect.Descriptor instead.
 func (*AcquireAllResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{23}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *AcquireAllResponse) GetGranted() bool {
@@ -2478,7 +2642,7 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01B\a\n" +
 	"\x05_cost\"@\n" +
 	"\rCheckResponse\x12/\n" +
-	"\bdecision\x18\x01 \x01(\v2\x13.sluice.v1.DecisionR\bdecision\"\xde\b\n" +
+	"\bdecision\x18\x01 \x01(\v2\x13.sluice.v1.DecisionR\bdecision\"\x97\t\n" +
 	"\bDecision\x12\x18\n" +
 	"\aallowed\x18\x01 \x01(\bR\aallowed\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x1c\n" +
@@ -2504,7 +2668,8 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\bmax_body\x18\x13 \x01(\x03H\x05R\amaxBody\x88\x01\x01\x12;\n" +
 	"\vtier_meters\x18\x14 \x01(\v2\x15.sluice.v1.MeterNamesH\x06R\n" +
 	"tierMeters\x88\x01\x01\x124\n" +
-	"\x14early_retry_after_ms\x18\x15 \x01(\rH\aR\x11earlyRetryAfterMs\x88\x01\x01\x1aP\n" +
+	"\x14early_retry_after_ms\x18\x15 \x01(\rH\aR\x11earlyRetryAfterMs\x88\x01\x01\x12&\n" +
+	"\freset_offset\x18\x16 \x01(\x11H\bR\vresetOffset\x88\x01\x01\x1aP\n" +
 	"\vMetersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12+\n" +
 	"\x05value\x18\x02 \x01(\v2\x15.sluice.v1.MeterStateR\x05value:\x028\x01B\x11\n" +
@@ -2516,7 +2681,8 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"_partitionB\v\n" +
 	"\t_max_bodyB\x0e\n" +
 	"\f_tier_metersB\x17\n" +
-	"\x15_early_retry_after_ms\"\"\n" +
+	"\x15_early_retry_after_msB\x0f\n" +
+	"\r_reset_offset\"\"\n" +
 	"\n" +
 	"MeterNames\x12\x14\n" +
 	"\x05names\x18\x01 \x03(\tR\x05names\"\xf0\x01\n" +
@@ -2526,7 +2692,7 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\x06meters\x18\x03 \x03(\v2 .sluice.v1.WouldDeny.MetersEntryR\x06meters\x1aP\n" +
 	"\vMetersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12+\n" +
-	"\x05value\x18\x02 \x01(\v2\x15.sluice.v1.MeterStateR\x05value:\x028\x01\"\xd7\x03\n" +
+	"\x05value\x18\x02 \x01(\v2\x15.sluice.v1.MeterStateR\x05value:\x028\x01\"\x90\x04\n" +
 	"\n" +
 	"MeterState\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\rR\x05limit\x12\x1c\n" +
@@ -2541,10 +2707,12 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\x0ecalendar_reset\x18\t \x01(\bR\rcalendarReset\x122\n" +
 	"\x13full_retry_after_ms\x18\n" +
 	" \x01(\rH\x01R\x10fullRetryAfterMs\x88\x01\x01\x12\x1b\n" +
-	"\x06fitted\x18\v \x01(\rH\x02R\x06fitted\x88\x01\x01B\x11\n" +
+	"\x06fitted\x18\v \x01(\rH\x02R\x06fitted\x88\x01\x01\x12&\n" +
+	"\freset_offset\x18\f \x01(\x11H\x03R\vresetOffset\x88\x01\x01B\x11\n" +
 	"\x0f_retry_after_msB\x16\n" +
 	"\x14_full_retry_after_msB\t\n" +
-	"\a_fitted\"\xd0\x02\n" +
+	"\a_fittedB\x0f\n" +
+	"\r_reset_offset\"\xf9\x03\n" +
 	"\vWindowState\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\rR\x05limit\x12\x15\n" +
 	"\x06per_ms\x18\x02 \x01(\rR\x05perMs\x12\x12\n" +
@@ -2555,9 +2723,23 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\bcalendar\x18\a \x01(\x0e2\x13.sluice.v1.CalendarR\bcalendar\x12\x1b\n" +
 	"\tends_unix\x18\b \x01(\x03R\bendsUnix\x12!\n" +
 	"\n" +
-	"warm_up_ms\x18\t \x01(\rH\x01R\bwarmUpMs\x88\x01\x01B\x11\n" +
+	"warm_up_ms\x18\t \x01(\rH\x01R\bwarmUpMs\x88\x01\x01\x12.\n" +
+	"\x06refill\x18\n" +
+	" \x01(\v2\x11.sluice.v1.RefillH\x02R\x06refill\x88\x01\x01\x12\x19\n" +
+	"\x05fixed\x18\v \x01(\bH\x03R\x05fixed\x88\x01\x01\x128\n" +
+	"\n" +
+	"period_end\x18\f \x01(\v2\x14.sluice.v1.PeriodEndH\x04R\tperiodEnd\x88\x01\x01B\x11\n" +
 	"\x0f_retry_after_msB\r\n" +
-	"\v_warm_up_ms\"n\n" +
+	"\v_warm_up_msB\t\n" +
+	"\a_refillB\b\n" +
+	"\x06_fixedB\r\n" +
+	"\v_period_end\"5\n" +
+	"\x06Refill\x12\x14\n" +
+	"\x05units\x18\x01 \x01(\rR\x05units\x12\x15\n" +
+	"\x06per_ms\x18\x02 \x01(\rR\x05perMs\"7\n" +
+	"\tPeriodEnd\x12\x12\n" +
+	"\x04unix\x18\x01 \x01(\x03R\x04unix\x12\x16\n" +
+	"\x06offset\x18\x02 \x01(\x11R\x06offset\"n\n" +
 	"\x11CheckBatchRequest\x12/\n" +
 	"\x06checks\x18\x01 \x03(\v2\x17.sluice.v1.CheckRequestR\x06checks\x12(\n" +
 	"\x10skip_lookup_wait\x18\x02 \x01(\bR\x0eskipLookupWait\"F\n" +
@@ -2714,7 +2896,7 @@ func file_sluice_v1_rate_limiter_proto_rawDescGZIP() []byte {
 }
 
 var file_sluice_v1_rate_limiter_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_sluice_v1_rate_limiter_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
+var file_sluice_v1_rate_limiter_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
 var file_sluice_v1_rate_limiter_proto_goTypes = []any{
 	(Subject)(0),                // 0: sluice.v1.Subject
 	(Calendar)(0),               // 1: sluice.v1.Calendar
@@ -2727,97 +2909,101 @@ var file_sluice_v1_rate_limiter_proto_goTypes = []any{
 	(*WouldDeny)(nil),           // 8: sluice.v1.WouldDeny
 	(*MeterState)(nil),          // 9: sluice.v1.MeterState
 	(*WindowState)(nil),         // 10: sluice.v1.WindowState
-	(*CheckBatchRequest)(nil),   // 11: sluice.v1.CheckBatchRequest
-	(*CheckBatchResponse)(nil),  // 12: sluice.v1.CheckBatchResponse
-	(*CheckResult)(nil),         // 13: sluice.v1.CheckResult
-	(*CheckStreamRequest)(nil),  // 14: sluice.v1.CheckStreamRequest
-	(*CheckStreamResponse)(nil), // 15: sluice.v1.CheckStreamResponse
-	(*AcquireRequest)(nil),      // 16: sluice.v1.AcquireRequest
-	(*AcquireResponse)(nil),     // 17: sluice.v1.AcquireResponse
-	(*RenewRequest)(nil),        // 18: sluice.v1.RenewRequest
-	(*LeaseRenewal)(nil),        // 19: sluice.v1.LeaseRenewal
-	(*RenewResponse)(nil),       // 20: sluice.v1.RenewResponse
-	(*LeaseRenewalResult)(nil),  // 21: sluice.v1.LeaseRenewalResult
-	(*ReleaseRequest)(nil),      // 22: sluice.v1.ReleaseRequest
-	(*ReleaseResponse)(nil),     // 23: sluice.v1.ReleaseResponse
-	(*CheckAllRequest)(nil),     // 24: sluice.v1.CheckAllRequest
-	(*CheckAllResponse)(nil),    // 25: sluice.v1.CheckAllResponse
-	(*AcquireAllRequest)(nil),   // 26: sluice.v1.AcquireAllRequest
-	(*AcquireAllResponse)(nil),  // 27: sluice.v1.AcquireAllResponse
-	nil,                         // 28: sluice.v1.CheckRequest.MetersEntry
-	nil,                         // 29: sluice.v1.CheckRequest.QuotaEntry
-	nil,                         // 30: sluice.v1.Decision.MetersEntry
-	nil,                         // 31: sluice.v1.WouldDeny.MetersEntry
-	nil,                         // 32: sluice.v1.AcquireRequest.MetersEntry
-	nil,                         // 33: sluice.v1.AcquireRequest.QuotaEntry
-	nil,                         // 34: sluice.v1.AcquireRequest.MinMetersEntry
-	nil,                         // 35: sluice.v1.ReleaseRequest.MetersEntry
-	(*status.Status)(nil),       // 36: google.rpc.Status
+	(*Refill)(nil),              // 11: sluice.v1.Refill
+	(*PeriodEnd)(nil),           // 12: sluice.v1.PeriodEnd
+	(*CheckBatchRequest)(nil),   // 13: sluice.v1.CheckBatchRequest
+	(*CheckBatchResponse)(nil),  // 14: sluice.v1.CheckBatchResponse
+	(*CheckResult)(nil),         // 15: sluice.v1.CheckResult
+	(*CheckStreamRequest)(nil),  // 16: sluice.v1.CheckStreamRequest
+	(*CheckStreamResponse)(nil), // 17: sluice.v1.CheckStreamResponse
+	(*AcquireRequest)(nil),      // 18: sluice.v1.AcquireRequest
+	(*AcquireResponse)(nil),     // 19: sluice.v1.AcquireResponse
+	(*RenewRequest)(nil),        // 20: sluice.v1.RenewRequest
+	(*LeaseRenewal)(nil),        // 21: sluice.v1.LeaseRenewal
+	(*RenewResponse)(nil),       // 22: sluice.v1.RenewResponse
+	(*LeaseRenewalResult)(nil),  // 23: sluice.v1.LeaseRenewalResult
+	(*ReleaseRequest)(nil),      // 24: sluice.v1.ReleaseRequest
+	(*ReleaseResponse)(nil),     // 25: sluice.v1.ReleaseResponse
+	(*CheckAllRequest)(nil),     // 26: sluice.v1.CheckAllRequest
+	(*CheckAllResponse)(nil),    // 27: sluice.v1.CheckAllResponse
+	(*AcquireAllRequest)(nil),   // 28: sluice.v1.AcquireAllRequest
+	(*AcquireAllResponse)(nil),  // 29: sluice.v1.AcquireAllResponse
+	nil,                         // 30: sluice.v1.CheckRequest.MetersEntry
+	nil,                         // 31: sluice.v1.CheckRequest.QuotaEntry
+	nil,                         // 32: sluice.v1.Decision.MetersEntry
+	nil,                         // 33: sluice.v1.WouldDeny.MetersEntry
+	nil,                         // 34: sluice.v1.AcquireRequest.MetersEntry
+	nil,                         // 35: sluice.v1.AcquireRequest.QuotaEntry
+	nil,                         // 36: sluice.v1.AcquireRequest.MinMetersEntry
+	nil,                         // 37: sluice.v1.ReleaseRequest.MetersEntry
+	(*status.Status)(nil),       // 38: google.rpc.Status
 }
 var file_sluice_v1_rate_limiter_proto_depIdxs = []int32{
-	28, // 0: sluice.v1.CheckRequest.meters:type_name -> sluice.v1.CheckRequest.MetersEntry
-	29, // 1: sluice.v1.CheckRequest.quota:type_name -> sluice.v1.CheckRequest.QuotaEntry
+	30, // 0: sluice.v1.CheckRequest.meters:type_name -> sluice.v1.CheckRequest.MetersEntry
+	31, // 1: sluice.v1.CheckRequest.quota:type_name -> sluice.v1.CheckRequest.QuotaEntry
 	6,  // 2: sluice.v1.CheckResponse.decision:type_name -> sluice.v1.Decision
 	2,  // 3: sluice.v1.Decision.reason:type_name -> sluice.v1.Reason
 	3,  // 4: sluice.v1.Decision.exactness:type_name -> sluice.v1.Exactness
 	10, // 5: sluice.v1.Decision.windows:type_name -> sluice.v1.WindowState
-	30, // 6: sluice.v1.Decision.meters:type_name -> sluice.v1.Decision.MetersEntry
+	32, // 6: sluice.v1.Decision.meters:type_name -> sluice.v1.Decision.MetersEntry
 	0,  // 7: sluice.v1.Decision.subject:type_name -> sluice.v1.Subject
 	1,  // 8: sluice.v1.Decision.denied_calendar:type_name -> sluice.v1.Calendar
 	8,  // 9: sluice.v1.Decision.would_deny:type_name -> sluice.v1.WouldDeny
 	7,  // 10: sluice.v1.Decision.tier_meters:type_name -> sluice.v1.MeterNames
 	2,  // 11: sluice.v1.WouldDeny.reason:type_name -> sluice.v1.Reason
 	0,  // 12: sluice.v1.WouldDeny.subject:type_name -> sluice.v1.Subject
-	31, // 13: sluice.v1.WouldDeny.meters:type_name -> sluice.v1.WouldDeny.MetersEntry
+	33, // 13: sluice.v1.WouldDeny.meters:type_name -> sluice.v1.WouldDeny.MetersEntry
 	2,  // 14: sluice.v1.MeterState.reason:type_name -> sluice.v1.Reason
 	10, // 15: sluice.v1.MeterState.windows:type_name -> sluice.v1.WindowState
 	1,  // 16: sluice.v1.WindowState.calendar:type_name -> sluice.v1.Calendar
-	4,  // 17: sluice.v1.CheckBatchRequest.checks:type_name -> sluice.v1.CheckRequest
-	13, // 18: sluice.v1.CheckBatchResponse.results:type_name -> sluice.v1.CheckResult
-	6,  // 19: sluice.v1.CheckResult.decision:type_name -> sluice.v1.Decision
-	36, // 20: sluice.v1.CheckResult.error:type_name -> google.rpc.Status
-	4,  // 21: sluice.v1.CheckStreamRequest.checks:type_name -> sluice.v1.CheckRequest
-	13, // 22: sluice.v1.CheckStreamResponse.results:type_name -> sluice.v1.CheckResult
-	32, // 23: sluice.v1.AcquireRequest.meters:type_name -> sluice.v1.AcquireRequest.MetersEntry
-	33, // 24: sluice.v1.AcquireRequest.quota:type_name -> sluice.v1.AcquireRequest.QuotaEntry
-	34, // 25: sluice.v1.AcquireRequest.min_meters:type_name -> sluice.v1.AcquireRequest.MinMetersEntry
-	7,  // 26: sluice.v1.AcquireRequest.estimates:type_name -> sluice.v1.MeterNames
-	2,  // 27: sluice.v1.AcquireResponse.reason:type_name -> sluice.v1.Reason
-	3,  // 28: sluice.v1.AcquireResponse.exactness:type_name -> sluice.v1.Exactness
-	6,  // 29: sluice.v1.AcquireResponse.decision:type_name -> sluice.v1.Decision
-	0,  // 30: sluice.v1.AcquireResponse.subject:type_name -> sluice.v1.Subject
-	8,  // 31: sluice.v1.AcquireResponse.would_deny:type_name -> sluice.v1.WouldDeny
-	19, // 32: sluice.v1.RenewRequest.leases:type_name -> sluice.v1.LeaseRenewal
-	21, // 33: sluice.v1.RenewResponse.results:type_name -> sluice.v1.LeaseRenewalResult
-	36, // 34: sluice.v1.LeaseRenewalResult.error:type_name -> google.rpc.Status
-	35, // 35: sluice.v1.ReleaseRequest.meters:type_name -> sluice.v1.ReleaseRequest.MetersEntry
-	4,  // 36: sluice.v1.CheckAllRequest.checks:type_name -> sluice.v1.CheckRequest
-	6,  // 37: sluice.v1.CheckAllResponse.decisions:type_name -> sluice.v1.Decision
-	16, // 38: sluice.v1.AcquireAllRequest.runs:type_name -> sluice.v1.AcquireRequest
-	17, // 39: sluice.v1.AcquireAllResponse.results:type_name -> sluice.v1.AcquireResponse
-	9,  // 40: sluice.v1.Decision.MetersEntry.value:type_name -> sluice.v1.MeterState
-	9,  // 41: sluice.v1.WouldDeny.MetersEntry.value:type_name -> sluice.v1.MeterState
-	4,  // 42: sluice.v1.RateLimiterService.Check:input_type -> sluice.v1.CheckRequest
-	11, // 43: sluice.v1.RateLimiterService.CheckBatch:input_type -> sluice.v1.CheckBatchRequest
-	14, // 44: sluice.v1.RateLimiterService.CheckStream:input_type -> sluice.v1.CheckStreamRequest
-	16, // 45: sluice.v1.RateLimiterService.Acquire:input_type -> sluice.v1.AcquireRequest
-	18, // 46: sluice.v1.RateLimiterService.Renew:input_type -> sluice.v1.RenewRequest
-	22, // 47: sluice.v1.RateLimiterService.Release:input_type -> sluice.v1.ReleaseRequest
-	24, // 48: sluice.v1.RateLimiterService.CheckAll:input_type -> sluice.v1.CheckAllRequest
-	26, // 49: sluice.v1.RateLimiterService.AcquireAll:input_type -> sluice.v1.AcquireAllRequest
-	5,  // 50: sluice.v1.RateLimiterService.Check:output_type -> sluice.v1.CheckResponse
-	12, // 51: sluice.v1.RateLimiterService.CheckBatch:output_type -> sluice.v1.CheckBatchResponse
-	15, // 52: sluice.v1.RateLimiterService.CheckStream:output_type -> sluice.v1.CheckStreamResponse
-	17, // 53: sluice.v1.RateLimiterService.Acquire:output_type -> sluice.v1.AcquireResponse
-	20, // 54: sluice.v1.RateLimiterService.Renew:output_type -> sluice.v1.RenewResponse
-	23, // 55: sluice.v1.RateLimiterService.Release:output_type -> sluice.v1.ReleaseResponse
-	25, // 56: sluice.v1.RateLimiterService.CheckAll:output_type -> sluice.v1.CheckAllResponse
-	27, // 57: sluice.v1.RateLimiterService.AcquireAll:output_type -> sluice.v1.AcquireAllResponse
-	50, // [50:58] is the sub-list for method output_type
-	42, // [42:50] is the sub-list for method input_type
-	42, // [42:42] is the sub-list for extension type_name
-	42, // [42:42] is the sub-list for extension extendee
-	0,  // [0:42] is the sub-list for field type_name
+	11, // 17: sluice.v1.WindowState.refill:type_name -> sluice.v1.Refill
+	12, // 18: sluice.v1.WindowState.period_end:type_name -> sluice.v1.PeriodEnd
+	4,  // 19: sluice.v1.CheckBatchRequest.checks:type_name -> sluice.v1.CheckRequest
+	15, // 20: sluice.v1.CheckBatchResponse.results:type_name -> sluice.v1.CheckResult
+	6,  // 21: sluice.v1.CheckResult.decision:type_name -> sluice.v1.Decision
+	38, // 22: sluice.v1.CheckResult.error:type_name -> google.rpc.Status
+	4,  // 23: sluice.v1.CheckStreamRequest.checks:type_name -> sluice.v1.CheckRequest
+	15, // 24: sluice.v1.CheckStreamResponse.results:type_name -> sluice.v1.CheckResult
+	34, // 25: sluice.v1.AcquireRequest.meters:type_name -> sluice.v1.AcquireRequest.MetersEntry
+	35, // 26: sluice.v1.AcquireRequest.quota:type_name -> sluice.v1.AcquireRequest.QuotaEntry
+	36, // 27: sluice.v1.AcquireRequest.min_meters:type_name -> sluice.v1.AcquireRequest.MinMetersEntry
+	7,  // 28: sluice.v1.AcquireRequest.estimates:type_name -> sluice.v1.MeterNames
+	2,  // 29: sluice.v1.AcquireResponse.reason:type_name -> sluice.v1.Reason
+	3,  // 30: sluice.v1.AcquireResponse.exactness:type_name -> sluice.v1.Exactness
+	6,  // 31: sluice.v1.AcquireResponse.decision:type_name -> sluice.v1.Decision
+	0,  // 32: sluice.v1.AcquireResponse.subject:type_name -> sluice.v1.Subject
+	8,  // 33: sluice.v1.AcquireResponse.would_deny:type_name -> sluice.v1.WouldDeny
+	21, // 34: sluice.v1.RenewRequest.leases:type_name -> sluice.v1.LeaseRenewal
+	23, // 35: sluice.v1.RenewResponse.results:type_name -> sluice.v1.LeaseRenewalResult
+	38, // 36: sluice.v1.LeaseRenewalResult.error:type_name -> google.rpc.Status
+	37, // 37: sluice.v1.ReleaseRequest.meters:type_name -> sluice.v1.ReleaseRequest.MetersEntry
+	4,  // 38: sluice.v1.CheckAllRequest.checks:type_name -> sluice.v1.CheckRequest
+	6,  // 39: sluice.v1.CheckAllResponse.decisions:type_name -> sluice.v1.Decision
+	18, // 40: sluice.v1.AcquireAllRequest.runs:type_name -> sluice.v1.AcquireRequest
+	19, // 41: sluice.v1.AcquireAllResponse.results:type_name -> sluice.v1.AcquireResponse
+	9,  // 42: sluice.v1.Decision.MetersEntry.value:type_name -> sluice.v1.MeterState
+	9,  // 43: sluice.v1.WouldDeny.MetersEntry.value:type_name -> sluice.v1.MeterState
+	4,  // 44: sluice.v1.RateLimiterService.Check:input_type -> sluice.v1.CheckRequest
+	13, // 45: sluice.v1.RateLimiterService.CheckBatch:input_type -> sluice.v1.CheckBatchRequest
+	16, // 46: sluice.v1.RateLimiterService.CheckStream:input_type -> sluice.v1.CheckStreamRequest
+	18, // 47: sluice.v1.RateLimiterService.Acquire:input_type -> sluice.v1.AcquireRequest
+	20, // 48: sluice.v1.RateLimiterService.Renew:input_type -> sluice.v1.RenewRequest
+	24, // 49: sluice.v1.RateLimiterService.Release:input_type -> sluice.v1.ReleaseRequest
+	26, // 50: sluice.v1.RateLimiterService.CheckAll:input_type -> sluice.v1.CheckAllRequest
+	28, // 51: sluice.v1.RateLimiterService.AcquireAll:input_type -> sluice.v1.AcquireAllRequest
+	5,  // 52: sluice.v1.RateLimiterService.Check:output_type -> sluice.v1.CheckResponse
+	14, // 53: sluice.v1.RateLimiterService.CheckBatch:output_type -> sluice.v1.CheckBatchResponse
+	17, // 54: sluice.v1.RateLimiterService.CheckStream:output_type -> sluice.v1.CheckStreamResponse
+	19, // 55: sluice.v1.RateLimiterService.Acquire:output_type -> sluice.v1.AcquireResponse
+	22, // 56: sluice.v1.RateLimiterService.Renew:output_type -> sluice.v1.RenewResponse
+	25, // 57: sluice.v1.RateLimiterService.Release:output_type -> sluice.v1.ReleaseResponse
+	27, // 58: sluice.v1.RateLimiterService.CheckAll:output_type -> sluice.v1.CheckAllResponse
+	29, // 59: sluice.v1.RateLimiterService.AcquireAll:output_type -> sluice.v1.AcquireAllResponse
+	52, // [52:60] is the sub-list for method output_type
+	44, // [44:52] is the sub-list for method input_type
+	44, // [44:44] is the sub-list for extension type_name
+	44, // [44:44] is the sub-list for extension extendee
+	0,  // [0:44] is the sub-list for field type_name
 }
 
 func init() { file_sluice_v1_rate_limiter_proto_init() }
@@ -2829,26 +3015,26 @@ func file_sluice_v1_rate_limiter_proto_init() {
 	file_sluice_v1_rate_limiter_proto_msgTypes[2].OneofWrappers = []any{}
 	file_sluice_v1_rate_limiter_proto_msgTypes[5].OneofWrappers = []any{}
 	file_sluice_v1_rate_limiter_proto_msgTypes[6].OneofWrappers = []any{}
-	file_sluice_v1_rate_limiter_proto_msgTypes[9].OneofWrappers = []any{
+	file_sluice_v1_rate_limiter_proto_msgTypes[11].OneofWrappers = []any{
 		(*CheckResult_Decision)(nil),
 		(*CheckResult_Error)(nil),
 	}
-	file_sluice_v1_rate_limiter_proto_msgTypes[12].OneofWrappers = []any{}
-	file_sluice_v1_rate_limiter_proto_msgTypes[13].OneofWrappers = []any{}
-	file_sluice_v1_rate_limiter_proto_msgTypes[17].OneofWrappers = []any{
+	file_sluice_v1_rate_limiter_proto_msgTypes[14].OneofWrappers = []any{}
+	file_sluice_v1_rate_limiter_proto_msgTypes[15].OneofWrappers = []any{}
+	file_sluice_v1_rate_limiter_proto_msgTypes[19].OneofWrappers = []any{
 		(*LeaseRenewalResult_ExpiresInMs)(nil),
 		(*LeaseRenewalResult_Error)(nil),
 	}
-	file_sluice_v1_rate_limiter_proto_msgTypes[18].OneofWrappers = []any{}
-	file_sluice_v1_rate_limiter_proto_msgTypes[21].OneofWrappers = []any{}
+	file_sluice_v1_rate_limiter_proto_msgTypes[20].OneofWrappers = []any{}
 	file_sluice_v1_rate_limiter_proto_msgTypes[23].OneofWrappers = []any{}
+	file_sluice_v1_rate_limiter_proto_msgTypes[25].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_sluice_v1_rate_limiter_proto_rawDesc), len(file_sluice_v1_rate_limiter_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   32,
+			NumMessages:   34,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

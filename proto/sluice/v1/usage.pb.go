@@ -571,22 +571,30 @@ func (x *MeterUsage) GetWindows() []*WindowUsage {
 // An organization's usage of one window.
 type WindowUsage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The kind of calendar window, or `CALENDAR_UNSPECIFIED` for a sliding window.
+	// The kind of calendar window, or `CALENDAR_UNSPECIFIED` for any other window.
 	Calendar Calendar `protobuf:"varint,1,opt,name=calendar,proto3,enum=sluice.v1.Calendar" json:"calendar,omitempty"`
 	// The length of the window in milliseconds. A calendar window reports the length of 1 day or of
-	// 31 days.
+	// 31 days, and a token bucket how long it takes to fill.
 	PerMs uint32 `protobuf:"varint,2,opt,name=per_ms,json=perMs,proto3" json:"per_ms,omitempty"`
-	// How many units the window allows, from 1 to 1,000,000,000. It is not set if no tier is known.
+	// How many units the window allows, from 1 to 1,000,000,000. For a token bucket it is the burst.
+	// It is not set if no tier is known.
 	Limit *uint32 `protobuf:"varint,3,opt,name=limit,proto3,oneof" json:"limit,omitempty"`
 	// How many units are counted in the window, including those that runs in progress have reserved.
 	// It can be above `limit`, for example if the limit was lowered.
 	Used uint32 `protobuf:"varint,4,opt,name=used,proto3" json:"used,omitempty"`
 	// How many more units the window would allow right now. It is not set if no tier is known.
 	Remaining *uint32 `protobuf:"varint,5,opt,name=remaining,proto3,oneof" json:"remaining,omitempty"`
-	// For a calendar window, when its day or month ends. For a sliding window, when `remaining` next
-	// goes up. The time is in Unix seconds, rounded up. It is not set for an unused sliding window,
-	// or for an unused month if neither a tier nor a billing day is known.
-	ResetUnix     *int64 `protobuf:"varint,6,opt,name=reset_unix,json=resetUnix,proto3,oneof" json:"reset_unix,omitempty"`
+	// For a calendar window or a fixed window, when its period ends. For other windows, when
+	// `remaining` next goes up, or not set if nothing is used. The time is in Unix seconds, rounded
+	// up. If no tier is known, it is not set for an unused month without a billing day, or if the
+	// policy has quotas in several time zones.
+	ResetUnix *int64 `protobuf:"varint,6,opt,name=reset_unix,json=resetUnix,proto3,oneof" json:"reset_unix,omitempty"`
+	// Set if `reset_unix` is exactly the end of a period, as in `Decision.reset_offset`.
+	ResetOffset *int32 `protobuf:"zigzag32,7,opt,name=reset_offset,json=resetOffset,proto3,oneof" json:"reset_offset,omitempty"`
+	// How fast the window refills. It is set only for a token bucket.
+	Refill *Refill `protobuf:"bytes,8,opt,name=refill,proto3,oneof" json:"refill,omitempty"`
+	// True if the window is fixed to the clock, and otherwise not set.
+	Fixed         *bool `protobuf:"varint,9,opt,name=fixed,proto3,oneof" json:"fixed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -663,6 +671,27 @@ func (x *WindowUsage) GetResetUnix() int64 {
 	return 0
 }
 
+func (x *WindowUsage) GetResetOffset() int32 {
+	if x != nil && x.ResetOffset != nil {
+		return *x.ResetOffset
+	}
+	return 0
+}
+
+func (x *WindowUsage) GetRefill() *Refill {
+	if x != nil {
+		return x.Refill
+	}
+	return nil
+}
+
+func (x *WindowUsage) GetFixed() bool {
+	if x != nil && x.Fixed != nil {
+		return *x.Fixed
+	}
+	return false
+}
+
 var File_sluice_v1_usage_proto protoreflect.FileDescriptor
 
 const file_sluice_v1_usage_proto_rawDesc = "" +
@@ -709,7 +738,7 @@ const file_sluice_v1_usage_proto_rawDesc = "" +
 	"\v_runs_limit\">\n" +
 	"\n" +
 	"MeterUsage\x120\n" +
-	"\awindows\x18\x01 \x03(\v2\x16.sluice.v1.WindowUsageR\awindows\"\xf2\x01\n" +
+	"\awindows\x18\x01 \x03(\v2\x16.sluice.v1.WindowUsageR\awindows\"\x8b\x03\n" +
 	"\vWindowUsage\x12/\n" +
 	"\bcalendar\x18\x01 \x01(\x0e2\x13.sluice.v1.CalendarR\bcalendar\x12\x15\n" +
 	"\x06per_ms\x18\x02 \x01(\rR\x05perMs\x12\x19\n" +
@@ -717,11 +746,17 @@ const file_sluice_v1_usage_proto_rawDesc = "" +
 	"\x04used\x18\x04 \x01(\rR\x04used\x12!\n" +
 	"\tremaining\x18\x05 \x01(\rH\x01R\tremaining\x88\x01\x01\x12\"\n" +
 	"\n" +
-	"reset_unix\x18\x06 \x01(\x03H\x02R\tresetUnix\x88\x01\x01B\b\n" +
+	"reset_unix\x18\x06 \x01(\x03H\x02R\tresetUnix\x88\x01\x01\x12&\n" +
+	"\freset_offset\x18\a \x01(\x11H\x03R\vresetOffset\x88\x01\x01\x12.\n" +
+	"\x06refill\x18\b \x01(\v2\x11.sluice.v1.RefillH\x04R\x06refill\x88\x01\x01\x12\x19\n" +
+	"\x05fixed\x18\t \x01(\bH\x05R\x05fixed\x88\x01\x01B\b\n" +
 	"\x06_limitB\f\n" +
 	"\n" +
 	"_remainingB\r\n" +
-	"\v_reset_unix*r\n" +
+	"\v_reset_unixB\x0f\n" +
+	"\r_reset_offsetB\t\n" +
+	"\a_refillB\b\n" +
+	"\x06_fixed*r\n" +
 	"\n" +
 	"PlanSource\x12\x1b\n" +
 	"\x17PLAN_SOURCE_UNSPECIFIED\x10\x00\x12\x16\n" +
@@ -759,6 +794,7 @@ var file_sluice_v1_usage_proto_goTypes = []any{
 	(*status.Status)(nil),     // 10: google.rpc.Status
 	(Exactness)(0),            // 11: sluice.v1.Exactness
 	(Calendar)(0),             // 12: sluice.v1.Calendar
+	(*Refill)(nil),            // 13: sluice.v1.Refill
 }
 var file_sluice_v1_usage_proto_depIdxs = []int32{
 	2,  // 0: sluice.v1.UsageRequest.organizations:type_name -> sluice.v1.Organization
@@ -772,14 +808,15 @@ var file_sluice_v1_usage_proto_depIdxs = []int32{
 	11, // 8: sluice.v1.OrganizationUsage.exactness:type_name -> sluice.v1.Exactness
 	7,  // 9: sluice.v1.MeterUsage.windows:type_name -> sluice.v1.WindowUsage
 	12, // 10: sluice.v1.WindowUsage.calendar:type_name -> sluice.v1.Calendar
-	6,  // 11: sluice.v1.OrganizationUsage.MetersEntry.value:type_name -> sluice.v1.MeterUsage
-	1,  // 12: sluice.v1.UsageService.Usage:input_type -> sluice.v1.UsageRequest
-	3,  // 13: sluice.v1.UsageService.Usage:output_type -> sluice.v1.UsageResponse
-	13, // [13:14] is the sub-list for method output_type
-	12, // [12:13] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	13, // 11: sluice.v1.WindowUsage.refill:type_name -> sluice.v1.Refill
+	6,  // 12: sluice.v1.OrganizationUsage.MetersEntry.value:type_name -> sluice.v1.MeterUsage
+	1,  // 13: sluice.v1.UsageService.Usage:input_type -> sluice.v1.UsageRequest
+	3,  // 14: sluice.v1.UsageService.Usage:output_type -> sluice.v1.UsageResponse
+	14, // [14:15] is the sub-list for method output_type
+	13, // [13:14] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_sluice_v1_usage_proto_init() }

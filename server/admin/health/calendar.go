@@ -1,10 +1,12 @@
 package health
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/overten/sluice/limiter"
+	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
 // Period returns the limiter.Window.Per of a window of the admin API, from its per_ms and its calendar.
@@ -17,7 +19,7 @@ func Period(perMS uint32, calendar string) time.Duration {
 	return time.Duration(perMS) * time.Millisecond
 }
 
-// Calendar returns "calendar_day" or "calendar_month" for a calendar window, and "" for a sliding one.
+// Calendar returns "calendar_day" or "calendar_month" for a calendar window, and "" for any other.
 func Calendar(w limiter.Window) string {
 	if !w.IsCalendar() {
 		return ""
@@ -27,6 +29,31 @@ func Calendar(w limiter.Window) string {
 
 // Date returns the boundary of a calendar window, given as a Unix time, as "2027-01-17 00:00 UTC".
 func Date(unix int64) string { return time.Unix(unix, 0).UTC().Format("2006-01-02 15:04 UTC") }
+
+// LocalDate is Date for a time zone that is offset seconds ahead of UTC, as "2027-01-17 00:00 -08:00".
+func LocalDate(unix int64, offset int32) string {
+	if offset == 0 {
+		return Date(unix)
+	}
+	return time.Unix(unix, 0).In(time.FixedZone("", int(offset))).Format("2006-01-02 15:04 -07:00")
+}
+
+// KindOf returns the kind of a window of the admin API.
+func KindOf(w *adminv1.Window) limiter.Kind {
+	return limiter.Kind{Refill: limiter.Rate{Units: w.GetRefillUnits(), Per: Period(w.GetRefillPerMs(), "")}, Fixed: w.GetFixed()}
+}
+
+// AsWritten returns the limit and the period of w as the policy has them, and a text for what else it says
+// there: "", " (fixed)" or " (burst 40)".
+func AsWritten(w limiter.Window, kind limiter.Kind) (limit uint32, per, remark string) {
+	switch {
+	case kind.IsBucket():
+		return kind.Refill.Units, limiter.FormatPeriod(kind.Refill.Per), fmt.Sprintf(" (burst %d)", w.Limit)
+	case kind.Fixed:
+		remark = " (fixed)"
+	}
+	return w.Limit, limiter.FormatPeriod(w.Per), remark
+}
 
 // RenewalDay returns the day on which the months of tier begin. It returns 0 if tier is nil, or if
 // neither it nor its meters have a calendar_month window.

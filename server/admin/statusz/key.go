@@ -60,7 +60,8 @@ type window struct {
 	Meter      string  // "": it is one of the tier's own
 	Truncated  bool    // more may be used
 	NoLimit    bool    // the tier isn't known, so neither are Limit and Remaining
-	Per, Grows string  // the window's length, and when more units become free
+	Rate       uint32  // the limit, or what a token bucket refills
+	Per, Grows string  // the period of Rate with the window's kind, and when more units become free
 	Much, Full float64 // used units from which the meter turns yellow, and red
 }
 
@@ -172,7 +173,7 @@ func otherCounts(resp *adminv1.InspectResponse) (all []otherCount) {
 }
 
 func windowWithoutLimit(p *adminv1.PeriodUsage) window {
-	w := newWindow(&adminv1.Window{Used: p.GetUsed(), Calendar: p.GetCalendar(), EndsUnix: p.GetEndsUnix()}, p.GetMeter(), false)
+	w := newWindow(&adminv1.Window{Used: p.GetUsed(), Calendar: p.GetCalendar(), EndsUnix: p.GetEndsUnix(), EndsOffset: p.GetEndsOffset()}, p.GetMeter(), false)
 	w.NoLimit = true
 	return w
 }
@@ -199,7 +200,7 @@ func statusText(resp *adminv1.InspectResponse) string {
 // newWindow returns what the page shows of a window. meter names the meter that it belongs to; "": it is the tier's own.
 // truncated says that the history lacks older units, so that more may be used.
 func newWindow(of *adminv1.Window, meter string, truncated bool) window {
-	truncated = truncated && of.GetCalendar() == "" // calendar windows don't depend on the history
+	truncated = truncated && of.GetCalendar() == "" && health.KindOf(of).IsSliding() // the others come from the holder
 	within := "in "
 	if truncated {
 		within = "within " // older units are missing from the history, and expire earlier
@@ -208,11 +209,14 @@ func newWindow(of *adminv1.Window, meter string, truncated bool) window {
 	if of.GetResetAfterMs() > 0 {
 		grows = within + health.Wait(millis(of.GetResetAfterMs()))
 	}
-	if of.GetCalendar() != "" {
-		grows = "renews " + health.Date(of.GetEndsUnix())
+	switch {
+	case of.GetEndsUnix() > 0:
+		grows = "renews " + health.LocalDate(of.GetEndsUnix(), of.GetEndsOffset())
+	case of.GetCalendar() != "" && of.GetUsed() > 0:
+		grows = "not known"
 	}
-	per := limiter.FormatPeriod(health.Period(of.GetPerMs(), of.GetCalendar()))
-	return window{of, meter, truncated, false, per, grows, 0.8 * float64(of.GetLimit()), float64(of.GetLimit()) - 0.5}
+	rate, per, remark := health.AsWritten(limiter.Window{Limit: of.GetLimit(), Per: health.Period(of.GetPerMs(), of.GetCalendar())}, health.KindOf(of))
+	return window{of, meter, truncated, false, rate, per + remark, grows, 0.8 * float64(of.GetLimit()), float64(of.GetLimit()) - 0.5}
 }
 
 // bars returns a bar chart of the units admitted in the last span milliseconds, the oldest first, and their sum. If

@@ -5,7 +5,7 @@ from .asgi_usage import UsageMiddleware
 from .client import Sluice, SyncSluice
 from .contract import Refusal, bearer, refusal
 from .credentials import TLS
-from .decision import Decision, Key, Meter, Window, WouldDeny
+from .decision import Decision, Key, Meter, Refill, Window, WouldDeny
 from .errors import AlreadyRunning, LimitReached, Overloaded, SluiceError, Undecided
 from .fake import FakeSluice, FakeSyncSluice
 from .held import Lease, SyncLease
@@ -27,6 +27,7 @@ __all__ = [
     "Organization",
     "OrganizationUsage",
     "Overloaded",
+    "Refill",
     "Refusal",
     "Sluice",
     "SluiceError",

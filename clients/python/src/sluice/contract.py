@@ -117,8 +117,9 @@ def _renewal_message(denial: Decision) -> str:
     # The wait is shorter than the reset if only reservations are in the way.
     if denial.reason != "rate_limited" or state.reset_at is None or (suggested_wait(denial) or 0) < state.reset:
         return ""
-    date = time.strftime("%Y-%m-%d", time.gmtime(state.reset_at))
-    unit, renews = denial.denied_by or "requests", f"It renews on {date} at 00:00 UTC."
+    if state.reset_offset is not None and not denial.denied_calendar:  # a fixed window is no quota
+        return ""
+    unit, renews = denial.denied_by or "requests", f"It renews on {_local_time(state.reset_at, state.reset_offset)}."
     if denial.denied_calendar not in _PERIODS:
         return f"Not enough of the {unit} allowance is left. {renews}"
     who = _SUBJECTS.get(denial.subject, _SUBJECTS["key"])
@@ -126,6 +127,15 @@ def _renewal_message(denial: Decision) -> str:
     if state.remaining > 0:
         return f"{who} has too little left of {quota} for this request. {renews}"
     return f"{who} has used up {quota}. {renews}"
+
+
+def _local_time(unix: int, offset: int | None) -> str:
+    """Returns a time as "2027-01-05 at 00:00 -08:00", or in UTC if `offset` is None."""
+    local = time.strftime("%Y-%m-%d at %H:%M", time.gmtime(unix + (offset or 0)))
+    if offset is None:
+        return f"{local} UTC"
+    hours, minutes = divmod(abs(offset) // 60, 60)
+    return f"{local} {'-' if offset < 0 else '+'}{hours:02}:{minutes:02}"
 
 
 def _subject_message(denial: Decision) -> str:

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field, replace
 from .errors import SluiceError, undecided
 from .outcome import Decision as Decision
 from .outcome import Meter as Meter
+from .outcome import Refill as Refill
 from .outcome import Window as Window
 from .outcome import WouldDeny as WouldDeny
 from .outcome import allowance
@@ -146,10 +147,11 @@ def check_text(pointer: str, text: str, most: int) -> None:
 
 
 def read_decision(message: pb.Decision) -> Decision:
-    now, reset_at = time.time(), message.reset_unix if message.calendar_reset else None
-    if message.allowed and not (message.windows or message.meters or message.HasField("would_deny")):
+    now, end = time.time(), _period_end(message)
+    reset_at, reset_offset = end
+    if message.allowed and not (message.windows or message.meters or message.shadow or message.HasField("would_deny")):
         reset = _seconds(message.reset_after_ms, reset_at, now)
-        return allowance(message.limit, message.remaining, reset, reset_at, exactness_name(message.exactness), now)
+        return allowance(message.limit, message.remaining, reset, end, exactness_name(message.exactness), now)
     return Decision(
         allowed=message.allowed,
         limit=message.limit,
@@ -162,12 +164,26 @@ def read_decision(message: pb.Decision) -> Decision:
         meters={name: _read_meter(message.meters[name], now) for name in sorted(message.meters)},
         denied_by=message.denied_by,
         reset_at=reset_at,
+        reset_offset=reset_offset,
         subject=_subject(message.subject),
         denied_calendar=calendar_name(message.denied_calendar),
         full_retry_after=message.full_retry_after_ms / 1000 or None,
         would_deny=_read_would_deny(message),
         early_retry_after=message.early_retry_after_ms / 1000 or None,
+        shadow=message.shadow,
     )
+
+
+def _period_end(message: pb.Decision | pb.MeterState) -> tuple[int | None, int | None]:
+    """Returns `reset_at` and `reset_offset`."""
+    if message.HasField("reset_offset"):
+        return message.reset_unix, message.reset_offset
+    return message.reset_unix if message.calendar_reset else None, None
+
+
+def read_refill(message: pb.Refill) -> Refill | None:
+    """Returns None for the empty message of a window that is no token bucket."""
+    return Refill(message.units, message.per_ms / 1000) if message.units else None
 
 
 def _read_would_deny(message: pb.Decision | pb.AcquireResponse) -> WouldDeny | None:
@@ -179,7 +195,7 @@ def _read_would_deny(message: pb.Decision | pb.AcquireResponse) -> WouldDeny | N
 
 
 def _read_meter(message: pb.MeterState, now: float) -> Meter:
-    reset_at = message.reset_unix if message.calendar_reset else None
+    reset_at, reset_offset = _period_end(message)
     return Meter(
         limit=message.limit,
         remaining=message.remaining,
@@ -190,12 +206,13 @@ def _read_meter(message: pb.MeterState, now: float) -> Meter:
         fitted=message.fitted,
         windows=tuple(_read_window(window, now) for window in message.windows),
         reset_at=reset_at,
+        reset_offset=reset_offset,
         full_retry_after=message.full_retry_after_ms / 1000 or None,
     )
 
 
 def _read_window(message: pb.WindowState, now: float) -> Window:
-    ends_at = message.ends_unix or None
+    ends_at = message.period_end.unix or message.ends_unix or None
     return Window(
         limit=message.limit,
         per=message.per_ms / 1000,
@@ -205,6 +222,9 @@ def _read_window(message: pb.WindowState, now: float) -> Window:
         calendar=calendar_name(message.calendar),
         ends_at=ends_at,
         retry_after=_retry_after(message, ends_at, now),
+        ends_offset=message.period_end.offset if message.HasField("period_end") else None,
+        refill=read_refill(message.refill),
+        fixed=message.fixed,
     )
 
 

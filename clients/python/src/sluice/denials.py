@@ -40,7 +40,8 @@ class _Shortage:
 
     units: int  # the least cost that has to wait so long
     wait: float
-    reset_at: int | None = None  # the end of the wait in Unix seconds, if a calendar window renews then
+    reset_at: int | None = None  # the end of the wait in Unix seconds, if a window's period ends then
+    reset_offset: int | None = None
     calendar: str = ""  # the kind of that window, if the node names it in its denials
     # Marks the wait after a request that took the last unit. It denies nothing until a denial confirms it that has only
     # the provisional wait. Without it, the real wait would be unknown in an outage that follows.
@@ -76,9 +77,8 @@ class _Denial:
         wait = max(round(self.shortage.wait - age, 3), 0.001)
         windows = tuple(_aged(w, age) for w in state.windows)
         reserved = state.reserved if isinstance(state, Meter) else 0
-        return Meter(
-            state.limit, state.remaining, wait, wait, "rate_limited", reserved, windows, self.shortage.reset_at
-        )
+        meter = Meter(state.limit, state.remaining, wait, wait, "rate_limited", reserved, windows)
+        return replace(meter, reset_at=self.shortage.reset_at, reset_offset=self.shortage.reset_offset)
 
 
 class Denials:
@@ -141,6 +141,7 @@ class Denials:
             remaining=windows.remaining,
             reset=windows.reset,
             reset_at=windows.reset_at,
+            reset_offset=windows.reset_offset,
             retry_after=states[longest].retry_after,
             reason="rate_limited",
             exactness=found[longest].exactness,
@@ -194,20 +195,21 @@ def _needs(request: pb.CheckRequest) -> dict[str, int]:
 def _shortages(decision: Decision, state: Decision | Meter, units: int) -> Iterator[_Shortage]:
     """Yields what a decision says about one of its limits, of which the call needed so many units."""
     if decision.allowed and state is decision and state.remaining == 0 and state.reset > 0:
-        yield _Shortage(1, state.reset, state.reset_at, dormant=True)
+        yield _Shortage(1, state.reset, state.reset_at, state.reset_offset, dormant=True)
     if decision.reason != "rate_limited" or state.limit == 0:
         return
     reserved = state.reserved if isinstance(state, Meter) else 0
     for w in sorted(state.windows, key=lambda w: w.reset):  # their waits are never provisional
         if reserved and not (w.ends_at and w.ends_at == state.reset_at and w.used >= w.limit + reserved):
             continue
-        if w.remaining == 0 or w.calendar and w.retry_after:
-            yield _Shortage(w.remaining + 1, w.reset, w.ends_at, decision.denied_calendar and w.calendar)
+        if w.remaining == 0 or (w.calendar or w.fixed) and w.retry_after:
+            is_named = decision.denied_calendar or w.ends_offset is not None
+            yield _Shortage(w.remaining + 1, w.reset, w.ends_at, w.ends_offset, w.calendar if is_named else "")
     wait = state.full_retry_after or state.retry_after
     if state.windows or reserved or not wait or wait == _PROVISIONAL_WAIT:
         return
     if state.reset_at:
-        yield _Shortage(state.remaining + 1, wait, state.reset_at, decision.denied_calendar)
+        yield _Shortage(state.remaining + 1, wait, state.reset_at, state.reset_offset, decision.denied_calendar)
     elif state.remaining == 0:
         yield _Shortage(units, wait)
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
-from datetime import datetime, timezone
+from datetime import datetime, timedelta, timezone
 
-from .decision import calendar_name, exactness_name
+from .decision import Refill, calendar_name, exactness_name, read_refill
 from .errors import SluiceError
 from .v1 import usage_pb2 as pb
 
@@ -22,7 +22,7 @@ _SOURCES: dict[int, str] = {
 class WindowUsage:
     """The usage of one window."""
 
-    #: calendar_day or calendar_month. Empty for a sliding window.
+    #: calendar_day or calendar_month. Empty for other windows.
     calendar: str
     #: The length of the window in seconds. It is 31 days for a calendar month, however long the month is.
     per: float
@@ -32,9 +32,14 @@ class WindowUsage:
     used: int
     #: None if no tier is known.
     remaining: int | None
-    #: When a calendar window's period ends, or when `remaining` of a sliding window next grows, in UTC. None for an
-    #: unused sliding window, and for an unused month if neither a tier nor a billing day is known.
+    #: When the period of a calendar window or a fixed window ends, with the offset of the tier's time zone. For other
+    #: windows it is when `remaining` next grows, or None if nothing is used. It is also None if that time is not known,
+    #: because the tier isn't.
     resets_at: datetime | None
+    #: Set only for a token bucket. `limit` is then the burst, and `per` is how long it takes to fill.
+    refill: Refill | None = None
+    #: Whether its periods are fixed to the clock.
+    fixed: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,7 +109,15 @@ def _read_windows(messages: Iterable[pb.WindowUsage]) -> tuple[WindowUsage, ...]
             limit=window.limit if window.HasField("limit") else None,
             used=window.used,
             remaining=window.remaining if window.HasField("remaining") else None,
-            resets_at=datetime.fromtimestamp(window.reset_unix, timezone.utc) if window.reset_unix else None,
+            resets_at=_resets_at(window),
+            refill=read_refill(window.refill),
+            fixed=window.fixed,
         )
         for window in messages
     )
+
+
+def _resets_at(window: pb.WindowUsage) -> datetime | None:
+    if not window.reset_unix:
+        return None
+    return datetime.fromtimestamp(window.reset_unix, timezone(timedelta(seconds=window.reset_offset)))

@@ -12,8 +12,19 @@ _LONGEST_RETRY = 120
 
 
 @dataclass(frozen=True)
+class Refill:
+    """The rate of a token bucket: it gains `units` in `per` seconds."""
+
+    units: int
+    per: float
+
+
+@dataclass(frozen=True)
 class Window:
-    """One window of a tier, as it stands for a key. Times are in seconds."""
+    """One window of a tier, as it stands for a key. Times are in seconds.
+
+    For a token bucket, `limit` is the burst, `per` is how long it takes to fill, and `used` is what is missing from it.
+    """
 
     limit: int
     #: 31 days for a calendar month, however long the month is.
@@ -21,12 +32,18 @@ class Window:
     used: int
     remaining: int
     reset: float
-    #: calendar_day or calendar_month. Empty: the window slides.
+    #: calendar_day or calendar_month. Empty for other windows.
     calendar: str = ""
-    #: When a calendar window's period ends, in Unix seconds, even if nothing is counted.
+    #: When the period of a calendar window or a fixed window ends, in Unix seconds, even if nothing is counted.
     ends_at: int | None = None
     #: How long this window alone makes the request wait.
     retry_after: float | None = field(default=None, compare=False)
+    #: Belongs to `ends_at`, as `Decision.reset_offset` does to `reset_at`.
+    ends_offset: int | None = None
+    #: Set only for a token bucket.
+    refill: Refill | None = None
+    #: Whether its periods are fixed to the clock.
+    fixed: bool = False
 
 
 @dataclass(frozen=True)
@@ -47,6 +64,7 @@ class Meter:
     full_retry_after: float | None = None
     #: The amount that the node chose for a reservation of a model's tokens. 0: the decision is about the full amount.
     fitted: int = 0
+    reset_offset: int | None = None
 
 
 @dataclass(frozen=True)
@@ -91,7 +109,7 @@ class Decision:
     meters: Mapping[str, Meter] = field(default_factory=dict, hash=False)
     #: Which limit denied a call with meters: a meter's name, or "requests" for the tier's windows.
     denied_by: str = ""
-    #: If `reset` ends with the day or month of a calendar window: that midnight (UTC), in Unix seconds.
+    #: If `reset` ends with a period of a calendar window or a fixed window: that time, in Unix seconds.
     reset_at: int | None = None
     #: Whose limit or status denied the request: "key" or "organization". Empty if it was allowed, if a limit denied a
     #: key that has no organization, and from nodes of 0.2.0.
@@ -106,6 +124,11 @@ class Decision:
     #: A shorter wait than `retry_after` that is worth trying, and the one that `headers` has. It is set if the long
     #: wait is due only to the estimates of open reservations, most of which come back soon.
     early_retry_after: float | None = None
+    #: How many seconds the tier's time zone is ahead of UTC at `reset_at`. It is 0 for a fixed window, and None for a
+    #: calendar window in UTC.
+    reset_offset: int | None = None
+    #: Whether the key's tier is a dry run.
+    shadow: bool = False
 
     def __bool__(self) -> bool:
         return self.allowed
@@ -124,12 +147,15 @@ class Decision:
 _ALLOWED = vars(Decision(allowed=True))
 
 
-def allowance(limit: int, remaining: int, reset: float, reset_at: int | None, exactness: str, at: float) -> Decision:
+def allowance(
+    limit: int, remaining: int, reset: float, end: tuple[int | None, int | None], exactness: str, at: float
+) -> Decision:
     """Returns the most common decision. The constructor of a frozen class takes five times as long."""
     decision = object.__new__(Decision)
     fields = _ALLOWED.copy()
     fields["limit"], fields["remaining"], fields["exactness"] = limit, remaining, exactness
-    fields["reset"], fields["reset_at"], fields["at"], fields["meters"] = reset, reset_at, at, {}
+    fields["reset"], fields["at"], fields["meters"] = reset, at, {}
+    fields["reset_at"], fields["reset_offset"] = end
     object.__setattr__(decision, "__dict__", fields)
     return decision
 

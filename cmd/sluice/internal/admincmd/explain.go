@@ -114,8 +114,10 @@ type usageJSON struct {
 	Used         uint64  `json:"used"`
 	Remaining    *uint32 `json:"remaining"`
 	ResetAfterMS uint32  `json:"reset_after_ms"`
-	Calendar     string  `json:"calendar,omitempty"` // "": it is a sliding window
+	Calendar     string  `json:"calendar,omitempty"` // "": it is no calendar window
 	EndsUnix     int64   `json:"ends_unix,omitempty"`
+	EndsOffset   int32   `json:"ends_offset,omitempty"`
+	cli.KindJSON
 }
 
 // window returns the limit and the period of u. An unknown limit is 0.
@@ -128,7 +130,10 @@ func (u *usageJSON) window() limiter.Window {
 }
 
 func usageOf(w *adminv1.Window) usageJSON {
-	return usageJSON{new(w.GetLimit()), w.GetPerMs(), w.GetUsed(), new(w.GetRemaining()), w.GetResetAfterMs(), w.GetCalendar(), w.GetEndsUnix()}
+	return usageJSON{
+		new(w.GetLimit()), w.GetPerMs(), w.GetUsed(), new(w.GetRemaining()), w.GetResetAfterMs(),
+		w.GetCalendar(), w.GetEndsUnix(), w.GetEndsOffset(), cli.KindToJSON(health.KindOf(w)),
+	}
 }
 
 // admissionJSON is an entry of a key's history: units that were admitted together.

@@ -12,7 +12,6 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
-	"github.com/overten/sluice/limiter"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	"github.com/overten/sluice/server/admin/health"
 )
@@ -55,7 +54,7 @@ func printOtherCount(w io.Writer, title string, k *KeyJSON) {
 
 // windowLabel returns a window of a meter, or of the tier if meter is "", with "?" for an unknown limit.
 func windowLabel(meter string, win usageJSON) string {
-	text := cli.MeterWindowText(meter, win.window())
+	text := cli.MeterWindowText(meter, win.window(), win.Kind())
 	if win.Limit == nil {
 		return "?" + strings.TrimPrefix(text, "0")
 	}
@@ -63,9 +62,9 @@ func windowLabel(meter string, win usageJSON) string {
 }
 
 func otherCountLabel(meter string, win usageJSON) string {
-	w := win.window()
-	period := cmp.Or(map[string]string{"calendar_day": "a day", "calendar_month": "a month"}[win.Calendar], "in "+limiter.FormatPeriod(w.Per))
-	return fmt.Sprintf("%d%s %s", w.Limit, cli.TextUnless(meter == "", " "+meter), period)
+	limit, per, remark := health.AsWritten(win.window(), win.Kind())
+	period := cmp.Or(map[string]string{"calendar_day": "a day", "calendar_month": "a month"}[win.Calendar], "in "+per)
+	return fmt.Sprintf("%d%s %s%s", limit, cli.TextUnless(meter == "", " "+meter), period, remark)
 }
 
 // usageRows returns a row for each window of k and of its meters: the window's label, what is used,
@@ -85,7 +84,7 @@ func usageRows(k KeyJSON, label func(meter string, win usageJSON) string) (rows 
 // usageRow returns one row of usageRows. truncated says that the node left out older entries of the
 // history: the numbers of a sliding window are then marked "at least" or "at most".
 func usageRow(label string, win usageJSON, truncated bool) []string {
-	exact := !truncated || win.Calendar != ""
+	exact := !truncated || win.Calendar != "" || !win.Kind().IsSliding()
 	least, most := cli.TextUnless(exact, "at least "), cli.TextUnless(exact, "at most ") // what is left out counts too
 	remaining, grows := "?", "-"
 	if win.Remaining != nil {
@@ -93,7 +92,7 @@ func usageRow(label string, win usageJSON, truncated bool) []string {
 	}
 	switch {
 	case win.EndsUnix > 0:
-		grows = "renews " + health.Date(win.EndsUnix)
+		grows = "renews " + health.LocalDate(win.EndsUnix, win.EndsOffset)
 	case win.ResetAfterMS > 0:
 		grows = most + health.Wait(cli.Millis(win.ResetAfterMS))
 	}
@@ -104,7 +103,8 @@ func usageRow(label string, win usageJSON, truncated bool) []string {
 func (k *KeyJSON) addPeriods(periods []*adminv1.PeriodUsage, now time.Time) {
 	k.LimitsUnknown = len(periods) > 0
 	for _, p := range periods {
-		win := usageJSON{PerMS: uint32(health.Period(0, p.GetCalendar()).Milliseconds()), Used: p.GetUsed(), Calendar: p.GetCalendar(), EndsUnix: p.GetEndsUnix()}
+		win := usageJSON{PerMS: uint32(health.Period(0, p.GetCalendar()).Milliseconds()), Used: p.GetUsed(), Calendar: p.GetCalendar()}
+		win.EndsUnix, win.EndsOffset = p.GetEndsUnix(), p.GetEndsOffset()
 		if wait := time.Unix(win.EndsUnix, 0).Sub(now); wait > 0 && win.Used > 0 {
 			win.ResetAfterMS = uint32(min(wait.Milliseconds(), math.MaxUint32))
 		}

@@ -194,7 +194,7 @@ func (k *limitedKeyJSON) figures(now time.Time) []string {
 	switch w := k.Window; {
 	case w != nil:
 		return []string{
-			fmt.Sprintf("%d (%d %%)", w.Used, 100*w.Used/uint64(max(1, w.window().Limit))), cli.MeterWindowText(k.Meter, w.window()),
+			fmt.Sprintf("%d (%d %%)", w.Used, 100*w.Used/uint64(max(1, w.window().Limit))), cli.MeterWindowText(k.Meter, w.window(), w.Kind()),
 		}
 	case k.Denials != nil || k.WouldDeny > 0:
 		denials := k.WouldDeny

@@ -16,16 +16,18 @@ type usageChangeJSON struct {
 	Line     int    `json:"line,omitempty"` // in the file
 	Identity string `json:"identity"`
 	ownerJSON
-	Meter        string   `json:"meter"`
-	Calendar     string   `json:"calendar"`
-	UsedBefore   uint32   `json:"used_before"`
-	Used         uint32   `json:"used"`
-	ResetUnix    int64    `json:"reset_unix"`
-	OldResetUnix int64    `json:"old_reset_unix,omitempty"` // if the given billing day has moved the month's end
-	Tier         string   `json:"tier"`
-	RenewsOn     uint32   `json:"renews_on,omitempty"`
-	TierSource   string   `json:"tier_source"`
-	Ignored      []string `json:"ignored,omitempty"` // "tier" and "renews_on", if the given value differs from the known one
+	Meter          string   `json:"meter"`
+	Calendar       string   `json:"calendar"`
+	UsedBefore     uint32   `json:"used_before"`
+	Used           uint32   `json:"used"`
+	ResetUnix      int64    `json:"reset_unix"`
+	OldResetUnix   int64    `json:"old_reset_unix,omitempty"` // if the given billing day has moved the month's end
+	ResetOffset    int32    `json:"reset_offset,omitempty"`
+	OldResetOffset int32    `json:"old_reset_offset,omitempty"`
+	Tier           string   `json:"tier"`
+	RenewsOn       uint32   `json:"renews_on,omitempty"`
+	TierSource     string   `json:"tier_source"`
+	Ignored        []string `json:"ignored,omitempty"` // "tier" and "renews_on", if the given value differs from the known one
 
 	isOrganization bool
 	source         adminv1.TierSource
@@ -35,6 +37,7 @@ func newUsageChangeJSON(given *adminv1.UsageCount, c *adminv1.UsageChange) usage
 	out := usageChangeJSON{
 		Identity: c.GetIdentity(), ownerJSON: ownerOf(c), Meter: c.GetMeter(), Calendar: c.GetCalendar(),
 		UsedBefore: c.GetUsedBefore(), Used: c.GetUsed(), ResetUnix: c.GetResetUnix(), OldResetUnix: c.GetOldResetUnix(),
+		ResetOffset: c.GetResetOffset(), OldResetOffset: c.GetOldResetOffset(),
 		Tier: c.GetTier(), RenewsOn: c.GetRenewsOn(), TierSource: cli.EnumName(c.GetTierSource(), "TIER_SOURCE_"),
 		isOrganization: c.GetIsOrganization(), source: c.GetTierSource(),
 	}
@@ -55,8 +58,8 @@ func (c *usageChangeJSON) summary() string {
 	}
 	who := kind + cmp.Or(c.Organization, "with identity "+shortHash(c.Identity)) + cli.TextUnless(c.Name == "", " ("+c.Name+")")
 	return fmt.Sprintf("%s from %d to %d for %s, in the %s that ends on %s",
-		c.Meter, c.UsedBefore, c.Used, who, strings.TrimPrefix(c.Calendar, "calendar_"), health.Date(c.ResetUnix)) +
-		cli.TextUnless(c.OldResetUnix == 0, " instead of "+health.Date(c.OldResetUnix))
+		c.Meter, c.UsedBefore, c.Used, who, strings.TrimPrefix(c.Calendar, "calendar_"), health.LocalDate(c.ResetUnix, c.ResetOffset)) +
+		cli.TextUnless(c.OldResetUnix == 0, " instead of "+health.LocalDate(c.OldResetUnix, c.OldResetOffset))
 }
 
 func (c *usageChangeJSON) plan() string {

@@ -28,6 +28,7 @@ type causeJSON struct {
 	PerMS            uint32 `json:"per_ms,omitempty"`
 	WaitMS           uint64 `json:"wait_ms,omitempty"`
 	UntilUnix        int64  `json:"until_unix,omitempty"`
+	UntilOffset      int32  `json:"until_offset,omitempty"`
 	Shadow           bool   `json:"shadow,omitempty"`
 	CustomQuota      bool   `json:"custom_quota,omitempty"`
 	SkippedByProxies bool   `json:"skipped_by_proxies,omitempty"`
@@ -53,7 +54,7 @@ func verdictOf(v *adminv1.Verdict) *verdictJSON {
 		out.Causes = append(out.Causes, causeJSON{
 			Kind: cli.EnumName(c.GetKind(), "CAUSE_KIND_"), Owner: cli.EnumName(c.GetOwner(), "OWNER_"), HTTPStatus: c.GetHttpStatus(),
 			Meter: c.GetMeter(), Limit: c.GetLimit(), Used: c.GetUsed(), Remaining: c.GetRemaining(), PerMS: c.GetPerMs(),
-			WaitMS: c.GetWaitMs(), UntilUnix: c.GetUntilUnix(),
+			WaitMS: c.GetWaitMs(), UntilUnix: c.GetUntilUnix(), UntilOffset: c.GetUntilOffset(),
 			Shadow: c.GetShadow(), CustomQuota: c.GetCustomQuota(), SkippedByProxies: c.GetSkippedByProxies(),
 		})
 	}

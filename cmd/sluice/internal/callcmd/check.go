@@ -126,6 +126,7 @@ type DecisionJSON struct {
 	Subject  string               `json:"subject,omitempty"` // "key" or "organization"
 
 	CalendarReset bool `json:"calendar_reset,omitempty"`
+	ResetOffset   *int `json:"reset_offset,omitempty"`
 	dryRunJSON
 }
 
@@ -139,10 +140,12 @@ type windowJSON struct {
 	RetryAfterMS int64  `json:"retry_after_ms,omitempty"`
 	Calendar     string `json:"calendar,omitempty"`
 	EndsUnix     int64  `json:"ends_unix,omitempty"`
+	EndsOffset   int    `json:"ends_offset,omitempty"`
+	cli.KindJSON
 }
 
 // toJSON returns d as -o json prints it. now is the time of the decision, from which reset_unix is computed and
-// rounded up to a second, unless it is the end of a calendar window's period.
+// rounded up to a second, unless it is the end of a period.
 func toJSON(d client.Decision, now time.Time) DecisionJSON {
 	out := DecisionJSON{
 		Allowed: d.Allowed, Limit: d.Limit, Remaining: d.Remaining,
@@ -151,8 +154,12 @@ func toJSON(d client.Decision, now time.Time) DecisionJSON {
 		Exactness: d.Exactness.String(), Windows: windowsToJSON(d.Windows), Meters: metersToJSON(d), DeniedBy: d.DeniedBy,
 		dryRunJSON: dryRunOf(d.WouldDeny),
 	}
-	if !d.ResetAt.IsZero() {
+	switch _, offset := d.ResetAt.Zone(); {
+	case d.ResetAt.IsZero():
+	case d.ResetAt.Location() == time.UTC:
 		out.ResetUnix, out.CalendarReset = d.ResetAt.Unix(), true
+	default:
+		out.ResetUnix, out.ResetOffset = d.ResetAt.Unix(), &offset
 	}
 	if !d.Allowed {
 		out.Reason, out.Subject = d.Reason.String(), subjectName(d.Subject)
@@ -165,10 +172,14 @@ func windowsToJSON(windows []client.WindowState) (out []windowJSON) {
 	for _, w := range windows {
 		one := windowJSON{
 			Limit: w.Limit, PerMS: w.Per.Milliseconds(), Used: w.Used, Remaining: w.Remaining,
-			ResetAfterMS: w.Reset.Milliseconds(), RetryAfterMS: w.RetryAfter.Milliseconds(),
+			ResetAfterMS: w.Reset.Milliseconds(), RetryAfterMS: w.RetryAfter.Milliseconds(), KindJSON: cli.KindToJSON(kindOf(w)),
 		}
 		if w.Calendar != client.Sliding {
-			one.Calendar, one.EndsUnix = w.Calendar.String(), w.EndsAt.Unix()
+			one.Calendar = w.Calendar.String()
+		}
+		if !w.EndsAt.IsZero() {
+			one.EndsUnix = w.EndsAt.Unix()
+			_, one.EndsOffset = w.EndsAt.Zone()
 		}
 		out = append(out, one)
 	}
@@ -189,7 +200,7 @@ func printDecision(w io.Writer, d client.Decision, explain bool, now time.Time) 
 	if d.Reset > 0 {
 		at := cli.ClockTime(now.Add(d.Reset), now)
 		if !d.ResetAt.IsZero() {
-			at = d.ResetAt.Format("2006-01-02 15:04 MST")
+			at = boundaryText(d.ResetAt)
 		}
 		rows = append(rows, []string{"reset", fmt.Sprintf("in %v, at %s", health.Wait(d.Reset), at)})
 	}
@@ -209,6 +220,15 @@ func printDecision(w io.Writer, d client.Decision, explain bool, now time.Time) 
 	}
 }
 
+// boundaryText returns the end of a period, with seconds unless they are zero.
+func boundaryText(at time.Time) string {
+	if at.Second() != 0 {
+		return at.UTC().Format(time.DateTime + " UTC")
+	}
+	_, offset := at.Zone()
+	return health.LocalDate(at.Unix(), int32(offset))
+}
+
 // printLookupPending explains a denial for the reason LookupPending, which has no limits to show.
 func printLookupPending(w io.Writer, retryAfter time.Duration) {
 	cli.PrintWrapped(w, "", "The lookup of this key in your application is still running, or has failed. "+
@@ -224,7 +244,7 @@ func windowRows(d client.Decision, explain bool) (rows [][]string) {
 	}
 	add := func(meter string, windows []client.WindowState) {
 		for _, w := range windows {
-			rows = append(rows, []string{cli.MeterWindowText(meter, policyWindow(w)), fmt.Sprint(w.Used), fmt.Sprint(w.Remaining), health.Wait(w.Reset)})
+			rows = append(rows, []string{cli.MeterWindowText(meter, policyWindow(w), kindOf(w)), fmt.Sprint(w.Used), fmt.Sprint(w.Remaining), health.Wait(w.Reset)})
 		}
 	}
 	add("", d.Windows)
@@ -244,6 +264,10 @@ func policyWindow(w client.WindowState) limiter.Window {
 	default:
 	}
 	return limiter.Window{Limit: w.Limit, Per: w.Per}
+}
+
+func kindOf(w client.WindowState) limiter.Kind {
+	return limiter.Kind{Refill: limiter.Rate(w.Refill), Fixed: w.Fixed}
 }
 
 // verdict returns "allowed", or "denied" with the reason in words.

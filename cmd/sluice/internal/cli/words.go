@@ -8,6 +8,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/server/admin/health"
 )
 
 // EnumName returns the name of v as people write it, without prefix and in lower case: "serving" for
@@ -99,6 +100,24 @@ const (
 )
 
 // MeterWindowText returns a window of a meter, or of the tier if meter is "": "100000 tokens per 1m".
-func MeterWindowText(meter string, w limiter.Window) string {
-	return fmt.Sprintf("%d%s per %v", w.Limit, TextUnless(meter == "", " "+meter), limiter.FormatPeriod(w.Per))
+func MeterWindowText(meter string, w limiter.Window, kind limiter.Kind) string {
+	limit, per, remark := health.AsWritten(w, kind)
+	return fmt.Sprintf("%d%s per %s%s", limit, TextUnless(meter == "", " "+meter), per, remark)
+}
+
+// KindJSON has the fields of a window that is a token bucket or fixed to the clock, as -o json prints them.
+type KindJSON struct {
+	RefillUnits uint32 `json:"refill_units,omitempty"`
+	RefillPerMS int64  `json:"refill_per_ms,omitempty"`
+	Fixed       bool   `json:"fixed,omitempty"`
+}
+
+// KindToJSON returns the fields for a window of this kind.
+func KindToJSON(k limiter.Kind) KindJSON {
+	return KindJSON{k.Refill.Units, k.Refill.Per.Milliseconds(), k.Fixed}
+}
+
+// Kind reverses KindToJSON.
+func (k KindJSON) Kind() limiter.Kind {
+	return limiter.Kind{Refill: limiter.Rate{Units: k.RefillUnits, Per: time.Duration(k.RefillPerMS) * time.Millisecond}, Fixed: k.Fixed}
 }

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"crypto/rand"
+	"slices"
 	"time"
 
 	"github.com/overten/sluice/client"
@@ -59,7 +60,7 @@ func (c *addressCounter) withTier(tier *limiter.Tier) (*addressCounter, error) {
 // concurrent use.
 func (c *addressCounter) check(key string, now time.Time) client.Decision {
 	at := limiter.Instant(now.Sub(c.origin))
-	if c.tier.HasCalendarWindows() {
+	if c.tier.HasCalendarWindows() || c.tier.Kind().Fixed {
 		c.table.SetWallClock(at, now)
 	}
 	c.table.Sweep(at, sweptPerCheck)
@@ -67,14 +68,24 @@ func (c *addressCounter) check(key string, now time.Time) client.Decision {
 	why := c.tier.Shade(&d)
 	out := client.Decision{
 		Allowed: d.Allowed, Limit: d.Limit, Remaining: d.Remaining,
-		Reset: d.Reset, RetryAfter: d.RetryAfter,
+		Reset: d.Reset, RetryAfter: d.RetryAfter, ResetAt: d.ResetTime(),
 		Reason: client.Reason(d.Reason), Exactness: client.Exactness(d.Exactness),
 	}
 	if why != limiter.ReasonNone {
 		out.WouldDeny = &client.WouldDeny{Reason: client.Reason(why), Subject: client.KeySubject}
 	}
-	if d.ResetDate != 0 {
-		out.ResetAt = d.ResetDate.Time()
+	if d.Reason == limiter.ReasonRateLimited && d.HasCalendarReset() {
+		out.DeniedCalendar = c.deniedCalendar(d.Limit)
 	}
 	return out
+}
+
+// deniedCalendar returns the period of the quota that has denied a request. If the tier has both a daily
+// and a monthly one, the decision's limit tells them apart.
+func (c *addressCounter) deniedCalendar(limit uint32) client.Calendar {
+	hasDay := c.tier.HasWindow(limiter.QuotaRequests, limiter.CalendarDay)
+	if hasDay && !slices.Contains(c.tier.Windows(), limiter.Window{Limit: limit, Per: limiter.CalendarMonth}) {
+		return client.CalendarDay
+	}
+	return client.CalendarMonth
 }

@@ -69,27 +69,40 @@ func (u *keyUsage) add(d client.Decision, now time.Time) {
 }
 
 type windowUsage struct {
-	Limit        uint32 `json:"limit"`
-	Period       string `json:"period"`
-	Used         uint32 `json:"used"`
-	Remaining    uint32 `json:"remaining"`
-	ResetSeconds int64  `json:"reset_seconds"`
-	ResetAt      string `json:"reset_at"`
+	Limit        uint32       `json:"limit"`
+	Period       string       `json:"period"`
+	Used         uint32       `json:"used"`
+	Remaining    uint32       `json:"remaining"`
+	ResetSeconds int64        `json:"reset_seconds"`
+	ResetAt      string       `json:"reset_at"`
+	Refill       *refillUsage `json:"refill,omitempty"`
+	Fixed        bool         `json:"fixed,omitempty"`
+}
+
+// A refillUsage is the rate of a token bucket.
+type refillUsage struct {
+	Units  uint32 `json:"units"`
+	Period string `json:"period"`
 }
 
 // windowUsageOf converts a window that a node reported at now. Both resets are rounded up. The
-// reset of a calendar window is the end of its period, even if nothing is used.
+// reset of a calendar window or a fixed window is the end of its period, even if nothing is used.
 func windowUsageOf(w client.WindowState, now time.Time) windowUsage {
 	const roundUp = time.Second - 1
 	at := now.Add(w.Reset)
 	if !w.EndsAt.IsZero() {
 		at, w.Reset = w.EndsAt, max(0, w.EndsAt.Sub(now))
 	}
-	return windowUsage{
+	usage := windowUsage{
 		Limit: w.Limit, Period: limiter.FormatPeriod(policyPeriod(w)), Used: w.Used, Remaining: w.Remaining,
 		ResetSeconds: int64((w.Reset + roundUp) / time.Second),
 		ResetAt:      at.Add(roundUp).UTC().Format(time.RFC3339),
+		Fixed:        w.Fixed,
 	}
+	if w.Refill.Units > 0 {
+		usage.Refill = &refillUsage{w.Refill.Units, limiter.FormatPeriod(w.Refill.Per)}
+	}
+	return usage
 }
 
 // policyPeriod returns the period of w as a limiter.Window has it.

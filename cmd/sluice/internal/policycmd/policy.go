@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
+	"github.com/overten/sluice/internal/timezone"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/admin/health"
@@ -193,18 +194,20 @@ type tierJSON struct {
 	Shadow     bool        `json:"shadow,omitempty"`
 	AnyKey     bool        `json:"any_key,omitempty"`
 
-	Meters map[string][]limitJSON `json:"meters,omitempty"`
+	TimeZone string                 `json:"time_zone,omitempty"`
+	Meters   map[string][]limitJSON `json:"meters,omitempty"`
 }
 
 // limitJSON is a window of a tier: so many units per so many milliseconds.
 type limitJSON struct {
 	Limit    uint32 `json:"limit"`
 	PerMS    int64  `json:"per_ms"`
-	Calendar string `json:"calendar,omitempty"` // "": it is a sliding window
+	Calendar string `json:"calendar,omitempty"` // "": it is no calendar window
+	cli.KindJSON
 }
 
-func limitToJSON(w limiter.Window) limitJSON {
-	return limitJSON{w.Limit, w.Per.Milliseconds(), health.Calendar(w)}
+func limitToJSON(w limiter.Window, kind limiter.Kind) limitJSON {
+	return limitJSON{w.Limit, w.Per.Milliseconds(), health.Calendar(w), cli.KindToJSON(kind)}
 }
 
 // policyToJSON returns p as `policy check -o json` prints it. It has the number of keys in the directory, not the
@@ -221,7 +224,7 @@ func policyToJSON(p *policy.Policy) policyJSON {
 		if bounds := p.MeterBounds(); bounds != nil {
 			out.CallLimits.Meters = make(map[string]limitJSON)
 			for name, w := range bounds {
-				out.CallLimits.Meters[name] = limitToJSON(w)
+				out.CallLimits.Meters[name] = limitToJSON(w, limiter.Kind{})
 			}
 		}
 	}
@@ -236,7 +239,7 @@ func policyToJSON(p *policy.Policy) policyJSON {
 // tierToJSON returns t with its meters as `policy check -o json` prints it. t must not be nil.
 func tierToJSON(t *limiter.Tier) tierJSON {
 	tier := tierJSON{Name: t.Name(), Concurrent: t.Concurrent(), MaxBody: t.MaxBody(), Shadow: t.Shadow(), Windows: limitsToJSON(t)}
-	tier.Meters = make(map[string][]limitJSON)
+	tier.TimeZone, tier.Meters = timezone.Name(t.Zone()), make(map[string][]limitJSON)
 	for _, m := range t.Meters() {
 		tier.Meters[m.MeterName()] = limitsToJSON(m)
 	}
@@ -245,7 +248,7 @@ func tierToJSON(t *limiter.Tier) tierJSON {
 
 func limitsToJSON(t *limiter.Tier) (all []limitJSON) {
 	for _, w := range t.Windows() {
-		all = append(all, limitToJSON(w))
+		all = append(all, limitToJSON(w, t.KindOf(w)))
 	}
 	return all
 }

@@ -165,9 +165,18 @@ func (k *checkedKey) statusText() string {
 func windowsText(t *limiter.Tier) string {
 	var windows []string
 	for _, w := range t.Windows() {
-		windows = append(windows, cli.MeterWindowText(t.MeterName(), w))
+		windows = append(windows, windowText(t, w))
 	}
 	return strings.Join(windows, ", ")
+}
+
+// windowText returns w, which is a window of t.
+func windowText(t *limiter.Tier, w limiter.Window) string {
+	text := cli.MeterWindowText(t.MeterName(), w, t.KindOf(w))
+	if w.IsCalendar() && t.Zone() != nil {
+		text += " (" + t.Zone().String() + ")"
+	}
+	return text
 }
 
 // printMeters writes an indented line for each meter of t.
@@ -218,9 +227,9 @@ func policyWarnings(p *policy.Policy) (all []string) {
 	for _, tier := range p.Tiers() {
 		for _, t := range append([]*limiter.Tier{tier}, tier.Meters()...) {
 			for i, w := range t.Windows() {
-				if tighter, found := tighterWindow(t.Windows(), i); found {
+				if tighter, found := tighterWindow(t, i); found {
 					all = append(all, fmt.Sprintf("tier %s: %s never denies a request, because %s is reached first",
-						t.Name(), cli.MeterWindowText(t.MeterName(), w), cli.MeterWindowText(t.MeterName(), tighter)))
+						t.Name(), windowText(t, w), windowText(t, tighter)))
 				}
 			}
 		}
@@ -232,6 +241,7 @@ func policyWarnings(p *policy.Policy) (all []string) {
 	}
 	all = append(all, renewalWarnings(p)...)
 	all = append(all, droppedQuotaWarnings(p)...)
+	all = append(all, fieldWarnings(p.UnusedTimeZones(), "time_zone has no effect, because it applies only to calendar_day and calendar_month. Fixed windows always follow UTC")...)
 	all = append(all, keyLookupWarnings(p.KeyLookup())...)
 	for _, nothing := range []string{"", "\n", "\r\n"} {
 		if r, err := p.Resolve(nothing, ""); err == nil && r.Known {
@@ -244,16 +254,21 @@ func policyWarnings(p *policy.Policy) (all []string) {
 	return all
 }
 
-// tighterWindow returns a window because of which windows[i] never denies a request, and false if there is none. Of two
+// tighterWindow returns a window because of which window i of t never denies a request, and false if there is none. Of two
 // equal windows the first is the tighter one. A window with exactly the same rate in a shorter period, as 10 a second beside 600
 // a minute, is not tighter.
-func tighterWindow(windows []limiter.Window, i int) (tighter limiter.Window, found bool) {
+func tighterWindow(t *limiter.Tier, i int) (tighter limiter.Window, found bool) {
+	windows := t.Windows()
 	w := windows[i]
 	for j, other := range windows {
 		if j == i || other == w && j > i {
 			continue
 		}
 		periods := periodsWithin(w, other)
+		if t.KindOf(other).IsBucket() || t.Zone() != nil && w.IsCalendar() && !other.IsCalendar() {
+			// A bucket starts full, and a local day may have another hour.
+			periods += 1 + int64(time.Hour/other.Per)
+		}
 		most := periods * int64(other.Limit)
 		// 10 a second and 600 a minute are a usual pair, though the second is never reached first.
 		if most < int64(w.Limit) || periods == 1 && most == int64(w.Limit) {

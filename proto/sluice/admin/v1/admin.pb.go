@@ -2067,23 +2067,34 @@ func (x *Placement) GetPermitted() bool {
 // a sliding window are computed from the tier's full limit and the key's history.
 type Window struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// How many units the window allows in each period, from 1 to 1,000,000,000.
+	// How many units the window allows in each period, from 1 to 1,000,000,000. For a token bucket it
+	// is the burst.
 	Limit uint32 `protobuf:"varint,1,opt,name=limit,proto3" json:"limit,omitempty"`
-	// The length of the window in milliseconds, from 10 to 2,592,000,000 (30 days). A calendar window
-	// reports the length of 1 day or of 31 days, regardless of how long the current month is.
+	// The length of the window in milliseconds, up to 2,592,000,000 (30 days). A calendar window
+	// reports the length of 1 day or of 31 days, regardless of how long the current month is. A token
+	// bucket reports how long it takes to fill.
 	PerMs uint32 `protobuf:"varint,2,opt,name=per_ms,json=perMs,proto3" json:"per_ms,omitempty"`
-	// How many units are counted in the window. For a calendar window, these are the units of the
-	// current day or month. It can be above `limit`, for example if the limit was lowered.
+	// How many units are counted in the window. For a calendar window or a fixed window, these are the
+	// units of the current period. For a token bucket, they are the units that are missing from it.
+	// It can be above `limit`, for example if the limit was lowered.
 	Used uint64 `protobuf:"varint,3,opt,name=used,proto3" json:"used,omitempty"`
 	// How many more units this window would allow right now, from 0 to `limit`.
 	Remaining uint32 `protobuf:"varint,4,opt,name=remaining,proto3" json:"remaining,omitempty"`
 	// How long until `remaining` goes up, in milliseconds, rounded up and capped at 49 days. It is 0
 	// if nothing is counted.
 	ResetAfterMs uint32 `protobuf:"varint,5,opt,name=reset_after_ms,json=resetAfterMs,proto3" json:"reset_after_ms,omitempty"`
-	// `calendar_day` or `calendar_month`, or empty for a sliding window.
+	// `calendar_day` or `calendar_month`, or empty for other windows.
 	Calendar string `protobuf:"bytes,6,opt,name=calendar,proto3" json:"calendar,omitempty"`
-	// When a calendar window resets, in Unix seconds. It is 0 for a sliding window.
-	EndsUnix      int64 `protobuf:"varint,7,opt,name=ends_unix,json=endsUnix,proto3" json:"ends_unix,omitempty"`
+	// When a calendar window resets, in Unix seconds. It is 0 for other windows.
+	EndsUnix int64 `protobuf:"varint,7,opt,name=ends_unix,json=endsUnix,proto3" json:"ends_unix,omitempty"`
+	// How many seconds the tier's time zone is ahead of UTC at `ends_unix`.
+	EndsOffset int32 `protobuf:"zigzag32,8,opt,name=ends_offset,json=endsOffset,proto3" json:"ends_offset,omitempty"`
+	// How many units a token bucket refills in `refill_per_ms`. It is 0 for other windows.
+	RefillUnits uint32 `protobuf:"varint,9,opt,name=refill_units,json=refillUnits,proto3" json:"refill_units,omitempty"`
+	// The period of `refill_units`, in milliseconds.
+	RefillPerMs uint32 `protobuf:"varint,10,opt,name=refill_per_ms,json=refillPerMs,proto3" json:"refill_per_ms,omitempty"`
+	// Whether the window is fixed to the clock.
+	Fixed         bool `protobuf:"varint,11,opt,name=fixed,proto3" json:"fixed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2165,6 +2176,34 @@ func (x *Window) GetEndsUnix() int64 {
 		return x.EndsUnix
 	}
 	return 0
+}
+
+func (x *Window) GetEndsOffset() int32 {
+	if x != nil {
+		return x.EndsOffset
+	}
+	return 0
+}
+
+func (x *Window) GetRefillUnits() uint32 {
+	if x != nil {
+		return x.RefillUnits
+	}
+	return 0
+}
+
+func (x *Window) GetRefillPerMs() uint32 {
+	if x != nil {
+		return x.RefillPerMs
+	}
+	return 0
+}
+
+func (x *Window) GetFixed() bool {
+	if x != nil {
+		return x.Fixed
+	}
+	return false
 }
 
 // An entry in a key's history: the units that were counted at one point in time.
@@ -3314,7 +3353,7 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"generation\x18\x03 \x01(\tR\n" +
 	"generation\x12\x16\n" +
 	"\x06copies\x18\x04 \x03(\tR\x06copies\x12\x1c\n" +
-	"\tpermitted\x18\x05 \x01(\bR\tpermitted\"\xc6\x01\n" +
+	"\tpermitted\x18\x05 \x01(\bR\tpermitted\"\xc4\x02\n" +
 	"\x06Window\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\rR\x05limit\x12\x15\n" +
 	"\x06per_ms\x18\x02 \x01(\rR\x05perMs\x12\x12\n" +
@@ -3322,7 +3361,13 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\tremaining\x18\x04 \x01(\rR\tremaining\x12$\n" +
 	"\x0ereset_after_ms\x18\x05 \x01(\rR\fresetAfterMs\x12\x1a\n" +
 	"\bcalendar\x18\x06 \x01(\tR\bcalendar\x12\x1b\n" +
-	"\tends_unix\x18\a \x01(\x03R\bendsUnix\"8\n" +
+	"\tends_unix\x18\a \x01(\x03R\bendsUnix\x12\x1f\n" +
+	"\vends_offset\x18\b \x01(\x11R\n" +
+	"endsOffset\x12!\n" +
+	"\frefill_units\x18\t \x01(\rR\vrefillUnits\x12\"\n" +
+	"\rrefill_per_ms\x18\n" +
+	" \x01(\rR\vrefillPerMs\x12\x14\n" +
+	"\x05fixed\x18\v \x01(\bR\x05fixed\"8\n" +
 	"\tAdmission\x12\x15\n" +
 	"\x06age_ms\x18\x01 \x01(\rR\x05ageMs\x12\x14\n" +
 	"\x05units\x18\x02 \x01(\rR\x05units\"\xd7\x02\n" +

@@ -443,9 +443,13 @@ type UsageChange struct {
 	TierSource TierSource `protobuf:"varint,12,opt,name=tier_source,json=tierSource,proto3,enum=sluice.admin.v1.TierSource" json:"tier_source,omitempty"`
 	// When the stored monthly count would have ended, in Unix seconds. It is set if the request's
 	// `renews_on` has moved that end to `reset_unix`.
-	OldResetUnix  *int64 `protobuf:"varint,13,opt,name=old_reset_unix,json=oldResetUnix,proto3,oneof" json:"old_reset_unix,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	OldResetUnix *int64 `protobuf:"varint,13,opt,name=old_reset_unix,json=oldResetUnix,proto3,oneof" json:"old_reset_unix,omitempty"`
+	// How many seconds the tier's time zone is ahead of UTC at `reset_unix`.
+	ResetOffset int32 `protobuf:"zigzag32,14,opt,name=reset_offset,json=resetOffset,proto3" json:"reset_offset,omitempty"`
+	// The same for `old_reset_unix`.
+	OldResetOffset int32 `protobuf:"zigzag32,15,opt,name=old_reset_offset,json=oldResetOffset,proto3" json:"old_reset_offset,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *UsageChange) Reset() {
@@ -569,6 +573,20 @@ func (x *UsageChange) GetOldResetUnix() int64 {
 	return 0
 }
 
+func (x *UsageChange) GetResetOffset() int32 {
+	if x != nil {
+		return x.ResetOffset
+	}
+	return 0
+}
+
+func (x *UsageChange) GetOldResetOffset() int32 {
+	if x != nil {
+		return x.OldResetOffset
+	}
+	return 0
+}
+
 var File_sluice_admin_v1_usage_proto protoreflect.FileDescriptor
 
 const file_sluice_admin_v1_usage_proto_rawDesc = "" +
@@ -594,7 +612,7 @@ const file_sluice_admin_v1_usage_proto_rawDesc = "" +
 	"\x0eSetUsageResult\x126\n" +
 	"\x06change\x18\x01 \x01(\v2\x1c.sluice.admin.v1.UsageChangeH\x00R\x06change\x12*\n" +
 	"\x05error\x18\x02 \x01(\v2\x12.google.rpc.StatusH\x00R\x05errorB\b\n" +
-	"\x06result\"\xbd\x03\n" +
+	"\x06result\"\x8a\x04\n" +
 	"\vUsageChange\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\tR\bidentity\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\"\n" +
@@ -612,7 +630,9 @@ const file_sluice_admin_v1_usage_proto_rawDesc = "" +
 	"\trenews_on\x18\v \x01(\rR\brenewsOn\x12<\n" +
 	"\vtier_source\x18\f \x01(\x0e2\x1b.sluice.admin.v1.TierSourceR\n" +
 	"tierSource\x12)\n" +
-	"\x0eold_reset_unix\x18\r \x01(\x03H\x00R\foldResetUnix\x88\x01\x01B\x11\n" +
+	"\x0eold_reset_unix\x18\r \x01(\x03H\x00R\foldResetUnix\x88\x01\x01\x12!\n" +
+	"\freset_offset\x18\x0e \x01(\x11R\vresetOffset\x12(\n" +
+	"\x10old_reset_offset\x18\x0f \x01(\x11R\x0eoldResetOffsetB\x11\n" +
 	"\x0f_old_reset_unix*\xa7\x01\n" +
 	"\n" +
 	"TierSource\x12\x1b\n" +

@@ -112,21 +112,27 @@ const (
 	CauseKind_CAUSE_KIND_UNKNOWN_KEY CauseKind = 8
 	// The key's lookup is failing, and no node has a cached result that it may use.
 	CauseKind_CAUSE_KIND_LOOKUP_FAILS CauseKind = 9
+	// A token bucket. `limit` is its burst.
+	CauseKind_CAUSE_KIND_TOKEN_BUCKET CauseKind = 10
+	// A window that is fixed to the clock.
+	CauseKind_CAUSE_KIND_FIXED_WINDOW CauseKind = 11
 )
 
 // Enum value maps for CauseKind.
 var (
 	CauseKind_name = map[int32]string{
-		0: "CAUSE_KIND_UNSPECIFIED",
-		1: "CAUSE_KIND_WINDOW",
-		2: "CAUSE_KIND_DAILY_QUOTA",
-		3: "CAUSE_KIND_MONTHLY_QUOTA",
-		4: "CAUSE_KIND_SLOTS_FULL",
-		5: "CAUSE_KIND_NO_SLOTS",
-		6: "CAUSE_KIND_SUSPENDED",
-		7: "CAUSE_KIND_REVOKED",
-		8: "CAUSE_KIND_UNKNOWN_KEY",
-		9: "CAUSE_KIND_LOOKUP_FAILS",
+		0:  "CAUSE_KIND_UNSPECIFIED",
+		1:  "CAUSE_KIND_WINDOW",
+		2:  "CAUSE_KIND_DAILY_QUOTA",
+		3:  "CAUSE_KIND_MONTHLY_QUOTA",
+		4:  "CAUSE_KIND_SLOTS_FULL",
+		5:  "CAUSE_KIND_NO_SLOTS",
+		6:  "CAUSE_KIND_SUSPENDED",
+		7:  "CAUSE_KIND_REVOKED",
+		8:  "CAUSE_KIND_UNKNOWN_KEY",
+		9:  "CAUSE_KIND_LOOKUP_FAILS",
+		10: "CAUSE_KIND_TOKEN_BUCKET",
+		11: "CAUSE_KIND_FIXED_WINDOW",
 	}
 	CauseKind_value = map[string]int32{
 		"CAUSE_KIND_UNSPECIFIED":   0,
@@ -139,6 +145,8 @@ var (
 		"CAUSE_KIND_REVOKED":       7,
 		"CAUSE_KIND_UNKNOWN_KEY":   8,
 		"CAUSE_KIND_LOOKUP_FAILS":  9,
+		"CAUSE_KIND_TOKEN_BUCKET":  10,
+		"CAUSE_KIND_FIXED_WINDOW":  11,
 	}
 )
 
@@ -339,8 +347,10 @@ type Cause struct {
 	// Whether this is an organization's limit that proxies such as nginx don't enforce for this key.
 	// That happens if the policy lists the key and doesn't set `count_organizations`.
 	SkippedByProxies bool `protobuf:"varint,13,opt,name=skipped_by_proxies,json=skippedByProxies,proto3" json:"skipped_by_proxies,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// For a quota, how many seconds the tier's time zone is ahead of UTC at `until_unix`.
+	UntilOffset   int32 `protobuf:"zigzag32,14,opt,name=until_offset,json=untilOffset,proto3" json:"until_offset,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Cause) Reset() {
@@ -464,6 +474,13 @@ func (x *Cause) GetSkippedByProxies() bool {
 	return false
 }
 
+func (x *Cause) GetUntilOffset() int32 {
+	if x != nil {
+		return x.UntilOffset
+	}
+	return 0
+}
+
 // How often one count's limits denied requests in the last one to two minutes. It doesn't include
 // denials that a gateway or client returned from its cache without calling a node.
 type RecentDenials struct {
@@ -568,8 +585,10 @@ type PeriodUsage struct {
 	// How many units are counted in the day or month.
 	Used uint64 `protobuf:"varint,3,opt,name=used,proto3" json:"used,omitempty"`
 	// When the day or month ends, in Unix seconds. It is 0 if nothing is used and the billing day is
-	// not known.
-	EndsUnix      int64 `protobuf:"varint,4,opt,name=ends_unix,json=endsUnix,proto3" json:"ends_unix,omitempty"`
+	// not known, or if the policy has quotas in several time zones.
+	EndsUnix int64 `protobuf:"varint,4,opt,name=ends_unix,json=endsUnix,proto3" json:"ends_unix,omitempty"`
+	// How many seconds the policy's time zone is ahead of UTC at `ends_unix`.
+	EndsOffset    int32 `protobuf:"zigzag32,5,opt,name=ends_offset,json=endsOffset,proto3" json:"ends_offset,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -632,6 +651,13 @@ func (x *PeriodUsage) GetEndsUnix() int64 {
 	return 0
 }
 
+func (x *PeriodUsage) GetEndsOffset() int32 {
+	if x != nil {
+		return x.EndsOffset
+	}
+	return 0
+}
+
 var File_sluice_admin_v1_verdict_proto protoreflect.FileDescriptor
 
 const file_sluice_admin_v1_verdict_proto_rawDesc = "" +
@@ -641,7 +667,7 @@ const file_sluice_admin_v1_verdict_proto_rawDesc = "" +
 	"\aoutcome\x18\x01 \x01(\x0e2\x18.sluice.admin.v1.OutcomeR\aoutcome\x12\x1c\n" +
 	"\tuncertain\x18\x02 \x01(\bR\tuncertain\x12.\n" +
 	"\x06causes\x18\x03 \x03(\v2\x16.sluice.admin.v1.CauseR\x06causes\x12\x1c\n" +
-	"\tsentences\x18\x04 \x03(\tR\tsentences\"\x9c\x03\n" +
+	"\tsentences\x18\x04 \x03(\tR\tsentences\"\xbf\x03\n" +
 	"\x05Cause\x12.\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1a.sluice.admin.v1.CauseKindR\x04kind\x12,\n" +
 	"\x05owner\x18\x02 \x01(\x0e2\x16.sluice.admin.v1.OwnerR\x05owner\x12\x1f\n" +
@@ -658,25 +684,28 @@ const file_sluice_admin_v1_verdict_proto_rawDesc = "" +
 	" \x01(\x03R\tuntilUnix\x12\x16\n" +
 	"\x06shadow\x18\v \x01(\bR\x06shadow\x12!\n" +
 	"\fcustom_quota\x18\f \x01(\bR\vcustomQuota\x12,\n" +
-	"\x12skipped_by_proxies\x18\r \x01(\bR\x10skippedByProxies\"\xb2\x01\n" +
+	"\x12skipped_by_proxies\x18\r \x01(\bR\x10skippedByProxies\x12!\n" +
+	"\funtil_offset\x18\x0e \x01(\x11R\vuntilOffset\"\xb2\x01\n" +
 	"\rRecentDenials\x12,\n" +
 	"\x05owner\x18\x01 \x01(\x0e2\x16.sluice.admin.v1.OwnerR\x05owner\x12\x1a\n" +
 	"\bidentity\x18\x02 \x01(\tR\bidentity\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x14\n" +
 	"\x05count\x18\x04 \x01(\x04R\x05count\x12\x17\n" +
 	"\alast_ms\x18\x05 \x01(\x04R\x06lastMs\x12\x14\n" +
-	"\x05meter\x18\x06 \x01(\tR\x05meter\"p\n" +
+	"\x05meter\x18\x06 \x01(\tR\x05meter\"\x91\x01\n" +
 	"\vPeriodUsage\x12\x14\n" +
 	"\x05meter\x18\x01 \x01(\tR\x05meter\x12\x1a\n" +
 	"\bcalendar\x18\x02 \x01(\tR\bcalendar\x12\x12\n" +
 	"\x04used\x18\x03 \x01(\x04R\x04used\x12\x1b\n" +
-	"\tends_unix\x18\x04 \x01(\x03R\bendsUnix*{\n" +
+	"\tends_unix\x18\x04 \x01(\x03R\bendsUnix\x12\x1f\n" +
+	"\vends_offset\x18\x05 \x01(\x11R\n" +
+	"endsOffset*{\n" +
 	"\aOutcome\x12\x17\n" +
 	"\x13OUTCOME_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fOUTCOME_ALLOWED\x10\x01\x12\x19\n" +
 	"\x15OUTCOME_PARTLY_DENIED\x10\x02\x12\x12\n" +
 	"\x0eOUTCOME_DENIED\x10\x03\x12\x13\n" +
-	"\x0fOUTCOME_UNKNOWN\x10\x04*\x97\x02\n" +
+	"\x0fOUTCOME_UNKNOWN\x10\x04*\xd1\x02\n" +
 	"\tCauseKind\x12\x1a\n" +
 	"\x16CAUSE_KIND_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11CAUSE_KIND_WINDOW\x10\x01\x12\x1a\n" +
@@ -687,7 +716,10 @@ const file_sluice_admin_v1_verdict_proto_rawDesc = "" +
 	"\x14CAUSE_KIND_SUSPENDED\x10\x06\x12\x16\n" +
 	"\x12CAUSE_KIND_REVOKED\x10\a\x12\x1a\n" +
 	"\x16CAUSE_KIND_UNKNOWN_KEY\x10\b\x12\x1b\n" +
-	"\x17CAUSE_KIND_LOOKUP_FAILS\x10\t*v\n" +
+	"\x17CAUSE_KIND_LOOKUP_FAILS\x10\t\x12\x1b\n" +
+	"\x17CAUSE_KIND_TOKEN_BUCKET\x10\n" +
+	"\x12\x1b\n" +
+	"\x17CAUSE_KIND_FIXED_WINDOW\x10\v*v\n" +
 	"\x05Owner\x12\x15\n" +
 	"\x11OWNER_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tOWNER_KEY\x10\x01\x12\x16\n" +

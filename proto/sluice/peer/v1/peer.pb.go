@@ -3823,7 +3823,7 @@ type Decision struct {
 	ResetNs uint64 `protobuf:"varint,6,opt,name=reset_ns,json=resetNs,proto3" json:"reset_ns,omitempty"`
 	// Until this cost would pass.
 	RetryAfterNs uint64 `protobuf:"varint,7,opt,name=retry_after_ns,json=retryAfterNs,proto3" json:"retry_after_ns,omitempty"`
-	// If reset_ns ends with a calendar window's period: that date, in days since 1970. Else 0.
+	// If reset_ns ends with a calendar window's period in UTC: that date, in days since 1970. Else 0.
 	ResetDate uint32 `protobuf:"varint,8,opt,name=reset_date,json=resetDate,proto3" json:"reset_date,omitempty"`
 	// If retry_after_ns is provisional: the wait if the pending leases are kept. Else 0.
 	FullRetryAfterNs uint64 `protobuf:"varint,9,opt,name=full_retry_after_ns,json=fullRetryAfterNs,proto3" json:"full_retry_after_ns,omitempty"`
@@ -3831,8 +3831,12 @@ type Decision struct {
 	Repeat bool `protobuf:"varint,10,opt,name=repeat,proto3" json:"repeat,omitempty"`
 	// If estimates cause retry_after_ns: the wait if they all come back, at least 1 ms. Else 0.
 	EarlyRetryAfterNs uint64 `protobuf:"varint,11,opt,name=early_retry_after_ns,json=earlyRetryAfterNs,proto3" json:"early_retry_after_ns,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// When reset_ns ends, if that ends the period of a fixed window or of a calendar window in a time zone.
+	ResetAt *Boundary `protobuf:"bytes,12,opt,name=reset_at,json=resetAt,proto3" json:"reset_at,omitempty"`
+	// Whether reset_at belongs to a fixed window.
+	FixedReset    bool `protobuf:"varint,13,opt,name=fixed_reset,json=fixedReset,proto3" json:"fixed_reset,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Decision) Reset() {
@@ -3942,6 +3946,75 @@ func (x *Decision) GetEarlyRetryAfterNs() uint64 {
 	return 0
 }
 
+func (x *Decision) GetResetAt() *Boundary {
+	if x != nil {
+		return x.ResetAt
+	}
+	return nil
+}
+
+func (x *Decision) GetFixedReset() bool {
+	if x != nil {
+		return x.FixedReset
+	}
+	return false
+}
+
+// Boundary is the second at which a period ends.
+type Boundary struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Seconds since 1970.
+	Unix uint32 `protobuf:"varint,1,opt,name=unix,proto3" json:"unix,omitempty"`
+	// How many seconds the window's time zone is then ahead of UTC.
+	Offset        int32 `protobuf:"zigzag32,2,opt,name=offset,proto3" json:"offset,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Boundary) Reset() {
+	*x = Boundary{}
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Boundary) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Boundary) ProtoMessage() {}
+
+func (x *Boundary) ProtoReflect() protoreflect.Message {
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Boundary.ProtoReflect.Descriptor instead.
+func (*Boundary) Descriptor() ([]byte, []int) {
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *Boundary) GetUnix() uint32 {
+	if x != nil {
+		return x.Unix
+	}
+	return 0
+}
+
+func (x *Boundary) GetOffset() int32 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
 // WindowState is one window of a tier as it stands for a key.
 type WindowState struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3957,17 +4030,25 @@ type WindowState struct {
 	ResetNs uint64 `protobuf:"varint,5,opt,name=reset_ns,json=resetNs,proto3" json:"reset_ns,omitempty"`
 	// How long this window makes the request wait.
 	RetryAfterNs uint64 `protobuf:"varint,6,opt,name=retry_after_ns,json=retryAfterNs,proto3" json:"retry_after_ns,omitempty"`
-	// When the period of a calendar window ends, in days since 1970. 0 for a sliding window.
+	// When the period of a calendar window ends, in days since 1970. 0 for other windows.
 	EndDate uint32 `protobuf:"varint,7,opt,name=end_date,json=endDate,proto3" json:"end_date,omitempty"`
 	// How long the window still reaches back to before the first start.
-	WarmUpNs      uint64 `protobuf:"varint,8,opt,name=warm_up_ns,json=warmUpNs,proto3" json:"warm_up_ns,omitempty"`
+	WarmUpNs uint64 `protobuf:"varint,8,opt,name=warm_up_ns,json=warmUpNs,proto3" json:"warm_up_ns,omitempty"`
+	// A token bucket refills so many units in refill_per_ns. 0 for other windows.
+	RefillUnits uint32 `protobuf:"varint,9,opt,name=refill_units,json=refillUnits,proto3" json:"refill_units,omitempty"`
+	// See refill_units.
+	RefillPerNs uint64 `protobuf:"varint,10,opt,name=refill_per_ns,json=refillPerNs,proto3" json:"refill_per_ns,omitempty"`
+	// Whether it is a fixed window.
+	Fixed bool `protobuf:"varint,11,opt,name=fixed,proto3" json:"fixed,omitempty"`
+	// When the period ends, as in Decision.reset_at.
+	EndAt         *Boundary `protobuf:"bytes,12,opt,name=end_at,json=endAt,proto3" json:"end_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WindowState) Reset() {
 	*x = WindowState{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[41]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3979,7 +4060,7 @@ func (x *WindowState) String() string {
 func (*WindowState) ProtoMessage() {}
 
 func (x *WindowState) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[41]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3992,7 +4073,7 @@ func (x *WindowState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WindowState.ProtoReflect.Descriptor instead.
 func (*WindowState) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{41}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *WindowState) GetLimit() uint32 {
@@ -4051,6 +4132,34 @@ func (x *WindowState) GetWarmUpNs() uint64 {
 	return 0
 }
 
+func (x *WindowState) GetRefillUnits() uint32 {
+	if x != nil {
+		return x.RefillUnits
+	}
+	return 0
+}
+
+func (x *WindowState) GetRefillPerNs() uint64 {
+	if x != nil {
+		return x.RefillPerNs
+	}
+	return 0
+}
+
+func (x *WindowState) GetFixed() bool {
+	if x != nil {
+		return x.Fixed
+	}
+	return false
+}
+
+func (x *WindowState) GetEndAt() *Boundary {
+	if x != nil {
+		return x.EndAt
+	}
+	return nil
+}
+
 // Grant answers an Acquire.
 type Grant struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4078,7 +4187,7 @@ type Grant struct {
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[42]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4090,7 +4199,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[42]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4103,7 +4212,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{42}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Grant) GetGranted() bool {
@@ -4178,7 +4287,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[43]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4190,7 +4299,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[43]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4203,7 +4312,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{43}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{44}
 }
 
 // StatusResponse says how a node is.
@@ -4281,7 +4390,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[44]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4293,7 +4402,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[44]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4306,7 +4415,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{44}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *StatusResponse) GetName() string {
@@ -4556,7 +4665,7 @@ type StoredCounts struct {
 
 func (x *StoredCounts) Reset() {
 	*x = StoredCounts{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[45]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4568,7 +4677,7 @@ func (x *StoredCounts) String() string {
 func (*StoredCounts) ProtoMessage() {}
 
 func (x *StoredCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[45]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4581,7 +4690,7 @@ func (x *StoredCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredCounts.ProtoReflect.Descriptor instead.
 func (*StoredCounts) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{45}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *StoredCounts) GetAsOfUnixMs() int64 {
@@ -4621,7 +4730,7 @@ type StatusMessage struct {
 
 func (x *StatusMessage) Reset() {
 	*x = StatusMessage{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[46]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4633,7 +4742,7 @@ func (x *StatusMessage) String() string {
 func (*StatusMessage) ProtoMessage() {}
 
 func (x *StatusMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[46]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4646,7 +4755,7 @@ func (x *StatusMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusMessage.ProtoReflect.Descriptor instead.
 func (*StatusMessage) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{46}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *StatusMessage) GetCode() string {
@@ -4691,7 +4800,7 @@ type XdsStatus struct {
 
 func (x *XdsStatus) Reset() {
 	*x = XdsStatus{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[47]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4703,7 +4812,7 @@ func (x *XdsStatus) String() string {
 func (*XdsStatus) ProtoMessage() {}
 
 func (x *XdsStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[47]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4716,7 +4825,7 @@ func (x *XdsStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use XdsStatus.ProtoReflect.Descriptor instead.
 func (*XdsStatus) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{47}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *XdsStatus) GetConnected() bool {
@@ -4772,7 +4881,7 @@ type EnvoyRulesRequest struct {
 
 func (x *EnvoyRulesRequest) Reset() {
 	*x = EnvoyRulesRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4784,7 +4893,7 @@ func (x *EnvoyRulesRequest) String() string {
 func (*EnvoyRulesRequest) ProtoMessage() {}
 
 func (x *EnvoyRulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4797,7 +4906,7 @@ func (x *EnvoyRulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnvoyRulesRequest.ProtoReflect.Descriptor instead.
 func (*EnvoyRulesRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{48}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *EnvoyRulesRequest) GetNodeId() string {
@@ -4818,7 +4927,7 @@ type EnvoyRulesResponse struct {
 
 func (x *EnvoyRulesResponse) Reset() {
 	*x = EnvoyRulesResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[49]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4830,7 +4939,7 @@ func (x *EnvoyRulesResponse) String() string {
 func (*EnvoyRulesResponse) ProtoMessage() {}
 
 func (x *EnvoyRulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[49]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4843,7 +4952,7 @@ func (x *EnvoyRulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnvoyRulesResponse.ProtoReflect.Descriptor instead.
 func (*EnvoyRulesResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{49}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *EnvoyRulesResponse) GetResponse() []byte {
@@ -4870,7 +4979,7 @@ type FormerMember struct {
 
 func (x *FormerMember) Reset() {
 	*x = FormerMember{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[50]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4882,7 +4991,7 @@ func (x *FormerMember) String() string {
 func (*FormerMember) ProtoMessage() {}
 
 func (x *FormerMember) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[50]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4895,7 +5004,7 @@ func (x *FormerMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerMember.ProtoReflect.Descriptor instead.
 func (*FormerMember) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{50}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *FormerMember) GetName() string {
@@ -4941,7 +5050,7 @@ type Key struct {
 
 func (x *Key) Reset() {
 	*x = Key{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[51]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4953,7 +5062,7 @@ func (x *Key) String() string {
 func (*Key) ProtoMessage() {}
 
 func (x *Key) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[51]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4966,7 +5075,7 @@ func (x *Key) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Key.ProtoReflect.Descriptor instead.
 func (*Key) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{51}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Key) GetPartition() uint32 {
@@ -5003,7 +5112,7 @@ type InspectRequest struct {
 
 func (x *InspectRequest) Reset() {
 	*x = InspectRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[52]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5015,7 +5124,7 @@ func (x *InspectRequest) String() string {
 func (*InspectRequest) ProtoMessage() {}
 
 func (x *InspectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[52]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5028,7 +5137,7 @@ func (x *InspectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectRequest.ProtoReflect.Descriptor instead.
 func (*InspectRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{52}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *InspectRequest) GetKey() *Key {
@@ -5078,7 +5187,7 @@ type InspectResponse struct {
 
 func (x *InspectResponse) Reset() {
 	*x = InspectResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[53]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5090,7 +5199,7 @@ func (x *InspectResponse) String() string {
 func (*InspectResponse) ProtoMessage() {}
 
 func (x *InspectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[53]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5103,7 +5212,7 @@ func (x *InspectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectResponse.ProtoReflect.Descriptor instead.
 func (*InspectResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{53}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *InspectResponse) GetNode() string {
@@ -5203,7 +5312,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[54]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5215,7 +5324,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[54]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5228,7 +5337,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{54}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Entry) GetAgeNs() int64 {
@@ -5280,7 +5389,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[55]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5292,7 +5401,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[55]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5305,7 +5414,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{55}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Lease) GetKey() *Key {
@@ -5412,7 +5521,7 @@ type LeasesRequest struct {
 
 func (x *LeasesRequest) Reset() {
 	*x = LeasesRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[56]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5424,7 +5533,7 @@ func (x *LeasesRequest) String() string {
 func (*LeasesRequest) ProtoMessage() {}
 
 func (x *LeasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[56]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5437,7 +5546,7 @@ func (x *LeasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeasesRequest.ProtoReflect.Descriptor instead.
 func (*LeasesRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{56}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *LeasesRequest) GetKey() *Key {
@@ -5467,7 +5576,7 @@ type LeasesResponse struct {
 
 func (x *LeasesResponse) Reset() {
 	*x = LeasesResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[57]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5479,7 +5588,7 @@ func (x *LeasesResponse) String() string {
 func (*LeasesResponse) ProtoMessage() {}
 
 func (x *LeasesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[57]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5492,7 +5601,7 @@ func (x *LeasesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeasesResponse.ProtoReflect.Descriptor instead.
 func (*LeasesResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{57}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *LeasesResponse) GetLeases() []*Lease {
@@ -5520,7 +5629,7 @@ type ResetRequest struct {
 
 func (x *ResetRequest) Reset() {
 	*x = ResetRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[58]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5532,7 +5641,7 @@ func (x *ResetRequest) String() string {
 func (*ResetRequest) ProtoMessage() {}
 
 func (x *ResetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[58]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5545,7 +5654,7 @@ func (x *ResetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRequest.ProtoReflect.Descriptor instead.
 func (*ResetRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{58}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ResetRequest) GetKey() *Key {
@@ -5566,7 +5675,7 @@ type ResetResponse struct {
 
 func (x *ResetResponse) Reset() {
 	*x = ResetResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[59]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5578,7 +5687,7 @@ func (x *ResetResponse) String() string {
 func (*ResetResponse) ProtoMessage() {}
 
 func (x *ResetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[59]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5591,7 +5700,7 @@ func (x *ResetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetResponse.ProtoReflect.Descriptor instead.
 func (*ResetResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{59}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ResetResponse) GetFound() bool {
@@ -5612,7 +5721,7 @@ type ForgetRequest struct {
 
 func (x *ForgetRequest) Reset() {
 	*x = ForgetRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[60]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5624,7 +5733,7 @@ func (x *ForgetRequest) String() string {
 func (*ForgetRequest) ProtoMessage() {}
 
 func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[60]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5637,7 +5746,7 @@ func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetRequest.ProtoReflect.Descriptor instead.
 func (*ForgetRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{60}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ForgetRequest) GetName() string {
@@ -5658,7 +5767,7 @@ type ForgetResponse struct {
 
 func (x *ForgetResponse) Reset() {
 	*x = ForgetResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[61]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5670,7 +5779,7 @@ func (x *ForgetResponse) String() string {
 func (*ForgetResponse) ProtoMessage() {}
 
 func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[61]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5683,7 +5792,7 @@ func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetResponse.ProtoReflect.Descriptor instead.
 func (*ForgetResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{61}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ForgetResponse) GetKnown() bool {
@@ -5719,7 +5828,7 @@ type FindRequest struct {
 
 func (x *FindRequest) Reset() {
 	*x = FindRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[62]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5731,7 +5840,7 @@ func (x *FindRequest) String() string {
 func (*FindRequest) ProtoMessage() {}
 
 func (x *FindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[62]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5744,7 +5853,7 @@ func (x *FindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindRequest.ProtoReflect.Descriptor instead.
 func (*FindRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{62}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *FindRequest) GetPrefix() string {
@@ -5800,7 +5909,7 @@ type FindResponse struct {
 
 func (x *FindResponse) Reset() {
 	*x = FindResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[63]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5812,7 +5921,7 @@ func (x *FindResponse) String() string {
 func (*FindResponse) ProtoMessage() {}
 
 func (x *FindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[63]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5825,7 +5934,7 @@ func (x *FindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindResponse.ProtoReflect.Descriptor instead.
 func (*FindResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{63}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *FindResponse) GetKeys() []*FoundKey {
@@ -5852,7 +5961,7 @@ type FoundKey struct {
 
 func (x *FoundKey) Reset() {
 	*x = FoundKey{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[64]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5864,7 +5973,7 @@ func (x *FoundKey) String() string {
 func (*FoundKey) ProtoMessage() {}
 
 func (x *FoundKey) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[64]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5877,7 +5986,7 @@ func (x *FoundKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundKey.ProtoReflect.Descriptor instead.
 func (*FoundKey) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{64}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *FoundKey) GetKey() *Key {
@@ -5920,7 +6029,7 @@ type CachedAnswer struct {
 
 func (x *CachedAnswer) Reset() {
 	*x = CachedAnswer{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[65]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5932,7 +6041,7 @@ func (x *CachedAnswer) String() string {
 func (*CachedAnswer) ProtoMessage() {}
 
 func (x *CachedAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[65]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5945,7 +6054,7 @@ func (x *CachedAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CachedAnswer.ProtoReflect.Descriptor instead.
 func (*CachedAnswer) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{65}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *CachedAnswer) GetKey() *Account {
@@ -6000,7 +6109,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[66]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6012,7 +6121,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[66]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6025,7 +6134,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{66}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Account) GetName() string {
@@ -6071,7 +6180,7 @@ type LimitedRequest struct {
 
 func (x *LimitedRequest) Reset() {
 	*x = LimitedRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[67]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6083,7 +6192,7 @@ func (x *LimitedRequest) String() string {
 func (*LimitedRequest) ProtoMessage() {}
 
 func (x *LimitedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[67]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6096,7 +6205,7 @@ func (x *LimitedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedRequest.ProtoReflect.Descriptor instead.
 func (*LimitedRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{67}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *LimitedRequest) GetMost() uint32 {
@@ -6141,7 +6250,7 @@ type LimitedResponse struct {
 
 func (x *LimitedResponse) Reset() {
 	*x = LimitedResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[68]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6153,7 +6262,7 @@ func (x *LimitedResponse) String() string {
 func (*LimitedResponse) ProtoMessage() {}
 
 func (x *LimitedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[68]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6166,7 +6275,7 @@ func (x *LimitedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedResponse.ProtoReflect.Descriptor instead.
 func (*LimitedResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{68}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *LimitedResponse) GetKeys() []*LimitedKey {
@@ -6242,7 +6351,7 @@ type LimitedKey struct {
 
 func (x *LimitedKey) Reset() {
 	*x = LimitedKey{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[69]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6254,7 +6363,7 @@ func (x *LimitedKey) String() string {
 func (*LimitedKey) ProtoMessage() {}
 
 func (x *LimitedKey) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[69]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6267,7 +6376,7 @@ func (x *LimitedKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedKey.ProtoReflect.Descriptor instead.
 func (*LimitedKey) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{69}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *LimitedKey) GetIdentityHi() uint64 {
@@ -6387,7 +6496,7 @@ type ProbeRequest struct {
 
 func (x *ProbeRequest) Reset() {
 	*x = ProbeRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[70]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6399,7 +6508,7 @@ func (x *ProbeRequest) String() string {
 func (*ProbeRequest) ProtoMessage() {}
 
 func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[70]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6412,7 +6521,7 @@ func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeRequest.ProtoReflect.Descriptor instead.
 func (*ProbeRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{70}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ProbeRequest) GetSentAt() int64 {
@@ -6531,7 +6640,7 @@ type ProbeResponse struct {
 
 func (x *ProbeResponse) Reset() {
 	*x = ProbeResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[71]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6543,7 +6652,7 @@ func (x *ProbeResponse) String() string {
 func (*ProbeResponse) ProtoMessage() {}
 
 func (x *ProbeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[71]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6556,7 +6665,7 @@ func (x *ProbeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeResponse.ProtoReflect.Descriptor instead.
 func (*ProbeResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{71}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ProbeResponse) GetSentAt() int64 {
@@ -6877,7 +6986,7 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\bdecision\x18\x01 \x01(\v2\x18.sluice.peer.v1.DecisionR\bdecision\x12\x1a\n" +
 	"\breserved\x18\x02 \x01(\rR\breserved\x125\n" +
 	"\awindows\x18\x04 \x03(\v2\x1b.sluice.peer.v1.WindowStateR\awindows\x12\x16\n" +
-	"\x06fitted\x18\x05 \x01(\rR\x06fitted\"\xe6\x02\n" +
+	"\x06fitted\x18\x05 \x01(\rR\x06fitted\"\xbc\x03\n" +
 	"\bDecision\x12\x18\n" +
 	"\aallowed\x18\x01 \x01(\bR\aallowed\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\rR\x06reason\x12\x1c\n" +
@@ -6891,7 +7000,13 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x13full_retry_after_ns\x18\t \x01(\x04R\x10fullRetryAfterNs\x12\x16\n" +
 	"\x06repeat\x18\n" +
 	" \x01(\bR\x06repeat\x12/\n" +
-	"\x14early_retry_after_ns\x18\v \x01(\x04R\x11earlyRetryAfterNs\"\xe6\x01\n" +
+	"\x14early_retry_after_ns\x18\v \x01(\x04R\x11earlyRetryAfterNs\x123\n" +
+	"\breset_at\x18\f \x01(\v2\x18.sluice.peer.v1.BoundaryR\aresetAt\x12\x1f\n" +
+	"\vfixed_reset\x18\r \x01(\bR\n" +
+	"fixedReset\"6\n" +
+	"\bBoundary\x12\x12\n" +
+	"\x04unix\x18\x01 \x01(\rR\x04unix\x12\x16\n" +
+	"\x06offset\x18\x02 \x01(\x11R\x06offset\"\xf4\x02\n" +
 	"\vWindowState\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\rR\x05limit\x12\x15\n" +
 	"\x06per_ns\x18\x02 \x01(\x04R\x05perNs\x12\x12\n" +
@@ -6901,7 +7016,12 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x0eretry_after_ns\x18\x06 \x01(\x04R\fretryAfterNs\x12\x19\n" +
 	"\bend_date\x18\a \x01(\rR\aendDate\x12\x1c\n" +
 	"\n" +
-	"warm_up_ns\x18\b \x01(\x04R\bwarmUpNs\"\x94\x02\n" +
+	"warm_up_ns\x18\b \x01(\x04R\bwarmUpNs\x12!\n" +
+	"\frefill_units\x18\t \x01(\rR\vrefillUnits\x12\"\n" +
+	"\rrefill_per_ns\x18\n" +
+	" \x01(\x04R\vrefillPerNs\x12\x14\n" +
+	"\x05fixed\x18\v \x01(\bR\x05fixed\x12/\n" +
+	"\x06end_at\x18\f \x01(\v2\x18.sluice.peer.v1.BoundaryR\x05endAt\"\x94\x02\n" +
 	"\x05Grant\x12\x18\n" +
 	"\agranted\x18\x01 \x01(\bR\agranted\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\rR\x06reason\x12\x1c\n" +
@@ -7168,7 +7288,7 @@ func file_sluice_peer_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_sluice_peer_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_sluice_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 73)
+var file_sluice_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 74)
 var file_sluice_peer_v1_peer_proto_goTypes = []any{
 	(Purpose)(0),               // 0: sluice.peer.v1.Purpose
 	(Kind)(0),                  // 1: sluice.peer.v1.Kind
@@ -7214,38 +7334,39 @@ var file_sluice_peer_v1_peer_proto_goTypes = []any{
 	(*Answer)(nil),             // 41: sluice.peer.v1.Answer
 	(*MeterAnswer)(nil),        // 42: sluice.peer.v1.MeterAnswer
 	(*Decision)(nil),           // 43: sluice.peer.v1.Decision
-	(*WindowState)(nil),        // 44: sluice.peer.v1.WindowState
-	(*Grant)(nil),              // 45: sluice.peer.v1.Grant
-	(*StatusRequest)(nil),      // 46: sluice.peer.v1.StatusRequest
-	(*StatusResponse)(nil),     // 47: sluice.peer.v1.StatusResponse
-	(*StoredCounts)(nil),       // 48: sluice.peer.v1.StoredCounts
-	(*StatusMessage)(nil),      // 49: sluice.peer.v1.StatusMessage
-	(*XdsStatus)(nil),          // 50: sluice.peer.v1.XdsStatus
-	(*EnvoyRulesRequest)(nil),  // 51: sluice.peer.v1.EnvoyRulesRequest
-	(*EnvoyRulesResponse)(nil), // 52: sluice.peer.v1.EnvoyRulesResponse
-	(*FormerMember)(nil),       // 53: sluice.peer.v1.FormerMember
-	(*Key)(nil),                // 54: sluice.peer.v1.Key
-	(*InspectRequest)(nil),     // 55: sluice.peer.v1.InspectRequest
-	(*InspectResponse)(nil),    // 56: sluice.peer.v1.InspectResponse
-	(*Entry)(nil),              // 57: sluice.peer.v1.Entry
-	(*Lease)(nil),              // 58: sluice.peer.v1.Lease
-	(*LeasesRequest)(nil),      // 59: sluice.peer.v1.LeasesRequest
-	(*LeasesResponse)(nil),     // 60: sluice.peer.v1.LeasesResponse
-	(*ResetRequest)(nil),       // 61: sluice.peer.v1.ResetRequest
-	(*ResetResponse)(nil),      // 62: sluice.peer.v1.ResetResponse
-	(*ForgetRequest)(nil),      // 63: sluice.peer.v1.ForgetRequest
-	(*ForgetResponse)(nil),     // 64: sluice.peer.v1.ForgetResponse
-	(*FindRequest)(nil),        // 65: sluice.peer.v1.FindRequest
-	(*FindResponse)(nil),       // 66: sluice.peer.v1.FindResponse
-	(*FoundKey)(nil),           // 67: sluice.peer.v1.FoundKey
-	(*CachedAnswer)(nil),       // 68: sluice.peer.v1.CachedAnswer
-	(*Account)(nil),            // 69: sluice.peer.v1.Account
-	(*LimitedRequest)(nil),     // 70: sluice.peer.v1.LimitedRequest
-	(*LimitedResponse)(nil),    // 71: sluice.peer.v1.LimitedResponse
-	(*LimitedKey)(nil),         // 72: sluice.peer.v1.LimitedKey
-	(*ProbeRequest)(nil),       // 73: sluice.peer.v1.ProbeRequest
-	(*ProbeResponse)(nil),      // 74: sluice.peer.v1.ProbeResponse
-	nil,                        // 75: sluice.peer.v1.StoredCounts.ActiveUnixMsEntry
+	(*Boundary)(nil),           // 44: sluice.peer.v1.Boundary
+	(*WindowState)(nil),        // 45: sluice.peer.v1.WindowState
+	(*Grant)(nil),              // 46: sluice.peer.v1.Grant
+	(*StatusRequest)(nil),      // 47: sluice.peer.v1.StatusRequest
+	(*StatusResponse)(nil),     // 48: sluice.peer.v1.StatusResponse
+	(*StoredCounts)(nil),       // 49: sluice.peer.v1.StoredCounts
+	(*StatusMessage)(nil),      // 50: sluice.peer.v1.StatusMessage
+	(*XdsStatus)(nil),          // 51: sluice.peer.v1.XdsStatus
+	(*EnvoyRulesRequest)(nil),  // 52: sluice.peer.v1.EnvoyRulesRequest
+	(*EnvoyRulesResponse)(nil), // 53: sluice.peer.v1.EnvoyRulesResponse
+	(*FormerMember)(nil),       // 54: sluice.peer.v1.FormerMember
+	(*Key)(nil),                // 55: sluice.peer.v1.Key
+	(*InspectRequest)(nil),     // 56: sluice.peer.v1.InspectRequest
+	(*InspectResponse)(nil),    // 57: sluice.peer.v1.InspectResponse
+	(*Entry)(nil),              // 58: sluice.peer.v1.Entry
+	(*Lease)(nil),              // 59: sluice.peer.v1.Lease
+	(*LeasesRequest)(nil),      // 60: sluice.peer.v1.LeasesRequest
+	(*LeasesResponse)(nil),     // 61: sluice.peer.v1.LeasesResponse
+	(*ResetRequest)(nil),       // 62: sluice.peer.v1.ResetRequest
+	(*ResetResponse)(nil),      // 63: sluice.peer.v1.ResetResponse
+	(*ForgetRequest)(nil),      // 64: sluice.peer.v1.ForgetRequest
+	(*ForgetResponse)(nil),     // 65: sluice.peer.v1.ForgetResponse
+	(*FindRequest)(nil),        // 66: sluice.peer.v1.FindRequest
+	(*FindResponse)(nil),       // 67: sluice.peer.v1.FindResponse
+	(*FoundKey)(nil),           // 68: sluice.peer.v1.FoundKey
+	(*CachedAnswer)(nil),       // 69: sluice.peer.v1.CachedAnswer
+	(*Account)(nil),            // 70: sluice.peer.v1.Account
+	(*LimitedRequest)(nil),     // 71: sluice.peer.v1.LimitedRequest
+	(*LimitedResponse)(nil),    // 72: sluice.peer.v1.LimitedResponse
+	(*LimitedKey)(nil),         // 73: sluice.peer.v1.LimitedKey
+	(*ProbeRequest)(nil),       // 74: sluice.peer.v1.ProbeRequest
+	(*ProbeResponse)(nil),      // 75: sluice.peer.v1.ProbeResponse
+	nil,                        // 76: sluice.peer.v1.StoredCounts.ActiveUnixMsEntry
 }
 var file_sluice_peer_v1_peer_proto_depIdxs = []int32{
 	3,   // 0: sluice.peer.v1.Greeting.hello:type_name -> sluice.peer.v1.Hello
@@ -7304,7 +7425,7 @@ var file_sluice_peer_v1_peer_proto_depIdxs = []int32{
 	3,   // 53: sluice.peer.v1.ForwardRequest.hello:type_name -> sluice.peer.v1.Hello
 	37,  // 54: sluice.peer.v1.ForwardRequest.calls:type_name -> sluice.peer.v1.Call
 	36,  // 55: sluice.peer.v1.ForwardRequest.kept:type_name -> sluice.peer.v1.KeptLease
-	54,  // 56: sluice.peer.v1.KeptLease.key:type_name -> sluice.peer.v1.Key
+	55,  // 56: sluice.peer.v1.KeptLease.key:type_name -> sluice.peer.v1.Key
 	1,   // 57: sluice.peer.v1.Call.kind:type_name -> sluice.peer.v1.Kind
 	39,  // 58: sluice.peer.v1.Call.meters:type_name -> sluice.peer.v1.Meter
 	38,  // 59: sluice.peer.v1.Call.estimates:type_name -> sluice.peer.v1.Estimates
@@ -7312,63 +7433,65 @@ var file_sluice_peer_v1_peer_proto_depIdxs = []int32{
 	41,  // 61: sluice.peer.v1.ForwardResponse.answers:type_name -> sluice.peer.v1.Answer
 	2,   // 62: sluice.peer.v1.Answer.outcome:type_name -> sluice.peer.v1.Outcome
 	43,  // 63: sluice.peer.v1.Answer.decision:type_name -> sluice.peer.v1.Decision
-	44,  // 64: sluice.peer.v1.Answer.windows:type_name -> sluice.peer.v1.WindowState
-	45,  // 65: sluice.peer.v1.Answer.grant:type_name -> sluice.peer.v1.Grant
+	45,  // 64: sluice.peer.v1.Answer.windows:type_name -> sluice.peer.v1.WindowState
+	46,  // 65: sluice.peer.v1.Answer.grant:type_name -> sluice.peer.v1.Grant
 	42,  // 66: sluice.peer.v1.Answer.meters:type_name -> sluice.peer.v1.MeterAnswer
 	43,  // 67: sluice.peer.v1.MeterAnswer.decision:type_name -> sluice.peer.v1.Decision
-	44,  // 68: sluice.peer.v1.MeterAnswer.windows:type_name -> sluice.peer.v1.WindowState
-	43,  // 69: sluice.peer.v1.Grant.decision:type_name -> sluice.peer.v1.Decision
-	53,  // 70: sluice.peer.v1.StatusResponse.former:type_name -> sluice.peer.v1.FormerMember
-	50,  // 71: sluice.peer.v1.StatusResponse.xds:type_name -> sluice.peer.v1.XdsStatus
-	49,  // 72: sluice.peer.v1.StatusResponse.problem_details:type_name -> sluice.peer.v1.StatusMessage
-	49,  // 73: sluice.peer.v1.StatusResponse.note_details:type_name -> sluice.peer.v1.StatusMessage
-	48,  // 74: sluice.peer.v1.StatusResponse.stored_counts:type_name -> sluice.peer.v1.StoredCounts
-	75,  // 75: sluice.peer.v1.StoredCounts.active_unix_ms:type_name -> sluice.peer.v1.StoredCounts.ActiveUnixMsEntry
-	54,  // 76: sluice.peer.v1.InspectRequest.key:type_name -> sluice.peer.v1.Key
-	57,  // 77: sluice.peer.v1.InspectResponse.history:type_name -> sluice.peer.v1.Entry
-	58,  // 78: sluice.peer.v1.InspectResponse.leases:type_name -> sluice.peer.v1.Lease
-	54,  // 79: sluice.peer.v1.Lease.key:type_name -> sluice.peer.v1.Key
-	54,  // 80: sluice.peer.v1.LeasesRequest.key:type_name -> sluice.peer.v1.Key
-	58,  // 81: sluice.peer.v1.LeasesResponse.leases:type_name -> sluice.peer.v1.Lease
-	54,  // 82: sluice.peer.v1.ResetRequest.key:type_name -> sluice.peer.v1.Key
-	54,  // 83: sluice.peer.v1.FindRequest.keys:type_name -> sluice.peer.v1.Key
-	54,  // 84: sluice.peer.v1.FindRequest.name:type_name -> sluice.peer.v1.Key
-	67,  // 85: sluice.peer.v1.FindResponse.keys:type_name -> sluice.peer.v1.FoundKey
-	54,  // 86: sluice.peer.v1.FoundKey.key:type_name -> sluice.peer.v1.Key
-	68,  // 87: sluice.peer.v1.FoundKey.answer:type_name -> sluice.peer.v1.CachedAnswer
-	69,  // 88: sluice.peer.v1.CachedAnswer.key:type_name -> sluice.peer.v1.Account
-	69,  // 89: sluice.peer.v1.CachedAnswer.organization:type_name -> sluice.peer.v1.Account
-	72,  // 90: sluice.peer.v1.LimitedResponse.keys:type_name -> sluice.peer.v1.LimitedKey
-	3,   // 91: sluice.peer.v1.ProbeRequest.hello:type_name -> sluice.peer.v1.Hello
-	5,   // 92: sluice.peer.v1.PeerService.Frames:input_type -> sluice.peer.v1.FramesRequest
-	7,   // 93: sluice.peer.v1.PeerService.Copies:input_type -> sluice.peer.v1.CopiesRequest
-	35,  // 94: sluice.peer.v1.PeerService.Forward:input_type -> sluice.peer.v1.ForwardRequest
-	46,  // 95: sluice.peer.v1.PeerService.Status:input_type -> sluice.peer.v1.StatusRequest
-	63,  // 96: sluice.peer.v1.PeerService.Forget:input_type -> sluice.peer.v1.ForgetRequest
-	55,  // 97: sluice.peer.v1.PeerService.Inspect:input_type -> sluice.peer.v1.InspectRequest
-	59,  // 98: sluice.peer.v1.PeerService.Leases:input_type -> sluice.peer.v1.LeasesRequest
-	65,  // 99: sluice.peer.v1.PeerService.Find:input_type -> sluice.peer.v1.FindRequest
-	61,  // 100: sluice.peer.v1.PeerService.Reset:input_type -> sluice.peer.v1.ResetRequest
-	70,  // 101: sluice.peer.v1.PeerService.Limited:input_type -> sluice.peer.v1.LimitedRequest
-	51,  // 102: sluice.peer.v1.PeerService.EnvoyRules:input_type -> sluice.peer.v1.EnvoyRulesRequest
-	73,  // 103: sluice.peer.v1.PeerProbeService.Probe:input_type -> sluice.peer.v1.ProbeRequest
-	6,   // 104: sluice.peer.v1.PeerService.Frames:output_type -> sluice.peer.v1.FramesResponse
-	8,   // 105: sluice.peer.v1.PeerService.Copies:output_type -> sluice.peer.v1.CopiesResponse
-	40,  // 106: sluice.peer.v1.PeerService.Forward:output_type -> sluice.peer.v1.ForwardResponse
-	47,  // 107: sluice.peer.v1.PeerService.Status:output_type -> sluice.peer.v1.StatusResponse
-	64,  // 108: sluice.peer.v1.PeerService.Forget:output_type -> sluice.peer.v1.ForgetResponse
-	56,  // 109: sluice.peer.v1.PeerService.Inspect:output_type -> sluice.peer.v1.InspectResponse
-	60,  // 110: sluice.peer.v1.PeerService.Leases:output_type -> sluice.peer.v1.LeasesResponse
-	66,  // 111: sluice.peer.v1.PeerService.Find:output_type -> sluice.peer.v1.FindResponse
-	62,  // 112: sluice.peer.v1.PeerService.Reset:output_type -> sluice.peer.v1.ResetResponse
-	71,  // 113: sluice.peer.v1.PeerService.Limited:output_type -> sluice.peer.v1.LimitedResponse
-	52,  // 114: sluice.peer.v1.PeerService.EnvoyRules:output_type -> sluice.peer.v1.EnvoyRulesResponse
-	74,  // 115: sluice.peer.v1.PeerProbeService.Probe:output_type -> sluice.peer.v1.ProbeResponse
-	104, // [104:116] is the sub-list for method output_type
-	92,  // [92:104] is the sub-list for method input_type
-	92,  // [92:92] is the sub-list for extension type_name
-	92,  // [92:92] is the sub-list for extension extendee
-	0,   // [0:92] is the sub-list for field type_name
+	45,  // 68: sluice.peer.v1.MeterAnswer.windows:type_name -> sluice.peer.v1.WindowState
+	44,  // 69: sluice.peer.v1.Decision.reset_at:type_name -> sluice.peer.v1.Boundary
+	44,  // 70: sluice.peer.v1.WindowState.end_at:type_name -> sluice.peer.v1.Boundary
+	43,  // 71: sluice.peer.v1.Grant.decision:type_name -> sluice.peer.v1.Decision
+	54,  // 72: sluice.peer.v1.StatusResponse.former:type_name -> sluice.peer.v1.FormerMember
+	51,  // 73: sluice.peer.v1.StatusResponse.xds:type_name -> sluice.peer.v1.XdsStatus
+	50,  // 74: sluice.peer.v1.StatusResponse.problem_details:type_name -> sluice.peer.v1.StatusMessage
+	50,  // 75: sluice.peer.v1.StatusResponse.note_details:type_name -> sluice.peer.v1.StatusMessage
+	49,  // 76: sluice.peer.v1.StatusResponse.stored_counts:type_name -> sluice.peer.v1.StoredCounts
+	76,  // 77: sluice.peer.v1.StoredCounts.active_unix_ms:type_name -> sluice.peer.v1.StoredCounts.ActiveUnixMsEntry
+	55,  // 78: sluice.peer.v1.InspectRequest.key:type_name -> sluice.peer.v1.Key
+	58,  // 79: sluice.peer.v1.InspectResponse.history:type_name -> sluice.peer.v1.Entry
+	59,  // 80: sluice.peer.v1.InspectResponse.leases:type_name -> sluice.peer.v1.Lease
+	55,  // 81: sluice.peer.v1.Lease.key:type_name -> sluice.peer.v1.Key
+	55,  // 82: sluice.peer.v1.LeasesRequest.key:type_name -> sluice.peer.v1.Key
+	59,  // 83: sluice.peer.v1.LeasesResponse.leases:type_name -> sluice.peer.v1.Lease
+	55,  // 84: sluice.peer.v1.ResetRequest.key:type_name -> sluice.peer.v1.Key
+	55,  // 85: sluice.peer.v1.FindRequest.keys:type_name -> sluice.peer.v1.Key
+	55,  // 86: sluice.peer.v1.FindRequest.name:type_name -> sluice.peer.v1.Key
+	68,  // 87: sluice.peer.v1.FindResponse.keys:type_name -> sluice.peer.v1.FoundKey
+	55,  // 88: sluice.peer.v1.FoundKey.key:type_name -> sluice.peer.v1.Key
+	69,  // 89: sluice.peer.v1.FoundKey.answer:type_name -> sluice.peer.v1.CachedAnswer
+	70,  // 90: sluice.peer.v1.CachedAnswer.key:type_name -> sluice.peer.v1.Account
+	70,  // 91: sluice.peer.v1.CachedAnswer.organization:type_name -> sluice.peer.v1.Account
+	73,  // 92: sluice.peer.v1.LimitedResponse.keys:type_name -> sluice.peer.v1.LimitedKey
+	3,   // 93: sluice.peer.v1.ProbeRequest.hello:type_name -> sluice.peer.v1.Hello
+	5,   // 94: sluice.peer.v1.PeerService.Frames:input_type -> sluice.peer.v1.FramesRequest
+	7,   // 95: sluice.peer.v1.PeerService.Copies:input_type -> sluice.peer.v1.CopiesRequest
+	35,  // 96: sluice.peer.v1.PeerService.Forward:input_type -> sluice.peer.v1.ForwardRequest
+	47,  // 97: sluice.peer.v1.PeerService.Status:input_type -> sluice.peer.v1.StatusRequest
+	64,  // 98: sluice.peer.v1.PeerService.Forget:input_type -> sluice.peer.v1.ForgetRequest
+	56,  // 99: sluice.peer.v1.PeerService.Inspect:input_type -> sluice.peer.v1.InspectRequest
+	60,  // 100: sluice.peer.v1.PeerService.Leases:input_type -> sluice.peer.v1.LeasesRequest
+	66,  // 101: sluice.peer.v1.PeerService.Find:input_type -> sluice.peer.v1.FindRequest
+	62,  // 102: sluice.peer.v1.PeerService.Reset:input_type -> sluice.peer.v1.ResetRequest
+	71,  // 103: sluice.peer.v1.PeerService.Limited:input_type -> sluice.peer.v1.LimitedRequest
+	52,  // 104: sluice.peer.v1.PeerService.EnvoyRules:input_type -> sluice.peer.v1.EnvoyRulesRequest
+	74,  // 105: sluice.peer.v1.PeerProbeService.Probe:input_type -> sluice.peer.v1.ProbeRequest
+	6,   // 106: sluice.peer.v1.PeerService.Frames:output_type -> sluice.peer.v1.FramesResponse
+	8,   // 107: sluice.peer.v1.PeerService.Copies:output_type -> sluice.peer.v1.CopiesResponse
+	40,  // 108: sluice.peer.v1.PeerService.Forward:output_type -> sluice.peer.v1.ForwardResponse
+	48,  // 109: sluice.peer.v1.PeerService.Status:output_type -> sluice.peer.v1.StatusResponse
+	65,  // 110: sluice.peer.v1.PeerService.Forget:output_type -> sluice.peer.v1.ForgetResponse
+	57,  // 111: sluice.peer.v1.PeerService.Inspect:output_type -> sluice.peer.v1.InspectResponse
+	61,  // 112: sluice.peer.v1.PeerService.Leases:output_type -> sluice.peer.v1.LeasesResponse
+	67,  // 113: sluice.peer.v1.PeerService.Find:output_type -> sluice.peer.v1.FindResponse
+	63,  // 114: sluice.peer.v1.PeerService.Reset:output_type -> sluice.peer.v1.ResetResponse
+	72,  // 115: sluice.peer.v1.PeerService.Limited:output_type -> sluice.peer.v1.LimitedResponse
+	53,  // 116: sluice.peer.v1.PeerService.EnvoyRules:output_type -> sluice.peer.v1.EnvoyRulesResponse
+	75,  // 117: sluice.peer.v1.PeerProbeService.Probe:output_type -> sluice.peer.v1.ProbeResponse
+	106, // [106:118] is the sub-list for method output_type
+	94,  // [94:106] is the sub-list for method input_type
+	94,  // [94:94] is the sub-list for extension type_name
+	94,  // [94:94] is the sub-list for extension extendee
+	0,   // [0:94] is the sub-list for field type_name
 }
 
 func init() { file_sluice_peer_v1_peer_proto_init() }
@@ -7385,7 +7508,7 @@ func file_sluice_peer_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_sluice_peer_v1_peer_proto_rawDesc), len(file_sluice_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   73,
+			NumMessages:   74,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

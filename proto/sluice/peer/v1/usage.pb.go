@@ -141,8 +141,10 @@ type UsageQuery struct {
 	RenewsOn uint32 `protobuf:"varint,3,opt,name=renews_on,json=renewsOn,proto3" json:"renews_on,omitempty"`
 	// Whether the end of the key's stored month replaces renews_on.
 	StoredRenewalDay bool `protobuf:"varint,4,opt,name=stored_renewal_day,json=storedRenewalDay,proto3" json:"stored_renewal_day,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The name of the time zone of the calendar windows. Empty: UTC.
+	TimeZone      string `protobuf:"bytes,5,opt,name=time_zone,json=timeZone,proto3" json:"time_zone,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *UsageQuery) Reset() {
@@ -203,12 +205,19 @@ func (x *UsageQuery) GetStoredRenewalDay() bool {
 	return false
 }
 
+func (x *UsageQuery) GetTimeZone() string {
+	if x != nil {
+		return x.TimeZone
+	}
+	return ""
+}
+
 // UsageWindows has the windows of a key or of one of its meters.
 type UsageWindows struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The meter's name. Empty: they are the key's own. Only queries set it.
 	Meter string `protobuf:"bytes,1,opt,name=meter,proto3" json:"meter,omitempty"`
-	// One to four. Queries set only their limits and periods.
+	// One to four. Queries set only their limits, periods and kinds.
 	Windows       []*WindowState `protobuf:"bytes,2,rep,name=windows,proto3" json:"windows,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -446,7 +455,9 @@ type UsageUpdate struct {
 	// Whether the count is for the month that ends on renews_on, even if the stored month has another day.
 	Realign bool `protobuf:"varint,5,opt,name=realign,proto3" json:"realign,omitempty"`
 	// Whether nothing is to be changed.
-	DryRun        bool `protobuf:"varint,6,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	DryRun bool `protobuf:"varint,6,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// The name of the time zone of the period. Empty: UTC.
+	TimeZone      string `protobuf:"bytes,7,opt,name=time_zone,json=timeZone,proto3" json:"time_zone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -523,6 +534,13 @@ func (x *UsageUpdate) GetDryRun() bool {
 	return false
 }
 
+func (x *UsageUpdate) GetTimeZone() string {
+	if x != nil {
+		return x.TimeZone
+	}
+	return ""
+}
+
 // SetUsageResponse has a result for each update, in the same order.
 type SetUsageResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -579,7 +597,11 @@ type UsageChange struct {
 	// The day at whose start the period ends, counted from 1 January 1970.
 	End uint32 `protobuf:"varint,3,opt,name=end,proto3" json:"end,omitempty"`
 	// The same for the stored period, if realign has replaced it by one with another end. Otherwise 0.
-	OldEnd        uint32 `protobuf:"varint,4,opt,name=old_end,json=oldEnd,proto3" json:"old_end,omitempty"`
+	OldEnd uint32 `protobuf:"varint,4,opt,name=old_end,json=oldEnd,proto3" json:"old_end,omitempty"`
+	// When the day end begins, if the update has a time zone.
+	EndAt *Boundary `protobuf:"bytes,5,opt,name=end_at,json=endAt,proto3" json:"end_at,omitempty"`
+	// The same for old_end.
+	OldEndAt      *Boundary `protobuf:"bytes,6,opt,name=old_end_at,json=oldEndAt,proto3" json:"old_end_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -640,6 +662,20 @@ func (x *UsageChange) GetOldEnd() uint32 {
 		return x.OldEnd
 	}
 	return 0
+}
+
+func (x *UsageChange) GetEndAt() *Boundary {
+	if x != nil {
+		return x.EndAt
+	}
+	return nil
+}
+
+func (x *UsageChange) GetOldEndAt() *Boundary {
+	if x != nil {
+		return x.OldEndAt
+	}
+	return nil
 }
 
 // LateDisksRequest has no fields.
@@ -740,13 +776,14 @@ const file_sluice_peer_v1_usage_proto_rawDesc = "" +
 	"\n" +
 	"\x1asluice/peer/v1/usage.proto\x12\x0esluice.peer.v1\x1a\x19sluice/peer/v1/peer.proto\"H\n" +
 	"\x10ReadUsageRequest\x124\n" +
-	"\aqueries\x18\x01 \x03(\v2\x1a.sluice.peer.v1.UsageQueryR\aqueries\"\xb4\x01\n" +
+	"\aqueries\x18\x01 \x03(\v2\x1a.sluice.peer.v1.UsageQueryR\aqueries\"\xd1\x01\n" +
 	"\n" +
 	"UsageQuery\x12%\n" +
 	"\x03key\x18\x01 \x01(\v2\x13.sluice.peer.v1.KeyR\x03key\x124\n" +
 	"\x06counts\x18\x02 \x03(\v2\x1c.sluice.peer.v1.UsageWindowsR\x06counts\x12\x1b\n" +
 	"\trenews_on\x18\x03 \x01(\rR\brenewsOn\x12,\n" +
-	"\x12stored_renewal_day\x18\x04 \x01(\bR\x10storedRenewalDay\"[\n" +
+	"\x12stored_renewal_day\x18\x04 \x01(\bR\x10storedRenewalDay\x12\x1b\n" +
+	"\ttime_zone\x18\x05 \x01(\tR\btimeZone\"[\n" +
 	"\fUsageWindows\x12\x14\n" +
 	"\x05meter\x18\x01 \x01(\tR\x05meter\x125\n" +
 	"\awindows\x18\x02 \x03(\v2\x1b.sluice.peer.v1.WindowStateR\awindows\"G\n" +
@@ -759,21 +796,25 @@ const file_sluice_peer_v1_usage_proto_rawDesc = "" +
 	"\texactness\x18\x04 \x01(\rR\texactness\x12\x1b\n" +
 	"\trenews_on\x18\x05 \x01(\rR\brenewsOn\"H\n" +
 	"\x0fSetUsageRequest\x125\n" +
-	"\aupdates\x18\x01 \x03(\v2\x1b.sluice.peer.v1.UsageUpdateR\aupdates\"\xaf\x01\n" +
+	"\aupdates\x18\x01 \x03(\v2\x1b.sluice.peer.v1.UsageUpdateR\aupdates\"\xcc\x01\n" +
 	"\vUsageUpdate\x12%\n" +
 	"\x03key\x18\x01 \x01(\v2\x13.sluice.peer.v1.KeyR\x03key\x12\x15\n" +
 	"\x06per_ns\x18\x02 \x01(\x03R\x05perNs\x12\x1b\n" +
 	"\trenews_on\x18\x03 \x01(\rR\brenewsOn\x12\x12\n" +
 	"\x04used\x18\x04 \x01(\rR\x04used\x12\x18\n" +
 	"\arealign\x18\x05 \x01(\bR\arealign\x12\x17\n" +
-	"\adry_run\x18\x06 \x01(\bR\x06dryRun\"I\n" +
+	"\adry_run\x18\x06 \x01(\bR\x06dryRun\x12\x1b\n" +
+	"\ttime_zone\x18\a \x01(\tR\btimeZone\"I\n" +
 	"\x10SetUsageResponse\x125\n" +
-	"\aresults\x18\x01 \x03(\v2\x1b.sluice.peer.v1.UsageChangeR\aresults\"\x88\x01\n" +
+	"\aresults\x18\x01 \x03(\v2\x1b.sluice.peer.v1.UsageChangeR\aresults\"\xf1\x01\n" +
 	"\vUsageChange\x126\n" +
 	"\afailure\x18\x01 \x01(\x0e2\x1c.sluice.peer.v1.UsageFailureR\afailure\x12\x16\n" +
 	"\x06before\x18\x02 \x01(\rR\x06before\x12\x10\n" +
 	"\x03end\x18\x03 \x01(\rR\x03end\x12\x17\n" +
-	"\aold_end\x18\x04 \x01(\rR\x06oldEnd\"\x12\n" +
+	"\aold_end\x18\x04 \x01(\rR\x06oldEnd\x12/\n" +
+	"\x06end_at\x18\x05 \x01(\v2\x18.sluice.peer.v1.BoundaryR\x05endAt\x126\n" +
+	"\n" +
+	"old_end_at\x18\x06 \x01(\v2\x18.sluice.peer.v1.BoundaryR\boldEndAt\"\x12\n" +
 	"\x10LateDisksRequest\"I\n" +
 	"\x11LateDisksResponse\x12\x18\n" +
 	"\amissing\x18\x01 \x03(\tR\amissing\x12\x1a\n" +
@@ -818,6 +859,7 @@ var file_sluice_peer_v1_usage_proto_goTypes = []any{
 	(*LateDisksResponse)(nil), // 11: sluice.peer.v1.LateDisksResponse
 	(*Key)(nil),               // 12: sluice.peer.v1.Key
 	(*WindowState)(nil),       // 13: sluice.peer.v1.WindowState
+	(*Boundary)(nil),          // 14: sluice.peer.v1.Boundary
 }
 var file_sluice_peer_v1_usage_proto_depIdxs = []int32{
 	2,  // 0: sluice.peer.v1.ReadUsageRequest.queries:type_name -> sluice.peer.v1.UsageQuery
@@ -831,17 +873,19 @@ var file_sluice_peer_v1_usage_proto_depIdxs = []int32{
 	12, // 8: sluice.peer.v1.UsageUpdate.key:type_name -> sluice.peer.v1.Key
 	9,  // 9: sluice.peer.v1.SetUsageResponse.results:type_name -> sluice.peer.v1.UsageChange
 	0,  // 10: sluice.peer.v1.UsageChange.failure:type_name -> sluice.peer.v1.UsageFailure
-	1,  // 11: sluice.peer.v1.PeerUsageService.ReadUsage:input_type -> sluice.peer.v1.ReadUsageRequest
-	6,  // 12: sluice.peer.v1.PeerUsageService.SetUsage:input_type -> sluice.peer.v1.SetUsageRequest
-	10, // 13: sluice.peer.v1.PeerUsageService.LateDisks:input_type -> sluice.peer.v1.LateDisksRequest
-	4,  // 14: sluice.peer.v1.PeerUsageService.ReadUsage:output_type -> sluice.peer.v1.ReadUsageResponse
-	8,  // 15: sluice.peer.v1.PeerUsageService.SetUsage:output_type -> sluice.peer.v1.SetUsageResponse
-	11, // 16: sluice.peer.v1.PeerUsageService.LateDisks:output_type -> sluice.peer.v1.LateDisksResponse
-	14, // [14:17] is the sub-list for method output_type
-	11, // [11:14] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	14, // 11: sluice.peer.v1.UsageChange.end_at:type_name -> sluice.peer.v1.Boundary
+	14, // 12: sluice.peer.v1.UsageChange.old_end_at:type_name -> sluice.peer.v1.Boundary
+	1,  // 13: sluice.peer.v1.PeerUsageService.ReadUsage:input_type -> sluice.peer.v1.ReadUsageRequest
+	6,  // 14: sluice.peer.v1.PeerUsageService.SetUsage:input_type -> sluice.peer.v1.SetUsageRequest
+	10, // 15: sluice.peer.v1.PeerUsageService.LateDisks:input_type -> sluice.peer.v1.LateDisksRequest
+	4,  // 16: sluice.peer.v1.PeerUsageService.ReadUsage:output_type -> sluice.peer.v1.ReadUsageResponse
+	8,  // 17: sluice.peer.v1.PeerUsageService.SetUsage:output_type -> sluice.peer.v1.SetUsageResponse
+	11, // 18: sluice.peer.v1.PeerUsageService.LateDisks:output_type -> sluice.peer.v1.LateDisksResponse
+	16, // [16:19] is the sub-list for method output_type
+	13, // [13:16] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_sluice_peer_v1_usage_proto_init() }

@@ -113,8 +113,13 @@ func (f *Facts) windowCause(c count, meter string, w *adminv1.Window) *adminv1.C
 		cause.Kind, cause.CustomQuota = adminv1.CauseKind_CAUSE_KIND_MONTHLY_QUOTA, c.GetQuota()[unitOf(meter)] == w.GetLimit()
 	}
 	until := f.Now.Add(time.Duration(min(w.GetResetAfterMs(), w.GetPerMs())) * time.Millisecond) // rounding may exceed the window
-	if w.GetCalendar() != "" {
-		until = time.Unix(w.GetEndsUnix(), 0)
+	switch kind := health.KindOf(w); {
+	case w.GetCalendar() != "":
+		until, cause.UntilOffset = time.Unix(w.GetEndsUnix(), 0), w.GetEndsOffset()
+	case kind.Fixed: // the holder has measured the wait a moment ago
+		cause.Kind, until = adminv1.CauseKind_CAUSE_KIND_FIXED_WINDOW, until.Round(health.Period(w.GetPerMs(), ""))
+	case kind.IsBucket(): // one that is overdrawn takes longer than its period
+		cause.Kind, until = adminv1.CauseKind_CAUSE_KIND_TOKEN_BUCKET, f.Now.Add(time.Duration(w.GetResetAfterMs())*time.Millisecond)
 	}
 	if wait := until.Sub(f.Now); wait > 0 {
 		cause.WaitMs, cause.UntilUnix = uint64((wait+time.Millisecond-1)/time.Millisecond), until.Add(time.Second-1).Unix()
@@ -124,7 +129,10 @@ func (f *Facts) windowCause(c count, meter string, w *adminv1.Window) *adminv1.C
 
 // hideLongWait mirrors the nodes, which give an unverified key 503 in place of a long or final denial.
 func hideLongWait(c *adminv1.Cause) {
-	short := c.GetKind() == adminv1.CauseKind_CAUSE_KIND_WINDOW && c.GetWaitMs() <= uint64(lookedup.MaxUnverifiedWait.Milliseconds())
+	isRateLimit := slices.Contains([]adminv1.CauseKind{
+		adminv1.CauseKind_CAUSE_KIND_WINDOW, adminv1.CauseKind_CAUSE_KIND_TOKEN_BUCKET, adminv1.CauseKind_CAUSE_KIND_FIXED_WINDOW,
+	}, c.GetKind())
+	short := isRateLimit && c.GetWaitMs() <= uint64(lookedup.MaxUnverifiedWait.Milliseconds())
 	if !short && c.GetKind() != adminv1.CauseKind_CAUSE_KIND_SLOTS_FULL {
 		c.HttpStatus = http.StatusServiceUnavailable
 	}

@@ -69,7 +69,7 @@ func (f *Facts) causeSentence(c *adminv1.Cause, isFirst bool) string {
 		text += " for " + requests
 	}
 	if c.GetUntilUnix() > 0 && isReached(c) {
-		text += fmt.Sprintf(" until %s (in %s)", clock(c.GetUntilUnix()), brief(c.GetWaitMs()))
+		text += fmt.Sprintf(" until %s (in %s)", clock(c.GetUntilUnix(), c.GetUntilOffset()), brief(c.GetWaitMs()))
 	}
 	return text + ": " + f.reason(c) + "."
 }
@@ -96,6 +96,10 @@ func (f *Facts) reason(c *adminv1.Cause) string {
 	switch c.GetKind() {
 	case adminv1.CauseKind_CAUSE_KIND_WINDOW:
 		return used + limit + " in the last " + limiter.FormatPeriod(time.Duration(c.GetPerMs())*time.Millisecond)
+	case adminv1.CauseKind_CAUSE_KIND_FIXED_WINDOW:
+		return used + limit + " in the current period of " + limiter.FormatPeriod(time.Duration(c.GetPerMs())*time.Millisecond)
+	case adminv1.CauseKind_CAUSE_KIND_TOKEN_BUCKET:
+		return used + "burst of " + limit
 	case adminv1.CauseKind_CAUSE_KIND_DAILY_QUOTA:
 		return used + "daily quota of " + limit
 	case adminv1.CauseKind_CAUSE_KIND_MONTHLY_QUOTA:
@@ -207,10 +211,10 @@ func unitOf(meter string) string { return cmp.Or(meter, limiter.QuotaRequests) }
 
 func upperFirst(text string) string { return strings.ToUpper(text[:1]) + text[1:] }
 
-// clock returns a time in UTC, with seconds unless they are zero.
-func clock(unix int64) string {
+// clock returns a time in UTC or at the end of a quota in a time zone, with seconds unless they are zero.
+func clock(unix int64, offset int32) string {
 	if unix%60 == 0 {
-		return health.Date(unix)
+		return health.LocalDate(unix, offset)
 	}
 	return time.Unix(unix, 0).UTC().Format(time.DateTime) + " UTC"
 }

@@ -100,7 +100,7 @@ class CheckResponse(_message.Message):
     def __init__(self, decision: _Optional[_Union[Decision, _Mapping]] = ...) -> None: ...
 
 class Decision(_message.Message):
-    __slots__ = ("allowed", "limit", "remaining", "reset_unix", "reset_after_ms", "retry_after_ms", "reason", "exactness", "windows", "meters", "denied_by", "calendar_reset", "subject", "full_retry_after_ms", "denied_calendar", "would_deny", "shadow", "partition", "max_body", "tier_meters", "early_retry_after_ms")
+    __slots__ = ("allowed", "limit", "remaining", "reset_unix", "reset_after_ms", "retry_after_ms", "reason", "exactness", "windows", "meters", "denied_by", "calendar_reset", "subject", "full_retry_after_ms", "denied_calendar", "would_deny", "shadow", "partition", "max_body", "tier_meters", "early_retry_after_ms", "reset_offset")
     class MetersEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -129,6 +129,7 @@ class Decision(_message.Message):
     MAX_BODY_FIELD_NUMBER: _ClassVar[int]
     TIER_METERS_FIELD_NUMBER: _ClassVar[int]
     EARLY_RETRY_AFTER_MS_FIELD_NUMBER: _ClassVar[int]
+    RESET_OFFSET_FIELD_NUMBER: _ClassVar[int]
     allowed: bool
     limit: int
     remaining: int
@@ -150,7 +151,8 @@ class Decision(_message.Message):
     max_body: int
     tier_meters: MeterNames
     early_retry_after_ms: int
-    def __init__(self, allowed: bool = ..., limit: _Optional[int] = ..., remaining: _Optional[int] = ..., reset_unix: _Optional[int] = ..., reset_after_ms: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., reason: _Optional[_Union[Reason, str]] = ..., exactness: _Optional[_Union[Exactness, str]] = ..., windows: _Optional[_Iterable[_Union[WindowState, _Mapping]]] = ..., meters: _Optional[_Mapping[str, MeterState]] = ..., denied_by: _Optional[str] = ..., calendar_reset: bool = ..., subject: _Optional[_Union[Subject, str]] = ..., full_retry_after_ms: _Optional[int] = ..., denied_calendar: _Optional[_Union[Calendar, str]] = ..., would_deny: _Optional[_Union[WouldDeny, _Mapping]] = ..., shadow: bool = ..., partition: _Optional[int] = ..., max_body: _Optional[int] = ..., tier_meters: _Optional[_Union[MeterNames, _Mapping]] = ..., early_retry_after_ms: _Optional[int] = ...) -> None: ...
+    reset_offset: int
+    def __init__(self, allowed: bool = ..., limit: _Optional[int] = ..., remaining: _Optional[int] = ..., reset_unix: _Optional[int] = ..., reset_after_ms: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., reason: _Optional[_Union[Reason, str]] = ..., exactness: _Optional[_Union[Exactness, str]] = ..., windows: _Optional[_Iterable[_Union[WindowState, _Mapping]]] = ..., meters: _Optional[_Mapping[str, MeterState]] = ..., denied_by: _Optional[str] = ..., calendar_reset: bool = ..., subject: _Optional[_Union[Subject, str]] = ..., full_retry_after_ms: _Optional[int] = ..., denied_calendar: _Optional[_Union[Calendar, str]] = ..., would_deny: _Optional[_Union[WouldDeny, _Mapping]] = ..., shadow: bool = ..., partition: _Optional[int] = ..., max_body: _Optional[int] = ..., tier_meters: _Optional[_Union[MeterNames, _Mapping]] = ..., early_retry_after_ms: _Optional[int] = ..., reset_offset: _Optional[int] = ...) -> None: ...
 
 class MeterNames(_message.Message):
     __slots__ = ("names",)
@@ -176,7 +178,7 @@ class WouldDeny(_message.Message):
     def __init__(self, reason: _Optional[_Union[Reason, str]] = ..., subject: _Optional[_Union[Subject, str]] = ..., meters: _Optional[_Mapping[str, MeterState]] = ...) -> None: ...
 
 class MeterState(_message.Message):
-    __slots__ = ("limit", "remaining", "reset_unix", "reset_after_ms", "retry_after_ms", "reason", "reserved", "windows", "calendar_reset", "full_retry_after_ms", "fitted")
+    __slots__ = ("limit", "remaining", "reset_unix", "reset_after_ms", "retry_after_ms", "reason", "reserved", "windows", "calendar_reset", "full_retry_after_ms", "fitted", "reset_offset")
     LIMIT_FIELD_NUMBER: _ClassVar[int]
     REMAINING_FIELD_NUMBER: _ClassVar[int]
     RESET_UNIX_FIELD_NUMBER: _ClassVar[int]
@@ -188,6 +190,7 @@ class MeterState(_message.Message):
     CALENDAR_RESET_FIELD_NUMBER: _ClassVar[int]
     FULL_RETRY_AFTER_MS_FIELD_NUMBER: _ClassVar[int]
     FITTED_FIELD_NUMBER: _ClassVar[int]
+    RESET_OFFSET_FIELD_NUMBER: _ClassVar[int]
     limit: int
     remaining: int
     reset_unix: int
@@ -199,10 +202,11 @@ class MeterState(_message.Message):
     calendar_reset: bool
     full_retry_after_ms: int
     fitted: int
-    def __init__(self, limit: _Optional[int] = ..., remaining: _Optional[int] = ..., reset_unix: _Optional[int] = ..., reset_after_ms: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., reason: _Optional[_Union[Reason, str]] = ..., reserved: _Optional[int] = ..., windows: _Optional[_Iterable[_Union[WindowState, _Mapping]]] = ..., calendar_reset: bool = ..., full_retry_after_ms: _Optional[int] = ..., fitted: _Optional[int] = ...) -> None: ...
+    reset_offset: int
+    def __init__(self, limit: _Optional[int] = ..., remaining: _Optional[int] = ..., reset_unix: _Optional[int] = ..., reset_after_ms: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., reason: _Optional[_Union[Reason, str]] = ..., reserved: _Optional[int] = ..., windows: _Optional[_Iterable[_Union[WindowState, _Mapping]]] = ..., calendar_reset: bool = ..., full_retry_after_ms: _Optional[int] = ..., fitted: _Optional[int] = ..., reset_offset: _Optional[int] = ...) -> None: ...
 
 class WindowState(_message.Message):
-    __slots__ = ("limit", "per_ms", "used", "remaining", "reset_after_ms", "retry_after_ms", "calendar", "ends_unix", "warm_up_ms")
+    __slots__ = ("limit", "per_ms", "used", "remaining", "reset_after_ms", "retry_after_ms", "calendar", "ends_unix", "warm_up_ms", "refill", "fixed", "period_end")
     LIMIT_FIELD_NUMBER: _ClassVar[int]
     PER_MS_FIELD_NUMBER: _ClassVar[int]
     USED_FIELD_NUMBER: _ClassVar[int]
@@ -212,6 +216,9 @@ class WindowState(_message.Message):
     CALENDAR_FIELD_NUMBER: _ClassVar[int]
     ENDS_UNIX_FIELD_NUMBER: _ClassVar[int]
     WARM_UP_MS_FIELD_NUMBER: _ClassVar[int]
+    REFILL_FIELD_NUMBER: _ClassVar[int]
+    FIXED_FIELD_NUMBER: _ClassVar[int]
+    PERIOD_END_FIELD_NUMBER: _ClassVar[int]
     limit: int
     per_ms: int
     used: int
@@ -221,7 +228,26 @@ class WindowState(_message.Message):
     calendar: Calendar
     ends_unix: int
     warm_up_ms: int
-    def __init__(self, limit: _Optional[int] = ..., per_ms: _Optional[int] = ..., used: _Optional[int] = ..., remaining: _Optional[int] = ..., reset_after_ms: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., calendar: _Optional[_Union[Calendar, str]] = ..., ends_unix: _Optional[int] = ..., warm_up_ms: _Optional[int] = ...) -> None: ...
+    refill: Refill
+    fixed: bool
+    period_end: PeriodEnd
+    def __init__(self, limit: _Optional[int] = ..., per_ms: _Optional[int] = ..., used: _Optional[int] = ..., remaining: _Optional[int] = ..., reset_after_ms: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., calendar: _Optional[_Union[Calendar, str]] = ..., ends_unix: _Optional[int] = ..., warm_up_ms: _Optional[int] = ..., refill: _Optional[_Union[Refill, _Mapping]] = ..., fixed: bool = ..., period_end: _Optional[_Union[PeriodEnd, _Mapping]] = ...) -> None: ...
+
+class Refill(_message.Message):
+    __slots__ = ("units", "per_ms")
+    UNITS_FIELD_NUMBER: _ClassVar[int]
+    PER_MS_FIELD_NUMBER: _ClassVar[int]
+    units: int
+    per_ms: int
+    def __init__(self, units: _Optional[int] = ..., per_ms: _Optional[int] = ...) -> None: ...
+
+class PeriodEnd(_message.Message):
+    __slots__ = ("unix", "offset")
+    UNIX_FIELD_NUMBER: _ClassVar[int]
+    OFFSET_FIELD_NUMBER: _ClassVar[int]
+    unix: int
+    offset: int
+    def __init__(self, unix: _Optional[int] = ..., offset: _Optional[int] = ...) -> None: ...
 
 class CheckBatchRequest(_message.Message):
     __slots__ = ("checks", "skip_lookup_wait")

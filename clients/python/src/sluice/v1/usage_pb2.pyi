@@ -106,17 +106,23 @@ class MeterUsage(_message.Message):
     def __init__(self, windows: _Optional[_Iterable[_Union[WindowUsage, _Mapping]]] = ...) -> None: ...
 
 class WindowUsage(_message.Message):
-    __slots__ = ("calendar", "per_ms", "limit", "used", "remaining", "reset_unix")
+    __slots__ = ("calendar", "per_ms", "limit", "used", "remaining", "reset_unix", "reset_offset", "refill", "fixed")
     CALENDAR_FIELD_NUMBER: _ClassVar[int]
     PER_MS_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
     USED_FIELD_NUMBER: _ClassVar[int]
     REMAINING_FIELD_NUMBER: _ClassVar[int]
     RESET_UNIX_FIELD_NUMBER: _ClassVar[int]
+    RESET_OFFSET_FIELD_NUMBER: _ClassVar[int]
+    REFILL_FIELD_NUMBER: _ClassVar[int]
+    FIXED_FIELD_NUMBER: _ClassVar[int]
     calendar: _rate_limiter_pb2.Calendar
     per_ms: int
     limit: int
     used: int
     remaining: int
     reset_unix: int
-    def __init__(self, calendar: _Optional[_Union[_rate_limiter_pb2.Calendar, str]] = ..., per_ms: _Optional[int] = ..., limit: _Optional[int] = ..., used: _Optional[int] = ..., remaining: _Optional[int] = ..., reset_unix: _Optional[int] = ...) -> None: ...
+    reset_offset: int
+    refill: _rate_limiter_pb2.Refill
+    fixed: bool
+    def __init__(self, calendar: _Optional[_Union[_rate_limiter_pb2.Calendar, str]] = ..., per_ms: _Optional[int] = ..., limit: _Optional[int] = ..., used: _Optional[int] = ..., remaining: _Optional[int] = ..., reset_unix: _Optional[int] = ..., reset_offset: _Optional[int] = ..., refill: _Optional[_Union[_rate_limiter_pb2.Refill, _Mapping]] = ..., fixed: bool = ...) -> None: ...

@@ -1,0 +1,50 @@
+package peer
+
+import (
+	"maps"
+	"slices"
+)
+
+// policyFields are the fields of the policy file that this release knows and 0.5.0 doesn't. A hello has an
+// ability for each.
+var policyFields = []string{"any_key", "burst", "fixed", "time_zone"}
+
+func abilityFor(policyField string) string { return "policy:" + policyField }
+
+// An OlderMember is a member that would reject a policy, and so keep deciding by its previous one.
+type OlderMember struct {
+	Name    string
+	Release string
+	Lacks   []string // the fields of the policy that it doesn't know
+}
+
+// MembersLacking returns the members that don't know all these fields of a policy, sorted by name. It leaves
+// out members with which this node has not had a connection yet.
+func (t *Transport) MembersLacking(fields []string) (all []OlderMember) {
+	if len(fields) == 0 {
+		return nil
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, name := range slices.Sorted(maps.Keys(t.nodes)) {
+		if m := t.nodes[name].lacking(fields); len(m.Lacks) > 0 {
+			all = append(all, m)
+		}
+	}
+	return all
+}
+
+func (n *node) lacking(fields []string) OlderMember {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	m := OlderMember{Name: n.name, Release: n.release}
+	if !n.listed || n.boot == 0 {
+		return m
+	}
+	for _, field := range fields {
+		if !slices.Contains(n.abilities, abilityFor(field)) {
+			m.Lacks = append(m.Lacks, field)
+		}
+	}
+	return m
+}
