@@ -28,7 +28,7 @@ func TestPolicyPageListsEveryField(t *testing.T) {
 
 // isInAnotherWindow reports whether the field belongs to a window of a key or a meter. The page
 // describes a window only once, for a tier.
-var isInAnotherWindow = regexp.MustCompile(`^(keys\.windows|(keys|tiers)\.meters)\.(limit|per)$`).MatchString
+var isInAnotherWindow = regexp.MustCompile(`^(keys\.windows|(keys|tiers)\.meters)\.(limit|per|burst|fixed)$`).MatchString
 
 // listedFields returns the paths of the fields in the page's tables, such as tiers.windows.limit.
 // A heading in code font names the parent of the fields below it.

@@ -114,6 +114,19 @@ func (f *Fleet) Close() error {
 	return errors.Join(errs...)
 }
 
+// EditPolicy replaces the policy file that the nodes share, in one step.
+func (f *Fleet) EditPolicy(edit func(policy string) string) error {
+	path := filepath.Join(f.config.Dir, policyFile)
+	policy, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(path+".new", []byte(edit(string(policy))), 0o600); err != nil {
+		return err
+	}
+	return os.Rename(path+".new", path)
+}
+
 // Answering returns the nodes that run and were not paused or cut off.
 func (f *Fleet) Answering() (nodes []*Node) {
 	for _, n := range f.Nodes {

@@ -44,6 +44,8 @@ export interface Window {
   refill?: Refill
   /** Present and true if its periods are fixed to the clock. */
   fixed?: boolean
+  /** How long the window still reaches back to before Sluice started without saved counts. */
+  warmUpMs?: number
 }
 
 /** One meter of a key, such as its tokens. The numbers are those of its window with the least left. */

@@ -24,6 +24,7 @@ export interface WindowState {
   /** As CALENDAR_MONTH. */
   calendar?: string | number
   endsUnix?: string | number
+  warmUpMs?: number
   refill?: Refill | null
   fixed?: boolean
   periodEnd?: { unix: string | number; offset: number } | null

@@ -37,7 +37,7 @@
 {{- if not .key.organization -}}
 {{- fail (printf "policy.document.%s.organization: is required, because the key's tier is @organization" .at) -}}
 {{- end -}}
-{{- range $name := list "windows" "concurrent" "meters" "renews_on" -}}
+{{- range $name := list "windows" "concurrent" "meters" "renews_on" "time_zone" -}}
 {{- if hasKey $.key $name -}}
 {{- fail (printf "policy.document.%s.%s: cannot be set, because a key with the tier @organization has only its organization's limits" $.at $name) -}}
 {{- end -}}

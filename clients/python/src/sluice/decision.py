@@ -225,6 +225,7 @@ def _read_window(message: pb.WindowState, now: float) -> Window:
         ends_offset=message.period_end.offset if message.HasField("period_end") else None,
         refill=read_refill(message.refill),
         fixed=message.fixed,
+        warm_up=message.warm_up_ms / 1000,
     )
 
 

@@ -216,4 +216,5 @@ def _shortages(decision: Decision, state: Decision | Meter, units: int) -> Itera
 
 def _aged(window: Window, age: float) -> Window:
     wait = max(round((window.retry_after or 0) - age, 3), 0)
-    return replace(window, reset=max(round(window.reset - age, 3), 0), retry_after=wait or None)
+    reset, warm_up = max(round(window.reset - age, 3), 0), max(round(window.warm_up - age, 3), 0)
+    return replace(window, reset=reset, retry_after=wait or None, warm_up=warm_up)

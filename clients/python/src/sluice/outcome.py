@@ -44,6 +44,8 @@ class Window:
     refill: Refill | None = None
     #: Whether its periods are fixed to the clock.
     fixed: bool = False
+    #: How long the window still reaches back to before Sluice started without saved counts.
+    warm_up: float = field(default=0.0, compare=False)
 
 
 @dataclass(frozen=True)

@@ -21,6 +21,9 @@ var plans = map[string]func(*site){
 	"free-failures": freeFailures,
 	"ai-models":     aiModels,
 	"jwt-proxy":     jwtProxy,
+	"token-bucket":  tokenBucket,
+	"quarter-hour":  quarterHour,
+	"pacific-day":   pacificDay,
 }
 
 func TestPlans(t *testing.T) {
@@ -166,4 +169,39 @@ func jwtProxy(s *site) {
 		s.want(1, login("192.0.2.1", fmt.Sprint(i, "@x.example")), passed)
 	}
 	s.want(1, login("192.0.2.1", "bob@x.example"), limited(60))
+}
+
+func tokenBucket(s *site) {
+	const basic, plus = "cl_example_basic", "cl_example_plus"
+	s.wantLimit(40, bearer("/orders", basic), 1)
+	for range 200 { // a client that keeps to the rate is never denied
+		time.Sleep(500 * time.Millisecond)
+		s.want(1, bearer("/orders", basic), passed)
+	}
+	s.want(1, bearer("/orders", basic), limited(1))
+	time.Sleep(10 * time.Second)
+	s.wantLimit(20, bearer("/orders", basic), 1)
+
+	s.wantLimit(4, bearer("/search", plus), 5)
+	s.wantLimit(396, bearer("/orders", plus), 1)
+	time.Sleep(5 * time.Second)
+	s.wantLimit(1, bearer("/search", plus), 5)
+}
+
+func quarterHour(s *site) {
+	const app = "pl_example_app"
+	sleepUntilNext(time.Minute)
+	time.Sleep(13 * time.Minute)
+	s.wantLimit(100, bearer("/activities", app), 60)
+	s.wantLimit(100, bearer("POST /activities", app), 60)
+	time.Sleep(time.Minute)
+	s.wantLimit(100, bearer("/activities", app), 900)
+	s.wantLimit(100, bearer("POST /activities", app), 900)
+}
+
+func pacificDay(s *site) {
+	const project = "rh_example_project"
+	s.wantLimit(6, bearer("POST /videos", project), secondsUntil(pacificMidnight))
+	s.want(3, bearer("/search", project), passed)
+	s.wantLimit(100, bearer("/videos/7", project), secondsUntil(pacificMidnight))
 }
