@@ -6,6 +6,9 @@ import type { Call, Calls, Packed, Result, Terms } from './protocol.js'
 
 type CheckCall = Omit<Calls['check'], 'answer'>
 
+/** Takes the place of a number that a result doesn't have. */
+const absent = ''
+
 /** Returns a list for checks that all have these terms. */
 export function packTerms({ timeoutMs, failsOpen, mayWait }: Terms): Packed {
   return [timeoutMs, Number(failsOpen), Number(mayWait)]
@@ -32,16 +35,16 @@ export function packResult(list: Packed, number: number, { answer }: Result<'che
   const d = answer?.decisions.length === 1 ? answer.decisions[0]! : undefined
   if (!d?.allowed || d.windows.length > 0 || d.wouldDeny || d.shadow || hasKeys(d.meters)) return false
   const end = resetEndOf(d)
-  list.push(number, d.limit, d.remaining, d.resetAfterMs, d.exactness, end?.unix ?? 0, end?.offset ?? '')
+  list.push(number, d.limit, d.remaining, d.resetAfterMs, d.exactness, end?.unix ?? absent, end?.offset ?? absent)
   return true
 }
 
 export function unpackResults(list: Packed, each: (number: number, result: Result<'check'>) => void): void {
   for (let i = 0; i < list.length; i += 7) {
     const decision = allowance(list[i + 1] as number, list[i + 2] as number, list[i + 3] as number, list[i + 4]!)
-    const unix = list[i + 5] as number
+    const unix = list[i + 5]
     const offset = list[i + 6]
-    if (unix) Object.assign(decision, resetFields({ unix, offset: typeof offset === 'number' ? offset : undefined }))
+    if (typeof unix === 'number') Object.assign(decision, resetFields({ unix, offset: typeof offset === 'number' ? offset : undefined }))
     each(list[i] as number, { answer: { allowed: true, decisions: [decision] } })
   }
 }
