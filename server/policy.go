@@ -1,7 +1,6 @@
 package server
 
 import (
-	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/reload"
@@ -32,17 +31,6 @@ func (n *Node) membersLacking(fields []string) []peer.OlderMember {
 		return nil
 	}
 	return n.cluster.MembersLacking(fields)
-}
-
-// olderMemberProblems returns a problem if some members can't have the policy that this node uses. That
-// happens if this node has started with it, or if they have joined since it was applied.
-func (n *Node) olderMemberProblems() []diagnosis.Message {
-	older := n.membersLacking(n.currentPolicy().NewerFields())
-	if len(older) == 0 {
-		return nil
-	}
-	return []diagnosis.Message{diagnosis.PolicyUnsupported.Message("the cluster enforces two different policies, because " +
-		oneLine(reload.DescribeOlder(older)) + ". Upgrade all nodes, or remove those fields from the policy")}
 }
 
 // currentPolicy returns the policy in use. It never blocks, and any goroutine may call it.

@@ -119,7 +119,9 @@ func (n *Node) problems() (all []diagnosis.Message) {
 		all = append(all, diagnosis.FileRejected.Message(diagnosis.RulesRejected+
 			" in whole or in part. The previous rules stay in effect for the rejected parts. Fix these errors: "+causes(rulesErr)))
 	}
-	all = append(all, n.olderMemberProblems()...)
+	if conflict := n.reloader.Conflict(); conflict != "" {
+		all = append(all, diagnosis.PolicyUnsupported.Message(oneLine(conflict)))
+	}
 	if p := n.currentPolicy(); p.ReliesOnKeptDefault() {
 		all = append(all, diagnosis.DefaultTierMissing.Message(fmt.Sprintf("the policy now has several tiers but no default_tier. "+
 			"After a restart, requests that name no tier would get 400. Add this line to the policy: default_tier: %s", p.DefaultTier().Name())))

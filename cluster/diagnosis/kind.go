@@ -108,7 +108,7 @@ const (
 
 	NoRoomForItems // Problem: The key table has no room for new items of a route's also. Other routes are not affected. See docs/sizing.md#room-for-items.
 
-	PolicyUnsupported // Problem: The policy uses fields that a node of an older release doesn't support, so that node enforces other limits. See docs/upgrade.md.
+	PolicyUnsupported // Problem: The policy uses fields that a node of an older release doesn't support, so that node enforces other limits. See docs/operations.md#upgrade.
 )
 
 // codes are part of the protocols and of sluice status -o json. Never change or reuse one.

@@ -57,6 +57,8 @@ type Decoder struct {
 	Format Format
 	// ShowUnknown reports whether a problem may repeat the name of an unknown field in the mapping at path. nil: always.
 	ShowUnknown func(path, name string) bool
+	// Elsewhere says, by the name of a field, where it belongs. That replaces the usual hint if it is in another place.
+	Elsewhere map[string]string
 	// MaxProblems is how many problems are kept. Further ones are only counted. 0: all are kept.
 	MaxProblems int
 	// Lines gets the line of each field and item by its path, unless it is nil.
@@ -125,6 +127,10 @@ func (d *Decoder) reportUnknown(mapping Field, i int, names []string) {
 	}
 	if name.Kind == yaml.ScalarNode && (d.ShowUnknown == nil || d.ShowUnknown(at.Path, name.Value)) {
 		at.Path = Join(at.Path, name.Value)
+	}
+	if place, ok := d.Elsewhere[name.Value]; ok {
+		d.Report(at, "unknown field: %s", place)
+		return
 	}
 	d.Report(at, "unknown field%s", FieldHint(name.Value, names))
 }

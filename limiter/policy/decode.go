@@ -19,6 +19,7 @@ func newDecoder() *yamlfile.Decoder {
 	return &yamlfile.Decoder{
 		Format:      yamlfile.Format{Name: "a policy file", MaxDepth: maxDepth},
 		MaxProblems: maxProblems,
+		Elsewhere:   map[string]string{"time_zone": "put time_zone in a tier or a listed key, next to its windows"},
 		// Within the directory any name may be a raw key in the wrong place.
 		ShowUnknown: func(path, name string) bool { return !strings.HasPrefix(path, "keys[") && showable(name) },
 	}

@@ -37,7 +37,7 @@ func (b *builder) windows(f field) (list windowList) {
 	}
 	if len(others) > 1 && !list.kind.IsSliding() {
 		b.Report(others[1], "a window with burst or fixed can only be combined with calendar_day and calendar_month: "+
-			"keep one of the other windows here, and move the rest into meters")
+			"keep one rate limit here, and give each of the others a meter of its own")
 	}
 	return list
 }
@@ -100,7 +100,7 @@ func (b *builder) checkFixedPeriod(m mapping, w limiter.Window) {
 	case w.IsCalendar():
 		b.Report(m.Get("fixed"), "a calendar window is always fixed to the clock: remove this field")
 	case w.Per > limiter.FixedCycle:
-		b.Report(m.Get("per"), rule+"for a day or a month, remove fixed and write calendar_day or calendar_month", per)
+		b.Report(m.Get("per"), rule+"for a day or a month, remove fixed and write calendar_day or calendar_month. Other lengths, such as a week, can only slide", per)
 	case limiter.FixedCycle%w.Per != 0:
 		shorter, longer := nearestFixedPeriods(w.Per)
 		b.Report(m.Get("per"), rule+"write %s or %s, or remove fixed", per, limiter.FormatPeriod(shorter), limiter.FormatPeriod(longer))

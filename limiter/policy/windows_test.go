@@ -26,6 +26,7 @@ func TestProblemsOfKindsAndZones(t *testing.T) {
 		"windows: [{limit: 2}, {limit: 9, per: 1h, fixed: true}]":    "windows[1]: a window with burst or fixed can only be combined",
 		"windows: [{limit: 2}], meters: {m: [{limit: 1, burst: x}]}": "meters.m[0].burst: must be a whole number",
 		"windows: [{limit: 2}], time_zone: America/Los_Angles":       "time_zone: unknown time zone: did you mean America/Los_Angeles?",
+		"windows: [{limit: 2, time_zone: Asia/Tokyo}]":               "windows[0].time_zone: unknown field: put time_zone in a tier",
 		"windows: [{limit: 2}], time_zone: Local":                    "time_zone: unknown time zone: write a name from the IANA database",
 		"windows: [{limit: 2}], time_zone: ''":                       "time_zone: unknown time zone: write a name",
 		"windows: [{limit: 2}], time_zone: -8":                       "time_zone: must be text, is a number",

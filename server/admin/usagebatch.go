@@ -237,7 +237,7 @@ func (item *usageItem) choosePeriod() error {
 }
 
 func (item *usageItem) errNoWindow() error {
-	blamed, fix := item.subjectField(), "Only these windows can be set. To clear a sliding window, use sluice reset"
+	blamed, fix := item.subjectField(), "Only these windows can be set. To clear any other window, use sluice reset"
 	hasQuota := func(meter *limiter.Tier) bool { return meter.HasCalendarWindows() }
 	switch i := slices.IndexFunc(item.tier.Meters(), hasQuota); {
 	case item.source == adminv1.TierSource_TIER_SOURCE_ASSUMED:

@@ -76,6 +76,7 @@ func (r *Reloader) poll() {
 			r.offerPolicy(p)
 		}
 	}
+	r.logConflict()
 	if r.ruleFiles != nil && r.ruleFiles.watch.Changed() {
 		if c := r.readRules(r.Current().Policy); !r.ruleFiles.stillUnreadable(c.err) {
 			r.offer(policyCandidate{}, c)

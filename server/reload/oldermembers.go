@@ -17,14 +17,14 @@ type olderMembersError struct {
 }
 
 func (e olderMembersError) Error() string {
-	return fmt.Sprintf("%s: %s. The policy will be applied as soon as all nodes are upgraded", e.path, DescribeOlder(e.members))
+	return fmt.Sprintf("%s: %s. The policy will be applied as soon as the cluster has no such node", e.path, describeOlder(e.members))
 }
 
-// DescribeOlder says which fields of a policy each of the members doesn't know.
-func DescribeOlder(members []peer.OlderMember) string {
+// describeOlder says which fields of a policy each of the members doesn't know.
+func describeOlder(members []peer.OlderMember) string {
 	var all []string
 	for _, m := range members {
-		all = append(all, fmt.Sprintf("%s runs Sluice %s, which doesn't support %s", m.Name, m.Release, strings.Join(m.Lacks, " or ")))
+		all = append(all, fmt.Sprintf("%s runs Sluice %s, which doesn't support %s", m.Name, m.Release, alternatives(m.Lacks)))
 	}
 	return strings.Join(all, "; ")
 }
@@ -35,5 +35,36 @@ func (r *Reloader) membersHaveChanged() bool {
 	if !ok {
 		return false
 	}
-	return DescribeOlder(r.config.MembersLacking(last.fields)) != DescribeOlder(last.members)
+	return describeOlder(r.config.MembersLacking(last.fields)) != describeOlder(last.members)
+}
+
+// alternatives returns one or more words as "a, b or c".
+func alternatives(words []string) string {
+	last := len(words) - 1
+	if last == 0 {
+		return words[0]
+	}
+	return strings.Join(words[:last], ", ") + " or " + words[last]
+}
+
+// Conflict says why the cluster enforces two policies, or returns "" if all members can have the current
+// one. They may not if this node has started with it, or if they have joined since it was applied.
+func (r *Reloader) Conflict() string {
+	if r.config.MembersLacking == nil {
+		return ""
+	}
+	older := r.config.MembersLacking(r.Current().Policy.NewerFields())
+	if len(older) == 0 {
+		return ""
+	}
+	return "the cluster enforces two different policies, because " + describeOlder(older) + ". Upgrade all nodes, or remove those fields from the policy"
+}
+
+// logConflict logs the Conflict when it has changed.
+func (r *Reloader) logConflict() {
+	if conflict := r.Conflict(); conflict != r.loggedConflict {
+		if r.loggedConflict = conflict; conflict != "" {
+			r.config.Log.Error("some nodes can't load this node's policy", "error", conflict)
+		}
+	}
 }

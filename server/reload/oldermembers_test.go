@@ -15,6 +15,9 @@ func TestAPolicyWaitsForOlderMembers(t *testing.T) {
 	r := following(t, path, &log)
 	older := []string{"node-1", "node-2"}
 	r.config.MembersLacking = func(fields []string) (all []peer.OlderMember) {
+		if len(fields) == 0 {
+			return nil
+		}
 		for _, name := range older {
 			all = append(all, peer.OlderMember{Name: name, Release: "0.5.0", Lacks: fields})
 		}
@@ -40,5 +43,12 @@ func TestAPolicyWaitsForOlderMembers(t *testing.T) {
 	r.poll()
 	if err, _ := r.Problems(); err != nil || !r.Current().Policy.DefaultTier().Kind().IsBucket() {
 		t.Errorf("after the upgrade the policy is not applied: %v", err)
+	}
+
+	older = []string{"node-3"} // it joins afterwards
+	r.poll()
+	r.poll()
+	if conflict := r.Conflict(); !strings.Contains(conflict, "node-3 runs Sluice 0.5.0") || strings.Count(log.String(), conflict) != 1 {
+		t.Errorf("the conflict is %q, and must be logged once:\n%s", conflict, &log)
 	}
 }

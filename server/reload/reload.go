@@ -46,6 +46,8 @@ type Reloader struct {
 	mu         chanlock.Mutex // held from reading a candidate until its outcome is reported
 	policyFile *source        // nil: there is none
 	ruleFiles  *source        // nil: there are none
+
+	loggedConflict string // guarded by mu
 }
 
 // New returns a Reloader without rules for Envoy. It fails if the policy file is unreadable or invalid.

@@ -125,8 +125,9 @@ type DecisionJSON struct {
 	DeniedBy string               `json:"denied_by,omitempty"`
 	Subject  string               `json:"subject,omitempty"` // "key" or "organization"
 
-	CalendarReset bool `json:"calendar_reset,omitempty"`
-	ResetOffset   *int `json:"reset_offset,omitempty"`
+	CalendarReset     bool  `json:"calendar_reset,omitempty"`
+	EarlyRetryAfterMS int64 `json:"early_retry_after_ms,omitempty"`
+	ResetOffset       *int  `json:"reset_offset,omitempty"`
 	dryRunJSON
 }
 
@@ -152,7 +153,7 @@ func toJSON(d client.Decision, now time.Time) DecisionJSON {
 		ResetUnix:    now.Add(d.Reset + time.Second - 1).Unix(),
 		ResetAfterMS: d.Reset.Milliseconds(), RetryAfterMS: d.RetryAfter.Milliseconds(),
 		Exactness: d.Exactness.String(), Windows: windowsToJSON(d.Windows), Meters: metersToJSON(d), DeniedBy: d.DeniedBy,
-		dryRunJSON: dryRunOf(d.WouldDeny),
+		dryRunJSON: dryRunOf(d.WouldDeny), EarlyRetryAfterMS: d.EarlyRetryAfter.Milliseconds(),
 	}
 	switch _, offset := d.ResetAt.Zone(); {
 	case d.ResetAt.IsZero():
@@ -206,6 +207,9 @@ func printDecision(w io.Writer, d client.Decision, explain bool, now time.Time) 
 	}
 	if d.RetryAfter > 0 {
 		rows = append(rows, []string{"retry after", health.Wait(d.RetryAfter)})
+	}
+	if d.EarlyRetryAfter > 0 {
+		rows = append(rows, []string{"try after", health.Wait(d.EarlyRetryAfter) + ", because only open reservations are in the way"})
 	}
 	if d.Exactness == client.Exact {
 		fmt.Fprint(w, cli.Table("", rows))

@@ -21,6 +21,7 @@ type denial struct {
 	Meter      string `json:"meter,omitempty"`
 	Limit      *int64 `json:"limit,omitempty"`
 	Window     string `json:"window,omitempty"`
+	Kind       string `json:"kind,omitempty"` // of Window: token_bucket or fixed
 	RetryAfter int64  `json:"retry_after_seconds,omitempty"`
 }
 
@@ -63,8 +64,15 @@ func (x *exchange) describeDenier(d admit.Denier, it *item) *denial {
 		out.Subject, out.Tier, tier = subjectAlso, it.tier.Name(), it.tier
 	}
 	window := limiter.Window{Limit: d.Window.Limit, Per: policyPeriod(d.Window)}
+	kind := limiter.Kind{Refill: limiter.Rate(d.Window.Refill), Fixed: d.Window.Fixed}
 	if window.Per == 0 && d.Unit != "" {
-		window = completeWindow(d, tier)
+		window, kind = completeWindow(d, tier)
+	}
+	switch {
+	case kind.IsBucket():
+		out.Kind = "token_bucket"
+	case kind.Fixed:
+		out.Kind = "fixed"
 	}
 	if window.Limit > 0 || d.Reason == client.ConcurrencyLimited {
 		out.Limit = new(int64(window.Limit))
@@ -80,13 +88,13 @@ func (x *exchange) describeDenier(d admit.Denier, it *item) *denial {
 
 // completeWindow finds the window of d, of which the nodes have reported only the limit, in a tier of the
 // gateway's own policy, which may be nil. The result has no Per unless exactly one window fits.
-func completeWindow(d admit.Denier, tier *limiter.Tier) limiter.Window {
+func completeWindow(d admit.Denier, tier *limiter.Tier) (limiter.Window, limiter.Kind) {
 	found := limiter.Window{Limit: d.Window.Limit}
 	if tier != nil && d.Unit != contract.Requests {
 		tier = tier.Meter(d.Unit)
 	}
 	if tier == nil {
-		return found
+		return found, limiter.Kind{}
 	}
 	matches := 0
 	for _, w := range tier.Windows() {
@@ -95,10 +103,10 @@ func completeWindow(d admit.Denier, tier *limiter.Tier) limiter.Window {
 			matches++
 		}
 	}
-	if matches > 1 {
-		found.Per = 0
+	if matches != 1 {
+		return limiter.Window{Limit: found.Limit}, limiter.Kind{}
 	}
-	return found
+	return found, tier.KindOf(found)
 }
 
 // limitingTier returns the tier by which the request is counted for subject, or nil if that is unknown.

@@ -33,6 +33,8 @@ func TestTheAccessLogNamesTheLimit(t *testing.T) {
 	}{
 		{"windows: [{limit: 9}, {limit: 1, per: 1h}]", "", "/", 2, "rate_limited,subject:key,meter:requests,limit:1,window:1h", "3600"},
 		{"windows: [{limit: 1, per: calendar_day}]", "", "/", 2, "rate_limited,subject:key,meter:requests,limit:1,window:calendar_day", "86400"},
+		{"windows: [{limit: 1, per: 10s, burst: 2}]", "", "/", 3, "rate_limited,subject:key,meter:requests,limit:2,window:20s,kind:token_bucket", "10"},
+		{roomy + ", meters: {search: [{limit: 3, per: 1h, fixed: true}]}", "", "/search", 2, "rate_limited,subject:key,meter:search,limit:3,window:1h,kind:fixed", "3600"},
 		{roomy, "windows: [{limit: 2}]", "/", 3, "rate_limited,subject:organization,meter:requests,limit:2,window:1m", "60"},
 		{roomy + ", meters: {search: [{limit: 9}, {limit: 3, per: 1h}]}", "", "/search", 2, "rate_limited,subject:key,meter:search,limit:3,window:1h", "3600"},
 		{roomy, roomy + ", meters: {search: [{limit: 2}]}", "/search", 2, "rate_limited,subject:organization,meter:search,limit:2,window:1m", "60"},

@@ -10,6 +10,7 @@ import (
 
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/internal/account"
+	"github.com/overten/sluice/internal/timezone"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/admin/health"
@@ -212,6 +213,19 @@ func droppedQuotaWarnings(p *policy.Policy) []string {
 		"a key's own windows replace all of the tier's, so it no longer has the tier's daily or monthly quota. To keep that, repeat it in the key's windows")
 }
 
+// timeZoneWarnings returns warnings about zones that have no effect, or probably not the intended one.
+func timeZoneWarnings(p *policy.Policy) []string {
+	all := fieldWarnings(p.UnusedTimeZones(),
+		"time_zone has no effect, because it applies only to calendar_day and calendar_month. Fixed windows always follow UTC")
+	withDaylightSaving := map[string]string{"EST": "America/New_York", "MST": "America/Denver"}
+	for _, t := range p.Tiers() {
+		if other, ok := withDaylightSaving[timezone.Name(t.Zone())]; ok {
+			all = append(all, fmt.Sprintf("tier %s: %v has no daylight saving time. If the quotas should follow it, write %s", t.Name(), t.Zone(), other))
+		}
+	}
+	return all
+}
+
 // fieldWarnings returns one warning about the fields with these paths, or none if there are none.
 func fieldWarnings(paths []string, text string) []string {
 	const maxShown = 3
@@ -241,7 +255,7 @@ func policyWarnings(p *policy.Policy) (all []string) {
 	}
 	all = append(all, renewalWarnings(p)...)
 	all = append(all, droppedQuotaWarnings(p)...)
-	all = append(all, fieldWarnings(p.UnusedTimeZones(), "time_zone has no effect, because it applies only to calendar_day and calendar_month. Fixed windows always follow UTC")...)
+	all = append(all, timeZoneWarnings(p)...)
 	all = append(all, keyLookupWarnings(p.KeyLookup())...)
 	for _, nothing := range []string{"", "\n", "\r\n"} {
 		if r, err := p.Resolve(nothing, ""); err == nil && r.Known {
@@ -265,9 +279,11 @@ func tighterWindow(t *limiter.Tier, i int) (tighter limiter.Window, found bool) 
 			continue
 		}
 		periods := periodsWithin(w, other)
-		if t.KindOf(other).IsBucket() || t.Zone() != nil && w.IsCalendar() && !other.IsCalendar() {
-			// A bucket starts full, and a local day may have another hour.
-			periods += 1 + int64(time.Hour/other.Per)
+		if t.KindOf(other).IsBucket() {
+			periods++ // it starts full
+		}
+		if t.Zone() != nil && w.IsCalendar() && !other.IsCalendar() {
+			periods += 1 + int64(time.Hour/other.Per) // a local day may have another hour
 		}
 		most := periods * int64(other.Limit)
 		// 10 a second and 600 a minute are a usual pair, though the second is never reached first.

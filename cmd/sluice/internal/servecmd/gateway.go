@@ -75,8 +75,9 @@ The field charge has one of these values:
 
 The objects denied_by and would_deny_by have the fields reason, subject (key, organization, address
 or also), meter, limit, window and retry_after_seconds. With the subject also, the field tier names
-the route's entry. The reason is one of the denial reasons in docs/counting.md, in lowercase, or one
-of the gateway's own:
+the route's entry. The field kind is fixed for a fixed window, and token_bucket for a bucket. Its
+limit is the burst, and its window is how long it takes to fill. The reason is one of the denial
+reasons in docs/counting.md, in lowercase, or one of the gateway's own:
 
   body_too_large       the tier's max_body
   allowance_used_up    the fail-open allowance
