@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -196,7 +197,9 @@ func TestFloodOfItemsLeavesRoomForCustomers(t *testing.T) {
 				}
 			}
 		})
-		if keys := s.keys(); rejected.Load() == 0 || keys > 3*maxKeys*4/5 {
+		// A node that is three quarters full still gets replicas from the others, until they are too. So only
+		// the last one stops exactly there.
+		if keys := s.keysByNode(); rejected.Load() == 0 || slices.Min(keys) != maxKeys*3/4 || slices.Max(keys) > maxKeys {
 			s.t.Fatalf("%d items were rejected, and the nodes have %d keys", rejected.Load(), keys)
 		}
 		var denied atomic.Int64

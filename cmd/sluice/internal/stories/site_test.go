@@ -140,12 +140,19 @@ func (s *site) used(key, tier, meter string) int {
 
 // keys returns how many keys the nodes have in their tables, including replicas.
 func (s *site) keys() (n int) {
+	for _, keys := range s.keysByNode() {
+		n += keys
+	}
+	return n
+}
+
+func (s *site) keysByNode() (keys []int) {
 	time.Sleep(100 * time.Millisecond) // for the replicas
 	synctest.Wait()
 	for _, node := range s.nodes {
-		n += node.Cluster().Status().Keys
+		keys = append(keys, node.Cluster().Status().Keys)
 	}
-	return n
+	return keys
 }
 
 // restart stops a node cleanly, and waits until a new one has taken its place.
