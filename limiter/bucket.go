@@ -22,7 +22,8 @@ type bucket struct {
 	capacity          int64 // the burst in drops
 	fill              int64 // ms: how long the empty bucket takes to fill, rounded up
 
-	// grace is how many milliseconds a summary may lag, so that it can begin with whole units.
+	// grace is by how many milliseconds a summary may be moved back, to a tick at which the debt is a whole
+	// number of units.
 	grace int64
 	// longestBusy is how many drops may be taken since the bucket was last full. Then the history needs
 	// a summary, or the start of that time might expire or be trimmed while it still matters.
@@ -91,7 +92,7 @@ func (b *bucket) after(l level, e entry, ceiling int64) level {
 // used returns a debt in whole units, rounded up.
 func (b *bucket) used(debt int64) uint32 { return uint32(min(ceilDiv(debt, b.perUnit), maxTotal)) }
 
-// wait returns how long a bucket with this debt takes to have so many units.
+// wait returns how long it takes until the given number of units is available, starting from debt.
 func (b *bucket) wait(debt int64, units uint32) time.Duration {
 	missing := max(debt+int64(units)*b.perUnit-b.capacity, 0)
 	return time.Duration(ceilDiv(missing, b.perMilli)) * time.Millisecond

@@ -36,8 +36,8 @@ func (p *partition) checkBucketFast(r *record, tier *Tier, cost Cost, now Instan
 	return true
 }
 
-// A latestHit is what further hits in the same millisecond share with a bucket's latest hit. Nothing refills
-// between them, so they need no arithmetic.
+// A latestHit has the result of a bucket's latest hit. Nothing refills within a millisecond, so further hits
+// in the same millisecond can reuse it instead of computing the level again.
 type latestHit struct {
 	tick               int64 // ms
 	spare              int64 // how many drops fit into the bucket without making a summary due

@@ -44,8 +44,9 @@ func (s *state) replayHistory(b *bucket, h *history, now Instant) replay {
 	return r
 }
 
-// A levelCache has the replays of a partition's busiest buckets. It is never copied or stored. An item is
-// valid while its record has cachedBit, which every change of the history clears.
+// A levelCache saves a partition's busiest buckets from replaying their histories for each decision. It is
+// never replicated or written to disk. An item is valid only while its record has cachedBit set, and every
+// change of the history clears that bit.
 type levelCache [8]cachedReplay
 
 type cachedReplay struct {

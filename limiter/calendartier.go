@@ -82,8 +82,8 @@ func (t *Tier) addCalendarWindow(i int, w Window) {
 	t.hasCalendar, t.anyCalendar = true, true
 }
 
-// withoutCalendar returns a tier with only the other window of t, if t has one calendar window and one that
-// checkFast can decide. Otherwise it returns nil.
+// withoutCalendar returns t without its calendar window, for the fast path. It returns nil unless t has
+// exactly two windows: a calendar window, and either a sliding window or a token bucket.
 func (t *Tier) withoutCalendar() *Tier {
 	if t.n != 2 || t.windows[0].isCalendar() == t.windows[1].isCalendar() || t.spec.Kind.Fixed {
 		return nil

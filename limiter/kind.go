@@ -55,7 +55,8 @@ func (r Rate) Bucket(burst uint32) Window {
 	return Window{burst, time.Duration((scaled+units-1)/units) * time.Millisecond}
 }
 
-// Kind returns the kind of the tier's own windows that are not calendar windows.
+// Kind says whether the tier's rate limit is a sliding window, a token bucket or a fixed window. It doesn't
+// apply to calendar windows, and each meter has its own.
 func (t *Tier) Kind() Kind { return t.spec.Kind }
 
 // KindOf returns the kind of w, one of the tier's own windows. It is zero for a calendar window.

@@ -14,7 +14,8 @@ func (s *state) hasOverdraft(id Identity, b *bucket, now Instant) bool {
 	return h.total > 0 && h.counted(now) > 0
 }
 
-// extendOverdraft notes an overdraft of the key or meter id, if the record for that exists.
+// extendOverdraft adds a hit to the overdraft record of the key or meter id, so that the record expires
+// later. It does nothing if there is no such record.
 func (p *partition) extendOverdraft(id Identity, b *bucket, now Instant) {
 	if r := p.find(b.overdraftOf(id)); r != nil {
 		p.recordHit(r, 1, b.refundRetention/1000, b.refundRetention, now)

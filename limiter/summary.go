@@ -10,8 +10,8 @@ import (
 // key's tier, so copies and files get the summary as a skippable record with tagSummary.
 //
 // A reset followed by new hits could do the same to a copy, but a merge would add those hits as new requests.
-// So a log, which has only the requests to be merged, ignores summaries. Earlier releases ignore them too,
-// and so keep the entries that their sliding windows need.
+// A state that only collects requests for a merge (see state.isLog) therefore ignores summaries.
+// Earlier releases ignore them too, and so keep the entries that their sliding windows need.
 type summary struct {
 	kept uint32   // how many of the newest units stay as they are
 	head timeline // takes the place of the other units, and has the new retention

@@ -29,7 +29,8 @@ func describeOlder(members []peer.OlderMember) string {
 	return strings.Join(all, "; ")
 }
 
-// membersHaveChanged reports whether the policy file is waiting for members, and other ones are in the way now.
+// membersHaveChanged reports whether the policy file was rejected because of older members, and the set of
+// those members has changed since.
 func (r *Reloader) membersHaveChanged() bool {
 	last, ok := errors.AsType[olderMembersError](r.policyFile.lastProblem())
 	if !ok {
