@@ -1,7 +1,6 @@
 package limiter
 
 import (
-	"slices"
 	"sync/atomic"
 	"time"
 	"unsafe"
@@ -101,7 +100,9 @@ func (t *Table) RepeatStats() RepeatStats {
 // addresses first, because the TLB misses of prefetches overlap only if they are close together.
 func (t *Table) ExpectRepeats(ids []CheckID) {
 	var buckets [64]*recentBucket
-	for some := range slices.Chunk(ids, len(buckets)) {
+	for len(ids) > 0 { // slices.Chunk would make ids escape to the heap
+		some := ids[:min(len(ids), len(buckets))]
+		ids = ids[len(some):]
 		for i, id := range some {
 			buckets[i] = t.repeats.set.firstBucket(countedChecks{}.entry(id.reservation()))
 		}
