@@ -62,6 +62,16 @@ type Call struct {
 // Begin begins a call, which metrics and traces know by method. The caller must call End. ctx has the caller's deadline, and its trace as
 // incoming gRPC metadata. requestID is the caller's; if that is not valid, or contains an API key, the call gets one of its own.
 func (s *Service) Begin(ctx context.Context, method metrics.Method, requestID string) Call {
+	c := s.BeginInStream(ctx, method, requestID)
+	if s.Tracer != nil {
+		c.span = s.Tracer.Begin(ctx, method.String())
+	}
+	return c
+}
+
+// BeginInStream is Begin for a batch or a call in a stream. It has no span, because the trace in ctx
+// is that of the stream.
+func (s *Service) BeginInStream(ctx context.Context, method metrics.Method, requestID string) Call {
 	c := Call{service: s, ctx: ctx, method: method, rules: s.rules.Load(), stripe: metrics.AnyStripe(), permits: permits{until: math.MaxInt64}}
 	c.list, _, _ = listOf(method)
 	c.resolver = resolver{service: s, rules: c.rules, ctx: ctx, method: method, list: c.list}
@@ -69,9 +79,6 @@ func (s *Service) Begin(ctx context.Context, method metrics.Method, requestID st
 	c.now = c.began
 	if requestID != "" && contract.ValidRequestID(requestID) {
 		c.id = requestID
-	}
-	if s.Tracer != nil && method != metrics.CheckStream {
-		c.span = s.Tracer.Begin(ctx, method.String())
 	}
 	return c
 }

@@ -10,7 +10,8 @@ import (
 // A Method is a gRPC method that gateways call.
 type Method uint8
 
-// The methods. For CheckStream each batch counts as a call.
+// The methods. For CheckStream each batch of checks counts as a call. Other calls in a stream count
+// under their own methods.
 const (
 	Check Method = iota
 	CheckBatch

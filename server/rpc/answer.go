@@ -80,9 +80,12 @@ func (a *batchAnswer) decision(r *decide.Result) {
 }
 
 // fail appends a result that is an error.
-func (a *batchAnswer) fail(err error) {
+func (a *batchAnswer) fail(err error) { a.result(2, encodeStatus(err)) }
+
+// encodeStatus returns err as a google.rpc.Status.
+func encodeStatus(err error) []byte {
 	message, _ := proto.Marshal(status.Convert(err).Proto()) // never fails: it was made of valid parts
-	a.result(2, message)
+	return message
 }
 
 // result appends a result whose field number is a message.

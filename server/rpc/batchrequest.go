@@ -35,7 +35,8 @@ type batch struct {
 	sequence       uint64 // of a stream's batch, as the next field
 	timeoutMs      uint32
 	skipLookupWait bool
-	estimate       int // how many checks there are, about, before they are parsed
+	hasCalls       bool // before parse, it is known only if they come before any check
+	estimate       int  // how many checks there are, about, before they are parsed
 	batchMemory
 }
 
@@ -82,6 +83,7 @@ func (m *batch) setField(f *wireField, number protowire.Number) {
 	f.uint64(1, &m.sequence)
 	f.uint32(2, &m.timeoutMs)
 	f.bool(4, &m.skipLookupWait)
+	m.hasCalls = m.hasCalls || f.is(callsField, protowire.BytesType)
 }
 
 // parse parses the held message into m.items, which share its memory, and makes m.results as long. Call it once. number is the

@@ -49,6 +49,8 @@ type fairConn struct {
 	closed  atomic.Bool
 	written atomic.Int64 // bytes
 	unread  unread
+
+	sharedCalls atomic.Int32 // unfinished, in all its streams
 }
 
 // Read reads through a buffer. It may wait for the connection's turn, for a later round, for room in

@@ -69,6 +69,9 @@ func agree(t *testing.T, b []byte, m proto.Message) {
 	t.Helper()
 	wantErr := proto.Unmarshal(b, m)
 	got, err := parseByHand(b, m)
+	if _, isStream := m.(*sluicev1.CheckStreamRequest); isStream && itemsOf(b, callsField) > 0 {
+		return // see FuzzStreamCalls
+	}
 	if (err == nil) != (wantErr == nil) {
 		t.Fatalf("%T: error %v, protobuf has %v", m, err, wantErr)
 	}
@@ -139,6 +142,7 @@ func filled(t testing.TB, m proto.Message, n int) proto.Message {
 	of := m.ProtoReflect()
 	for i := range of.Descriptor().Fields().Len() {
 		switch f := of.Descriptor().Fields().Get(i); {
+		case f.FullName() == "sluice.v1.CheckStreamRequest.calls": // a batch has checks or calls: see FuzzStreamCalls
 		case f.IsMap():
 			for more := range 2 {
 				of.Mutable(f).Map().Set(protoreflect.ValueOfString(strings.Repeat("m", n+more)).MapKey(), protoreflect.ValueOfUint32(uint32(n+i)))

@@ -35,6 +35,9 @@ type request[I any] interface {
 	free()
 }
 
+// A handler decides a parsed request. It returns a protobuf message or an encoded mem.Buffer.
+type handler[P, R any] = func(*service, context.Context, *decide.Call, P) (R, error)
+
 // A unaryCall has the memory of one call, which later calls reuse.
 type unaryCall[I any] struct {
 	request I
@@ -44,8 +47,8 @@ type unaryCall[I any] struct {
 // unary makes a method of the service from a handler. In contrast to a generated method it also counts and logs a request that
 // does not parse, and names the field at fault. Before handle runs, unary begins the call; afterwards it ends the call and frees
 // the request, so the result must not share the request's memory. Interceptors are not run. method gives the method its name, and
-// its label in metrics. handle gets only requests without a fault, and returns a protobuf message or an encoded mem.Buffer.
-func unary[I any, P request[I], R any](method metrics.Method, handle func(*service, context.Context, *decide.Call, P) (R, error)) grpc.MethodDesc {
+// its label in metrics. handle gets only requests without a fault.
+func unary[I any, P request[I], R any](method metrics.Method, handle handler[P, R]) grpc.MethodDesc {
 	pool := sync.Pool{New: func() any { return new(unaryCall[I]) }}
 	return grpc.MethodDesc{
 		MethodName: method.String(),
@@ -86,12 +89,12 @@ type message[M any] interface {
 	proto.Message
 }
 
-// generated makes a method of the service from a function of package api.
-func generated[M any, P message[M], R any](method metrics.Method, handle func(*decide.Call, P) (R, error)) grpc.MethodDesc {
-	return unary(method, func(_ *service, ctx context.Context, c *decide.Call, in *generatedRequest[M, P]) (R, error) {
+// fromAPI makes a handler from a function of package api.
+func fromAPI[M any, P message[M], R any](handle func(*decide.Call, P) (R, error)) handler[*generatedRequest[M, P], R] {
+	return func(_ *service, ctx context.Context, c *decide.Call, in *generatedRequest[M, P]) (R, error) {
 		noteLeases(ctx, &in.message)
 		return handle(c, &in.message)
-	})
+	}
 }
 
 // generatedRequest is a request that protobuf parses.

@@ -18,6 +18,7 @@ type service struct {
 	decider   *decide.Service
 	admission *admission.Controller
 	refusals  refusals
+	workers   *workerPool // for the calls in streams
 
 	draining chan struct{} // closed when the server shuts down
 	drainOne sync.Once
@@ -27,6 +28,7 @@ type service struct {
 
 func newService(decider *decide.Service) *service {
 	s := &service{decider: decider, admission: decider.Admission, refusals: newRefusals(), draining: make(chan struct{})}
+	s.workers = newWorkerPool(s.draining)
 	s.cut, s.cutOff = context.WithCancel(context.Background())
 	return s
 }
@@ -43,10 +45,10 @@ func describe() *grpc.ServiceDesc {
 		unary(metrics.Check, (*service).check),
 		unary(metrics.CheckBatch, (*service).checkBatch),
 		unary(metrics.CheckAll, (*service).checkAll),
-		generated(metrics.Acquire, api.Acquire),
-		generated(metrics.AcquireAll, api.AcquireAll),
-		generated(metrics.Renew, api.Renew),
-		generated(metrics.Release, api.Release),
+		unary(metrics.Acquire, fromAPI(api.Acquire)),
+		unary(metrics.AcquireAll, fromAPI(api.AcquireAll)),
+		unary(metrics.Renew, fromAPI(api.Renew)),
+		unary(metrics.Release, fromAPI(api.Release)),
 	}
 	d.Streams = []grpc.StreamDesc{{
 		StreamName: metrics.CheckStream.String(), Handler: checkStream, ServerStreams: true, ClientStreams: true,
@@ -57,6 +59,6 @@ func describe() *grpc.ServiceDesc {
 // describeUsage is describe for the UsageService.
 func describeUsage() *grpc.ServiceDesc {
 	d := sluicev1.UsageService_ServiceDesc
-	d.HandlerType, d.Methods = (*any)(nil), []grpc.MethodDesc{generated(metrics.Usage, api.Usage)}
+	d.HandlerType, d.Methods = (*any)(nil), []grpc.MethodDesc{unary(metrics.Usage, fromAPI(api.Usage))}
 	return &d
 }

@@ -64,12 +64,15 @@ func shuttingDown() error { return rpcerror.Unavailable("the node is shutting do
 // decided, only the one that reads is left.
 //
 // Batches of which other nodes decide a part are answered when that is done, and do not delay others.
+// Batches of calls go to streamCalls as soon as they are read.
 type batches struct {
 	*service
 	stream grpc.ServerStream
 	over   chan error // receives why the stream ends
 
-	messages admission.Stream // for the goroutine that reads
+	// For the goroutine that reads.
+	messages admission.Stream
+	calls    *streamCalls // nil until the first batch of calls
 
 	id       string      // the request id
 	idHasKey atomic.Bool // the id contains the key of a check
@@ -84,7 +87,7 @@ type batches struct {
 	inputErr error          // why there is no further batch, if allRead
 	allRead  bool
 	ended    bool           // no further batch is begun
-	begun    sync.WaitGroup // batches that were begun and not answered. None is added once ended is true
+	begun    sync.WaitGroup // batches and calls that were begun and not answered. None is added once ended is true
 }
 
 // loggedID returns the request id, or "" if that may not be logged.
@@ -113,6 +116,12 @@ func (b *batches) serve() {
 			b.endInput(err)
 			return
 		}
+		if batch.request.hasCalls {
+			if !b.startCalls(&batch.request) {
+				return
+			}
+			continue
+		}
 		var err error
 		reads := true
 		switch state, open := b.place(batch); {
@@ -133,6 +142,27 @@ func (b *batches) serve() {
 			return
 		}
 	}
+}
+
+// startCalls starts the calls in a batch, and frees it. It returns false if the stream has ended.
+func (b *batches) startCalls(in *streamRequest) (open bool) {
+	defer in.free()
+	b.mu.Lock()
+	if b.ended {
+		b.mu.Unlock()
+		return false
+	}
+	b.begun.Add(1) // so that stop also waits for the calls that are about to be added
+	b.mu.Unlock()
+	if b.calls == nil {
+		b.calls = newStreamCalls(b)
+	}
+	err := b.calls.startAll(in.joined())
+	b.begun.Done()
+	if err != nil {
+		b.end(err)
+	}
+	return err == nil
 }
 
 // receive waits until few enough checks are unanswered, and then for the next batch, which overwrites to.request. The error is

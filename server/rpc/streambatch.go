@@ -3,6 +3,8 @@ package rpc
 import (
 	"time"
 
+	"google.golang.org/grpc/mem"
+
 	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/internal/admission"
@@ -11,6 +13,13 @@ import (
 
 // maxStreamTimeout bounds timeout_ms, in milliseconds.
 const maxStreamTimeout = 600_000
+
+func checkStreamTimeout(ms uint32) error {
+	if ms > maxStreamTimeout {
+		return rpcerror.Field{Name: "timeout_ms"}.OutOfRange("is %d, must be from 0 to %d", ms, maxStreamTimeout)
+	}
+	return nil
+}
 
 // The stream is read ahead while a batch of more checks than readAheadAbove is decided.
 const readAheadAbove = 256
@@ -32,7 +41,7 @@ func (s *streamBatch) arrive(by *batches) (accepted bool) {
 			r.Timeout = timeout
 		}
 	}
-	s.call = by.decider.Begin(r, metrics.CheckStream, by.loggedID())
+	s.call = by.decider.BeginInStream(r, metrics.CheckStream, by.loggedID())
 	s.call.ReportRoutes()
 	s.call.Deadline() // fixes it now, as the batch may wait for the one before it
 	s.weight, s.turn = int64(in.estimate+batchWeight), r
@@ -79,8 +88,11 @@ func (b *batches) start(batch *streamBatch) (_ *batchAnswer, err error) {
 	if err := in.open(); err != nil {
 		return nil, err
 	}
-	if in.timeoutMs > maxStreamTimeout {
-		return nil, rpcerror.Field{Name: "timeout_ms"}.OutOfRange("is %d, must be from 0 to %d", in.timeoutMs, maxStreamTimeout)
+	if in.hasCalls {
+		return nil, errChecksAndCalls()
+	}
+	if err := checkStreamTimeout(in.timeoutMs); err != nil {
+		return nil, err
 	}
 	answer := newBatchAnswer(2, appendUint64(nil, 1, in.sequence), len(in.items)+len(in.meters), to)
 	batch.call.SetLookupWait(in.lookupWait())
@@ -120,7 +132,7 @@ func (b *batches) finish(batch *streamBatch, answer *batchAnswer) error {
 		answer.add(results)
 	}
 	batch.request.free()
-	return b.send(answer)
+	return b.send(answer.buffer())
 }
 
 // finishCall has the rest of a batch decided, and ends its call. A panic is an error.
@@ -149,7 +161,7 @@ func (b *batches) answerRefused(batch *streamBatch) error {
 	refusal := b.refusals.of(batch.call.Reject(checks))
 	err = refusal.err
 	batch.call.End(&err)
-	return b.send(refusal.answer(whole.sequence, checks, to))
+	return b.send(refusal.answer(whole.sequence, checks, to).buffer())
 }
 
 // answered takes one batch out of b.begun and its weight out of b.waiting, and wakes the reader if that makes room. weight is the
@@ -164,10 +176,10 @@ func (b *batches) answered(weight int64) {
 	}
 }
 
-// send sends an answer.
-func (b *batches) send(answer *batchAnswer) (err error) {
+// send sends a CheckStreamResponse, and frees it.
+func (b *batches) send(response mem.Buffer) (err error) {
 	defer b.recovered(&err)
 	b.sending.Lock()
 	defer b.sending.Unlock()
-	return b.stream.SendMsg(answer.buffer())
+	return b.stream.SendMsg(response)
 }

@@ -1479,7 +1479,7 @@ func (*CheckResult_Decision) isCheckResult_Result() {}
 
 func (*CheckResult_Error) isCheckResult_Result() {}
 
-// One batch of checks in `CheckStream`.
+// One batch of checks or calls in `CheckStream`.
 type CheckStreamRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Any number that identifies the batch. The node returns it in the response.
@@ -1498,8 +1498,14 @@ type CheckStreamRequest struct {
 	// Set this field if your client follows up with `Check`. A batch of any size then doesn't wait. A
 	// key that has no lookup result yet is denied, even if the policy would give it the default tier.
 	SkipLookupWait bool `protobuf:"varint,4,opt,name=skip_lookup_wait,json=skipLookupWait,proto3" json:"skip_lookup_wait,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Up to 4,096 calls, in a batch that has no `checks`. The batch's `timeout_ms` and
+	// `skip_lookup_wait` don't apply to them.
+	//
+	// Nodes of 0.5.0 and earlier ignore this field, and respond with the batch's `sequence` and no
+	// results. Send the calls as separate gRPC calls then.
+	Calls         []*StreamCall `protobuf:"bytes,5,rep,name=calls,proto3" json:"calls,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CheckStreamRequest) Reset() {
@@ -1560,13 +1566,22 @@ func (x *CheckStreamRequest) GetSkipLookupWait() bool {
 	return false
 }
 
-// The response to one batch in `CheckStream`.
+func (x *CheckStreamRequest) GetCalls() []*StreamCall {
+	if x != nil {
+		return x.Calls
+	}
+	return nil
+}
+
+// The response to one batch of checks in `CheckStream`, or to some calls of any batches.
 type CheckStreamResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The `sequence` of the batch that this response belongs to.
+	// The `sequence` of the batch that this response belongs to. It is not set in a response to calls.
 	Sequence uint64 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	// One result for each check, in the order of the batch.
-	Results       []*CheckResult `protobuf:"bytes,2,rep,name=results,proto3" json:"results,omitempty"`
+	Results []*CheckResult `protobuf:"bytes,2,rep,name=results,proto3" json:"results,omitempty"`
+	// The results of calls that have finished, in any order.
+	CallResults   []*StreamCallResult `protobuf:"bytes,3,rep,name=call_results,json=callResults,proto3" json:"call_results,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1614,6 +1629,334 @@ func (x *CheckStreamResponse) GetResults() []*CheckResult {
 	}
 	return nil
 }
+
+func (x *CheckStreamResponse) GetCallResults() []*StreamCallResult {
+	if x != nil {
+		return x.CallResults
+	}
+	return nil
+}
+
+// A call that shares a message of `CheckStream` with others, which takes much less CPU time than a
+// gRPC call of its own. The node admits and decides each call by itself, in no particular order,
+// and responds as soon as that call is done. It doesn't trace these calls.
+type StreamCall struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A number that no other unfinished call on the stream has. The node returns it in the result.
+	Id uint64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	// How long you will wait for this call, with the same range and default as
+	// `CheckStreamRequest.timeout_ms`.
+	TimeoutMs uint32 `protobuf:"varint,2,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	// Optional. The same as the metadata `x-request-id` of a separate call.
+	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Exactly one of these fields must be set.
+	//
+	// Types that are valid to be assigned to Request:
+	//
+	//	*StreamCall_CheckAll
+	//	*StreamCall_Acquire
+	//	*StreamCall_AcquireAll
+	//	*StreamCall_Release
+	//	*StreamCall_Cancel
+	Request       isStreamCall_Request `protobuf_oneof:"request"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StreamCall) Reset() {
+	*x = StreamCall{}
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StreamCall) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StreamCall) ProtoMessage() {}
+
+func (x *StreamCall) ProtoReflect() protoreflect.Message {
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StreamCall.ProtoReflect.Descriptor instead.
+func (*StreamCall) Descriptor() ([]byte, []int) {
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *StreamCall) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *StreamCall) GetTimeoutMs() uint32 {
+	if x != nil {
+		return x.TimeoutMs
+	}
+	return 0
+}
+
+func (x *StreamCall) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+func (x *StreamCall) GetRequest() isStreamCall_Request {
+	if x != nil {
+		return x.Request
+	}
+	return nil
+}
+
+func (x *StreamCall) GetCheckAll() *CheckAllRequest {
+	if x != nil {
+		if x, ok := x.Request.(*StreamCall_CheckAll); ok {
+			return x.CheckAll
+		}
+	}
+	return nil
+}
+
+func (x *StreamCall) GetAcquire() *AcquireRequest {
+	if x != nil {
+		if x, ok := x.Request.(*StreamCall_Acquire); ok {
+			return x.Acquire
+		}
+	}
+	return nil
+}
+
+func (x *StreamCall) GetAcquireAll() *AcquireAllRequest {
+	if x != nil {
+		if x, ok := x.Request.(*StreamCall_AcquireAll); ok {
+			return x.AcquireAll
+		}
+	}
+	return nil
+}
+
+func (x *StreamCall) GetRelease() *ReleaseRequest {
+	if x != nil {
+		if x, ok := x.Request.(*StreamCall_Release); ok {
+			return x.Release
+		}
+	}
+	return nil
+}
+
+func (x *StreamCall) GetCancel() bool {
+	if x != nil {
+		if x, ok := x.Request.(*StreamCall_Cancel); ok {
+			return x.Cancel
+		}
+	}
+	return false
+}
+
+type isStreamCall_Request interface {
+	isStreamCall_Request()
+}
+
+type StreamCall_CheckAll struct {
+	// A call of `CheckAll`.
+	CheckAll *CheckAllRequest `protobuf:"bytes,4,opt,name=check_all,json=checkAll,proto3,oneof"`
+}
+
+type StreamCall_Acquire struct {
+	// A call of `Acquire`.
+	Acquire *AcquireRequest `protobuf:"bytes,5,opt,name=acquire,proto3,oneof"`
+}
+
+type StreamCall_AcquireAll struct {
+	// A call of `AcquireAll`.
+	AcquireAll *AcquireAllRequest `protobuf:"bytes,6,opt,name=acquire_all,json=acquireAll,proto3,oneof"`
+}
+
+type StreamCall_Release struct {
+	// A call of `Release`.
+	Release *ReleaseRequest `protobuf:"bytes,7,opt,name=release,proto3,oneof"`
+}
+
+type StreamCall_Cancel struct {
+	// Set this to true to cancel the earlier call with the same `id`, as you would cancel a gRPC
+	// call. That call may have been decided already. It gets its result either way, and the
+	// cancellation gets none.
+	Cancel bool `protobuf:"varint,8,opt,name=cancel,proto3,oneof"`
+}
+
+func (*StreamCall_CheckAll) isStreamCall_Request() {}
+
+func (*StreamCall_Acquire) isStreamCall_Request() {}
+
+func (*StreamCall_AcquireAll) isStreamCall_Request() {}
+
+func (*StreamCall_Release) isStreamCall_Request() {}
+
+func (*StreamCall_Cancel) isStreamCall_Request() {}
+
+// The result of a `StreamCall`.
+type StreamCallResult struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The `id` of the call.
+	Id uint64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	// Exactly one of these fields is set.
+	//
+	// Types that are valid to be assigned to Result:
+	//
+	//	*StreamCallResult_Error
+	//	*StreamCallResult_CheckAll
+	//	*StreamCallResult_Acquire
+	//	*StreamCallResult_AcquireAll
+	//	*StreamCallResult_Release
+	Result        isStreamCallResult_Result `protobuf_oneof:"result"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StreamCallResult) Reset() {
+	*x = StreamCallResult{}
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StreamCallResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StreamCallResult) ProtoMessage() {}
+
+func (x *StreamCallResult) ProtoReflect() protoreflect.Message {
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StreamCallResult.ProtoReflect.Descriptor instead.
+func (*StreamCallResult) Descriptor() ([]byte, []int) {
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *StreamCallResult) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *StreamCallResult) GetResult() isStreamCallResult_Result {
+	if x != nil {
+		return x.Result
+	}
+	return nil
+}
+
+func (x *StreamCallResult) GetError() *status.Status {
+	if x != nil {
+		if x, ok := x.Result.(*StreamCallResult_Error); ok {
+			return x.Error
+		}
+	}
+	return nil
+}
+
+func (x *StreamCallResult) GetCheckAll() *CheckAllResponse {
+	if x != nil {
+		if x, ok := x.Result.(*StreamCallResult_CheckAll); ok {
+			return x.CheckAll
+		}
+	}
+	return nil
+}
+
+func (x *StreamCallResult) GetAcquire() *AcquireResponse {
+	if x != nil {
+		if x, ok := x.Result.(*StreamCallResult_Acquire); ok {
+			return x.Acquire
+		}
+	}
+	return nil
+}
+
+func (x *StreamCallResult) GetAcquireAll() *AcquireAllResponse {
+	if x != nil {
+		if x, ok := x.Result.(*StreamCallResult_AcquireAll); ok {
+			return x.AcquireAll
+		}
+	}
+	return nil
+}
+
+func (x *StreamCallResult) GetRelease() *ReleaseResponse {
+	if x != nil {
+		if x, ok := x.Result.(*StreamCallResult_Release); ok {
+			return x.Release
+		}
+	}
+	return nil
+}
+
+type isStreamCallResult_Result interface {
+	isStreamCallResult_Result()
+}
+
+type StreamCallResult_Error struct {
+	// Why the call failed, with the errors of its method. A `google.rpc.RequestInfo` among the
+	// details has the request ID.
+	//
+	// `RESOURCE_EXHAUSTED` means that the connection already has 1,024 unfinished calls in its
+	// streams. The node has done nothing, so you can send the call as a separate gRPC call.
+	Error *status.Status `protobuf:"bytes,2,opt,name=error,proto3,oneof"`
+}
+
+type StreamCallResult_CheckAll struct {
+	// The response of `CheckAll`.
+	CheckAll *CheckAllResponse `protobuf:"bytes,4,opt,name=check_all,json=checkAll,proto3,oneof"`
+}
+
+type StreamCallResult_Acquire struct {
+	// The response of `Acquire`.
+	Acquire *AcquireResponse `protobuf:"bytes,5,opt,name=acquire,proto3,oneof"`
+}
+
+type StreamCallResult_AcquireAll struct {
+	// The response of `AcquireAll`.
+	AcquireAll *AcquireAllResponse `protobuf:"bytes,6,opt,name=acquire_all,json=acquireAll,proto3,oneof"`
+}
+
+type StreamCallResult_Release struct {
+	// The response of `Release`.
+	Release *ReleaseResponse `protobuf:"bytes,7,opt,name=release,proto3,oneof"`
+}
+
+func (*StreamCallResult_Error) isStreamCallResult_Result() {}
+
+func (*StreamCallResult_CheckAll) isStreamCallResult_Result() {}
+
+func (*StreamCallResult_Acquire) isStreamCallResult_Result() {}
+
+func (*StreamCallResult_AcquireAll) isStreamCallResult_Result() {}
+
+func (*StreamCallResult_Release) isStreamCallResult_Result() {}
 
 // One run or reservation to start. It is the request of `Acquire`, and an item in the request of
 // `AcquireAll`.
@@ -1684,7 +2027,7 @@ type AcquireRequest struct {
 
 func (x *AcquireRequest) Reset() {
 	*x = AcquireRequest{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[14]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1696,7 +2039,7 @@ func (x *AcquireRequest) String() string {
 func (*AcquireRequest) ProtoMessage() {}
 
 func (x *AcquireRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[14]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1709,7 +2052,7 @@ func (x *AcquireRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireRequest.ProtoReflect.Descriptor instead.
 func (*AcquireRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{14}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *AcquireRequest) GetKey() string {
@@ -1863,7 +2206,7 @@ type AcquireResponse struct {
 
 func (x *AcquireResponse) Reset() {
 	*x = AcquireResponse{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[15]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1875,7 +2218,7 @@ func (x *AcquireResponse) String() string {
 func (*AcquireResponse) ProtoMessage() {}
 
 func (x *AcquireResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[15]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1888,7 +2231,7 @@ func (x *AcquireResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireResponse.ProtoReflect.Descriptor instead.
 func (*AcquireResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{15}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *AcquireResponse) GetGranted() bool {
@@ -2000,7 +2343,7 @@ type RenewRequest struct {
 
 func (x *RenewRequest) Reset() {
 	*x = RenewRequest{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[16]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2012,7 +2355,7 @@ func (x *RenewRequest) String() string {
 func (*RenewRequest) ProtoMessage() {}
 
 func (x *RenewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[16]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2025,7 +2368,7 @@ func (x *RenewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRequest.ProtoReflect.Descriptor instead.
 func (*RenewRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{16}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RenewRequest) GetLeases() []*LeaseRenewal {
@@ -2053,7 +2396,7 @@ type LeaseRenewal struct {
 
 func (x *LeaseRenewal) Reset() {
 	*x = LeaseRenewal{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[17]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2065,7 +2408,7 @@ func (x *LeaseRenewal) String() string {
 func (*LeaseRenewal) ProtoMessage() {}
 
 func (x *LeaseRenewal) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[17]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2078,7 +2421,7 @@ func (x *LeaseRenewal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseRenewal.ProtoReflect.Descriptor instead.
 func (*LeaseRenewal) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{17}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *LeaseRenewal) GetLeaseId() string {
@@ -2113,7 +2456,7 @@ type RenewResponse struct {
 
 func (x *RenewResponse) Reset() {
 	*x = RenewResponse{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[18]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2125,7 +2468,7 @@ func (x *RenewResponse) String() string {
 func (*RenewResponse) ProtoMessage() {}
 
 func (x *RenewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[18]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2138,7 +2481,7 @@ func (x *RenewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewResponse.ProtoReflect.Descriptor instead.
 func (*RenewResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{18}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RenewResponse) GetResults() []*LeaseRenewalResult {
@@ -2164,7 +2507,7 @@ type LeaseRenewalResult struct {
 
 func (x *LeaseRenewalResult) Reset() {
 	*x = LeaseRenewalResult{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[19]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2176,7 +2519,7 @@ func (x *LeaseRenewalResult) String() string {
 func (*LeaseRenewalResult) ProtoMessage() {}
 
 func (x *LeaseRenewalResult) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[19]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2189,7 +2532,7 @@ func (x *LeaseRenewalResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseRenewalResult.ProtoReflect.Descriptor instead.
 func (*LeaseRenewalResult) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{19}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *LeaseRenewalResult) GetResult() isLeaseRenewalResult_Result {
@@ -2260,7 +2603,7 @@ type ReleaseRequest struct {
 
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[20]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2272,7 +2615,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[20]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2285,7 +2628,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{20}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ReleaseRequest) GetLeaseId() string {
@@ -2331,7 +2674,7 @@ type ReleaseResponse struct {
 
 func (x *ReleaseResponse) Reset() {
 	*x = ReleaseResponse{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[21]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2343,7 +2686,7 @@ func (x *ReleaseResponse) String() string {
 func (*ReleaseResponse) ProtoMessage() {}
 
 func (x *ReleaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[21]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2356,7 +2699,7 @@ func (x *ReleaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{21}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ReleaseResponse) GetReleased() bool {
@@ -2396,7 +2739,7 @@ type CheckAllRequest struct {
 
 func (x *CheckAllRequest) Reset() {
 	*x = CheckAllRequest{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[22]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2408,7 +2751,7 @@ func (x *CheckAllRequest) String() string {
 func (*CheckAllRequest) ProtoMessage() {}
 
 func (x *CheckAllRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[22]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2421,7 +2764,7 @@ func (x *CheckAllRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckAllRequest.ProtoReflect.Descriptor instead.
 func (*CheckAllRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{22}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CheckAllRequest) GetChecks() []*CheckRequest {
@@ -2450,7 +2793,7 @@ type CheckAllResponse struct {
 
 func (x *CheckAllResponse) Reset() {
 	*x = CheckAllResponse{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[23]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2462,7 +2805,7 @@ func (x *CheckAllResponse) String() string {
 func (*CheckAllResponse) ProtoMessage() {}
 
 func (x *CheckAllResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[23]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2475,7 +2818,7 @@ func (x *CheckAllResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckAllResponse.ProtoReflect.Descriptor instead.
 func (*CheckAllResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{23}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CheckAllResponse) GetAllowed() bool {
@@ -2515,7 +2858,7 @@ type AcquireAllRequest struct {
 
 func (x *AcquireAllRequest) Reset() {
 	*x = AcquireAllRequest{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[24]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2527,7 +2870,7 @@ func (x *AcquireAllRequest) String() string {
 func (*AcquireAllRequest) ProtoMessage() {}
 
 func (x *AcquireAllRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[24]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2540,7 +2883,7 @@ func (x *AcquireAllRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireAllRequest.ProtoReflect.Descriptor instead.
 func (*AcquireAllRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{24}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *AcquireAllRequest) GetRuns() []*AcquireRequest {
@@ -2568,7 +2911,7 @@ type AcquireAllResponse struct {
 
 func (x *AcquireAllResponse) Reset() {
 	*x = AcquireAllResponse{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[25]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2580,7 +2923,7 @@ func (x *AcquireAllResponse) String() string {
 func (*AcquireAllResponse) ProtoMessage() {}
 
 func (x *AcquireAllResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[25]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2593,7 +2936,7 @@ func (x *AcquireAllResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireAllResponse.ProtoReflect.Descriptor instead.
 func (*AcquireAllResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{25}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *AcquireAllResponse) GetGranted() bool {
@@ -2748,16 +3091,41 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\vCheckResult\x121\n" +
 	"\bdecision\x18\x01 \x01(\v2\x13.sluice.v1.DecisionH\x00R\bdecision\x12*\n" +
 	"\x05error\x18\x02 \x01(\v2\x12.google.rpc.StatusH\x00R\x05errorB\b\n" +
-	"\x06result\"\xaa\x01\n" +
+	"\x06result\"\xd7\x01\n" +
 	"\x12CheckStreamRequest\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x1d\n" +
 	"\n" +
 	"timeout_ms\x18\x02 \x01(\rR\ttimeoutMs\x12/\n" +
 	"\x06checks\x18\x03 \x03(\v2\x17.sluice.v1.CheckRequestR\x06checks\x12(\n" +
-	"\x10skip_lookup_wait\x18\x04 \x01(\bR\x0eskipLookupWait\"c\n" +
+	"\x10skip_lookup_wait\x18\x04 \x01(\bR\x0eskipLookupWait\x12+\n" +
+	"\x05calls\x18\x05 \x03(\v2\x15.sluice.v1.StreamCallR\x05calls\"\xa3\x01\n" +
 	"\x13CheckStreamResponse\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x120\n" +
-	"\aresults\x18\x02 \x03(\v2\x16.sluice.v1.CheckResultR\aresults\"\xfe\x05\n" +
+	"\aresults\x18\x02 \x03(\v2\x16.sluice.v1.CheckResultR\aresults\x12>\n" +
+	"\fcall_results\x18\x03 \x03(\v2\x1b.sluice.v1.StreamCallResultR\vcallResults\"\xe9\x02\n" +
+	"\n" +
+	"StreamCall\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1d\n" +
+	"\n" +
+	"timeout_ms\x18\x02 \x01(\rR\ttimeoutMs\x12\x1d\n" +
+	"\n" +
+	"request_id\x18\x03 \x01(\tR\trequestId\x129\n" +
+	"\tcheck_all\x18\x04 \x01(\v2\x1a.sluice.v1.CheckAllRequestH\x00R\bcheckAll\x125\n" +
+	"\aacquire\x18\x05 \x01(\v2\x19.sluice.v1.AcquireRequestH\x00R\aacquire\x12?\n" +
+	"\vacquire_all\x18\x06 \x01(\v2\x1c.sluice.v1.AcquireAllRequestH\x00R\n" +
+	"acquireAll\x125\n" +
+	"\arelease\x18\a \x01(\v2\x19.sluice.v1.ReleaseRequestH\x00R\arelease\x12\x18\n" +
+	"\x06cancel\x18\b \x01(\bH\x00R\x06cancelB\t\n" +
+	"\arequest\"\xc6\x02\n" +
+	"\x10StreamCallResult\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12*\n" +
+	"\x05error\x18\x02 \x01(\v2\x12.google.rpc.StatusH\x00R\x05error\x12:\n" +
+	"\tcheck_all\x18\x04 \x01(\v2\x1b.sluice.v1.CheckAllResponseH\x00R\bcheckAll\x126\n" +
+	"\aacquire\x18\x05 \x01(\v2\x1a.sluice.v1.AcquireResponseH\x00R\aacquire\x12@\n" +
+	"\vacquire_all\x18\x06 \x01(\v2\x1d.sluice.v1.AcquireAllResponseH\x00R\n" +
+	"acquireAll\x126\n" +
+	"\arelease\x18\a \x01(\v2\x1a.sluice.v1.ReleaseResponseH\x00R\areleaseB\b\n" +
+	"\x06result\"\xfe\x05\n" +
 	"\x0eAcquireRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\tR\x04tier\x12\x15\n" +
@@ -2896,7 +3264,7 @@ func file_sluice_v1_rate_limiter_proto_rawDescGZIP() []byte {
 }
 
 var file_sluice_v1_rate_limiter_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_sluice_v1_rate_limiter_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
+var file_sluice_v1_rate_limiter_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
 var file_sluice_v1_rate_limiter_proto_goTypes = []any{
 	(Subject)(0),                // 0: sluice.v1.Subject
 	(Calendar)(0),               // 1: sluice.v1.Calendar
@@ -2916,43 +3284,45 @@ var file_sluice_v1_rate_limiter_proto_goTypes = []any{
 	(*CheckResult)(nil),         // 15: sluice.v1.CheckResult
 	(*CheckStreamRequest)(nil),  // 16: sluice.v1.CheckStreamRequest
 	(*CheckStreamResponse)(nil), // 17: sluice.v1.CheckStreamResponse
-	(*AcquireRequest)(nil),      // 18: sluice.v1.AcquireRequest
-	(*AcquireResponse)(nil),     // 19: sluice.v1.AcquireResponse
-	(*RenewRequest)(nil),        // 20: sluice.v1.RenewRequest
-	(*LeaseRenewal)(nil),        // 21: sluice.v1.LeaseRenewal
-	(*RenewResponse)(nil),       // 22: sluice.v1.RenewResponse
-	(*LeaseRenewalResult)(nil),  // 23: sluice.v1.LeaseRenewalResult
-	(*ReleaseRequest)(nil),      // 24: sluice.v1.ReleaseRequest
-	(*ReleaseResponse)(nil),     // 25: sluice.v1.ReleaseResponse
-	(*CheckAllRequest)(nil),     // 26: sluice.v1.CheckAllRequest
-	(*CheckAllResponse)(nil),    // 27: sluice.v1.CheckAllResponse
-	(*AcquireAllRequest)(nil),   // 28: sluice.v1.AcquireAllRequest
-	(*AcquireAllResponse)(nil),  // 29: sluice.v1.AcquireAllResponse
-	nil,                         // 30: sluice.v1.CheckRequest.MetersEntry
-	nil,                         // 31: sluice.v1.CheckRequest.QuotaEntry
-	nil,                         // 32: sluice.v1.Decision.MetersEntry
-	nil,                         // 33: sluice.v1.WouldDeny.MetersEntry
-	nil,                         // 34: sluice.v1.AcquireRequest.MetersEntry
-	nil,                         // 35: sluice.v1.AcquireRequest.QuotaEntry
-	nil,                         // 36: sluice.v1.AcquireRequest.MinMetersEntry
-	nil,                         // 37: sluice.v1.ReleaseRequest.MetersEntry
-	(*status.Status)(nil),       // 38: google.rpc.Status
+	(*StreamCall)(nil),          // 18: sluice.v1.StreamCall
+	(*StreamCallResult)(nil),    // 19: sluice.v1.StreamCallResult
+	(*AcquireRequest)(nil),      // 20: sluice.v1.AcquireRequest
+	(*AcquireResponse)(nil),     // 21: sluice.v1.AcquireResponse
+	(*RenewRequest)(nil),        // 22: sluice.v1.RenewRequest
+	(*LeaseRenewal)(nil),        // 23: sluice.v1.LeaseRenewal
+	(*RenewResponse)(nil),       // 24: sluice.v1.RenewResponse
+	(*LeaseRenewalResult)(nil),  // 25: sluice.v1.LeaseRenewalResult
+	(*ReleaseRequest)(nil),      // 26: sluice.v1.ReleaseRequest
+	(*ReleaseResponse)(nil),     // 27: sluice.v1.ReleaseResponse
+	(*CheckAllRequest)(nil),     // 28: sluice.v1.CheckAllRequest
+	(*CheckAllResponse)(nil),    // 29: sluice.v1.CheckAllResponse
+	(*AcquireAllRequest)(nil),   // 30: sluice.v1.AcquireAllRequest
+	(*AcquireAllResponse)(nil),  // 31: sluice.v1.AcquireAllResponse
+	nil,                         // 32: sluice.v1.CheckRequest.MetersEntry
+	nil,                         // 33: sluice.v1.CheckRequest.QuotaEntry
+	nil,                         // 34: sluice.v1.Decision.MetersEntry
+	nil,                         // 35: sluice.v1.WouldDeny.MetersEntry
+	nil,                         // 36: sluice.v1.AcquireRequest.MetersEntry
+	nil,                         // 37: sluice.v1.AcquireRequest.QuotaEntry
+	nil,                         // 38: sluice.v1.AcquireRequest.MinMetersEntry
+	nil,                         // 39: sluice.v1.ReleaseRequest.MetersEntry
+	(*status.Status)(nil),       // 40: google.rpc.Status
 }
 var file_sluice_v1_rate_limiter_proto_depIdxs = []int32{
-	30, // 0: sluice.v1.CheckRequest.meters:type_name -> sluice.v1.CheckRequest.MetersEntry
-	31, // 1: sluice.v1.CheckRequest.quota:type_name -> sluice.v1.CheckRequest.QuotaEntry
+	32, // 0: sluice.v1.CheckRequest.meters:type_name -> sluice.v1.CheckRequest.MetersEntry
+	33, // 1: sluice.v1.CheckRequest.quota:type_name -> sluice.v1.CheckRequest.QuotaEntry
 	6,  // 2: sluice.v1.CheckResponse.decision:type_name -> sluice.v1.Decision
 	2,  // 3: sluice.v1.Decision.reason:type_name -> sluice.v1.Reason
 	3,  // 4: sluice.v1.Decision.exactness:type_name -> sluice.v1.Exactness
 	10, // 5: sluice.v1.Decision.windows:type_name -> sluice.v1.WindowState
-	32, // 6: sluice.v1.Decision.meters:type_name -> sluice.v1.Decision.MetersEntry
+	34, // 6: sluice.v1.Decision.meters:type_name -> sluice.v1.Decision.MetersEntry
 	0,  // 7: sluice.v1.Decision.subject:type_name -> sluice.v1.Subject
 	1,  // 8: sluice.v1.Decision.denied_calendar:type_name -> sluice.v1.Calendar
 	8,  // 9: sluice.v1.Decision.would_deny:type_name -> sluice.v1.WouldDeny
 	7,  // 10: sluice.v1.Decision.tier_meters:type_name -> sluice.v1.MeterNames
 	2,  // 11: sluice.v1.WouldDeny.reason:type_name -> sluice.v1.Reason
 	0,  // 12: sluice.v1.WouldDeny.subject:type_name -> sluice.v1.Subject
-	33, // 13: sluice.v1.WouldDeny.meters:type_name -> sluice.v1.WouldDeny.MetersEntry
+	35, // 13: sluice.v1.WouldDeny.meters:type_name -> sluice.v1.WouldDeny.MetersEntry
 	2,  // 14: sluice.v1.MeterState.reason:type_name -> sluice.v1.Reason
 	10, // 15: sluice.v1.MeterState.windows:type_name -> sluice.v1.WindowState
 	1,  // 16: sluice.v1.WindowState.calendar:type_name -> sluice.v1.Calendar
@@ -2961,49 +3331,60 @@ var file_sluice_v1_rate_limiter_proto_depIdxs = []int32{
 	4,  // 19: sluice.v1.CheckBatchRequest.checks:type_name -> sluice.v1.CheckRequest
 	15, // 20: sluice.v1.CheckBatchResponse.results:type_name -> sluice.v1.CheckResult
 	6,  // 21: sluice.v1.CheckResult.decision:type_name -> sluice.v1.Decision
-	38, // 22: sluice.v1.CheckResult.error:type_name -> google.rpc.Status
+	40, // 22: sluice.v1.CheckResult.error:type_name -> google.rpc.Status
 	4,  // 23: sluice.v1.CheckStreamRequest.checks:type_name -> sluice.v1.CheckRequest
-	15, // 24: sluice.v1.CheckStreamResponse.results:type_name -> sluice.v1.CheckResult
-	34, // 25: sluice.v1.AcquireRequest.meters:type_name -> sluice.v1.AcquireRequest.MetersEntry
-	35, // 26: sluice.v1.AcquireRequest.quota:type_name -> sluice.v1.AcquireRequest.QuotaEntry
-	36, // 27: sluice.v1.AcquireRequest.min_meters:type_name -> sluice.v1.AcquireRequest.MinMetersEntry
-	7,  // 28: sluice.v1.AcquireRequest.estimates:type_name -> sluice.v1.MeterNames
-	2,  // 29: sluice.v1.AcquireResponse.reason:type_name -> sluice.v1.Reason
-	3,  // 30: sluice.v1.AcquireResponse.exactness:type_name -> sluice.v1.Exactness
-	6,  // 31: sluice.v1.AcquireResponse.decision:type_name -> sluice.v1.Decision
-	0,  // 32: sluice.v1.AcquireResponse.subject:type_name -> sluice.v1.Subject
-	8,  // 33: sluice.v1.AcquireResponse.would_deny:type_name -> sluice.v1.WouldDeny
-	21, // 34: sluice.v1.RenewRequest.leases:type_name -> sluice.v1.LeaseRenewal
-	23, // 35: sluice.v1.RenewResponse.results:type_name -> sluice.v1.LeaseRenewalResult
-	38, // 36: sluice.v1.LeaseRenewalResult.error:type_name -> google.rpc.Status
-	37, // 37: sluice.v1.ReleaseRequest.meters:type_name -> sluice.v1.ReleaseRequest.MetersEntry
-	4,  // 38: sluice.v1.CheckAllRequest.checks:type_name -> sluice.v1.CheckRequest
-	6,  // 39: sluice.v1.CheckAllResponse.decisions:type_name -> sluice.v1.Decision
-	18, // 40: sluice.v1.AcquireAllRequest.runs:type_name -> sluice.v1.AcquireRequest
-	19, // 41: sluice.v1.AcquireAllResponse.results:type_name -> sluice.v1.AcquireResponse
-	9,  // 42: sluice.v1.Decision.MetersEntry.value:type_name -> sluice.v1.MeterState
-	9,  // 43: sluice.v1.WouldDeny.MetersEntry.value:type_name -> sluice.v1.MeterState
-	4,  // 44: sluice.v1.RateLimiterService.Check:input_type -> sluice.v1.CheckRequest
-	13, // 45: sluice.v1.RateLimiterService.CheckBatch:input_type -> sluice.v1.CheckBatchRequest
-	16, // 46: sluice.v1.RateLimiterService.CheckStream:input_type -> sluice.v1.CheckStreamRequest
-	18, // 47: sluice.v1.RateLimiterService.Acquire:input_type -> sluice.v1.AcquireRequest
-	20, // 48: sluice.v1.RateLimiterService.Renew:input_type -> sluice.v1.RenewRequest
-	24, // 49: sluice.v1.RateLimiterService.Release:input_type -> sluice.v1.ReleaseRequest
-	26, // 50: sluice.v1.RateLimiterService.CheckAll:input_type -> sluice.v1.CheckAllRequest
-	28, // 51: sluice.v1.RateLimiterService.AcquireAll:input_type -> sluice.v1.AcquireAllRequest
-	5,  // 52: sluice.v1.RateLimiterService.Check:output_type -> sluice.v1.CheckResponse
-	14, // 53: sluice.v1.RateLimiterService.CheckBatch:output_type -> sluice.v1.CheckBatchResponse
-	17, // 54: sluice.v1.RateLimiterService.CheckStream:output_type -> sluice.v1.CheckStreamResponse
-	19, // 55: sluice.v1.RateLimiterService.Acquire:output_type -> sluice.v1.AcquireResponse
-	22, // 56: sluice.v1.RateLimiterService.Renew:output_type -> sluice.v1.RenewResponse
-	25, // 57: sluice.v1.RateLimiterService.Release:output_type -> sluice.v1.ReleaseResponse
-	27, // 58: sluice.v1.RateLimiterService.CheckAll:output_type -> sluice.v1.CheckAllResponse
-	29, // 59: sluice.v1.RateLimiterService.AcquireAll:output_type -> sluice.v1.AcquireAllResponse
-	52, // [52:60] is the sub-list for method output_type
-	44, // [44:52] is the sub-list for method input_type
-	44, // [44:44] is the sub-list for extension type_name
-	44, // [44:44] is the sub-list for extension extendee
-	0,  // [0:44] is the sub-list for field type_name
+	18, // 24: sluice.v1.CheckStreamRequest.calls:type_name -> sluice.v1.StreamCall
+	15, // 25: sluice.v1.CheckStreamResponse.results:type_name -> sluice.v1.CheckResult
+	19, // 26: sluice.v1.CheckStreamResponse.call_results:type_name -> sluice.v1.StreamCallResult
+	28, // 27: sluice.v1.StreamCall.check_all:type_name -> sluice.v1.CheckAllRequest
+	20, // 28: sluice.v1.StreamCall.acquire:type_name -> sluice.v1.AcquireRequest
+	30, // 29: sluice.v1.StreamCall.acquire_all:type_name -> sluice.v1.AcquireAllRequest
+	26, // 30: sluice.v1.StreamCall.release:type_name -> sluice.v1.ReleaseRequest
+	40, // 31: sluice.v1.StreamCallResult.error:type_name -> google.rpc.Status
+	29, // 32: sluice.v1.StreamCallResult.check_all:type_name -> sluice.v1.CheckAllResponse
+	21, // 33: sluice.v1.StreamCallResult.acquire:type_name -> sluice.v1.AcquireResponse
+	31, // 34: sluice.v1.StreamCallResult.acquire_all:type_name -> sluice.v1.AcquireAllResponse
+	27, // 35: sluice.v1.StreamCallResult.release:type_name -> sluice.v1.ReleaseResponse
+	36, // 36: sluice.v1.AcquireRequest.meters:type_name -> sluice.v1.AcquireRequest.MetersEntry
+	37, // 37: sluice.v1.AcquireRequest.quota:type_name -> sluice.v1.AcquireRequest.QuotaEntry
+	38, // 38: sluice.v1.AcquireRequest.min_meters:type_name -> sluice.v1.AcquireRequest.MinMetersEntry
+	7,  // 39: sluice.v1.AcquireRequest.estimates:type_name -> sluice.v1.MeterNames
+	2,  // 40: sluice.v1.AcquireResponse.reason:type_name -> sluice.v1.Reason
+	3,  // 41: sluice.v1.AcquireResponse.exactness:type_name -> sluice.v1.Exactness
+	6,  // 42: sluice.v1.AcquireResponse.decision:type_name -> sluice.v1.Decision
+	0,  // 43: sluice.v1.AcquireResponse.subject:type_name -> sluice.v1.Subject
+	8,  // 44: sluice.v1.AcquireResponse.would_deny:type_name -> sluice.v1.WouldDeny
+	23, // 45: sluice.v1.RenewRequest.leases:type_name -> sluice.v1.LeaseRenewal
+	25, // 46: sluice.v1.RenewResponse.results:type_name -> sluice.v1.LeaseRenewalResult
+	40, // 47: sluice.v1.LeaseRenewalResult.error:type_name -> google.rpc.Status
+	39, // 48: sluice.v1.ReleaseRequest.meters:type_name -> sluice.v1.ReleaseRequest.MetersEntry
+	4,  // 49: sluice.v1.CheckAllRequest.checks:type_name -> sluice.v1.CheckRequest
+	6,  // 50: sluice.v1.CheckAllResponse.decisions:type_name -> sluice.v1.Decision
+	20, // 51: sluice.v1.AcquireAllRequest.runs:type_name -> sluice.v1.AcquireRequest
+	21, // 52: sluice.v1.AcquireAllResponse.results:type_name -> sluice.v1.AcquireResponse
+	9,  // 53: sluice.v1.Decision.MetersEntry.value:type_name -> sluice.v1.MeterState
+	9,  // 54: sluice.v1.WouldDeny.MetersEntry.value:type_name -> sluice.v1.MeterState
+	4,  // 55: sluice.v1.RateLimiterService.Check:input_type -> sluice.v1.CheckRequest
+	13, // 56: sluice.v1.RateLimiterService.CheckBatch:input_type -> sluice.v1.CheckBatchRequest
+	16, // 57: sluice.v1.RateLimiterService.CheckStream:input_type -> sluice.v1.CheckStreamRequest
+	20, // 58: sluice.v1.RateLimiterService.Acquire:input_type -> sluice.v1.AcquireRequest
+	22, // 59: sluice.v1.RateLimiterService.Renew:input_type -> sluice.v1.RenewRequest
+	26, // 60: sluice.v1.RateLimiterService.Release:input_type -> sluice.v1.ReleaseRequest
+	28, // 61: sluice.v1.RateLimiterService.CheckAll:input_type -> sluice.v1.CheckAllRequest
+	30, // 62: sluice.v1.RateLimiterService.AcquireAll:input_type -> sluice.v1.AcquireAllRequest
+	5,  // 63: sluice.v1.RateLimiterService.Check:output_type -> sluice.v1.CheckResponse
+	14, // 64: sluice.v1.RateLimiterService.CheckBatch:output_type -> sluice.v1.CheckBatchResponse
+	17, // 65: sluice.v1.RateLimiterService.CheckStream:output_type -> sluice.v1.CheckStreamResponse
+	21, // 66: sluice.v1.RateLimiterService.Acquire:output_type -> sluice.v1.AcquireResponse
+	24, // 67: sluice.v1.RateLimiterService.Renew:output_type -> sluice.v1.RenewResponse
+	27, // 68: sluice.v1.RateLimiterService.Release:output_type -> sluice.v1.ReleaseResponse
+	29, // 69: sluice.v1.RateLimiterService.CheckAll:output_type -> sluice.v1.CheckAllResponse
+	31, // 70: sluice.v1.RateLimiterService.AcquireAll:output_type -> sluice.v1.AcquireAllResponse
+	63, // [63:71] is the sub-list for method output_type
+	55, // [55:63] is the sub-list for method input_type
+	55, // [55:55] is the sub-list for extension type_name
+	55, // [55:55] is the sub-list for extension extendee
+	0,  // [0:55] is the sub-list for field type_name
 }
 
 func init() { file_sluice_v1_rate_limiter_proto_init() }
@@ -3019,22 +3400,36 @@ func file_sluice_v1_rate_limiter_proto_init() {
 		(*CheckResult_Decision)(nil),
 		(*CheckResult_Error)(nil),
 	}
-	file_sluice_v1_rate_limiter_proto_msgTypes[14].OneofWrappers = []any{}
-	file_sluice_v1_rate_limiter_proto_msgTypes[15].OneofWrappers = []any{}
-	file_sluice_v1_rate_limiter_proto_msgTypes[19].OneofWrappers = []any{
+	file_sluice_v1_rate_limiter_proto_msgTypes[14].OneofWrappers = []any{
+		(*StreamCall_CheckAll)(nil),
+		(*StreamCall_Acquire)(nil),
+		(*StreamCall_AcquireAll)(nil),
+		(*StreamCall_Release)(nil),
+		(*StreamCall_Cancel)(nil),
+	}
+	file_sluice_v1_rate_limiter_proto_msgTypes[15].OneofWrappers = []any{
+		(*StreamCallResult_Error)(nil),
+		(*StreamCallResult_CheckAll)(nil),
+		(*StreamCallResult_Acquire)(nil),
+		(*StreamCallResult_AcquireAll)(nil),
+		(*StreamCallResult_Release)(nil),
+	}
+	file_sluice_v1_rate_limiter_proto_msgTypes[16].OneofWrappers = []any{}
+	file_sluice_v1_rate_limiter_proto_msgTypes[17].OneofWrappers = []any{}
+	file_sluice_v1_rate_limiter_proto_msgTypes[21].OneofWrappers = []any{
 		(*LeaseRenewalResult_ExpiresInMs)(nil),
 		(*LeaseRenewalResult_Error)(nil),
 	}
-	file_sluice_v1_rate_limiter_proto_msgTypes[20].OneofWrappers = []any{}
-	file_sluice_v1_rate_limiter_proto_msgTypes[23].OneofWrappers = []any{}
+	file_sluice_v1_rate_limiter_proto_msgTypes[22].OneofWrappers = []any{}
 	file_sluice_v1_rate_limiter_proto_msgTypes[25].OneofWrappers = []any{}
+	file_sluice_v1_rate_limiter_proto_msgTypes[27].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_sluice_v1_rate_limiter_proto_rawDesc), len(file_sluice_v1_rate_limiter_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   34,
+			NumMessages:   36,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -78,10 +78,13 @@ type RateLimiterServiceClient interface {
 	// decision. If an overloaded node rejects a batch, each of its checks gets an `UNAVAILABLE`
 	// error, and the stream stays open.
 	//
+	// Instead of checks, a batch can have calls of `CheckAll`, `Acquire`, `AcquireAll` and `Release`.
+	// See `StreamCall`.
+	//
 	// Errors that end the stream:
 	//
-	//   - `INVALID_ARGUMENT`: A batch has too many checks, has an invalid `timeout_ms`, or can't be
-	//     parsed.
+	//   - `INVALID_ARGUMENT`: A batch has too many checks or calls, has both, has an invalid
+	//     `timeout_ms`, or can't be parsed.
 	//   - `UNAVAILABLE`: The node is shutting down, or the client has too many unread responses. Open a
 	//     new stream.
 	CheckStream(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[CheckStreamRequest, CheckStreamResponse], error)
@@ -287,10 +290,13 @@ type RateLimiterServiceServer interface {
 	// decision. If an overloaded node rejects a batch, each of its checks gets an `UNAVAILABLE`
 	// error, and the stream stays open.
 	//
+	// Instead of checks, a batch can have calls of `CheckAll`, `Acquire`, `AcquireAll` and `Release`.
+	// See `StreamCall`.
+	//
 	// Errors that end the stream:
 	//
-	//   - `INVALID_ARGUMENT`: A batch has too many checks, has an invalid `timeout_ms`, or can't be
-	//     parsed.
+	//   - `INVALID_ARGUMENT`: A batch has too many checks or calls, has both, has an invalid
+	//     `timeout_ms`, or can't be parsed.
 	//   - `UNAVAILABLE`: The node is shutting down, or the client has too many unread responses. Open a
 	//     new stream.
 	CheckStream(grpc.BidiStreamingServer[CheckStreamRequest, CheckStreamResponse]) error

@@ -117,6 +117,34 @@ func TestARoundStartsHalfAsManyAcquisitionsAsChecks(t *testing.T) {
 	}
 }
 
+func TestCallsInAStreamAreWeighedByTheirKeys(t *testing.T) {
+	started := func(w Work) (calls int) {
+		racetest.Bubble(t, func(t *testing.T) {
+			c := New(NewPoller())
+			defer c.Close()
+			c.pacing.Store(true) // the round never ends
+			for stream := c.NewStream(nil); ; calls++ {
+				r := &Request{Context: t.Context(), Flow: new(Flow), Arrived: time.Now(), Timeout: time.Second, Work: w}
+				if stream.SubmitCall(r); r.FoundBusy() {
+					return
+				}
+			}
+		})
+		return calls
+	}
+	const unaryChecks = idleBudget / callCost
+	for w, want := range map[Work]int{
+		{Checks: 2}:                 unaryChecks,
+		{Checks: 8}:                 unaryChecks / 4,
+		{Checks: 1, Acquires: true}: unaryChecks,
+		{Checks: 2, Acquires: true}: unaryChecks / 2,
+	} {
+		if got := started(w); got != want {
+			t.Errorf("a round starts %d calls like %+v, want %d", got, w, want)
+		}
+	}
+}
+
 // A countingPoller counts the rounds, which take a millisecond on an overloaded node.
 type countingPoller struct{ polls, yields atomic.Int64 }
 

@@ -111,6 +111,9 @@
 //     TestARoundStartsHalfAsManyAcquisitionsAsChecks
 //   - A stream's message counts as a quarter of a call, and each further check of a batch as 1/32. A long batch
 //     is spread over rounds for up to 50 ms. TestAStreamOfSingleChecksIsServedNextToFloods
+//   - Each of the other calls in a stream's message is submitted by itself, except for releases. It counts as
+//     half a call for each key that it checks, and as a call for each lease that it asks for.
+//     TestCallsInAStreamAreWeighedByTheirKeys
 //
 // # When a connection is held back (holdback.go, http.go)
 //

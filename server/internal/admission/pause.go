@@ -113,6 +113,15 @@ func (s *Stream) Submit(r *Request) {
 	s.node.submit(r, now)
 }
 
+// SubmitCall is Submit for one of the calls in a message. Its Bytes are those of that call alone.
+func (s *Stream) SubmitCall(r *Request) {
+	r.shared = true
+	s.Submit(r)
+}
+
+// Skip moves past a part of a message that needs no admission.
+func (s *Stream) Skip(bytes int) { s.waitInPause(bytes, time.Time{}) }
+
 // waitInPause moves past a message of so many bytes. It returns the longest time that the message may
 // have waited during a pause, or 0.
 func (s *Stream) waitInPause(bytes int, now time.Time) time.Duration {

@@ -67,7 +67,7 @@ func (q *queue) delaysRenewals(r *Request, now time.Time) bool {
 	blocked := f.blockage.extend(now)
 	if ttl, ok := f.leases.shortestTTL(now); ok && blocked > ttl/8 {
 		_, hasDeadline := r.Context.Deadline()
-		return !hasDeadline || r.Timeout > ttl/4
+		return !hasDeadline && !r.shared || r.Timeout > ttl/4
 	}
 	return false
 }

@@ -272,24 +272,64 @@ class CheckResult(_message.Message):
     def __init__(self, decision: _Optional[_Union[Decision, _Mapping]] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ...) -> None: ...
 
 class CheckStreamRequest(_message.Message):
-    __slots__ = ("sequence", "timeout_ms", "checks", "skip_lookup_wait")
+    __slots__ = ("sequence", "timeout_ms", "checks", "skip_lookup_wait", "calls")
     SEQUENCE_FIELD_NUMBER: _ClassVar[int]
     TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
     CHECKS_FIELD_NUMBER: _ClassVar[int]
     SKIP_LOOKUP_WAIT_FIELD_NUMBER: _ClassVar[int]
+    CALLS_FIELD_NUMBER: _ClassVar[int]
     sequence: int
     timeout_ms: int
     checks: _containers.RepeatedCompositeFieldContainer[CheckRequest]
     skip_lookup_wait: bool
-    def __init__(self, sequence: _Optional[int] = ..., timeout_ms: _Optional[int] = ..., checks: _Optional[_Iterable[_Union[CheckRequest, _Mapping]]] = ..., skip_lookup_wait: bool = ...) -> None: ...
+    calls: _containers.RepeatedCompositeFieldContainer[StreamCall]
+    def __init__(self, sequence: _Optional[int] = ..., timeout_ms: _Optional[int] = ..., checks: _Optional[_Iterable[_Union[CheckRequest, _Mapping]]] = ..., skip_lookup_wait: bool = ..., calls: _Optional[_Iterable[_Union[StreamCall, _Mapping]]] = ...) -> None: ...
 
 class CheckStreamResponse(_message.Message):
-    __slots__ = ("sequence", "results")
+    __slots__ = ("sequence", "results", "call_results")
     SEQUENCE_FIELD_NUMBER: _ClassVar[int]
     RESULTS_FIELD_NUMBER: _ClassVar[int]
+    CALL_RESULTS_FIELD_NUMBER: _ClassVar[int]
     sequence: int
     results: _containers.RepeatedCompositeFieldContainer[CheckResult]
-    def __init__(self, sequence: _Optional[int] = ..., results: _Optional[_Iterable[_Union[CheckResult, _Mapping]]] = ...) -> None: ...
+    call_results: _containers.RepeatedCompositeFieldContainer[StreamCallResult]
+    def __init__(self, sequence: _Optional[int] = ..., results: _Optional[_Iterable[_Union[CheckResult, _Mapping]]] = ..., call_results: _Optional[_Iterable[_Union[StreamCallResult, _Mapping]]] = ...) -> None: ...
+
+class StreamCall(_message.Message):
+    __slots__ = ("id", "timeout_ms", "request_id", "check_all", "acquire", "acquire_all", "release", "cancel")
+    ID_FIELD_NUMBER: _ClassVar[int]
+    TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    CHECK_ALL_FIELD_NUMBER: _ClassVar[int]
+    ACQUIRE_FIELD_NUMBER: _ClassVar[int]
+    ACQUIRE_ALL_FIELD_NUMBER: _ClassVar[int]
+    RELEASE_FIELD_NUMBER: _ClassVar[int]
+    CANCEL_FIELD_NUMBER: _ClassVar[int]
+    id: int
+    timeout_ms: int
+    request_id: str
+    check_all: CheckAllRequest
+    acquire: AcquireRequest
+    acquire_all: AcquireAllRequest
+    release: ReleaseRequest
+    cancel: bool
+    def __init__(self, id: _Optional[int] = ..., timeout_ms: _Optional[int] = ..., request_id: _Optional[str] = ..., check_all: _Optional[_Union[CheckAllRequest, _Mapping]] = ..., acquire: _Optional[_Union[AcquireRequest, _Mapping]] = ..., acquire_all: _Optional[_Union[AcquireAllRequest, _Mapping]] = ..., release: _Optional[_Union[ReleaseRequest, _Mapping]] = ..., cancel: bool = ...) -> None: ...
+
+class StreamCallResult(_message.Message):
+    __slots__ = ("id", "error", "check_all", "acquire", "acquire_all", "release")
+    ID_FIELD_NUMBER: _ClassVar[int]
+    ERROR_FIELD_NUMBER: _ClassVar[int]
+    CHECK_ALL_FIELD_NUMBER: _ClassVar[int]
+    ACQUIRE_FIELD_NUMBER: _ClassVar[int]
+    ACQUIRE_ALL_FIELD_NUMBER: _ClassVar[int]
+    RELEASE_FIELD_NUMBER: _ClassVar[int]
+    id: int
+    error: _status_pb2.Status
+    check_all: CheckAllResponse
+    acquire: AcquireResponse
+    acquire_all: AcquireAllResponse
+    release: ReleaseResponse
+    def __init__(self, id: _Optional[int] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., check_all: _Optional[_Union[CheckAllResponse, _Mapping]] = ..., acquire: _Optional[_Union[AcquireResponse, _Mapping]] = ..., acquire_all: _Optional[_Union[AcquireAllResponse, _Mapping]] = ..., release: _Optional[_Union[ReleaseResponse, _Mapping]] = ...) -> None: ...
 
 class AcquireRequest(_message.Message):
     __slots__ = ("key", "tier", "run_id", "task_id", "ttl_ms", "request_cost", "attempt", "without_slot", "meters", "organization", "quota", "seek_lost_lease", "min_meters", "estimates")
