@@ -152,12 +152,9 @@ func (a *acquisition) ask(ctx context.Context, r route) (AllGrant, *Error) {
 		return AllGrant{}, errClosed()
 	}
 	defer c.acquires.Done()
-	asking, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer context.AfterFunc(c.releasing, cancel)()
 	sent := time.Now()
-	r.overtook = new(bool)
-	res, e := a.send(asking, r)
+	r.overtook, r.abort = new(bool), c.releasing.Done()
+	res, e := a.send(ctx, r)
 	g := AllGrant{Granted: res.GetGranted(), RetryAfter: millis(res.GetRetryAfterMs()), Each: make([]Grant, len(a.runs))}
 	for i := 0; e == nil && i < len(a.runs); i++ {
 		g.Each[i] = readGrant(res.GetResults()[i])
@@ -170,9 +167,6 @@ func (a *acquisition) ask(ctx context.Context, r route) (AllGrant, *Error) {
 		}
 		g.extendWait()
 		return a.keepSlots(ctx, g, res.GetResults(), sent)
-	}
-	if asking.Err() != nil && ctx.Err() == nil {
-		e = e.closed()
 	}
 	if undecided(e.GRPC) && e.sent || e.unanswered {
 		a.freeLostRuns(ctx)

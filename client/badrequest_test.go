@@ -97,7 +97,7 @@ func TestBadMetadataOfAnInterceptor(t *testing.T) {
 		func(ctx context.Context, method string, req, res any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 			return invoke(metadata.AppendToOutgoingContext(ctx, "x-user", "Zoë"), method, req, res, conn, opts...)
 		})))
-	passes, err := calls["Acquire"](t.Context(), c)
+	passes, err := calls["Acquire"](alone(t.Context()), c)
 	mustBeWrong(t, passes, err)
 }
 

@@ -33,6 +33,9 @@ type route struct {
 	work      time.Duration // how much longer than for a single check a node may take before another is asked too
 	budgeted  bool          // retries take from the client's retryBudget
 
+	// abort, unless it is nil, is closed when the call must fail because the client is being closed.
+	abort <-chan struct{}
+
 	// overtook, unless it is nil, gets whether an answer came while another try may have been carried out too.
 	overtook *bool
 }
@@ -47,20 +50,25 @@ func (c *Client) routeTo(ctx context.Context, partition int, timeout time.Durati
 // response is the zero value if the error is not nil. Do not change req afterwards: a try may still read it. invoke neither logs
 // outages nor applies the fail policy: the caller passes the error to Client.noteOutcome and applyPolicy. method is a method
 // expression, such as sluicev1.RateLimiterServiceClient.Check.
+//
+// Calls of CheckAll, Acquire, AcquireAll and Release share a stream where possible, and method is used otherwise.
 func invoke[Req, Res any](ctx context.Context, c *Client, r route, method rpc[Req, Res], req Req) (Res, *Error) {
-	p := &pendingCall{
-		client: c, ctx: ctx, limit: r.limit, partition: r.partition, once: r.once, work: r.work, budgeted: r.budgeted,
-		reports: make(chan *report, reportsBuffered),
-		method: func(ctx context.Context, n *node) (any, *Error) {
-			res, e := send(ctx, n, method, req)
-			return res, e
-		},
+	p := c.newCall()
+	p.ctx, p.limit, p.partition, p.once, p.work, p.budgeted, p.abort = ctx, r.limit, r.partition, r.once, r.work, r.budgeted, r.abort
+	p.method = func(ctx context.Context, n *node) (any, *Error) {
+		res, e := send(ctx, n, method, req)
+		return res, e
 	}
+	if !needsOwnCall(ctx) {
+		p.shared = encodeCall(req, RequestID(ctx))
+	}
+	p.unary = p.shared == nil
 	answer, e := p.do(time.Now())
 	if e != nil {
 		var none Res
 		return none, e
 	}
+	defer p.recycle()
 	if isLookupPending(answer.res) {
 		p.repeatAfterLookup(answer, r.limit)
 	}
@@ -85,7 +93,8 @@ type pendingCall struct {
 	client    *Client
 	ctx       context.Context
 	limit     timeLimit
-	partition int // of the key, or anywhere
+	partition int             // of the key, or anywhere
+	abort     <-chan struct{} // as in a route
 
 	// What limit said when the caller last looked: see catchUp.
 	delay    time.Duration
@@ -96,7 +105,8 @@ type pendingCall struct {
 	// The request: check, or what method sends.
 	check  streamCheck // its Cost points to cost, as the caller may change its own once the call is over
 	cost   uint32
-	unary  bool                                       // the check must not share a stream
+	unary  bool                                       // the request must not share a stream
+	shared *sharedRequest                             // what method sends, for a stream; nil if only a unary call can send it
 	method func(context.Context, *node) (any, *Error) // makes a unary call; nil: the request is check
 
 	once     bool          // each node is asked once at most
@@ -130,6 +140,22 @@ type pendingCall struct {
 	rejection  *Error  // from an overloaded node; no further try begins once it is set
 }
 
+// newCall returns a pendingCall that has only its client and reports.
+func (c *Client) newCall() *pendingCall {
+	if p, ok := c.idleCalls.Get().(*pendingCall); ok {
+		return p
+	}
+	return &pendingCall{client: c, reports: make(chan *report, reportsBuffered)}
+}
+
+// recycle leaves p to another call, unless a try may still use it. Copy the answer out of p first.
+func (p *pendingCall) recycle() {
+	if p.idle {
+		*p = pendingCall{client: p.client, reports: p.reports, waitingFor: p.waitingFor[:0]}
+		p.client.idleCalls.Put(p)
+	}
+}
+
 // anywhere stands for the partition of a request without a key, or of any key while the partitions are not known.
 const anywhere = -1
 
@@ -138,8 +164,7 @@ const anywhere = -1
 // partition, request and reports of p.
 //
 // If the error is nil the report has the answer. Otherwise ignore the report: the error is that of the last try, or
-// says that there was no answer in time. Call do once for each p. Only if p.idle is true afterwards may p be reset for
-// another call. The report is part of p: copy the answer out of it first.
+// says that there was no answer in time. Call do once for each p. The report is part of p.
 func (p *pendingCall) do(now time.Time) (*report, *Error) {
 	p.catchUp(now)
 	if p.ctx.Err() != nil || !now.Before(p.deadline) {
@@ -160,14 +185,38 @@ func (p *pendingCall) do(now time.Time) (*report, *Error) {
 	if p.unaryCtx != nil {
 		return p.finish(p.awaitOnlyTry())
 	}
-	// A stream always sends a report, also when the try is due or ctx has ended. A timer here, or to wait for ctx as well,
-	// would cost each check about as much as its answer.
-	r := <-p.reports
-	if r.err != nil || !r.isAnswer() {
+	r := p.awaitStream()
+	if r == nil || r.err != nil || !r.isAnswer() {
 		return p.finish(r)
 	}
 	p.idle = true
 	return r, nil
+}
+
+// awaitStream waits for the first report of a try on a stream. It returns nil if the call must end first.
+//
+// A stream always sends a report, also when the try is due or soon after p.ctx has ended. So no call
+// needs a timer here. Checks don't even wait for p.ctx, which would cost them about as much as their answers.
+func (p *pendingCall) awaitStream() *report {
+	if p.shared == nil {
+		return <-p.reports
+	}
+	select {
+	case r := <-p.reports:
+		return r
+	case <-p.ctx.Done():
+	case <-p.abort:
+	}
+	return nil
+}
+
+func (p *pendingCall) isAborted() bool {
+	select {
+	case <-p.abort:
+		return true
+	default:
+		return p.client.over.Load()
+	}
 }
 
 // catchUp moves the deadline by the time that this process has lost so far.
@@ -194,6 +243,8 @@ func (p *pendingCall) awaitOnlyTry() *report {
 		case r := <-p.reports:
 			return r
 		case <-p.ctx.Done():
+			return nil
+		case <-p.abort:
 			return nil
 		case <-timer.C:
 		}
@@ -242,8 +293,8 @@ func (p *pendingCall) finish(r *report) (*report, *Error) {
 			p.startWaiting(now)
 		}
 		switch {
-		case p.client.over.Load():
-			return nil, errClosed()
+		case p.isAborted():
+			return nil, p.timeoutError().closed()
 		case p.ctx.Err() != nil || !now.Before(p.deadline):
 			return nil, p.timeoutError()
 		case p.rejection != nil && len(p.waitingFor) == 0:
@@ -262,6 +313,8 @@ func (p *pendingCall) finish(r *report) (*report, *Error) {
 		case <-timer.C:
 			r = nil
 		case <-p.ctx.Done():
+			r = nil
+		case <-p.abort:
 			r = nil
 		}
 	}
@@ -418,7 +471,7 @@ func (p *pendingCall) startPause(now time.Time) {
 // observeRetry notifies the observers that the call is sent again, because of p.retryOf. That must not be nil. startTry calls it
 // for each try but the first. It blocks until the observers return.
 func (p *pendingCall) observeRetry() {
-	if len(p.client.observers) == 0 {
+	if len(p.client.observers) == 0 || p.retryOf.declined {
 		return
 	}
 	why := p.retryOf.err

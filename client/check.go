@@ -183,10 +183,7 @@ func (c *Client) askLimiter(ctx context.Context, s settings, req *CheckRequest, 
 func (c *Client) sendCheck(
 	ctx context.Context, s settings, req *CheckRequest, id idempotencyKey, now time.Time, limit *timeLimit, d *Decision,
 ) (lookingUp *node, _ *Error) {
-	p, ok := c.idleCalls.Get().(*pendingCall)
-	if !ok {
-		p = &pendingCall{client: c, reports: make(chan *report, reportsBuffered)}
-	}
+	p := c.newCall()
 	c.budget.earn()
 	p.ctx, p.limit, p.budgeted = ctx, *limit, true
 	p.partition = c.topology.Load().partition(req.counted())
@@ -212,10 +209,7 @@ func (c *Client) sendCheck(
 	if d.Reason == LookupPending && (r.streamed || limit.waitIfAlive(lookupWait)) {
 		lookingUp = r.node
 	}
-	if p.idle {
-		*p = pendingCall{client: c, reports: p.reports, waitingFor: p.waitingFor[:0]}
-		c.idleCalls.Put(p)
-	}
+	p.recycle()
 	return lookingUp, nil
 }
 

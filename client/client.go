@@ -30,16 +30,16 @@ import (
 // a node that the cluster has set aside because it is slow, unless no other node responds. For a key that has only
 // its organization's limits, the client learns the right node from the first response.
 //
-// Checks that are made at the same time for one node share messages on a long-lived stream, which is several times
-// cheaper than a call for each. Interceptors and stats handlers that you add by [WithDialOptions]
-// see these streams, with messages of types that only this package knows, and not single checks.
+// Checks, acquisitions and releases that are made at the same time for one node share messages on long-lived streams,
+// which is several times cheaper than a gRPC call for each. Interceptors and stats handlers that you add by
+// [WithDialOptions] see these streams, with messages of types that only this package knows, and not the single calls.
 //
 // # Metadata
 //
 // Of a context's outgoing gRPC metadata, nodes get only traceparent, tracestate and x-request-id,
 // and only if they are valid. So you can pass a context that has your own callers' credentials.
-// [WithRequestID] takes precedence over x-request-id. A check with a sampled traceparent or an
-// x-request-id is sent by a call of its own. To send a token, use [WithToken]. To send other
+// [WithRequestID] takes precedence over x-request-id. A call with a sampled traceparent or an
+// x-request-id shares no message. To send a token, use [WithToken]. To send other
 // metadata, as for a proxy, pass grpc.WithPerRPCCredentials to [WithDialOptions].
 //
 // # When a node fails
@@ -234,17 +234,4 @@ func (c *Client) spawn(f func()) bool {
 	}
 	c.tasks.Go(f)
 	return true
-}
-
-// spawnUntil runs f, which frees a slot, in a new goroutine and returns true. Close waits for f. If Close has finished its
-// wait for calls of Acquire, spawnUntil returns false and does not run f. The context that f gets has the values of ctx, and
-// does not end with it: it ends at the time until, or with scope, which is c.releasing or c.settling. f must return soon after that. spawnUntil locks
-// c.mu.
-func (c *Client) spawnUntil(ctx, scope context.Context, until time.Time, f func(context.Context)) bool {
-	return c.spawn(func() {
-		ctx, cancel := context.WithDeadline(context.WithoutCancel(ctx), until)
-		defer cancel()
-		defer context.AfterFunc(scope, cancel)()
-		f(ctx)
-	})
 }

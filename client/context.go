@@ -76,3 +76,20 @@ func sleep(ctx context.Context, d time.Duration) bool {
 		return false
 	}
 }
+
+// A scopedContext has the values of a caller's context, but ends with a scope of the client instead.
+// It is for work that continues in the background.
+type scopedContext struct {
+	context.Context // the scope, which has no values
+	caller          context.Context
+}
+
+func inScope(ctx, scope context.Context) context.Context { return &scopedContext{scope, ctx} }
+
+// Value asks the scope first, because that is how package context finds the parent of a derived context.
+func (c *scopedContext) Value(key any) any {
+	if value := c.Context.Value(key); value != nil {
+		return value
+	}
+	return c.caller.Value(key)
+}

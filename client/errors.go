@@ -106,7 +106,7 @@ func undecided(c codes.Code) bool {
 }
 
 // readError returns what a status other than OK says, as an Error. The result is never nil. Its Code, Field and RetryAfter come from the
-// details of st; without details the Code follows from the gRPC code. The caller sets RequestID and sent.
+// details of st; without details the Code follows from the gRPC code. The caller sets sent, and RequestID unless st has one.
 func readError(st *status.Status) *Error {
 	e := &Error{Code: codeOf(st.Code()), GRPC: st.Code(), Message: st.Message()}
 	e.Field, _ = rpcerror.Violation(st)
@@ -117,6 +117,10 @@ func readError(st *status.Status) *Error {
 			code := contract.Code(strings.ToLower(d.GetReason()))
 			if _, known := contract.Lookup(code); known && d.GetDomain() == "sluice" {
 				e.Code = code
+			}
+		case *errdetails.RequestInfo:
+			if contract.ValidRequestID(d.GetRequestId()) {
+				e.RequestID = d.GetRequestId()
 			}
 		case *errdetails.RetryInfo:
 			e.RetryAfter = max(0, d.GetRetryDelay().AsDuration())

@@ -24,7 +24,14 @@ func StallStreams(c *Client) {
 	for i := range n.streams {
 		n.streams[i].Store(newStream(n))
 	}
+	n.callStream.Store(newStream(n))
 }
+
+// CallQueue is how many other calls can wait for a node's stream.
+const CallQueue = maxChecksPerMessage
+
+// RetireStreams makes the first node use new streams, as after a reconnect.
+func RetireStreams(c *Client) { c.seeds[0].retireStreams() }
 
 // MaxLookupCalls is how many calls wait for key lookups at one node.
 const MaxLookupCalls = maxLookupCalls

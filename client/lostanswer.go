@@ -52,7 +52,9 @@ func (c *Client) freeLostRun(ctx context.Context, l *runLock, run *sluicev1.Acqu
 		c.lostRuns.Add(-1)
 		l.endUse()
 	}
-	started := c.lostRuns.Add(1) <= maxLostRuns && c.spawnUntil(ctx, c.releasing, expires, func(ctx context.Context) {
+	started := c.lostRuns.Add(1) <= maxLostRuns && c.spawn(func() {
+		ctx, cancel := context.WithDeadline(inScope(ctx, c.releasing), expires)
+		defer cancel()
 		free, open := false, true
 		for pause := retryGrace; !free && open && ctx.Err() == nil; pause = min(2*pause, maxFreePause) {
 			open = sleep(c.background, pause)

@@ -82,7 +82,7 @@ func setUnlessEmpty(md metadata.MD, name, value string) {
 // in which an API's client can put arbitrary text, which a proxy in front of the nodes may reject.
 func hasTrace(ctx context.Context) bool { return forwardedOf(ctx).traceparent != "" }
 
-// needsOwnCall reports whether a check with ctx has metadata to forward, which a shared stream can't
+// needsOwnCall reports whether a call with ctx has metadata to forward, which a shared stream can't
 // carry. A trace that is not sampled doesn't count, because nodes make no spans for it.
 func needsOwnCall(ctx context.Context) bool {
 	f := forwardedOf(ctx)

@@ -51,6 +51,9 @@ type node struct {
 
 	nextStream atomic.Uint32 // counts up, so that streams take turns
 	streams    [maxStreams]atomic.Pointer[stream]
+	// callStream carries all other calls. They often wait for other nodes, and would hold up the
+	// messages of checks.
+	callStream atomic.Pointer[stream]
 
 	mu     sync.Mutex // guards closed, and that no stream begins once it is set
 	closed bool
@@ -203,7 +206,9 @@ func (n *node) answeredSince(t time.Time) bool { return n.answeredAt.Load() > in
 // the caller. With t.awake there is no such report: the caller needs a timer of its own.
 func (n *node) enqueue(t *try, streams uint32) {
 	place := &n.streams[0]
-	if streams > 1 {
+	if t.call.shared != nil {
+		place = &n.callStream
+	} else if streams > 1 {
 		place = &n.streams[n.nextStream.Add(1)%streams]
 	}
 	for s := place.Load(); ; {
@@ -235,12 +240,15 @@ func (n *node) replaceStream(place *atomic.Pointer[stream], old *stream) *stream
 	return s
 }
 
-// retireStreams has the next checks use new streams. The old ones end when all that they carry is answered;
+// retireStreams has the next requests use new streams. The old ones end when all that they carry is answered;
 // retireStreams does not wait for that. It locks the mu of each stream, and does not need n.mu.
 func (n *node) retireStreams() {
 	for i := range n.streams {
 		if s := n.streams[i].Load(); s != nil {
 			s.retire()
 		}
+	}
+	if s := n.callStream.Load(); s != nil {
+		s.retire()
 	}
 }

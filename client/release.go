@@ -159,9 +159,9 @@ func (c *Client) startLastCall(
 	ctx, scope context.Context, lifetime time.Duration, try lastTry, failed func(why error, background bool),
 ) *lastCall {
 	call := &lastCall{done: make(chan struct{})}
-	ok := c.spawnUntil(ctx, scope, time.Now().Add(lifetime), func(ctx context.Context) {
+	ok := c.spawn(func() {
 		defer close(call.done)
-		if retried, e := c.repeatLastCall(ctx, try); e != nil {
+		if retried, e := c.repeatLastCall(inScope(ctx, scope), lifetime, try); e != nil {
 			call.err = e
 			failed(e, retried)
 		}
@@ -174,9 +174,9 @@ func (c *Client) startLastCall(
 	return call
 }
 
-// repeatLastCall calls try until it succeeds, is rejected or ctx ends, and returns the last error.
-// retried reports whether the first try got no decision.
-func (c *Client) repeatLastCall(ctx context.Context, try lastTry) (retried bool, e *Error) {
+// repeatLastCall calls try until it succeeds, is rejected, lifetime has passed or ctx ends, and returns
+// the last error. retried reports whether the first try got no decision.
+func (c *Client) repeatLastCall(ctx context.Context, lifetime time.Duration, try lastTry) (retried bool, e *Error) {
 	tryOnce := func(timeout time.Duration, retry bool) *Error {
 		e := try(ctx, timeout, retry)
 		if e != nil && (e.unsendable || e.GRPC == codes.Unauthenticated) && hasTrace(ctx) {
@@ -189,9 +189,11 @@ func (c *Client) repeatLastCall(ctx context.Context, try lastTry) (retried bool,
 	isPending := func() bool { return e != nil && undecided(e.GRPC) }
 
 	begun, timeout := time.Now(), c.timeoutOf(ctx)
-	if e = tryOnce(timeout, false); !isPending() {
+	if e = tryOnce(min(timeout, lifetime), false); !isPending() {
 		return false, e
 	}
+	ctx, cancel := context.WithDeadline(ctx, begun.Add(lifetime))
+	defer cancel()
 	sleep(ctx, retryPause(0))
 	for isPending() && c.retries.enter(ctx, time.Since(begun) < failoverTime) {
 		// An attempt that ctx has interrupted says less about the cause than the one before.

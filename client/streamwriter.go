@@ -136,15 +136,16 @@ func (s *stream) yieldToCallers() {
 	}
 }
 
-// flush sends the queued checks, using the memory of req. It returns false if no further message can
+// flush sends the queued requests, using the memory of req. It returns false if no further message can
 // follow, because the stream has failed or retired.
 func (s *stream) flush(wire grpc.ClientStream, req *streamRequest) bool {
 	for {
 		more, retired := s.fill(req)
-		if len(req.checks) > 0 && wire.SendMsg(req) != nil {
+		if len(req.checks)+len(req.calls) > 0 && wire.SendMsg(req) != nil {
 			return false // read gets the reason
 		}
 		clear(req.checks) // they have keys
+		clear(req.calls)
 		if more {
 			continue
 		}
@@ -155,23 +156,39 @@ func (s *stream) flush(wire grpc.ClientStream, req *streamRequest) bool {
 	}
 }
 
-// fill overwrites req with the oldest queued check and all that have about as much time left. They
-// count as sent from then on. more reports that other checks are still queued.
+// fill overwrites req with the next message. more reports that something is still queued. retired
+// reports that the stream has nothing more to send, not even a cancellation.
 func (s *stream) fill(req *streamRequest) (more, retired bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	m := s.queued
-	s.queued = nil
-	req.checks = req.checks[:0]
-	if m == nil {
-		return false, s.closed
+	*req = streamRequest{checks: req.checks[:0], calls: req.calls[:0]}
+	canceled := min(len(s.canceled), maxChecksPerMessage)
+	for _, id := range s.canceled[:canceled] {
+		req.calls = append(req.calls, streamCall{id: id})
 	}
+	s.canceled = s.canceled[canceled:]
+	if s.queued != nil {
+		s.fillQueuedLocked(req)
+	}
+	return s.queued != nil || len(s.canceled) > 0, s.closed && len(s.sent) == 0
+}
+
+// fillQueuedLocked adds the queued calls to req, or the oldest queued check and all that have about as
+// much time left. They count as sent from then on.
+func (s *stream) fillQueuedLocked(req *streamRequest) {
+	m, sequence := s.queued, s.lastSent+1
+	s.queued = nil
 	var timeouts timeoutRange
 	var others []*try
 	now, tries := time.Now(), m.tries[:0]
 	for _, t := range m.tries {
 		switch {
 		case t == nil || t.call.ended.Load():
+		case t.call.shared != nil:
+			timeout := timeoutForNode(t.limit.left(now))
+			req.calls = append(req.calls, streamCall{callID(sequence, len(tries)), timeout, t.call.shared})
+			tries = append(tries, t)
+			m.calls++
 		case timeouts.include(t.limit.left(now)):
 			tries = append(tries, t)
 			req.checks = append(req.checks, t.call.check)
@@ -180,17 +197,18 @@ func (s *stream) fill(req *streamRequest) (more, retired bool) {
 		}
 	}
 	if m.tries = tries; len(tries) == 0 {
-		return false, s.closed // its timer finds that nobody waits
+		return // its timer finds that nobody waits
 	}
 	if len(others) > 0 {
 		s.queueMessageLocked(m.timerAt).tries = others
 	}
-	s.lastSent++
-	m.sequence = s.lastSent
-	s.sent[m.sequence] = m
-	req.sequence = m.sequence
-	req.timeoutMs = uint32(timeouts.longest.Milliseconds())
-	return len(others) > 0, s.closed
+	s.lastSent, m.sequence, s.sent[sequence] = sequence, sequence, m
+	req.sequence, req.timeoutMs = sequence, uint32(timeouts.longest.Milliseconds())
+}
+
+// timeoutForNode returns the nearest timeout that the API takes.
+func timeoutForNode(left time.Duration) time.Duration {
+	return min(max(left, time.Millisecond), maxBatchTimeout)
 }
 
 // A timeoutRange is how long the callers of one message still wait. A message can tell the node only
@@ -201,7 +219,7 @@ type timeoutRange struct{ shortest, longest time.Duration }
 // include widens r to contain timeout, or returns false if r would become too wide. The zero value
 // accepts any timeout.
 func (r *timeoutRange) include(timeout time.Duration) bool {
-	timeout = min(max(timeout, time.Millisecond), maxBatchTimeout)
+	timeout = timeoutForNode(timeout)
 	shortest, longest := min(cmp.Or(r.shortest, timeout), timeout), max(r.longest, timeout)
 	if longest-shortest > max(shortest/4, timeoutSlack) {
 		return false

@@ -36,7 +36,7 @@ type try struct {
 	delay   time.Duration // of the call when the try began
 	overdue bool          // the caller has found that it is; only the caller uses this
 	awake   bool          // the caller has a timer of its own, so that a stream need not wake it; the stream's mu guards this
-	decided report        // memory for the decision that ends a try by a stream, so that nothing is allocated
+	decided report        // memory for the answer that ends a try by a stream, so that nothing is allocated
 }
 
 // A report is what a try sends to the waiting caller. With one of decision, res and err it is the answer, which ends the
@@ -50,6 +50,7 @@ type report struct {
 	broken   bool // err comes from this side, as the connection failed, and not from the node
 	streamed bool // decision came by a stream
 	noStream bool // the node must be asked again by a unary call
+	declined bool // with noStream: nothing has failed, the stream just doesn't take the call
 	long     bool // with err: the try began while the call was waiting for a slow cluster
 }
 
@@ -72,6 +73,11 @@ func (t *try) send(r report) {
 	t.sendPointer(&r)
 }
 
+// decline tells the caller that n has not handled the try, and must get it as a unary call.
+func (t *try) decline(n *node) {
+	t.send(report{node: n, err: errUnavailable("the stream does not take the call"), broken: true, noStream: true, declined: true})
+}
+
 // sendPointer passes r itself to the waiting caller, so r must not change afterwards. It never blocks: if the caller
 // has as many reports as it has room for, r is dropped.
 func (t *try) sendPointer(r *report) {
@@ -84,6 +90,12 @@ func (t *try) sendPointer(r *report) {
 // sendDecision passes a copy of n's decision to the waiting caller, and allocates nothing. Call it once for each try.
 func (t *try) sendDecision(n *node, d *Decision, route *uint32) {
 	t.decided.node, t.decided.decision, t.decided.route, t.decided.streamed = n, *d, route, true
+	t.sendPointer(&t.decided)
+}
+
+// sendResponse is sendDecision for the response to another call.
+func (t *try) sendResponse(n *node, res any) {
+	t.decided.node, t.decided.res = n, res
 	t.sendPointer(&t.decided)
 }
 
@@ -141,7 +153,7 @@ func (p *pendingCall) startTry(now time.Time) bool {
 	t.call, t.node, t.begun, t.due, t.delay = p, n, now, p.dueOf(top, n, now), p.delay
 	t.limit, t.wakeAt = p.limit, earlier(t.due, p.limit.pingIfSlow(now, p.deadline))
 	p.waitingFor, p.needsTry = append(p.waitingFor, t), false
-	if p.method == nil && !p.unary && !n.noStream.Load() {
+	if p.mayShare(n) {
 		n.enqueue(t, top.streamsPerNode())
 		return true
 	}
@@ -150,6 +162,12 @@ func (p *pendingCall) startTry(now time.Time) bool {
 	}
 	go p.askUnary(t)
 	return true
+}
+
+// mayShare reports whether a try at n can go on a stream. Only checks do while n is not connected. Other
+// requests then use a unary call, whose error says if it was never sent and so has taken no lease.
+func (p *pendingCall) mayShare(n *node) bool {
+	return !p.unary && !n.noStream.Load() && (p.shared == nil || n.is(connectivity.Ready))
 }
 
 // dueOf returns when another node is asked too if n, which is asked now, has not answered. That is after a third of the time

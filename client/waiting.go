@@ -25,8 +25,9 @@ const waitingPlaces = 4000
 // A waitKind says how many of the waitingPlaces a call takes, and how many may then be taken in all.
 type waitKind struct{ places, limit int32 }
 
-// Unary calls must leave some of a connection's 512 streams for renewals. Floods of one key, or of
-// unknown keys, must leave places for other calls.
+// Unary calls must leave some of a connection's 512 streams for renewals. Calls other than checks count
+// as unary, because they become that if a node declines them. Floods of one key, or of unknown keys,
+// must leave places for other calls.
 var (
 	streamWait = waitKind{1, waitingPlaces}
 	unaryWait  = waitKind{10, waitingPlaces}
@@ -110,6 +111,8 @@ func (p *pendingCall) startWaiting(now time.Time) bool {
 	kind, ctx := streamWait, p.ctx
 	if p.unaryCtx != nil {
 		kind, ctx = unaryWait, p.unaryCtx
+	} else if p.shared != nil {
+		kind = unaryWait
 	}
 	if p.rejection != nil || ctx.Err() != nil || !p.limit.waitIfAlive(kind) {
 		return false

@@ -243,12 +243,14 @@ func TestCallsWaitInTheirKeysQueue(t *testing.T) {
 	})
 }
 
-// delayLookups makes all keys pending for the time of stall. A unary call that has less time is denied after
-// 30 ms. One that has enough waits, and then gets the error failure unless that is nil.
+// delayLookups makes all keys pending for the time of stall. A check on a stream is denied at once. Any other
+// call that has less time is denied after 30 ms. One that has enough waits, and then gets the error
+// failure unless that is nil.
 func (r waitingRig) delayLookups(failure error) {
 	known := time.Now().Add(stall)
-	setOverload(r.Limiter, func(ctx context.Context, _ proto.Message) error {
-		if method, _ := grpc.Method(ctx); method == sluicev1.RateLimiterService_CheckStream_FullMethodName {
+	setOverload(r.Limiter, func(ctx context.Context, req proto.Message) error {
+		_, isCheck := req.(*sluicev1.CheckRequest)
+		if method, _ := grpc.Method(ctx); isCheck && method == sluicev1.RateLimiterService_CheckStream_FullMethodName {
 			return nil
 		}
 		if deadline, _ := ctx.Deadline(); deadline.Before(known) {

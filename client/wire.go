@@ -23,6 +23,7 @@ type streamRequest struct {
 	sequence  uint64
 	timeoutMs uint32
 	checks    []streamCheck
+	calls     []streamCall // only without checks
 }
 
 // A streamCheck is a check on its way to a node.
@@ -42,7 +43,11 @@ func (m *streamRequest) append(b []byte) []byte {
 		b = protowire.AppendVarint(b, uint64(check.size()))
 		b = check.append(b)
 	}
-	return appendUint(b, 4, 1) // skip_lookup_wait: see lookup.go
+	b = appendUint(b, 4, 1) // skip_lookup_wait: see lookup.go
+	for i := range m.calls {
+		b = m.calls[i].append(b)
+	}
+	return b
 }
 
 // maxSize returns a number of bytes that is enough for the message.
@@ -50,6 +55,9 @@ func (m *streamRequest) maxSize() int {
 	n := 2*(1+protowire.SizeVarint(1<<63)) + 2
 	for i := range m.checks {
 		n += 1 + protowire.SizeBytes(m.checks[i].size())
+	}
+	for i := range m.calls {
+		n += 1 + protowire.SizeBytes(m.calls[i].size())
 	}
 	return n
 }
@@ -145,6 +153,7 @@ func appendUint(b []byte, field byte, v uint64) []byte {
 type streamResponse struct {
 	sequence uint64
 	results  []streamResult // parse overwrites them with those of the next message
+	calls    []callResult
 }
 
 // A streamResult is a CheckResult: an error, or a decision if err is nil. If the node sent neither, the decision is
@@ -175,7 +184,8 @@ func (r *streamResult) sendTo(t *try, n *node) {
 func (m *streamResponse) parse(b []byte) bool {
 	m.sequence = 0
 	clear(m.results)
-	m.results = m.results[:0]
+	clear(m.calls)
+	m.results, m.calls = m.results[:0], m.calls[:0]
 	return eachField(b, func(f field) bool {
 		switch {
 		case f.is(1, protowire.VarintType):
@@ -183,6 +193,9 @@ func (m *streamResponse) parse(b []byte) bool {
 		case f.is(2, protowire.BytesType):
 			m.results = append(m.results, streamResult{})
 			return m.results[len(m.results)-1].parse(f.bytes)
+		case f.is(3, protowire.BytesType):
+			m.calls = append(m.calls, callResult{})
+			return m.calls[len(m.calls)-1].parse(f.bytes)
 		}
 		return true
 	})

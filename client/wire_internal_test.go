@@ -35,6 +35,10 @@ func TestStreamRequestIsProtobuf(t *testing.T) {
 			want.Checks = append(want.Checks, r.proto(key))
 			want.Checks[len(want.Checks)-1].RequestId = id
 		}
+		for range rapid.IntRange(0, 5).Draw(t, "calls") {
+			call, message := drawCall(t)
+			m.calls, want.Calls = append(m.calls, call), append(want.Calls, message)
+		}
 		data, err := streamCodec{}.Marshal(m)
 		if err != nil {
 			t.Fatal(err)
@@ -46,6 +50,29 @@ func TestStreamRequestIsProtobuf(t *testing.T) {
 			t.Fatalf("%x reads as %v, %v, want %v in %d bytes of %d", b, got, err, want, proto.Size(want), m.maxSize())
 		}
 	})
+}
+
+// drawCall returns a call, and what protobuf must read of it.
+func drawCall(t *rapid.T) (streamCall, *sluicev1.StreamCall) {
+	id, text := rapid.Uint64Min(1).Draw(t, "id"), rapid.StringN(0, 300, -1).Draw(t, "text")
+	want := &sluicev1.StreamCall{Id: id, TimeoutMs: rapid.Uint32Min(1).Draw(t, "timeout"), RequestId: rapid.String().Draw(t, "request id")}
+	var req any
+	switch run := (&sluicev1.AcquireRequest{Key: text}); rapid.IntRange(0, 4).Draw(t, "method") {
+	case 0:
+		return streamCall{id: id}, &sluicev1.StreamCall{Id: id, Request: &sluicev1.StreamCall_Cancel{Cancel: true}}
+	case 1:
+		r := &sluicev1.CheckAllRequest{Checks: []*sluicev1.CheckRequest{{Key: text}}}
+		req, want.Request = r, &sluicev1.StreamCall_CheckAll{CheckAll: r}
+	case 2:
+		req, want.Request = run, &sluicev1.StreamCall_Acquire{Acquire: run}
+	case 3:
+		r := &sluicev1.AcquireAllRequest{Runs: []*sluicev1.AcquireRequest{run}}
+		req, want.Request = r, &sluicev1.StreamCall_AcquireAll{AcquireAll: r}
+	default:
+		r := &sluicev1.ReleaseRequest{LeaseId: text}
+		req, want.Request = r, &sluicev1.StreamCall_Release{Release: r}
+	}
+	return streamCall{id, time.Duration(want.GetTimeoutMs()) * time.Millisecond, encodeCall(req, want.GetRequestId())}, want
 }
 
 func TestCheckWithoutMetersAllocatesNothing(t *testing.T) {
@@ -102,6 +129,12 @@ func FuzzStreamResponse(f *testing.F) {
 			{Result: &sluicev1.CheckResult_Error{Error: st.Proto()}},
 			{},
 		}},
+		{CallResults: []*sluicev1.StreamCallResult{
+			{Id: 2048, Result: &sluicev1.StreamCallResult_Acquire{Acquire: &sluicev1.AcquireResponse{Granted: true, LeaseId: "lease"}}},
+			{Id: 2049, Result: &sluicev1.StreamCallResult_Release{Release: &sluicev1.ReleaseResponse{}}},
+			{Id: 2050, Result: &sluicev1.StreamCallResult_Error{Error: st.Proto()}},
+			{},
+		}},
 	} {
 		b, err := proto.Marshal(m)
 		if err != nil {
@@ -123,6 +156,11 @@ func FuzzStreamResponse(f *testing.F) {
 		canonical := len(b) == proto.Size(want)
 		if got.sequence != want.GetSequence() || len(got.results) != len(want.GetResults()) {
 			t.Fatalf("sequence %d and %d results, protobuf has %d and %d", got.sequence, len(got.results), want.GetSequence(), len(want.GetResults()))
+		}
+		for i, r := range want.GetCallResults() {
+			if c := got.calls[i]; c.id != r.GetId() || (c.field == acquireField) != (r.GetAcquire() != nil) || (c.value == nil) != (r.GetResult() == nil) {
+				t.Errorf("call %d: %+v, protobuf has %v", i, c, r)
+			}
 		}
 		for i, r := range want.GetResults() {
 			if has, wants := got.results[i].err != nil, r.GetError().GetCode() != 0; has != wants {

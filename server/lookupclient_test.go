@@ -126,3 +126,38 @@ func TestLookupWaitEndsWithinTheCallersPatience(t *testing.T) {
 		}
 	})
 }
+
+// Calls wait for their key's lookup next to a call for a known key, until their callers give up.
+func TestACallThatWaitsDelaysNoOtherAndTakesNothingOnceCanceled(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		app := new(lookuptest.App)
+		_, c := startForClient(t, app, "deny")
+		patient := client.WithCallTimeout(t.Context(), time.Minute)
+		for _, name := range []string{"CheckAll", "Acquire", "AcquireAll"} {
+			call, known, slow := clientCalls[name], "sk_known_"+name, "sk_slow_"+name
+			app.Set(known, `{"tier": "ten"}`)
+			app.Set(slow, `{"tier": "ten"}`)
+			app.SetLatency(0)
+			if d, err := call(patient, c, known); err != nil || !d.Allowed {
+				t.Fatalf("%s: got %+v, %v", name, d, err)
+			}
+			app.SetLatency(500 * time.Millisecond)
+			ctx, cancel := context.WithCancel(patient)
+			var waiting sync.WaitGroup
+			for range 10 {
+				waiting.Go(func() { _, _ = call(ctx, c, slow) })
+			}
+			begun := time.Now()
+			if d, err := call(patient, c, known); err != nil || d.Remaining != 8 || time.Since(begun) > 20*time.Millisecond {
+				t.Errorf("%s: the known key got %+v, %v after %v", name, d, err, time.Since(begun))
+			}
+			time.AfterFunc(100*time.Millisecond, cancel)
+			waiting.Wait()
+			time.Sleep(10 * time.Second)
+			g, err := c.Acquire(patient, client.AcquireRequest{Key: slow, RequestCost: client.Cost(10), Meters: client.Meter("tokens", 100)})
+			if err != nil || !g.Granted || g.InUse != 1 {
+				t.Errorf("%s: the canceled calls have left something behind: %+v, %v", name, g, err)
+			}
+		}
+	})
+}

@@ -68,6 +68,11 @@ type Limiter struct {
 	// PairsNoLeases says that AcquireAll returns no paired lease ID, as on nodes of 0.2.0.
 	PairsNoLeases bool
 
+	// IgnoresStreamCalls makes the nodes treat CheckStreamRequest.calls as 0.5.0 does. IgnoredMessages
+	// counts the messages whose calls they have ignored.
+	IgnoresStreamCalls atomic.Bool
+	IgnoredMessages    atomic.Int32
+
 	// WorthWaiting is the response to pings, and Pings counts them. They have no hooks and aren't in Calls.
 	WorthWaiting atomic.Bool
 	Pings        atomic.Int32
@@ -89,7 +94,7 @@ type Hook func(ctx context.Context, req proto.Message) error
 // A Call is a call that has arrived.
 type Call struct {
 	Method    string // Check, CheckAll, CheckBatch, Acquire, AcquireAll, Renew, Release or Usage
-	Stream    bool   // it is a Check that came by CheckStream
+	Stream    bool   // it came by CheckStream
 	Sequence  uint64 // of the stream's message
 	Node      int    // index in Cluster.Nodes of the node to which it came
 	Time      time.Time

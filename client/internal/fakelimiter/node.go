@@ -174,17 +174,26 @@ func (s *service) CheckStream(stream grpc.BidiStreamingServer[sluicev1.CheckStre
 		sending sync.Mutex
 	)
 	defer batches.Wait()
+	send := func(res *sluicev1.CheckStreamResponse) {
+		sending.Lock()
+		defer sending.Unlock()
+		if res != nil {
+			_ = stream.Send(res)
+		}
+	}
+	calls := streamCalls{service: s, send: send, running: &batches}
 	for {
 		select {
 		case req := <-requests:
-			batches.Go(func() {
-				res := s.answer(stream.Context(), req)
-				sending.Lock()
-				defer sending.Unlock()
-				if res != nil {
-					_ = stream.Send(res)
-				}
-			})
+			switch {
+			case len(req.GetCalls()) == 0:
+				batches.Go(func() { send(s.answer(stream.Context(), req)) })
+			case s.IgnoresStreamCalls.Load():
+				s.IgnoredMessages.Add(1)
+				batches.Go(func() { send(s.answer(stream.Context(), req)) })
+			default:
+				calls.start(stream.Context(), req)
+			}
 		case <-ended:
 			return nil
 		case <-stream.Context().Done(): // the reader may have left for that
