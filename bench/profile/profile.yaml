@@ -8,3 +8,4 @@ contenders:
   - {name: batches, workers: 8, batch: 1000, keys: 1_000_000}
   - {name: client, via: client, workers: 256}
   - {name: ring, nodes: 3, via: client, workers: 8, batch: 1000}
+  - {name: runs, nodes: 3, via: client_run}
