@@ -121,6 +121,7 @@ func TestRequestsThatAProxyRefuses(t *testing.T) {
 			racetest.Bubble(t, func(t *testing.T) {
 				network := new(memnet.Network)
 				c := clusterClient(t, proxy(t, network, tt.status), over(network), client.WithPolicy(client.FailOpen))
+				pass(time.Second) // with a connection, a call without a trace tries a stream first
 				passes, err := calls["Acquire"](metadata.NewOutgoingContext(t.Context(), tt.md), c)
 				if tt.wrong {
 					mustBeWrong(t, passes, err)

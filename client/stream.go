@@ -350,12 +350,14 @@ func (s *stream) fail(err error) {
 	if code == codes.Unimplemented {
 		s.node.noStream.Store(true)
 	}
-	r.noStream = err != nil && !undecided(code)
+	refused := err != nil && !undecided(code)
+	// A proxy's HTTP errors have these codes. Only a unary call shows whether the request is to blame.
+	r.noStream = refused || !s.answered && !errors.Is(err, io.EOF) && (code == codes.Internal || code == codes.Unknown)
 	if queued != nil {
 		queued.send(r)
 	}
 	r.err = &failure
-	r.err.sent = s.answered || !r.noStream // a stream that is refused from the start has done nothing
+	r.err.sent = s.answered || !refused // a stream that is refused from the start has done nothing
 	for _, m := range sent {
 		m.send(r)
 	}

@@ -1,6 +1,7 @@
 package decide
 
 import (
+	"context"
 	"errors"
 
 	"google.golang.org/grpc/codes"
@@ -70,6 +71,9 @@ func (c *Call) expired(batch bool) error {
 	}
 	if batch {
 		return rpcerror.Unavailable("the call ended before all of it was decided")
+	}
+	if errors.Is(c.ctx.Err(), context.Canceled) {
+		return rpcerror.Unavailable("the call was canceled before it was decided")
 	}
 	return rpcerror.Unavailable("the call's deadline had passed before it was decided")
 }

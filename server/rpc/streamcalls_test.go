@@ -304,6 +304,16 @@ func TestACanceledCallTakesNothing(t *testing.T) {
 	})
 }
 
+func TestACallThatIsCanceledInItsOwnBatchSaysSo(t *testing.T) {
+	r := serve(t, small)
+	stream := r.openCalls(t)
+	stream.send(acquireCall(1, "k"), cancelCall(1))
+	if result := stream.results(1)[1]; !strings.Contains(result.GetError().GetMessage(), "canceled") {
+		t.Errorf("got %v", result)
+	}
+	r.untouched(t)
+}
+
 func TestAConnectionHasALimitedNumberOfCalls(t *testing.T) {
 	withSlowRuns(t, func(t *testing.T, r *rig, proceed chan struct{}) {
 		first, second := r.openCalls(t), r.openCalls(t)

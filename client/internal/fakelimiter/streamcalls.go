@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
@@ -19,24 +20,41 @@ type streamCalls struct {
 	cancels sync.Map // context.CancelFunc by call ID
 }
 
-// start starts or cancels the calls of a message. A call that ends with its context gets no result.
+// start starts or cancels the calls of a message. A call that times out gets no result until it is
+// canceled, so that a hook can lose a response.
 func (s *streamCalls) start(ctx context.Context, req *sluicev1.CheckStreamRequest) {
 	for _, call := range req.GetCalls() {
 		if call.GetCancel() {
-			if cancel, ok := s.cancels.Load(call.GetId()); ok {
-				cancel.(context.CancelFunc)()
-			}
+			s.cancel(ctx, call.GetId())
 			continue
 		}
 		ctx, cancel := context.WithTimeout(ctx, time.Duration(call.GetTimeoutMs())*time.Millisecond)
 		s.cancels.Store(call.GetId(), cancel)
 		s.running.Go(func() {
-			defer s.cancels.Delete(call.GetId())
 			defer cancel()
 			if result := s.run(ctx, req.GetSequence(), call); ctx.Err() == nil {
-				s.send(&sluicev1.CheckStreamResponse{CallResults: []*sluicev1.StreamCallResult{result}})
+				s.finish(result)
 			}
 		})
+	}
+}
+
+func (s *streamCalls) cancel(ctx context.Context, id uint64) {
+	if cancel, ok := s.cancels.Load(id); ok {
+		cancel.(context.CancelFunc)()
+	}
+	s.running.Go(func() {
+		if s.service.node.waitUntilAwake(ctx) == nil {
+			canceled := status.New(codes.Unavailable, "the call was canceled").Proto()
+			s.finish(&sluicev1.StreamCallResult{Id: id, Result: &sluicev1.StreamCallResult_Error{Error: canceled}})
+		}
+	})
+}
+
+// finish sends a result, unless its call already has one.
+func (s *streamCalls) finish(result *sluicev1.StreamCallResult) {
+	if _, open := s.cancels.LoadAndDelete(result.GetId()); open {
+		s.send(&sluicev1.CheckStreamResponse{CallResults: []*sluicev1.StreamCallResult{result}})
 	}
 }
 

@@ -1498,8 +1498,8 @@ type CheckStreamRequest struct {
 	// Set this field if your client follows up with `Check`. A batch of any size then doesn't wait. A
 	// key that has no lookup result yet is denied, even if the policy would give it the default tier.
 	SkipLookupWait bool `protobuf:"varint,4,opt,name=skip_lookup_wait,json=skipLookupWait,proto3" json:"skip_lookup_wait,omitempty"`
-	// Up to 4,096 calls, in a batch that has no `checks`. The batch's `timeout_ms` and
-	// `skip_lookup_wait` don't apply to them.
+	// Up to 4,096 calls and cancellations, in a batch that has no `checks`. A connection can have
+	// 1,024 unfinished calls. The batch's `timeout_ms` and `skip_lookup_wait` don't apply to calls.
 	//
 	// Nodes of 0.5.0 and earlier ignore this field, and respond with the batch's `sequence` and no
 	// results. Send the calls as separate gRPC calls then.
@@ -1640,12 +1640,15 @@ func (x *CheckStreamResponse) GetCallResults() []*StreamCallResult {
 // A call that shares a message of `CheckStream` with others, which takes much less CPU time than a
 // gRPC call of its own. The node admits and decides each call by itself, in no particular order,
 // and responds as soon as that call is done. It doesn't trace these calls.
+//
+// Set exactly one of the last five fields, which are the oneof `request`.
 type StreamCall struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A number that no other unfinished call on the stream has. The node returns it in the result.
+	// A number that no other unfinished call on the stream has. The node returns it in the result,
+	// and doesn't check that it is unique.
 	Id uint64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
 	// How long you will wait for this call, with the same range and default as
-	// `CheckStreamRequest.timeout_ms`.
+	// `CheckStreamRequest.timeout_ms`. An invalid value fails only this call.
 	TimeoutMs uint32 `protobuf:"varint,2,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	// Optional. The same as the metadata `x-request-id` of a separate call.
 	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
@@ -1791,9 +1794,10 @@ type StreamCall_Release struct {
 }
 
 type StreamCall_Cancel struct {
-	// Set this to true to cancel the earlier call with the same `id`, as you would cancel a gRPC
-	// call. That call may have been decided already. It gets its result either way, and the
-	// cancellation gets none.
+	// Set this to true to cancel the earlier call with the same `id`. The cancellation gets no
+	// result, but that call still does. It fails with `UNAVAILABLE` unless the node has already
+	// decided it or forwarded it to the key's leader. If it is granted, release the lease. A
+	// `Release` can't be canceled.
 	Cancel bool `protobuf:"varint,8,opt,name=cancel,proto3,oneof"`
 }
 
@@ -1807,7 +1811,7 @@ func (*StreamCall_Release) isStreamCall_Request() {}
 
 func (*StreamCall_Cancel) isStreamCall_Request() {}
 
-// The result of a `StreamCall`.
+// The result of a `StreamCall`. It has `error`, or else the field of the call's method.
 type StreamCallResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The `id` of the call.
@@ -1920,8 +1924,8 @@ type isStreamCallResult_Result interface {
 }
 
 type StreamCallResult_Error struct {
-	// Why the call failed, with the errors of its method. A `google.rpc.RequestInfo` among the
-	// details has the request ID.
+	// Why the call failed, with the errors of its method. If the node has started the call, a
+	// `google.rpc.RequestInfo` among the details has the request ID.
 	//
 	// `RESOURCE_EXHAUSTED` means that the connection already has 1,024 unfinished calls in its
 	// streams. The node has done nothing, so you can send the call as a separate gRPC call.

@@ -83,8 +83,8 @@ type RateLimiterServiceClient interface {
 	//
 	// Errors that end the stream:
 	//
-	//   - `INVALID_ARGUMENT`: A batch has too many checks or calls, has both, has an invalid
-	//     `timeout_ms`, or can't be parsed.
+	//   - `INVALID_ARGUMENT`: A batch has too many checks or calls, has both, or can't be parsed. Or it
+	//     has checks and an invalid `timeout_ms`.
 	//   - `UNAVAILABLE`: The node is shutting down, or the client has too many unread responses. Open a
 	//     new stream.
 	CheckStream(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[CheckStreamRequest, CheckStreamResponse], error)
@@ -295,8 +295,8 @@ type RateLimiterServiceServer interface {
 	//
 	// Errors that end the stream:
 	//
-	//   - `INVALID_ARGUMENT`: A batch has too many checks or calls, has both, has an invalid
-	//     `timeout_ms`, or can't be parsed.
+	//   - `INVALID_ARGUMENT`: A batch has too many checks or calls, has both, or can't be parsed. Or it
+	//     has checks and an invalid `timeout_ms`.
 	//   - `UNAVAILABLE`: The node is shutting down, or the client has too many unread responses. Open a
 	//     new stream.
 	CheckStream(grpc.BidiStreamingServer[CheckStreamRequest, CheckStreamResponse]) error
