@@ -134,6 +134,7 @@ func (r *callResult) sendTo(t *try, n *node) {
 	failure, _ := r.value.(*statuspb.Status)
 	switch code := codes.Code(failure.GetCode()); {
 	case r.field == request.field:
+		n.noteAnswer(time.Now())
 		t.sendResponse(n, r.value)
 	case code == codes.OK:
 		t.send(report{node: n, err: errIncomplete("CheckStream")})
@@ -142,6 +143,9 @@ func (r *callResult) sendTo(t *try, n *node) {
 	default:
 		e := readStatus(failure)
 		e.RequestID, e.sent = cmp.Or(e.RequestID, request.requestID), true
+		if e.showsWorkingNode() {
+			n.noteAnswer(time.Now())
+		}
 		t.send(report{node: n, err: e})
 	}
 }

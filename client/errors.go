@@ -94,6 +94,10 @@ func (e *Error) Is(target error) bool {
 // if a cost does not count, else nil.
 func (e *Error) Unwrap() error { return e.cause }
 
+// showsWorkingNode reports whether a try that failed with e counts as an answer of its node. A node
+// that can't decide is no better than a silent one.
+func (e *Error) showsWorkingNode() bool { return e.overloaded || !undecided(e.GRPC) && !e.unsendable }
+
 // undecided reports whether a status means that the limiter did not decide. With any other status except OK the same
 // call would fail again: the request is wrong, or the limiter refuses this client.
 func undecided(c codes.Code) bool {

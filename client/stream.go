@@ -160,8 +160,9 @@ func (s *stream) read(wire grpc.ClientStream) error {
 		if err := wire.RecvMsg(res); err != nil {
 			return err
 		}
-		s.node.noteAnswer(time.Now())
-		s.answered = true
+		if s.answered = true; len(res.calls) == 0 {
+			s.node.noteAnswer(time.Now())
+		}
 		for i := range res.calls {
 			if t := s.takeCall(res.calls[i].id); t != nil {
 				res.calls[i].sendTo(t, s.node)

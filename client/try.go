@@ -196,7 +196,7 @@ func (p *pendingCall) askUnary(t *try) {
 	} else {
 		r.decision, r.route, r.err = checkUnary(ctx, n, p.check.proto(p.check.idempotencyKey))
 	}
-	if r.err == nil || r.err.overloaded || !undecided(r.err.GRPC) && !r.err.unsendable {
+	if r.err == nil || r.err.showsWorkingNode() {
 		n.noteAnswer(time.Now())
 	}
 	if r.err != nil {
