@@ -54,7 +54,8 @@ func (c *Client) routeTo(ctx context.Context, partition int, timeout time.Durati
 // Calls of CheckAll, Acquire, AcquireAll and Release share a stream where possible, and method is used otherwise.
 func invoke[Req, Res any](ctx context.Context, c *Client, r route, method rpc[Req, Res], req Req) (Res, *Error) {
 	p := c.newCall()
-	p.ctx, p.limit, p.partition, p.once, p.work, p.budgeted, p.abort = ctx, r.limit, r.partition, r.once, r.work, r.budgeted, r.abort
+	p.ctx, p.limit, p.abort = ctx, r.limit, r.abort
+	p.partition, p.once, p.work, p.budgeted = r.partition, r.once, r.work, r.budgeted
 	p.method = func(ctx context.Context, n *node) (any, *Error) {
 		res, e := send(ctx, n, method, req)
 		return res, e
@@ -106,7 +107,7 @@ type pendingCall struct {
 	check  streamCheck // its Cost points to cost, as the caller may change its own once the call is over
 	cost   uint32
 	unary  bool                                       // the request must not share a stream
-	shared *sharedRequest                             // what method sends, for a stream; nil if only a unary call can send it
+	shared *sharedRequest                             // what method sends, for a stream; may be nil
 	method func(context.Context, *node) (any, *Error) // makes a unary call; nil: the request is check
 
 	once     bool          // each node is asked once at most

@@ -25,8 +25,9 @@ const (
 	maxSilence = time.Second
 )
 
-// A stream carries the requests of many callers to one node. While one message is being answered the next one gathers, so
-// a single request never waits, and many share a message. One goroutine writes, see streamwriter.go, and one reads.
+// A stream carries the requests of many callers to one node. While one message is being answered the
+// next one gathers, so a single request never waits, and many share a message. One goroutine writes
+// (see streamwriter.go), and one reads.
 //
 // A stream has either checks or other calls. A node responds to all checks of a message at once, but to
 // each call as soon as that is done. A call whose caller has given up is canceled.
@@ -47,7 +48,7 @@ type stream struct {
 	lastSent uint64 // sequence of the last message that was sent; 0: none was
 
 	canceled []uint64 // the IDs of calls that the next message cancels
-	noCalls  bool     // the node is too old for calls. A new stream finds out again, as it may reach another process
+	noCalls  bool     // the node is too old for calls
 
 	silentSince time.Time // when a caller first gave up after the last response; zero: none has
 	rejectedAt  time.Time // when the node last said that it is overloaded
@@ -75,8 +76,8 @@ func newStream(n *node) *stream {
 
 // add queues t and returns true. The fields call, begun, limit and wakeAt of t must be set. add locks s.mu, and does not wait.
 // The answer arrives as a report in t.call.reports. If there is none by t.wakeAt, or the call's context ends, a report without an
-// answer wakes the caller, unless t.awake is set. If the stream has no room for t, t gets a report at once, and the result is true too. If
-// the stream has retired or ended, add returns false and does nothing: t needs another stream.
+// answer wakes the caller, unless t.awake is set. If the queue is full, t gets a report at once, and the result
+// is true too. If the stream has retired or ended, add returns false and does nothing: t needs another stream.
 func (s *stream) add(t *try) bool {
 	s.mu.Lock()
 	if s.closed {
@@ -85,12 +86,12 @@ func (s *stream) add(t *try) bool {
 	}
 	m := s.queued
 	switch {
-	case t.call.shared != nil && (s.noCalls || m != nil && len(m.tries) == maxChecksPerMessage):
+	case m == nil:
+		m = s.queueMessageLocked(earlier(t.wakeAt, t.begun.Add(contextPoll)))
+	case len(m.tries) == maxChecksPerMessage && t.call.shared != nil:
 		s.mu.Unlock()
 		t.decline(s.node)
 		return true
-	case m == nil:
-		m = s.queueMessageLocked(earlier(t.wakeAt, t.begun.Add(contextPoll)))
 	case len(m.tries) == maxChecksPerMessage:
 		s.mu.Unlock()
 		full := errUnavailable("too many calls wait for the connection")
@@ -111,6 +112,14 @@ func (s *stream) add(t *try) bool {
 		s.wakeWriter()
 	}
 	return true
+}
+
+// ignoresCalls reports whether the node is known to be too old for calls. That holds only while the
+// stream is open, because the next stream may reach another process.
+func (s *stream) ignoresCalls() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.noCalls && !s.closed
 }
 
 // queueMessageLocked makes a new, empty message the next to be written.
@@ -160,7 +169,8 @@ func (s *stream) read(wire grpc.ClientStream) error {
 		if err := wire.RecvMsg(res); err != nil {
 			return err
 		}
-		if s.answered = true; len(res.calls) == 0 {
+		s.answered = true
+		if len(res.calls) == 0 { // otherwise that depends on the results
 			s.node.noteAnswer(time.Now())
 		}
 		for i := range res.calls {
@@ -352,8 +362,9 @@ func (s *stream) fail(err error) {
 		s.node.noStream.Store(true)
 	}
 	refused := err != nil && !undecided(code)
-	// A proxy's HTTP errors have these codes. Only a unary call shows whether the request is to blame.
-	r.noStream = refused || !s.answered && !errors.Is(err, io.EOF) && (code == codes.Internal || code == codes.Unknown)
+	// After a proxy's HTTP error, only a unary call shows whether the request is to blame.
+	isHTTPError := code == codes.Internal || code == codes.Unknown && !errors.Is(err, io.EOF)
+	r.noStream = refused || isHTTPError && !s.answered
 	if queued != nil {
 		queued.send(r)
 	}

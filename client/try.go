@@ -164,10 +164,9 @@ func (p *pendingCall) startTry(now time.Time) bool {
 	return true
 }
 
-// mayShare reports whether a try at n can go on a stream. Only checks do while n is not connected. Other
-// requests then use a unary call, whose error says if it was never sent and so has taken no lease.
+// mayShare reports whether a try at n can go on a stream.
 func (p *pendingCall) mayShare(n *node) bool {
-	return !p.unary && !n.noStream.Load() && (p.shared == nil || n.is(connectivity.Ready))
+	return !p.unary && !n.noStream.Load() && (p.shared == nil || n.takesSharedCalls())
 }
 
 // dueOf returns when another node is asked too if n, which is asked now, has not answered. That is after a third of the time

@@ -148,3 +148,14 @@ func admissionOf(ctx context.Context) *admission.Conn {
 func untappedRequest(ctx context.Context) *admission.Request {
 	return admissionOf(ctx).NewRequest(ctx, timeoutOf(ctx))
 }
+
+// streamedRequest returns the request of a batch or a call in a stream. timeoutMs is its own timeout,
+// or 0. The stream's deadline applies if it is earlier.
+func streamedRequest(stream context.Context, timeoutMs uint32) *admission.Request {
+	r := untappedRequest(stream)
+	timeout := time.Duration(timeoutMs) * time.Millisecond
+	if _, hasDeadline := stream.Deadline(); timeout > 0 && (!hasDeadline || timeout < r.Timeout) {
+		r.Timeout = timeout
+	}
+	return r
+}

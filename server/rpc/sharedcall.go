@@ -1,7 +1,6 @@
 package rpc
 
 import (
-	"cmp"
 	"context"
 	"time"
 
@@ -108,8 +107,7 @@ func (c *sharedCall) validate() error {
 // submit gives the call its context, and submits it for admission unless it is a release. stream is
 // the context of its stream.
 func (c *sharedCall) submit(stream context.Context, messages *admission.Stream) {
-	method, timeout := sharedMethods[c.field].name, cmp.Or(time.Duration(c.timeoutMs)*time.Millisecond, timeoutOf(stream))
-	r := admissionOf(stream).NewRequest(stream, timeout)
+	method, r := sharedMethods[c.field].name, streamedRequest(stream, c.timeoutMs)
 	c.ctx = r
 	if method == metrics.Release {
 		r.Arrived = time.Now() // a release is worth doing even if it has waited in the socket

@@ -1,8 +1,6 @@
 package rpc
 
 import (
-	"time"
-
 	"google.golang.org/grpc/mem"
 
 	"github.com/overten/sluice/internal/rpcerror"
@@ -34,13 +32,9 @@ type streamBatch struct {
 
 // arrive begins the call of a batch that was received, and submits it for admission. by is its stream.
 func (s *streamBatch) arrive(by *batches) (accepted bool) {
-	in, r := &s.request, untappedRequest(by.stream.Context())
+	in := &s.request
+	r := streamedRequest(by.stream.Context(), in.timeoutMs)
 	r.Work = admission.Work{Checks: in.estimate, Bytes: in.size()}
-	if timeout := time.Duration(in.timeoutMs) * time.Millisecond; timeout > 0 {
-		if _, hasDeadline := r.Context.Deadline(); !hasDeadline || timeout < r.Timeout {
-			r.Timeout = timeout
-		}
-	}
 	s.call = by.decider.BeginInStream(r, metrics.CheckStream, by.loggedID())
 	s.call.ReportRoutes()
 	s.call.Deadline() // fixes it now, as the batch may wait for the one before it

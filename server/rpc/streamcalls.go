@@ -37,8 +37,7 @@ var tooManyCalls = encodeStatus(rpcerror.New(codes.ResourceExhausted, contract.S
 type streamCalls struct {
 	stream     *batches
 	unfinished *atomic.Int32 // of the connection
-
-	results *callResults
+	results    *callResults
 
 	mu         sync.Mutex                    // guards cancelable
 	cancelable map[uint64]context.CancelFunc // by call ID
