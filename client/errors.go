@@ -110,7 +110,8 @@ func undecided(c codes.Code) bool {
 }
 
 // readError returns what a status other than OK says, as an Error. The result is never nil. Its Code, Field and RetryAfter come from the
-// details of st; without details the Code follows from the gRPC code. The caller sets sent, and RequestID unless st has one.
+// details of st; without details the Code follows from the gRPC code.
+// The caller sets sent, and RequestID unless st has one.
 func readError(st *status.Status) *Error {
 	e := &Error{Code: codeOf(st.Code()), GRPC: st.Code(), Message: st.Message()}
 	e.Field, _ = rpcerror.Violation(st)

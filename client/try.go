@@ -75,7 +75,8 @@ func (t *try) send(r report) {
 
 // decline tells the caller that n has not handled the try, and must get it as a unary call.
 func (t *try) decline(n *node) {
-	t.send(report{node: n, err: errUnavailable("the stream does not take the call"), broken: true, noStream: true, declined: true})
+	e := errUnavailable("the stream does not take the call")
+	t.send(report{node: n, err: e, broken: true, noStream: true, declined: true})
 }
 
 // sendPointer passes r itself to the waiting caller, so r must not change afterwards. It never blocks: if the caller

@@ -55,7 +55,8 @@ func TestStreamRequestIsProtobuf(t *testing.T) {
 // drawCall returns a call, and what protobuf must read of it.
 func drawCall(t *rapid.T) (streamCall, *sluicev1.StreamCall) {
 	id, text := rapid.Uint64Min(1).Draw(t, "id"), rapid.StringN(0, 300, -1).Draw(t, "text")
-	want := &sluicev1.StreamCall{Id: id, TimeoutMs: rapid.Uint32Min(1).Draw(t, "timeout"), RequestId: rapid.String().Draw(t, "request id")}
+	want := &sluicev1.StreamCall{Id: id, TimeoutMs: rapid.Uint32Min(1).Draw(t, "timeout")}
+	want.RequestId = rapid.String().Draw(t, "request id")
 	var req any
 	switch run := (&sluicev1.AcquireRequest{Key: text}); rapid.IntRange(0, 4).Draw(t, "method") {
 	case 0:
@@ -130,7 +131,7 @@ func FuzzStreamResponse(f *testing.F) {
 			{},
 		}},
 		{CallResults: []*sluicev1.StreamCallResult{
-			{Id: 2048, Result: &sluicev1.StreamCallResult_Acquire{Acquire: &sluicev1.AcquireResponse{Granted: true, LeaseId: "lease"}}},
+			{Id: 2048, Result: &sluicev1.StreamCallResult_Acquire{Acquire: &sluicev1.AcquireResponse{LeaseId: "id"}}},
 			{Id: 2049, Result: &sluicev1.StreamCallResult_Release{Release: &sluicev1.ReleaseResponse{}}},
 			{Id: 2050, Result: &sluicev1.StreamCallResult_Error{Error: st.Proto()}},
 			{},
@@ -158,7 +159,9 @@ func FuzzStreamResponse(f *testing.F) {
 			t.Fatalf("sequence %d and %d results, protobuf has %d and %d", got.sequence, len(got.results), want.GetSequence(), len(want.GetResults()))
 		}
 		for i, r := range want.GetCallResults() {
-			if c := got.calls[i]; c.id != r.GetId() || (c.field == acquireField) != (r.GetAcquire() != nil) || (c.value == nil) != (r.GetResult() == nil) {
+			c := got.calls[i]
+			sameKind := (c.field == acquireField) == (r.GetAcquire() != nil) && (c.value == nil) == (r.GetResult() == nil)
+			if c.id != r.GetId() || !sameKind {
 				t.Errorf("call %d: %+v, protobuf has %v", i, c, r)
 			}
 		}

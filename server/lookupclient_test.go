@@ -154,7 +154,8 @@ func TestACallThatWaitsDelaysNoOtherAndTakesNothingOnceCanceled(t *testing.T) {
 			time.AfterFunc(100*time.Millisecond, cancel)
 			waiting.Wait()
 			time.Sleep(10 * time.Second)
-			g, err := c.Acquire(patient, client.AcquireRequest{Key: slow, RequestCost: client.Cost(10), Meters: client.Meter("tokens", 100)})
+			everything := client.AcquireRequest{Key: slow, RequestCost: client.Cost(10), Meters: client.Meter("tokens", 100)}
+			g, err := c.Acquire(patient, everything)
 			if err != nil || !g.Granted || g.InUse != 1 {
 				t.Errorf("%s: the canceled calls have left something behind: %+v, %v", name, g, err)
 			}

@@ -12,8 +12,8 @@ import (
 
 // A Tracer makes spans of the calls that their callers trace. Its methods, and those of its spans, must not block.
 //
-// Streams are not traced. A stream lives longer than the requests that its batches and calls are for, and the trace in its metadata is the
-// stream's.
+// Streams are not traced. A stream lives longer than the requests that its batches and calls are for,
+// and the trace in its metadata is the stream's.
 type Tracer interface {
 	// Begin begins the span of a call. It returns nil if the incoming metadata of ctx has no trace.
 	Begin(ctx context.Context, method string) Span

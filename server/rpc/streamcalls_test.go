@@ -79,7 +79,8 @@ func acquireCall(id uint64, key string) *sluicev1.StreamCall {
 }
 
 func releaseCall(id uint64, leaseID string) *sluicev1.StreamCall {
-	return &sluicev1.StreamCall{Id: id, Request: &sluicev1.StreamCall_Release{Release: &sluicev1.ReleaseRequest{LeaseId: leaseID}}}
+	release := &sluicev1.ReleaseRequest{LeaseId: leaseID}
+	return &sluicev1.StreamCall{Id: id, Request: &sluicev1.StreamCall_Release{Release: release}}
 }
 
 func cancelCall(id uint64) *sluicev1.StreamCall {
@@ -109,7 +110,8 @@ func sharedField(method string) protowire.Number {
 // encodedCall returns a StreamCall with a request that need not be valid.
 func encodedCall(id uint64, method string, request []byte) *sluicev1.StreamCall {
 	c := &sluicev1.StreamCall{Id: id}
-	c.ProtoReflect().SetUnknown(protowire.AppendBytes(protowire.AppendTag(nil, sharedField(method), protowire.BytesType), request))
+	tag := protowire.AppendTag(nil, sharedField(method), protowire.BytesType)
+	c.ProtoReflect().SetUnknown(protowire.AppendBytes(tag, request))
 	return c
 }
 
@@ -137,9 +139,11 @@ func TestCallsInAStreamGetTheResponsesOfUnaryCalls(t *testing.T) {
 	}
 	var lease sluicev1.AcquireResponse
 	call("Acquire", run("c"), &lease)
-	call("AcquireAll", &sluicev1.AcquireAllRequest{Runs: []*sluicev1.AcquireRequest{run("d"), run("e")}}, new(sluicev1.AcquireAllResponse))
+	runs := []*sluicev1.AcquireRequest{run("d"), run("e")}
+	call("AcquireAll", &sluicev1.AcquireAllRequest{Runs: runs}, new(sluicev1.AcquireAllResponse))
 	for range 2 {
-		call("Release", &sluicev1.ReleaseRequest{LeaseId: lease.GetLeaseId(), Cost: proto.Uint32(1)}, new(sluicev1.ReleaseResponse))
+		release := &sluicev1.ReleaseRequest{LeaseId: lease.GetLeaseId(), Cost: proto.Uint32(1)}
+		call("Release", release, new(sluicev1.ReleaseResponse))
 	}
 }
 
@@ -181,10 +185,13 @@ func TestABadBatchOfCallsEndsItsStream(t *testing.T) {
 	call := wire(t, &sluicev1.CheckStreamRequest{Calls: []*sluicev1.StreamCall{acquireCall(1, "k")}})
 	check := wire(t, &sluicev1.CheckStreamRequest{Checks: []*sluicev1.CheckRequest{{Key: "k"}}})
 	for name, in := range map[string]badInput{
-		"checks first":         {bytes: slices.Concat(check, call), want: missing("/calls", "calls")},
-		"calls first":          {bytes: slices.Concat(call, check), want: missing("/calls", "calls")},
-		"too many":             {bytes: slices.Repeat(call, maxCallsPerBatch+1), want: tooLarge("/calls", "calls")},
-		"request ID not UTF-8": {bytes: append(slices.Clone(call), "\x2a\x03\x1a\x01\xff"...), want: missing("/calls/1/request_id", "calls[1].request_id")},
+		"checks first": {bytes: slices.Concat(check, call), want: missing("/calls", "calls")},
+		"calls first":  {bytes: slices.Concat(call, check), want: missing("/calls", "calls")},
+		"too many":     {bytes: slices.Repeat(call, maxCallsPerBatch+1), want: tooLarge("/calls", "calls")},
+		"request ID not UTF-8": {
+			bytes: append(slices.Clone(call), "\x2a\x03\x1a\x01\xff"...),
+			want:  missing("/calls/1/request_id", "calls[1].request_id"),
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := r.send(t, "CheckStream", in.bytes)
@@ -261,7 +268,8 @@ func TestASlowCallDelaysNoOtherAndHasItsOwnDeadline(t *testing.T) {
 		stream, begun := r.openCalls(t), time.Now()
 		wantNext := func(id uint64, after time.Duration, granted bool) {
 			t.Helper()
-			if result := stream.results(1)[id]; result == nil || result.GetAcquire().GetGranted() != granted || time.Since(begun) != after {
+			result := stream.results(1)[id]
+			if result == nil || result.GetAcquire().GetGranted() != granted || time.Since(begun) != after {
 				t.Fatalf("call %d got %v after %v, want it after %v", id, result, time.Since(begun), after)
 			}
 		}
@@ -375,7 +383,8 @@ func TestAnOverloadedNodeRejectsTheCallsOfABatchExceptReleases(t *testing.T) {
 func FuzzStreamCalls(f *testing.F) {
 	withID := slowCall(300, time.Minute)
 	withID.RequestId = "req-1"
-	f.Add(wire(f, &sluicev1.CheckStreamRequest{Calls: []*sluicev1.StreamCall{withID, releaseCall(1, "lease"), cancelCall(2), {}}}))
+	seed := []*sluicev1.StreamCall{withID, releaseCall(1, "lease"), cancelCall(2), {}}
+	f.Add(wire(f, &sluicev1.CheckStreamRequest{Calls: seed}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		calls, err := parseCalls(b)
 		var want sluicev1.CheckStreamRequest
@@ -393,7 +402,8 @@ func FuzzStreamCalls(f *testing.F) {
 			if field == cancelField && !w.GetCancel() {
 				field = 0
 			}
-			if c := calls[i]; c.id != w.GetId() || c.timeoutMs != w.GetTimeoutMs() || c.requestID != w.GetRequestId() || c.field != field {
+			c := calls[i]
+			if c.id != w.GetId() || c.timeoutMs != w.GetTimeoutMs() || c.requestID != w.GetRequestId() || c.field != field {
 				t.Errorf("got %+v, protobuf has %v", c, w)
 			}
 		}

@@ -64,7 +64,10 @@ func (s *streamCalls) run(ctx context.Context, sequence uint64, c *sluicev1.Stre
 		return nil
 	}
 	method, request, handle := methodOf(ctx, f.Limiter, c)
-	call := Call{Method: method, Stream: true, Sequence: sequence, Node: f.node.index, RequestID: c.GetRequestId(), Request: request}
+	call := Call{
+		Method: method, Stream: true, Sequence: sequence, Node: f.node.index,
+		RequestID: c.GetRequestId(), Request: request,
+	}
 	f.record(call)
 	response, err := f.serve(ctx, call, handle)
 	if err != nil {
