@@ -176,6 +176,10 @@ func (r *rotation) gateway(ctx context.Context, name, target string, options ...
 		if i%10 > 0 {
 			return nil
 		}
+		// A batch shows the present token. The other calls are on streams that keep the old one until it is removed.
+		if _, err := c.CheckBatch(ctx, []client.CheckRequest{{Key: key(i % 100), Tier: "ten"}}); err != nil {
+			return err
+		}
 		g, err := c.Acquire(ctx, client.AcquireRequest{Key: name + key(i), Tier: "ten", RunID: "run"})
 		if err != nil {
 			return err

@@ -1501,8 +1501,8 @@ type CheckStreamRequest struct {
 	// Up to 4,096 calls and cancellations, in a batch that has no `checks`. A connection can have
 	// 1,024 unfinished calls. The batch's `timeout_ms` and `skip_lookup_wait` don't apply to calls.
 	//
-	// Nodes of 0.5.0 and earlier ignore this field, and respond with the batch's `sequence` and no
-	// results. Send the calls as separate gRPC calls then.
+	// An older node ignores this field, and responds with the batch's `sequence` and no results. Send
+	// the calls as separate gRPC calls then.
 	Calls         []*StreamCall `protobuf:"bytes,5,rep,name=calls,proto3" json:"calls,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

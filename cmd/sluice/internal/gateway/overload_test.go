@@ -37,7 +37,7 @@ func TestDeniedKeyDoesNotFailOpenDuringOverload(t *testing.T) {
 			return r.network.DialContext(ctx, "tcp", address)
 		}
 		c, err := client.New(r.node, client.WithPolicy(client.FailOpen), client.WithLogger(slog.New(slog.DiscardHandler)),
-			client.WithDialOptions(grpc.WithContextDialer(dial), grpc.WithUnaryInterceptor(reject)))
+			client.WithDialOptions(grpc.WithContextDialer(dial)), interceptCalls(reject))
 		if err != nil {
 			t.Fatal(err)
 		}

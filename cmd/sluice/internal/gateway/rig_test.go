@@ -19,6 +19,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cluster/gossip/gossiptest"
@@ -217,13 +219,16 @@ func (r *rig) dial(t testing.TB) net.Conn {
 func (r *rig) connect(t testing.TB, options []client.Option, release func(), log *slog.Logger) {
 	t.Helper()
 	before := func(ctx context.Context, method string, req, res any, conn *grpc.ClientConn, call grpc.UnaryInvoker, opts ...grpc.CallOption) error {
-		if release != nil && strings.HasSuffix(method, "/Release") {
+		if strings.HasSuffix(method, "/Release") {
 			release()
 		}
 		return call(ctx, method, req, res, conn, opts...)
 	}
 	var err error
-	r.client, err = r.newClient(append(options, client.WithLogger(log), client.WithDialOptions(grpc.WithUnaryInterceptor(before)))...)
+	if release != nil {
+		options = append(options, interceptCalls(before))
+	}
+	r.client, err = r.newClient(append(options, client.WithLogger(log))...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -421,4 +426,18 @@ func (l *logs) want(t testing.TB, message string, n int) {
 	if got := l.count(message); got != n {
 		t.Fatalf("%q was logged %d times, want %d; the log is:\n%s", message, got, n, l)
 	}
+}
+
+// interceptCalls makes a client send each request as a unary call, which passes through intercept.
+func interceptCalls(intercept grpc.UnaryClientInterceptor) client.Option {
+	noBatches := func(
+		ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string,
+		open grpc.Streamer, opts ...grpc.CallOption,
+	) (grpc.ClientStream, error) {
+		if strings.HasSuffix(method, "/CheckStream") {
+			return nil, status.Error(codes.Unimplemented, "no streams in this test")
+		}
+		return open(ctx, desc, conn, method, opts...)
+	}
+	return client.WithDialOptions(grpc.WithUnaryInterceptor(intercept), grpc.WithStreamInterceptor(noBatches))
 }

@@ -123,7 +123,8 @@ func api(leaseID func(*http.Request) string) http.HandlerFunc {
 // newClient returns a Go client that has connected to the cluster.
 func (w *world) newClient(options ...client.Option) *client.Client {
 	c, err := client.New(w.nodes[entryNode].Addr(), append(options,
-		client.WithLogger(w.logger()), client.WithDialOptions(w.dialOption(), grpc.WithChainStreamInterceptor(w.nextResponse.interceptStream),
+		client.WithLogger(w.logger()), client.WithDialOptions(w.dialOption(),
+			grpc.WithChainStreamInterceptor(w.losses.interceptStream, w.nextResponse.interceptStream),
 			grpc.WithChainUnaryInterceptor(w.losses.intercept, w.nextResponse.interceptUnary)))...)
 	w.must(err)
 	w.t.Cleanup(func() { _ = c.Close() })
