@@ -16,8 +16,8 @@ const (
 	Open
 	// Displace lets a new key take the place of one that has no leases and has used at most one unit, or 1 % of the
 	// smallest limit that a new key has had. Its first answer is Degraded. The displaced key regains its units. If the
-	// table finds no such key nearby, the new one is denied as with Closed.
-	// That happens often if MaxKeys is below 20,000.
+	// table finds no such key in the same partition, the new one is denied as with Closed. That happens
+	// if MaxKeys leaves fewer than about 100 keys for each partition.
 	Displace
 )
 

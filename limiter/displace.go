@@ -2,9 +2,12 @@ package limiter
 
 import "slices"
 
-// neighbours is how many keys a new key may choose from to displace one. Records lie in the order of their hashes, so
-// they are a random sample.
-const neighbours = 16
+// A new key chooses the key to displace from its neighbours. Records lie in the order of their hashes,
+// so those are a random sample. If none can be displaced, the search goes on to the first key that can.
+const (
+	neighbours = 16
+	maxSearch  = 256 // records, which limits the time that the partition is locked
+)
 
 // Displaced returns how many keys the table has removed to make room for new ones, see [Displace].
 func (t *Table) Displaced() uint64 { return t.displaced.Load() }
@@ -56,24 +59,24 @@ func (t *Table) noteSmallest(tier *Tier) {
 
 // leastUsed returns the key with the fewest units that count at ev.now, among the neighbours of the key id; of several the one
 // that was idle for longest. Keys with more than maxUnits are passed over, and so are the families of id and ev.kept, and keys with leases,
-// also if these were released and are remembered. The neighbours are the next 16 records from where id belongs. If no key is
+// also if these were released and are remembered. The neighbours are the records from where id belongs on. If no key is
 // left, ok is false. It removes nothing. The partition must be locked.
 func (s *state) leastUsed(id Identity, maxUnits uint32, ev *evaluation) (least Identity, ok bool) {
 	fewest, lastHit := maxUnits, ev.now+1
-	left := min(neighbours, s.records.n)
-	if left == 0 {
+	searched, limit := 0, min(maxSearch, int(s.records.n))
+	if limit == 0 {
 		return least, false
 	}
 	isKept := func(other Identity) bool {
 		isRelated := func(kept Identity) bool { return kept.family() == other.family() }
 		return isRelated(id) || slices.ContainsFunc(ev.kept, isRelated)
 	}
-	for i, slots := s.records.homeOf(id), s.records.slots(); left > 0; i++ {
+	for i, slots := s.records.homeOf(id), s.records.slots(); searched < limit && (searched < neighbours || !ok); i++ {
 		r := s.records.at(i % slots)
 		if !r.occupied() {
 			continue
 		}
-		left--
+		searched++
 		if s.leasesOf(r) != nil || r.isLong() || isKept(r.id) { // a history beyond the record has many hits, or is swept soon
 			continue
 		}

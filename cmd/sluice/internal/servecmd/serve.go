@@ -311,7 +311,7 @@ func (f *serveFlags) cluster() (*cluster.Config, error) {
 
 // keysToDisplace is the least --max-keys with which nearly every new key finds one to displace. It displaces only keys of its own
 // partition, which is one of 1,021.
-const keysToDisplace = 20_000
+const keysToDisplace = 100_000
 
 // parseWhenFull returns the value of --when-full, or an error that names the flag.
 func parseWhenFull(s string) (limiter.WhenFull, error) {

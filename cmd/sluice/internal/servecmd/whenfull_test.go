@@ -29,7 +29,7 @@ func TestDisplaceNeedsALargeTable(t *testing.T) {
 		whenFull string
 		maxKeys  int
 		want     bool
-	}{{"displace", 19_999, true}, {"displace", 20_000, false}, {"closed", 5, false}} {
+	}{{"displace", 99_999, true}, {"displace", 100_000, false}, {"closed", 5, false}} {
 		var log bytes.Buffer
 		f := serveFlags{whenFull: test.whenFull, maxKeys: test.maxKeys, maxLeaseMiB: 1, whenLost: "open"}
 		if _, err := f.config(slog.New(slog.NewTextHandler(&log, nil))); err != nil {
