@@ -4,6 +4,8 @@
 # The rules treat nodes with the same job, namespace and service labels as one cluster. If your targets have
 # no namespace or service label, all targets of the job "sluice" count as one cluster.
 #
+# The rules need a scrape at least once a minute.
+#
 # Alerts with "severity: page" should wake someone up. Alerts with "severity: ticket" can wait until morning.
 groups:
   - name: sluice
@@ -39,9 +41,10 @@ groups:
             Customers are affected. Gateways fail open or closed for these requests, as configured. Run
             `sluice status` first. If the cluster is healthy, check whether the nodes are short of CPU.
       # A slow node causes rejections that more CPU doesn't prevent. SluiceNodeSlow pages instead.
+      # A rate needs two samples, so the longer range takes over if there is only one scrape a minute.
       - alert: SluiceOverloaded
         expr: |
-          sum by (job, namespace, service, instance) (rate(sluice_overload_refusals_total[1m])) > 1
+          sum by (job, namespace, service, instance) (rate(sluice_overload_refusals_total[1m]) or rate(sluice_overload_refusals_total[2m])) > 1
             unless on (job, namespace, service, instance) min_over_time(sluice_slow[1m]) == 1
             unless on (job, namespace, service) (min_over_time(sluice_slow[2m]) == 1 and sluice_set_aside == 0)
         for: 2m
@@ -72,6 +75,29 @@ groups:
             Customers are not affected, because the other nodes lead its keys. Only callers that can't avoid
             the node, such as nginx, still see its delays. Check its machine for CPU throttling, busy
             neighbors, swapping and packet loss. The node returns by itself once it is well.
+      # The second part is for targets that have vanished from service discovery, or whose job has another name.
+      - alert: SluiceGatewaysAbsent
+        expr: |
+          max by (job, namespace, service) (up{job="sluice-gateway"}) == 0
+            or (count by (job, namespace, service) (last_over_time(sluice_gateway_limiting_off[1h]))
+              unless count by (job, namespace, service) (sluice_gateway_limiting_off))
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "Prometheus can't scrape any instance of sluice gateway"
+          description: >-
+            Customers are probably affected, because your API is unreachable if all gateways are down. Send a
+            request to your API, and read the gateways' logs. If you removed the gateways on purpose, remove
+            their scrape job too. The alert then ends within an hour.
+      - alert: SluiceGatewayDown
+        expr: up{job="sluice-gateway"} == 0
+        for: 2m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Prometheus can't scrape the gateway {{ $labels.instance }}"
+          description: >-
+            Customers are not affected if your load balancer sends their requests to the other gateways. Read
+            the gateway's log to find out why it stopped.
       - alert: SluiceGatewayUndecided
         expr: |
           sum by (job, namespace, service) (rate(sluice_gateway_requests_total{outcome="undecided"}[2m]) or rate(sluice_gateway_requests_total{code="service_unavailable"}[2m]))
@@ -236,7 +262,7 @@ groups:
         annotations:
           summary: "Node {{ $labels.instance }} found damaged files in --data-dir when it started"
           description: >-
-            Requests still get decisions. The disk may be failing, or restoring a backup went wrong. Run
+            Requests still get decisions. The disk may have been full or failing, or a file is incomplete. Run
             `sluice status`. If it says "not healthy", some keys' usage may be wrong, and it gives the fix.
       - alert: SluiceForwardsLost
         expr: |

@@ -153,6 +153,54 @@ tests:
                 without a check. Read the gateway's log to see why it gets no decisions. Then run `sluice
                 status`.
 
+  - name: one gateway dies, and later the other
+    interval: 15s
+    input_series:
+      - {series: 'up{job="sluice-gateway",instance="a"}', values: '1x4 0x400'}
+      - {series: 'up{job="sluice-gateway",instance="b"}', values: '1x40 0x364'}
+      - {series: 'sluice_gateway_limiting_off{job="sluice-gateway",instance="a"}', values: '0x4 stale'}
+      - {series: 'sluice_gateway_limiting_off{job="sluice-gateway",instance="b"}', values: '0x40 stale'}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: SluiceGatewaysAbsent, exp_alerts: []}
+      - eval_time: 9m
+        alertname: SluiceGatewayDown
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sluice-gateway, instance: a}
+            exp_annotations:
+              summary: "Prometheus can't scrape the gateway a"
+              description: >-
+                Customers are not affected if your load balancer sends their requests to the other gateways.
+                Read the gateway's log to find out why it stopped.
+      - eval_time: 13m
+        alertname: SluiceGatewaysAbsent
+        exp_alerts: &gatewaysAbsent
+          - exp_labels: {severity: page, job: sluice-gateway}
+            exp_annotations:
+              summary: "Prometheus can't scrape any instance of sluice gateway"
+              description: >-
+                Customers are probably affected, because your API is unreachable if all gateways are down. Send
+                a request to your API, and read the gateways' logs. If you removed the gateways on purpose,
+                remove their scrape job too. The alert then ends within an hour.
+      - {eval_time: 95m, alertname: SluiceGatewaysAbsent, exp_alerts: *gatewaysAbsent}
+
+  - name: all pods of the gateway vanish
+    interval: 15s
+    input_series:
+      - {series: 'up{job="sluice-gateway",instance="a"}', values: '1x8 stale'}
+      - {series: 'sluice_gateway_limiting_off{job="sluice-gateway",instance="a"}', values: '0x8 stale'}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: SluiceGatewaysAbsent, exp_alerts: *gatewaysAbsent}
+      - {eval_time: 65m, alertname: SluiceGatewaysAbsent, exp_alerts: []}
+
+  - name: a rollout replaces the only pod of the gateway
+    interval: 15s
+    input_series:
+      - {series: 'sluice_gateway_limiting_off{job="sluice-gateway",instance="old"}', values: '0x8 stale'}
+      - {series: 'sluice_gateway_limiting_off{job="sluice-gateway",instance="new"}', values: '_x11 0x40'}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: SluiceGatewaysAbsent, exp_alerts: []}
+      - {eval_time: 10m, alertname: SluiceGatewaysAbsent, exp_alerts: []}
+
   - name: limiting stays switched off in one gateway
     interval: 1m
     input_series:
@@ -401,7 +449,7 @@ tests:
             exp_annotations:
               summary: "Node a found damaged files in --data-dir when it started"
               description: >-
-                Requests still get decisions. The disk may be failing, or restoring a backup went wrong. Run
+                Requests still get decisions. The disk may have been full or failing, or a file is incomplete. Run
                 `sluice status`. If it says "not healthy", some keys' usage may be wrong, and it gives the fix.
       - {eval_time: 9m, alertname: SluiceCountsUnsent, exp_alerts: []}
       - eval_time: 12m
@@ -622,6 +670,16 @@ tests:
       - {series: 'sluice_certificate_renew_by_timestamp_seconds{job="sluice",instance="a",port="grpc"}', values: '0x100'}
     alert_rule_test:
       - {eval_time: 9m, alertname: SluiceCertificateExpired, exp_alerts: []}
+      - eval_time: 8m
+        alertname: SluiceCertificateExpires
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sluice, instance: a, port: grpc}
+            exp_annotations:
+              summary: "A certificate for the grpc port of a expires in 2m 0s"
+              description: >-
+                Customers are not affected until the certificate expires. After that, TLS connections on this
+                port fail. Renew the certificate. If the CA certificate is the one that expires, replace the
+                CA certificate.
       - {eval_time: 11m, alertname: SluiceCertificateExpires, exp_alerts: []}
       - eval_time: 11m
         alertname: SluiceCertificateExpired

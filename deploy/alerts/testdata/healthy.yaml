@@ -1874,6 +1874,12 @@ tests:
           alertname: SluiceNodeSetAside
           exp_alerts: []
         - eval_time: 2m
+          alertname: SluiceGatewaysAbsent
+          exp_alerts: []
+        - eval_time: 2m
+          alertname: SluiceGatewayDown
+          exp_alerts: []
+        - eval_time: 2m
           alertname: SluiceGatewayUndecided
           exp_alerts: []
         - eval_time: 2m
@@ -1994,6 +2000,12 @@ tests:
           alertname: SluiceNodeSetAside
           exp_alerts: []
         - eval_time: 5m
+          alertname: SluiceGatewaysAbsent
+          exp_alerts: []
+        - eval_time: 5m
+          alertname: SluiceGatewayDown
+          exp_alerts: []
+        - eval_time: 5m
           alertname: SluiceGatewayUndecided
           exp_alerts: []
         - eval_time: 5m
@@ -2114,6 +2126,12 @@ tests:
           alertname: SluiceNodeSetAside
           exp_alerts: []
         - eval_time: 20m
+          alertname: SluiceGatewaysAbsent
+          exp_alerts: []
+        - eval_time: 20m
+          alertname: SluiceGatewayDown
+          exp_alerts: []
+        - eval_time: 20m
           alertname: SluiceGatewayUndecided
           exp_alerts: []
         - eval_time: 20m
@@ -2232,6 +2250,12 @@ tests:
           exp_alerts: []
         - eval_time: 39m
           alertname: SluiceNodeSetAside
+          exp_alerts: []
+        - eval_time: 39m
+          alertname: SluiceGatewaysAbsent
+          exp_alerts: []
+        - eval_time: 39m
+          alertname: SluiceGatewayDown
           exp_alerts: []
         - eval_time: 39m
           alertname: SluiceGatewayUndecided
