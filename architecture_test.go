@@ -89,6 +89,7 @@ var rules = []struct {
 	{commands, "", module + commands + "servecmd", "what groups of commands share belongs in package cli"},
 	{commands, "", module + commands + "admincmd", "what groups of commands share belongs in package cli"},
 	{commands, "", module + commands + "callcmd", "what groups of commands share belongs in package cli"},
+	{commands, "", module + commands + "restorecmd", "what groups of commands share belongs in package cli"},
 	{commands, commands + "servecmd", module + commands + "policycmd", "what groups of commands share belongs in package cli"},
 	{"server", "", module + "client", "a node asks no node through the gateways' client"},
 	{"server", "", module + "cmd", "dependencies point one way: cmd imports server"},

@@ -15,6 +15,8 @@ type files struct {
 	*journal.Journal
 	found  []*limiter.Decoded // by partition: what an earlier process has left, until it is used or void
 	damage string             // the journal's Status.Damage, which never changes
+	// usedIncomplete says that a partition has begun with a state from these files that lacks changes.
+	usedIncomplete bool
 }
 
 var (
@@ -73,6 +75,7 @@ func (f *files) Restore(p limiter.PartitionID, now limiter.Instant) (idle time.D
 	f.found[p] = nil
 	idle = f.Restored(p)
 	if f.Lacks(p) {
+		f.usedIncomplete = true
 		f.Doubt(p, limiter.Degraded, now, false)
 	}
 	return idle
@@ -81,6 +84,12 @@ func (f *files) Restore(p limiter.PartitionID, now limiter.Instant) (idle time.D
 func (f *files) Forget(p limiter.PartitionID) {
 	f.release(p)
 	f.Journal.Forget(p)
+}
+
+// othersHaveNewerCounts reports whether these files merely ended early, because writes failed, and every
+// partition has begun from another node's disk. A node whose disk failed too reports that itself.
+func (f *files) othersHaveNewerCounts() bool {
+	return f.Loaded().OnlyBehind && !f.usedIncomplete && len(f.LastRun().Members) > 1
 }
 
 // release gives the memory back of what an earlier process has left of p.

@@ -12,9 +12,12 @@ import (
 
 // This file tells operators whether the cluster got its counts back from the nodes' disks.
 
-// restoreAdvice ends each problem about a failed restore.
-const restoreAdvice = "To restore a backup, stop all nodes, move the contents of each --data-dir away, copy each node's own backup in, " +
-	"and then start the nodes. " + acceptAdvice
+// These end the problems about stored counts.
+const (
+	restoreAdvice = "To go back to a backup, stop all nodes, run sluice restore on each, and start them. " + acceptAdvice
+	// behindAdvice doesn't suggest a backup, whose counts would be older still.
+	behindAdvice = "Nothing is lost if the other nodes' disks kept working. " + acceptAdvice
+)
 
 // reviewRestoreLocked sets n.restoreFailure once it turns out that the cluster needed counts which
 // this node couldn't load. Damaged files cost nothing if the other nodes have served all partitions
@@ -26,11 +29,11 @@ func (n *Node) reviewRestoreLocked(m *ownership.Machine, now limiter.Instant) {
 	loaded, cause := n.files.Loaded(), n.files.damage
 	began, final := m.LastBeginning()
 	switch interrupted := began > max(loaded.Stopped, 0); {
-	case interrupted && cause != "":
+	case interrupted && cause != "" && !n.files.othersHaveNewerCounts():
 	case !interrupted && final && loaded.Overwritten:
-		cause = "a backup was copied into " + n.DataDir + " while other nodes kept running, and their newer counts win"
+		cause = "a backup was restored to " + n.DataDir + " while other nodes kept running, and their newer counts win"
 	case m.LateCounts().Unstored > 0:
-		cause = "no node's --data-dir has the counts of some partitions. The likely cause is a backup that lacks a file"
+		cause = "no node's --data-dir has the counts of some partitions. A directory lacks a file, or a file is truncated"
 	default:
 		return
 	}
@@ -57,8 +60,27 @@ func (n *Node) restoreProblems() []diagnosis.Message {
 	if cause == "" || n.files.Loaded().SecretChanged {
 		return nil
 	}
+	advice := restoreAdvice
+	if n.files.Loaded().OnlyBehind {
+		advice = behindAdvice
+	}
 	return []diagnosis.Message{diagnosis.RestoreFailed.Message(
-		"the stored counts were not fully restored, so some keys' usage may be wrong: " + cause + ". " + restoreAdvice)}
+		"the stored counts were not fully loaded, so some keys' usage may be wrong: " + cause + ". " + advice)}
+}
+
+// cutNotes returns a note if the cluster has started from its disks, and this node's log lacks its last
+// seconds.
+func (n *Node) cutNotes() (notes []diagnosis.Message) {
+	if n.files == nil || !n.files.Loaded().Cut || n.startAccepted.Load() || time.Since(n.started) >= n.rules.Load().Horizon {
+		return nil
+	}
+	n.do(func(m *ownership.Machine, _ limiter.Instant) {
+		if began, _ := m.LastBeginning(); began > max(n.files.Loaded().Stopped, 0) {
+			notes = append(notes, diagnosis.CountsIncomplete.Message("the newest count file is truncated, as after a power failure, "+
+				"so its last seconds of requests may be missing. "+acceptAdvice))
+		}
+	})
+	return notes
 }
 
 // secretChangeNotes takes the place of restoreProblems after a change of the cluster secret, which is
@@ -86,7 +108,7 @@ func (n *Node) storedCountsLocked(m *ownership.Machine) *peer.StoredCounts {
 		return nil
 	}
 	loaded := n.files.Loaded()
-	s := &peer.StoredCounts{AsOf: loaded.AsOf, Partitions: int(m.RestoredPartitions())}
+	s := &peer.StoredCounts{AsOf: loaded.AsOf, Partitions: int(m.RestoredPartitions()), Damaged: n.files.damage != ""}
 	// Backups of running nodes are taken at different times, which is fine.
 	if n.files.LastRun().Clean && !n.startAccepted.Load() {
 		s.Active = loaded.Active
@@ -104,9 +126,10 @@ const startMargin = 250 * time.Millisecond
 
 // reportOutdatedFiles adds a problem to s if the files of another member show that the node was
 // active after its own files end, and before its present process started. That happens if only some
-// nodes were restored.
+// nodes were restored, and if the node's disk was hanging when it stopped. A node that knows why its
+// files end early reports that itself.
 func reportOutdatedFiles(s *peer.NodeStatus, members []*peer.NodeStatus, horizon time.Duration) {
-	if s.Stored == nil || s.Uptime >= horizon {
+	if s.Stored == nil || s.Stored.Damaged || s.Uptime >= horizon {
 		return
 	}
 	for _, other := range members {
@@ -121,8 +144,9 @@ func reportOutdatedFiles(s *peer.NodeStatus, members []*peer.NodeStatus, horizon
 			continue
 		}
 		problem := diagnosis.RestoreFailed.Message(fmt.Sprintf("the node's stored counts are as of %s, but %s has newer ones, which win. "+
-			"The likely cause is that a backup was restored on only some nodes. %s",
-			s.Stored.AsOf.UTC().Format(time.DateTime+" UTC"), other.Name, restoreAdvice))
+			"If you restored a backup on only some nodes, stop all nodes and restore it on each. "+
+			"Otherwise the node's disk had stopped working. %s",
+			s.Stored.AsOf.UTC().Format(time.DateTime+" UTC"), other.Name, behindAdvice))
 		s.Problems, s.ProblemDetails = append(s.Problems, problem.Text), append(s.ProblemDetails, problem)
 		return
 	}

@@ -84,7 +84,7 @@ func (n *Node) notes(former []peer.Former) (all []diagnosis.Message) {
 	if !n.hasJoined() {
 		return all
 	}
-	losses := n.missingCounts()
+	losses := append(n.missingCounts(), n.cutNotes()...)
 	inexact := n.inexactCounts(len(losses) > 0 || n.failedRestore() != "")
 	all = slices.Concat(all, losses, inexact, n.zoneNotes(), n.recent.Notes(), n.gossip.Notes(), n.transport.Notes())
 	if silent := n.absences.silent(former, n.hears); len(silent) > 0 {
@@ -160,16 +160,23 @@ func (n *Node) inexactCounts(lossReported bool) (all []diagnosis.Message) {
 		return nil
 	}
 	reach := rules.reach(n.Wall())
-	found := make(map[limiter.Exactness]bool)
+	found, incomplete := make(map[limiter.Exactness]bool), false
 	n.do(func(m *ownership.Machine, now limiter.Instant) {
 		for p := range limiter.PartitionID(n.Partitions) {
 			if m.Route(p).Held {
 				found[n.table.Exactness(p, reach, now)] = true
+				incomplete = incomplete || n.table.FollowsLoss(p, reach, now)
 			}
 		}
 	})
 	const ending = "This ends when those requests would have expired. " + acceptAdvice
-	if found[limiter.Degraded] && !lossReported {
+	switch {
+	case lossReported:
+	case incomplete:
+		all = append(all, diagnosis.CountsIncomplete.Message("some counts are marked as not exact (degraded), "+
+			"because counts were lost in a failure, or a disk was missing or incomplete when the cluster started. "+
+			"Earlier requests may be missing. "+ending))
+	case found[limiter.Degraded]:
 		all = append(all, diagnosis.CountsDegraded.Message("some counts are marked as not exact (warming up or degraded), "+
 			"which is normal in a new cluster. Requests from before a start without saved counts, "+
 			"or from before a failure, may be missing. "+ending))
@@ -255,14 +262,11 @@ func (n *Node) leaseMemoryEffect() string {
 	return ""
 }
 
-// diskLate is for how long counts may wait to be written before that is a problem.
-const diskLate = 5 * time.Second
-
-// diskProblems returns one sentence if the disk of DataDir has a fault, or counts have waited for it for more than diskLate.
+// diskProblems returns one sentence if the disk of DataDir has a fault or hangs.
 // Otherwise, and without a DataDir, it returns nil.
 func (n *Node) diskProblems() (all []string) {
 	disk := n.Disk()
-	if disk.Fault == "" && disk.Behind > diskLate {
+	if disk.Hangs() {
 		disk.Fault = n.DataDir + ": the disk is not responding"
 	}
 	if disk.Fault != "" {

@@ -22,6 +22,20 @@ func (t *Table) ForgetFirstStart(p PartitionID) {
 	}
 }
 
+// FollowsLoss reports whether a window that reaches back for this long is Degraded because of
+// something else than a first start. It returns false if a Recovering doubt has come since, because that
+// hides the mark of a first start. Only nodes call it.
+func (t *Table) FollowsLoss(p PartitionID, reach time.Duration, now Instant) bool {
+	part := &t.partitions[p]
+	part.mu.Lock()
+	defer part.mu.Unlock()
+	if part.wasFull || part.doubts.active(reach, now).exactness != Degraded {
+		return false
+	}
+	degraded, recovering := part.doubts[0], part.doubts[1]
+	return recovering.exactness == 0 || recovering.since < degraded.since-1
+}
+
 // firstStart returns when the history began. ok is false if the history may lack anything but what came
 // before a first start.
 func (s *state) firstStart() (at Instant, ok bool) {

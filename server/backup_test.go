@@ -314,3 +314,73 @@ func TestAFailedRestoreKeepsItsFilesAndEndsWithTheLongestWindow(t *testing.T) {
 		c.wantHealthy()
 	})
 }
+
+func TestACutBackupIsNeverCalledHarmless(t *testing.T) {
+	for _, percent := range []int64{0, 10, 60, 99} {
+		inBubble(t, func(t *testing.T) {
+			c := newBackedUp(t, true, "a", "b", "c")
+			defer c.stopAll()
+			c.stopAll()
+			c.empty(c.names...)
+			copyFiles(t, c.backup, c.data, "*/*")
+			for _, name := range c.names {
+				info, err := os.Stat(c.newest(name))
+				if err == nil {
+					err = os.Truncate(c.newest(name), info.Size()*percent/100)
+				}
+				if err != nil {
+					t.Fatal(err)
+				}
+				c.dateNewest(name)
+			}
+			c.startAll()
+			c.wantFailure("truncated")
+		})
+	}
+}
+
+// A restart makes a node forget its failed restore, but the counts are still incomplete.
+func TestIncompleteCountsAreReportedUntilTheyAreAccepted(t *testing.T) {
+	inWindowedCluster(t, "calendar_month", func(c windowedNodes) {
+		c.by["a"].accept()
+		c.stopAll()
+		c.launch("a", c.options...)
+		for _, name := range []string{"b", "c"} { // they have lost their disks
+			c.launch(name, append(c.options, keepIn(t.TempDir()))...)
+		}
+		c.settle()
+		for _, name := range []string{"b", "c"} {
+			c.stop(name)
+		}
+		c.stop("a")
+		c.startTogether("a")
+		c.by["a"].awaitHeadline("healthy: the nodes work, but customers may be affected. Some counts may be incomplete")
+		c.by["a"].accept()
+		c.wantNotes("accepted")
+	})
+}
+
+func TestADiskThatWasBehindIsNoFailedRestore(t *testing.T) {
+	for _, names := range [][]string{{"a", "b", "c"}, {"a"}} {
+		inBubble(t, func(t *testing.T) {
+			c := newBackedUp(t, true, names...)
+			defer c.stopAll()
+			c.stopAll()
+			c.empty("a") // the disk has taken nothing since the time of the backup
+			copyFiles(t, c.backup, c.data, "a/*")
+			if err := os.WriteFile(filepath.Join(c.data, "a", "behind"), nil, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			c.dateNewest("a")
+			c.startAll()
+			r := c.any(0).healthReport(t)
+			text := strings.Join(append(r.Problems, r.Notes...), "\n")
+			if r.Healthy() != (len(names) > 1) || strings.Contains(text, "backup") || !strings.Contains(text, "writes to the disk failed") {
+				t.Errorf("%d nodes: %s\n%s", len(names), r.Headline, text)
+			}
+			if d := c.any(0).check(t, key(0)); len(names) > 1 && d.Remaining != 6 {
+				t.Errorf("counts are lost: %v", d)
+			}
+		})
+	}
+}

@@ -22,7 +22,7 @@ const (
 	LeaseMemoryFull              // Problem: The memory for leases is full, so new runs are denied.
 	LostKeysClosed               // Note: Counts were lost, and --when-lost makes checks for those keys fail.
 	DiskDamaged                  // Note: Some stored counts could not be read at startup.
-	RestoreFailed                // Problem: The cluster needed stored counts that are damaged, or a restored backup had no effect.
+	RestoreFailed                // Problem: The cluster needed stored counts that are damaged or incomplete, or a restored backup had no effect.
 	NoDataDir                    // Note: The policy has quotas, but the node has no --data-dir.
 	GossipUnreadable             // Problem: The node can't read the gossip of the running nodes. See docs/troubleshooting.md#nodes-cant-reach-each-other.
 	GossipLostNode               // Problem: Gossip has lost a node that still sends heartbeats.
@@ -100,7 +100,7 @@ const (
 
 	// Decisions are not exact, until an operator accepts the counts.
 	CountsRecovering // Note: Counts are not exact after a failover or a network partition. See docs/troubleshooting.md#counts-are-not-exact.
-	CountsDegraded   // Note: Counts are not exact after a start without saved counts, or after a loss that the node doesn't report otherwise.
+	CountsDegraded   // Note: Counts are not exact after a start without saved counts, as in a new cluster.
 
 	// A restart would make requests fail that the node still serves.
 	RemovedTierInUse   // Problem: Cached keys have a tier that the policy no longer has, so they would get 503 after a restart.
@@ -109,6 +109,9 @@ const (
 	NoRoomForItems // Problem: The key table has no room for new items of a route's also. Other routes are not affected. See docs/sizing.md#room-for-items.
 
 	PolicyUnsupported // Problem: The policy uses fields that a node of an older release doesn't support, so that node enforces other limits. See docs/operations.md#upgrade.
+
+	CountsIncomplete // Note: Counts may be missing since a failure, or since a start without all disks. See docs/troubleshooting.md#counts-are-not-exact.
+	PartitionsMoving // Problem: Partitions are moving between nodes, because a node has joined or is leaving.
 )
 
 // codes are part of the protocols and of sluice status -o json. Never change or reuse one.
@@ -202,6 +205,9 @@ var codes = [...]string{
 	NoRoomForItems: "no_room_for_items",
 
 	PolicyUnsupported: "policy_unsupported",
+
+	CountsIncomplete: "counts_incomplete",
+	PartitionsMoving: "partitions_moving",
 }
 
 // Code returns the stable name of k, such as "key_table_full".

@@ -25,6 +25,10 @@ type contents struct {
 	useless []useless
 }
 
+func newContents(partitions int) *contents {
+	return &contents{chains: make([]chain, partitions), clocks: make(map[uint64]clock), active: make(map[string]*time.Time)}
+}
+
 // A gap is a place in the log where something is missing.
 type gap struct {
 	segment uint64
@@ -32,8 +36,11 @@ type gap struct {
 	offset  int64
 	cause   error
 	since   time.Time // what happened after that is missing; zero: everything
-	known   bool      // the log has a line about it
-	last    bool      // nothing comes after it
+	// span is how much of the log is missing, if the cause is errCut: the time from the block that was
+	// cut to the last change of the file.
+	span  time.Duration
+	known bool // the log has a line about it
+	last  bool // nothing comes after it
 	// partitions is how many have only an older state in the log than they had, or none, as far as the log shows.
 	partitions int
 }
@@ -48,7 +55,7 @@ type chain struct {
 
 	active   *time.Time         // the holder's entry in contents.active
 	life     uint64             // that wrote the last state or change
-	position ownership.Position // how fresh the state is; known once it was loaded
+	position ownership.Position // how fresh the state is; Seq counts the changes only once they were loaded
 	written  int64              // when the state last changed, in minutes since 1970
 }
 
@@ -109,13 +116,21 @@ func (c *contents) close() {
 	}
 }
 
+// forgiveCut removes and returns the open gap if the log was only cut, and lacks at most its last
+// tolerance. Otherwise it returns nil. Call it before end.
+func (c *contents) forgiveCut(tolerance time.Duration) *gap {
+	cut := c.open
+	if cut == nil || !errors.Is(cut.cause, errCut) || cut.span > tolerance {
+		return nil
+	}
+	c.open, c.clean = nil, false
+	return cut
+}
+
 // end completes c, once, after the last segment was added: it ends the chains at an open gap, and counts the partitions of each
 // gap. behind says that the last process could not write all that happened. broken reports that the log ends with a gap, so that
-// the next segment must not continue it. A last file that is only cut short is no gap.
+// the next segment must not continue it.
 func (c *contents) end(behind bool) (broken bool) {
-	if c.open != nil && errors.Is(c.open.cause, errCut) {
-		c.open, c.clean = nil, false // little is missing, as always when a process is killed
-	}
 	if n := len(c.segments); behind && n > 0 && c.open == nil {
 		c.interrupt(c.segments[n-1].number, c.segments[n-1].size, errBehind, false)
 	}
@@ -148,7 +163,7 @@ func (c *contents) add(r *record, life uint64, at clock) {
 	case r.kind == recordState:
 		*p = chain{
 			first: c.records, open: true, segment: c.segments[len(c.segments)-1].number, size: int64(len(r.data)), life: life, written: r.written,
-			active: c.activeOf(r.position.Gen.Name),
+			active: c.activeOf(r.position.Gen.Name), position: r.position,
 		}
 	case !p.open:
 		if p.first == 0 {
@@ -160,7 +175,7 @@ func (c *contents) add(r *record, life uint64, at clock) {
 		if r.kind == recordChanges {
 			p.life = life
 		} else {
-			p.active = c.activeOf(r.position.Gen.Name)
+			p.active, p.position = c.activeOf(r.position.Gen.Name), r.position
 		}
 		*p.active = at.wall
 	}

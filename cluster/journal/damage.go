@@ -66,6 +66,7 @@ func andMore(name string, count int) string {
 // reportGaps logs the gaps, which contents.end must have completed, and calls noteDamage for those by which counts are lost. It
 // skips a known gap that affects no partition. Only Read may call it.
 func (j *Journal) reportGaps(gaps []gap) {
+	onlyBehind := j.damage == ""
 	for i := range gaps {
 		g := &gaps[i]
 		name, since := path(j.Dir, g.segment), "the start"
@@ -78,27 +79,31 @@ func (j *Journal) reportGaps(gaps []gap) {
 			continue
 		}
 		if !g.since.IsZero() {
-			since = g.since.Format(time.RFC3339)
+			since = g.since.UTC().Format(time.RFC3339)
 		}
 		j.Log.Error("stored counts are incomplete: the most recent counts are lost, unless another node has them",
 			"cause", g.cause, "file", name, "offset", g.offset, "since", since, "partitions", g.partitions)
 		what := fmt.Sprintf("%s is unreadable from byte %d: %v. Check the disk", name, g.offset, g.cause)
-		if errors.Is(g.cause, errMissing) || errors.Is(g.cause, errBehind) {
+		if errors.Is(g.cause, errMissing) || errors.Is(g.cause, errBehind) || errors.Is(g.cause, errCut) {
 			what = fmt.Sprintf("%s: %v", name, g.cause)
 		}
 		j.noteDamage(fmt.Sprintf("%s. Counts since %s are lost, unless another node has them", what, since))
+		onlyBehind = onlyBehind && errors.Is(g.cause, errBehind)
+		j.loaded.OnlyBehind = onlyBehind
 	}
 }
+
+const moreInLog = ". See the log for more"
 
 // noteDamage keeps the sentence what, which has no final period, for Status.Damage. Only the first one is kept: later calls add a
 // hint at the log. It takes no lock, so it may be called only during Read.
 func (j *Journal) noteDamage(what string) {
-	const more = ". See the log for more"
+	j.loaded.OnlyBehind = false
 	switch {
 	case j.damage == "":
 		j.damage = what
-	case !strings.HasSuffix(j.damage, more):
-		j.damage += more
+	case !strings.HasSuffix(j.damage, moreInLog):
+		j.damage += moreInLog
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 )
 
 // What a power failure cuts off costs the last seconds. Damage costs all that follows, and the log says so.
@@ -39,6 +40,7 @@ func TestDamageIsToldFromACut(t *testing.T) {
 			if err := os.WriteFile(file, c.change(b, last), 0o600); err != nil {
 				t.Fatal(err)
 			}
+			setModified(t, file, r.clock.wall.Add(time.Second))
 			var log bytes.Buffer
 			next := newRig(t, r.Dir, func(c *Config) { c.Log = slog.New(slog.NewTextHandler(&log, nil)) })
 			next.read()
@@ -56,10 +58,7 @@ func TestDamageIsToldFromACut(t *testing.T) {
 func TestAMissingFileIsReportedOnce(t *testing.T) {
 	r := holding(t)
 	for range 3 {
-		r.full, r.file = append(r.full, r.file), nil
-		r.decide(1, 'y')
-		r.take(1)
-		r.write(everything)
+		r.nextSegment()
 	}
 	if err := os.Remove(path(r.Dir, 2)); err != nil {
 		t.Fatal(err)
@@ -74,4 +73,67 @@ func TestAMissingFileIsReportedOnce(t *testing.T) {
 	if next = next.restart(); next.Lacks(1) || next.Status().Damage != "" {
 		t.Errorf("after another start: %+v", next.Status())
 	}
+}
+
+func setModified(t *testing.T, file string, at time.Time) {
+	t.Helper()
+	if err := os.Chtimes(file, at, at); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// cutBy removes the last bytes of a file, and gives it the modification time at.
+func cutBy(t *testing.T, file string, bytes int64, at time.Time) {
+	t.Helper()
+	info, err := os.Stat(file)
+	if err == nil {
+		err = os.Truncate(file, max(info.Size()-bytes, 0))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	setModified(t, file, at)
+}
+
+func TestACutOfMoreThanAPowerFailureIsDamage(t *testing.T) {
+	for _, test := range []struct {
+		bytes   int64
+		later   time.Duration // from the block that is cut to the file's last change
+		damaged bool
+	}{{1, powerFailureLoss, false}, {1, powerFailureLoss + time.Second, true}, {1 << 20, 0, true}} {
+		r := holding(t)
+		r.clock.wall = r.clock.wall.Add(time.Hour) // the node was idle, so the block before says nothing
+		r.decide(1, 'y')
+		r.take(1)
+		r.write(everything)
+		cutBy(t, lastSegment(t, r.Dir), test.bytes, r.clock.wall.Add(test.later))
+		next := r.restart()
+		if damage := next.Status().Damage; strings.Contains(damage, "is truncated") != test.damaged || next.Loaded().Cut == test.damaged {
+			t.Errorf("%+v: %q, %+v", test, damage, next.Loaded())
+		}
+	}
+}
+
+func TestAMissingNewestFileIsDamage(t *testing.T) {
+	for _, segments := range []int{1, 2} {
+		r := holding(t)
+		if segments == 2 {
+			r.nextSegment()
+		}
+		newest := lastSegment(t, r.Dir)
+		if err := os.Remove(newest); err != nil {
+			t.Fatal(err)
+		}
+		if damage := r.restart().Status().Damage; !strings.Contains(damage, newest+": the file is missing") {
+			t.Errorf("with %d files: %q", segments, damage)
+		}
+	}
+}
+
+// nextSegment writes a change of partition 1 to a new segment.
+func (r *rig) nextSegment() {
+	r.full, r.file = append(r.full, r.file), nil
+	r.decide(1, 'y')
+	r.take(1)
+	r.write(everything)
 }

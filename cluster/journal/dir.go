@@ -27,6 +27,19 @@ func makeDir(dir string) error {
 	return nil
 }
 
+// lockDir keeps other processes from using dir until the returned file is closed.
+func lockDir(dir string) (*os.File, error) {
+	lock, err := os.OpenFile(filepath.Join(dir, lockName), os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	if err := lockFile(lock); err != nil {
+		_ = lock.Close()
+		return nil, err
+	}
+	return lock, nil
+}
+
 // syncDir has the disk keep the names in dir, also if the machine fails. On a system that cannot sync a directory it does nothing.
 func syncDir(dir string) error {
 	if runtime.GOOS == "windows" {

@@ -26,12 +26,14 @@
 //	the disk is full, or fails            what was written until then, and that something is missing. The node goes on, tries again every
 //	                                      2 s, and then writes all whole states
 //	the disk hangs                        what was written until then. Nobody waits for it; 32 MiB of changes do at most
-//	the directory, or a file, is deleted  nothing of it. The node notices within a second: it is as if the disk had failed
+//	a file is deleted or truncated        nothing of it. The node notices within a second: it is as if the disk had failed
 //	a file is damaged or missing          of each partition what came before, unless its whole state was written again later
 //	files of another node, key file       nothing: they are moved aside
 //	or newer version
 //	a backup was copied over newer files  the backup, if it has the files that name its newest segment: see mixture.go
 //	the wall clock was set back           hits count for longer; if it was set forward, for less long
+//
+// ReadBackup checks a copy of a directory without loading it, and Backup.Restore puts it in place.
 //
 // This package belongs to the implementation and may change without notice.
 package journal

@@ -21,10 +21,18 @@ type fault struct {
 	// before are the last ones that are complete: then those in places take their part.
 	first  uint64
 	places map[limiter.PartitionID]place
+	// tampered says that another program has deleted or changed files, so the segments before first
+	// may be damaged.
+	tampered bool
 }
 
 // behindName is an empty file that is there during a fault: a process that finds it knows that its last one has counted more.
 const behindName = "behind"
+
+func isBehind(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, behindName))
+	return err == nil
+}
 
 // giveUp begins a fault because of err, or continues it. It closes the last segment, drops what was reported and not written, and
 // pauses writing for retryAfter. If there is a fault already, it deletes the segments that were begun during it. The whole states
@@ -51,11 +59,14 @@ func (j *Journal) giveUp(err error) {
 		useless = j.forgetAttempt()
 	}
 	j.fault.cause, j.file, j.trouble, j.reports.writing, j.broken = cause, nil, nil, 0, true
+	j.fault.tampered = j.fault.tampered || errors.Is(err, errDeleted)
 	j.status.Failures++
 	j.drop()
 	j.mu.Unlock()
 	if f != nil {
-		_ = f.Truncate(sound) // a part of the last block may be there
+		if info, err := f.Stat(); err == nil && info.Size() > sound {
+			_ = f.Truncate(sound) // a part of the last block is there
+		}
 		_ = f.Close()
 	}
 	for _, number := range useless {
@@ -108,8 +119,13 @@ func (j *Journal) resume() (ok bool) {
 	for p, at := range j.fault.places {
 		j.reports.places[p] = at
 	}
+	var damaged []uint64
+	if j.fault.tampered { // or a restart would report damage to files that nothing needs
+		damaged = j.forgetBefore(j.oldestNeeded())
+	}
 	j.fault = fault{}
 	j.mu.Unlock()
+	j.deleteSegments(damaged)
 	j.Log.Info("the disk has recovered, and all counts are saved again", "dir", j.Dir, "after", lasted.Round(time.Millisecond))
 	return true
 }
@@ -122,25 +138,22 @@ func (j *Journal) failing() bool {
 }
 
 var (
-	errDeleted = errors.New("files in the directory were deleted or replaced")
+	errDeleted = errors.New("files in the directory were deleted, truncated or replaced")
+	errNoLock  = errors.New("cannot lock the directory")
 	errInUse   = errors.New("another process is using this directory: give each node its own --data-dir")
 )
 
 // claim locks the directory against other processes, unless j.lock is still the lock file there: the directory may have been
-// replaced. It sets j.lock, and closes the former one. It returns errInUse, without waiting, if the file cannot be locked, and
-// the system's error if it cannot be opened. Only Open and the goroutine that writes may call it, without j.mu.
+// replaced. It sets j.lock, and closes the former one. It doesn't wait for another process to give up
+// the lock. Only Open and the goroutine that writes may call it, without j.mu.
 func (j *Journal) claim() error {
 	name := filepath.Join(j.Dir, lockName)
 	if j.lock != nil && isAt(j.lock, name) {
 		return nil
 	}
-	lock, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o600)
+	lock, err := lockDir(j.Dir)
 	if err != nil {
 		return err
-	}
-	if err := lockFile(lock); err != nil {
-		_ = lock.Close()
-		return errInUse
 	}
 	j.mu.Lock()
 	before := j.lock
@@ -186,12 +199,12 @@ func (j *Journal) review() error {
 	return nil
 }
 
-// checkPresence returns an error if the directory, its lock file or one of j.segments is gone, or the lock file was replaced: the
-// system still accepts writes to deleted files. During a fault, and while j.lock is nil, it checks nothing and returns nil. j.mu
-// must not be held.
+// checkPresence returns an error if the directory, its lock file or one of j.segments was deleted,
+// truncated or replaced. Writes don't fail because of that. During a fault, and while j.lock is nil,
+// it checks nothing. j.mu must not be held.
 func (j *Journal) checkPresence() error {
 	j.mu.Lock()
-	lock, segments, failing := j.lock, slices.Clone(j.segments), j.fault.cause != ""
+	lock, file, segments, failing := j.lock, j.file, slices.Clone(j.segments), j.fault.cause != ""
 	j.mu.Unlock()
 	if failing || lock == nil {
 		return nil // the next write reports it
@@ -203,11 +216,24 @@ func (j *Journal) checkPresence() error {
 		return errDeleted
 	}
 	for _, s := range segments {
-		if _, err := os.Stat(path(j.Dir, s.number)); err != nil {
+		if info, err := os.Stat(path(j.Dir, s.number)); err != nil || info.Size() < s.size {
 			return errors.Join(errDeleted, err)
 		}
 	}
+	if file != nil && isReplaced(file) {
+		return errDeleted
+	}
 	return nil
+}
+
+// isReplaced reports whether another file has taken the name of f. It returns false if f is closed.
+func isReplaced(f *os.File) bool {
+	own, err := f.Stat()
+	if err != nil {
+		return false
+	}
+	there, err := os.Stat(f.Name())
+	return err == nil && !os.SameFile(there, own)
 }
 
 // isDiskError reports whether err is the disk's: otherwise the directory or its rights are wrong.
@@ -225,6 +251,8 @@ func explain(dir string, err error) string {
 	switch {
 	case errors.Is(err, errInUse):
 		return text
+	case errors.Is(err, errNoLock) && !isDiskError(err):
+		return text + ". Use a file system that supports flock. On NFS, check that the lock service is reachable"
 	case errors.Is(err, errDeleted):
 		return fmt.Sprintf("%s: %v. This node is writing them again", dir, errDeleted)
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):

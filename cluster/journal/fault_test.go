@@ -1,7 +1,10 @@
 package journal
 
 import (
+	"bytes"
 	"errors"
+	"fmt"
+	"log/slog"
 	"maps"
 	"os"
 	"path/filepath"
@@ -78,6 +81,65 @@ func TestADirectoryThatIsDeleted(t *testing.T) {
 	}
 }
 
+// Whatever another program does to the files of a running node, the node writes its counts again, and
+// the next process finds them without a report of damage.
+func TestFilesThatAreChangedUnderANode(t *testing.T) {
+	replace := func(name string) error {
+		b, err := os.ReadFile(name)
+		return errors.Join(err, os.Remove(name), os.WriteFile(name, append(b, make([]byte, 1000)...), 0o600))
+	}
+	for name, change := range map[string]func(dir string) error{
+		"the newest is emptied":  func(dir string) error { return os.Truncate(path(dir, 3), 0) },
+		"the newest is cut":      func(dir string) error { return os.Truncate(path(dir, 3), 30) },
+		"the newest is replaced": func(dir string) error { return replace(path(dir, 3)) },
+		"the oldest is emptied":  func(dir string) error { return os.Truncate(path(dir, 1), 0) },
+		"a middle one is gone":   func(dir string) error { return os.Remove(path(dir, 2)) },
+	} {
+		for _, stopsAtOnce := range []bool{false, true} {
+			r := holding(t)
+			r.nextSegment()
+			r.nextSegment()
+			if err := change(r.Dir); err != nil {
+				t.Fatal(err)
+			}
+			r.decide(1, 'z')
+			r.take(1)
+			r.write(everything)
+			if stopsAtOnce {
+				if err := r.end(true); err != nil {
+					t.Fatal(err)
+				}
+			} else if r.maintain(); r.write(everything) || !r.retry() {
+				t.Errorf("%s: the node doesn't notice, or doesn't recover: %+v", name, r.Status())
+			}
+			next := r.restart()
+			if got := next.stored(); !maps.Equal(got, map[limiter.PartitionID]string{0: "x", 1: "xyyz"}) || next.Status().Damage != "" {
+				t.Errorf("%s, stops at once: %t: found %v, %+v", name, stopsAtOnce, got, next.Status())
+			}
+		}
+	}
+}
+
+func TestADiskThatHangsIsLoggedOnce(t *testing.T) {
+	r := holding(t)
+	var log bytes.Buffer
+	watch := &hangWatch{log: slog.New(slog.NewTextHandler(&log, nil)), dir: r.Dir}
+	r.setSyncing(r.clock.instant) // all writes succeed, and only the sync hangs
+	for second := 1; second <= 20; second++ {
+		r.clock.instant = r.clock.instant.Add(time.Second)
+		if watch.observe(r.Status()); (log.Len() > 0) != (second > 5) {
+			t.Fatalf("after %d s the log has %q", second, &log)
+		}
+	}
+	r.maintain()
+	watch.observe(r.Status())
+	watch.observe(r.Status())
+	lines := strings.Split(strings.TrimSpace(log.String()), "\n")
+	if len(lines) != 2 || !strings.Contains(lines[0], "level=ERROR") || !strings.Contains(lines[1], "after=20s") {
+		t.Errorf("the log has:\n%s", &log)
+	}
+}
+
 // A disk with room for some of the states keeps those that are complete, and the node leaves no others there.
 func TestADiskWithRoomForSomeStates(t *testing.T) {
 	r := holding(t)
@@ -130,6 +192,7 @@ func TestWhatIsWrongWithADirectory(t *testing.T) {
 		&os.PathError{Op: "open", Path: "/data/1", Err: syscall.ENOENT}:  "/data: no such file or directory. Create the directory again",
 		&os.PathError{Op: "open", Path: "/data/1", Err: syscall.EROFS}:   "/data: read-only file system. Mount the file system as writable",
 		&os.PathError{Op: "sync", Path: "/data/1", Err: syscall.EIO}:     "/data: input/output error. The disk is probably failing",
+		fmt.Errorf("%w: %w", errNoLock, syscall.ENOLCK):                  "/data: cannot lock the directory: no locks available. Use a file system",
 		errors.Join(errDeleted, syscall.ENOENT):                          "/data: files in the directory were deleted",
 	} {
 		if got := explain("/data", err); !strings.HasPrefix(got, want) {

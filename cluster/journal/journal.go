@@ -51,12 +51,13 @@ type Journal struct {
 	mu       sync.Mutex // guards what follows
 	lock     *os.File   // has this process's lock on the directory; nil: the disk did not take it yet. Only the writer changes it
 	reports  reports
-	segments []segment  // in order
-	next     uint64     // the number of the next one
-	broken   bool       // nothing in the next one follows on from those before
-	file     *os.File   // the last segment; nil: the next write begins one. Only the writer changes it
-	full     []*os.File // former ones, which are to be synced and closed
-	trouble  error      // that maintain has met, for the writer
+	segments []segment       // in order
+	next     uint64          // the number of the next one
+	broken   bool            // nothing in the next one follows on from those before
+	file     *os.File        // the last segment; nil: the next write begins one. Only the writer changes it
+	full     []*os.File      // former ones, which are to be synced and closed
+	syncing  limiter.Instant // when the running call of maintain began; 0: none is running
+	trouble  error           // that maintain has met, for the writer
 	fault    fault
 	status   Status
 	kept     keptFiles
@@ -123,6 +124,9 @@ func (j *Journal) Status() Status {
 	since := cmp.Or(j.fault.since, j.reports.writing)
 	if since == 0 && len(j.reports.pending) > blockHeader {
 		since = j.reports.since
+	}
+	if j.syncing > 0 && (since == 0 || j.syncing < since) { // writes to the page cache succeed while a sync hangs
+		since = j.syncing
 	}
 	if since > 0 {
 		s.Behind = j.now().instant.Sub(since)

@@ -17,7 +17,10 @@ type Loaded struct {
 	// Stopped is when the last process stopped writing, by this process's clock. It is later than
 	// AsOf if the end of the log is unreadable.
 	Stopped     limiter.Instant
-	Overwritten bool // a backup was copied over newer files, so the operator meant to restore it
+	Overwritten bool // the operator has just restored a backup, with Backup.Restore or by copying it over newer files
+	Cut         bool // the log lacks its last seconds, as after a power failure. That doesn't count as damage
+	// OnlyBehind says that the only cause of Status.Damage is that the last process couldn't write to the disk.
+	OnlyBehind bool
 	// Active says, for each node, when it last changed a partition that these files have. That node's
 	// own files must reach at least as far.
 	Active map[string]time.Time

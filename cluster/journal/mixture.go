@@ -19,16 +19,18 @@ import (
 //
 // A directory is complete without them, and 0.2.0 ignores them.
 //
+// The two files also reveal that the newest segment is missing.
+//
 // A node can't detect every bad restore. If the copy skips existing files, as cp -u does, or the backup
-// lacks these two files, the newer counts win. If the end of the backup's newest segment is missing, the
-// counts are older than the backup. The only sign is the time of the stored counts in sluice status.
+// lacks these two files, the newer counts win. If the backup's newest segment is cut exactly between two
+// blocks, the counts are older than the backup. The only sign is the time of the stored counts in sluice status.
 const (
 	newestName = "newest"
 	markSuffix = ".newest"
 )
 
 func markPath(dir string, number uint64) string {
-	return filepath.Join(dir, fmt.Sprintf("%012d%s", number, markSuffix))
+	return filepath.Join(dir, fileName(number, markSuffix))
 }
 
 // markNewest records that segment number is the newest. The mark moves last, so that neither a
@@ -50,18 +52,39 @@ func (j *Journal) markNewest(number uint64) {
 
 func (j *Journal) createMark(number uint64) { _ = os.WriteFile(markPath(j.Dir, number), nil, 0o600) }
 
-// readMarks returns the numbers of the marked segments in ascending order, and deletes the marks of
-// segments that are gone.
-func (j *Journal) readMarks(segments []segment) (marks []uint64) {
-	all, _ := listSuffix(j.Dir, markSuffix)
-	for _, number := range all {
-		if slices.ContainsFunc(segments, func(s segment) bool { return s.number == number }) {
-			marks = append(marks, number)
-		} else {
+// markHoles marks the segments that come before a hole, so that each hole is reported only once. It
+// deletes the marks of segments that are gone, except of those that an operator may move back from
+// asideDir.
+func (j *Journal) markHoles(before []uint64) {
+	marks, _ := listSuffix(j.Dir, markSuffix)
+	present, _ := list(j.Dir)
+	aside, _ := list(filepath.Join(j.Dir, asideDir))
+	for _, number := range marks {
+		switch {
+		case slices.Contains(present, number):
+			j.writer.mark = number
+		case !slices.Contains(aside, number):
 			_ = os.Remove(markPath(j.Dir, number))
 		}
 	}
-	return marks
+	newest := readNewest(j.Dir)
+	for _, number := range before {
+		if newest == 0 || number <= newest { // a later mark would look like a restore
+			j.createMark(number)
+		}
+	}
+}
+
+// missingEnd returns the number of the newest segment if that comes after the segments numbers, or 0.
+// A marked segment is a proper end of the log, whatever the file newestName says: a copy of a running
+// node's directory may read that file after the next segment has begun.
+func missingEnd(dir string, numbers []uint64) uint64 {
+	marks, _ := listSuffix(dir, markSuffix)
+	newest := max(last(marks), readNewest(dir))
+	if newest <= last(numbers) || slices.Contains(marks, last(numbers)) {
+		return 0
+	}
+	return newest
 }
 
 // readNewest returns the number in the file newestName, or 0.
@@ -110,41 +133,30 @@ func (j *Journal) setLeftoversAside(numbers []uint64) []uint64 {
 // reportHoles reports segments that don't continue the one before. That is often the only trace of a
 // backup without marks, as 0.2.0 makes them. A hole after a marked segment was reported before, or
 // comes from backing up into the same directory repeatedly. It runs before reportGaps, because it
-// names the likely cause.
-func (j *Journal) reportHoles(c *contents) {
-	marks, newest := j.readMarks(c.segments), readNewest(j.Dir)
-	j.writer.mark = last(marks)
+// names the possible causes. It returns the segments that come before the holes.
+func (j *Journal) reportHoles(c *contents) (before []uint64) {
+	marks, _ := listSuffix(j.Dir, markSuffix)
 	for _, g := range c.gaps {
 		if g.after == 0 || slices.Contains(marks, g.after) {
 			continue
 		}
-		if newest == 0 || g.after <= newest { // a later mark would look like a restore
-			j.createMark(g.after)
-		}
-		j.noteMixture(path(j.Dir, g.segment) + " is missing, or is not the file that the later files continue. The likely cause is " +
-			"a backup that is incomplete, or that was copied over newer files")
+		before = append(before, g.after)
+		j.noteMixture(path(j.Dir, g.segment) + " is missing, or is not the file that the later files continue. " +
+			"It was deleted or truncated, or a backup was copied over newer files")
 	}
+	return before
 }
 
 func (j *Journal) noteMixture(what string) {
-	j.Log.Error("the count files in --data-dir don't belong together. To restore a backup, stop all nodes, "+
-		"and copy each node's backup into an empty directory", "cause", what)
+	j.Log.Error("the count files in --data-dir don't belong together", "cause", what)
 	j.noteDamage(what)
 }
 
 // reportNested reports a backup that was copied into a subdirectory, as by "cp -a backup data". Call
 // it if the directory itself has no segments.
 func (j *Journal) reportNested() {
-	entries, _ := os.ReadDir(j.Dir)
-	for _, e := range entries {
-		nested := filepath.Join(j.Dir, e.Name())
-		if !e.IsDir() || e.Name() == asideDir {
-			continue
-		}
-		if numbers, _ := list(nested); len(numbers) > 0 {
-			j.Log.Error("--data-dir has no count files, but a subdirectory does: starting without them", "dir", j.Dir, "subdirectory", nested)
-			j.noteDamage(fmt.Sprintf("the count files are in %s, but must be directly in %s", nested, j.Dir))
-			return
-		}
+	if nested := nestedDir(j.Dir); nested != "" {
+		j.Log.Error("--data-dir has no count files, but a subdirectory does: starting without them", "dir", j.Dir, "subdirectory", nested)
+		j.noteDamage(fmt.Sprintf("the count files are in %s, but must be directly in %s", nested, j.Dir))
 	}
 }

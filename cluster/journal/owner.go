@@ -1,20 +1,15 @@
 package journal
 
-import "slices"
-
 // Owner returns the name of the node that wrote the counts in dir, or "" if no file says so. After a
 // backup was copied over newer files, that is the node of the backup. Owner changes nothing in dir.
-func Owner(dir string) string {
+func Owner(dir string) string { return ownerHeader(dir).node }
+
+// Secret returns the fingerprint of the cluster secret of the counts in dir. It is valid only if Owner
+// returns a name.
+func Secret(dir string) uint64 { return ownerHeader(dir).keys }
+
+func ownerHeader(dir string) header {
 	numbers, _ := list(dir)
-	for _, number := range slices.Backward(numbers[:backupEnd(dir, numbers)]) {
-		r, err := openSegment(path(dir, number))
-		if err != nil {
-			continue
-		}
-		r.close()
-		if r.header.node != "" {
-			return r.header.node
-		}
-	}
-	return ""
+	h, _ := newestHeader(dir, numbers[:backupEnd(dir, numbers)])
+	return h
 }

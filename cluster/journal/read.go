@@ -12,6 +12,10 @@ import (
 	"github.com/overten/sluice/limiter"
 )
 
+// powerFailureLoss is the most that a power failure cuts off the log. If more is missing, the file
+// was damaged in another way.
+const powerFailureLoss = 2 * syncEvery
+
 // A Loader takes what Read finds. Instants in the bytes are of the process that wrote them: shift is what to add to make them this
 // process's. The bytes are valid during the call only. An error says that they cannot be read: then the Loader must have forgotten
 // all that it had of p.
@@ -36,13 +40,13 @@ func (j *Journal) Read(ctx context.Context, to Loader) error {
 	outdated, _ := list(filepath.Join(j.Dir, asideDir))
 	j.next = 1 + max(last(numbers), last(outdated))
 	j.noteFiles(numbers)
+	missing := missingEnd(j.Dir, numbers)
 	numbers = j.setLeftoversAside(numbers)
+	j.noteRestoreMark(numbers)
 	j.kept.segments = numbers
-	c := &contents{chains: make([]chain, j.Partitions), clocks: make(map[uint64]clock), active: make(map[string]*time.Time)}
-	for _, number := range numbers {
-		if j.scan(ctx, number, c); ctx.Err() != nil {
-			return ctx.Err()
-		}
+	c, err := j.scanAll(ctx, numbers, missing)
+	if err != nil {
+		return err
 	}
 	j.noteLoaded(c)
 	j.noteOtherSecret(ctx, c)
@@ -50,16 +54,17 @@ func (j *Journal) Read(ctx context.Context, to Loader) error {
 	if len(numbers) == 0 {
 		j.reportNested()
 	}
-	if cut := c.open; cut != nil && errors.Is(cut.cause, errCut) {
+	if cut := c.forgiveCut(powerFailureLoss); cut != nil {
+		j.loaded.Cut = true
 		j.Log.Warn("a count file is truncated, possibly by a power failure: the last few seconds of counts are missing",
 			"file", path(j.Dir, cut.segment), "offset", cut.offset)
 	}
-	_, err = os.Stat(filepath.Join(j.Dir, behindName))
-	if err == nil {
+	behind := isBehind(j.Dir)
+	if behind {
 		j.kept.segments = nil // the disk may be full
 	}
-	j.broken = c.end(err == nil)
-	j.reportHoles(c)
+	j.broken = c.end(behind)
+	j.markHoles(j.reportHoles(c))
 	j.reportGaps(c.gaps)
 	now := j.now()
 	j.load(ctx, c, now, to)
@@ -88,6 +93,21 @@ func last(numbers []uint64) uint64 {
 		return 0
 	}
 	return numbers[len(numbers)-1]
+}
+
+// scanAll scans the segments with these numbers. missing is the result of missingEnd. It changes no
+// file, and fails only if ctx ends.
+func (j *Journal) scanAll(ctx context.Context, numbers []uint64, missing uint64) (*contents, error) {
+	c := newContents(j.Partitions)
+	for _, number := range numbers {
+		if j.scan(ctx, number, c); ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+	}
+	if missing > 0 {
+		c.interrupt(missing, 0, errMissing, false)
+	}
+	return c, nil
 }
 
 // scan reads segment number and notes in c which records it has; it loads no counts. Segments must be scanned in ascending order.
@@ -119,6 +139,7 @@ func (j *Journal) scan(ctx context.Context, number uint64, c *contents) {
 	}
 	if r.err != nil && ctx.Err() == nil {
 		c.interrupt(number, r.read, r.err, false)
+		c.open.span = min(r.modified.Sub(c.open.since), r.modified.Sub(r.cutTime()))
 	}
 }
 

@@ -31,8 +31,10 @@ const suffix = ".counts"
 
 // path returns the name of segment number in dir.
 func path(dir string, number uint64) string {
-	return filepath.Join(dir, fmt.Sprintf("%012d%s", number, suffix))
+	return filepath.Join(dir, fileName(number, suffix))
 }
+
+func fileName(number uint64, suffix string) string { return fmt.Sprintf("%012d%s", number, suffix) }
 
 // list returns the numbers of the segments in dir, ascending. Other files are ignored. With an error it returns those found so
 // far.
@@ -59,14 +61,15 @@ var (
 
 // A segmentReader reads a segment block by block.
 type segmentReader struct {
-	file   *os.File
-	from   *bufio.Reader
-	size   int64 // of the file
-	read   int64 // up to where all blocks are sound
-	err    error // why it cannot be read beyond that: errCut, errDamaged, or one of the disk; nil at its end
-	sum    uint32
-	buf    []byte
-	header header
+	file     *os.File
+	from     *bufio.Reader
+	size     int64     // of the file
+	modified time.Time // when the file was last changed
+	read     int64     // up to where all blocks are sound
+	err      error     // why it cannot be read beyond that: errCut, errDamaged, or one of the disk; nil at its end
+	sum      uint32
+	buf      []byte
+	header   header
 
 	// The present block, and memory for its records.
 	records decoder
@@ -100,7 +103,7 @@ func (r *segmentReader) begin() error {
 	if err != nil {
 		return err
 	}
-	r.size = info.Size()
+	r.size, r.modified = info.Size(), info.ModTime()
 	r.from = bufio.NewReaderSize(r.file, int(min(r.size, 64<<10)))
 	var start [preamble]byte
 	n, err := io.ReadFull(r.from, start[:])
@@ -208,4 +211,14 @@ func (r *segmentReader) endsInZeros() bool {
 	var end [16]byte
 	_, err := r.file.ReadAt(end[:], max(r.size-int64(len(end)), 0))
 	return err == nil && end == [16]byte{}
+}
+
+// cutTime returns when the first unreadable block was written, or the zero time if too little of
+// that block is left.
+func (r *segmentReader) cutTime() time.Time {
+	var wall [8]byte
+	if _, err := r.file.ReadAt(wall[:], r.read+blockClock+8); err != nil || wall == [8]byte{} {
+		return time.Time{}
+	}
+	return time.Unix(0, int64(binary.LittleEndian.Uint64(wall[:])))
 }

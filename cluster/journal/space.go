@@ -20,6 +20,8 @@ const (
 // failure it deletes nothing, and leaves the error in j.trouble for the writer. It runs once, and waits for the disk. j.mu must
 // not be held.
 func (j *Journal) maintain() {
+	j.setSyncing(j.now().instant)
+	defer j.setSyncing(0)
 	err := j.sync()
 	if err == nil {
 		err = j.checkPresence()
@@ -31,7 +33,17 @@ func (j *Journal) maintain() {
 		return
 	}
 	j.linkKept()
-	for _, number := range j.reclaim(time.Now()) {
+	j.deleteSegments(j.reclaim(time.Now()))
+}
+
+func (j *Journal) setSyncing(since limiter.Instant) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.syncing = since
+}
+
+func (j *Journal) deleteSegments(numbers []uint64) {
+	for _, number := range numbers {
 		_ = os.Remove(path(j.Dir, number))
 		_ = os.Remove(markPath(j.Dir, number))
 	}
@@ -62,14 +74,9 @@ func (j *Journal) sync() (err error) {
 func (j *Journal) reclaim(now time.Time) (unneeded []uint64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	oldest, states := j.next, int64(0)
+	oldest, states := j.oldestNeeded(), int64(0)
 	for _, p := range j.reports.places {
-		if p.segment > 0 {
-			oldest, states = min(oldest, p.segment), states+p.size
-		}
-	}
-	for _, p := range j.fault.places { // which take the part of those above when the fault ends
-		oldest = min(oldest, p.segment)
+		states += p.size
 	}
 	needed := int64(0)
 	for i := range j.segments {
@@ -92,4 +99,29 @@ func (j *Journal) reclaim(now time.Time) (unneeded []uint64) {
 		}
 	}
 	return unneeded
+}
+
+// oldestNeeded returns the first segment that has the state of a partition, or j.next if none has.
+// The caller must hold j.mu.
+func (j *Journal) oldestNeeded() uint64 {
+	oldest := j.next
+	for _, p := range j.reports.places {
+		if p.segment > 0 {
+			oldest = min(oldest, p.segment)
+		}
+	}
+	for _, p := range j.fault.places { // they replace those above when the fault ends
+		oldest = min(oldest, p.segment)
+	}
+	return oldest
+}
+
+// forgetBefore removes the segments before first from j.segments, except the last one, and returns
+// their numbers. The caller must hold j.mu.
+func (j *Journal) forgetBefore(first uint64) (numbers []uint64) {
+	for len(j.segments) > 1 && j.segments[0].number < first {
+		numbers = append(numbers, j.segments[0].number)
+		j.segments = j.segments[1:]
+	}
+	return numbers
 }

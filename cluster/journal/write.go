@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"os"
@@ -28,7 +29,7 @@ type writer struct {
 	changes, state []byte // memory for blocks
 }
 
-// Start begins to write what is reported. Read must have returned without an error. It does not block: two goroutines write and
+// Start begins to write what is reported. Read must have returned without an error. It does not block: goroutines write and
 // sync until Finish. Call it once.
 func (j *Journal) Start() {
 	j.mu.Lock()
@@ -36,6 +37,8 @@ func (j *Journal) Start() {
 	j.mu.Unlock()
 	j.workers.Go(func() { j.every(writeEvery, func() { j.write(statesBytes) }) })
 	j.workers.Go(func() { j.every(syncEvery, j.maintain) })
+	watch := &hangWatch{log: j.Log, dir: j.Dir}
+	j.workers.Go(func() { j.every(time.Second, func() { watch.observe(j.Status()) }) })
 }
 
 // every calls f at intervals of pause, first after one interval. It blocks until Finish is called.
@@ -89,7 +92,7 @@ func (j *Journal) takeTrouble() error {
 // held. With clean it adds a recordEnd, if all else was written. An error says that not all counts are on disk. Only Finish calls
 // it.
 func (j *Journal) end(clean bool) error {
-	if err := j.takeTrouble(); err != nil {
+	if err := cmp.Or(j.takeTrouble(), j.checkPresence()); err != nil {
 		j.giveUp(err) // so that all is written anew, as the disk may work again
 	}
 	j.writer.retryAt = time.Time{}
@@ -286,7 +289,8 @@ func (j *Journal) beginSegment() error {
 // syncs the directory, as a power failure could otherwise take the whole file, but does not sync b. After an error it removes the
 // file, if it has created one.
 func (j *Journal) createSegment(name string, b []byte) (*os.File, error) {
-	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	// Without O_APPEND, the next write would give a truncated file its old size back.
+	f, err := os.OpenFile(name, os.O_WRONLY|os.O_APPEND|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return nil, err
 	}

@@ -231,6 +231,13 @@ func (restored) Status() NodeStatus {
 	return NodeStatus{Name: "n1", Stored: &StoredCounts{AsOf: at, Partitions: 340, Active: map[string]time.Time{"n2": at.Add(-time.Second)}}}
 }
 
+// damaged is a node that has started from incomplete files.
+type damaged struct{ Handler }
+
+func (damaged) Status() NodeStatus {
+	return NodeStatus{Name: "n1", Stored: &StoredCounts{AsOf: time.UnixMilli(1_800_000_000_123), Damaged: true}}
+}
+
 // following is a node that gets rules by xDS.
 type following struct{ Handler }
 
@@ -357,6 +364,9 @@ func operatorMessages(t *testing.T) map[string]proto.Message {
 	s = &service{transport: &Transport{Config: Config{Handler: restored{}}}}
 	status, err = s.Status(ctx, new(peerv1.StatusRequest))
 	answer("status_restored", status, err)
+	s = &service{transport: &Transport{Config: Config{Handler: damaged{}}}}
+	status, err = s.Status(ctx, new(peerv1.StatusRequest))
+	answer("status_damaged", status, err)
 	s = &service{transport: &Transport{Config: Config{Handler: troubled{}}}}
 	status, err = s.Status(ctx, new(peerv1.StatusRequest))
 	answer("status_troubled", status, err)

@@ -12,14 +12,15 @@ type StoredCounts struct {
 	Partitions int       // how many partitions have started with them
 	// Active says when each node last changed a partition in these files, by this node's wall clock.
 	// It is nil unless the files are from a clean shutdown.
-	Active map[string]time.Time
+	Active  map[string]time.Time
+	Damaged bool // the node knows that the files are incomplete
 }
 
 func storedCountsOf(m *peerv1.StoredCounts) *StoredCounts {
 	if m == nil {
 		return nil
 	}
-	s := &StoredCounts{AsOf: time.UnixMilli(m.GetAsOfUnixMs()), Partitions: int(m.GetPartitions())}
+	s := &StoredCounts{AsOf: time.UnixMilli(m.GetAsOfUnixMs()), Partitions: int(m.GetPartitions()), Damaged: m.GetDamaged()}
 	for name, ms := range m.GetActiveUnixMs() {
 		if s.Active == nil {
 			s.Active = map[string]time.Time{}
@@ -34,6 +35,7 @@ func (s *StoredCounts) toProto() *peerv1.StoredCounts {
 		return nil
 	}
 	m := &peerv1.StoredCounts{AsOfUnixMs: s.AsOf.UnixMilli(), Partitions: uint32(s.Partitions), ActiveUnixMs: map[string]int64{}}
+	m.Damaged = s.Damaged
 	for name, at := range s.Active {
 		m.ActiveUnixMs[name] = at.UnixMilli()
 	}

@@ -24,6 +24,9 @@ type Report struct {
 	Permitted uint32   // how many of Held their holders are permitted to decide for at the moment
 
 	ProblemDetails, NoteDetails []diagnosis.Message // Problems and Notes with their codes
+
+	// Joining says that the responding node is still joining. A member that didn't respond to it may be healthy.
+	Joining bool
 }
 
 // Healthy reports whether there are no problems.
@@ -38,9 +41,13 @@ func Of(resp *adminv1.MembersResponse, expected int) Report {
 		r.Held += m.GetHeld()
 		r.Permitted += m.GetHeld() - min(m.GetHeld(), m.GetWaiting())
 	}
+	if responder := joiningResponder(resp); responder != nil {
+		r.describeJoining(responder, answered)
+		return r
+	}
 	r.ProblemDetails = slices.Concat(
 		missingMembers(resp, expected), memberProblems(resp.GetMembers()), disagreements(answered),
-		r.holdingProblems(resp, len(answered) < len(resp.GetMembers())), copyProblems(answered, len(resp.GetMembers()) > 1),
+		r.holdingProblems(resp, answered), copyProblems(answered, len(resp.GetMembers()) > 1),
 	)
 	r.NoteDetails = append(diagnosis.PlainText.Messages(plainTextNotes(answered)), reports(answered, notesOf)...)
 	r.NoteDetails = slices.Concat(r.NoteDetails, quotaNotes(resp, answered), zoneNotes(resp.GetMembers()))
@@ -169,11 +176,15 @@ func disagreements(answered []*adminv1.Member) (problems messages) {
 }
 
 // holdingProblems returns a problem if partitions have no holder, or two that may decide. A holder that others have replaced without its
-// knowing is not permitted to: copyProblems names it. someSilent is true if a member did not answer, as that member may be the
+// knowing is not permitted to: copyProblems names it. A member that did not answer may be the
 // holder. r.Held and r.Permitted must be set. It returns nil if there is no problem, and does not add to r.Problems.
-func (r *Report) holdingProblems(resp *adminv1.MembersResponse, someSilent bool) (problems messages) {
+func (r *Report) holdingProblems(resp *adminv1.MembersResponse, answered []*adminv1.Member) (problems messages) {
 	switch all := resp.GetPartitions(); {
-	case r.Held < all && someSilent:
+	case (r.Held < all || r.Permitted > all) && r.Permitted > 0 && isHandingOver(resp, answered):
+		// The nodes respond at different moments, so a partition that moves is counted twice or not at all.
+		problems.add(diagnosis.PartitionsMoving, "partitions are moving between nodes. "+
+			"If this lasts more than 10 seconds, check the network between the nodes")
+	case r.Held < all && len(answered) < len(resp.GetMembers()):
 		problems.add(diagnosis.PartitionsNotHeld, "%s not held by any responding node. Check the nodes that did not respond",
 			countAre(all-r.Held, "partition"))
 	case r.Held < all:

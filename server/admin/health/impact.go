@@ -135,6 +135,9 @@ func noteFindings(answered []*adminv1.Member) (all findings) {
 	if anyNote(answered, diagnosis.CountsMissing) {
 		all.add(maybeAffected, "Some counts were lost in a failure")
 	}
+	if anyNote(answered, diagnosis.CountsIncomplete) {
+		all.add(maybeAffected, "Some counts may be incomplete")
+	}
 	if anyNote(answered, diagnosis.PossibleSplit) {
 		all.add(maybeAffected, "The network may be split")
 	}
@@ -278,7 +281,7 @@ func nodeFindings(answered []*adminv1.Member) (all findings) {
 	all.about(answered, hasProblem(diagnosis.Overloaded), affected, "%s [is|are] overloaded")
 	all = slices.Concat(all, lookupFindings(answered), credentialFindings(answered))
 
-	all.about(answered, hasProblem(diagnosis.RestoreFailed), maybeAffected, "Usage may be wrong: %s failed to restore counts")
+	all.about(answered, hasProblem(diagnosis.RestoreFailed), maybeAffected, "Usage may be wrong: %s could not load all counts")
 	if slices.ContainsFunc(answered, hasProblem(diagnosis.DefaultTierMissing)) {
 		all.add(maybeAffected, "Add default_tier to the policy before a node restarts")
 	}

@@ -295,7 +295,7 @@ func printLeases(w io.Writer, k KeyJSON) {
 		fmt.Fprintf(w, "reservations: %d%s\n", n, cli.TextUnless(reserved == 0, fmt.Sprintf(" (%d units)", reserved)))
 	}
 	shown := k.Leases[:min(maxPrintedLeases, len(k.Leases))]
-	fmt.Fprint(w, leaseTable("  ", shown))
+	printLeaseTable(w, "  ", shown)
 	if more := len(k.Leases) - len(shown); more > 0 {
 		fmt.Fprintf(w, "  … and %d newer leases (-o json lists all)\n", more)
 	}

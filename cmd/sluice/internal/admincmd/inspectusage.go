@@ -20,7 +20,8 @@ import (
 // tier lacks, and each of which leases have reserved units.
 func printWindows(w io.Writer, k KeyJSON) {
 	if rows := usageRows(k, windowLabel); len(rows) > 0 {
-		fmt.Fprint(w, "\n", cli.Table("", append([][]string{{"window", "used", "remaining", "resets in"}}, rows...)))
+		fmt.Fprintln(w)
+		cli.PrintTable(w, "", append([][]string{{"window", "used", "remaining", "resets in"}}, rows...))
 	}
 	for _, m := range k.Meters {
 		if len(m.Windows) == 0 {
@@ -43,7 +44,8 @@ func printOtherCount(w io.Writer, title string, k *KeyJSON) {
 	if runs, _ := k.runs(); k.Concurrent > 0 {
 		rows = append(rows, []string{fmt.Sprintf("%d at a time", k.Concurrent), fmt.Sprint(runs), fmt.Sprint(max(0, int(k.Concurrent)-runs)), "-"})
 	}
-	fmt.Fprintf(w, "\n%s, with tier %s%s:\n%s", title, k.Tier, cli.TextUnless(!k.Shadow, cli.AsShadow), cli.Table("  ", rows))
+	fmt.Fprintf(w, "\n%s, with tier %s%s:\n", title, k.Tier, cli.TextUnless(!k.Shadow, cli.AsShadow))
+	cli.PrintTable(w, "  ", rows)
 	if len(k.Quota) > 0 {
 		cli.PrintWrapped(w, "  ", "Custom quota: "+quotaText(k.Quota))
 	}

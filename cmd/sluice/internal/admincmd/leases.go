@@ -64,18 +64,18 @@ func (all leasesJSON) print(w io.Writer) {
 	if len(all.Leases) == 0 {
 		fmt.Fprintln(w, "no in-flight runs or reservations")
 	}
-	fmt.Fprint(w, leaseTable("", all.Leases))
+	printLeaseTable(w, "", all.Leases)
 	if all.More {
 		fmt.Fprintln(w, "\nthere are more leases: raise --limit to show them")
 	}
 }
 
-// leaseTable returns a table of leases with indent before each line, or "" if there are none. If the first lease has an Identity,
+// printLeaseTable writes a table of leases with indent before each line, if there are any. If the first lease has an Identity,
 // the key's identity takes the place of the request id. Columns for the owner's name and for units are there only if a lease has
 // some.
-func leaseTable(indent string, leases []leaseJSON) string {
+func printLeaseTable(w io.Writer, indent string, leases []leaseJSON) {
 	if len(leases) == 0 {
-		return ""
+		return
 	}
 	units := slices.ContainsFunc(leases, func(l leaseJSON) bool { return l.RequestCost > 0 || l.WithoutSlot })
 	of := "request"
@@ -97,7 +97,7 @@ func leaseTable(indent string, leases []leaseJSON) string {
 		rows = append(rows, row)
 	}
 	addNames(rows, 2, owners)
-	return cli.Table(indent, rows)
+	cli.PrintTable(w, indent, rows)
 }
 
 // holds returns what the lease holds, for a table: "run", "run, 5 units", "5 units", or "meters" if it has neither a slot nor

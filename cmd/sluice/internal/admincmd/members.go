@@ -25,6 +25,7 @@ type StatusJSON struct {
 
 	headline string
 	details  string
+	joining  bool // see health.Report.Joining
 }
 
 // messageJSON is a problem or a note with its code.
@@ -130,7 +131,7 @@ func statusOf(resp *adminv1.MembersResponse, expected int) StatusJSON {
 		Healthy: r.Healthy(), Agree: resp.GetAgree(), Problems: append([]string{}, r.Problems...), AnsweredBy: resp.GetAnsweredBy(),
 		Partitions: resp.GetPartitions(), Held: r.Held, Permitted: r.Permitted, Members: []memberJSON{}, Former: []formerJSON{}, Notes: r.Notes,
 		ProblemDetails: messagesJSON(r.ProblemDetails), NoteDetails: messagesJSON(r.NoteDetails),
-		headline: r.Headline, details: r.Details,
+		headline: r.Headline, details: r.Details, joining: r.Joining,
 	}
 	for _, m := range resp.GetMembers() {
 		problems := health.ProblemsOf(m)

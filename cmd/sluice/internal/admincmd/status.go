@@ -25,7 +25,8 @@ const statusHelp = `Show whether the cluster is healthy and whether customers ar
 
 The first line starts with "healthy" or "not healthy". Customers count as affected when requests
 get no decision, or when limits are not applied correctly. Each problem is listed below that line.
-A problem can appear for a few seconds while a node joins or leaves. This command also shows the
+A problem can appear for a few seconds while a node joins or leaves. A node that is still joining
+says only that, because it doesn't know the state of the others yet. This command also shows the
 problems with key lookups and certificates that sluice gateway reports to the nodes, and notes the
 callers that the nodes reject. It can't detect a gateway that is unable to reach the nodes.
 
@@ -43,8 +44,8 @@ its decisions. The table has these columns:
   lag           how far the replicas of the node's partitions are behind
   keys          how many keys the node has in memory, including replicas
 
-If the nodes have a --zone, the zones follow the table. A note says when they don't protect the
-counts.
+In a narrow terminal, the table is split in two. The release that each node runs follows the table,
+and so do the zones, if the nodes have a --zone. A note says when the zones don't protect the counts.
 
 For a day after the cluster has started from its data directories, a second table shows when each
 node's stored counts were written. Use it to check that a backup was restored.
@@ -128,7 +129,7 @@ func unreachable(cmd *cobra.Command, err error) error {
 
 // print writes the status to w as text: the verdict, the problems, and a table of present and former members.
 func (s StatusJSON) print(w io.Writer) {
-	fmt.Fprintln(w, s.headline)
+	cli.PrintHeadline(w, s.headline)
 	for _, p := range s.Problems {
 		cli.PrintWrapped(w, "  - ", p)
 	}
@@ -136,10 +137,14 @@ func (s StatusJSON) print(w io.Writer) {
 		cli.PrintWrapped(w, "  note: ", note)
 	}
 	fmt.Fprintln(w)
+	silent := "no response"
+	if s.joining {
+		silent = "unknown"
+	}
 	rows := [][]string{{"name", "state", "address", "uptime", "partitions", "waiting", "replicas", "unreplicated", "lag", "keys"}}
 	for _, m := range s.Members {
 		if m.Error != "" {
-			rows = append(rows, []string{m.Name, "no response", cli.Dash(m.GRPC), "-", "-", "-", "-", "-", "-", "-"})
+			rows = append(rows, []string{m.Name, silent, cli.Dash(m.GRPC), "-", "-", "-", "-", "-", "-", "-"})
 			continue
 		}
 		rows = append(rows, []string{
@@ -154,18 +159,36 @@ func (s StatusJSON) print(w io.Writer) {
 		}
 		rows = append(rows, []string{f.Name, state, cli.Dash(f.GRPC), health.Ago(f.GoneMS) + " ago", "-", "-", "-", "-", "-", "-"})
 	}
-	fmt.Fprint(w, cli.Table("", rows))
+	cli.PrintTable(w, "", rows)
 	fmt.Fprintln(w)
+	s.printReleases(w)
 	s.printZones(w)
 	cli.PrintWrapped(w, "", s.details)
 	gap := "\n"
 	for _, m := range s.Members {
 		if m.XDS != nil {
-			fmt.Fprintf(w, "%sxDS of %s: %s\n", gap, m.Name, m.XDS.words)
+			fmt.Fprint(w, gap)
+			cli.PrintHeadline(w, "xDS of "+m.Name+": "+m.XDS.words)
 			gap = ""
 		}
 	}
 	printStoredCounts(w, s.Members)
+}
+
+// printReleases writes a line for each release with the nodes that run it.
+func (s StatusJSON) printReleases(w io.Writer) {
+	nodes := make(map[string][]string) // by release
+	for _, m := range s.Members {
+		if m.Version != "" {
+			nodes[m.Version] = append(nodes[m.Version], m.Name)
+		}
+	}
+	for _, release := range slices.Sorted(maps.Keys(nodes)) {
+		cli.PrintWrapped(w, "", "Release "+release+": "+strings.Join(nodes[release], ", "))
+	}
+	if len(nodes) > 0 {
+		fmt.Fprintln(w)
+	}
 }
 
 // printZones writes a line for each zone with its nodes, if any node has a zone.

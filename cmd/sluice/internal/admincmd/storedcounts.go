@@ -39,5 +39,6 @@ func printStoredCounts(w io.Writer, members []memberJSON) {
 			rows = append(rows, []string{m.Name, "-", "-"})
 		}
 	}
-	fmt.Fprint(w, "\n", cli.Table("", rows))
+	fmt.Fprintln(w)
+	cli.PrintTable(w, "", rows)
 }

@@ -182,7 +182,7 @@ func printKeys(w io.Writer, keys []limitedKeyJSON, columns []string, now time.Ti
 		owners = append(owners, k.ownerJSON)
 	}
 	addNames(rows, 0, owners)
-	fmt.Fprint(w, cli.Table("", rows))
+	cli.PrintTable(w, "", rows)
 }
 
 // figures returns the cells of k's row that follow its tier: what is used and of which window, if k has a Window; else the

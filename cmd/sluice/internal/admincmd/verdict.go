@@ -75,7 +75,7 @@ func printVerdict(w io.Writer, v *verdictJSON) {
 	if v == nil || len(v.Sentences) == 0 {
 		return
 	}
-	fmt.Fprintln(w, v.Sentences[0])
+	cli.PrintHeadline(w, v.Sentences[0])
 	for _, sentence := range v.Sentences[1:] {
 		cli.PrintWrapped(w, "  - ", sentence)
 	}

@@ -1,7 +1,6 @@
 package admincmd
 
 import (
-	"bytes"
 	"fmt"
 	"io"
 	"os"
@@ -50,11 +49,11 @@ func (f *watchFlags) run(cmd *cobra.Command, output *cli.OutputFlag, show func(i
 	tick := time.NewTicker(f.every)
 	defer tick.Stop()
 	for first := true; ; first = false {
-		var page bytes.Buffer // written at once, so that a terminal does not flicker
+		page := cli.NewScreen(out) // written at once, so that a terminal does not flicker
 		if !first {
 			page.WriteString(between)
 		}
-		err := show(&page)
+		err := show(page)
 		if cmd.Context().Err() != nil {
 			return nil
 		}

@@ -212,7 +212,7 @@ func printDecision(w io.Writer, d client.Decision, explain bool, now time.Time) 
 		rows = append(rows, []string{"try after", health.Wait(d.EarlyRetryAfter) + ", because only open reservations are in the way"})
 	}
 	if d.Exactness == client.Exact {
-		fmt.Fprint(w, cli.Table("", rows))
+		cli.PrintTable(w, "", rows)
 	} else { // the explanation is wrapped within the second column
 		lines := strings.TrimSuffix(cli.Table("", append(rows, []string{"exactness", "-"})), "-\n")
 		last := strings.LastIndexByte(lines, '\n') + 1
@@ -220,7 +220,8 @@ func printDecision(w io.Writer, d client.Decision, explain bool, now time.Time) 
 		cli.PrintWrapped(w, lines[last:], cli.ExplainExactness(d.Exactness.String(), warmUpOf(d), now))
 	}
 	if windows := windowRows(d, explain); len(windows) > 0 {
-		fmt.Fprint(w, "\n", cli.Table("", slices.Insert(windows, 0, []string{"window", "used", "remaining", "resets in"})))
+		fmt.Fprintln(w)
+		cli.PrintTable(w, "", slices.Insert(windows, 0, []string{"window", "used", "remaining", "resets in"}))
 	}
 }
 

@@ -86,9 +86,11 @@ func printAll(w io.Writer, requests []client.CheckRequest, d client.AllDecision,
 		}
 		exactness = max(exactness, one.Exactness)
 	}
-	fmt.Fprint(w, "\n", cli.Table("", rows))
+	fmt.Fprintln(w)
+	cli.PrintTable(w, "", rows)
 	if len(windows) > 1 {
-		fmt.Fprint(w, "\n", cli.Table("", windows))
+		fmt.Fprintln(w)
+		cli.PrintTable(w, "", windows)
 	}
 	if exactness != client.Exact {
 		fmt.Fprintln(w)

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -39,8 +38,8 @@ func (o *OutputFlag) Print(w io.Writer, value any, text func(io.Writer)) error {
 		}
 		return e.Encode(value)
 	}
-	var page bytes.Buffer
-	text(&page)
+	page := NewScreen(w)
+	text(page)
 	_, err := page.WriteTo(w)
 	return err
 }

@@ -33,7 +33,7 @@ func printEnvoyConfig(w io.Writer, c *rules.Config) {
 	for _, r := range c.Rules() {
 		rows = append(rows, []string{r.Domain, r.Path, limitText(r), strings.Join(modes(r), ", ")})
 	}
-	fmt.Fprint(w, cli.Table("", rows))
+	cli.PrintTable(w, "", rows)
 	fmt.Fprintf(w, "\ndomains: %d, rules: %d\nfingerprint %s\n", len(c.Domains()), len(c.Rules()), c.Fingerprint())
 	for _, warning := range c.Warnings() {
 		fmt.Fprintf(w, "warning: %v\n", warning)

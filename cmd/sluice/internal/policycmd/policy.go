@@ -316,7 +316,7 @@ func printPolicy(w io.Writer, p *policy.Policy) {
 			rows = append(rows, []string{"", windowsText(m), "", ""})
 		}
 	}
-	fmt.Fprint(w, cli.Table("", rows))
+	cli.PrintTable(w, "", rows)
 	unknown := "given the tier that the request names, or the default tier"
 	switch {
 	case p.RequireKnownKeys():

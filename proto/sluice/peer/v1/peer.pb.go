@@ -4658,7 +4658,9 @@ type StoredCounts struct {
 	Partitions uint32 `protobuf:"varint,2,opt,name=partitions,proto3" json:"partitions,omitempty"`
 	// When each node last changed a partition in these files, in milliseconds since 1970. Empty unless
 	// the files are from a clean shutdown.
-	ActiveUnixMs  map[string]int64 `protobuf:"bytes,3,rep,name=active_unix_ms,json=activeUnixMs,proto3" json:"active_unix_ms,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	ActiveUnixMs map[string]int64 `protobuf:"bytes,3,rep,name=active_unix_ms,json=activeUnixMs,proto3" json:"active_unix_ms,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// Whether the node knows that the files are incomplete, for example because writes had failed.
+	Damaged       bool `protobuf:"varint,4,opt,name=damaged,proto3" json:"damaged,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4712,6 +4714,13 @@ func (x *StoredCounts) GetActiveUnixMs() map[string]int64 {
 		return x.ActiveUnixMs
 	}
 	return nil
+}
+
+func (x *StoredCounts) GetDamaged() bool {
+	if x != nil {
+		return x.Damaged
+	}
+	return false
 }
 
 // StatusMessage is a problem or a note with its code.
@@ -7069,14 +7078,15 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x0fproblem_details\x18\x1e \x03(\v2\x1d.sluice.peer.v1.StatusMessageR\x0eproblemDetails\x12@\n" +
 	"\fnote_details\x18\x1f \x03(\v2\x1d.sluice.peer.v1.StatusMessageR\vnoteDetails\x12%\n" +
 	"\x0eapplies_quotas\x18  \x01(\bR\rappliesQuotas\x12A\n" +
-	"\rstored_counts\x18! \x01(\v2\x1c.sluice.peer.v1.StoredCountsR\fstoredCounts\"\xe8\x01\n" +
+	"\rstored_counts\x18! \x01(\v2\x1c.sluice.peer.v1.StoredCountsR\fstoredCounts\"\x82\x02\n" +
 	"\fStoredCounts\x12!\n" +
 	"\ras_of_unix_ms\x18\x01 \x01(\x03R\n" +
 	"asOfUnixMs\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x02 \x01(\rR\n" +
 	"partitions\x12T\n" +
-	"\x0eactive_unix_ms\x18\x03 \x03(\v2..sluice.peer.v1.StoredCounts.ActiveUnixMsEntryR\factiveUnixMs\x1a?\n" +
+	"\x0eactive_unix_ms\x18\x03 \x03(\v2..sluice.peer.v1.StoredCounts.ActiveUnixMsEntryR\factiveUnixMs\x12\x18\n" +
+	"\adamaged\x18\x04 \x01(\bR\adamaged\x1a?\n" +
 	"\x11ActiveUnixMsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"Q\n" +
