@@ -61,8 +61,12 @@ func (n *Node) restoreProblems() []diagnosis.Message {
 		return nil
 	}
 	advice := restoreAdvice
-	if n.files.Loaded().OnlyBehind {
+	switch {
+	case !n.files.Loaded().OnlyBehind:
+	case len(n.files.LastRun().Members) > 1:
 		advice = behindAdvice
+	default:
+		advice = acceptAdvice
 	}
 	return []diagnosis.Message{diagnosis.RestoreFailed.Message(
 		"the stored counts were not fully loaded, so some keys' usage may be wrong: " + cause + ". " + advice)}
@@ -76,8 +80,8 @@ func (n *Node) cutNotes() (notes []diagnosis.Message) {
 	}
 	n.do(func(m *ownership.Machine, _ limiter.Instant) {
 		if began, _ := m.LastBeginning(); began > max(n.files.Loaded().Stopped, 0) {
-			notes = append(notes, diagnosis.CountsIncomplete.Message("the newest count file is truncated, as after a power failure, "+
-				"so its last seconds of requests may be missing. "+acceptAdvice))
+			notes = append(notes, diagnosis.CountsIncomplete.Message("the newest count file is truncated, "+
+				"as after a power failure, so its last seconds of requests may be missing. "+acceptAdvice))
 		}
 	})
 	return notes

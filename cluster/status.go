@@ -137,7 +137,7 @@ func (n *Node) missingCounts() (all []diagnosis.Message) {
 		late, accepted := n.losses.late, n.losses.acceptedLate // late may be a second behind
 		if late.Missed > accepted.Missed {
 			add(diagnosis.CountsMissing, "%d partitions may have lost counts, %s. "+
-				"A node was forgotten, came back without its --data-dir, or runs a version that discards the stored counts. "+acceptAdvice, late.Missed-accepted.Missed, diagnosis.MayExceedLimits)
+				"A node was forgotten, came back without all of its --data-dir, or runs a version that discards the stored counts. "+acceptAdvice, late.Missed-accepted.Missed, diagnosis.MayExceedLimits)
 		}
 		if late.Dropped > accepted.Dropped {
 			add(diagnosis.CountsMissing, "the node discarded the stored counts of %d partitions, %s. "+

@@ -339,21 +339,19 @@ func TestACutBackupIsNeverCalledHarmless(t *testing.T) {
 	}
 }
 
-// A restart makes a node forget its failed restore, but the counts are still incomplete.
+// After a restart, no node remembers what went wrong, but the counts are still incomplete.
 func TestIncompleteCountsAreReportedUntilTheyAreAccepted(t *testing.T) {
 	inWindowedCluster(t, "calendar_month", func(c windowedNodes) {
 		c.by["a"].accept()
 		c.stopAll()
+		onNewDisks := c
+		onNewDisks.options = append(slices.Clone(c.options), keepIn(t.TempDir()))
 		c.launch("a", c.options...)
-		for _, name := range []string{"b", "c"} { // they have lost their disks
-			c.launch(name, append(c.options, keepIn(t.TempDir()))...)
-		}
-		c.settle()
-		for _, name := range []string{"b", "c"} {
+		onNewDisks.startTogether("b", "c")
+		for _, name := range []string{"a", "b", "c"} {
 			c.stop(name)
+			onNewDisks.startTogether(name)
 		}
-		c.stop("a")
-		c.startTogether("a")
 		c.by["a"].awaitHeadline("healthy: the nodes work, but customers may be affected. Some counts may be incomplete")
 		c.by["a"].accept()
 		c.wantNotes("accepted")
@@ -375,7 +373,8 @@ func TestADiskThatWasBehindIsNoFailedRestore(t *testing.T) {
 			c.startAll()
 			r := c.any(0).healthReport(t)
 			text := strings.Join(append(r.Problems, r.Notes...), "\n")
-			if r.Healthy() != (len(names) > 1) || strings.Contains(text, "backup") || !strings.Contains(text, "writes to the disk failed") {
+			namesCause := strings.Contains(text, "writes to the disk failed") && !strings.Contains(text, "backup")
+			if r.Healthy() != (len(names) > 1) || !namesCause {
 				t.Errorf("%d nodes: %s\n%s", len(names), r.Headline, text)
 			}
 			if d := c.any(0).check(t, key(0)); len(names) > 1 && d.Remaining != 6 {

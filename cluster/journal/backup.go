@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -66,11 +67,9 @@ func ReadBackup(ctx context.Context, dir string) (*Backup, error) {
 
 	b := &Backup{Dir: dir, Node: h.node, Keys: h.keys, AsOf: c.clocks[c.life].wall, Members: c.members, segments: numbers}
 	for _, p := range c.chains {
-		b.Has = append(b.Has, p.position != ownership.Position{})
+		b.Has = append(b.Has, p.position != ownership.Position{} && p.gap == 0)
 	}
-	if b.Flaw = strings.TrimSuffix(j.damage, moreInLog); b.Flaw == "" {
-		b.Flaw = b.lackedPartitions()
-	}
+	b.Flaw = cmp.Or(strings.TrimSuffix(j.damage, moreInLog), b.lackedPartitions(), b.unfinishedCopy())
 	return b, nil
 }
 
@@ -98,7 +97,7 @@ func newestHeader(dir string, numbers []uint64) (header, error) {
 
 func noCountFiles(dir string) error {
 	if nested := nestedDir(dir); nested != "" {
-		return fmt.Errorf("%s has no *%s files, but its subdirectory %s does. Name the directory that has them", dir, suffix, nested)
+		return fmt.Errorf("%s has no *%s files, but its subdirectory %s does. Name that one", dir, suffix, nested)
 	}
 	return fmt.Errorf("%s has no *%s files. Check the path, and that its disk is mounted", dir, suffix)
 }
@@ -140,4 +139,21 @@ func (b *Backup) lackedPartitions() string {
 	}
 	return fmt.Sprintf("%s lacks %d of the partitions that %s should lead. A file is missing or truncated, "+
 		"or the node was joining or set aside during the backup", b.Dir, lacked, b.Node)
+}
+
+// unfinishedCopy returns a flaw if b has nothing but count files. Tools such as rsync copy in the order of
+// the names, so the other files are the only sign that the copy didn't stop between two count files.
+func (b *Backup) unfinishedCopy() string {
+	dir, err := filepath.Abs(b.Dir)
+	if err != nil || filepath.Base(dir) == asideDir || filepath.Base(filepath.Dir(dir)) == asideDir {
+		return "" // a node moves only count files there
+	}
+	newest := last(b.segments)
+	for _, name := range []string{fileName(newest, markSuffix), fileName(newest, restoredSuffix), lockName, newestName} {
+		if _, err := os.Lstat(filepath.Join(dir, name)); err == nil {
+			return ""
+		}
+	}
+	return fmt.Sprintf("%s has neither the file %s nor %s, so the copy may have stopped before the newest counts",
+		b.Dir, lockName, newestName)
 }

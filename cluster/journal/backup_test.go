@@ -1,7 +1,6 @@
 package journal
 
 import (
-	"errors"
 	"maps"
 	"os"
 	"path/filepath"
@@ -89,50 +88,96 @@ func TestARestoreCanBeUndone(t *testing.T) {
 }
 
 func TestFlawsOfABackup(t *testing.T) {
-	flip := func(name string) error {
-		b, err := os.ReadFile(name)
-		if err != nil {
-			return err
-		}
-		b[len(b)/2] ^= 1
-		return os.WriteFile(name, b, 0o600)
-	}
+	oldest, newest := fileName(1, suffix), fileName(2, suffix)
+	marks := []string{newestName, fileName(2, markSuffix)}
 	for name, test := range map[string]struct {
-		spoil func(dir string) error
-		flaw  string
+		remove        []string
+		file, content string // replaces the file, or creates it
+		flaw          string
 	}{
-		"no oldest file":       {func(dir string) error { return os.Remove(path(dir, 1)) }, "lacks 7 of the partitions"},
-		"no newest file":       {func(dir string) error { return os.Remove(path(dir, 2)) }, "the file is missing"},
-		"an empty oldest file": {func(dir string) error { return os.Truncate(path(dir, 1), 0) }, "truncated"},
-		"an empty newest file": {func(dir string) error { return os.Truncate(path(dir, 2), 0) }, "truncated"},
-		"a flipped bit":        {func(dir string) error { return flip(path(dir, 1)) }, "checksum"},
-		"a foreign file":       {func(dir string) error { return os.WriteFile(path(dir, 2), []byte("something else"), 0o600) }, "not a count file"},
-		"a failing disk":       {func(dir string) error { return os.WriteFile(filepath.Join(dir, behindName), nil, 0o600) }, "writes to the disk failed"},
-		"only the count files": {func(dir string) error {
-			return errors.Join(os.Remove(filepath.Join(dir, newestName)), os.Remove(markPath(dir, 2)))
-		}, ""},
-		"a segment began during the copy": {func(dir string) error { return os.WriteFile(filepath.Join(dir, newestName), []byte("3"), 0o600) }, ""},
+		"no oldest file":                  {remove: []string{oldest}, flaw: "lacks 7 of the partitions"},
+		"no newest file":                  {remove: []string{newest}, flaw: "the file is missing"},
+		"an empty oldest file":            {file: oldest, flaw: "truncated"},
+		"an empty newest file":            {file: newest, flaw: "truncated"},
+		"a foreign file":                  {file: newest, content: "something else", flaw: "not a count file"},
+		"a failing disk":                  {file: behindName, flaw: "writes to the disk failed"},
+		"a copy that stopped early":       {remove: append(marks, newest, lockName), flaw: "may have stopped"},
+		"a release without marks":         {remove: marks},
+		"a segment began during the copy": {file: newestName, content: "3"},
 	} {
-		_, dir := backedUp(t)
-		if err := test.spoil(dir); err != nil {
-			t.Fatal(err)
+		r, dir := backedUp(t)
+		removeFiles(t, dir, test.remove...)
+		if test.file != "" {
+			writeFile(t, filepath.Join(dir, test.file), test.content)
 		}
 		before := snapshot(t, dir)
-		if flaw := readBackup(t, dir).Flaw; (flaw == "") != (test.flaw == "") || !strings.Contains(flaw, test.flaw) {
-			t.Errorf("%s: %q, want %q", name, flaw, test.flaw)
+		b := readBackup(t, dir)
+		if (b.Flaw == "") != (test.flaw == "") || !strings.Contains(b.Flaw, test.flaw) {
+			t.Errorf("%s: %q, want %q", name, b.Flaw, test.flaw)
+		}
+		if _, err := b.Restore(t.Context(), t.TempDir(), r.clock.wall); err != nil {
+			t.Errorf("%s: %v", name, err)
 		}
 		if !maps.Equal(before, snapshot(t, dir)) {
-			t.Errorf("%s: the check has changed the backup", name)
+			t.Errorf("%s: the backup has changed", name)
 		}
+	}
+}
+
+func TestABackupWithAnyFlippedBitIsRejected(t *testing.T) {
+	_, dir := backedUp(t)
+	for _, name := range []string{fileName(1, suffix), fileName(2, suffix)} {
+		sound := snapshot(t, dir)[name]
+		for i := range len(sound) {
+			writeFile(t, filepath.Join(dir, name), sound[:i]+string([]byte{sound[i] ^ 1})+sound[i+1:])
+			if b, err := ReadBackup(t.Context(), dir); err == nil && b.Flaw == "" {
+				t.Errorf("it passes with byte %d of %s changed", i, name)
+			}
+		}
+		writeFile(t, filepath.Join(dir, name), sound)
+	}
+}
+
+// The damaged file stays for a minute, with the states of partitions that the node no longer has.
+func TestDamageIsReportedOnlyOnce(t *testing.T) {
+	r := holding(t)
+	r.nextSegment()
+	cutBy(t, lastSegment(t, r.Dir), 1, r.clock.wall.Add(time.Hour))
+	if r = r.restart(); r.Status().Damage == "" {
+		t.Fatal("the damage is not reported")
+	}
+	r.Restored(0)
+	r.hold(0, 6)
+	r.write(everything)
+	b := readBackup(t, r.Dir)
+	if r = r.restart(); r.Status().Damage != "" || r.Lacks(0) || !r.Lacks(1) {
+		t.Errorf("%+v, incomplete: %t and %t", r.Status(), r.Lacks(0), r.Lacks(1))
+	}
+	if !b.Has[0] || b.Has[1] || strings.Contains(b.Flaw, "truncated") {
+		t.Errorf("%+v", b)
+	}
+}
+
+func removeFiles(t *testing.T, dir string, names ...string) {
+	t.Helper()
+	for _, name := range names {
+		if err := os.Remove(filepath.Join(dir, name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func writeFile(t *testing.T, path, content string) {
+	t.Helper()
+	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
 	}
 }
 
 // A file that ends between two blocks looks like an earlier backup. That passes only if it has all partitions.
 func TestABackupThatIsCutAnywhere(t *testing.T) {
 	_, dir := backedUp(t)
-	if err := errors.Join(os.Remove(path(dir, 2)), os.Remove(markPath(dir, 2)), os.Remove(filepath.Join(dir, newestName))); err != nil {
-		t.Fatal(err)
-	}
+	removeFiles(t, dir, fileName(2, suffix), fileName(2, markSuffix), newestName)
 	if flaw := readBackup(t, dir).Flaw; flaw != "" {
 		t.Fatal(flaw)
 	}
@@ -156,17 +201,15 @@ func TestABackupMayLackOnlyTheWriteThatWasUnderWay(t *testing.T) {
 }
 
 func TestAFailedRestoreChangesNothing(t *testing.T) {
-	for name, hinder := range map[string]func(backup, data string) error{
-		"the backup shrinks after the check": func(backup, _ string) error { return os.Truncate(path(backup, 2), 30) },
-		"the backup vanishes":                func(backup, _ string) error { return os.RemoveAll(backup) },
-		"nothing can be moved aside":         func(_, data string) error { return os.WriteFile(filepath.Join(data, asideDir), nil, 0o600) },
+	for name, hinder := range map[string]func(backup, data string){
+		"the backup shrinks":         func(backup, _ string) { cutBy(t, path(backup, 2), 30, time.Now()) },
+		"a file vanishes":            func(backup, _ string) { removeFiles(t, backup, fileName(1, suffix)) },
+		"nothing can be moved aside": func(_, data string) { writeFile(t, filepath.Join(data, asideDir), "") },
 	} {
 		r, dir := backedUp(t)
 		r.kill()
 		b := readBackup(t, dir)
-		if err := hinder(dir, r.Dir); err != nil {
-			t.Fatal(err)
-		}
+		hinder(dir, r.Dir) // after the check
 		before := snapshot(t, r.Dir)
 		if _, err := b.Restore(t.Context(), r.Dir, r.clock.wall); err == nil || !maps.Equal(before, snapshot(t, r.Dir)) {
 			t.Errorf("%s: %v, and the files are %v", name, err, maps.Keys(snapshot(t, r.Dir)))

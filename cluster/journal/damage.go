@@ -63,17 +63,18 @@ func andMore(name string, count int) string {
 	return fmt.Sprintf("%s (and %d more files)", name, count-1)
 }
 
-// reportGaps logs the gaps, which contents.end must have completed, and calls noteDamage for those by which counts are lost. It
-// skips a known gap that affects no partition. Only Read may call it.
+// reportGaps logs the gaps, which contents.end must have completed, and calls noteDamage for those by
+// which counts are lost. It skips gaps that were reported before, because an operator may have accepted
+// the counts since. If a partition still begins with what is left of it, Lacks makes its answers degraded.
 func (j *Journal) reportGaps(gaps []gap) {
 	onlyBehind := j.damage == ""
 	for i := range gaps {
 		g := &gaps[i]
 		name, since := path(j.Dir, g.segment), "the start"
 		switch {
-		case g.partitions > 0 || g.last && !g.known:
 		case g.known:
 			continue
+		case g.partitions > 0 || g.last:
 		default:
 			j.Log.Warn("a count file is damaged, but the counts were recovered from later files", "cause", g.cause, "file", name, "offset", g.offset)
 			continue

@@ -108,7 +108,8 @@ func TestACutOfMoreThanAPowerFailureIsDamage(t *testing.T) {
 		r.write(everything)
 		cutBy(t, lastSegment(t, r.Dir), test.bytes, r.clock.wall.Add(test.later))
 		next := r.restart()
-		if damage := next.Status().Damage; strings.Contains(damage, "is truncated") != test.damaged || next.Loaded().Cut == test.damaged {
+		damage := next.Status().Damage
+		if strings.Contains(damage, "is truncated") != test.damaged || next.Loaded().Cut == test.damaged {
 			t.Errorf("%+v: %q, %+v", test, damage, next.Loaded())
 		}
 	}

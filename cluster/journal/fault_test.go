@@ -113,7 +113,8 @@ func TestFilesThatAreChangedUnderANode(t *testing.T) {
 				t.Errorf("%s: the node doesn't notice, or doesn't recover: %+v", name, r.Status())
 			}
 			next := r.restart()
-			if got := next.stored(); !maps.Equal(got, map[limiter.PartitionID]string{0: "x", 1: "xyyz"}) || next.Status().Damage != "" {
+			got := next.stored()
+			if !maps.Equal(got, map[limiter.PartitionID]string{0: "x", 1: "xyyz"}) || next.Status().Damage != "" {
 				t.Errorf("%s, stops at once: %t: found %v, %+v", name, stopsAtOnce, got, next.Status())
 			}
 		}

@@ -156,7 +156,8 @@ func (j *Journal) noteMixture(what string) {
 // it if the directory itself has no segments.
 func (j *Journal) reportNested() {
 	if nested := nestedDir(j.Dir); nested != "" {
-		j.Log.Error("--data-dir has no count files, but a subdirectory does: starting without them", "dir", j.Dir, "subdirectory", nested)
+		j.Log.Error("--data-dir has no count files, but a subdirectory does: starting without them",
+			"dir", j.Dir, "subdirectory", nested)
 		j.noteDamage(fmt.Sprintf("the count files are in %s, but must be directly in %s", nested, j.Dir))
 	}
 }

@@ -49,7 +49,7 @@ func (b *Backup) Restore(ctx context.Context, dir string, now time.Time) (former
 	if within, err := filepath.Rel(r.staging, b.Dir); err == nil && filepath.IsLocal(within) {
 		return "", fmt.Errorf("%s is left over from an interrupted restore. Restore the backup itself", b.Dir)
 	}
-	defer os.RemoveAll(r.staging)
+	defer func() { _ = os.RemoveAll(r.staging) }() // the next restore removes what is left
 	if err := r.stage(ctx, b); err != nil {
 		return "", err
 	}
@@ -89,7 +89,8 @@ func (r *restoration) stage(ctx context.Context, b *Backup) error {
 		return err
 	}
 	if !staged.AsOf.Equal(b.AsOf) || !slices.Equal(staged.Has, b.Has) || staged.Flaw != "" && b.Flaw == "" {
-		return fmt.Errorf("the copy of %s differs from what was checked. Make sure that nothing writes to the backup, and check the disk", b.Dir)
+		return fmt.Errorf("the copy of %s differs from what was checked. "+
+			"Make sure that nothing writes to the backup, and check the disk", b.Dir)
 	}
 	return nil
 }

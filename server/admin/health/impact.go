@@ -281,7 +281,7 @@ func nodeFindings(answered []*adminv1.Member) (all findings) {
 	all.about(answered, hasProblem(diagnosis.Overloaded), affected, "%s [is|are] overloaded")
 	all = slices.Concat(all, lookupFindings(answered), credentialFindings(answered))
 
-	all.about(answered, hasProblem(diagnosis.RestoreFailed), maybeAffected, "Usage may be wrong: %s could not load all counts")
+	all.about(answered, hasProblem(diagnosis.RestoreFailed), maybeAffected, "Usage may be wrong: %s [lacks|lack] some stored counts")
 	if slices.ContainsFunc(answered, hasProblem(diagnosis.DefaultTierMissing)) {
 		all.add(maybeAffected, "Add default_tier to the policy before a node restarts")
 	}

@@ -11,11 +11,11 @@ import (
 // An origin says which node and cluster a backup must be from. A node can't use any other, so restoring
 // one would only take its counts away.
 type origin struct {
-	node       string
-	nodeAdvice string // continues "the backup is from node X, but "; "": any node will do
+	node   string  // "" if any node will do
+	secret *uint64 // a fingerprint; nil if any secret will do
 
-	secret       uint64 // a fingerprint
-	secretAdvice string // continues "the backup has another cluster secret than "; "": any secret will do
+	// These end the errors. They say where the expected value comes from, and what to do.
+	nodeAdvice, secretAdvice string
 }
 
 // expectedOrigin returns the origin that the flags ask for. What they leave open follows from the counts
@@ -23,9 +23,11 @@ type origin struct {
 func (f *flags) expectedOrigin() (origin, error) {
 	var o origin
 	if owner := f.currentOwner(); owner != "" {
-		o.node, o.secret = owner, journal.Secret(f.dataDir)
-		o.nodeAdvice = fmt.Sprintf("%s belongs to %q. Use this node's own backup, or confirm the backup's name with --name", f.dataDir, owner)
-		o.secretAdvice = fmt.Sprintf("the counts in %s. If the node will use the backup's secret, pass that with --key-file", f.dataDir)
+		o.node, o.secret = owner, new(journal.Secret(f.dataDir))
+		o.nodeAdvice = fmt.Sprintf("%s belongs to %q. "+
+			"Use this node's own backup, or confirm the backup's name with --name", f.dataDir, owner)
+		o.secretAdvice = fmt.Sprintf("the counts in %s. "+
+			"If the node will use the backup's secret, pass that with --key-file", f.dataDir)
 	}
 	if f.name != "" {
 		o.node, o.nodeAdvice = f.name, fmt.Sprintf("--name is %q. Use this node's own backup", f.name)
@@ -39,7 +41,8 @@ func (f *flags) expectedOrigin() (origin, error) {
 		if err != nil {
 			return o, fmt.Errorf("--key-file: %w", err)
 		}
-		o.secret, o.secretAdvice = secrets.Fingerprint(), "--key-file. Use the secret that the cluster had at the time of the backup"
+		o.secret = new(secrets.Fingerprint())
+		o.secretAdvice = "--key-file. Use the secret that the cluster had at the time of the backup"
 	}
 	return o, nil
 }
@@ -53,9 +56,9 @@ func (f *flags) currentOwner() string {
 
 func (o origin) check(b *journal.Backup) error {
 	switch {
-	case o.nodeAdvice != "" && b.Node != o.node:
+	case o.node != "" && b.Node != o.node:
 		return fmt.Errorf("%s is from the node %q, but %s", b.Dir, b.Node, o.nodeAdvice)
-	case o.secretAdvice != "" && b.Keys != o.secret:
+	case o.secret != nil && b.Keys != *o.secret:
 		return fmt.Errorf("%s has another cluster secret than %s", b.Dir, o.secretAdvice)
 	}
 	return nil

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"os"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -29,7 +31,7 @@ subdirectory. The disk needs room for both. If you run the command as root, the 
 owner of --data-dir.
 
 With --check, the command only checks the backup, and the nodes can keep running. You can then name
-the backups of all nodes, to check that they belong together and have all partitions.
+the backups of all nodes, to check that they have one cluster secret and all partitions.
 
 The exit code is 0 if the backup has passed the check or was restored. Otherwise it is 2, and the
 counts in --data-dir are unchanged.`
@@ -59,7 +61,7 @@ func New() *cobra.Command {
 	cmd.Flags().StringVar(&f.dataDir, "data-dir", "", "the node's data `directory`. It is created if it doesn't exist")
 	cmd.Flags().BoolVar(&f.check, "check", false, "only check the backups, and change nothing")
 	cmd.Flags().StringVar(&f.name, "name", "", "reject a backup unless it is from the node with this `name`")
-	cmd.Flags().StringVar(&f.keyFile, "key-file", "", "reject a backup unless it was written with the cluster secret in this `file`")
+	cmd.Flags().StringVar(&f.keyFile, "key-file", "", "reject a backup unless it has the cluster secret in this `file`")
 	cmd.Flags().BoolVar(&f.force, "force", false, "accept a damaged or incomplete backup, although some usage will be missing")
 	return cmd
 }
@@ -67,7 +69,8 @@ func New() *cobra.Command {
 func (f *flags) validate(dirs []string) error {
 	switch {
 	case len(dirs) == 0:
-		return errors.New("restore needs the directory of a backup. For example: sluice restore /backup/node-1 --data-dir /var/lib/sluice")
+		return errors.New("restore needs the directory of a backup. " +
+			"For example: sluice restore /backup/node-1 --data-dir /var/lib/sluice")
 	case f.check:
 		return nil
 	case len(dirs) > 1:
@@ -92,11 +95,21 @@ func (f *flags) run(ctx context.Context, w io.Writer, dirs []string) error {
 	case f.check:
 		return nil
 	}
-	former, err := backups[0].Restore(ctx, f.dataDir, time.Now())
+	return f.restore(ctx, w, backups[0])
+}
+
+func (f *flags) restore(ctx context.Context, w io.Writer, b *journal.Backup) error {
+	_, err := os.Stat(f.dataDir)
+	isNew := errors.Is(err, fs.ErrNotExist)
+	former, err := b.Restore(ctx, f.dataDir, time.Now())
 	if err != nil {
 		return fmt.Errorf("%w. Nothing was restored", err)
 	}
 	fmt.Fprintf(w, "\nRestored to %s. Start the nodes when you have restored all of them.\n", f.dataDir)
+	if isNew {
+		cli.PrintWrapped(w, "", "The directory is new. If the node runs as another user, make that user its owner "+
+			"with chown -R. Sluice's systemd unit does that for you.")
+	}
 	if former != "" {
 		fmt.Fprintln(w, "The previous files are in", former)
 	}
@@ -127,6 +140,10 @@ func (f *flags) read(ctx context.Context, dirs []string) ([]*journal.Backup, err
 func (f *flags) judge(w io.Writer, backups []*journal.Backup) error {
 	flaws := flawsOf(backups)
 	fmt.Fprintln(w)
+	if spread := spreadOf(backups); spread > maxSpread {
+		cli.PrintWrapped(w, "warning: ", fmt.Sprintf("the backups' times are %s apart. Unless the nodes were idle, "+
+			"some customers would get their usage from the earlier time, and others from the later.", cli.Brief(spread)))
+	}
 	switch {
 	case len(flaws) == 0:
 		cli.PrintWrapped(w, "", verdictOf(backups))
@@ -134,6 +151,8 @@ func (f *flags) judge(w io.Writer, backups []*journal.Backup) error {
 		for _, flaw := range flaws {
 			cli.PrintWrapped(w, "warning: ", flaw)
 		}
+	case f.check:
+		return fmt.Errorf("the backup is incomplete: %s", flaws[0])
 	default:
 		return fmt.Errorf("the backup is incomplete: %s. Use another backup, or add --force to accept the loss", flaws[0])
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/overten/sluice/cluster/journal"
 )
@@ -22,11 +23,11 @@ func flawsOf(backups []*journal.Backup) (flaws []string) {
 	lacked, absent := len(backups[0].Has)-partitionsIn(backups...), absentNodes(backups)
 	switch {
 	case len(absent) > 1: // other nodes may have their partitions too, but only from the time before they moved
-		flaws = append(flaws, "the backups of "+strings.Join(absent, ", ")+" are missing, and each count is stored on only two nodes")
+		flaws = append(flaws, "the backups of "+strings.Join(absent, ", ")+" are missing, and only two nodes have each count")
 	case lacked > 0 && len(absent) == 1:
-		flaws = append(flaws, fmt.Sprintf("%d partitions are in none of the backups, and that of %s is missing", lacked, absent[0]))
+		flaws = append(flaws, fmt.Sprintf("no backup has %d of the partitions, and that of %s is missing", lacked, absent[0]))
 	case lacked > 0:
-		flaws = append(flaws, fmt.Sprintf("%d partitions are in none of the backups", lacked))
+		flaws = append(flaws, fmt.Sprintf("no backup has %d of the partitions", lacked))
 	}
 	return flaws
 }
@@ -57,8 +58,18 @@ func partitionsIn(backups ...*journal.Backup) (count int) {
 
 // absentNodes returns the members that have no backup. The latest backup says who the members were.
 func absentNodes(backups []*journal.Backup) []string {
-	latest := slices.MaxFunc(backups, func(a, b *journal.Backup) int { return a.AsOf.Compare(b.AsOf) })
+	latest := slices.MaxFunc(backups, compareTimes)
 	return slices.DeleteFunc(slices.Clone(latest.Members), func(name string) bool {
 		return slices.ContainsFunc(backups, func(b *journal.Backup) bool { return b.Node == name })
 	})
 }
+
+// maxSpread is how far apart the backups of a cluster may be without a warning.
+const maxSpread = time.Minute
+
+// spreadOf returns the time from the earliest of the backups to the latest.
+func spreadOf(backups []*journal.Backup) time.Duration {
+	return slices.MaxFunc(backups, compareTimes).AsOf.Sub(slices.MinFunc(backups, compareTimes).AsOf)
+}
+
+func compareTimes(a, b *journal.Backup) int { return a.AsOf.Compare(b.AsOf) }

@@ -3,6 +3,7 @@ package restorecmd
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/overten/sluice/cluster/journal"
 )
@@ -29,11 +30,12 @@ func TestSeveralBackupsMustHaveTheWholeCluster(t *testing.T) {
 		{backupsOf("a b c", "xx-"), ""},
 		{backupsOf("a b c", "xx-", "-xx", "x-x"), ""},
 		{backupsOf("a b c", "xx-", "-xx"), ""},
-		{backupsOf("a b", "xx-", "xx-"), "1 partitions are in none"},
+		{backupsOf("a b", "xx-", "xx-"), "no backup has 1 of the partitions"},
 		{backupsOf("a b c", "xx-", "xx-"), "that of c is missing"},
 		{backupsOf("a b c d", "xxx", "xxx"), "the backups of c, d are missing"},
 	} {
-		if got := strings.Join(flawsOf(test.backups), "\n"); (got == "") != (test.flaw == "") || !strings.Contains(got, test.flaw) {
+		got := strings.Join(flawsOf(test.backups), "\n")
+		if (got == "") != (test.flaw == "") || !strings.Contains(got, test.flaw) {
 			t.Errorf("got %q, want %q", got, test.flaw)
 		}
 	}
@@ -48,6 +50,17 @@ func TestBackupsMustBeFromOneCluster(t *testing.T) {
 		spoil(backups[1])
 		if err := checkOneCluster(backups); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
+func TestBackupsOfDifferentTimesGetAWarning(t *testing.T) {
+	for spread, warns := range map[time.Duration]bool{time.Minute: false, time.Hour: true} {
+		backups := backupsOf("a b", "x", "x")
+		backups[0].AsOf = backups[1].AsOf.Add(spread)
+		var out strings.Builder
+		if err := new(flags).judge(&out, backups); err != nil || strings.Contains(out.String(), "apart") != warns {
+			t.Errorf("%v apart: %v, %s", spread, err, &out)
 		}
 	}
 }
