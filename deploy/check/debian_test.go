@@ -59,7 +59,7 @@ func checkPackageLife(t *testing.T, deb, unit string) {
 		enabled                    bool
 	}{
 		{"install", "", `-i "$DEB"`, "systemctl enable --now " + unit + "\n", false},
-		{"upgrade of a disabled unit", "", `-i "$DEB"`, "systemctl enable --now " + unit + "\n", false},
+		{"upgrade of a disabled unit", "diff -r usr/share/sluice/samples/" + unit + " etc/" + unit, `-i "$DEB"`, "systemctl enable --now " + unit + "\n", false},
 		{"upgrade from a package that recorded no links", enable + " && rm -r var/lib/systemd", `-i "$DEB"`, "", true},
 		{"removal", "", "-r sluice", "", true},
 		{"install after a removal", "", `-i "$DEB"`, "systemctl start " + unit + "\n", true},
@@ -142,15 +142,15 @@ UMask=0077
 	}
 }
 
-// make deb runs Go only to build one binary, and replaces an older package.
+// make deb runs Go only to build one binary, and keeps the packages of other releases.
 func TestMakeDeb(t *testing.T) {
 	tmp := t.TempDir()
 	writeProgram(t, filepath.Join(tmp, "go"), strings.Replace(quickGo, `exec go "$@"`, `{ [ "$1" = env ] && exec go "$@"; exit 1; }`, 1))
 	shell(t, "../..", `git clone --quiet --shared . "$TO/clone"`, "TO="+tmp)
 	got := shell(t, filepath.Join(tmp, "clone"), `mkdir -p bin/dist && touch bin/dist/sluice_0.1.0_$ARCH.deb && make deb >&2
-		ls bin/dist; dpkg-deb --fsys-tarfile bin/dist/*.deb | tar -xO ./usr/bin/sluice | cut -d' ' -f1`, "GO="+filepath.Join(tmp, "go"), "ARCH="+runtime.GOARCH)
+		ls bin/dist; dpkg-deb --fsys-tarfile bin/dist/sluice_$(cat cmd/sluice/VERSION)_*.deb | tar -xO ./usr/bin/sluice | cut -d' ' -f1`, "GO="+filepath.Join(tmp, "go"), "ARCH="+runtime.GOARCH)
 	version := strings.TrimSpace(shell(t, "../..", "cat cmd/sluice/VERSION"))
-	if want := "sluice_" + version + "_" + runtime.GOARCH + ".deb\nlinux/" + runtime.GOARCH + "\n"; got != want {
+	if want := "sluice_0.1.0_" + runtime.GOARCH + ".deb\nsluice_" + version + "_" + runtime.GOARCH + ".deb\nlinux/" + runtime.GOARCH + "\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

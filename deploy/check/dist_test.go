@@ -146,19 +146,18 @@ func unzip(t *testing.T, path, name string) string {
 // checkPackage checks the package for arm64 that is unpacked in the folder root, with its control files in root/DEBIAN.
 func checkPackage(t *testing.T, root, version string) {
 	for script, want := range map[string]string{
-		`grep -E '^(Version|Architecture):' DEBIAN/control`: "Version: " + version + "\nArchitecture: arm64\n",
-		`cat DEBIAN/conffiles`: "/etc/needrestart/conf.d/sluice.conf\n" +
-			"/etc/sluice-gateway/env\n/etc/sluice-gateway/gateway.yaml\n/etc/sluice-gateway/policy.yaml\n/etc/sluice/env\n/etc/sluice/policy.yaml\n",
-		`stat -c %a etc/sluice etc/sluice-gateway`:                                         "750\n750\n",
-		`grep -E '^(ExecStart|EnvironmentFile)=' usr/lib/systemd/*/sluice-gateway.service`: "EnvironmentFile=/etc/sluice-gateway/env\nExecStart=/usr/bin/sluice gateway\n",
-		`grep '^[^#]' etc/sluice-gateway/env`:                                              "SLUICE_CONFIG=/etc/sluice-gateway/gateway.yaml\n",
-		binary + ` gateway check etc/sluice-gateway/gateway.yaml >/dev/null`:               "",
-		`grep -E '^(ExecStart|EnvironmentFile)=' usr/lib/systemd/*/sluice.service`:         "EnvironmentFile=/etc/sluice/env\nExecStart=/usr/bin/sluice serve\n",
+		`grep -E '^(Version|Architecture):' DEBIAN/control`:                                       "Version: 1:" + version + "\nArchitecture: arm64\n",
+		`cat DEBIAN/conffiles`:                                                                    "/etc/needrestart/conf.d/sluice.conf\n",
+		`stat -c %a etc/sluice etc/sluice-gateway`:                                                "750\n750\n",
+		`grep -E '^(ExecStart|EnvironmentFile)=' usr/lib/systemd/*/sluice-gateway.service`:        "EnvironmentFile=/etc/sluice-gateway/env\nExecStart=/usr/bin/sluice gateway\n",
+		`grep '^[^#]' usr/share/sluice/samples/sluice-gateway/env`:                                "SLUICE_CONFIG=/etc/sluice-gateway/gateway.yaml\n",
+		binary + ` gateway check usr/share/sluice/samples/sluice-gateway/gateway.yaml >/dev/null`: "",
+		`grep -E '^(ExecStart|EnvironmentFile)=' usr/lib/systemd/*/sluice.service`:                "EnvironmentFile=/etc/sluice/env\nExecStart=/usr/bin/sluice serve\n",
 		// Minimal systems leave out /usr/share/doc.
 		`find usr/share/sluice -name sluice-http.conf`: "usr/share/sluice/gateways/sluice-http.conf\n",
 		`md5sum --check --quiet DEBIAN/md5sums`:        "",
 		// It sets no address, so all are on loopback.
-		`grep '^[^#]' etc/sluice/env`: "SLUICE_POLICY=/etc/sluice/policy.yaml\n",
+		`grep '^[^#]' usr/share/sluice/samples/sluice/env`: "SLUICE_POLICY=/etc/sluice/policy.yaml\n",
 	} {
 		if got := shell(t, root, script); got != want {
 			t.Errorf("%s: %q, want %q", script, got, want)
