@@ -2,7 +2,8 @@
 # out-of-range values, using values.schema.json.
 
 # The number of Sluice nodes (pods), from 1 to 50. Three is right for most clusters, and more
-# than 20 are untested. See docs/sizing.md for sizing.
+# than 20 are untested. See docs/sizing.md for sizing. Set this to null if an autoscaler controls
+# the number of pods.
 replicas: 3
 
 image:
@@ -169,7 +170,8 @@ tls:
   admin: {secret: "", clientCA: "", allow: []}
   # Requests a certificate from cert-manager, and uses it for each port above that has no `secret`.
   # Nodes recognize each other by the name NAME.NAMESPACE.svc in this certificate. Choose an issuer
-  # that writes its ca.crt into the certificate's Secret.
+  # that writes its ca.crt into the certificate's Secret, and whose CA keeps its key when it is
+  # renewed. See "Use cert-manager" in README.md.
   certManager:
     enabled: false
     issuer: {name: "", kind: Issuer, group: cert-manager.io}

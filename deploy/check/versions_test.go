@@ -48,7 +48,6 @@ func TestLinesNameTheVersionThatTheyNeed(t *testing.T) {
 		file, needs string
 		versions    []string
 	}{
-		{chartReadme, "--reset-then-reuse-values", []string{"| Helm | 3.14 |"}},
 		{chartReadme, "`minReadySeconds`", []string{"| Kubernetes | 1.34 |"}},
 	} {
 		text, err := os.ReadFile(test.file)

@@ -198,6 +198,8 @@ metadata:
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/version: "devel"
     app.kubernetes.io/component: rate-limiter
+  annotations:
+    sluice/replicas: "3"
 spec:
   serviceName: sluice-gossip
   replicas: 3

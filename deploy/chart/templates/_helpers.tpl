@@ -36,6 +36,35 @@ labels:
 {{- end -}}
 {{- end -}}
 
+{{/*
+The number of pods to give a StatefulSet or Deployment, or nothing to leave the field out. It takes a
+list of the kind, the name, the namespace and the number in the values.
+
+A running workload keeps its number if the values have none. It also keeps a number that an autoscaler
+or kubectl scale has set, until the number in the values changes. Otherwise Helm 3 would remove
+several nodes at once, and Helm 4 would fail with a conflict. The annotation sluice/replicas has the
+value of the last upgrade.
+*/}}
+{{- define "sluice.replicas" -}}
+{{- $wanted := index . 3 -}}
+{{- $live := lookup "apps/v1" (index . 0) (index . 2) (index . 1) -}}
+{{- $scaled := false -}}
+{{- range ($live.metadata).managedFields -}}
+{{- $scaled = or $scaled (eq (.subresource | default "") "scale") -}}
+{{- end -}}
+{{- $annotations := ($live.metadata).annotations | default dict -}}
+{{- $unchanged := or (not (hasKey $annotations "sluice/replicas")) (eq (get $annotations "sluice/replicas") (toString $wanted)) -}}
+{{- if and $live (or (not $wanted) (and $scaled $unchanged)) -}}
+{{- $live.spec.replicas -}}
+{{- else if $wanted -}}
+{{- $wanted -}}
+{{- end -}}
+{{- end -}}
+
+{{- define "sluice.nodeReplicas" -}}
+{{- include "sluice.replicas" (list "StatefulSet" (include "sluice.fullname" .) .Release.Namespace .Values.replicas) -}}
+{{- end -}}
+
 {{/* The name that all nodes' certificates have, and by which they know each other. */}}
 {{- define "sluice.nodeName" -}}
 {{ include "sluice.fullname" . }}.{{ .Release.Namespace }}.svc
@@ -92,7 +121,7 @@ labels:
 {{- if gt (mul (int64 .Values.config.maxKeys) 100) $requested -}}
 {{- fail (printf "config.maxKeys: %d keys at 100 bytes each don't fit in resources.requests.memory. Lower config.maxKeys or request more memory" (int64 .Values.config.maxKeys)) -}}
 {{- end -}}
-{{- if gt (int .Values.config.minMembers) (int .Values.replicas) -}}
+{{- if and .Values.replicas (gt (int .Values.config.minMembers) (int .Values.replicas)) -}}
 {{- fail "config.minMembers: must not be greater than replicas, or no node could ever make a decision" -}}
 {{- end -}}
 {{- if and (gt (int .Values.replicas) 1) (eq (int .Values.config.minMembers) (int .Values.replicas)) -}}

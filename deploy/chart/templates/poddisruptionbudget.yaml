@@ -8,7 +8,7 @@ metadata:
   {{- include "sluice.meta" . | nindent 2 }}
 spec:
   maxUnavailable: 1
-  {{- if gt (int .Values.replicas) 1 }}
+  {{- if ne (int .Values.replicas) 1 }}
   # A node that is not ready may still hold counts, so Kubernetes evicts it only while enough other
   # nodes are ready.
   unhealthyPodEvictionPolicy: IfHealthyBudget

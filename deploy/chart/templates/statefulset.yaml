@@ -8,9 +8,13 @@ kind: StatefulSet
 metadata:
   name: {{ $name }}
   {{- include "sluice.meta" . | nindent 2 }}
+  annotations:
+    sluice/replicas: {{ .Values.replicas | default "null" | quote }}
 spec:
   serviceName: {{ $name }}-gossip
-  replicas: {{ .Values.replicas }}
+  {{- with include "sluice.nodeReplicas" . }}
+  replicas: {{ . }}
+  {{- end }}
   # Start all pods at once. With ordered startup, a node would wait for nodes that Kubernetes has
   # not created yet.
   podManagementPolicy: Parallel
@@ -29,7 +33,7 @@ spec:
         {{- with .Values.podLabels }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
-      {{- with .Values.podAnnotations }}
+      {{- with merge dict (.Values.podAnnotations | default dict) (include "sluice.podAnnotations" . | fromYaml) }}
       annotations:
         {{- toYaml . | nindent 8 }}
       {{- end }}

@@ -8,8 +8,10 @@ kind: Deployment
 metadata:
   name: {{ $name }}
   {{- include "sluice.gateway.meta" . | nindent 2 }}
+  annotations:
+    sluice/replicas: {{ $gateway.replicas | default "null" | quote }}
 spec:
-  {{- with $gateway.replicas }}
+  {{- with include "sluice.replicas" (list "Deployment" $name .Release.Namespace $gateway.replicas) }}
   replicas: {{ . }}
   {{- end }}
   {{- with $gateway.minReadySeconds }}
@@ -32,7 +34,7 @@ spec:
       annotations:
         # A gateway reads these settings only when it starts, so a change must replace the pods.
         sluice/startup-settings: {{ pick $gateway.config "target_only" "fail" "allowance" "timeout" "upstream_proxy" | toJson | sha256sum | quote }}
-        {{- with $gateway.podAnnotations }}
+        {{- with merge dict ($gateway.podAnnotations | default dict) (include "sluice.podAnnotations" . | fromYaml) }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
     spec:
