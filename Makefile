@@ -398,12 +398,12 @@ dist: ## Build archives, Debian packages, images and the Helm chart in bin/dist
 	GO=$(GO) deploy/dist bin/dist $(PLATFORMS)
 
 DEB_ARCH ?= $(shell $(GO) env GOHOSTARCH)
-# The manual's commands find the package by a pattern, so older versions and outdated checksums must go.
+# Packages of other releases stay, because a rollback needs them. The checksums of make dist would be outdated.
 .PHONY: deb
 deb: ## Build only the Debian package for this machine (or for DEB_ARCH) in bin/dist
 	@command -v dpkg-deb >/dev/null || { echo 'the Debian package needs dpkg-deb: install dpkg' >&2; exit 1; }
 	GO=$(GO) GOOS=linux GOARCH=$(DEB_ARCH) deploy/image/build bin/image/sluice-$(DEB_ARCH)
-	mkdir -p bin/dist && rm -f bin/dist/sluice_*_$(DEB_ARCH).deb bin/dist/SHA256SUMS
+	mkdir -p bin/dist && rm -f bin/dist/SHA256SUMS
 	deploy/debian/build bin/image/sluice-$(DEB_ARCH) $(DEB_ARCH) bin/dist
 
 # Try the chart with IMAGE on the cluster of KUBECONFIG, in a namespace of its own (ARGS="-from IMAGE" upgrades from another one).
@@ -454,10 +454,11 @@ manifests: ## Render the Helm chart with its default values to deploy/manifests
 		sed -e '/helm.sh\/chart:/d' -e '/managed-by:/d' -e '/^# Source:/d' sluice.yaml.new; } > sluice.yaml && rm sluice.yaml.new
 
 .PHONY: test-deploy
-test-deploy: test-alerts test-image test-chart test-schemas test-databases test-guide ## Test the Helm chart, manifests, image, dashboard, alerts and SQL
+test-deploy: test-alerts test-image test-chart test-helm test-schemas test-databases test-guide ## Test the Helm chart, manifests, image, dashboard, alerts and SQL
 	$(CHECK) $(GO) test -vet=off -count 1 ./compatible
 
-# Lint and render the chart with each sample of values, into bin/deploy, and run real nodes as its pods. Test what make dist packs.
+# Lint and render the chart with each sample of values, into bin/deploy, and run real nodes as its pods. Test what make dist packs,
+# and follow the manual's upgrade, rollback and restore with real packages.
 .PHONY: test-chart
 test-chart:
 	@rm -rf bin/deploy && mkdir -p bin/deploy/all bin/deploy/builtin
@@ -467,7 +468,19 @@ test-chart:
 		$(GO) tool helm template sluice --namespace limits $(HELM_ARGS) --values $$values > ../../bin/deploy/all/$$name; \
 		../chart/ci/builtin ../../bin/deploy/all/$$name > ../../bin/deploy/builtin/$$name; \
 	done
-	$(CHECK) $(GO) vet -tags schemas ./... && $(GO) test -vet=off -count 1 .
+	$(CHECK) $(GO) vet -tags schemas,apiserver ./... && $(GO) test -vet=off -count 1 .
+
+CONDA := micromamba create --quiet --yes --override-channels --channel conda-forge --prefix
+bin/kubernetes/installed:
+	rm -rf bin/kubernetes
+	$(CONDA) $(CURDIR)/bin/kubernetes/helm3 kubernetes-helm=3.19
+	$(CONDA) $(CURDIR)/bin/kubernetes/helm4 kubernetes-helm=4 kubernetes-server kubernetes-client etcd
+	touch $@
+
+# Run the manual's Helm commands with Helm 3 and Helm 4 against a real API server. micromamba installs those.
+.PHONY: test-helm
+test-helm: bin/kubernetes/installed
+	$(CHECK) $(GO) test -vet=off -count 1 -tags apiserver -run '^TestHelmCommandsOfTheManual$$' . $(ARGS)
 
 # Validate chart and manifests by the schemas of the oldest Kubernetes that the chart supports. The tool takes minutes to build.
 .PHONY: test-schemas

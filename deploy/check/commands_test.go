@@ -1,7 +1,6 @@
 package check_test
 
 import (
-	"errors"
 	"maps"
 	"os"
 	"os/exec"
@@ -18,9 +17,10 @@ import (
 // recorder stands in for the programs of the manual: it appends its name and arguments to $CALLS, reads what is
 // piped to it, and answers the questions that commands of the manual ask.
 const recorder = `#!/bin/sh
-printf '%s\037' "$(basename "$0")" "$@" >> "$CALLS"
+printf '%s\037' "$(basename "$0")" "$@" | sed "s|my-values.yaml|$PWD/&|" >> "$CALLS"
 printf '\036' >> "$CALLS"
 case "$*" in
+*"wc -c"*) echo 6 ;;
 *"apply -f -"* | *--stdin* | tee*) cat > /dev/null ;;
 *jsonpath=*spec.replicas*) echo 5 ;;
 *rev-parse*) echo 0123456789ab ;;
@@ -28,7 +28,7 @@ esac
 `
 
 // calls runs the commands of a page in one shell, one after the other, and returns the calls that they make. The shell runs in a
-// folder like the repository's root, which also has the nodes' CA and the backups that a reader has.
+// folder like the repository's root, which also has the nodes' CA, the values and the backups that a reader has.
 func calls(t *testing.T, page string) (commands [][]string) {
 	t.Helper()
 	dir, root := t.TempDir(), t.TempDir()
@@ -39,12 +39,11 @@ func calls(t *testing.T, page string) (commands [][]string) {
 	if err := os.Symlink(deploy, filepath.Join(root, "deploy")); err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range []string{"backup/sluice-0/newest", "backup/sluice-1/newest", "backup/sluice-2/newest"} {
-		file := filepath.Join(root, name)
-		if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, []byte("a file of the reader\n"), 0o600)); err != nil {
-			t.Fatal(err)
-		}
+	for _, name := range []string{"backup/sluice-0/1.counts", "backup/sluice-1/1.counts", "backup/sluice-2/1.counts"} {
+		writeFile(t, filepath.Join(root, name), "counts")
 	}
+	writeFile(t, filepath.Join(root, "cmd/sluice/VERSION"), "1.2.3")
+	writeFile(t, filepath.Join(root, "my-values.yaml"), "tls: {peer: {secret: nodes-tls}}")
 	createCA := exec.Command("bash", "-ec", ". deploy/certificates.sh; authority nodes")
 	createCA.Dir = root
 	if out, err := createCA.CombinedOutput(); err != nil {
@@ -110,6 +109,8 @@ func checkValues(t *testing.T, command []string) chartutil.Values {
 			if _, missing := os.Stat(command[i+1]); missing == nil { // otherwise it is the reader's own file
 				maps.Copy(set, values(t, command[i+1]))
 			}
+		case "--reuse-values", "--reset-then-reuse-values":
+			t.Errorf("%s keeps values that the file no longer has", strings.Join(command, " "))
 		case "--set":
 			err = strvals.ParseInto(command[i+1], set)
 		case "--set-string":

@@ -24,18 +24,10 @@ import (
 // exampleStatuses are what both examples promise for their twelve requests.
 var exampleStatuses = strings.Repeat("200\n", 10) + "429\n429\n"
 
-// steps returns the shell blocks between a heading of install.md and the next heading.
-func steps(t *testing.T, heading string) (blocks []string) {
+// steps returns the shell blocks under a heading of install.md.
+func steps(t *testing.T, heading string) []string {
 	t.Helper()
-	_, section, _ := strings.Cut(string(must(os.ReadFile(installPage))(t)), "\n"+heading+"\n")
-	section, _, _ = strings.Cut(section, "\n##")
-	for _, m := range regexp.MustCompile("(?ms)^```sh\n(.*?)^```$").FindAllStringSubmatch(section, -1) {
-		blocks = append(blocks, m[1])
-	}
-	if len(blocks) == 0 {
-		t.Fatalf("install.md has no commands under %q", heading)
-	}
-	return blocks
+	return commandsUnder(t, installPage, heading)
 }
 
 // serveAPI starts an API that responds with 200, and returns its URL.
@@ -179,11 +171,14 @@ func TestHelmExample(t *testing.T) {
 // machineCommands stand in for the commands of the systemd example that need root or other machines. Each machine
 // is a folder in $MACHINES, and the test itself plays systemd.
 const machineCommands = `
-make() { mkdir -p bin/dist && touch "bin/dist/sluice_1_$(dpkg --print-architecture).deb"; }
+make() {
+  mkdir -p bin/dist cmd/sluice && echo 2 >cmd/sluice/VERSION
+  touch bin/dist/sluice_{1,2}_"$(dpkg --print-architecture)".deb
+}
 ssh() { mkdir -p "$MACHINES/$1" && (cd "$MACHINES/$1" && "${@:2}"); }
 scp() { local to=${*: -1}; cp "${@:1:$#-1}" "$MACHINES/${to/://}"; }
 sudo() { "$@"; }
-apt() { test -f "${*: -1}" && mkdir -p ~/etc/sluice ~/etc/sluice-gateway; }
+apt() { test $# = 3 && test -f "$3" && mkdir -p ~/etc/sluice ~/etc/sluice-gateway; }
 install() { command install "${@:3}"; }
 systemctl() { echo "${*: -1}" >~/enabled; }
 sluice() { "$BINARY" "$@"; }

@@ -3,6 +3,7 @@ package check_test
 import (
 	"os"
 	"regexp"
+	"strings"
 	"testing"
 
 	"helm.sh/helm/v3/pkg/chartutil"
@@ -10,13 +11,15 @@ import (
 
 const (
 	installPage     = "../../docs/install.md"
+	operationsPage  = "../../docs/operations.md"
+	persistencePage = "../../docs/persistence.md"
 	chartReadme     = chart + "/README.md"
 	manifestsReadme = "../manifests/README.md"
 )
 
 // pagesOfOperators have commands for a cluster of the chart.
 var pagesOfOperators = []string{
-	installPage, "../../docs/operations.md", "../../docs/persistence.md", "../../docs/troubleshooting.md", "../../docs/security.md",
+	installPage, operationsPage, persistencePage, "../../docs/troubleshooting.md", "../../docs/security.md",
 	chartReadme, manifestsReadme,
 }
 
@@ -32,6 +35,20 @@ func codeBlocks(t *testing.T, file, language string) (blocks []string) {
 	}
 	if len(blocks) == 0 {
 		t.Fatalf("%s has no block in %s", file, language)
+	}
+	return blocks
+}
+
+// commandsUnder returns the shell blocks between a heading of a page and the next heading.
+func commandsUnder(t *testing.T, page, heading string) (blocks []string) {
+	t.Helper()
+	_, section, _ := strings.Cut(string(must(os.ReadFile(page))(t)), "\n"+heading+"\n")
+	section, _, _ = strings.Cut(section, "\n##")
+	for _, m := range regexp.MustCompile("(?ms)^ *```sh\n(.*?)^ *```$").FindAllStringSubmatch(section, -1) {
+		blocks = append(blocks, m[1])
+	}
+	if len(blocks) == 0 {
+		t.Fatalf("%s has no commands under %q", page, heading)
 	}
 	return blocks
 }
