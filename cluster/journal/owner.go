@@ -4,9 +4,9 @@ package journal
 // backup was copied over newer files, that is the node of the backup. Owner changes nothing in dir.
 func Owner(dir string) string { return ownerHeader(dir).node }
 
-// Secret returns the fingerprint of the cluster secret of the counts in dir. It is valid only if Owner
-// returns a name.
-func Secret(dir string) uint64 { return ownerHeader(dir).keys }
+// SecretFingerprint returns the fingerprint of the cluster secret of the counts in dir. It is valid only
+// if Owner returns a name.
+func SecretFingerprint(dir string) uint64 { return ownerHeader(dir).keys }
 
 func ownerHeader(dir string) header {
 	numbers, _ := list(dir)

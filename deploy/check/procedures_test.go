@@ -51,8 +51,8 @@ func TestUpgradeAndRollbackWithSystemd(t *testing.T) {
 		m.configure()
 		all = append(all, m)
 	}
-	first := all[0]
-	before := first.run(settings)
+	first, last := all[0], all[2]
+	before := last.run(settings)
 	wantRelease := func(m *machine, want string) {
 		t.Helper()
 		if got := m.run("sluice version"); !strings.HasPrefix(got, "sluice "+want+" ") {
@@ -79,8 +79,8 @@ func TestUpgradeAndRollbackWithSystemd(t *testing.T) {
 		}
 	}
 	all[1:].run(upgrade(current))
-	wantRelease(all[2], current)
-	if after := first.run(settings); after != before {
+	wantRelease(last, current)
+	if after := last.run(settings); after != before {
 		t.Errorf("the operator's files were\n%sand are now\n%s", before, after)
 	}
 
@@ -89,7 +89,8 @@ func TestUpgradeAndRollbackWithSystemd(t *testing.T) {
 	all.run("systemctl stop sluice")
 	all.start()
 	first.wantUsed("from the files that both releases wrote", 3)
-	first.run("cd /etc/sluice && md5sum --check <<END\n" + before + "END")
+	// The last release's package adds its sample in place of the file that the operator deleted.
+	last.run("cd /etc/sluice && md5sum --check <<END\n" + before + "END")
 
 	// A machine that began with today's package has files that the last release's package doesn't know of.
 	fresh := newMachine(t, 4, filepath.Join(tmp, "dist"))
@@ -114,7 +115,6 @@ func backedUpMachines(t *testing.T) (all machines) {
 		all = append(all, m)
 	}
 	all.start()
-	all[0].run("sluice usage accept")
 	all[0].spend(3)
 	// The restart puts the counts on disk, and gives each node a second file.
 	all.run("systemctl stop sluice")

@@ -44,8 +44,9 @@ its decisions. The table has these columns:
   lag           how far the replicas of the node's partitions are behind
   keys          how many keys the node has in memory, including replicas
 
-In a narrow terminal, the table is split in two. The release that each node runs follows the table,
-and so do the zones, if the nodes have a --zone. A note says when the zones don't protect the counts.
+In a narrow terminal, the columns that don't fit continue in another table. Each node's release
+follows the table, and so do the zones, if the nodes have a --zone. A note says when the zones don't
+protect the counts.
 
 For a day after the cluster has started from its data directories, a second table shows when each
 node's stored counts were written. Use it to check that a backup was restored.

@@ -23,7 +23,7 @@ type origin struct {
 func (f *flags) expectedOrigin() (origin, error) {
 	var o origin
 	if owner := f.currentOwner(); owner != "" {
-		o.node, o.secret = owner, new(journal.Secret(f.dataDir))
+		o.node, o.secret = owner, new(journal.SecretFingerprint(f.dataDir))
 		o.nodeAdvice = fmt.Sprintf("%s belongs to %q. "+
 			"Use this node's own backup, or confirm the backup's name with --name", f.dataDir, owner)
 		o.secretAdvice = fmt.Sprintf("the counts in %s. "+
