@@ -22,9 +22,9 @@ func (t *Table) ForgetFirstStart(p PartitionID) {
 	}
 }
 
-// FollowsLoss reports whether a window that reaches back for this long is Degraded because of
-// something else than a first start. It returns false if a Recovering doubt has come since, because that
-// hides the mark of a first start. Only nodes call it.
+// FollowsLoss reports whether counts of p may have been lost within the last reach, as opposed to
+// starting empty in a new cluster. After a later failover the two can't be told apart, and it returns
+// false. Only nodes call it.
 func (t *Table) FollowsLoss(p PartitionID, reach time.Duration, now Instant) bool {
 	part := &t.partitions[p]
 	part.mu.Lock()

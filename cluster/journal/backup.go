@@ -49,7 +49,7 @@ func ReadBackup(ctx context.Context, dir string) (*Backup, error) {
 	if err != nil {
 		return nil, err
 	}
-	// A journal that is never started reads the files as the node will.
+	// Scan with a Journal that is never started, so that the check finds the same damage as a node would.
 	j := &Journal{Config: Config{
 		Dir: dir, Node: h.node, Keys: h.keys, Partitions: h.partitions, Log: slog.New(slog.DiscardHandler), Progress: func() {},
 	}}

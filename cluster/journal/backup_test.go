@@ -219,3 +219,20 @@ func TestAFailedRestoreChangesNothing(t *testing.T) {
 		}
 	}
 }
+
+func TestARestoreNeverDeletesItsBackup(t *testing.T) {
+	for _, place := range []string{stagingDir, stagingDir + "/monday"} {
+		r, dir := backedUp(t)
+		r.kill()
+		t.Chdir(r.Dir) // so the backup has a relative path, and the data directory an absolute one
+		if err := os.CopyFS(place, os.DirFS(dir)); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := readBackup(t, place).Restore(t.Context(), r.Dir, r.clock.wall); err == nil {
+			t.Errorf("%s is restored", place)
+		}
+		if !maps.Equal(snapshot(t, place), snapshot(t, dir)) {
+			t.Errorf("%s has changed", place)
+		}
+	}
+}

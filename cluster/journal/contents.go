@@ -116,8 +116,8 @@ func (c *contents) close() {
 	}
 }
 
-// forgiveCut removes and returns the open gap if the log was only cut, and lacks at most its last
-// tolerance. Otherwise it returns nil. Call it before end.
+// forgiveCut treats a truncated last file as complete if the missing part covers no more time than
+// tolerance. It returns the gap that it has forgiven, or nil. Call it before end.
 func (c *contents) forgiveCut(tolerance time.Duration) *gap {
 	cut := c.open
 	if cut == nil || !errors.Is(cut.cause, errCut) || cut.span > tolerance {

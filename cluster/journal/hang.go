@@ -11,7 +11,7 @@ const hangsAfter = 5 * time.Second
 // Hangs reports whether the disk has stopped responding. Such a disk returns no error.
 func (s Status) Hangs() bool { return s.Fault == "" && s.Behind > hangsAfter }
 
-// A hangWatch logs when a disk begins and ceases to hang. The goroutines that use the disk can't do
+// A hangWatch logs when a disk hangs, and when it recovers. The goroutines that use the disk can't do
 // that, because they are blocked.
 type hangWatch struct {
 	log    *slog.Logger

@@ -75,9 +75,9 @@ func (j *Journal) markHoles(before []uint64) {
 	}
 }
 
-// missingEnd returns the number of the newest segment if that comes after the segments numbers, or 0.
-// A marked segment is a proper end of the log, whatever the file newestName says: a copy of a running
-// node's directory may read that file after the next segment has begun.
+// missingEnd returns the number of the newest segment if its file is missing, and otherwise 0. numbers
+// are the segments in dir. If the last of them is marked, nothing is missing, even if the file newestName
+// has a higher number. A backup may copy that file after the node has begun another segment.
 func missingEnd(dir string, numbers []uint64) uint64 {
 	marks, _ := listSuffix(dir, markSuffix)
 	newest := max(last(marks), readNewest(dir))

@@ -46,14 +46,34 @@ func (b *Backup) Restore(ctx context.Context, dir string, now time.Time) (former
 		return "", err
 	}
 	r := &restoration{dir: dir, owner: info, staging: filepath.Join(dir, stagingDir)}
-	if within, err := filepath.Rel(r.staging, b.Dir); err == nil && filepath.IsLocal(within) {
-		return "", fmt.Errorf("%s is left over from an interrupted restore. Restore the backup itself", b.Dir)
+	if isWithin(b.Dir, r.staging) {
+		return "", fmt.Errorf("a restore deletes %s, which it uses for its own copy. Keep the backup elsewhere", r.staging)
 	}
 	defer func() { _ = os.RemoveAll(r.staging) }() // the next restore removes what is left
 	if err := r.stage(ctx, b); err != nil {
 		return "", err
 	}
 	return r.swap(now)
+}
+
+// isWithin reports whether path is the directory dir or lies below it, however the two are spelled.
+func isWithin(path, dir string) bool {
+	want, err := os.Stat(dir)
+	if err != nil {
+		return false
+	}
+	for info, _ := os.Stat(path); info != nil; {
+		if os.SameFile(info, want) {
+			return true
+		}
+		path += string(filepath.Separator) + ".." // filepath.Join would ignore symbolic links
+		parent, _ := os.Stat(path)
+		if parent != nil && os.SameFile(parent, info) {
+			return false // the root
+		}
+		info = parent
+	}
+	return false
 }
 
 // A restoration is one run of Backup.Restore.
@@ -76,7 +96,8 @@ func (r *restoration) stage(ctx context.Context, b *Backup) error {
 		if strings.HasSuffix(name, restoredSuffix) {
 			continue
 		}
-		if err := errors.Join(ctx.Err(), r.copyFile(filepath.Join(b.Dir, name), filepath.Join(r.staging, name))); err != nil {
+		from, to := filepath.Join(b.Dir, name), filepath.Join(r.staging, name)
+		if err := errors.Join(ctx.Err(), r.copyFile(from, to)); err != nil {
 			return err
 		}
 	}
@@ -183,8 +204,8 @@ func ownFiles(dir string) (names []string, err error) {
 	return names, nil
 }
 
-// noteRestoreMark notes whether the segments numbers have just been restored, and deletes the marks of
-// earlier restores.
+// noteRestoreMark notes whether this is the first start after a restore, and deletes the marks of
+// earlier restores. numbers are the segments in the directory.
 func (j *Journal) noteRestoreMark(numbers []uint64) {
 	marks, _ := listSuffix(j.Dir, restoredSuffix)
 	for _, number := range marks {
