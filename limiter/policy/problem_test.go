@@ -77,7 +77,7 @@ func TestProblems(t *testing.T) {
 		{"a default tier with a problem is one problem", tierWith("{windows: []}") + "default_tier: free\nkeys: [{sha256: " + a + ", tier: free}]\n", "line 2: tiers.free.windows: must have 1 to 4 windows, has 0"},
 
 		// Windows.
-		{"no windows", tierWith("{concurrent: 1}"), "line 2: tiers.free.windows: is required"},
+		{"no windows", tierWith("{concurrent: 1}"), "line 2: tiers.free.windows: is required: for a tier without a rate limit, write [{limit: 1000000000, per: 1s}]"},
 		{"zero windows", tierWith("{windows: []}"), "line 2: tiers.free.windows: must have 1 to 4 windows, has 0"},
 		{"five windows", tierWith("{windows: [{limit: 1}, {limit: 1}, {limit: 1}, {limit: 1}, {limit: 1}]}"), "line 2: tiers.free.windows: must have 1 to 4 windows, has 5"},
 		{"windows a mapping", tierWith("{windows: {limit: 1}}"), "line 2: tiers.free.windows: must be a list, is a mapping"},

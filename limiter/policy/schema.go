@@ -100,7 +100,9 @@ func (b *builder) tier(f field, name string) *limiter.Tier {
 		return nil
 	}
 	before := b.Count()
-	b.Require(m.Get("windows"))
+	if windows := m.Get("windows"); !windows.Given() {
+		b.Report(windows, "is required: for a tier without a rate limit, write [{limit: %d, per: 1s}]", limiter.MaxLimit)
+	}
 	own := b.windows(m.Get("windows"))
 	spec := limiter.TierSpec{
 		Name:       name,

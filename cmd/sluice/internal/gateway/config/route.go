@@ -44,13 +44,14 @@ func NewRouteTable(routes []Route) (*RouteTable, []problem) {
 
 // describeConflict returns the problem of a pattern that conflicts with one of the routes before it.
 func describeConflict(pattern string, before []Route) string {
+	const fix = "merge the two routes, or narrow one of them, for example by giving both the same method"
 	for _, other := range before {
 		pair := http.NewServeMux()
 		if registers(pair, other.Pattern) && !registers(pair, pattern) {
-			return fmt.Sprintf("%q and %q match some of the same requests, and neither pattern is more specific", pattern, other.Pattern)
+			return fmt.Sprintf("%q and %q match some of the same requests, and neither pattern is more specific: %s", pattern, other.Pattern, fix)
 		}
 	}
-	return fmt.Sprintf("%q matches some of the same requests as another pattern, and neither pattern is more specific", pattern)
+	return fmt.Sprintf("%q matches some of the same requests as another pattern, and neither pattern is more specific: %s", pattern, fix)
 }
 
 // registers reports whether mux accepts pattern, and registers the pattern if so. ServeMux panics if it does not
