@@ -24,9 +24,9 @@ func startWithImage(t *testing.T) *machine {
 	return m
 }
 
-func TestTheReadmesCommand(t *testing.T) {
+func TestTheCommandToTryTheImage(t *testing.T) {
 	m := startWithImage(t)
-	m.run(strings.Replace(step(t, "README.md", "docker run"), "docker run", "docker run --detach", 1))
+	m.run(strings.Replace(step(t, install, "docker run --rm"), "docker run", "docker run --detach", 1))
 	m.await(awaitHTTP)
 	m.expect(check, "true")
 	m.expect("bin/docker/sluice check --key k", "allowed")

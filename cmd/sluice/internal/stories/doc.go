@@ -14,6 +14,8 @@
 //
 //   - site_test.go starts it.
 //   - plans_test.go tests the examples in deploy/plans.
+//   - pricepage_test.go loads the snippets of docs/price-page.md, and pricerules_test.go tests each rule.
+//   - readme_test.go checks the response that the README shows.
 //   - crowds_test.go has concurrent callers, restarts and floods.
 //   - anykey_test.go follows any_key through the nodes' own ports.
 //   - middleware_test.go puts the Go middleware in the place of the gateways.

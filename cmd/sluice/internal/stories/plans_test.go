@@ -1,12 +1,9 @@
 package stories
 
 import (
-	"encoding/base64"
 	"fmt"
 	"net/http"
-	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -24,6 +21,9 @@ var plans = map[string]func(*site){
 	"token-bucket":  tokenBucket,
 	"quarter-hour":  quarterHour,
 	"pacific-day":   pacificDay,
+	"monthly-plans": monthlyPlans,
+	"at-once":       atOnce,
+	"end-users":     endUsers,
 }
 
 func TestPlans(t *testing.T) {
@@ -33,14 +33,7 @@ func TestPlans(t *testing.T) {
 	}
 	for name, test := range plans {
 		t.Run(name, func(t *testing.T) {
-			read := func(file string) string {
-				text, err := os.ReadFile(filepath.Join(plansFolder, name, file))
-				if err != nil {
-					t.Fatal(err)
-				}
-				return string(text)
-			}
-			onSite(t, read("policy.yaml"), read("gateway.yaml"), func(s *site) {
+			onSite(t, readPlan(t, name, "policy.yaml"), readPlan(t, name, "gateway.yaml"), func(s *site) {
 				test(s)
 				for _, line := range s.log.Lines("_example_") {
 					s.t.Errorf("an API key is in the log: %s", line)
@@ -48,6 +41,11 @@ func TestPlans(t *testing.T) {
 			})
 		})
 	}
+}
+
+func readPlan(t *testing.T, folder, file string) string {
+	t.Helper()
+	return readFile(t, filepath.Join(plansFolder, folder, file))
 }
 
 func keyInQuery(s *site) {
@@ -100,7 +98,7 @@ func freeFailures(s *site) {
 	}
 	s.want(10, with("/quote", hobby1, statusHeader, "500"), result{status: 500})
 	s.want(5, with("/quote", hobby1, statusHeader, "404"), result{status: 404})
-	s.wantLimit(5, callOf("/quote", "Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(hobby1+":"))), 60)
+	s.wantLimit(5, basic("/quote", hobby1, ""), 60)
 	s.wantLimit(10, with("/quote", hobby2), 60) // the address has 30
 	s.wantLimit(200, with("/quote", business), 60)
 
@@ -112,11 +110,7 @@ func freeFailures(s *site) {
 }
 
 func aiModels(s *site) {
-	ask := func(model string, tokens int) call {
-		c := bearer("POST /v1/chat/completions", "lm_example_starter", tokensHeader, fmt.Sprint(tokens))
-		c.body = strings.Replace(prompt, `"m"`, `"`+model+`"`, 1)
-		return c
-	}
+	ask := func(model string, tokens int) call { return modelCall("lm_example_starter", model, tokens) }
 	s.wantLimit(5, ask("lumen-large", 10), 60)
 	s.want(10, ask("lumen-small-1", 10), passed)
 	s.wantLimit(9, ask("lumen-small-2", 10), 60) // all models together
@@ -140,25 +134,20 @@ func jwtProxy(s *site) {
 	render := func(account, project string) call {
 		return callOf("POST /projects/"+project+"/render", "X-Account-Id", account, sleepHeader, "10s")
 	}
-	wantBusy := func(c call) {
-		if got := s.send(c); got.status != http.StatusTooManyRequests {
-			s.t.Errorf("%v: got %+v, want 429", c, got)
-		}
-	}
 	var running sync.WaitGroup
 	begin := func(c call) {
 		running.Go(func() { s.want(1, c, passed) })
 		time.Sleep(time.Second)
 	}
 	begin(render("auth0|42", "7"))
-	wantBusy(render("auth0|42", "007"))
+	s.wantBusy(render("auth0|42", "007"))
 	begin(render("auth0|42", "8"))
 	begin(render("auth0|42", "9"))
-	wantBusy(render("auth0|42", "10"))
+	s.wantBusy(render("auth0|42", "10"))
 	begin(render("auth0|43", "7"))
 	running.Wait()
 	s.want(57, callOf("/projects", "X-Account-Id", "auth0|42"), passed)
-	wantBusy(callOf("/projects", "X-Account-Id", "auth0|42"))
+	s.wantBusy(callOf("/projects", "X-Account-Id", "auth0|42"))
 
 	login := func(address, email string) call {
 		return callOf("POST /login?email="+email, "X-Forwarded-For", address)
@@ -204,4 +193,54 @@ func pacificDay(s *site) {
 	s.wantLimit(6, bearer("POST /videos", project), secondsUntil(pacificMidnight))
 	s.want(3, bearer("/search", project), passed)
 	s.wantLimit(100, bearer("/videos/7", project), secondsUntil(pacificMidnight))
+}
+
+func monthlyPlans(s *site) {
+	const free, project, acme1, acme2 = "ip_example_free", "ip_example_project", "ip_example_acme_1", "ip_example_acme_2"
+	s.wantLimit(2, bearer("/search", free), 60)
+	s.want(10, bearer("/status", free), passed)
+	for range 4 {
+		s.wantLimit(5, bearer("/pages", free), 60)
+		time.Sleep(time.Minute)
+	}
+	s.wantLimit(5, bearer("/pages", free), secondsUntil(january(2)))
+
+	// Requests that get 403 or 413 count too.
+	s.want(1, bearer("/exports/1", project), result{status: http.StatusForbidden})
+	s.wantMaxBody(project, 1_000_000)
+	s.wantLimit(47, bearer("/pages", project), 60)
+
+	s.wantMaxBody(acme1, 10_000_000)
+	s.want(298, bearer("/exports/1", acme1), passed)
+	s.wantLimit(300, bearer("/pages", acme2), 60)
+	s.want(10, bearer("/search", acme1), passed)
+	s.wantLimit(10, bearer("/search", acme2), 60)
+	time.Sleep(time.Minute)
+	s.wantLimit(400, bearer("/pages", acme1), secondsUntil(january(17)))
+}
+
+func atOnce(s *site) {
+	const acme1, acme2 = "pw_example_acme_1", "pw_example_acme_2"
+	read := basic("/lists", "anyone", acme2)
+	s.whileRunning(3, basic("POST /lists", "anyone", acme1), func() {
+		s.wantBusy(basic("DELETE /lists/7", "anyone", acme2))
+		s.whileRunning(7, read, func() { s.wantBusy(read) })
+	})
+	s.whileRunning(10, read, func() { s.wantBusy(basic("POST /lists", "anyone", acme1)) })
+	s.want(100, read, passed)
+}
+
+func endUsers(s *site) {
+	const app1, app2 = "cb_example_1", "cb_example_2"
+	message := func(key, user string) call { return bearer("POST /messages", key, "X-User-Id", user) }
+	for _, user := range []string{"ann", "bob", "cy"} {
+		s.wantLimit(10, message(app1, user), 60)
+	}
+	s.want(1, message(app1, "di"), limited(60)) // the endpoint has had 30
+	s.wantLimit(10, message(app2, "ann"), 60)
+	s.wantLimit(30, bearer("/messages", app1), 60)
+	s.wantLimit(30, bearer("/channels/7", app1), 60)
+
+	s.wantLimit(10, bearer("/sandbox/messages", app1), 60) // the app has had 100
+	s.wantLimit(10, bearer("/sandbox/messages", app2), 60)
 }

@@ -3,16 +3,20 @@ package stories
 import (
 	"cmp"
 	"context"
+	"encoding/base64"
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter/policy"
@@ -80,6 +84,20 @@ func bearer(target, key string, headers ...string) call {
 	return callOf(target, append(headers, "Authorization", "Bearer "+key)...)
 }
 
+func basic(target, user, password string) call {
+	return callOf(target, "Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(user+":"+password)))
+}
+
+// modelCall returns a request to a model, for which the API reports so many tokens.
+func modelCall(key, model string, tokens int) call {
+	c := bearer("POST /v1/chat/completions", key, tokensHeader, strconv.Itoa(tokens))
+	c.body = strings.Replace(prompt, `"m"`, strconv.Quote(model), 1)
+	return c
+}
+
+// january returns the start of a day in the month in which a site's clock starts. Day 32 is February 1.
+func january(day int) time.Time { return time.Date(2000, time.January, day, 0, 0, 0, 0, time.UTC) }
+
 // A result is the status of a response and its Retry-After in seconds.
 type result struct{ status, retryAfter int }
 
@@ -120,6 +138,61 @@ func (s *site) wantLimit(times int, c call, retryAfter int) {
 	s.t.Helper()
 	s.want(times, c, passed)
 	s.want(1, c, limited(retryAfter))
+}
+
+// wantBusy requires that c gets 429, with any wait. The wait after a concurrency limit is random.
+func (s *site) wantBusy(c call) {
+	s.t.Helper()
+	if got := s.send(c); got.status != http.StatusTooManyRequests {
+		s.t.Errorf("%v: got %+v, want 429", c, got)
+	}
+}
+
+// whileRunning calls test while so many copies of c are in flight, and requires that they all pass.
+func (s *site) whileRunning(times int, c call, test func()) {
+	c.headers = append(slices.Clone(c.headers), sleepHeader, "10s")
+	var running sync.WaitGroup
+	for range times {
+		running.Go(func() { s.want(1, c, passed) })
+	}
+	time.Sleep(time.Second)
+	test()
+	running.Wait()
+}
+
+// wantMaxBody requires that a body of this size passes, and that one more byte gets 413.
+func (s *site) wantMaxBody(key string, size int) {
+	s.t.Helper()
+	upload := bearer("POST /uploads", key)
+	upload.body = strings.Repeat("x", size+1)
+	if got := s.send(upload); got.status != http.StatusRequestEntityTooLarge {
+		s.t.Errorf("%d bytes: got %+v, want 413", size+1, got)
+	}
+	upload.body = upload.body[:size]
+	if got := s.send(upload); got != passed {
+		s.t.Errorf("%d bytes: got %+v, want 200", size, got)
+	}
+}
+
+// use takes units from a key's windows in one call, in place of that many requests.
+func (s *site) use(key string, units uint32) {
+	s.t.Helper()
+	s.wantAllowed(client.CheckRequest{Key: key, Cost: client.Cost(units)})
+}
+
+// useMeter takes units from one of a key's meters only.
+func (s *site) useMeter(key, meter string, units uint32) {
+	s.t.Helper()
+	s.wantAllowed(client.CheckRequest{Key: key, Cost: client.Cost(0), Meters: client.Meter(meter, units)})
+}
+
+func (s *site) wantAllowed(req client.CheckRequest) {
+	s.t.Helper()
+	d, err := s.newClient().Check(context.Background(), req)
+	s.must(err)
+	if !d.Allowed {
+		s.t.Fatalf("%+v is denied: %+v", req, d)
+	}
 }
 
 // used returns what the first window of a key or an organization has counted, or that of its meter.

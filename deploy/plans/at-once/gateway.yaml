@@ -1,0 +1,7 @@
+# Postwing's clients send any user name, and their key as the password of basic authentication.
+policy: policy.yaml
+key_from: [{basic: password}]
+key_prefixes: [pw_]
+routes:
+  - {pattern: GET /, run: true}
+  - {pattern: /, run: true, also: [{tier: writes, by: [customer]}]}
