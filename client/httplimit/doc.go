@@ -9,7 +9,7 @@
 //
 // When the process ends, shut the http.Server down first, and then call Shutdown of the limiter's client.
 //
-// An allowed request behaves as it would without the middleware. docs/code.md shows how to add the middleware to chi,
+// An allowed request behaves as it would without the middleware. client/README.md shows how to add the middleware to chi,
 // Echo, Gin and Fiber.
 //
 // Package clienttest has a limiter for the tests of such a program.

@@ -70,7 +70,7 @@ func (s *settlement) handlerEnded(panicked bool) {
 	case settlementOf(s.httpRequest.Context()) == s:
 		// Only Fiber's adaptor copies values to the outer context. It does that instead of calling the handler.
 		m.warn(s.httpRequest, "the router calls the handler after the middleware has returned, so concurrency limits are not enforced "+
-			"and reservations are charged in full: replace Fiber's adaptor.HTTPMiddleware with the function in docs/code.md", nil)
+			"and reservations are charged in full: replace Fiber's adaptor.HTTPMiddleware with the function in client/README.md", nil)
 	case reserves && succeeded && !m.reachable.Swap(true):
 		m.warn(s.httpRequest, "the handler reported no actual cost, so its reservation is charged in full: call SetCost, SetMeter "+
 			"or SettleUsage with the request's context, such as c.Request.Context() in Gin or c.UserContext() in Fiber 2", nil)

@@ -30,8 +30,8 @@ func TestGatewayPagesNameWhatTheFilesHave(t *testing.T) {
 	}
 }
 
-func TestGatewayPageListsTheTestedVersions(t *testing.T) {
-	page := read(t, "docs/gateway.md")
+func TestSamplesReadmeListsTheTestedVersions(t *testing.T) {
+	page := read(t, "deploy/gateways/README.md")
 	pins := regexp.MustCompile(`([a-z]+)[a-z-]*==([\d.]+)`).FindAllStringSubmatch(
 		read(t, "deploy/gateways/install")+read(t, "deploy/gateways/requirements.txt"), -1)
 	if len(pins) == 0 {
@@ -39,7 +39,7 @@ func TestGatewayPageListsTheTestedVersions(t *testing.T) {
 	}
 	for _, pin := range pins {
 		if !regexp.MustCompile(`(?im)^\| ` + pin[1] + `.* ` + regexp.QuoteMeta(pin[2]) + ` \|`).MatchString(page) {
-			t.Errorf("gateway.md doesn't list %s", pin[0])
+			t.Errorf("deploy/gateways/README.md doesn't list %s", pin[0])
 		}
 	}
 }

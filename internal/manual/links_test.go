@@ -73,7 +73,7 @@ func TestLinksLeadSomewhere(t *testing.T) {
 		}
 		return slices.Contains(anchors[file], anchor)
 	}
-	for _, page := range glob(t, "*.md", "docs/*.md", "docs/*/*.md", "bench/*.md", "deploy/*/*.md", "clients/*/*.md") {
+	for _, page := range glob(t, "*.md", "docs/*.md", "docs/*/*.md", "bench/*.md", "deploy/*/*.md", "client/*.md", "clients/*/*.md") {
 		for _, target := range links(t, page) {
 			file, anchor, _ := strings.Cut(target, "#")
 			if _, err := os.Stat(root + file); err != nil {

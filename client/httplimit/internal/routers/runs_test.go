@@ -250,16 +250,19 @@ func TestTimeoutInsideTheMiddlewareIsReported(t *testing.T) {
 	}
 }
 
-func TestManualShowsTheTestedFunctions(t *testing.T) {
-	manual, err := os.ReadFile("../../../../docs/code.md")
+func TestReadmeHasTheTestedFunctions(t *testing.T) {
+	readme, err := os.ReadFile("../../../README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, file := range []string{"gin.go", "fiber2.go"} {
-		source, err := os.ReadFile(file)
-		_, function, found := strings.Cut(string(source), "\nfunc ")
-		if err != nil || !found || !strings.Contains(string(manual), function) {
-			t.Errorf("docs/code.md doesn't have the function of %s: %v", file, err)
+	source, err := os.ReadFile("gin.go")
+	_, function, found := strings.Cut(string(source), "\nfunc ")
+	if err != nil || !found || !strings.Contains(string(readme), function) {
+		t.Errorf("client/README.md doesn't have the function of gin.go: %v", err)
+	}
+	for _, file := range []string{"fiber2.go", "fiber3.go"} {
+		if !strings.Contains(string(readme), "(httplimit/internal/routers/"+file+")") {
+			t.Errorf("client/README.md doesn't link to %s", file)
 		}
 	}
 }

@@ -60,8 +60,10 @@ var ruleTests = map[string]func(*site){
 		s.wantLimit(3, callOf("/"), 1)
 		s.wantLimit(10, bearer("/", freeKey), 60)
 	},
-	"At most 20 requests a second from one IP address, whatever the key": func(s *site) {
+	"At most 20 requests a second from one IP address, across all keys": func(s *site) {
 		s.want(5, bearer("/", freeKey), passed)
+		s.want(5, callOf("/"), result{status: http.StatusUnauthorized})
+		s.want(5, bearer("/", "sk_live_invented"), result{status: http.StatusUnauthorized})
 		s.wantLimit(15, bearer("/", proKey), 1)
 	},
 	"5 requests a second for each project": func(s *site) {

@@ -1,0 +1,45 @@
+# Plugins for a route of Apache APISIX 3.14 or later. Replace the address in `uri` with one that
+# leads to your nodes' HTTP port. APISIX doesn't retry calls, and doesn't check the nodes' health.
+#
+# If no node responds, clients get APISIX's own 503 page, without Retry-After.
+plugins:
+  forward-auth:
+    uri: http://sluice.limits.svc:7080/v1/auth?wait=300ms
+    timeout: 500
+    status_on_error: 503
+    # Never list X-Sluice-Tier or X-Sluice-Cost here, because the values would come from the client.
+    request_headers: [Authorization, X-Request-Id]
+    # request_headers would send only the first of two X-Api-Key headers, while your API gets both.
+    extra_headers: {X-Api-Key: $http_x_api_key}
+    # APISIX copies these headers only to denials. Add those of your meters.
+    client_headers: [Content-Type, Cache-Control, Retry-After, X-Should-Retry, WWW-Authenticate,
+      X-Request-Id, X-RateLimit-Limit, X-RateLimit-Remaining, X-RateLimit-Reset]
+    # For allowed requests, the headers go into the request, and response-rewrite copies them from there.
+    upstream_headers: [X-RateLimit-Limit, X-RateLimit-Remaining, X-RateLimit-Reset]
+    # To fail open, uncomment this line and the plugin fault-injection below. Nothing caps the requests
+    # that then pass unchecked. The 503 of an overloaded node still reaches the client.
+    # allow_degradation: true
+
+  # This removes the client's own values. A client can still add one by writing X_RateLimit_Limit, which
+  # changes no count. To prevent that, set nginx_config.http.underscores_in_headers to "off".
+  proxy-rewrite:
+    headers:
+      remove: [X-RateLimit-Limit, X-RateLimit-Remaining, X-RateLimit-Reset]
+
+  # With `set` instead of `add`, denials would lose these headers.
+  response-rewrite:
+    headers:
+      add:
+        - "X-RateLimit-Limit: $http_x_ratelimit_limit"
+        - "X-RateLimit-Remaining: $http_x_ratelimit_remaining"
+        - "X-RateLimit-Reset: $http_x_ratelimit_reset"
+
+  # APISIX can't send a header that has a control character, and takes that for an outage. If you fail
+  # open without this plugin, any client can skip its limit in that way.
+  # fault-injection:
+  #   abort:
+  #     http_status: 400
+  #     vars:
+  #       - [[http_authorization, "~~", "[[:cntrl:]]"]]
+  #       - [[http_x_api_key, "~~", "[[:cntrl:]]"]]
+  #       - [[http_x_request_id, "~~", "[[:cntrl:]]"]]
