@@ -194,6 +194,7 @@ func TestLoadConfigRefuses(t *testing.T) {
 		{"proxies no list", "trusted_proxies: 10.0.0.0/8", "line 1: trusted_proxies: must be a list, is text"},
 		{"routes empty", "routes:", "line 1: routes: must be a list, is empty"},
 		{"route no mapping", "routes:\n- POST /x", "line 2: routes[0]: must be a mapping, is text"},
+		{"overlapping patterns", "routes:\n- pattern: GET /\n- pattern: /search", "neither pattern is more specific: merge the two routes, or narrow one"},
 		{"no pattern", "routes:\n- run: true", "line 2: routes[0]: pattern is required"},
 		{"pattern without slash", "routes:\n- pattern: POST x", `line 2: routes[0].pattern: "POST x" is not a valid route pattern. Use a path`},
 		{"pattern with host", "routes:\n- pattern: example.com/x", `"example.com/x" is not a valid route pattern. Use a path`},
