@@ -2,7 +2,7 @@
 
 Usage: python3 app.py DATABASE_URL TOKEN_FILE PORT
 
-It needs psycopg 3.2 or later, and reads lookup.sql and changes.sql from its own folder.
+It needs psycopg 3.3 or later, and reads lookup.sql and changes.sql from its own folder.
 """
 
 import hmac

@@ -3,7 +3,8 @@ from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
@@ -91,7 +92,7 @@ class CheckRequest(_message.Message):
     organization: str
     quota: _containers.ScalarMap[str, int]
     idempotency_key: str
-    def __init__(self, key: _Optional[str] = ..., tier: _Optional[str] = ..., cost: _Optional[int] = ..., explain: bool = ..., request_id: _Optional[str] = ..., meters: _Optional[_Mapping[str, int]] = ..., organization: _Optional[str] = ..., quota: _Optional[_Mapping[str, int]] = ..., idempotency_key: _Optional[str] = ...) -> None: ...
+    def __init__(self, key: _Optional[str] = ..., tier: _Optional[str] = ..., cost: _Optional[int] = ..., explain: _Optional[bool] = ..., request_id: _Optional[str] = ..., meters: _Optional[_Mapping[str, int]] = ..., organization: _Optional[str] = ..., quota: _Optional[_Mapping[str, int]] = ..., idempotency_key: _Optional[str] = ...) -> None: ...
 
 class CheckResponse(_message.Message):
     __slots__ = ("decision",)
@@ -152,7 +153,7 @@ class Decision(_message.Message):
     tier_meters: MeterNames
     early_retry_after_ms: int
     reset_offset: int
-    def __init__(self, allowed: bool = ..., limit: _Optional[int] = ..., remaining: _Optional[int] = ..., reset_unix: _Optional[int] = ..., reset_after_ms: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., reason: _Optional[_Union[Reason, str]] = ..., exactness: _Optional[_Union[Exactness, str]] = ..., windows: _Optional[_Iterable[_Union[WindowState, _Mapping]]] = ..., meters: _Optional[_Mapping[str, MeterState]] = ..., denied_by: _Optional[str] = ..., calendar_reset: bool = ..., subject: _Optional[_Union[Subject, str]] = ..., full_retry_after_ms: _Optional[int] = ..., denied_calendar: _Optional[_Union[Calendar, str]] = ..., would_deny: _Optional[_Union[WouldDeny, _Mapping]] = ..., shadow: bool = ..., partition: _Optional[int] = ..., max_body: _Optional[int] = ..., tier_meters: _Optional[_Union[MeterNames, _Mapping]] = ..., early_retry_after_ms: _Optional[int] = ..., reset_offset: _Optional[int] = ...) -> None: ...
+    def __init__(self, allowed: _Optional[bool] = ..., limit: _Optional[int] = ..., remaining: _Optional[int] = ..., reset_unix: _Optional[int] = ..., reset_after_ms: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., reason: _Optional[_Union[Reason, str]] = ..., exactness: _Optional[_Union[Exactness, str]] = ..., windows: _Optional[_Iterable[_Union[WindowState, _Mapping]]] = ..., meters: _Optional[_Mapping[str, MeterState]] = ..., denied_by: _Optional[str] = ..., calendar_reset: _Optional[bool] = ..., subject: _Optional[_Union[Subject, str]] = ..., full_retry_after_ms: _Optional[int] = ..., denied_calendar: _Optional[_Union[Calendar, str]] = ..., would_deny: _Optional[_Union[WouldDeny, _Mapping]] = ..., shadow: _Optional[bool] = ..., partition: _Optional[int] = ..., max_body: _Optional[int] = ..., tier_meters: _Optional[_Union[MeterNames, _Mapping]] = ..., early_retry_after_ms: _Optional[int] = ..., reset_offset: _Optional[int] = ...) -> None: ...
 
 class MeterNames(_message.Message):
     __slots__ = ("names",)
@@ -203,7 +204,7 @@ class MeterState(_message.Message):
     full_retry_after_ms: int
     fitted: int
     reset_offset: int
-    def __init__(self, limit: _Optional[int] = ..., remaining: _Optional[int] = ..., reset_unix: _Optional[int] = ..., reset_after_ms: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., reason: _Optional[_Union[Reason, str]] = ..., reserved: _Optional[int] = ..., windows: _Optional[_Iterable[_Union[WindowState, _Mapping]]] = ..., calendar_reset: bool = ..., full_retry_after_ms: _Optional[int] = ..., fitted: _Optional[int] = ..., reset_offset: _Optional[int] = ...) -> None: ...
+    def __init__(self, limit: _Optional[int] = ..., remaining: _Optional[int] = ..., reset_unix: _Optional[int] = ..., reset_after_ms: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., reason: _Optional[_Union[Reason, str]] = ..., reserved: _Optional[int] = ..., windows: _Optional[_Iterable[_Union[WindowState, _Mapping]]] = ..., calendar_reset: _Optional[bool] = ..., full_retry_after_ms: _Optional[int] = ..., fitted: _Optional[int] = ..., reset_offset: _Optional[int] = ...) -> None: ...
 
 class WindowState(_message.Message):
     __slots__ = ("limit", "per_ms", "used", "remaining", "reset_after_ms", "retry_after_ms", "calendar", "ends_unix", "warm_up_ms", "refill", "fixed", "period_end")
@@ -231,7 +232,7 @@ class WindowState(_message.Message):
     refill: Refill
     fixed: bool
     period_end: PeriodEnd
-    def __init__(self, limit: _Optional[int] = ..., per_ms: _Optional[int] = ..., used: _Optional[int] = ..., remaining: _Optional[int] = ..., reset_after_ms: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., calendar: _Optional[_Union[Calendar, str]] = ..., ends_unix: _Optional[int] = ..., warm_up_ms: _Optional[int] = ..., refill: _Optional[_Union[Refill, _Mapping]] = ..., fixed: bool = ..., period_end: _Optional[_Union[PeriodEnd, _Mapping]] = ...) -> None: ...
+    def __init__(self, limit: _Optional[int] = ..., per_ms: _Optional[int] = ..., used: _Optional[int] = ..., remaining: _Optional[int] = ..., reset_after_ms: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., calendar: _Optional[_Union[Calendar, str]] = ..., ends_unix: _Optional[int] = ..., warm_up_ms: _Optional[int] = ..., refill: _Optional[_Union[Refill, _Mapping]] = ..., fixed: _Optional[bool] = ..., period_end: _Optional[_Union[PeriodEnd, _Mapping]] = ...) -> None: ...
 
 class Refill(_message.Message):
     __slots__ = ("units", "per_ms")
@@ -255,7 +256,7 @@ class CheckBatchRequest(_message.Message):
     SKIP_LOOKUP_WAIT_FIELD_NUMBER: _ClassVar[int]
     checks: _containers.RepeatedCompositeFieldContainer[CheckRequest]
     skip_lookup_wait: bool
-    def __init__(self, checks: _Optional[_Iterable[_Union[CheckRequest, _Mapping]]] = ..., skip_lookup_wait: bool = ...) -> None: ...
+    def __init__(self, checks: _Optional[_Iterable[_Union[CheckRequest, _Mapping]]] = ..., skip_lookup_wait: _Optional[bool] = ...) -> None: ...
 
 class CheckBatchResponse(_message.Message):
     __slots__ = ("results",)
@@ -283,7 +284,7 @@ class CheckStreamRequest(_message.Message):
     checks: _containers.RepeatedCompositeFieldContainer[CheckRequest]
     skip_lookup_wait: bool
     calls: _containers.RepeatedCompositeFieldContainer[StreamCall]
-    def __init__(self, sequence: _Optional[int] = ..., timeout_ms: _Optional[int] = ..., checks: _Optional[_Iterable[_Union[CheckRequest, _Mapping]]] = ..., skip_lookup_wait: bool = ..., calls: _Optional[_Iterable[_Union[StreamCall, _Mapping]]] = ...) -> None: ...
+    def __init__(self, sequence: _Optional[int] = ..., timeout_ms: _Optional[int] = ..., checks: _Optional[_Iterable[_Union[CheckRequest, _Mapping]]] = ..., skip_lookup_wait: _Optional[bool] = ..., calls: _Optional[_Iterable[_Union[StreamCall, _Mapping]]] = ...) -> None: ...
 
 class CheckStreamResponse(_message.Message):
     __slots__ = ("sequence", "results", "call_results")
@@ -313,7 +314,7 @@ class StreamCall(_message.Message):
     acquire_all: AcquireAllRequest
     release: ReleaseRequest
     cancel: bool
-    def __init__(self, id: _Optional[int] = ..., timeout_ms: _Optional[int] = ..., request_id: _Optional[str] = ..., check_all: _Optional[_Union[CheckAllRequest, _Mapping]] = ..., acquire: _Optional[_Union[AcquireRequest, _Mapping]] = ..., acquire_all: _Optional[_Union[AcquireAllRequest, _Mapping]] = ..., release: _Optional[_Union[ReleaseRequest, _Mapping]] = ..., cancel: bool = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., timeout_ms: _Optional[int] = ..., request_id: _Optional[str] = ..., check_all: _Optional[_Union[CheckAllRequest, _Mapping]] = ..., acquire: _Optional[_Union[AcquireRequest, _Mapping]] = ..., acquire_all: _Optional[_Union[AcquireAllRequest, _Mapping]] = ..., release: _Optional[_Union[ReleaseRequest, _Mapping]] = ..., cancel: _Optional[bool] = ...) -> None: ...
 
 class StreamCallResult(_message.Message):
     __slots__ = ("id", "error", "check_all", "acquire", "acquire_all", "release")
@@ -382,7 +383,7 @@ class AcquireRequest(_message.Message):
     seek_lost_lease: bool
     min_meters: _containers.ScalarMap[str, int]
     estimates: MeterNames
-    def __init__(self, key: _Optional[str] = ..., tier: _Optional[str] = ..., run_id: _Optional[str] = ..., task_id: _Optional[str] = ..., ttl_ms: _Optional[int] = ..., request_cost: _Optional[int] = ..., attempt: _Optional[int] = ..., without_slot: bool = ..., meters: _Optional[_Mapping[str, int]] = ..., organization: _Optional[str] = ..., quota: _Optional[_Mapping[str, int]] = ..., seek_lost_lease: bool = ..., min_meters: _Optional[_Mapping[str, int]] = ..., estimates: _Optional[_Union[MeterNames, _Mapping]] = ...) -> None: ...
+    def __init__(self, key: _Optional[str] = ..., tier: _Optional[str] = ..., run_id: _Optional[str] = ..., task_id: _Optional[str] = ..., ttl_ms: _Optional[int] = ..., request_cost: _Optional[int] = ..., attempt: _Optional[int] = ..., without_slot: _Optional[bool] = ..., meters: _Optional[_Mapping[str, int]] = ..., organization: _Optional[str] = ..., quota: _Optional[_Mapping[str, int]] = ..., seek_lost_lease: _Optional[bool] = ..., min_meters: _Optional[_Mapping[str, int]] = ..., estimates: _Optional[_Union[MeterNames, _Mapping]] = ...) -> None: ...
 
 class AcquireResponse(_message.Message):
     __slots__ = ("granted", "lease_id", "expires_in_ms", "in_use", "limit", "retry_after_ms", "reason", "exactness", "decision", "joined", "subject", "paired_lease_id", "would_deny", "partition")
@@ -414,7 +415,7 @@ class AcquireResponse(_message.Message):
     paired_lease_id: str
     would_deny: WouldDeny
     partition: int
-    def __init__(self, granted: bool = ..., lease_id: _Optional[str] = ..., expires_in_ms: _Optional[int] = ..., in_use: _Optional[int] = ..., limit: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., reason: _Optional[_Union[Reason, str]] = ..., exactness: _Optional[_Union[Exactness, str]] = ..., decision: _Optional[_Union[Decision, _Mapping]] = ..., joined: bool = ..., subject: _Optional[_Union[Subject, str]] = ..., paired_lease_id: _Optional[str] = ..., would_deny: _Optional[_Union[WouldDeny, _Mapping]] = ..., partition: _Optional[int] = ...) -> None: ...
+    def __init__(self, granted: _Optional[bool] = ..., lease_id: _Optional[str] = ..., expires_in_ms: _Optional[int] = ..., in_use: _Optional[int] = ..., limit: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., reason: _Optional[_Union[Reason, str]] = ..., exactness: _Optional[_Union[Exactness, str]] = ..., decision: _Optional[_Union[Decision, _Mapping]] = ..., joined: _Optional[bool] = ..., subject: _Optional[_Union[Subject, str]] = ..., paired_lease_id: _Optional[str] = ..., would_deny: _Optional[_Union[WouldDeny, _Mapping]] = ..., partition: _Optional[int] = ...) -> None: ...
 
 class RenewRequest(_message.Message):
     __slots__ = ("leases",)
@@ -471,7 +472,7 @@ class ReleaseResponse(_message.Message):
     released: bool
     settled: bool
     meters_settled: bool
-    def __init__(self, released: bool = ..., settled: bool = ..., meters_settled: bool = ...) -> None: ...
+    def __init__(self, released: _Optional[bool] = ..., settled: _Optional[bool] = ..., meters_settled: _Optional[bool] = ...) -> None: ...
 
 class CheckAllRequest(_message.Message):
     __slots__ = ("checks",)
@@ -487,7 +488,7 @@ class CheckAllResponse(_message.Message):
     allowed: bool
     decisions: _containers.RepeatedCompositeFieldContainer[Decision]
     retry_after_ms: int
-    def __init__(self, allowed: bool = ..., decisions: _Optional[_Iterable[_Union[Decision, _Mapping]]] = ..., retry_after_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, allowed: _Optional[bool] = ..., decisions: _Optional[_Iterable[_Union[Decision, _Mapping]]] = ..., retry_after_ms: _Optional[int] = ...) -> None: ...
 
 class AcquireAllRequest(_message.Message):
     __slots__ = ("runs",)
@@ -503,4 +504,4 @@ class AcquireAllResponse(_message.Message):
     granted: bool
     results: _containers.RepeatedCompositeFieldContainer[AcquireResponse]
     retry_after_ms: int
-    def __init__(self, granted: bool = ..., results: _Optional[_Iterable[_Union[AcquireResponse, _Mapping]]] = ..., retry_after_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, granted: _Optional[bool] = ..., results: _Optional[_Iterable[_Union[AcquireResponse, _Mapping]]] = ..., retry_after_ms: _Optional[int] = ...) -> None: ...

@@ -1,7 +1,8 @@
 from google.protobuf.internal import containers as _containers
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
@@ -25,7 +26,7 @@ class WatchResponse(_message.Message):
     answered_by: str
     api_revision: int
     requires_tls: bool
-    def __init__(self, view_id: _Optional[int] = ..., nodes: _Optional[_Iterable[_Union[Node, _Mapping]]] = ..., holders: _Optional[_Iterable[int]] = ..., routing_key: _Optional[bytes] = ..., answered_by: _Optional[str] = ..., api_revision: _Optional[int] = ..., requires_tls: bool = ...) -> None: ...
+    def __init__(self, view_id: _Optional[int] = ..., nodes: _Optional[_Iterable[_Union[Node, _Mapping]]] = ..., holders: _Optional[_Iterable[int]] = ..., routing_key: _Optional[bytes] = ..., answered_by: _Optional[str] = ..., api_revision: _Optional[int] = ..., requires_tls: _Optional[bool] = ...) -> None: ...
 
 class Node(_message.Message):
     __slots__ = ("name", "address", "draining", "set_aside")
@@ -37,4 +38,4 @@ class Node(_message.Message):
     address: str
     draining: bool
     set_aside: bool
-    def __init__(self, name: _Optional[str] = ..., address: _Optional[str] = ..., draining: bool = ..., set_aside: bool = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., address: _Optional[str] = ..., draining: _Optional[bool] = ..., set_aside: _Optional[bool] = ...) -> None: ...

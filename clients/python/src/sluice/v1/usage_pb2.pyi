@@ -4,7 +4,8 @@ from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
@@ -97,7 +98,7 @@ class OrganizationUsage(_message.Message):
     runs_limit: int
     exactness: _rate_limiter_pb2.Exactness
     shadow: bool
-    def __init__(self, tier: _Optional[str] = ..., source: _Optional[_Union[PlanSource, str]] = ..., renews_on: _Optional[int] = ..., status: _Optional[str] = ..., name: _Optional[str] = ..., windows: _Optional[_Iterable[_Union[WindowUsage, _Mapping]]] = ..., meters: _Optional[_Mapping[str, MeterUsage]] = ..., runs_in_use: _Optional[int] = ..., runs_limit: _Optional[int] = ..., exactness: _Optional[_Union[_rate_limiter_pb2.Exactness, str]] = ..., shadow: bool = ...) -> None: ...
+    def __init__(self, tier: _Optional[str] = ..., source: _Optional[_Union[PlanSource, str]] = ..., renews_on: _Optional[int] = ..., status: _Optional[str] = ..., name: _Optional[str] = ..., windows: _Optional[_Iterable[_Union[WindowUsage, _Mapping]]] = ..., meters: _Optional[_Mapping[str, MeterUsage]] = ..., runs_in_use: _Optional[int] = ..., runs_limit: _Optional[int] = ..., exactness: _Optional[_Union[_rate_limiter_pb2.Exactness, str]] = ..., shadow: _Optional[bool] = ...) -> None: ...
 
 class MeterUsage(_message.Message):
     __slots__ = ("windows",)
@@ -125,4 +126,4 @@ class WindowUsage(_message.Message):
     reset_offset: int
     refill: _rate_limiter_pb2.Refill
     fixed: bool
-    def __init__(self, calendar: _Optional[_Union[_rate_limiter_pb2.Calendar, str]] = ..., per_ms: _Optional[int] = ..., limit: _Optional[int] = ..., used: _Optional[int] = ..., remaining: _Optional[int] = ..., reset_unix: _Optional[int] = ..., reset_offset: _Optional[int] = ..., refill: _Optional[_Union[_rate_limiter_pb2.Refill, _Mapping]] = ..., fixed: bool = ...) -> None: ...
+    def __init__(self, calendar: _Optional[_Union[_rate_limiter_pb2.Calendar, str]] = ..., per_ms: _Optional[int] = ..., limit: _Optional[int] = ..., used: _Optional[int] = ..., remaining: _Optional[int] = ..., reset_unix: _Optional[int] = ..., reset_offset: _Optional[int] = ..., refill: _Optional[_Union[_rate_limiter_pb2.Refill, _Mapping]] = ..., fixed: _Optional[bool] = ...) -> None: ...
