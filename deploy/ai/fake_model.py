@@ -6,8 +6,6 @@ It listens on port 8000 by default. Each answer reports 100 tokens in and 400 ou
 behaviour; any other name works too.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import select

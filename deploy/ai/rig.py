@@ -1,7 +1,5 @@
 """Gateways with the files of docs/ai.md, and the customers who call them."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re

@@ -1,13 +1,11 @@
 """sluice gateway before a model server, as OpenAI's and Anthropic's own clients see it."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import re
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Generator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from typing import Any
@@ -65,7 +63,7 @@ def about(tokens: int) -> Any:
 
 
 @contextmanager
-def under_way(fake: FakeModel, send: Callable[[str], object], count: int = 1) -> Iterator[None]:
+def under_way(fake: FakeModel, send: Callable[[str], object], count: int = 1) -> Generator[None]:
     """Calls `send` with a model's name, `count` times at once. The fake holds the answers until the block ends."""
     model = Model(hold="answer")
     name = fake.add(model)
@@ -370,7 +368,7 @@ def test_fifty_clients_stay_within_the_limit(
             if turn >= client % len(models):
                 try:
                     list(ask(customers[client % 2], APIS[client // 2 % 4], model, stream=turn % 2 == 0))
-                except (openai.RateLimitError, anthropic.RateLimitError):
+                except openai.RateLimitError, anthropic.RateLimitError:
                     return refusals.append(client)
 
     def answers() -> list[int]:

@@ -1,7 +1,5 @@
 """Real nodes for the tests, on loopback. SLUICE_BINARY is the program that make has built."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import os

@@ -1,7 +1,5 @@
 """A cluster whose gRPC servers the test plays: it sets their topologies, and sees and holds back their calls."""
 
-from __future__ import annotations
-
 import itertools
 import threading
 from concurrent.futures import ThreadPoolExecutor

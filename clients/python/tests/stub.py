@@ -1,7 +1,5 @@
 """Nodes whose calls a test answers by hand, and a clock that it moves by hand. No thread or socket is involved."""
 
-from __future__ import annotations
-
 import heapq
 import itertools
 from collections.abc import Callable, Coroutine

@@ -1,6 +1,6 @@
 """Certificates and tokens from files, which are replaced while the program runs."""
 
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from unittest.mock import MagicMock
 
 import grpc
@@ -101,7 +101,7 @@ def test_errors_name_the_right_port_and_what_is_wrong_with_tls(secured, nodes, t
 
 def test_the_error_for_an_expired_client_certificate_names_the_certificate(secured, tmp_path):
     node, folder, clients_ca = secured
-    own, now = tmp_path / "client.pem", datetime.now(timezone.utc)
+    own, now = tmp_path / "client.pem", datetime.now(UTC)
     expired = clients_ca.issue_cert("a.test", not_before=now - timedelta(days=2), not_after=now - timedelta(days=1))
     expired.private_key_and_cert_chain_pem.write_to_path(own)
     limiter = SyncSluice(node.grpc, timeout=1, tls=TLS(folder / "nodes-ca.pem", own, own, "sluice.internal"))

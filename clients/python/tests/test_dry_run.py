@@ -1,7 +1,5 @@
 """A tier with shadow: true, on real nodes."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """A node that is still looking a key up can't know whether another node has granted a run. In virtual time."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any

@@ -1,10 +1,8 @@
 """The method `usage`, against scripted nodes, the fakes and real nodes."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Iterator
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from decimal import Decimal
 from pathlib import Path
 from typing import Any
@@ -111,7 +109,7 @@ def test_a_quota_can_cover_every_meter_of_a_tier(stub: Scripted) -> None:
 
 
 def test_converts_every_field(stub: Scripted) -> None:
-    end = datetime(2027, 1, 17, tzinfo=timezone.utc)
+    end = datetime(2027, 1, 17, tzinfo=UTC)
     month = rate_limiter_pb2.CALENDAR_MONTH
     plain: dict[str, Any] = dict(tier="pro", renews_on=17, status="active", name="Acme", runs_in_use=1, runs_limit=0)
     message = pb.OrganizationUsage(**plain, source=pb.PLAN_SOURCE_LOOKUP, exactness=EXACT, shadow=True)

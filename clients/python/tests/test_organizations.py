@@ -1,7 +1,5 @@
 """Keys of looked-up organizations on real nodes: with limits of their own, and with only the organization's."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import json

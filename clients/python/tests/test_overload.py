@@ -1,7 +1,5 @@
 """Rejections by overloaded nodes, in virtual time."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

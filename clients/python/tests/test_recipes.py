@@ -4,7 +4,7 @@ import contextlib
 import re
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Generator, Iterator
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -39,7 +39,7 @@ def log_in(limiter: SyncSluice, name: str, verify: Callable[[], bool]) -> str:
 
 
 @contextlib.contextmanager
-def connected(folder: Path, policy: str) -> Iterator[SyncSluice]:
+def connected(folder: Path, policy: str) -> Generator[SyncSluice]:
     cluster = Cluster(folder, 1, policy=policy)
     try:
         cluster.start()

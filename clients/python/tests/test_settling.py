@@ -1,7 +1,5 @@
 """Settlements during an outage, in virtual time."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Sequence
 from types import SimpleNamespace

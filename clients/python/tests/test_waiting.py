@@ -1,7 +1,5 @@
 """A client with the default options waits for a cluster that is alive. These tests run in virtual time."""
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 from collections.abc import Callable

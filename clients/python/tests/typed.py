@@ -16,7 +16,7 @@ async def ask(limiter: Sluice) -> Decision:
     try:
         async with limiter.run("org_17", ttl=30, also=[Key("all", tier="=60/1m")]) as lease:
             await job(lease)
-    except (LimitReached, Undecided):
+    except LimitReached, Undecided:
         pass
     return await limiter.require("sk_live_abc", tier="pro", cost=1)
 

@@ -38,7 +38,7 @@ class Handler(BaseHTTPRequestHandler):
                 self.respond(status, body)
             else:
                 self.send_error(404)
-        except (KeyError, TypeError, ValueError):
+        except KeyError, TypeError, ValueError:
             self.send_error(400)
         except psycopg.Error as error:
             # An empty result would tell Sluice that the keys don't exist. send_error also closes the

@@ -1,13 +1,11 @@
 """The middleware for ASGI: FastAPI, Starlette, Litestar, Quart and others."""
 
-from __future__ import annotations
-
 import copy
 import functools
 import inspect
 import sys
 from collections.abc import Awaitable, Callable, Mapping, MutableMapping
-from typing import Any, TypeVar
+from typing import Any
 
 from .client import Sluice
 from .contract import Refusal
@@ -18,7 +16,6 @@ Message = MutableMapping[str, Any]
 Receive = Callable[[], Awaitable[Message]]
 Send = Callable[[Message], Awaitable[None]]
 App = Callable[[Message, Receive, Send], Awaitable[None]]
-T = TypeVar("T")
 
 # The key of the scope under which SluiceMiddleware keeps the function that makes a Refusal of an error.
 _REFUSAL_OF = "sluice.refusal_of"
@@ -83,7 +80,7 @@ async def _answer_errors(app: App, scope: Message, receive: Receive, send: Send)
         await send_refusal(scope[_REFUSAL_OF](error), sender)
 
 
-async def resolve(result: T | Awaitable[T]) -> T:
+async def resolve[T](result: T | Awaitable[T]) -> T:
     """Returns the result of a user's function, which may be async."""
     return await result if inspect.isawaitable(result) else result
 

@@ -1,7 +1,5 @@
 """The middleware for ASGI that limits an AI API in tokens."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Awaitable, Callable
 from contextlib import AsyncExitStack

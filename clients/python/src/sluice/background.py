@@ -4,8 +4,6 @@ It doesn't use asyncio. Under gevent this thread is a greenlet, and an event loo
 the application's greenlets too. Django would then refuse to use its database.
 """
 
-from __future__ import annotations
-
 import heapq
 import itertools
 import logging
@@ -19,13 +17,12 @@ from concurrent.futures import Future
 from contextlib import suppress
 from contextvars import copy_context
 from functools import partial
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from .tasks import Task
 
 log = logging.getLogger("sluice")
 
-T = TypeVar("T")
 
 _LONGEST_WAIT = 60.0
 
@@ -94,11 +91,11 @@ class Background:
                 self.call_soon(_nothing)
                 self._wakes_at = when
 
-    def run(self, work: Coroutine[Any, Any, T]) -> Task[T]:
+    def run[T](self, work: Coroutine[Any, Any, T]) -> Task[T]:
         """Starts a coroutine, which may await only what the module `tasks` has."""
         return Task(self, work)
 
-    def wait(self, start: Callable[[], Future[T]], timeout: float = math.inf) -> T:
+    def wait[T](self, start: Callable[[], Future[T]], timeout: float = math.inf) -> T:
         """Calls `start` in the thread, blocks until its future is done, and returns the result or raises TimeoutError.
 
         The caller never touches the future, because a signal handler may interrupt it anywhere.

@@ -5,8 +5,6 @@ key lookups. It never retries either: if it is slow, or a check gets no final de
 goes on in a Call of its own.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Hashable, Iterable, Sequence

@@ -5,8 +5,6 @@ another node, and a Call takes over if it fails. That gives up a try which might
 for a node that has been quick lately, and that counts both tries once.
 """
 
-from __future__ import annotations
-
 import time
 from concurrent.futures import Future
 from functools import partial

@@ -4,8 +4,6 @@ A call of gRPC, or waking an event loop from another thread, costs several times
 thread that handles many checks at once opens a burst, and does these things once at its end.
 """
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections import defaultdict

@@ -16,8 +16,6 @@ A call with a WaitingRoom asks to enter it whenever it is about to retry or give
 grows to gRPC's deadline at once, and it sends a new try that tells the node so.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Sequence

@@ -1,9 +1,7 @@
 """The clients: Sluice for asyncio, SyncSluice for threads. Make one for the whole program."""
 
-from __future__ import annotations
-
 import time
-from collections.abc import AsyncIterator, Callable, Iterable, Iterator
+from collections.abc import AsyncGenerator, Callable, Generator, Iterable, Iterator
 from concurrent.futures import Future
 from contextlib import (
     AbstractAsyncContextManager,
@@ -194,7 +192,7 @@ class Sluice(_Client):
         return self._hold(Run([Key(key, tier), *key_list(also)], cost, False, ttl, "", "", request_id, meters))
 
     @asynccontextmanager
-    async def attach(self, detached: str, *, ttl: float = 30.0) -> AsyncIterator[Lease]:
+    async def attach(self, detached: str, *, ttl: float = 30.0) -> AsyncGenerator[Lease]:
         """Goes on with a run that another process has left by Lease.detach."""
         job = Attachment(self._engines.get(), detached, ttl)
         try:
@@ -231,7 +229,7 @@ class Sluice(_Client):
             await wait_for(engine.close())
 
     @asynccontextmanager
-    async def _hold(self, run: Run) -> AsyncIterator[Lease]:
+    async def _hold(self, run: Run) -> AsyncGenerator[Lease]:
         job = Acquisition(self._engines.get(), run, self._open)
         try:
             try:
@@ -339,7 +337,7 @@ class SyncSluice(_Client):
         return self._hold(Run([Key(key, tier), *key_list(also)], cost, False, ttl, "", "", request_id, meters))
 
     @contextmanager
-    def attach(self, detached: str, *, ttl: float = 30.0) -> Iterator[SyncLease]:
+    def attach(self, detached: str, *, ttl: float = 30.0) -> Generator[SyncLease]:
         """Goes on with a run that another process has left by SyncLease.detach."""
         job = Attachment(self._engines.get(), detached, ttl)
         yield from _held(job, lambda: SyncLease(job.engine, job.engine.background.wait(job.begin), "", Decision(True)))
@@ -365,7 +363,7 @@ class SyncSluice(_Client):
                 engine.background.wait(engine.close, EXIT_WITHIN + MAX_EXTENDED)
 
     @contextmanager
-    def _hold(self, run: Run) -> Iterator[SyncLease]:
+    def _hold(self, run: Run) -> Generator[SyncLease]:
         job = Acquisition(self._engines.get(), run, self._open)
         yield from _held(job, lambda: self._acquire(job))
 

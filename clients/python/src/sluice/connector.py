@@ -1,7 +1,5 @@
 """Makes gRPC finish its handshakes while the application makes no calls."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

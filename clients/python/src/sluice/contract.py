@@ -1,7 +1,5 @@
 """What the clients of an API see: headers and errors by the API contract (docs/contract.md)."""
 
-from __future__ import annotations
-
 import json
 import math
 import os

@@ -1,7 +1,5 @@
 """TLS and the token, from files that may be replaced while the program runs."""
 
-from __future__ import annotations
-
 import os
 import re
 import time
@@ -54,7 +52,7 @@ class Credentials:
         try:
             self._token = self._read_token()
             pem = [_read(f) for f in self._files]
-        except (OSError, ValueError):  # it is being replaced: what was read last stays good
+        except OSError, ValueError:  # it is being replaced: what was read last stays good
             return False
         changed, self._pem = pem != self._pem, pem
         return changed

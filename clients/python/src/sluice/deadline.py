@@ -4,8 +4,6 @@ gRPC hands each response to a Python thread, which needs the GIL and a CPU. In a
 node can wait there for much longer than the timeout, and would look like an outage.
 """
 
-from __future__ import annotations
-
 import sys
 import threading
 import time

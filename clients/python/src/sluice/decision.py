@@ -1,7 +1,5 @@
 """Keys that a call asks about, the validation of calls, and the decoding of responses."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Iterable, Mapping, Sequence

@@ -10,8 +10,6 @@ Reserved units may come back at any moment, so a meter that has some counts as u
 full even without them.
 """
 
-from __future__ import annotations
-
 import hashlib
 import math
 import os

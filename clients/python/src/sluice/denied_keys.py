@@ -7,8 +7,6 @@ An allowed call doesn't clear a key, because a flood gets those too. A rejected 
 that sees only a part of a flood may never deny it again.
 """
 
-from __future__ import annotations
-
 import threading
 from collections import OrderedDict
 from collections.abc import Callable, Sequence

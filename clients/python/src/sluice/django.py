@@ -5,8 +5,6 @@
 in a module of the project, such as myproject/limits.py, is named in its settings as "myproject.limits.rate_limit".
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from django.http import HttpRequest, HttpResponse

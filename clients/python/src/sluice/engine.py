@@ -1,7 +1,5 @@
 """What a client has in each process: connections, and the thread that renews leases. It is made when first needed."""
 
-from __future__ import annotations
-
 import logging
 import os
 import re

@@ -1,7 +1,5 @@
 """What a call of the limiter can raise, and how gRPC's errors become that."""
 
-from __future__ import annotations
-
 import copyreg
 import re
 from typing import Any

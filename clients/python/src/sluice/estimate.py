@@ -1,7 +1,5 @@
 """Estimates the tokens of a request to a model. clients/usage-cases.json has the cases that all clients agree on."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass

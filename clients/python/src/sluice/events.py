@@ -1,7 +1,5 @@
 """What one JSON object of a model's response says about tokens: an event of a stream, or a whole answer."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, NamedTuple

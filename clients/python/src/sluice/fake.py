@@ -1,12 +1,10 @@
 """A limiter in memory, for the tests of programs that use this package. The clients are the real ones."""
 
-from __future__ import annotations
-
 import itertools
 import threading
 from collections import Counter, defaultdict
 from collections.abc import Callable, Mapping
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import Any, Literal
 
 import grpc
@@ -159,7 +157,7 @@ class _Limiter(Credentials):
 
 def _month(used: int, limit: int | None) -> usage_pb2.WindowUsage:
     """Returns a monthly window that renews on the 1st."""
-    first = datetime.now(timezone.utc).replace(day=1, hour=0, minute=0, second=0, microsecond=0)
+    first = datetime.now(UTC).replace(day=1, hour=0, minute=0, second=0, microsecond=0)
     return usage_pb2.WindowUsage(
         calendar=pb.CALENDAR_MONTH,
         per_ms=31 * 86_400_000,

@@ -7,8 +7,6 @@
 With app.add_exception_handler(Refused, answer) the body of a refusal is that of the API contract.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from typing import cast
 

@@ -1,7 +1,5 @@
 """What a job has while it holds a slot or reserved units: Lease for asyncio, SyncLease for threads."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import threading

@@ -1,12 +1,10 @@
 """What the client needs to know about the application's process, and the state that it must not share with it."""
 
-from __future__ import annotations
-
 import os
 import random
 import sys
 import traceback
-from collections.abc import Iterator
+from collections.abc import Generator
 from contextlib import contextmanager, suppress
 from threading import Condition
 
@@ -43,7 +41,7 @@ def grpc_can_fork() -> bool:
 
 
 @contextmanager
-def opening_channel() -> Iterator[None]:
+def opening_channel() -> Generator[None]:
     """Raises SluiceError if gRPC would hang in this process.
 
     gRPC's fork handlers crash one child in ten while a thread of the parent is inside gRPC, as ours always are. They

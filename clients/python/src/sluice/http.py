@@ -1,13 +1,11 @@
 """What the middlewares for ASGI, WSGI, Django and FastAPI have in common."""
 
-from __future__ import annotations
-
 import inspect
 import logging
 import math
 from collections.abc import Callable, Iterable, Mapping, MutableMapping
 from dataclasses import dataclass, replace
-from typing import Any, Generic, TypeVar
+from typing import Any
 from uuid import UUID
 
 from .client import Sluice, SyncSluice
@@ -17,8 +15,6 @@ from .errors import AlreadyRunning, DeferredRequest, LimitReached, SluiceError, 
 
 log = logging.getLogger("sluice")
 
-R = TypeVar("R")
-T = TypeVar("T")
 
 #: What a middleware's `key` function returns: one key, several, or None. An int or a UUID is the same key as its str().
 RequestKeys = str | int | UUID | Key | Iterable[str | int | UUID | Key] | None
@@ -115,7 +111,7 @@ def check_client(limiter: object, wanted: type[Sluice | SyncSluice]) -> None:
         raise TypeError(f"limiter is a {type(limiter).__name__}, which does not work here: use {name}, or Fake{name}")
 
 
-def not_async(name: str, function: Callable[[R], T]) -> Callable[[R], T]:
+def not_async[R, T](name: str, function: Callable[[R], T]) -> Callable[[R], T]:
     """Guards a user's function whose result nobody awaits. A coroutine is true, so it would skip every request."""
     problem = f"{name} is async, and nothing awaits it here: write it with def, and return the result itself"
     if inspect.iscoroutinefunction(function):
@@ -148,7 +144,7 @@ def _key_text(value: object) -> str:
     raise TypeError(f"key returned a value of type {type(value).__name__}: return a str, an int, a UUID or a Key")
 
 
-class Rules(Generic[R]):
+class Rules[R]:
     """How requests are limited.
 
     key     returns a request's key, or several that it counts for, or nothing: 401. See `bearer`.

@@ -1,7 +1,5 @@
 """Random idempotency keys, by which nodes count a retried check once."""
 
-from __future__ import annotations
-
 import secrets
 
 _LENGTH = 16  # characters, which have 96 bits

@@ -1,7 +1,5 @@
 """The calls that need a decision, from their key's queue to the result: checks, and runs or reservations."""
 
-from __future__ import annotations
-
 import time
 import uuid
 from collections.abc import Hashable, Iterable, Sequence

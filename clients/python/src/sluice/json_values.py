@@ -1,7 +1,5 @@
 """Reads values from the JSON of model APIs, whose form can't be trusted. SDK objects count as JSON objects."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator, Mapping
@@ -21,7 +19,7 @@ def parse_json(text: bytes | bytearray) -> object:
     """Returns the value, or None if the text is not JSON."""
     try:
         return json.loads(text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
 
 

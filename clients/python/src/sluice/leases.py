@@ -4,8 +4,6 @@ Everything here runs in the thread of Background, and so needs no locks. Other t
 and so on by Background.run.
 """
 
-from __future__ import annotations
-
 import logging
 import math
 import time

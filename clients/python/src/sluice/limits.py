@@ -3,8 +3,6 @@
 The import of this module adds the scheme sluice://, as `limits` looks for no plugins.
 """
 
-from __future__ import annotations
-
 import hashlib
 import logging
 import re

@@ -1,16 +1,12 @@
 """How the application's event loops wait for the client's own thread."""
 
-from __future__ import annotations
-
 import asyncio
 from concurrent.futures import Future
 from contextlib import suppress
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 
-async def wait_for(future: Future[T]) -> T:
+async def wait_for[T](future: Future[T]) -> T:
     """Returns the future's result. Canceling the caller doesn't cancel the future."""
     loop = asyncio.get_running_loop()
     done: asyncio.Future[None] = loop.create_future()
@@ -30,7 +26,7 @@ async def wait_out(future: Future[Any]) -> None:
         raise
 
 
-def tell(loop: asyncio.AbstractEventLoop, waiter: asyncio.Future[T], result: T) -> None:
+def tell[T](loop: asyncio.AbstractEventLoop, waiter: asyncio.Future[T], result: T) -> None:
     """Sets the result in the waiter's loop, unless that is closed."""
 
     def set_result() -> None:

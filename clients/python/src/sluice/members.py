@@ -5,8 +5,6 @@ shows that it is that member of this cluster. So an address that is unreachable,
 credentials is never used, and a client that can reach only a load balancer stays with that.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import time
 from collections.abc import Callable, Mapping, Sequence

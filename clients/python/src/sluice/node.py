@@ -1,7 +1,5 @@
 """One address of the limiter: its connection, and what the client knows about its health."""
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Callable, Sequence

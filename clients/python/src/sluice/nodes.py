@@ -1,7 +1,5 @@
 """The nodes of the limiter: which of them are healthy, and which is called next."""
 
-from __future__ import annotations
-
 import itertools
 import threading
 import time

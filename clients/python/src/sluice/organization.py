@@ -1,7 +1,5 @@
 """Converts the organization objects of a lookup endpoint to messages, with the same leniency as a node."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Mapping
@@ -117,6 +115,6 @@ def _whole_number(value: object, least: int, most: float) -> int | None:
         return None
     try:
         number = float(value)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return None
     return int(number) if number.is_integer() and least <= number <= most else None

@@ -1,7 +1,5 @@
 """What `usage` returns, and its conversion from messages."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta, timezone

@@ -1,7 +1,5 @@
 """What the limiter has decided, and the headers that report it. This module imports no other of the package."""
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Mapping

@@ -3,8 +3,6 @@
 A child can use gRPC only if its parent had no channel open at the fork.
 """
 
-from __future__ import annotations
-
 import atexit
 import os
 import threading

@@ -13,8 +13,6 @@ The calls in flight began before the queued ones, so they also end first, unless
 for that case does a queue need a timer.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from abc import ABC, abstractmethod

@@ -6,8 +6,6 @@ That ends when a node accepts or rejects the release, when the lease must have e
 Nodes settle a lease only once, so a release whose response was lost is safe to repeat.
 """
 
-from __future__ import annotations
-
 import logging
 import time
 from collections import deque

@@ -1,7 +1,5 @@
 """Reserves the tokens of one request for each of its keys, and settles them."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager, AsyncExitStack

@@ -1,7 +1,5 @@
 """A limit on retries, so that they cover a failed node but can't multiply the load on slow ones."""
 
-from __future__ import annotations
-
 import threading
 
 _RESERVE = 100

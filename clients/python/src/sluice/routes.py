@@ -4,8 +4,6 @@ The hash of a key says so, unless the key has only its organization's limits. A 
 the right partition in its response. A wrong partition costs one more hop between nodes, and never a wrong decision.
 """
 
-from __future__ import annotations
-
 import struct
 from array import array
 from collections.abc import Sequence

@@ -4,8 +4,6 @@ One hash takes Python as long as the rest of a check. So `siphash_all` puts the 
 large integers, and all of them take little longer than one.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Sequence
 

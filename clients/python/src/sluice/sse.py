@@ -1,7 +1,5 @@
 """Reads the events of a model from server-sent events, which may arrive in pieces of any size."""
 
-from __future__ import annotations
-
 from .events import Event, read_event
 from .json_values import MAX_BODY, as_object, parse_json
 

@@ -1,7 +1,5 @@
 """Follows the topology that one node sends."""
 
-from __future__ import annotations
-
 import math
 import threading
 import time

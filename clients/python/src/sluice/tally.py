@@ -1,7 +1,5 @@
 """Adds up the tokens of the model calls of one request."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 
 from .estimate import ModelRequest

@@ -1,16 +1,12 @@
 """Coroutines in the client's own thread, and what they can wait for."""
 
-from __future__ import annotations
-
 import math
 import time
 import types
 from collections.abc import Callable, Coroutine, Generator, Iterable
 from concurrent.futures import Future
 from contextvars import copy_context
-from typing import Any, Protocol, TypeVar
-
-T = TypeVar("T")
+from typing import Any, Protocol
 
 
 class Scheduler(Protocol):
@@ -19,7 +15,7 @@ class Scheduler(Protocol):
     def call_at(self, when: float, function: Callable[[], object], unless_done: Future[Any]) -> None: ...
 
 
-class Task(Future[T]):
+class Task[T](Future[T]):
     """A coroutine that has been started, and its result. Use `stop` rather than `cancel`."""
 
     def __init__(self, background: Scheduler, work: Coroutine[Any, Any, T]) -> None:
@@ -68,7 +64,7 @@ async def until_all(futures: Iterable[Future[Any]], timeout: float) -> None:
             return
 
 
-async def result_of(future: Future[T]) -> T:
+async def result_of[T](future: Future[T]) -> T:
     await until(future)
     return future.result()
 

@@ -1,7 +1,5 @@
 """What the nodes say about their cluster, and whom to believe if they disagree."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 

@@ -4,8 +4,6 @@ Each try gives gRPC the latest time to which the call's timeout can grow, so tha
 node is told the present timeout in metadata, so that it counts nothing afterwards.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from enum import Enum, auto

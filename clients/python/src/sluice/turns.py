@@ -4,8 +4,6 @@ No timeout runs until then, so a loop that is blocked in between fails no check.
 the loop.
 """
 
-from __future__ import annotations
-
 import asyncio
 import copy
 import time

@@ -1,7 +1,5 @@
 """Reads request bodies ahead of the application, within a limit for all of them together."""
 
-from __future__ import annotations
-
 from collections import deque
 
 from .asgi import Message, Receive

@@ -1,9 +1,7 @@
 """Counts tokens for the APIs of OpenAI (chat, completions, responses, embeddings) and Anthropic."""
 
-from __future__ import annotations
-
 import logging
-from collections.abc import AsyncIterator, Mapping
+from collections.abc import AsyncGenerator, Mapping
 from contextlib import asynccontextmanager
 from typing import Any
 
@@ -187,7 +185,7 @@ async def reserve_usage(
     request_id: str = "",
     path: str = "",
     max_answer_reservation: int | None = None,
-) -> AsyncIterator[Usage]:
+) -> AsyncGenerator[Usage]:
     """Reserves the estimate for a request to a model, and at the end of the block settles what `Usage.add` has seen.
 
     With `run` it takes a slot too. An exception before any output costs no tokens. `path` and `max_answer_reservation`

@@ -3,8 +3,6 @@
 It doesn't use Call, because Call updates the health of nodes, and a slow report must not change where checks go.
 """
 
-from __future__ import annotations
-
 import itertools
 import re
 import time
@@ -56,7 +54,7 @@ class UsageReader:
         self._request_id = request_id
         self._last: Node | None = None  # served the previous request, so a silent node delays only one request
 
-    def steps(self) -> Generator[Future[None], None, None]:
+    def steps(self) -> Generator[Future[None]]:
         """Raises SluiceError if no node serves a request. Closing the generator cancels the try in flight."""
         while part := list(itertools.islice(self._organizations, _MAX_ITEMS)):
             results: dict[int, UsageResult] = {}

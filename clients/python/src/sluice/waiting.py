@@ -4,8 +4,6 @@ A slow call can't tell one sick node from an outage, so the client pings the nod
 worthwhile if it is neither overloaded nor cut off, and all members recognize idempotency keys.
 """
 
-from __future__ import annotations
-
 import math
 import threading
 import time

@@ -1,7 +1,5 @@
 """The middleware for WSGI: Flask and others."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from http.client import responses
 from typing import Any
