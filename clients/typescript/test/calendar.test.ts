@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FakeSluice, LimitReached, limitUsage } from '@overten/sluice'
-import { requestOf, responseTo } from './models.js'
+import { requestOf, responseTo } from './models.ts'
 
 const dayMs = 86_400_000
 const end = new Date((Math.floor(Date.now() / dayMs) + 60) * dayMs) // too far for the API's milliseconds

@@ -7,7 +7,7 @@ import { test, type TestContext } from 'node:test'
 import fastify from 'fastify'
 import { bearer, FakeSluice, limitErrors, LimitReached, rateLimit, type Decision, type Refusal } from '@overten/sluice'
 import * as plugin from '@overten/sluice/fastify'
-import { load, Rig } from './virtual.js'
+import { load, Rig } from './virtual.ts'
 
 interface Response {
   status: number

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict'
 import { EventEmitter } from 'node:events'
 import { test } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { typeOf } from './played.js'
-import { load, make } from './virtual.js'
+import { typeOf } from './played.ts'
+import { load, make } from './virtual.ts'
 
 const { encodeRequest, decodeResponse } = load<{
   encodeRequest: (sequence: number, timeoutMs: number, checks: object[]) => Buffer

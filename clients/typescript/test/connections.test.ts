@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { FakeSluice, LimitReached, Sluice, SluiceError, Undecided, type SluiceOptions } from '@overten/sluice'
-import { Cluster, connect, until } from './nodes.js'
+import { Cluster, connect, until } from './nodes.ts'
 
 test('certificates and tokens come from files', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'sluice-tls-'))

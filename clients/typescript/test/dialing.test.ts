@@ -7,9 +7,9 @@ import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { Sluice } from '@overten/sluice'
-import { Cluster, until } from './nodes.js'
-import { PlayedCluster } from './played.js'
-import { make } from './virtual.js'
+import { Cluster, until } from './nodes.ts'
+import { PlayedCluster } from './played.ts'
+import { make } from './virtual.ts'
 
 interface Nodes {
   known: Map<string, { topology?: object }>

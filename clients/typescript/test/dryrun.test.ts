@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { limitUsage } from '@overten/sluice'
-import { readAll, requestOf, responseTo, streamOf } from './models.js'
-import { Cluster, connect } from './nodes.js'
+import { requestOf, responseTo, streamOf } from './models.ts'
+import { Cluster, connect } from './nodes.ts'
 
 const policy = `
 default_tier: trial
@@ -35,7 +35,7 @@ test('a dry run', async t => {
 
   await t.test('shrinks a reservation to what is left', async () => {
     for (let i = 0; i < 5; i++) {
-      await readAll(await limitUsage(limiter, responseTo('/'), { key: 'e', body: requestOf(10, 40) }, () => streamOf({ usage: { total_tokens: 35 } })))
+      await Array.fromAsync(await limitUsage(limiter, responseTo('/'), { key: 'e', body: requestOf(10, 40) }, () => streamOf({ usage: { total_tokens: 35 } })))
     }
     const { meters } = await limiter.check('e', { cost: 0, meters: { tokens: 0 }, explain: true })
     assert.equal(meters.tokens?.windows[0]?.used, 3 * 35)
@@ -47,7 +47,7 @@ test('a dry run', async t => {
       const stream = await limitUsage(limiter, responseTo('/'), { key: 'f', body: requestOf(10, 400) }, () => streamOf({ usage: { total_tokens: 35 } }))
       const { meters } = await limiter.check('f', { cost: 0, meters: { tokens: 0 }, explain: true })
       used.push(meters.tokens?.windows[0]?.used)
-      await readAll(stream)
+      await Array.fromAsync(stream)
     }
     assert.deepEqual(used, [60, 35 + 60, 70 + 30])
   })

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { limitUsage } from '@overten/sluice'
-import { requestOf, responseTo } from './models.js'
-import { Cluster, connect } from './nodes.js'
+import { requestOf, responseTo } from './models.ts'
+import { Cluster, connect } from './nodes.ts'
 
 const policy = `
 tiers:

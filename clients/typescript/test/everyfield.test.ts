@@ -3,8 +3,8 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
-import { typeOf } from './played.js'
-import { load, make } from './virtual.js'
+import { typeOf } from './played.ts'
+import { load, make } from './virtual.ts'
 
 type Fields = Record<string, unknown>
 

@@ -4,9 +4,8 @@ import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
 import { LimitReached, Sluice, SluiceError } from '@overten/sluice'
-import { Cluster, connect, until } from './nodes.js'
+import { Cluster, connect, until } from './nodes.ts'
 
 /** Stands still, as a parser or a compressor does that was not made for an event loop. */
 function block(ms: number): void {
@@ -29,8 +28,7 @@ test('a node hangs for 4 s while jobs run', async t => {
   const keys = ['key-0', 'key-1', 'key-2']
   const limiter = await connect(t, cluster.target, {}, keys)
   const signals: AbortSignal[] = []
-  let finish = () => {}
-  const finished = new Promise<void>(resolve => (finish = resolve))
+  const { promise: finished, resolve: finish } = Promise.withResolvers<void>()
   const jobs = Array.from({ length: 6 }, (_, i) =>
     limiter.run(keys[i % 3]!, { ttlMs: 9000 }, async signal => {
       signals.push(signal)
@@ -133,7 +131,7 @@ for (const way of ['SIGTERM', 'exit', 'throw']) {
   test(`slots are free when the process ends by ${way}`, async t => {
     const cluster = await Cluster.start(t, 1)
     const limiter = await connect(t, cluster.target)
-    const job = fork(fileURLToPath(new URL('job.js', import.meta.url)), [cluster.target, way], { stdio: 'ignore' })
+    const job = fork(new URL('job.ts', import.meta.url), [cluster.target, way], { stdio: 'ignore' })
     await once(job, 'message')
     assert.ok(await isFull(limiter, 'key'))
     const exit = once(job, 'exit')

@@ -10,7 +10,7 @@ import express from 'express'
 import fastify from 'fastify'
 import { FakeSluice, limitErrors, limitUsage, rateLimit } from '@overten/sluice'
 import * as plugin from '@overten/sluice/fastify'
-import { listen } from './nodes.js'
+import { listen } from './nodes.ts'
 
 const key = (request: { headers: Record<string, unknown> }) => request.headers['x-api-key'] as string | undefined
 const download = { 'Content-Length': '5000', 'Content-Encoding': 'br', 'Content-Disposition': 'attachment' }

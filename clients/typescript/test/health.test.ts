@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { test, type TestContext } from 'node:test'
 import * as grpc from '@grpc/grpc-js'
-import { until } from './nodes.js'
-import { make } from './virtual.js'
+import { until } from './nodes.ts'
+import { make } from './virtual.ts'
 
 interface Node {
   address: string

@@ -4,8 +4,8 @@ import { test } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { inspect } from 'node:util'
 import { LimitReached, SluiceStore, type CheckOptions, type Decision, type Lease, type Sluice } from '@overten/sluice'
-import { Cluster, connect } from './nodes.js'
-import { allowed, denied, make, Rig } from './virtual.js'
+import { Cluster, connect } from './nodes.ts'
+import { allowed, denied, make, Rig } from './virtual.ts'
 
 type Ask = (limiter: Sluice, key: string) => Promise<Decision | Lease>
 

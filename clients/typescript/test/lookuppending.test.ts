@@ -1,7 +1,7 @@
 // A node that is still looking a key up can't know whether another node has granted a run. In virtual time.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { allowed, denied, Rig } from './virtual.js'
+import { allowed, denied, Rig } from './virtual.ts'
 
 const meters = { tokens: { limit: 0, remaining: 0, resetAfterMs: 0, reason: 0, reserved: 0, windows: [] } }
 const lookupPending = denied(1000, { reason: 'REASON_LOOKUP_PENDING', limit: 0, meters })

@@ -7,7 +7,7 @@ import express from 'express'
 import fastify from 'fastify'
 import { AlreadyRunning, FakeSluice, LimitReached, rateLimit, Sluice, type Meters } from '@overten/sluice'
 import * as plugin from '@overten/sluice/fastify'
-import { Cluster, connect, listen, until } from './nodes.js'
+import { Cluster, connect, listen, until } from './nodes.ts'
 
 const policy = `
 tiers:

@@ -3,7 +3,7 @@ import { createRequire } from 'node:module'
 import { test } from 'node:test'
 import express from 'express'
 import { AlreadyRunning, FakeSluice, limitErrors, LimitReached, limitUsage, rateLimit, Undecided, type Sluice } from '@overten/sluice'
-import { Cluster, freePort, listen, runExample, until } from './nodes.js'
+import { Cluster, freePort, listen, runExample, until } from './nodes.ts'
 
 const keyed = { headers: { Authorization: 'Bearer sk_live_1' } }
 

@@ -4,13 +4,6 @@ import { readFileSync } from 'node:fs'
 import type { ServerResponse } from 'node:http'
 import { FakeSluice, type Sluice } from '@overten/sluice'
 
-declare global {
-  /** The SDKs name it, and the types of Node.js 18 lack it. */
-  interface File extends Blob {
-    readonly name: string
-  }
-}
-
 interface Cases {
   requests: { name: string; path: string; body: unknown; max_answer_reservation?: number; deferred?: boolean; prompt: number; answers: number }[]
   responses: { name: string; request?: object; json?: object; events?: unknown[]; raw?: string; broken?: boolean; tokens: number | null }[]
@@ -72,10 +65,4 @@ export async function* streamOf<T>(...elements: (T | Error)[]): AsyncGenerator<T
     if (element instanceof Error) throw element
     yield element
   }
-}
-
-export async function readAll<T>(stream: AsyncIterable<T>): Promise<T[]> {
-  const elements: T[] = []
-  for await (const element of stream) elements.push(element)
-  return elements
 }

@@ -40,9 +40,9 @@ export async function connect(t: TestContext, target: string, options: SluiceOpt
 
 /** Runs a program of the examples until the test ends. It waits as long for an answer as a client of connect. */
 export function runExample(t: TestContext, name: string, env: Record<string, string>): void {
-  const source = readFileSync(new URL(`../examples/${name}.js`, import.meta.url), 'utf8')
+  const source = readFileSync(new URL(`../examples/${name}.ts`, import.meta.url), 'utf8')
   const patient = source.replace(/(new Sluice\(.*)\)/, '$1, { timeoutMs: 2000 })')
-  const app = spawn(process.execPath, ['--input-type=module', '--eval', patient], { env, stdio: 'inherit' })
+  const app = spawn(process.execPath, ['--input-type=module-typescript', '--eval', patient], { env, stdio: 'inherit' })
   t.after(() => app.kill())
 }
 
@@ -50,7 +50,7 @@ export function runExample(t: TestContext, name: string, env: Record<string, str
 export async function listen(t: TestContext, app: Express): Promise<string> {
   const server = app.listen(0, '127.0.0.1')
   t.after(() => server.close())
-  await new Promise(resolve => server.once('listening', resolve))
+  await once(server, 'listening')
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`
 }
 
@@ -80,8 +80,10 @@ export class Cluster {
   readonly hosts: string[]
   private readonly folder = mkdtempSync(join(tmpdir(), 'sluice-nodes-'))
   private readonly nodes: (ChildProcess | undefined)[] = []
+  private readonly flags: string[]
 
-  private constructor(size: number, private readonly flags: string[], policy: string) {
+  private constructor(size: number, flags: string[], policy: string) {
+    this.flags = flags
     const net = `127.${64 + (process.pid % 64)}.${(process.pid >> 6) % 256}`
     const first = 1 + 8 * clusters++
     this.hosts = Array.from({ length: size }, (_, i) => `${net}.${first + i}`)

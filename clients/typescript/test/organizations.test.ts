@@ -5,7 +5,7 @@ import { test, type TestContext } from 'node:test'
 import * as grpc from '@grpc/grpc-js'
 import express from 'express'
 import { LimitReached, Undecided, type Key, type Sluice } from '@overten/sluice'
-import { Cluster, connect, listen, until } from './nodes.js'
+import { Cluster, connect, listen, until } from './nodes.ts'
 
 const policyOf = (url: string) => `
 default_tier: own
@@ -24,8 +24,10 @@ class Customer {
   readonly key = `sk_${randomUUID()}`
   readonly organization: Key = { key: `org-${randomUUID()}`, tier: '@organization' }
   readonly options
+  private readonly limiter: Sluice
 
-  constructor(private readonly limiter: Sluice, form: (typeof forms)[number]) {
+  constructor(limiter: Sluice, form: (typeof forms)[number]) {
+    this.limiter = limiter
     const organization = { id: this.organization.key, tier: 'company' }
     entries[createHash('sha256').update(this.key).digest('hex')] = { ...(form === 'own limits' && { tier: 'own' }), organization }
     this.options = { cost: 7, meters: { tokens: 2000 }, ttlMs: 600_000, also: form === 'organization only' ? [] : [this.organization] }

@@ -6,8 +6,8 @@ import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { Server, ServerCredentials, status, type handleUnaryCall, type MethodDefinition, type StatusObject } from '@grpc/grpc-js'
 import { FakeSluice, Sluice, Undecided, type Organization } from '@overten/sluice'
-import { Cluster, connect, freePort } from './nodes.js'
-import { Clock, load } from './virtual.js'
+import { Cluster, connect, freePort } from './nodes.ts'
+import { Clock, load } from './virtual.ts'
 
 type Sent = { id: string; tier: string; quota: Record<string, number> }[]
 type Reaction = (organizations: Sent) => { results: object[] } | Partial<StatusObject>

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { LimitReached, SluiceStore, Undecided, type Sluice } from '@overten/sluice'
-import { allowed, denied, Rig } from './virtual.js'
+import { allowed, denied, Rig } from './virtual.ts'
 
 const kinds: Record<string, (limiter: Sluice, key: string) => Promise<unknown>> = {
   check: (limiter, key) => limiter.require(key),

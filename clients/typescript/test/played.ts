@@ -3,8 +3,8 @@ import { EventEmitter, once } from 'node:events'
 import type { TestContext } from 'node:test'
 import * as grpc from '@grpc/grpc-js'
 import { Sluice, type SluiceOptions } from '@overten/sluice'
-import { until } from './nodes.js'
-import { load, make, rejection } from './virtual.js'
+import { until } from './nodes.ts'
+import { load, make, rejection } from './virtual.ts'
 
 export interface Check {
   key: string
@@ -31,12 +31,14 @@ export class PlayedNode {
   own: object = {}
   /** Ends each stream with this status. */
   refusal: grpc.status | undefined
+  readonly name: string
+  private readonly cluster: PlayedCluster
   private readonly server = new grpc.Server()
 
-  constructor(
-    readonly name: string,
-    private readonly cluster: PlayedCluster,
-  ) {}
+  constructor(name: string, cluster: PlayedCluster) {
+    this.name = name
+    this.cluster = cluster
+  }
 
   get keys(): string[] {
     return [...this.messages.flat(), ...this.calls]

@@ -7,9 +7,8 @@ import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
-import { fileURLToPath } from 'node:url'
 import { FakeSluice, LimitReached, Sluice, Undecided } from '@overten/sluice'
-import { Cluster, connect, until } from './nodes.js'
+import { Cluster, connect, until } from './nodes.ts'
 
 const killed = [null, 'SIGTERM']
 const endings = { once: [5, null], prependOnce: [5, null], 'signal-exit': killed, raiseLater: killed, emit: killed, busy: killed }
@@ -17,7 +16,7 @@ for (const [way, ending] of Object.entries(endings)) {
   test(`SIGTERM frees the slots, and otherwise does what it does without the client: ${way}`, { timeout: 120_000 }, async t => {
     const cluster = await Cluster.start(t, 1)
     const limiter = await connect(t, cluster.target)
-    const job = fork(fileURLToPath(new URL('job.js', import.meta.url)), [cluster.target, way], { stdio: 'ignore' })
+    const job = fork(new URL('job.ts', import.meta.url), [cluster.target, way], { stdio: 'ignore' })
     t.after(() => job.kill('SIGKILL'))
     await once(job, 'message')
     job.kill('SIGTERM')

@@ -1,10 +1,9 @@
 // When a lease is tried again while the limiter fails.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { load } from './virtual.ts'
 
-// The package does not export this module.
-const leases = new URL('../../node_modules/@overten/sluice/dist/leases.js', import.meta.url)
-const { renewalPause } = (await import(leases.href)) as { renewalPause: (ttl: number, failures: number, left: number) => number }
+const { renewalPause } = load<{ renewalPause: (ttl: number, failures: number, left: number) => number }>('leases')
 
 test('a lease is tried in the last second of its 30', () => {
   for (let run = 0; run < 100; run++) {

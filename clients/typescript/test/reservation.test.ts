@@ -4,8 +4,8 @@ import { test, type TestContext } from 'node:test'
 import express from 'express'
 import OpenAI from 'openai'
 import { LimitReached, limitUsage, type Sluice, type UsageOptions } from '@overten/sluice'
-import { cases, chunk, eventsOf, fake, finish, readAll, recordAsks, requestOf, responseTo, role, streamOf, usage, used } from './models.js'
-import { Cluster, connect, freePort, listen, runExample, until } from './nodes.js'
+import { cases, chunk, eventsOf, fake, finish, recordAsks, requestOf, responseTo, role, streamOf, usage, used } from './models.ts'
+import { Cluster, connect, freePort, listen, runExample, until } from './nodes.ts'
 
 const unreached = () => assert.fail('the model was called')
 
@@ -147,13 +147,13 @@ for (const kind of ['a node', 'the fake']) {
       const stream = await begin(limiter, { key: 'member', also, body: requestOf(900, 32_000) })
       const all = () => Promise.all(['member', 'org', 'flat'].map(key => used(limiter, key)))
       assert.deepEqual(await all(), [limit, 25_900, 7])
-      await readAll(stream)
+      await Array.fromAsync(stream)
       assert.deepEqual(await all(), [49_042, 42, 7])
     })
 
     await t.test('a lease that is given back leaves nothing counted', async () => {
       const also = [{ key: 'own', cost: 5, meters: { tokens: 7, images: 2 } }]
-      await readAll(await begin(limiter, { key: 'back', cost: 0, meters: { images: 1 }, also, body: requestOf(900, 32_000) }))
+      await Array.fromAsync(await begin(limiter, { key: 'back', cost: 0, meters: { images: 1 }, also, body: requestOf(900, 32_000) }))
       const images = async (key: string) => (await limiter.check(key, { cost: 0, meters: { images: 0 } })).meters.images!.remaining
       assert.deepEqual([await images('back'), await images('own'), await requestsLeft('own'), await used(limiter, 'own')], [9, 8, 95, 7])
     })
@@ -208,9 +208,9 @@ async function testExample(t: TestContext, limiter: Sluice, target: string): Pro
 
   const received = once(models, 'request')
   const stream = await chat('stream').create({ ...body, stream: true, stream_options: { include_obfuscation: false } })
-  assert.deepEqual(await readAll(stream), [chunk, { ...finish, timings }])
+  assert.deepEqual(await Array.fromAsync(stream), [chunk, { ...finish, timings }])
   assert.deepEqual(await received, [{ include_obfuscation: false, include_usage: true }, undefined])
-  assert.deepEqual(await readAll(await chat('stream').create({ ...body, stream: true, stream_options: { include_usage: true } })), withUsage)
+  assert.deepEqual(await Array.fromAsync(await chat('stream').create({ ...body, stream: true, stream_options: { include_usage: true } })), withUsage)
   assert.equal(await usedBy('stream'), 84)
 
   for (const [user, tokens] of [['leaves', 110], ['silent', 100]] as const) {
@@ -221,7 +221,7 @@ async function testExample(t: TestContext, limiter: Sluice, target: string): Pro
   }
 
   await assert.rejects(chat('refused').create({ ...body, model: 'none' }), { status: 404, code: 'model_not_found' })
-  await assert.rejects(readAll(await chat('refused').create({ ...body, model: 'dead', stream: true })), { code: 'engine_dead' })
+  await assert.rejects(Array.fromAsync(await chat('refused').create({ ...body, model: 'dead', stream: true })), { code: 'engine_dead' })
   assert.equal(await usedBy('refused'), 0)
 
   await chat('large').create({ ...body, model: 'large' })

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { LimitReached, Undecided } from '@overten/sluice'
-import { Cluster, connect } from './nodes.js'
+import { Cluster, connect } from './nodes.ts'
 
 /** A node that hangs is noticed by the others, which take its keys over, within this time. */
 const takeoverMs = 2000

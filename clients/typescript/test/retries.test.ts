@@ -1,7 +1,7 @@
 // Idempotency keys and the retry budget, in virtual time.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { allowed, denied, Rig } from './virtual.js'
+import { allowed, denied, Rig } from './virtual.ts'
 
 function times<T>(count: number, call: (i: number) => Promise<T>): Promise<T[]> {
   return Promise.all(Array.from({ length: count }, (_, i) => call(i)))

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict'
 import { createHash, randomUUID } from 'node:crypto'
 import { test } from 'node:test'
 import type { Sluice } from '@overten/sluice'
-import { Cluster, connect, until } from './nodes.js'
-import { load } from './virtual.js'
+import { Cluster, connect, until } from './nodes.ts'
+import { load } from './virtual.ts'
 
 /** Keys that have only their organization's limits. */
 const members = Array.from({ length: 30 }, (_, i) => `member-${i}`)

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test, type TestContext } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { Sluice, type Lease } from '@overten/sluice'
-import { allowed, make } from './virtual.js'
+import { allowed, make } from './virtual.ts'
 
 interface Message {
   call: string

@@ -9,7 +9,7 @@ import fastify from 'fastify'
 import { rateLimit, type Options } from 'express-rate-limit'
 import { FakeSluice, rateLimit as middleware, SluiceStore, type Sluice } from '@overten/sluice'
 import { rateLimit as plugin } from '@overten/sluice/fastify'
-import { Cluster, connect, listen, until } from './nodes.js'
+import { Cluster, connect, listen, until } from './nodes.ts'
 
 const sha256 = (key: string) => createHash('sha256').update(key).digest('hex')
 const policy = `

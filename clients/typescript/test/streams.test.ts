@@ -4,9 +4,9 @@ import { EventEmitter } from 'node:events'
 import { test } from 'node:test'
 import * as grpc from '@grpc/grpc-js'
 import { Undecided, type Sluice } from '@overten/sluice'
-import { freePort, until } from './nodes.js'
-import { PlayedCluster } from './played.js'
-import { make } from './virtual.js'
+import { freePort, until } from './nodes.ts'
+import { PlayedCluster } from './played.ts'
+import { make } from './virtual.ts'
 
 function checkAll(limiter: Sluice, keys: string[]): Promise<unknown[]> {
   return Promise.all(keys.map((key, i) => limiter.check(key, { requestId: `id-${i}` }).then(d => d.allowed, (error: unknown) => error)))

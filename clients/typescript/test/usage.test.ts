@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import Anthropic from '@anthropic-ai/sdk'
 import OpenAI from 'openai'
 import { limitUsage, type Sluice } from '@overten/sluice'
-import { cases, chunk, eventsOf, fake, finish, limit, readAll, requestOf, responseTo, role, streamOf, text, usage, used } from './models.js'
+import { cases, chunk, eventsOf, fake, finish, limit, requestOf, responseTo, role, streamOf, text, usage, used } from './models.ts'
 
 const body = requestOf(100, 500)
 const options = { key: 'key', body }
@@ -42,7 +42,7 @@ async function tokensOf(ask: () => unknown, request: unknown = body): Promise<nu
   try {
     const answer = await limitUsage(limiter, response, { key: 'key', body: request }, ask)
     if (answer instanceof Response) await answer.text()
-    else if (Symbol.asyncIterator in Object(answer)) await readAll(answer as AsyncIterable<unknown>)
+    else if (Symbol.asyncIterator in Object(answer)) await Array.fromAsync(answer as AsyncIterable<unknown>)
   } catch (error) {
     assert.match(String(error), /the model fails/)
   }
@@ -183,8 +183,8 @@ test('the calls of a tool loop add up, make room for each other and share one li
   const call = <T>(answer: T) => limitUsage(limiter, response, large, signal => (signals.push(signal), answer))
   for (let turn = 0; turn < 4; turn++) {
     await call(completion)
-    await readAll(await call(streamOf(...chunks)))
-    await assert.rejects(readAll(await call(streamOf(failure))), failure)
+    await Array.fromAsync(await call(streamOf(...chunks)))
+    await assert.rejects(Array.fromAsync(await call(streamOf(failure))), failure)
     for await (const event of await call(streamOf(...messageEvents()))) if (event.type === 'message_stop') await call(message)
   }
   assert.equal(await used(limiter), 16 * 42)
@@ -203,12 +203,12 @@ test('a run keeps its slot until its answer is complete, its call fails or the r
   }
   const handlers: [string, (call: <T>(ask: () => T) => ReturnType<typeof limitUsage<T>>) => Promise<unknown>, boolean][] = [
     ['a whole answer', call => call(() => completion), true],
-    ['a stream that has ended', call => call(() => streamOf(...chunks)).then(readAll), true],
+    ['a stream that has ended', call => call(() => streamOf(...chunks)).then(stream => Array.fromAsync(stream)), true],
     ['a retry after a failure', call => call(() => Promise.reject(failure)).catch(() => call(() => completion)), true],
     ['an unread stream', call => call(() => streamOf(...chunks)), false],
     ['an unread body', call => call(() => new Response(JSON.stringify(completion))), false],
     ['a stream that was left', call => call(() => streamOf<object>(chunk, finish)).then(leave), false],
-    ['a broken stream', call => assert.rejects(call(() => streamOf(chunk, failure)).then(readAll), failure), true],
+    ['a broken stream', call => assert.rejects(call(() => streamOf(chunk, failure)).then(stream => Array.fromAsync(stream)), failure), true],
     ['a failure', call => assert.rejects(call(() => Promise.reject(failure)), failure), true],
     ['a result of an unknown form', call => call(() => ({ job: 1 })), false],
     ['no result', call => call(() => undefined), false],

@@ -119,8 +119,11 @@ class PlayedNode {
   pings = 0
   /** The response to a ping, which takes a millisecond. `unimplemented` is that of 0.3.0. */
   pong: 'yes' | 'no' | 'unimplemented' | 'silence' = 'silence'
+  private readonly pending: Set<Received>
 
-  constructor(private readonly pending: Set<Received>) {}
+  constructor(pending: Set<Received>) {
+    this.pending = pending
+  }
 
   countMiss(): void {
     this.misses++

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test, type TestContext } from 'node:test'
 import { LimitReached, type Sluice, type SluiceOptions } from '@overten/sluice'
-import { allowed, denied, Rig, type Received } from './virtual.js'
+import { allowed, denied, Rig, type Received } from './virtual.ts'
 
 const kinds: Record<string, (limiter: Sluice) => Promise<unknown>> = {
   check: limiter => limiter.require('key'),

@@ -4,12 +4,11 @@ import { execFile } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { Cluster, connect } from './nodes.js'
+import { Cluster, connect } from './nodes.ts'
 
-const project = fileURLToPath(new URL('../../yarn', import.meta.url))
-const yarn = fileURLToPath(new URL('../../node_modules/.bin/yarn', import.meta.url))
+const project = join(import.meta.dirname, '../yarn')
+const yarn = join(import.meta.dirname, '../node_modules/.bin/yarn')
 
 const check = `
 new Sluice(process.argv[2], { timeoutMs: 30000 }).check('key').then(decision => console.log(String(decision.decided)))
