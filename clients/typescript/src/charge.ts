@@ -3,7 +3,7 @@ import { fieldsOf } from './json.js'
 import { maxCost } from './options.js'
 import type { Reservation, ReserveOptions } from './reservation.js'
 import type { Sluice } from './sluice.js'
-import { bodyOfBytes, bytesOf, CountedStream, countElement, type Ending } from './stream.js'
+import { bytesOf, CountedStream, countElement, type Ending } from './stream.js'
 import { Tally } from './tokens.js'
 
 /**
@@ -48,7 +48,7 @@ export class Charge {
 
   private async watchAnswer(answer: unknown): Promise<unknown> {
     if (answer instanceof Response) {
-      if (answer.ok && answer.body) return new Response(bodyOfBytes(this.count(bytesOf(answer.body))), answer)
+      if (answer.ok && answer.body) return new Response(ReadableStream.from(this.count(bytesOf(answer.body))), answer)
       await this.end(answer.ok ? 'complete' : 'failed')
     } else if (Symbol.asyncIterator in Object(answer)) {
       if (Number(fieldsOf(answer).statusCode) >= 400) await this.end('failed') // a response of node:http

@@ -64,8 +64,8 @@ export class Cluster {
 
 /** Returns the newest topology with the view that most nodes have. A node that is cut off from the others, or hangs, is outvoted. */
 function choose(nodes: Node[]): Topology | undefined {
-  const topologies = [...nodes].sort((a, b) => b.topologyAt - a.topologyAt).map(node => node.topology!)
+  const topologies = nodes.toSorted((a, b) => b.topologyAt - a.topologyAt).map(node => node.topology!)
   const voters = new Map<string, Set<string>>()
-  for (const { viewId, answeredBy } of topologies) voters.set(viewId, (voters.get(viewId) ?? new Set()).add(answeredBy))
+  for (const { viewId, answeredBy } of topologies) voters.getOrInsert(viewId, new Set()).add(answeredBy)
   return topologies.sort((a, b) => voters.get(b.viewId)!.size - voters.get(a.viewId)!.size)[0]
 }

@@ -57,7 +57,7 @@ export class Credentials {
     if (!this.tls) return [credentials.createInsecure(), {}]
     const [ca, key, cert] = this.files.tls
     const name = this.tls.name ?? host
-    // grpc always sends a server name, and Node.js 25 and later reject an IP address there.
+    // grpc always sends a server name, and Node.js rejects an IP address there.
     const options = { 'grpc.ssl_target_name_override': isIP(name) ? 'sluice.invalid' : name }
     return [credentials.createSsl(ca, key, cert, { checkServerIdentity: (_, peer) => checkServerIdentity(name, peer) }), options]
   }

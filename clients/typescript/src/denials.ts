@@ -8,7 +8,7 @@
 //
 // Reserved units may come back at any moment, so a meter that has some counts as used up only if its calendar window is full
 // even without them.
-import { createHash, randomBytes } from 'node:crypto'
+import { hash as digest, randomBytes } from 'node:crypto'
 import { endOf, resetEndOf, resetFields, withFullWaits, type PeriodEnd } from './calendar.js'
 import type { CheckRequest, Decision, MeterState, ReleaseRequest, WindowState } from './messages.js'
 import { identityOf } from './options.js'
@@ -51,7 +51,7 @@ interface Denial extends Shortage {
 
 export class Denials {
   private readonly byHash = new Map<string, Denial[]>()
-  private readonly salt = randomBytes(16)
+  private readonly salt = randomBytes(16).toString('hex')
 
   /** Takes note of a node's decision, whether it allows or denies. */
   note(request: CheckRequest, received: Decision, sentAt: number): void {
@@ -95,7 +95,7 @@ export class Denials {
 
   /** Returns the salted hash under which a key is stored. */
   hashOf(identity: string): string {
-    return createHash('sha256').update(this.salt).update(identity).digest('base64')
+    return digest('sha256', this.salt + identity, 'base64')
   }
 
   private live(hash: string): Denial[] {

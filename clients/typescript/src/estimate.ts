@@ -121,7 +121,7 @@ function promptBytes(request: Fields): number {
 /** Returns the size of what the model may not read: deferred tools, and the messages before a compaction. */
 function optionalBytes(request: Fields): number {
   const messages = objectsOf(request.messages)
-  const compacted = messages.map(message => objectsOf(message.content).some(block => block.type === 'compaction')).lastIndexOf(true)
+  const compacted = messages.findLastIndex(message => objectsOf(message.content).some(block => block.type === 'compaction'))
   return promptBytes({ tools: objectsOf(request.tools).filter(tool => tool.defer_loading === true), messages: messages.slice(0, Math.max(compacted, 0)) })
 }
 

@@ -92,7 +92,7 @@ export function keyTextOf(value: unknown): string {
 
 /** Clients choose their keys, so one that no key can be is their fault, and not that of the call. */
 export function isKey(key: unknown): key is string {
-  return typeof key === 'string' && key !== '' && Buffer.byteLength(key) <= 256 && !/\p{Surrogate}/u.test(key)
+  return typeof key === 'string' && key !== '' && Buffer.byteLength(key) <= 256 && key.isWellFormed()
 }
 
 /** Returns the client's own request id if it is a valid one without a key in it, as ids are logged. Otherwise a new one. */

@@ -33,6 +33,7 @@ export class Lease {
     this.signal = this.#controller.signal
     this.#parts = parts
     this.#end = end
+    // AbortSignal.any would keep a lease in memory for good if a listener that refers to it is left on the signal.
     const follow = () => this.#controller.abort(parent!.reason)
     if (parent?.aborted) follow()
     parent?.addEventListener('abort', follow, { once: true, signal: this.signal })

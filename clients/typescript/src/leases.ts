@@ -252,7 +252,7 @@ export class Leases {
     for (const [id, lease] of this.held) {
       if (now >= lease.expires) this.lose(id, lease.why ?? { grpc: 'DEADLINE_EXCEEDED', message: 'the lease has expired', info: '' })
     }
-    const due = [...this.held.values()].filter(l => l.due - l.renewal.ttlMs / 12 <= now).slice(0, 10_000)
+    const due = this.held.values().filter(l => l.due - l.renewal.ttlMs / 12 <= now).take(10_000).toArray()
     if (due.length > 0) {
       this.isRenewing = true
       const shortest = due.reduce((least, l) => Math.min(least, l.expires - now), Infinity)

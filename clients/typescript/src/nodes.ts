@@ -73,7 +73,7 @@ export class Nodes {
     waiting.forEach(callback => callback())
   }
 
-  private readonly isSeed = (node: Node): boolean => [...this.resolved.values()].some(addresses => addresses.has(node.address))
+  private readonly isSeed = (node: Node): boolean => this.resolved.values().some(addresses => addresses.has(node.address))
 
   /** Connects to new members, and closes the nodes that are neither seeds nor members any more. */
   private followMembers(): void {

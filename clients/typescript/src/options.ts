@@ -89,7 +89,7 @@ export function checkText(field: string, text: unknown, min: number, max: number
   const bytes = Buffer.byteLength(text)
   if (bytes < min) throw wrong(field, 'is empty')
   if (bytes > max) throw wrong(field, `has ${bytes} bytes, may have ${max}`)
-  if (/\p{Surrogate}/u.test(text)) throw wrong(field, 'has half a character: it is not valid UTF-16')
+  if (!text.isWellFormed()) throw wrong(field, 'has half a character: it is not valid UTF-16')
   return text
 }
 

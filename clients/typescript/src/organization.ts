@@ -81,7 +81,7 @@ function textOf(pointer: string, value: unknown, maxBytes: number): string {
 
 function shortened(name: unknown): unknown {
   if (typeof name !== 'string' || name.length <= maxNameLength) return name
-  return [...name.slice(0, 2 * maxNameLength)].slice(0, maxNameLength).join('')
+  return Iterator.from(name).take(maxNameLength).toArray().join('')
 }
 
 function dayOf(pointer: string, value: unknown): number {

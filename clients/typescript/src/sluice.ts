@@ -230,7 +230,7 @@ export class Sluice {
 
   private newLease(runId: string, decision: Decision | undefined, parts: Part[], signal?: AbortSignal): Lease {
     const lease: Lease = new Lease(runId, decision, parts, ending => this.end(lease, parts, ending), signal)
-    for (const { leaseId } of parts) this.leases.set(leaseId, (this.leases.get(leaseId) ?? new Set()).add(lease))
+    for (const { leaseId } of parts) this.leases.getOrInsert(leaseId, new Set()).add(lease)
     return lease
   }
 

@@ -1,5 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import type { Decision } from './decision.js'
 import { SluiceError, Undecided } from './errors.js'
 import { checkLimiter, identityOf } from './options.js'
@@ -76,14 +76,11 @@ export class SluiceStore {
     const limit = options.limit ?? options.max
     this.#limit = typeof limit === 'number' ? limit : undefined
     this.#windowMs = options.windowMs ?? this.#windowMs
-    if (options.skipFailedRequests !== false || options.skipSuccessfulRequests !== false) {
-      this.#hits = new AsyncLocalStorage()
-      this.#hits.enterWith([]) // starts the tracking of contexts, so that the first requests have their own too
-    }
-    const known = prefixes.get(this.#limiter) ?? new Set()
+    if (options.skipFailedRequests !== false || options.skipSuccessfulRequests !== false) this.#hits = new AsyncLocalStorage()
+    const known = prefixes.getOrInsert(this.#limiter, new Set())
     const identity = identityOf({ key: this.prefix, tier: this.#tier })
     if (known.has(identity)) this.#warn('two rate limiters share one count for each key: give each a store with a prefix of its own, as new SluiceStore(limiter, { prefix: "login:" })')
-    prefixes.set(this.#limiter, known.add(identity))
+    known.add(identity)
   }
 
   /** Returns what a key has used, and counts nothing. Returns undefined if the client fails open and nobody decided. */
@@ -128,7 +125,7 @@ export class SluiceStore {
     await this.#refunds.get(key)
     if (this.prefix === '') return ask(key)
     const fits = Buffer.byteLength(this.prefix + key) <= 256
-    const name = this.prefix + (fits ? key : createHash('sha256').update(key).digest('hex'))
+    const name = this.prefix + (fits ? key : hash('sha256', key))
     const final = await this.#screen(key, name)
     if (final) return { decision: final }
     const answer = await ask(name)

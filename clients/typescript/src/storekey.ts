@@ -25,9 +25,7 @@ export function storeKeyOf(value: unknown): string {
 }
 
 function objectKeyOf(value: object): string {
-  const key = objectKeys.get(value) ?? hashed('object', contentOf(value) ?? randomUUID())
-  objectKeys.set(value, key)
-  return key
+  return objectKeys.getOrInsertComputed(value, () => hashed('object', contentOf(value) ?? randomUUID()))
 }
 
 /** Returns text that identifies an object in every process: its JSON, or else its own `toString`. Undefined if it has neither. */

@@ -56,8 +56,8 @@ export class CountedStream<T> implements AsyncIterableIterator<T> {
   /** If the latest element may be the last, waits briefly for the end of the stream, and then for `onEnd`. */
   async readAhead(): Promise<void> {
     if (!this.atEnd || this.ending) return
-    let timer: NodeJS.Timeout | undefined
-    const timeout = new Promise(resolve => (timer = setTimeout(resolve, readAheadMs)))
+    const { promise: timeout, resolve } = Promise.withResolvers<void>()
+    const timer = setTimeout(resolve, readAheadMs)
     await Promise.race([(this.reading ?? this.read()).catch(() => undefined), timeout]) // next() throws the error
     clearTimeout(timer)
     return this.ending
@@ -114,24 +114,4 @@ export function bytesOf(body: ReadableStream<Uint8Array>): AsyncIterable<Uint8Ar
     return: () => reader.cancel().then(() => ({ done: true, value: undefined })),
   }
   return { [Symbol.asyncIterator]: () => iterator }
-}
-
-/** Returns a body that reads from `bytes` only when it is read itself. */
-export function bodyOfBytes(bytes: CountedStream<Uint8Array>): ReadableStream<Uint8Array> {
-  let isCanceled = false
-  return new ReadableStream<Uint8Array>(
-    {
-      async pull(controller) {
-        const result = await bytes.next()
-        if (isCanceled) return
-        if (result.done) controller.close()
-        else controller.enqueue(result.value)
-      },
-      async cancel() {
-        isCanceled = true
-        await bytes.return()
-      },
-    },
-    { highWaterMark: 0 },
-  )
 }

@@ -42,13 +42,11 @@ export async function requestUsage(nodes: Nodes, call: UsageCall): Promise<Resul
 
 async function ask(node: Node, call: UsageCall, timeoutMs: number): Promise<Result<'usage'>> {
   const { organizations, requestId } = call
-  let cancel = () => {}
-  const response = new Promise<Result<'usage'>>(resolve => {
-    cancel = node.send('Usage', { organizations }, { timeoutMs, patienceMs: timeoutMs }, requestId, (error, received) => {
-      if (error) resolve({ failure: explained(failureOf(error)) })
-      else if (received?.results.length !== organizations.length) resolve({ failure: incomplete('Usage') })
-      else resolve({ answer: { items: received.results.map(itemOf), address: node.address } })
-    })
+  const { promise: response, resolve } = Promise.withResolvers<Result<'usage'>>()
+  const cancel = node.send('Usage', { organizations }, { timeoutMs, patienceMs: timeoutMs }, requestId, (error, received) => {
+    if (error) resolve({ failure: explained(failureOf(error)) })
+    else if (received?.results.length !== organizations.length) resolve({ failure: incomplete('Usage') })
+    else resolve({ answer: { items: received.results.map(itemOf), address: node.address } })
   })
   const result = await within(timeoutMs, response)
   if (!result) cancel()
@@ -57,10 +55,8 @@ async function ask(node: Node, call: UsageCall, timeoutMs: number): Promise<Resu
 
 /** Returns the promise's value, or undefined if that takes too long. A response that has already arrived is still read. */
 function within<T>(timeoutMs: number, promise: Promise<T>): Promise<T | undefined> {
-  let timer: NodeJS.Timeout
-  const timeout = new Promise<undefined>(resolve => {
-    timer = setTimeout(() => void afterReading().then(() => resolve(undefined)), Math.max(0, Math.ceil(timeoutMs)))
-  })
+  const { promise: timeout, resolve } = Promise.withResolvers<undefined>()
+  const timer = setTimeout(() => void afterReading().then(() => resolve(undefined)), Math.max(0, Math.ceil(timeoutMs)))
   return Promise.race([promise, timeout]).finally(() => clearTimeout(timer))
 }
 

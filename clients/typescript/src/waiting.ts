@@ -145,11 +145,10 @@ export class Wait {
     const leftMs = () => Math.min(deadline.leftMs(), deadline.timeoutMs - deadline.usedMs())
     this.noteSlow()
     while (!this.isConfirmed && leftMs() > 0) {
-      let timer: NodeJS.Timeout | undefined
-      await new Promise<void>(resolve => {
-        this.onConfirmed = resolve
-        timer = setTimeout(resolve, Math.max(0, Math.ceil(leftMs())))
-      })
+      const { promise, resolve } = Promise.withResolvers<void>()
+      this.onConfirmed = resolve
+      const timer = setTimeout(resolve, Math.max(0, Math.ceil(leftMs())))
+      await promise
       clearTimeout(timer)
     }
   }
