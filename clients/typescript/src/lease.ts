@@ -7,7 +7,7 @@ import { checkCost, checkMeters, textOf, type Part } from './options.js'
 export type Ending = 'release' | 'detach' | 'giveBack'
 
 /** The slot of a run, or units that are reserved. It is renewed until it is released, detached or lost. */
-export class Lease {
+export class Lease implements AsyncDisposable {
   /**
    * Is aborted when the slot is lost and may belong to another run, as after a long outage. Its reason says why. It is also
    * aborted with the signal that the caller gave.
@@ -103,6 +103,11 @@ export class Lease {
    */
   release(): Promise<void> {
     return (this.#ended ??= this.#end('release'))
+  }
+
+  /** Calls {@link release} at the end of the block that has declared the lease with `await using`. A detached lease stays taken. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.release()
   }
 
   /**

@@ -40,7 +40,7 @@ export interface Tentative {
  * Asks the nodes of a limiter for decisions. Make one for the process and share it. It connects when it is first asked, and
  * works in a thread of its own, so that a blocked event loop neither delays answers nor loses slots.
  */
-export class Sluice {
+export class Sluice implements AsyncDisposable {
   /** @internal */
   ask: Ask
   private readonly terms: Terms
@@ -140,7 +140,10 @@ export class Sluice {
     return hold(lease, work)
   }
 
-  /** Takes a slot that you release by yourself. {@link run} does both, and throws the same errors. */
+  /**
+   * Takes a slot, and throws the same errors as {@link run}. Declare the lease with `await using` to free the slot at the end of
+   * the block, or call {@link Lease.release} yourself.
+   */
   acquire(key: string, options: RunOptions = {}): Promise<Lease> {
     return this.take(key, options, false)
   }
@@ -167,6 +170,11 @@ export class Sluice {
   async close(): Promise<void> {
     this.lose(closed)
     await this.ask({ call: 'close' })
+  }
+
+  /** Calls {@link close} at the end of the block that has declared the client with `await using`. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
   }
 
   /**
