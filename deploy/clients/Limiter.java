@@ -1,15 +1,12 @@
-// Checks requests with Sluice from Java, without any dependencies. Copy this class, and call it
-// from your own filter.
+// Checks requests with Sluice from Java 25 or newer, without any dependencies. Copy this class, and
+// call it from your own filter.
 //
 // It calls the nodes' endpoint for gateways, which uses only headers, so you don't need a JSON
 // library. It tries each node at most once, and stops if one is overloaded. All tries have the same
 // idempotency key, so they count as one request.
 
-import java.io.IOException;
-import java.net.URI;
-import java.net.http.*;
-import java.time.Duration;
-import java.util.regex.Pattern;
+import module java.base;
+import module java.net.http;
 
 class Limiter {
     static final String[] NODES = {"http://127.0.0.1:7080"};    // list two or more nodes in production
@@ -24,7 +21,7 @@ class Limiter {
      */
     static int check(String authorization) throws InterruptedException {
         if (authorization == null || !SENDABLE.matcher(authorization).matches()) return 401;
-        var idempotencyKey = java.util.UUID.randomUUID().toString();    // never a value from your API's client
+        var idempotencyKey = UUID.randomUUID().toString();    // never a value from your API's client
         for (String node : NODES) {
             var request = HttpRequest.newBuilder(URI.create(node + "/v1/idempotent-auth?deny_status=403&wait=200ms"))
                     .header("X-Sluice-Idempotency-Key", idempotencyKey)
@@ -36,7 +33,7 @@ class Limiter {
                 if (status == 403 && denial.isPresent()) return Integer.parseInt(denial.get());
                 if (status == 200 || status == 400 || status == 431) return status;
                 if (response.headers().firstValue("X-Sluice-Overloaded").isPresent()) break;
-            } catch (IOException e) {
+            } catch (IOException _) {
                 // try the next node
             }
         }
