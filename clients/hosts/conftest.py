@@ -2,7 +2,7 @@ import subprocess
 
 import pytest
 from cluster import Cluster, free_address
-from runtimes import RUNTIMES, install
+from runtimes import install
 
 POLICY = """
 default_tier: free
@@ -12,19 +12,14 @@ tiers:
 
 
 def pytest_addoption(parser):
-    parser.addoption("--all", action="store_true", help="use every host, and the oldest and newest runtimes")
+    parser.addoption("--all", action="store_true", help="use every host")
 
 
 def pytest_generate_tests(metafunc):
-    """Runs each row of a test's `rows` marker with the runtimes of its language."""
+    """Runs each row of a test's `rows` marker. Without --all, it runs only the quick rows."""
     wants_all = metafunc.config.getoption("--all")
-    cases = [
-        pytest.param(runtime, row, id=f"{runtime}-{row.name}")
-        for runtime in RUNTIMES
-        for row in metafunc.definition.get_closest_marker("rows").args
-        if row.language == runtime.language and bool(runtime.version) == wants_all and (wants_all or row.is_quick)
-    ]
-    metafunc.parametrize(("installed", "row"), cases, indirect=["installed"])
+    rows = [row for row in metafunc.definition.get_closest_marker("rows").args if wants_all or row.is_quick]
+    metafunc.parametrize("row", rows, ids=lambda row: f"{row.language}-{row.name}")
 
 
 def pytest_configure(config):
@@ -32,8 +27,8 @@ def pytest_configure(config):
 
 
 @pytest.fixture
-def installed(request):
-    return install(request.param)
+def installed(request, row):
+    return install(row.language, request.config.getoption("--all"))
 
 
 @pytest.fixture(scope="session")

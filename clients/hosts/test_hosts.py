@@ -20,7 +20,7 @@ from dataclasses import dataclass
 
 import pytest
 from cluster import Cluster, free_address, new_key, wait_until
-from runtimes import OLD_GRPCIO_FOLDER
+from runtimes import OLDEST_FOLDER
 
 
 @dataclass(frozen=True)
@@ -221,12 +221,12 @@ def test_the_client_leaves_gevents_threads_to_the_application(installed, row, no
     subprocess.run(row.command.split(), cwd=apps, env={**env, "SLUICE": nodes.target}, check=True, timeout=120)
 
 
-@pytest.mark.rows(Host("gevent-old-grpcio", "python", "python gevent_reconnects.py", is_quick=True))
+@pytest.mark.rows(Host("gevent-oldest-dependencies", "python", "python gevent_reconnects.py", is_quick=True))
 def test_the_client_reconnects_after_a_goaway_without_any_call(installed, row, tmp_path):
     apps, env = installed
     cluster = Cluster(tmp_path, 1, ["--max-connection-age", "1s"])
-    env = {**env, "SLUICE": cluster.target, "PYTHONPATH": str(apps / OLD_GRPCIO_FOLDER)}
-    env["GRPC_CLIENT_CHANNEL_BACKUP_POLL_INTERVAL_MS"] = "0"  # or grpcio would continue a handshake every 5 seconds
+    env = {**env, "SLUICE": cluster.target, "PYTHONPATH": str(apps / OLDEST_FOLDER)}
+    env["GRPC_CLIENT_CHANNEL_BACKUP_POLL_INTERVAL_MS"] = "0"  # so that grpcio's timer can't finish a handshake
     try:
         cluster.start()
         subprocess.run(row.command.split(), cwd=apps, env=env, check=True, timeout=120)
