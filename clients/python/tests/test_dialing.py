@@ -3,7 +3,6 @@
 import copy
 import socket
 import threading
-from concurrent.futures import Future
 
 import pytest
 import trustme
@@ -11,7 +10,6 @@ from cluster import Cluster, wait_until
 from played import PlayedCluster
 
 from sluice import TLS, SyncSluice
-from sluice.connector import Connector
 from sluice.members import _Member
 from sluice.v1.topology_pb2 import WatchResponse
 
@@ -121,25 +119,3 @@ def test_another_cluster_with_the_same_key_does_not_take_over_the_address_of_a_m
     taken.topology = None
     wait_until(lambda: len(members.cluster.members) == 3, "the member does not come back")
     limiter.close()
-
-
-def test_only_one_call_waits_for_a_connection_and_the_nodes_take_turns():
-    calls = []
-
-    class Dialed:
-        def __init__(self, connected):
-            self.is_connected = lambda: connected
-
-        def call_when_connected(self):
-            calls.append((self, Future()))
-            return calls[-1][1]
-
-    connector, nodes = Connector(), [Dialed(True), Dialed(False), Dialed(False)]
-    for count in (1, 2):
-        connector.refresh(nodes)
-        connector.refresh(nodes)
-        assert len(calls) == count
-        calls[-1][1].set_result(None)
-    assert {node for node, _ in calls} == set(nodes[1:])
-    connector.refresh(nodes[:1])
-    assert len(calls) == 2

@@ -11,7 +11,6 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
 from .background import Background
-from .connector import Connector
 from .credentials import Credentials
 from .node import Node
 from .routes import Routes
@@ -76,7 +75,6 @@ class Members:
         self._background = background
         self._on_lost = on_lost
         self._target_only = target_only
-        self._connector = Connector()
         self._started = time.monotonic()
         self._seeds = [self._subscribe(seed) for seed in seeds]
         self._others: dict[str, _Member] = {}  # the members that aren't seeds, by address
@@ -93,7 +91,6 @@ class Members:
         self._dial(now)
         for subscription in self._subscriptions():
             subscription.refresh()
-        self._connector.refresh(self.connected())
 
     def connected(self) -> list[Node]:
         """Returns all nodes that have a channel, except former members."""

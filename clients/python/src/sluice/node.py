@@ -134,12 +134,6 @@ class Node:
             check = self._bare.unary_unary(_HEALTH_CHECK)
             check.future(b"", timeout=_PROBE_TIMEOUT).add_done_callback(on_end)
 
-    def call_when_connected(self) -> Any:
-        """Starts a health check that waits for a connection, and returns it. None: the channel is closed."""
-        with suppress(ValueError):
-            return self._bare.unary_unary(_HEALTH_CHECK).future(b"", timeout=_PROBE_TIMEOUT, wait_for_ready=True)
-        return None
-
     def note_answer(self) -> None:
         self.answered_at = time.monotonic()
         self.misses = 0
