@@ -210,6 +210,85 @@ with limiter.run(os.environ["KEY"], tier="=100/1m;1") as lease:
     run_program(nodes, program)
 
 
+def run_file(nodes, folder, text):
+    """Runs a program from a file, which multiprocessing can import again. It must print no error or warning."""
+    setup = "import multiprocessing, os, sys, threading, time, sluice\n"
+    setup += "limiter = sluice.SyncSluice(os.environ['SLUICE'], timeout=10)\n"
+    setup += "key, tier = os.environ['KEY'], '=100/1m;1'\n"
+    (folder / "program.py").write_text(setup + text)
+    environment = {**os.environ, "SLUICE": nodes.target, "KEY": new_key()}
+    command = [sys.executable, "-W", "default", folder / "program.py"]
+    result = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=120)
+    assert (result.returncode, result.stderr) == (0, "")
+
+
+@pytest.mark.parametrize("client", ["limiter", "sluice.FakeSyncSluice(limit=100)"])
+@pytest.mark.parametrize("method", ["forkserver", "spawn", "fork"])
+def test_a_client_in_use_can_be_passed_to_a_new_process(nodes, tmp_path, method, client):
+    program = f"""
+def work(client):
+    assert client.check(key, tier=tier).remaining == 98
+
+if __name__ == "__main__":
+    client = {client}
+    client.check(key, tier=tier)
+    child = multiprocessing.get_context({method!r}).Process(target=work, args=[client])
+    child.start()
+    child.join()
+    assert child.exitcode == 0 and client.check(key, tier=tier)
+"""
+    run_file(nodes, tmp_path, program)
+
+
+@pytest.mark.parametrize("method", ["forkserver", "spawn", "fork"])
+def test_a_child_of_multiprocessing_frees_its_slots_when_it_exits(nodes, tmp_path, method):
+    program = f"""
+def hold(began):
+    with limiter.run(key, tier=tier, ttl=600):
+        began.set()
+        time.sleep(600)
+
+def work():
+    began = threading.Event()
+    threading.Thread(target=hold, args=[began], daemon=True).start()
+    began.wait()
+
+if __name__ == "__main__":
+    child = multiprocessing.get_context({method!r}).Process(target=work)
+    child.start()
+    child.join()
+    with limiter.run(key, tier=tier):
+        pass
+"""
+    run_file(nodes, tmp_path, program)
+
+
+def test_a_finalizer_can_close_the_client_at_exit(nodes, tmp_path):
+    program = """
+class Service:
+    def __del__(self):
+        self.limiter.close()
+
+service = Service()
+service.limiter = limiter
+limiter.ready()
+"""
+    run_file(nodes, tmp_path, program)
+
+
+def test_a_run_can_outlive_a_closed_client_until_exit(nodes, tmp_path):
+    program = """
+def stream():
+    with limiter.run(key, tier=tier):
+        yield
+
+unfinished = stream()
+next(unfinished)
+limiter.close()
+"""
+    run_file(nodes, tmp_path, program)
+
+
 def test_a_run_that_anyio_cancels_has_freed_its_slot_when_its_block_ends():
     limiter = FakeSluice()
 

@@ -78,7 +78,8 @@ class Background:
         self._inbox.append(function)
         self._wakeup.set()
         if self._is_stopping:
-            self.start()
+            with suppress(PythonFinalizationError):  # the process is exiting, and has already freed its slots
+                self.start()
 
     def call_at(self, when: float, function: Callable[[], object], unless_done: Work | None = None) -> None:
         """Calls the function at a time of time.monotonic().

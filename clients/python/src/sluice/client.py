@@ -359,7 +359,9 @@ class SyncSluice(_Client):
     def close(self) -> None:
         """Frees all slots, waits up to a second for checks in flight, and ends the connections."""
         if (engine := self._engines.take()) is not None:
-            with suppress(TimeoutError):  # a signal handler may have interrupted a check that holds a lock of gRPC
+            # A signal handler may have interrupted a check that holds a lock of gRPC. And a finalizer may call this
+            # at exit, when the slots are already free and the client's thread no longer runs.
+            with suppress(TimeoutError, PythonFinalizationError):
                 engine.background.wait(engine.close, EXIT_WITHIN + MAX_EXTENDED)
 
     @contextmanager

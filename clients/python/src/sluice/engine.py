@@ -5,6 +5,7 @@ import os
 import re
 import time
 from concurrent.futures import Future
+lazy from multiprocessing.context import get_spawning_popen
 
 from .background import Background
 from .credentials import Credentials
@@ -16,7 +17,7 @@ from .host import uses_gevent
 from .idempotency import IdempotencyKeys
 from .leases import Leases
 from .nodes import Nodes
-from .process import engines_lock, open_engines, require_grpc
+from .process import add_engine, engines_lock, open_engines, require_grpc
 from .queues import Queues
 from .tasks import result_of, sleep
 from .waiting import WaitingRoom
@@ -60,7 +61,7 @@ class Engine:
         self._has_ended = False
         self._undecided = 0  # since the last line of the log
         self._log_at = 0.0
-        open_engines.add(self)
+        add_engine(self)
 
     def note_undecided(self, error: SluiceError) -> None:
         """Notes that no node has decided a call, and logs that every ten seconds at most."""
@@ -134,6 +135,13 @@ class Engines:
         self._waits = waits
         self._target_only = target_only
         self._engine: Engine | None = None
+
+    def __getstate__(self) -> dict[str, object]:
+        """Lets a client be an argument of a new process. Unless multiprocessing forks, it pickles the arguments.
+
+        A client in use can't be pickled otherwise. As the argument of a pool's tasks, it would connect again for each.
+        """
+        return vars(self) if get_spawning_popen() is None else vars(self) | {"_engine": None}
 
     def get(self, ends_before_fork: bool = False) -> Engine:
         engine = self._engine

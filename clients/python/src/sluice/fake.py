@@ -1,6 +1,5 @@
 """A limiter in memory, for the tests of programs that use this package. The clients are the real ones."""
 
-import itertools
 import threading
 from collections import Counter, defaultdict
 from collections.abc import Callable, Mapping
@@ -32,8 +31,15 @@ class _Limiter(Credentials):
         self._limit = limit
         self._leases: dict[str, pb.AcquireRequest] = {}
         self._meters = dict(meters or {})
-        self._numbers = itertools.count(1)
+        self._granted = 0  # how many leases it has granted
         self._lock = threading.Lock()
+
+    def __getstate__(self) -> dict[str, object]:
+        """A new process gets its own copy of the counts, as it does in a fork."""
+        return vars(self) | {"_lock": None}
+
+    def __setstate__(self, state: dict[str, object]) -> None:
+        vars(self).update(state, _lock=threading.Lock())
 
     def channel(self, address: str, options: object, name: str = "") -> Any:
         return self
@@ -111,7 +117,8 @@ class _Limiter(Credentials):
         for run, decision in zip(request.runs, answer.decisions):
             result = pb.AcquireResponse(granted=decision.allowed, decision=decision, exactness=pb.EXACTNESS_EXACT)
             if answer.allowed:
-                result.lease_id, result.expires_in_ms = f"lease-{next(self._numbers)}", run.ttl_ms
+                self._granted += 1
+                result.lease_id, result.expires_in_ms = f"lease-{self._granted}", run.ttl_ms
                 self._leases[result.lease_id] = run
             elif not decision.allowed:
                 result.reason, result.retry_after_ms = decision.reason, decision.retry_after_ms

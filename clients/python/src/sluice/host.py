@@ -36,6 +36,11 @@ def is_uwsgi_parent() -> bool:
     return bool(uwsgi.masterpid() == os.getpid() if uwsgi.masterpid() else uwsgi.numproc > 1)
 
 
+def is_multiprocessing_child() -> bool:
+    multiprocessing = sys.modules.get("multiprocessing")
+    return multiprocessing is not None and multiprocessing.parent_process() is not None
+
+
 def grpc_can_fork() -> bool:
     return os.environ.get(_FORK_SUPPORT, "").lower() in ("1", "true", "yes")
 

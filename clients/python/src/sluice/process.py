@@ -11,7 +11,7 @@ from concurrent.futures import Future, wait
 from contextlib import suppress
 from typing import Protocol
 
-from .host import grpc_can_fork, is_uwsgi_parent, native_threads, setup_error
+from .host import grpc_can_fork, is_multiprocessing_child, is_uwsgi_parent, native_threads, setup_error
 
 _GRPC_ENDS_WITHIN = 0.5  # after its last channel
 EXIT_WITHIN = 4.0
@@ -19,7 +19,7 @@ EXIT_WITHIN = 4.0
 _FORKED_WHILE_BUSY = (
     "this process was forked while its parent called the limiter or held a lease, or after a signal had interrupted a "
     "check, so gRPC does not work here: "
-    'start it with the "spawn" method, or set GRPC_ENABLE_FORK_SUPPORT=1 in the environment'
+    'start it with the "forkserver" or "spawn" method, or set GRPC_ENABLE_FORK_SUPPORT=1 in the environment'
 )
 _UWSGI_PARENT = (
     "uWSGI's workers would hang if the client were used before they are forked: "
@@ -41,6 +41,17 @@ class Engine(Protocol):
 engines_lock = threading.RLock()
 #: Those that have not ended. Inherited ones stay, because gRPC must not close their channels in a child.
 open_engines: set[Engine] = set()
+_exit_handler_pid = os.getpid()  # the process that last registered _free_slots
+
+
+def add_engine(engine: Engine) -> None:
+    """Notes a new engine. A child of multiprocessing starts without exit handlers, so it needs ours again."""
+    global _exit_handler_pid
+    if _exit_handler_pid != engine.pid and is_multiprocessing_child():
+        _exit_handler_pid = engine.pid
+        atexit.unregister(_free_slots)
+        atexit.register(_free_slots)
+    open_engines.add(engine)
 
 
 def require_grpc(ends_before_fork: bool) -> None:
