@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"helm.sh/helm/v3/pkg/chartutil"
-	"helm.sh/helm/v3/pkg/strvals"
+	"helm.sh/helm/v4/pkg/chart/common"
+	"helm.sh/helm/v4/pkg/strvals"
 )
 
 // recorder stands in for the programs of the manual: it appends its name and arguments to $CALLS, reads what is
@@ -99,9 +99,9 @@ func checkNamespace(t *testing.T, command []string) {
 }
 
 // checkValues returns the values of a helm command, and fails if the chart rejects them.
-func checkValues(t *testing.T, command []string) chartutil.Values {
+func checkValues(t *testing.T, command []string) common.Values {
 	t.Helper()
-	set := chartutil.Values{}
+	set := common.Values{}
 	for i, arg := range command {
 		var err error
 		switch arg {

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"helm.sh/helm/v3/pkg/chart/loader"
+	"helm.sh/helm/v4/pkg/chart/v2/loader"
 )
 
 // quickGo is go, except that in place of a binary it writes a line with the platform and the linker's flags.

@@ -13,8 +13,9 @@ import (
 	"strings"
 	"testing"
 
-	"helm.sh/helm/v3/pkg/chartutil"
-	"helm.sh/helm/v3/pkg/strvals"
+	"helm.sh/helm/v4/pkg/chart/common"
+	chartutil "helm.sh/helm/v4/pkg/chart/common/util"
+	"helm.sh/helm/v4/pkg/strvals"
 	apps "k8s.io/api/apps/v1"
 	autoscaling "k8s.io/api/autoscaling/v2"
 	core "k8s.io/api/core/v1"
@@ -114,7 +115,7 @@ func strictly[T any](t *testing.T, text []byte) *T {
 	return v
 }
 
-func asGatewayChart(t *testing.T, v chartutil.Values) *gatewayChart {
+func asGatewayChart(t *testing.T, v common.Values) *gatewayChart {
 	t.Helper()
 	return strictly[gatewayChart](t, must(json.Marshal(v))(t))
 }

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"helm.sh/helm/v3/pkg/chartutil"
+	"helm.sh/helm/v4/pkg/chart/common"
 	core "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
@@ -75,7 +75,7 @@ func TestManualShowsTheCertificateFunctions(t *testing.T) {
 
 // A helmExample is what the commands of the Helm example hand to Kubernetes.
 type helmExample struct {
-	values  chartutil.Values
+	values  common.Values
 	secrets map[string]string // the paths of the reader's files, by name/key
 }
 

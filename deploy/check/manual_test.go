@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"helm.sh/helm/v3/pkg/chartutil"
+	"helm.sh/helm/v4/pkg/chart/common"
 )
 
 const (
@@ -54,7 +54,7 @@ func commandsUnder(t *testing.T, page, heading string) (blocks []string) {
 }
 
 func TestChartAcceptsTheValuesOfTheSizingGuide(t *testing.T) {
-	v, err := chartutil.ReadValues([]byte(codeBlocks(t, "../../docs/sizing.md", "yaml")[0]))
+	v, err := common.ReadValues([]byte(codeBlocks(t, "../../docs/sizing.md", "yaml")[0]))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"helm.sh/helm/v3/pkg/chartutil"
+	"helm.sh/helm/v4/pkg/chart/common"
 	core "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 )
@@ -153,7 +153,7 @@ func TestMistakesAreRefused(t *testing.T) {
 		{gatewayWith("nodes: {clientSecret: a}"), "gateway.nodes.clientSecret"},
 		{gatewayWith("") + "tls: {gateways: {secret: a, clientCA: b}}", "gateway.nodes.clientSecret"},
 	} {
-		v, err := chartutil.ReadValues([]byte(mistake.values))
+		v, err := common.ReadValues([]byte(mistake.values))
 		if err != nil {
 			t.Fatalf("%s: %v", mistake.values, err)
 		}
@@ -186,7 +186,7 @@ func TestGoodPoliciesGoThrough(t *testing.T) {
 		"call_limits: {limit: 1000000000, per: 30d, concurrent: 0}",
 		"keys: [{sha256: '" + strings.ToUpper(hash) + "', tier: pro, status: suspended, windows: [{limit: 3, per: 1s}], concurrent: 0}]\nrequire_known_keys: true",
 	} {
-		v, err := chartutil.ReadValues([]byte("policy:\n  document:\n    " + strings.ReplaceAll(document, "\n", "\n    ")))
+		v, err := common.ReadValues([]byte("policy:\n  document:\n    " + strings.ReplaceAll(document, "\n", "\n    ")))
 		if err != nil {
 			t.Fatalf("%s: %v", document, err)
 		}

@@ -4,11 +4,11 @@ import (
 	"strings"
 	"testing"
 
-	"helm.sh/helm/v3/pkg/chartutil"
+	"helm.sh/helm/v4/pkg/chart/common"
 )
 
 // notedCommands returns what the chart's notes say to paste.
-func notedCommands(t *testing.T, v chartutil.Values) string {
+func notedCommands(t *testing.T, v common.Values) string {
 	t.Helper()
 	rendered, err := render(v)
 	if err != nil {
@@ -40,7 +40,7 @@ func TestNotesHaveWholeCommands(t *testing.T) {
 		{"tls: {certManager: {enabled: true, issuer: {name: a}}}", "  " + status + " --admin-tls-ca /etc/sluice/tls-admin/tls.crt --admin-tls-name " + nodeName + "\n"},
 		{"tls: {admin: {secret: a, clientCA: b}}", "  kubectl --namespace limits rollout status statefulset/sluice\n"},
 	} {
-		v, err := chartutil.ReadValues([]byte(test.values))
+		v, err := common.ReadValues([]byte(test.values))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -83,7 +83,7 @@ func TestNotesSayWhoReachesTheNodes(t *testing.T) {
 		{"policy: {existingConfigMap: a, lookup: {token: {name: b}}}", "WARNING: key lookups will fail", "ca_file"},
 		{"policy: {existingConfigMap: a, lookup: {caSecret: b, port: 8443}}", "\n  ca_file: lookup-ca.crt\n", "WARNING"},
 	} {
-		values, err := chartutil.ReadValues([]byte(test.values))
+		values, err := common.ReadValues([]byte(test.values))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -101,7 +101,7 @@ func TestNotesSayWhoReachesTheNodes(t *testing.T) {
 func TestNotesAdviseVolumesForCalendarWindows(t *testing.T) {
 	const monthly = "policy: {document: {tiers: {free: {meters: {tokens: [{limit: 9, per: calendar_month}]}}}}}\n"
 	for values, want := range map[string]bool{"{}": false, monthly: true, monthly + "persistence: {enabled: true}": false} {
-		v, err := chartutil.ReadValues([]byte(values))
+		v, err := common.ReadValues([]byte(values))
 		if err != nil {
 			t.Fatal(err)
 		}

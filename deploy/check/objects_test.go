@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"helm.sh/helm/v3/pkg/chartutil"
+	"helm.sh/helm/v4/pkg/chart/common"
 	core "k8s.io/api/core/v1"
 	networking "k8s.io/api/networking/v1"
 	disruption "k8s.io/api/policy/v1"
@@ -151,7 +151,7 @@ func TestEvictionsLeaveACopy(t *testing.T) {
 	for sample, want := range map[string]disruption.UnhealthyPodEvictionPolicyType{
 		"{}": disruption.IfHealthyBudget, "replicas: 2": disruption.IfHealthyBudget, "replicas: 1": disruption.AlwaysAllow,
 	} {
-		v, err := chartutil.ReadValues([]byte(sample))
+		v, err := common.ReadValues([]byte(sample))
 		if err != nil {
 			t.Fatal(err)
 		}

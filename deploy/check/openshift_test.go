@@ -4,9 +4,9 @@ import (
 	"slices"
 	"testing"
 
-	"helm.sh/helm/v3/pkg/chart/loader"
-	"helm.sh/helm/v3/pkg/chartutil"
-	"helm.sh/helm/v3/pkg/engine"
+	"helm.sh/helm/v4/pkg/chart/common"
+	"helm.sh/helm/v4/pkg/chart/v2/loader"
+	"helm.sh/helm/v4/pkg/engine"
 	apps "k8s.io/api/apps/v1"
 	core "k8s.io/api/core/v1"
 	networking "k8s.io/api/networking/v1"
@@ -18,7 +18,7 @@ func TestTheChartLeavesIDsToOpenShift(t *testing.T) {
 		c := must(loader.Load(chart))(t)
 		v := must(renderValues(c, read(t, "gateway: {enabled: true, upstream: 'http://api', networkPolicy: {egress: []}}")))(t)
 		if isOpenShift {
-			capabilities := v["Capabilities"].(*chartutil.Capabilities)
+			capabilities := v["Capabilities"].(*common.Capabilities)
 			capabilities.APIVersions = append(slices.Clone(capabilities.APIVersions), "security.openshift.io/v1")
 		}
 		rendered := must(engine.Render(c, v))(t)

@@ -13,11 +13,12 @@ import (
 
 	certmanager "github.com/cert-manager/cert-manager/pkg/apis/certmanager/v1"
 	monitoring "github.com/prometheus-operator/prometheus-operator/pkg/apis/monitoring/v1"
-	helmchart "helm.sh/helm/v3/pkg/chart"
-	"helm.sh/helm/v3/pkg/chart/loader"
-	"helm.sh/helm/v3/pkg/chartutil"
-	"helm.sh/helm/v3/pkg/engine"
-	"helm.sh/helm/v3/pkg/releaseutil"
+	"helm.sh/helm/v4/pkg/chart/common"
+	chartutil "helm.sh/helm/v4/pkg/chart/common/util"
+	helmchart "helm.sh/helm/v4/pkg/chart/v2"
+	"helm.sh/helm/v4/pkg/chart/v2/loader"
+	"helm.sh/helm/v4/pkg/engine"
+	releaseutil "helm.sh/helm/v4/pkg/release/v1/util"
 	apps "k8s.io/api/apps/v1"
 	core "k8s.io/api/core/v1"
 	networking "k8s.io/api/networking/v1"
@@ -42,9 +43,9 @@ func samples(t *testing.T) []string {
 }
 
 // values reads a file of values.
-func values(t *testing.T, file string) chartutil.Values {
+func values(t *testing.T, file string) common.Values {
 	t.Helper()
-	v, err := chartutil.ReadValuesFile(file)
+	v, err := common.ReadValuesFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,7 +53,7 @@ func values(t *testing.T, file string) chartutil.Values {
 }
 
 // render returns what the chart makes of values, or why it refuses them.
-func render(v chartutil.Values) (map[string]string, error) {
+func render(v common.Values) (map[string]string, error) {
 	c, err := loader.Load(chart)
 	if err != nil {
 		return nil, err
@@ -60,7 +61,7 @@ func render(v chartutil.Values) (map[string]string, error) {
 	return renderChart(c, v)
 }
 
-func renderChart(c *helmchart.Chart, v chartutil.Values) (map[string]string, error) {
+func renderChart(c *helmchart.Chart, v common.Values) (map[string]string, error) {
 	all, err := renderValues(c, v)
 	if err != nil {
 		return nil, err
@@ -69,14 +70,14 @@ func renderChart(c *helmchart.Chart, v chartutil.Values) (map[string]string, err
 }
 
 // renderValues returns what templates see on the oldest Kubernetes that the chart is for.
-func renderValues(c *helmchart.Chart, v chartutil.Values) (chartutil.Values, error) {
+func renderValues(c *helmchart.Chart, v common.Values) (common.Values, error) {
 	oldest, err := minKubernetes(c)
 	if err != nil {
 		return nil, err
 	}
-	caps := chartutil.DefaultCapabilities.Copy()
+	caps := common.DefaultCapabilities.Copy()
 	caps.KubeVersion = *oldest
-	release := chartutil.ReleaseOptions{Name: "sluice", Namespace: namespace, Revision: 1, IsInstall: true}
+	release := common.ReleaseOptions{Name: "sluice", Namespace: namespace, Revision: 1, IsInstall: true}
 	return chartutil.ToRenderValues(c, v, release, caps)
 }
 
@@ -129,7 +130,7 @@ func objects(t *testing.T, file string) []object {
 	return objectsWith(t, values(t, file))
 }
 
-func objectsWith(t *testing.T, v chartutil.Values) (all []object) {
+func objectsWith(t *testing.T, v common.Values) (all []object) {
 	t.Helper()
 	rendered, err := render(v)
 	if err != nil {

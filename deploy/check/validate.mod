@@ -1,6 +1,6 @@
 module github.com/overten/sluice/deploy/check
 
-go 1.26.8
+go 1.27.5
 
 tool sigs.k8s.io/kubectl-validate
 

@@ -7,20 +7,20 @@ import (
 	"strings"
 	"testing"
 
-	helmchart "helm.sh/helm/v3/pkg/chart"
-	"helm.sh/helm/v3/pkg/chart/loader"
-	"helm.sh/helm/v3/pkg/chartutil"
+	"helm.sh/helm/v4/pkg/chart/common"
+	helmchart "helm.sh/helm/v4/pkg/chart/v2"
+	"helm.sh/helm/v4/pkg/chart/v2/loader"
 	"sigs.k8s.io/yaml"
 )
 
 // minKubernetes returns the oldest release that the chart can be installed on: Chart.yaml names it.
-func minKubernetes(c *helmchart.Chart) (*chartutil.KubeVersion, error) {
+func minKubernetes(c *helmchart.Chart) (*common.KubeVersion, error) {
 	oldest, isMin := strings.CutPrefix(c.Metadata.KubeVersion, ">=")
 	release, whole := strings.CutSuffix(oldest, "-0")
 	if !isMin || !whole {
 		return nil, fmt.Errorf("kubeVersion %q is not of the form >=1.30.0-0", c.Metadata.KubeVersion)
 	}
-	return chartutil.ParseKubeVersion(release)
+	return common.ParseKubeVersion(release)
 }
 
 // The README names the oldest release of Kubernetes that the chart accepts.

@@ -4,9 +4,9 @@ import (
 	"strings"
 	"testing"
 
-	"helm.sh/helm/v3/pkg/chart/loader"
-	"helm.sh/helm/v3/pkg/chartutil"
-	"helm.sh/helm/v3/pkg/engine"
+	"helm.sh/helm/v4/pkg/chart/common"
+	"helm.sh/helm/v4/pkg/chart/v2/loader"
+	"helm.sh/helm/v4/pkg/engine"
 	apps "k8s.io/api/apps/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/dynamic"
@@ -61,9 +61,9 @@ func TestVolumesOfARunningClusterStay(t *testing.T) {
 	}
 }
 
-func read(t *testing.T, values string) chartutil.Values {
+func read(t *testing.T, values string) common.Values {
 	t.Helper()
-	v, err := chartutil.ReadValues([]byte(values))
+	v, err := common.ReadValues([]byte(values))
 	if err != nil {
 		t.Fatal(err)
 	}

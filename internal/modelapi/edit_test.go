@@ -76,10 +76,10 @@ func TestManyValuesCauseNoAllocations(t *testing.T) {
 
 func TestAskForUsageChangesNothingElse(t *testing.T) {
 	for body, want := range map[string]string{
-		`{ }`:                              `{"stream_options":{"include_usage":true} }`,
-		"{\"b\": 1.0e2 , \"a\":\"<\"\n}":   "{\"b\": 1.0e2 , \"a\":\"<\",\"stream_options\":{\"include_usage\":true}\n}",
-		`{"stream_options": null ,"a":1}`:  `{"stream_options": {"include_usage":true} ,"a":1}`,
-		`{"a":1,"stream_options":{"x":1}}`: `{"a":1,"stream_options":{"x":1,"include_usage":true}}`,
+		`{ }`:                                                `{"stream_options":{"include_usage":true} }`,
+		"{\"b\": 1.0e2 , \"a\":\"<\"\n}":                     "{\"b\": 1.0e2 , \"a\":\"<\",\"stream_options\":{\"include_usage\":true}\n}",
+		`{"stream_options": null ,"a":1}`:                    `{"stream_options": {"include_usage":true} ,"a":1}`,
+		`{"a":1,"stream_options":{"x":1}}`:                   `{"a":1,"stream_options":{"x":1,"include_usage":true}}`,
 		`{"stream_options":{"include_usage": false, "x":1}}`: `{"stream_options":{"include_usage": true, "x":1}}`,
 		`{"stream_options":7}`:                               "",
 		`{"a":`:                                              "",

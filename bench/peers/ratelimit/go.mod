@@ -1,6 +1,6 @@
 module github.com/overten/sluice/bench/peers/ratelimit
 
-go 1.26.0
+go 1.27.5
 
 tool github.com/envoyproxy/ratelimit/src/service_cmd
 

@@ -1,6 +1,6 @@
 module github.com/overten/sluice/client/httplimit/internal/routers
 
-go 1.26.0
+go 1.27.5
 
 replace github.com/overten/sluice => ../../../..
 
