@@ -3,6 +3,7 @@ package httplimit_test
 import (
 	"bufio"
 	"bytes"
+	"compress/gzip"
 	"context"
 	"errors"
 	"fmt"
@@ -271,4 +272,43 @@ func TestWriterKeepsItsAbilities(t *testing.T) {
 			}
 		}
 	}
+}
+
+// A gzipWriter is the writer of a middleware that compresses responses.
+type gzipWriter struct {
+	http.ResponseWriter
+	gzip *gzip.Writer
+}
+
+func (w gzipWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+func (w gzipWriter) Write(b []byte) (int, error) { return w.gzip.Write(b) }
+
+func (w gzipWriter) WriteHeader(status int) {
+	w.Header().Del("Content-Length")
+	w.Header().Set("Content-Encoding", "gzip")
+	w.ResponseWriter.WriteHeader(status)
+}
+
+// An outer middleware can still end the response to a client that waits for 100 Continue.
+func TestCompressedRejectionIsComplete(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
+		denied := answerers(t)["denied"]
+		_, conn := serveInMemory(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			compressed := gzipWriter{w, gzip.NewWriter(w)}
+			defer compressed.gzip.Close()
+			denied.handler.ServeHTTP(compressed, r)
+		}))
+		io.WriteString(conn, "POST / HTTP/1.1\r\nHost: x\r\nAuthorization: sk_live_1\r\nExpect: 100-continue\r\nContent-Length: 5\r\n\r\n")
+		res, err := http.ReadResponse(bufio.NewReader(conn), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text, err := gzip.NewReader(res.Body)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if body, err := io.ReadAll(text); res.StatusCode != denied.status || string(body) != denied.body || err != nil {
+			t.Errorf("got %d %q, %v", res.StatusCode, body, err)
+		}
+	})
 }

@@ -2,11 +2,13 @@ package httpauth_test
 
 import (
 	"bufio"
+	"context"
 	"fmt"
 	"io"
 	"log/slog"
 	"net"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -27,7 +29,8 @@ func serveInMemory(t *testing.T, s *httpauth.Server) (dial func() net.Conn) {
 		t.Fatal(err)
 	}
 	go func() { _ = s.Serve(lis) }()
-	t.Cleanup(func() { _ = s.Shutdown(t.Context()) })
+	// Wait for net/http, which keeps a connection with an unread body for another half second.
+	t.Cleanup(func() { _ = s.Shutdown(context.Background()) })
 	return func() net.Conn {
 		conn, err := network.Dial(t.Context(), lis.Addr().String())
 		if err != nil {
@@ -90,6 +93,21 @@ func TestAMethodWhoseBodyNeverComesGetsAnError(t *testing.T) {
 		defer resp.Body.Close()
 		if took := time.Since(begun); resp.StatusCode != http.StatusBadRequest || took.Round(time.Second) != 10*time.Second {
 			t.Errorf("got %s after %v, want 400 after 10s", resp.Status, took)
+		}
+	})
+}
+
+// A gateway that fails open would let a client skip its limit by sending many short headers.
+func TestOnlyTheSizeOfHeadersIsLimited(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
+		dial := serveInMemory(t, newServer(t, io.Discard, func(alone cluster.Alone) decide.Cluster { return alone }))
+		for lines, want := range map[int]int{2000: http.StatusOK, 5000: http.StatusRequestHeaderFieldsTooLarge} {
+			conn := dial()
+			fmt.Fprintf(conn, "GET /v1/auth HTTP/1.1\r\nHost: n\r\nX-Api-Key: k\r\n%s\r\n", strings.Repeat("A: b\r\n", lines))
+			if resp, err := http.ReadResponse(bufio.NewReader(conn), nil); err != nil || resp.StatusCode != want {
+				t.Errorf("%d lines: got %v, %v, want status %d", lines, resp, err, want)
+			}
+			_ = conn.Close()
 		}
 	})
 }

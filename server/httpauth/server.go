@@ -74,7 +74,9 @@ func NewServer(c Config) *Server {
 	s.flows.seed = maphash.MakeSeed()
 	s.http = &http.Server{
 		Handler: s.pages(), MaxHeaderBytes: maxHeader,
-		ReadHeaderTimeout: headerTimeout, ReadTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute,
+		// Gateways pass on their clients' headers, and may fail open after an error. So only the size is limited.
+		MaxHeaderValueCount: maxHeader,
+		ReadHeaderTimeout:   headerTimeout, ReadTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute,
 		WriteTimeout: 20 * time.Second,                                    // counts from the header, so it includes the wait for the body
 		ErrorLog:     slog.NewLogLogger(c.Log.Handler(), slog.LevelDebug), // these are mistakes of callers
 	}

@@ -111,18 +111,13 @@ func (w *Writer) release() {
 	w.held = nil
 	h := w.Header()
 	trailers := maps.Clone(h) // and other headers that were set too late
-	replaceHeader(h, held.header)
+	clear(h)
+	maps.Copy(h, held.header)
 	w.ResponseWriter.WriteHeader(held.status)
 	if len(held.body) > 0 {
 		_, _ = w.ResponseWriter.Write(held.body) // fails only if the client has gone
 	}
-	replaceHeader(h, trailers)
-}
-
-// replaceHeader makes h the same as by.
-func replaceHeader(h, by http.Header) {
-	clear(h)
-	maps.Copy(h, by)
+	maps.Copy(h, trailers)
 }
 
 // Finish sends the rest of the response when the handler has returned. If the request's body is still arriving and
@@ -138,20 +133,14 @@ func (w *Writer) Finish() {
 		w.release()
 		return
 	}
-	discarded := make(chan struct{})
-	discard := func() {
-		defer close(discarded)
-		_, _ = io.CopyN(io.Discard, w.upload, discardBytes)
+	if ExpectsContinue(w.request) && !w.upload.begun.Load() { // reading would ask for a body that nobody needs
+		w.finishWithoutContinue(conn)
+		return
 	}
-	// A client that sent "Expect: 100-continue" sends its body only when the server begins to read it. It must get the
-	// response first, and then need not send the body. Over HTTP/2 the server hides that header, and such a client is asked.
-	asks := strings.EqualFold(w.request.Header.Get("Expect"), "100-continue") && !w.upload.begun.Load()
-	if !asks {
-		go discard()
-		select {
-		case <-discarded:
-		case <-time.After(discardGrace):
-		}
+	discarded := discard(w.upload)
+	select {
+	case <-discarded:
+	case <-time.After(discardGrace):
 	}
 	w.held.setLength(w.request.Method)
 	if !w.upload.pending() {
@@ -159,23 +148,78 @@ func (w *Writer) Finish() {
 		w.release()
 		return
 	}
-	if w.request.ProtoMajor == 2 && grpcreply.HasStatus(w.held.header) && !asks {
+	if w.request.ProtoMajor == 2 && grpcreply.HasStatus(w.held.header) {
 		// A gRPC client may keep its side of a stream open until it has this response.
 		_ = conn.SetReadDeadline(time.Now())
 		<-discarded
 		w.release()
 		return
 	}
+	w.awaitDiscard(discarded, w.sendEarly(conn))
+}
+
+// ExpectsContinue reports whether the client sends r's body only when the server begins to read it.
+// Over HTTP/2, net/http hides the Expect header, so the result is false.
+func ExpectsContinue(r *http.Request) bool {
+	return strings.EqualFold(r.Header.Get("Expect"), "100-continue")
+}
+
+// finishWithoutContinue sends the held response to a client that wasn't asked for its body.
+//
+// Some clients send the body anyway, and curl does so after a second. net/http doesn't let a handler
+// read the body after such a response, and would break the upload before the client reads the response.
+// So the body is discarded from the hijacked connection.
+func (w *Writer) finishWithoutContinue(conn *http.ResponseController) {
+	held := w.held
+	hasLength := held.setLength(w.request.Method)
+	shutdown := w.sendEarly(conn)
+	if !hasLength || w.Header().Get("Content-Encoding") != held.header.Get("Content-Encoding") {
+		return // net/http or a compressing middleware still has to end the response
+	}
+	// Some wrappers, such as Gin's, don't allow a hijack once a response is written.
+	raw, _, err := http.NewResponseController(innermost(w.ResponseWriter)).Hijack()
+	if err != nil {
+		return
+	}
+	defer raw.Close()
+	if half, ok := raw.(interface{ CloseWrite() error }); ok {
+		_ = half.CloseWrite()
+	}
+	_ = raw.SetReadDeadline(time.Now().Add(discardTime))
+	w.awaitDiscard(discard(raw), shutdown)
+}
+
+// sendEarly sends the held response before the end of the request's body. It returns a channel that is
+// closed when the server shuts down, or nil.
+func (w *Writer) sendEarly(conn *http.ResponseController) (shutdown <-chan struct{}) {
 	if w.request.ProtoMajor == 1 {
 		w.held.header.Set("Connection", "close") // the rest of the body must never be taken for the next request
 	}
-	shutdown := w.shutdowns.of(w.request)
+	shutdown = w.shutdowns.of(w.request)
 	w.release()
 	_ = conn.Flush()
-	if asks {
-		go discard()
+	return shutdown
+}
+
+// discard reads up to discardBytes of r in the background, and then closes the returned channel.
+func discard(r io.Reader) <-chan struct{} {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		_, _ = io.CopyN(io.Discard, r, discardBytes)
+	}()
+	return done
+}
+
+// innermost returns the server's own writer, which w wraps.
+func innermost(w http.ResponseWriter) http.ResponseWriter {
+	for {
+		wrapper, ok := w.(interface{ Unwrap() http.ResponseWriter })
+		if !ok {
+			return w
+		}
+		w = wrapper.Unwrap()
 	}
-	w.awaitDiscard(discarded, shutdown)
 }
 
 // awaitDiscard blocks until discarded is closed. The caller must have started a goroutine that reads the request's body and
@@ -203,12 +247,18 @@ func (w *Writer) awaitDiscard(discarded, shutdown <-chan struct{}) {
 	}
 }
 
-// setLength sets Content-Length, so that the client knows when it has read the whole response to a request with this
-// method. Call it only if nothing is added to the response. It does nothing if a response has no body, or the handler
-// has chosen another framing.
-func (a *heldResponse) setLength(method string) {
-	bodiless := method == http.MethodHead || a.status == http.StatusNoContent || a.status == http.StatusNotModified
-	if !bodiless && a.header.Get("Content-Length") == "" && a.header.Get("Transfer-Encoding") == "" && a.header.Get("Trailer") == "" {
+// setLength sets Content-Length, unless the response to this method has no body or the handler has chosen
+// another framing. Call it only if nothing is added to the response. It reports whether the client can
+// tell where the response ends without a final chunk.
+func (a *heldResponse) setLength(method string) bool {
+	if method == http.MethodHead || a.status == http.StatusNoContent || a.status == http.StatusNotModified {
+		return true
+	}
+	if a.header.Get("Transfer-Encoding") != "" || a.header.Get("Trailer") != "" {
+		return false
+	}
+	if a.header.Get("Content-Length") == "" {
 		a.header.Set("Content-Length", strconv.Itoa(len(a.body)))
 	}
+	return true
 }

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/overten/sluice/internal/admit/reply"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -21,12 +22,13 @@ type upload struct {
 	exchange *exchange
 	cancel   context.CancelCauseFunc
 	trailer  http.Header // of the request to the upstream; Read sets its values at the end of the body
+	declined bool        // the upstream has responded, and closes its connection
 	complete atomic.Bool // all of it was read
 	unwanted atomic.Bool // see interrupt
+	stopped  atomic.Bool // further calls of Read return an error
 
-	mu      sync.Mutex // held during each Read; guards what follows
-	begun   bool       // Read was called
-	stopped bool       // further calls of Read return an error
+	mu    sync.Mutex // held during each Read; guards what follows
+	begun bool       // Read was called
 }
 
 // newUpload returns an upload of the request's body. The upload's Read calls cancel with errUploadTooLarge once the body
@@ -47,7 +49,7 @@ func (x *exchange) newUpload(cancel context.CancelCauseFunc) *upload {
 func (u *upload) Read(b []byte) (int, error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if u.stopped {
+	if u.stopped.Load() {
 		return 0, http.ErrBodyReadAfterClose
 	}
 	u.begun = true
@@ -71,11 +73,28 @@ func (u *upload) Read(b []byte) (int, error) {
 	return n, err
 }
 
+// askClient sends 100 Continue to a client that still waits for it, if the upstream may yet read the
+// body. Call it before the response's header is written. After that, net/http fails the reads of a body
+// that it hasn't asked for, and the transport would cut off the upstream's response.
+func (u *upload) askClient() {
+	if r := u.exchange.request; reply.ExpectsContinue(r) && !u.declined && !u.stopped.Load() {
+		_, _ = r.Body.Read(nil) // net/http asks at the first read, and only once
+	}
+}
+
+// Close makes further reads fail, and leaves the client's body open. httputil.ReverseProxy calls it
+// before it returns. Closing an HTTP/1 body would wait for the rest of the upload, which would hold up
+// the end of the response and the release of the run's lease.
+func (u *upload) Close() error {
+	u.stopped.Store(true)
+	return nil
+}
+
 // interrupt ends a Read that waits for a client of HTTP/2, when the upstream wants no more of the upload.
 // It may be called from any goroutine, even after the request is over.
 func (u *upload) interrupt() {
 	u.unwanted.Store(true)
-	_ = u.Close()
+	_ = u.ReadCloser.Close()
 }
 
 // stopUnread stops the transport from reading the upload, if it has not begun to. It then returns true, and the
@@ -86,7 +105,9 @@ func (u *upload) stopUnread() bool {
 		return false // a Read is under way
 	}
 	defer u.mu.Unlock()
-	u.stopped = u.stopped || !u.begun
+	if !u.begun {
+		u.stopped.Store(true)
+	}
 	return !u.begun
 }
 
@@ -100,7 +121,7 @@ func (u *upload) stop(client *http.ResponseController) {
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.stopped = true
+	u.stopped.Store(true)
 }
 
 // uploadRefusal returns the error for a request whose body could not be read because of err.

@@ -95,11 +95,12 @@ func (r *rig) post(t *testing.T, path, key, body string, headers ...header) resu
 	return r.request(t, "POST", path, key, strings.NewReader(body), headers...)
 }
 
-// open begins a stream of chat, and returns its body.
+// open begins a stream of chat, and returns its body. Closing the body hangs up at once.
 func (r *rig) open(t *testing.T, key, body string) io.ReadCloser {
 	t.Helper()
 	req, _ := http.NewRequestWithContext(t.Context(), "POST", r.url+chatPath, strings.NewReader(body))
 	req.Header.Set("Authorization", "Bearer "+key)
+	req.Close = true // otherwise the transport goes on reading for a moment, in order to reuse the connection
 	res, err := r.transport.RoundTrip(req)
 	if err != nil || res.StatusCode != 200 {
 		t.Fatal(res, err)

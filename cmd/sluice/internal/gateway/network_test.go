@@ -124,7 +124,7 @@ func startNode(t testing.TB, n network, p *policy.Policy, log *slog.Logger) stri
 // newUpstream returns a server that the caller starts. It is closed when the test ends.
 func newUpstream(t testing.TB, n network, handler http.HandlerFunc) *httptest.Server {
 	t.Helper()
-	s := &httptest.Server{Listener: listen(t, n), Config: &http.Server{Handler: handler}}
+	s := &httptest.Server{Listener: listen(t, n), Config: &http.Server{Handler: handler, MaxHeaderValueCount: http.DefaultMaxHeaderBytes}}
 	t.Cleanup(s.Close)
 	return s
 }

@@ -138,6 +138,9 @@ func (x *exchange) noteUpstream(err error) {
 // which lifts the ceiling. It fails if the body of an error cannot be read, or a gRPC call gets an HTTP error.
 func (x *exchange) receive(res *http.Response) error {
 	x.upstreamStatus = res.StatusCode
+	if x.out.upload != nil {
+		x.out.upload.declined = res.Close
+	}
 	x.gateway.metrics.Answered(time.Since(x.forwarded))
 	removeOwnHeaders(res.Header)
 	x.progress()

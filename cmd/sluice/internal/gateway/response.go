@@ -63,6 +63,7 @@ func (w *response) WriteHeader(status int) {
 			w.Header().Set("Connection", "close")
 		}
 		if w.upload != nil && !w.upload.complete.Load() {
+			w.upload.askClient()
 			httpbody.Abandon(w, w.upload.exchange.request) // the rest of the upload must not be read as a request
 		}
 	}

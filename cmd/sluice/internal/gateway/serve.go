@@ -139,6 +139,7 @@ func (g *Gateway) newServer(base context.Context) *http.Server {
 		ReadHeaderTimeout:            readHeaderTimeout,
 		IdleTimeout:                  idleTimeout,
 		MaxHeaderBytes:               maxRead,
+		MaxHeaderValueCount:          maxRead, // only their size is limited
 		HTTP2:                        &http.HTTP2Config{MaxReadFrameSize: maxFrameSize, WriteByteTimeout: stuck},
 		DisableGeneralOptionsHandler: true, // else OPTIONS * would be answered without the contract
 		ErrorLog:                     g.debugLog(func(s string) string { return g.rules.Load().keys.Redact(s) }),
