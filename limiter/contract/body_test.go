@@ -26,7 +26,7 @@ func TestWriteErrorBytes(t *testing.T) {
 		{"quotes and line breaks", Error{Conflict, "a \"b\"\n"}, 409,
 			`{"success":false,"error":"conflict","message":"a \"b\"\n"}`},
 		{"invalid UTF-8 is replaced", Error{InvalidRequest, "a\xff"}, 400,
-			`{"success":false,"error":"invalid_request","message":"a\ufffd"}`},
+			`{"success":false,"error":"invalid_request","message":"a` + "\ufffd" + `"}`},
 		{"the message of an unknown code is dropped", Error{"teapot", "main.go:12"}, 500,
 			`{"success":false,"error":"internal_error","message":"Something went wrong on our side. Support can look it up by the request id."}`},
 		{"no code", Error{}, 500,
