@@ -141,8 +141,9 @@ function pauseAfter(ageMs: number): number {
   return Math.min(Math.max(ageMs, minPauseMs), maxPauseMs) * (0.5 + 0.5 * Math.random())
 }
 
+/** `ms` may be negative, as the time left until a deadline is. Node.js would print a warning for such a timer. */
 export function sleep(ms: number): Promise<void> {
-  return new Promise(resolve => setTimeout(resolve, ms))
+  return new Promise(resolve => setTimeout(resolve, Math.max(0, ms)))
 }
 
 /** Lets failed calls take turns. */

@@ -1,5 +1,6 @@
 // The client's own thread. It speaks to the nodes, so that a blocked event loop of the application neither delays an answer
 // nor loses a lease.
+import { getCACertificates, setDefaultCACertificates } from 'node:tls'
 import { parentPort, workerData } from 'node:worker_threads'
 import { call } from './call.js'
 import { Credentials } from './credentials.js'
@@ -22,12 +23,16 @@ export interface WorkerData {
   tls?: TLSFiles
   tokenFile?: string
   targetOnly?: boolean
+  /** The CAs that the application's thread trusts, if the client needs them. Each thread has its own list. */
+  defaultCAs?: string[]
 }
 
 /** The first connection may take longer than a check: until a node has answered, calls of this first time have all of it. */
 const firstMs = 1000
 
 const data = workerData as WorkerData
+// An equal list is left alone, because setting it would drop the CAs of --use-openssl-ca, which Node.js doesn't list.
+if (data.defaultCAs && data.defaultCAs.join() !== getCACertificates().join()) setDefaultCACertificates(data.defaultCAs)
 const port = parentPort!
 const credentials = new Credentials(data.tls, data.tokenFile)
 const nodes = new Nodes(data.target, credentials, data.targetOnly)

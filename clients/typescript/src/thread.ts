@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers'
+import { getCACertificates } from 'node:tls'
 import { Worker } from 'node:worker_threads'
 import { closed, unsettledMessage, type Failure } from './errors.js'
 import { cancelAtExit, runAtExit, runsAtExit } from './exit.js'
@@ -105,7 +106,9 @@ export class Thread {
     if (!existsSync(file)) throw Object.assign(new Error(`${workerFile} is missing`), { code: 'MODULE_NOT_FOUND' })
     // Preloaded modules of the application, as for tracing, are not for this thread.
     const { NODE_OPTIONS: _, ...env } = process.env
-    const worker = new Worker(file, { workerData: this.data, execArgv: plugAndPlayFlags(file), env, name: 'sluice' })
+    const { tls } = this.data
+    const workerData: WorkerData = { ...this.data, defaultCAs: tls && !tls.ca ? getCACertificates() : undefined }
+    const worker = new Worker(file, { workerData, execArgv: plugAndPlayFlags(file), env, name: 'sluice' })
     worker.unref()
     worker.on('message', this.receive)
     let failure = closed

@@ -1,13 +1,15 @@
 import assert from 'node:assert/strict'
-import { execFileSync } from 'node:child_process'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { execFile, execFileSync } from 'node:child_process'
+import { mkdtempDisposableSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { connect as dial, createServer, type AddressInfo, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { test, type TestContext } from 'node:test'
+import { promisify } from 'node:util'
 import { FakeSluice, LimitReached, Sluice, SluiceError, Undecided, type SluiceOptions } from '@overten/sluice'
 import { Cluster, connect, until } from './nodes.ts'
+import { make } from './virtual.ts'
 
 test('certificates and tokens come from files', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'sluice-tls-'))
@@ -37,6 +39,31 @@ test('certificates and tokens come from files', async t => {
   assert.throws(() => new Sluice(target, { tls: { ca: file('none') } }), /tls.ca: ENOENT/)
   writeFileSync(file('utf16'), token, 'utf16le')
   assert.throws(() => new Sluice(target, { tokenFile: file('utf16') }), /tokenFile: .* not printable ASCII/)
+})
+
+test('without tls.ca, the client trusts the same CAs as the application', async t => {
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'sluice-ca-'))
+  const [cert, key] = [join(folder.path, 'cert.pem'), join(folder.path, 'key.pem')]
+  const subject = ['-subj', '/CN=node', '-addext', 'subjectAltName=DNS:nodes.example']
+  execFileSync('openssl', ['req', '-x509', '-newkey', 'rsa:2048', '-nodes', '-keyout', key, '-out', cert, ...subject], { stdio: 'ignore' })
+  const { target } = await Cluster.start(t, 1, ['--tls-cert', cert, '--tls-key', key])
+  const check = async (flags: string[], env: Record<string, string>, setup = '') => {
+    const program = `${setup}
+      const { Sluice } = require('@overten/sluice')
+      new Sluice('${target}', { tls: { name: 'nodes.example' }, timeoutMs: 2000 }).check('key').then(d => d.allowed, String).then(console.log)`
+    return (await promisify(execFile)(process.execPath, [...flags, '--eval', program], { env })).stdout
+  }
+  const [trusted, untrusted] = [/^true$/m, /set tls.ca to the CA/]
+  const system = { SSL_CERT_FILE: cert }
+  const trustOnly = (list: string) => `require('node:tls').setDefaultCACertificates(${list})`
+
+  assert.match(await check([], system), untrusted)
+  assert.match(await check(['--use-system-ca'], system), trusted)
+  assert.match(await check([], { ...system, NODE_OPTIONS: '--use-system-ca' }), trusted)
+  assert.match(await check(['--use-openssl-ca'], system), trusted)
+  assert.match(await check([], { NODE_EXTRA_CA_CERTS: cert }), trusted)
+  assert.match(await check([], {}, trustOnly(JSON.stringify([readFileSync(cert, 'utf8')]))), trusted)
+  assert.match(await check([], { NODE_EXTRA_CA_CERTS: cert }, trustOnly("require('node:tls').rootCertificates")), untrusted)
 })
 
 test('a wrong port is called so, and the right one is named', async t => {
@@ -107,6 +134,16 @@ test('a call that follows lost ones has one deadline, and continues that of each
   const options = { deadline: { leftMs: () => 1000 } }
   await leases.acquire([key, organization], options)
   assert.deepEqual(ask.mock.calls[0]!.arguments, [[{ ...key, attempt: '0' }, { ...organization, attempt: '1' }], options])
+})
+
+test('a call that follows a lost one and has no time left causes no warning of Node.js', async t => {
+  const leases = make<{ ask(): Promise<object>; adopt(run: object): void; acquire(runs: object[], options: object): Promise<object> }>('leases', 'Leases')
+  t.mock.method(leases, 'ask', async () => ({ answer: { granted: false, results: [] } }))
+  const warn = t.mock.method(process, 'emitWarning', () => {})
+  const run = { key: 'acme', tier: '', runId: 'one' }
+  leases.adopt({ ...run, attempt: '0', ttlMs: 1000 })
+  await leases.acquire([run], { deadline: { leftMs: () => -0.5 } })
+  assert.deepEqual(warn.mock.calls.map(call => call.arguments), [])
 })
 
 test('a run that its caller has canceled leaves no slot', async t => {
