@@ -179,7 +179,9 @@ async function testExample(t: TestContext, limiter: Sluice, target: string): Pro
   const body = requestOf(100, 500)
   const models = new EventEmitter()
   const timings = { predicted_per_second: 9 }
-  const withUsage = [{ ...chunk, usage: null }, finish, { choices: [], usage, timings }]
+  // The SDK adds a finish_reason of null where it is missing, so the model sends it, as OpenAI's API does.
+  const unfinished = { ...chunk, choices: [{ ...chunk.choices[0], finish_reason: null }] }
+  const withUsage = [{ ...unfinished, usage: null }, finish, { choices: [], usage, timings }]
   const model = express().post('/chat/completions', express.json(), (request, response) => {
     const body = request.body as OpenAI.ChatCompletionCreateParams
     models.emit('request', body.stream_options, request.headers['openai-organization'])
@@ -208,7 +210,7 @@ async function testExample(t: TestContext, limiter: Sluice, target: string): Pro
 
   const received = once(models, 'request')
   const stream = await chat('stream').create({ ...body, stream: true, stream_options: { include_obfuscation: false } })
-  assert.deepEqual(await Array.fromAsync(stream), [chunk, { ...finish, timings }])
+  assert.deepEqual(await Array.fromAsync(stream), [unfinished, { ...finish, timings }])
   assert.deepEqual(await received, [{ include_obfuscation: false, include_usage: true }, undefined])
   assert.deepEqual(await Array.fromAsync(await chat('stream').create({ ...body, stream: true, stream_options: { include_usage: true } })), withUsage)
   assert.equal(await usedBy('stream'), 84)
