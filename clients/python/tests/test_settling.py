@@ -51,7 +51,7 @@ class Rig:
     ) -> None:
         self.background = background = VirtualBackground()
         clock = SimpleNamespace(monotonic=lambda: background.now, process_time=lambda: 0.0)
-        for module in ("background", "call", "deadline", "leases", "node", "nodes", "releases", "tasks"):
+        for module in ("background", "call", "deadline", "leases", "node", "nodes", "releases", "tasks", "waiting"):
             monkeypatch.setattr(f"sluice.{module}.time", clock)
         monkeypatch.setattr("sluice.deadline.DelayMonitor._on_timer", lambda _: None)  # it would tick every 5 ms
         monkeypatch.setattr("sluice.deadline.DelayMonitor._total_locked", lambda *_: 0.0)
