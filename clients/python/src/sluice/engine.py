@@ -17,7 +17,7 @@ from .host import uses_gevent
 from .idempotency import IdempotencyKeys
 from .leases import Leases
 from .nodes import Nodes
-from .process import add_engine, engines_lock, open_engines, require_grpc
+from .process import engines_lock, open_engines, require_grpc, restore_exit_handler
 from .queues import Queues
 from .tasks import result_of, sleep
 from .waiting import WaitingRoom
@@ -61,7 +61,7 @@ class Engine:
         self._has_ended = False
         self._undecided = 0  # since the last line of the log
         self._log_at = 0.0
-        add_engine(self)
+        open_engines.add(self)
 
     def note_undecided(self, error: SluiceError) -> None:
         """Notes that no node has decided a call, and logs that every ten seconds at most."""
@@ -150,6 +150,7 @@ class Engines:
         with engines_lock:
             if (engine := self._engine) is None or not engine.is_usable():
                 require_grpc(ends_before_fork)
+                restore_exit_handler()
                 engine = self._engine = Engine(
                     self._addresses, self._credentials, self._timeout, self._denied_keys, self._waits, self._target_only
                 )

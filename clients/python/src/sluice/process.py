@@ -44,14 +44,13 @@ open_engines: set[Engine] = set()
 _exit_handler_pid = os.getpid()  # the process that last registered _free_slots
 
 
-def add_engine(engine: Engine) -> None:
-    """Notes a new engine. A child of multiprocessing starts without exit handlers, so it needs ours again."""
+def restore_exit_handler() -> None:
+    """Registers our exit handler again in a child of multiprocessing, which drops those that it inherits."""
     global _exit_handler_pid
-    if _exit_handler_pid != engine.pid and is_multiprocessing_child():
-        _exit_handler_pid = engine.pid
+    if _exit_handler_pid != os.getpid() and is_multiprocessing_child():
+        _exit_handler_pid = os.getpid()
         atexit.unregister(_free_slots)
         atexit.register(_free_slots)
-    open_engines.add(engine)
 
 
 def require_grpc(ends_before_fork: bool) -> None:
