@@ -18,8 +18,8 @@ from email.message import Message
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any, Literal
 
-JSON = dict[str, Any]
-Kind = Literal["text", "tool", "reasoning"]
+type JSON = dict[str, Any]
+type Kind = Literal["text", "tool", "reasoning"]
 CHAT, COMPLETIONS, RESPONSES, MESSAGES = "/v1/chat/completions", "/v1/completions", "/v1/responses", "/v1/messages"
 
 
@@ -196,7 +196,7 @@ def whole_answer(path: str, model: Model) -> JSON:
 
 
 # A stream's events: those before the model's pieces, one for each piece, and those after them.
-Stream = tuple[list[JSON], list[JSON], list[JSON]]
+type Stream = tuple[list[JSON], list[JSON], list[JSON]]
 
 
 def chat_stream(model: Model, body: JSON) -> Stream:

@@ -21,8 +21,8 @@ from rig import BRIEF_KEY, BUSY_KEY, HTTP, PROVIDER_KEY, Customer, Gateway, Used
 
 pytestmark = pytest.mark.filterwarnings("ignore:deprecated")  # completions, which local servers still have
 
-StartGateway = Callable[..., Gateway]
-CustomerOf = Callable[[Gateway], Customer]
+type StartGateway = Callable[..., Gateway]
+type CustomerOf = Callable[[Gateway], Customer]
 
 PROMPT = "word " * 800  # 4,000 bytes, so an estimate of 1,000 tokens
 PIECES = ("abcd" * 100,) * 3  # an estimate of 300 tokens

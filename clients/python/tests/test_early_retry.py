@@ -11,7 +11,7 @@ from sluice import Key, Sluice, reserve_usage
 
 TIER = "=4/1h;5;tokens=1000/1h"
 
-Hold = Callable[[Sluice, str], AbstractAsyncContextManager[object]]
+type Hold = Callable[[Sluice, str], AbstractAsyncContextManager[object]]
 
 #: Ways to take all four requests of a key, and whether they are an estimate.
 HOLDS: dict[str, tuple[Hold, bool]] = {

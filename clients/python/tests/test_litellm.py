@@ -20,7 +20,7 @@ TEXT = {"choices": [{"delta": {"content": "x" * 40}}]}
 FINISH = {"choices": [{"delta": {}, "finish_reason": "stop"}]}
 START = {"type": "message_start", "message": {"usage": {"input_tokens": 5000, "output_tokens": 1}}}
 STOP = {"type": "message_delta", "delta": {}, "usage": {"output_tokens": 100}}
-HIDDEN = object()  # the last chunk, if the client has not asked for the usage
+HIDDEN = sentinel("HIDDEN")  # the last chunk, if the client has not asked for the usage
 
 
 class Chunk(dict):

@@ -29,7 +29,7 @@ from sluice.v1 import rate_limiter_pb2
 from sluice.v1 import usage_pb2 as pb
 
 EXACT = rate_limiter_pb2.EXACTNESS_EXACT
-Reaction = Callable[[Try], None]
+type Reaction = Callable[[Try], None]
 
 
 def echo(sent: Try) -> None:

@@ -125,11 +125,11 @@ def main() -> None:
     if WORK == "serve":
         serve(ways)
         return
-    loop = asyncio.new_event_loop()
-    for line in sys.stdin:
-        load, call = json.loads(line), getattr(ways, WORK)
-        calls = in_threads(call, **load) if WORK == "sync" else loop.run_until_complete(in_tasks(call, **load))
-        print(calls, flush=True)
+    with asyncio.Runner() as runner:
+        for line in sys.stdin:
+            load, call = json.loads(line), getattr(ways, WORK)
+            calls = in_threads(call, **load) if WORK == "sync" else runner.run(in_tasks(call, **load))
+            print(calls, flush=True)
 
 
 main()

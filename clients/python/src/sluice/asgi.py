@@ -12,10 +12,10 @@ from .contract import Refusal
 from .errors import LimitReached, SluiceError
 from .http import Headers, Request, RequestKeys, Rules, add_headers, added_headers, check_client, id_of
 
-Message = MutableMapping[str, Any]
-Receive = Callable[[], Awaitable[Message]]
-Send = Callable[[Message], Awaitable[None]]
-App = Callable[[Message, Receive, Send], Awaitable[None]]
+type Message = MutableMapping[str, Any]
+type Receive = Callable[[], Awaitable[Message]]
+type Send = Callable[[Message], Awaitable[None]]
+type App = Callable[[Message, Receive, Send], Awaitable[None]]
 
 # The key of the scope under which SluiceMiddleware keeps the function that makes a Refusal of an error.
 _REFUSAL_OF = "sluice.refusal_of"

@@ -9,7 +9,7 @@ import grpc
 
 from .host import opening_channel
 
-Path = str | os.PathLike[str]
+type Path = str | os.PathLike[str]
 
 #: A request id that nodes and the API contract accept.
 REQUEST_ID = re.compile(r"[A-Za-z0-9._-]{1,128}")

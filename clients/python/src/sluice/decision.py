@@ -28,7 +28,7 @@ _EXACTNESS: dict[int, str] = {
 }
 
 #: Units by the names of meters, as {"tokens": 2000}.
-Meters = Mapping[str, int]
+type Meters = Mapping[str, int]
 
 
 @dataclass(frozen=True)
@@ -47,7 +47,7 @@ class Key:
 
 
 #: One key or several. Text is a key with the default tier.
-Keys = str | Key | Iterable[str | Key]
+type Keys = str | Key | Iterable[str | Key]
 
 
 def key_list(keys: Keys) -> list[Key]:
@@ -261,7 +261,7 @@ def together(each: Sequence[Decision], allowed: bool, retry_after: float | None)
     """Returns the decision about several keys: the numbers of the tightest, and the longest wait."""
     meters = {
         name: max((d.meters[name] for d in each if name in d.meters), key=lambda m: (m.limit > 0, _tightness(m)))
-        for name in sorted({name for d in each for name in d.meters})
+        for name in sorted({*d.meters for d in each})
     }
     return replace(
         max(each, key=_tightness),

@@ -15,7 +15,7 @@ from .contract import Refusal
 from .errors import LimitReached, SluiceError
 from .http import RequestKeys, Rules, add_headers, check_client, id_of, not_async
 
-Handler = Callable[[HttpRequest], HttpResponseBase]
+type Handler = Callable[[HttpRequest], HttpResponseBase]
 
 
 class RateLimit:

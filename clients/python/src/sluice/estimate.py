@@ -20,7 +20,7 @@ from .json_values import (
 )
 
 #: Stands for a JSON body that is too large to read.
-TOO_LARGE = object()
+TOO_LARGE = sentinel("TOO_LARGE")
 
 _FILE_TOKENS = 1000  # for each image or file
 _FILE_BYTES = _FILE_TOKENS * BYTES_PER_TOKEN

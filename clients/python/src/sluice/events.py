@@ -98,14 +98,14 @@ def read_event(fields: Mapping[str, Any]) -> Event:
     if not any(report) and (reasons or not choices):
         report = _counts(timings)
     image_usages = [(part.get("svg_usage"), members(part.get("tool_usage")).get("image_gen")) for part in wrappers[:2]]
-    images = _counts(objects([usage for pair in image_usages for usage in pair]))
+    images = _counts(objects([*pair for pair in image_usages]))
     has_error = bool(text(error)) or as_object(error) is not None
     return Event(
         id=max(text(part.get("id")) for part in wrappers),
         kind=kind,
         failed=has_error or kind == "response.failed" or "error" in (kind, fields.get("object"), *reasons),
         report=report,
-        iterations=_iterations([item for usage in usages for item in objects(usage.get("iterations"))]),
+        iterations=_iterations([*objects(usage.get("iterations")) for usage in usages]),
         images=images.prompt_tokens + images.output_tokens,
         has_timings=bool(timings),
         is_chunk=isinstance(fields.get("choices"), (list, tuple)),

@@ -17,7 +17,7 @@ log = logging.getLogger("sluice")
 
 
 #: What a middleware's `key` function returns: one key, several, or None. An int or a UUID is the same key as its str().
-RequestKeys = str | int | UUID | Key | Iterable[str | int | UUID | Key] | None
+type RequestKeys = str | int | UUID | Key | Iterable[str | int | UUID | Key] | None
 
 
 @dataclass(frozen=True)

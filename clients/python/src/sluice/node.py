@@ -13,7 +13,7 @@ from .credentials import Credentials
 from .v1 import liveness_pb2, topology_pb2, usage_pb2
 from .v1 import rate_limiter_pb2 as pb
 
-Metadata = Sequence[tuple[str, str]]
+type Metadata = Sequence[tuple[str, str]]
 
 _HEALTH_CHECK = "/grpc.health.v1.Health/Check"
 _PROBE_TIMEOUT = 1.0

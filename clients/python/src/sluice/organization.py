@@ -11,7 +11,7 @@ from .errors import SluiceError
 from .v1 import usage_pb2 as pb
 
 #: An organization's ID, or the dict that your lookup endpoint returns for it, as {"id": 17, "tier": "pro"}.
-Organization = str | int | UUID | Mapping[str, object]
+type Organization = str | int | UUID | Mapping[str, object]
 
 _MAX_ID = 200
 _MAX_NAME = 200  # characters; nodes keep no more

@@ -8,6 +8,7 @@ import asyncio
 import copy
 import time
 from concurrent.futures import Future
+from itertools import batched
 from typing import Any
 
 from .burst import Burst, wake
@@ -107,10 +108,10 @@ class _Starter:
             self._loop.call_soon(self._start_soon, turns_left - 1, until)
         else:
             checks, self._new = self._new, []
-            for first in range(0, len(checks), _MAX_BURST):
-                self._start(checks[first : first + _MAX_BURST])
+            for burst in batched(checks, _MAX_BURST, strict=False):
+                self._start(burst)
 
-    def _start(self, checks: list[LoopCheck]) -> None:
+    def _start(self, checks: tuple[LoopCheck, ...]) -> None:
         deadline = self._engine.new_deadline()
         if (routes := self._engine.nodes.members.cluster.routes) is not None:
             for check, route in zip(checks, routes.find_all([(c.keys[0], c.requests[0].tier) for c in checks])):
