@@ -1,4 +1,4 @@
-"""The callback for LiteLLM. The stand-in calls its hooks as LiteLLM 1.108 does: those of one request in one task."""
+"""The callback for LiteLLM. The stand-in calls its hooks as LiteLLM 1.116 does: those of one request in one task."""
 
 import asyncio
 import contextlib
