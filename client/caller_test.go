@@ -119,7 +119,7 @@ func TestFinalDenials(t *testing.T) {
 	bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
 		c := newClient(t, limiter)
 		for _, cost := range []uint32{11, 10, 1} { // above the limit, all of it, and beyond
-			d, err := c.Check(t.Context(), client.CheckRequest{Key: "k", Cost: client.Cost(cost)})
+			d, err := c.Check(t.Context(), client.CheckRequest{Key: "k", Cost: new(cost)})
 			if err != nil || d.Allowed != (cost == 10) || d.Final() != (cost == 11) {
 				t.Errorf("cost %d: %+v, %v", cost, d, err)
 			}

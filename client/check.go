@@ -36,7 +36,7 @@ type CheckRequest struct {
 }
 
 // Cost returns a pointer to n units, for fields where nil has a meaning of its own.
-func Cost(n uint32) *uint32 { return &n }
+func Cost(n uint32) *uint32 { return new(n) }
 
 // validate returns an error if the key, the tier or the organization is too long or not UTF-8, or the meters are wrong, else nil. With
 // an error r must not be sent. For other faults see refusal.
@@ -86,7 +86,7 @@ func copyOf(p *uint32) *uint32 {
 	if p == nil {
 		return nil
 	}
-	return Cost(*p)
+	return new(*p)
 }
 
 // Check asks for one decision, and counts the request if it is allowed. A denial is a decision, not an error.

@@ -147,7 +147,7 @@ func New(target string, opts ...Option) (*Client, error) {
 		c.denials = newDenials()
 	}
 	if o.policy == FailClosed && !o.hasTimeout {
-		c.room = &waitingRoom{liveness: liveness{client: c}}
+		c.room = &waitingRoom{client: c}
 	}
 	if err := c.connect(addresses); err != nil {
 		return nil, err

@@ -7,8 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
 	"github.com/overten/sluice/internal/racetest"
@@ -89,7 +87,7 @@ func (l *naiveLimiter) decide(req *sluicev1.CheckRequest, now time.Time, count b
 	}
 	if !d.Allowed {
 		d.Reason = sluicev1.Reason_REASON_RATE_LIMITED
-		d.ResetAfterMs, d.RetryAfterMs = uint32(wait.Milliseconds()), proto.Uint32(uint32(wait.Milliseconds()))
+		d.ResetAfterMs, d.RetryAfterMs = uint32(wait.Milliseconds()), new(uint32(wait.Milliseconds()))
 	}
 	return d
 }

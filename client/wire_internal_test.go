@@ -25,7 +25,7 @@ func TestStreamRequestIsProtobuf(t *testing.T) {
 			r := CheckRequest{Key: rapid.String().Draw(t, "key"), Tier: rapid.String().Draw(t, "tier"), Explain: rapid.Bool().Draw(t, "explain")}
 			r.Quota = rapid.SampledFrom([]string{"", "requests=1", "requests=150000,tokens=1000000000"}).Draw(t, "quota")
 			if rapid.Bool().Draw(t, "costed") {
-				r.Cost = Cost(rapid.Uint32().Draw(t, "cost"))
+				r.Cost = new(rapid.Uint32().Draw(t, "cost"))
 			}
 			r.Meters = MetersOf(rapid.MapOf(rapid.StringMatching(`[a-z][a-z0-9-]{0,31}`), rapid.Uint32()).Draw(t, "meters"))
 			r.Organization = rapid.String().Draw(t, "organization")
@@ -81,7 +81,7 @@ func TestCheckWithoutMetersAllocatesNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	check, b, cache := streamCheck{CheckRequest: CheckRequest{Key: "k", Organization: "acme", Limits: PerMinute(600).Runs(1)}}, make([]byte, 0, 100), newDenials()
+	check, b, cache := streamCheck{Key: "k", Organization: "acme", Limits: PerMinute(600).Runs(1)}, make([]byte, 0, 100), newDenials()
 	allocs := testing.AllocsPerRun(10, func() {
 		var r streamResult
 		d := &r.decision

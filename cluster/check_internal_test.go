@@ -51,7 +51,7 @@ func TestASlowCallDelaysNoOther(t *testing.T) {
 			t.Fatal(err)
 		}
 		clock := newClock()
-		n := &Node{Config: Config{Name: "me", Partitions: 3, Clock: clock, MinMembers: 1}, routes: make([]atomic.Pointer[route], 3)}
+		n := &Node{Name: "me", Partitions: 3, Clock: clock, MinMembers: 1, routes: make([]atomic.Pointer[route], 3)}
 		n.rules.Store(&Rules{Tier: func(string) *limiter.Tier { return tier }})
 		n.announceRoutes()
 		n.pauses.ticked.Store(int64(clock().Add(time.Hour)))
@@ -101,7 +101,7 @@ func TestWaitingCallsAreNotOvertakenIfAPermitArrivesBetweenThem(t *testing.T) {
 		}
 		clock := newClock()
 		later := clock().Add(time.Hour)
-		n := &Node{Config: Config{Name: "me", Partitions: 2, Clock: clock, MinMembers: 1}, routes: make([]atomic.Pointer[route], 2)}
+		n := &Node{Name: "me", Partitions: 2, Clock: clock, MinMembers: 1, routes: make([]atomic.Pointer[route], 2)}
 		n.rules.Store(&Rules{Tier: func(string) *limiter.Tier { return tier }})
 		n.announceRoutes()
 		n.pauses.ticked.Store(int64(later))
@@ -134,7 +134,7 @@ func TestWaitingCallsAreNotOvertakenIfAPermitArrivesBetweenThem(t *testing.T) {
 // A route that changes after a call was tried, and before it waits, wakes it at once.
 func TestWaitingCallsMissNoChange(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
-		n := &Node{Config: Config{Clock: func() limiter.Instant { return 1000 }}}
+		n := &Node{Clock: func() limiter.Instant { return 1000 }}
 		n.announceRoutes()
 		r := &request{node: n, ctx: t.Context()}
 		seen := n.routesChanged.Load()
@@ -148,7 +148,7 @@ func TestWaitingCallsMissNoChange(t *testing.T) {
 
 // The more requests wait, the longer is the delay of each, but none waits beyond its first deadline.
 func TestManyWaitingRequestsTryLessOften(t *testing.T) {
-	n := &Node{Config: Config{Clock: func() limiter.Instant { return 1000 }}}
+	n := &Node{Clock: func() limiter.Instant { return 1000 }}
 	calls := []*peer.Call{{Deadline: limiter.Instant(1000).Add(time.Minute)}, {Deadline: limiter.Instant(1000).Add(50 * time.Millisecond)}}
 	for _, c := range []struct {
 		requests int64

@@ -174,7 +174,7 @@ func TestAReleaseWithAFailedMeterForgetsTheDenial(t *testing.T) {
 	var d denials
 	c := &peer.Call{Kind: peer.Check, Tier: "t", Cost: 1}
 	d.note(c, deniedFor(time.Minute), 0, 0, true)
-	failed := limiter.Meters{{Name: "tokens", Cost: 1, Decision: limiter.Decision{Exactness: limiter.Degraded}}}
+	failed := limiter.Meters{{Name: "tokens", Cost: 1, Exactness: limiter.Degraded}}
 	d.note(&peer.Call{Kind: peer.Release, Meters: failed}, &peer.Answer{Released: true, Meters: failed}, 1, 2, true)
 	if got, ok := d.find(c, 3); ok {
 		t.Errorf("the denial is repeated after the cost was given back: %+v", got)

@@ -37,7 +37,7 @@ func (g *gateLog) Leave() { g.left++ }
 func holderOf(t *testing.T, tier *limiter.Tier) *Node {
 	t.Helper()
 	const now = limiter.Instant(1000 * time.Hour)
-	n := &Node{Config: Config{Name: "me", Partitions: 1, Clock: func() limiter.Instant { return now }, MinMembers: 1}, routes: make([]atomic.Pointer[route], 1)}
+	n := &Node{Name: "me", Partitions: 1, Clock: func() limiter.Instant { return now }, MinMembers: 1, routes: make([]atomic.Pointer[route], 1)}
 	n.rules.Store(&Rules{Tier: func(string) *limiter.Tier { return tier }})
 	n.announceRoutes()
 	n.pauses.ticked.Store(int64(now))

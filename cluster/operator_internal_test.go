@@ -33,7 +33,7 @@ func TestANodeThatHasNotJoinedAnswersForNoKey(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &Node{Config: Config{Partitions: 1, Clock: func() limiter.Instant { return 1 }}, table: table, routes: make([]atomic.Pointer[route], 1)}
+	n := &Node{Partitions: 1, Clock: func() limiter.Instant { return 1 }, table: table, routes: make([]atomic.Pointer[route], 1)}
 	n.rules.Store(&Rules{Tier: func(string) *limiter.Tier { return nil }})
 	n.routes[0].Store(&route{})
 	h := (*handler)(n)

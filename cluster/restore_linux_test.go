@@ -25,9 +25,10 @@ func TestADiskThatHangsKeepsNoNodeFromStarting(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &Node{table: table, started: time.Now(), Config: Config{
+	n := &Node{
+		table: table, started: time.Now(),
 		Name: "a", Partitions: 3, DataDir: dir, Log: slog.New(slog.DiscardHandler), Wall: time.Now, Clock: func() limiter.Instant { return 1 << 50 },
-	}}
+	}
 	if n.files, err = n.restore(100 * time.Millisecond); n.files != nil || err != nil {
 		t.Errorf("restore: %v, %v", n.files, err)
 	}

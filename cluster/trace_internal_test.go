@@ -25,7 +25,7 @@ func (h *byHand) Decide(c *peer.Call) (*peer.Trace, func(peer.Answer)) {
 
 func TestABatchHasOneSpanForEachNode(t *testing.T) {
 	h := &byHand{begun: 100, ended: make(map[byte]byte)}
-	n := &Node{Config: Config{Tracer: h}}
+	n := &Node{Tracer: h}
 	one, two := &peer.Trace{1}, &peer.Trace{2}
 	calls := []*peer.Call{{}, {Trace: one}, {Trace: one}, {Trace: two}, {Trace: new(peer.Trace)}, {Trace: two}}
 	spans := n.traceForward(calls, "other")

@@ -144,7 +144,7 @@ func TestQueriesAskForWhatNodesTell(t *testing.T) {
 		}
 		bare := selector.ReplaceAllString(text.ReplaceAllStringFunc(expr, func(s string) string { return strings.Map(plain, s) }), "$1")
 		for _, g := range grouping.FindAllStringSubmatch(bare, -1) {
-			for _, l := range strings.Split(g[1], ",") {
+			for l := range strings.SplitSeq(g[1], ",") {
 				labels = append(labels, strings.TrimSpace(l))
 			}
 		}

@@ -229,7 +229,7 @@ func TestMeterNamesAreQuotedAsByStrconv(t *testing.T) {
 	for _, name := range []string{"tokens", "a,b:0:", `a"b`, `a\b`, "a\tb", "\x7f", "\xff", "größe"} {
 		quoted := string(appendQuoted(nil, name))
 		_, got := parseRequestID("req\t" + quoted + `:5:60000:1,"z":0:60000:1,`)
-		want := []leasedMeter{{name: name, Taken: Taken{Units: 5, Period: 60000, Tick: 1}}, {name: "z", Taken: Taken{Period: 60000, Tick: 1}}}
+		want := []leasedMeter{{name: name, Units: 5, Period: 60000, Tick: 1}, {name: "z", Period: 60000, Tick: 1}}
 		if quoted != strconv.Quote(name) || !slices.Equal(got.meters, want) || len(got.appendText(nil)) > got.size() {
 			t.Errorf("%q is written as %s, and read as %v", name, quoted, got)
 		}

@@ -3,6 +3,7 @@ package limiter
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -141,8 +142,8 @@ func (w *costWorld) step() {
 	default:
 		w.now += Instant(r.Int64N(min(longest, int64(2*MaxTTL)) / 2))
 	}
-	for i := len(w.live) - 1; i >= 0; i-- {
-		if l := w.live[i]; l.expiry <= w.now {
+	for i, l := range slices.Backward(w.live) {
+		if l.expiry <= w.now {
 			w.live = append(w.live[:i:i], w.live[i+1:]...)
 			w.ended = append(w.ended, l)
 			w.counts["expired"]++

@@ -7,8 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/overten/sluice/limiter/policy"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
@@ -269,7 +267,7 @@ func (c *combinations) acquire() {
 	for i, r := range all {
 		runs[i] = &sluicev1.AcquireRequest{Key: r.key + c.round, Tier: r.tier, RunId: fmt.Sprint("run-", len(c.steps)), TtlMs: 600_000}
 		if r.cost != 7 {
-			runs[i].RequestCost, runs[i].WithoutSlot = proto.Uint32(r.cost), r.also && r.cost > 0
+			runs[i].RequestCost, runs[i].WithoutSlot = new(r.cost), r.also && r.cost > 0
 		}
 		want[i] = c.decideRun(r, runs[i])
 		granted = granted && want[i] == 200
@@ -347,7 +345,7 @@ func (c *combinations) release() {
 	}
 	r := &sluicev1.ReleaseRequest{LeaseId: l.id}
 	if c.random.IntN(3) > 0 {
-		r.Cost = proto.Uint32(pick[uint32](c.random, 0, 1, 2, 5))
+		r.Cost = new(pick[uint32](c.random, 0, 1, 2, 5))
 		if !l.uncounted {
 			c.used[l.counted] += *r.Cost - l.units
 		}

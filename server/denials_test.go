@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -21,7 +19,7 @@ func TestDenialOfAnotherNodeIsOutdatedByWhatItAllowed(t *testing.T) {
 				cost, left uint32
 				allowed    bool
 			}{{1, 9, true}, {10, 9, false}, {9, 0, true}, {10, 0, false}, {10, 0, false}, {10, 0, false}} {
-				res, err := b.rpc.Check(t.Context(), &sluicev1.CheckRequest{Key: key, Tier: "ten", Cost: proto.Uint32(tt.cost)})
+				res, err := b.rpc.Check(t.Context(), &sluicev1.CheckRequest{Key: key, Tier: "ten", Cost: new(tt.cost)})
 				if d := res.GetDecision(); err != nil || d.GetAllowed() != tt.allowed || d.GetRemaining() != tt.left || len(d.GetWindows()) > 0 {
 					t.Errorf("%s: cost %d: %v, %v; want allowed %v with %d left", key, tt.cost, d, err, tt.allowed, tt.left)
 				}

@@ -34,7 +34,7 @@ type supportRig struct {
 }
 
 func newSupportRig(t *testing.T) *supportRig {
-	r := &supportRig{operatorRig: operatorRig{t: t, app: new(lookuptest.App), nodes: newNodes(t)}}
+	r := &supportRig{t: t, app: new(lookuptest.App), nodes: newNodes(t)}
 	p := parsed(t, fmt.Sprintf(supportPolicy, policy.HashKey("listed_key"), r.app.Serve(t, listen(t))))
 	r.configure = append(r.configure, withProbes, keepIn(t.TempDir()), func(c *server.Config) { c.Policy = p })
 	r.restart()

@@ -6,8 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/overten/sluice/client"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
@@ -106,7 +104,7 @@ func (r *rules) decide(req *sluicev1.CheckRequest, noSlot bool) *sluicev1.Decisi
 func refuse(d *sluicev1.Decision, reason client.Reason, wait time.Duration) {
 	d.Reason = sluicev1.Reason(reason)
 	if wait > 0 {
-		d.ResetAfterMs, d.RetryAfterMs = millis(wait), proto.Uint32(millis(wait))
+		d.ResetAfterMs, d.RetryAfterMs = millis(wait), new(millis(wait))
 	}
 }
 
@@ -121,7 +119,7 @@ func (r *rules) grant(req *sluicev1.AcquireRequest, inUse uint32) *sluicev1.Acqu
 	}
 	noSlot := inUse >= res.GetLimit() && !req.GetWithoutSlot()
 	if req.RequestCost != nil || r.reason != client.NotDenied {
-		d := r.decide(&sluicev1.CheckRequest{Tier: req.GetTier(), Cost: proto.Uint32(req.GetRequestCost()), Meters: req.GetMeters()}, noSlot)
+		d := r.decide(&sluicev1.CheckRequest{Tier: req.GetTier(), Cost: new(req.GetRequestCost()), Meters: req.GetMeters()}, noSlot)
 		if req.RequestCost != nil {
 			res.Decision = d
 		}
@@ -133,7 +131,7 @@ func (r *rules) grant(req *sluicev1.AcquireRequest, inUse uint32) *sluicev1.Acqu
 	case res.GetReason() == sluicev1.Reason_REASON_UNSPECIFIED:
 		res.Granted, res.InUse = true, inUse+1
 	case res.GetReason() == sluicev1.Reason_REASON_CONCURRENCY_LIMITED && res.GetLimit() > 0: // else no slot ever is free
-		res.RetryAfterMs = proto.Uint32(millis(runWait))
+		res.RetryAfterMs = new(millis(runWait))
 	}
 	return res
 }

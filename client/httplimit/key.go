@@ -29,8 +29,7 @@ func Bearer(prefixes ...string) func(*http.Request) (key, tier string, err error
 
 // contractError returns the contract.Error in err, also if err has a pointer to one, and false if there is none.
 func contractError(err error) (contract.Error, bool) {
-	var e contract.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[contract.Error](err); ok {
 		return e, true
 	}
 	var p *contract.Error
@@ -68,9 +67,10 @@ func withoutKey(err error, key string) error {
 
 // typesOf returns the types of err and of all errors that it wraps, such as "*url.Error: *net.OpError".
 func typesOf(err error) string {
-	types := fmt.Sprintf("%T", err)
+	var types strings.Builder
+	fmt.Fprintf(&types, "%T", err)
 	for err = errors.Unwrap(err); err != nil; err = errors.Unwrap(err) {
-		types += fmt.Sprintf(": %T", err)
+		fmt.Fprintf(&types, ": %T", err)
 	}
-	return types
+	return types.String()
 }

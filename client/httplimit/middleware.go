@@ -108,7 +108,7 @@ type request struct {
 // classify calls the functions of Config. It copies their strings, because the limiter's client may
 // keep them, and Fiber reuses their memory for the next request.
 func (m *middleware) classify(r *http.Request, key, tier string) request {
-	req := request{Request: admit.Request{Key: strings.Clone(key), Tier: strings.Clone(tier), Cost: 1, TTL: m.RunTTL}}
+	req := request{Key: strings.Clone(key), Tier: strings.Clone(tier), Cost: 1, TTL: m.RunTTL}
 	req.Lockout, req.Charge = m.lockout, m.charge
 	req.Run = m.Run != nil && m.Run(r)
 	if m.Cost != nil {
@@ -207,8 +207,7 @@ const failuresEvery = 10 * time.Second
 // slog.Logger.Warn. Neither may have an API key in it.
 func (m *middleware) warn(r *http.Request, message string, err error, attrs ...any) {
 	kind := message
-	var e *client.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*client.Error](err); ok {
 		kind += e.GRPC.String()
 	}
 	times := m.failures.Count(kind, "", time.Now(), failuresEvery)

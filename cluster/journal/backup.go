@@ -50,9 +50,9 @@ func ReadBackup(ctx context.Context, dir string) (*Backup, error) {
 		return nil, err
 	}
 	// Scan with a Journal that is never started, so that the check finds the same damage as a node would.
-	j := &Journal{Config: Config{
+	j := &Journal{
 		Dir: dir, Node: h.node, Keys: h.keys, Partitions: h.partitions, Log: slog.New(slog.DiscardHandler), Progress: func() {},
-	}}
+	}
 	c, err := j.scanAll(ctx, numbers, missing)
 	if err != nil {
 		return nil, err

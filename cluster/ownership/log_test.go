@@ -10,7 +10,7 @@ import (
 // merge they may have any age.
 func TestOldestRequestAfter(t *testing.T) {
 	own := func(first, last uint64, since limiter.Instant) LogSegment {
-		return LogSegment{Changes: limiter.Changes{First: first, Last: last, Since: since}}
+		return LogSegment{First: first, Last: last, Since: since}
 	}
 	merged := own(6, 6, 120)
 	merged.Merged = Position{Gen: Generation{Number: 3, Name: "x", Boot: 1}, Seq: 9}

@@ -31,11 +31,9 @@ type Machine struct {
 // other nodes, but takes no step of its own: it holds nothing and starts no round.
 func New(c Config) *Machine {
 	m := &Machine{
-		core: core{
-			Config: c, peers: make(map[string]*peer), alwaysRecords: c.Files != nil,
-			parts: make([]partition, c.Partitions), steady: make([]steadyState, c.Partitions),
-			now: c.Start, lastTick: c.Start, notAloneBefore: c.Start, outbox: newOutbox(c.NewFrame, c.NewReplicationBatch),
-		},
+		Config: c, peers: make(map[string]*peer), alwaysRecords: c.Files != nil,
+		parts: make([]partition, c.Partitions), steady: make([]steadyState, c.Partitions),
+		now: c.Start, lastTick: c.Start, notAloneBefore: c.Start, outbox: newOutbox(c.NewFrame, c.NewReplicationBatch),
 		histories: make([]history, c.Partitions),
 		merges:    merges{parts: make([]mergeState, c.Partitions)},
 		splits:    splits{parts: make([]splitState, c.Partitions), heardSince: make(map[string]limiter.Instant)},

@@ -10,7 +10,7 @@ import (
 // Each time the holder needs more, the next request carries the next larger form. The recent state is skipped
 // if no copy was dropped.
 func TestMergeRequestWidens(t *testing.T) {
-	last := LogSegment{Changes: limiter.Changes{First: 91, Last: 100}}
+	last := LogSegment{First: 91, Last: 100}
 	for name, c := range map[string]struct {
 		recentFrom uint64
 		forms      []mergeForm
@@ -186,7 +186,7 @@ func TestBatchesOfOneMergeAreSkippedTogether(t *testing.T) {
 	third := Position{Generation{Number: 2, Name: "c", Boot: 1}, 9}
 	var r MergeRequest
 	for i, merged := range []Position{partlyMerged, {}, partlyMerged, third, partlyMerged} {
-		r.Changes = append(r.Changes, LogSegment{Changes: limiter.Changes{First: uint64(i + 1), Last: uint64(i + 1)}, Merged: merged})
+		r.Changes = append(r.Changes, LogSegment{First: uint64(i + 1), Last: uint64(i + 1), Merged: merged})
 	}
 	m := New(Config{Name: "a", Partitions: 1})
 	if pieces := m.missingSegments(&m.parts[0], &r); len(pieces) != 5 {

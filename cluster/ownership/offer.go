@@ -54,7 +54,7 @@ func (m *Machine) offerStored(p limiter.PartitionID, at Position) {
 // offerRestored prepares the offer of what a yielding holder had from a disk. Its unmerged writes have only the hits since.
 func (m *Machine) offerRestored(pt *partition) {
 	if m.disk.parts[pt.id].restored > 0 && m.disk.offers[pt.id] == nil {
-		m.disk.offers[pt.id] = &offer{Offer: Offer{HasHits: true}, sections: m.Store.Sections(pt.id), inStore: true}
+		m.disk.offers[pt.id] = &offer{HasHits: true, sections: m.Store.Sections(pt.id), inStore: true}
 	}
 }
 

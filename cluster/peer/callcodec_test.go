@@ -74,7 +74,7 @@ var (
 		answer Answer
 	}{
 		{Check, Answer{Decision: goldenDecision, Windows: []limiter.WindowState{
-			{Window: limiter.Window{Limit: 10, Per: time.Minute}, Used: 1, Remaining: 9, Reset: time.Second, RetryAfter: time.Hour},
+			{Limit: 10, Per: time.Minute, Used: 1, Remaining: 9, Reset: time.Second, RetryAfter: time.Hour},
 		}}},
 		{Acquire, Answer{Grant: limiter.Grant{
 			Granted: true, Reason: limiter.ReasonConcurrencyLimited, Exactness: limiter.Recovering, InUse: 2, Limit: 5, Nonce: 6,

@@ -72,7 +72,7 @@ func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 func (e *envelope) release() {
 	e.buffer.Free()
 	clear(e.Messages)
-	*e = envelope{Envelope: peerv1.Envelope{Messages: e.Messages[:0]}}
+	*e = envelope{Messages: e.Messages[:0]}
 }
 
 // decodeHello returns the hello in the first message of a stream, nil if there is none. If the message is a ForwardRequest, stamp

@@ -37,9 +37,9 @@ func normalize(v reflect.Value) {
 		if s, ok := v.Addr().Interface().(*ownership.LogSegment); ok {
 			s.UnlistedUntil = 0 // only a Delta carries it
 		}
-		for i := range v.NumField() {
-			if v.Field(i).CanSet() {
-				normalize(v.Field(i))
+		for _, field := range v.Fields() {
+			if field.CanSet() {
+				normalize(field)
 			}
 		}
 	case reflect.Slice:
@@ -126,7 +126,7 @@ func goldenFrame() *ownership.Frame {
 		RemovedCopies:  []ownership.RemovedCopy{{Partition: 3, Number: 5}},
 		MergeRequests: []ownership.MergeRequest{
 			{Partition: 3, Gen: gen(), First: 2, Last: 3, Changes: []ownership.LogSegment{
-				{Changes: limiter.Changes{First: 2, Last: 3, Since: 77, Bytes: []byte("ch")}, Merged: other},
+				{First: 2, Last: 3, Since: 77, Bytes: []byte("ch"), Merged: other},
 			}},
 			{Partition: 4, Gen: gen(), Last: 3, Versions: []ownership.Position{other}, State: []byte("st")},
 		},
@@ -193,7 +193,7 @@ func overlapFrame() *ownership.Frame {
 	at := ownership.Position{Gen: gen(), Seq: 9}
 	logs := []ownership.GenerationLog{{
 		Gen: gen(), Parent: at, First: 2, Last: 3, Shift: -5,
-		Changes: []ownership.LogSegment{{Changes: limiter.Changes{First: 2, Last: 3, Bytes: []byte("ch")}, Merged: at, Replaces: true}},
+		Changes: []ownership.LogSegment{{First: 2, Last: 3, Bytes: []byte("ch"), Merged: at, Replaces: true}},
 	}}
 	return &ownership.Frame{
 		Commits: []ownership.HandoffCommit{{Partition: 3, Position: at, Away: []string{"n3"}, Logs: logs}},

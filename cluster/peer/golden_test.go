@@ -95,7 +95,7 @@ func goldenFiles(t *testing.T) map[string]goldenFile {
 		"forward_reports":     {requestOf(reportCalls), new(peerv1.ForwardRequest)},
 		"forward_calendar": {appendAnswer(nil, callID{id: 1, kind: Check}, &Answer{
 			Decision: limiter.Decision{ResetDate: 20850},
-			Windows:  []limiter.WindowState{{Window: limiter.Window{Limit: 5, Per: limiter.CalendarMonth}, End: 20850}},
+			Windows:  []limiter.WindowState{{Limit: 5, Per: limiter.CalendarMonth, End: 20850}},
 		}), new(peerv1.ForwardResponse)},
 		"forward_kinds": {appendAnswer(nil, callID{id: 1, kind: Check}, &Answer{
 			Decision: limiter.Decision{ResetAt: limiter.Boundary{Unix: 1_800_000_900}, FixedReset: true},
@@ -288,7 +288,7 @@ func (negotiated) Limited(Measure, int) LimitedKeys {
 // operatorMessages returns the requests of operators and the answers to them, by the names of their files.
 func operatorMessages(t *testing.T) map[string]proto.Message {
 	t.Helper()
-	s := &service{transport: &Transport{Config: Config{Handler: operators{}}}}
+	s := &service{transport: &Transport{Handler: operators{}}}
 	key := keyToProto(goldenKey)
 	inspect, leases, reset := &peerv1.InspectRequest{Key: key, Tier: "free"}, &peerv1.LeasesRequest{Key: key, Most: 7}, &peerv1.ResetRequest{Key: key}
 	all := map[string]proto.Message{"status_request": new(peerv1.StatusRequest), "inspect_request": inspect, "leases_request": leases, "reset_request": reset}
@@ -320,25 +320,25 @@ func operatorMessages(t *testing.T) map[string]proto.Message {
 	all["find_request"], all["requests_request"] = find, requests
 	found, err := s.Find(ctx, find)
 	answer("find_response", found, err)
-	s = &service{transport: &Transport{Config: Config{Handler: lookingUp{}}}}
+	s = &service{transport: &Transport{Handler: lookingUp{}}}
 	find = queryToProto(Query{SearchCache: true, Name: goldenKey, Hashes: [][32]byte{{1, 2}}})
 	all["find_cached_request"] = find
 	found, err = s.Find(ctx, find)
 	answer("find_cached_response", found, err)
 	status, err = s.Status(ctx, new(peerv1.StatusRequest))
 	answer("status_lookups_failing", status, err)
-	s = &service{transport: &Transport{Config: Config{Handler: sharing{}}}}
+	s = &service{transport: &Transport{Handler: sharing{}}}
 	find = queryToProto(Query{MembersOf: [][32]byte{{1, 2}}})
 	all["find_members_request"] = find
 	found, err = s.Find(ctx, find)
 	answer("find_members_response", found, err)
-	s = &service{transport: &Transport{Config: Config{Handler: busy{}}}}
+	s = &service{transport: &Transport{Handler: busy{}}}
 	counted, err := s.Limited(ctx, requests)
 	answer("requests_response", counted, err)
-	s = &service{transport: &Transport{Config: Config{Handler: timed{}}}}
+	s = &service{transport: &Transport{Handler: timed{}}}
 	counted, err = s.Limited(ctx, requests)
 	answer("requests_timed", counted, err)
-	s = &service{transport: &Transport{Config: Config{Handler: negotiated{}}}}
+	s = &service{transport: &Transport{Handler: negotiated{}}}
 	counted, err = s.Limited(ctx, requests)
 	answer("requests_quota", counted, err)
 	found, err = s.Find(ctx, find)
@@ -361,36 +361,36 @@ func operatorMessages(t *testing.T) map[string]proto.Message {
 	all["would_deny_request"] = wouldDeny
 	counted, err = s.Limited(ctx, wouldDeny)
 	answer("would_deny_response", counted, err)
-	s = &service{transport: &Transport{Config: Config{Handler: restored{}}}}
+	s = &service{transport: &Transport{Handler: restored{}}}
 	status, err = s.Status(ctx, new(peerv1.StatusRequest))
 	answer("status_restored", status, err)
-	s = &service{transport: &Transport{Config: Config{Handler: damaged{}}}}
+	s = &service{transport: &Transport{Handler: damaged{}}}
 	status, err = s.Status(ctx, new(peerv1.StatusRequest))
 	answer("status_damaged", status, err)
-	s = &service{transport: &Transport{Config: Config{Handler: troubled{}}}}
+	s = &service{transport: &Transport{Handler: troubled{}}}
 	status, err = s.Status(ctx, new(peerv1.StatusRequest))
 	answer("status_troubled", status, err)
-	s = &service{transport: &Transport{Config: Config{Handler: secured{}}}}
+	s = &service{transport: &Transport{Handler: secured{}}}
 	status, err = s.Status(ctx, new(peerv1.StatusRequest))
 	answer("status_secured", status, err)
-	s = &service{transport: &Transport{Config: Config{Handler: reloaded{}}}}
+	s = &service{transport: &Transport{Handler: reloaded{}}}
 	status, err = s.Status(ctx, new(peerv1.StatusRequest))
 	answer("status_reloaded", status, err)
-	s = &service{transport: &Transport{Config: Config{Handler: monthly{}}}}
+	s = &service{transport: &Transport{Handler: monthly{}}}
 	status, err = s.Status(ctx, new(peerv1.StatusRequest))
 	answer("status_calendar", status, err)
-	s = &service{transport: &Transport{Config: Config{Handler: noted{}}}}
+	s = &service{transport: &Transport{Handler: noted{}}}
 	status, err = s.Status(ctx, new(peerv1.StatusRequest))
 	answer("status_noted", status, err)
-	s = &service{transport: &Transport{Config: Config{Handler: coded{}}}}
+	s = &service{transport: &Transport{Handler: coded{}}}
 	status, err = s.Status(ctx, new(peerv1.StatusRequest))
 	answer("status_coded", status, err)
-	s = &service{transport: &Transport{Config: Config{Handler: reserving{}}}}
+	s = &service{transport: &Transport{Handler: reserving{}}}
 	listed, err = s.Leases(ctx, leases)
 	answer("leases_reserved", listed, err)
 	inspected, err = s.Inspect(ctx, inspect)
 	answer("inspect_reserved", inspected, err)
-	s = &service{transport: &Transport{Config: Config{Handler: following{}, OwnEnvoyRules: func(id string) []byte { return []byte("rules of " + id) }}}}
+	s = &service{transport: &Transport{Handler: following{}, OwnEnvoyRules: func(id string) []byte { return []byte("rules of " + id) }}}
 	status, err = s.Status(ctx, new(peerv1.StatusRequest))
 	answer("status_xds", status, err)
 	wanted := &peerv1.EnvoyRulesRequest{NodeId: "envoy-ratelimit"}

@@ -400,10 +400,10 @@ func TestLargeMessagesAreAssembled(t *testing.T) {
 		return nil
 	}}
 	for _, p := range []*envelope{
-		{Envelope: peerv1.Envelope{Messages: [][]byte{[]byte("1")}}},
-		{Envelope: peerv1.Envelope{Chunk: &peerv1.Chunk{Data: []byte("2a")}}},
-		{Envelope: peerv1.Envelope{Messages: [][]byte{[]byte("3")}}},
-		{Envelope: peerv1.Envelope{Chunk: &peerv1.Chunk{Data: []byte("2b"), Last: true}}},
+		{Messages: [][]byte{[]byte("1")}},
+		{Chunk: &peerv1.Chunk{Data: []byte("2a")}},
+		{Messages: [][]byte{[]byte("3")}},
+		{Chunk: &peerv1.Chunk{Data: []byte("2b"), Last: true}},
 	} {
 		if err := r.add(p); err != nil {
 			t.Fatal(err)

@@ -232,7 +232,7 @@ func (b *billing) meddle(n *node, a *account) bool {
 }
 
 func (a *account) record(n *node, cost int) *billedRequest {
-	r := &billedRequest{entry: entry{at: n.w.now, node: n, life: n.life}, least: cost, most: cost}
+	r := &billedRequest{at: n.w.now, node: n, life: n.life, least: cost, most: cost}
 	a.requests = append(a.requests, r)
 	return r
 }

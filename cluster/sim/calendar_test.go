@@ -205,7 +205,7 @@ func (c *calendar) settlement(ref limiter.LeaseRef, units []*periodUnit) *call {
 
 func (c *calendar) record(n *node, p limiter.PartitionID, ends periodEnds, count int, at moment) (units []*periodUnit) {
 	for range count {
-		units = append(units, &periodUnit{entry: entry{at: at, node: n, life: n.life}, ends: ends})
+		units = append(units, &periodUnit{at: at, node: n, life: n.life, ends: ends})
 	}
 	c.units[p], c.periods[ends[1]] = append(c.units[p], units...), true
 	return units

@@ -60,7 +60,7 @@ func (w *world) scheduleKinds(until moment) {
 	}
 	for i := range 4 {
 		key := &kindKey{
-			Key:  limiter.Key{Partition: limiter.PartitionID(w.rand.IntN(w.partitions)), ID: limiter.IdentityOf(uint64(i+2)<<40, uint64(i+1)<<60)},
+			Partition: limiter.PartitionID(w.rand.IntN(w.partitions)), ID: limiter.IdentityOf(uint64(i+2)<<40, uint64(i+1)<<60),
 			tier: todayKindTiers[[]string{"bucket", "fixed"}[i%2]], reserves: i >= 2,
 		}
 		k.keys = append(k.keys, key)

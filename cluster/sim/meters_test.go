@@ -120,13 +120,14 @@ type request struct {
 func (m *metering) newRun(until moment) *meteredRun {
 	w := m.w
 	w.leases.lastID++
-	r := &meteredRun{metering: m, used: m.anyCosts(2 * maxReserved), request: request{
+	r := &meteredRun{
+		metering: m, used: m.anyCosts(2 * maxReserved),
 		key:   key{limiter.PartitionID(m.rand.IntN(w.partitions)), uint8(firstMeteredKey + recordsPerKey*m.rand.IntN(meteredKeys))},
 		id:    w.leases.lastID,
 		tier:  w.nodes[m.rand.IntN(len(w.nodes))].policy.tier,
 		ttl:   m.between(limiter.MinTTL, maxTTL),
 		costs: m.anyCosts(maxReserved),
-	}}
+	}
 	r.noSlot = r.costs[0] != unnamed && m.chance(0.5)
 	longest := time.Second // so that the reserved units are still in their window at the end
 	if m.chance(0.5) {

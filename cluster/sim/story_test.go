@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -137,12 +138,7 @@ func (s *story) execute(words []string) error {
 
 // contains reports whether n is one of the nodes.
 func contains(nodes []*node, n *node) bool {
-	for _, o := range nodes {
-		if o == n {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(nodes, n)
 }
 
 // wait lets the time pass that the words give, such as 2s.

@@ -84,7 +84,7 @@ func TestMeters(t *testing.T) {
 	})
 	run("a reset ends remembered denials", func(c *twoNodes) {
 		c.admin = c.calledAdmin
-		for _, key := range strings.Fields("k1 k2 k3 k4 k5 k6 k7 k8") { // the other node holds some
+		for key := range strings.FieldsSeq("k1 k2 k3 k4 k5 k6 k7 k8") { // the other node holds some
 			c.call(3, "check", "--key", key, "--tier", "=9/1d;pages=2/1d", "--meter", "pages=1")
 			c.says(0, `cleared \(pages\)`, "reset", "--key", key, "--meter", "pages")
 			c.answers(0, `pages +1 of 2`, "check", "--key", key, "--tier", "=9/1d;pages=2/1d", "--meter", "pages=1")

@@ -171,7 +171,7 @@ var relativeLink = regexp.MustCompile(`\]\(([^):#]+)[)#]`)
 // checkManual checks that shipped has the manual, the units, the protos and the gateway files, but not their tests, and that no page has a dead link.
 func checkManual(t *testing.T, shipped fs.FS) {
 	t.Helper()
-	for _, file := range strings.Fields(shell(t, "../..", "git ls-tree -r --name-only HEAD README.md CHANGELOG.md docs deploy/gateways deploy/debian/*.service $(find proto -name '*.proto')")) {
+	for file := range strings.FieldsSeq(shell(t, "../..", "git ls-tree -r --name-only HEAD README.md CHANGELOG.md docs deploy/gateways deploy/debian/*.service $(find proto -name '*.proto')")) {
 		forTests := strings.HasSuffix(file, "_test.go") || strings.Contains(file, "/testdata/") ||
 			slices.Contains([]string{"doc.go", "requirements.txt", "install", "build-server-conf"}, path.Base(file))
 		if _, err := fs.Stat(shipped, file); (err != nil) != forTests {

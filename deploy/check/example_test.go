@@ -229,7 +229,7 @@ func TestSystemdExample(t *testing.T) {
 	ready := &core.HTTPGetAction{Scheme: core.URISchemeHTTP, Port: intstr.FromInt32(gatewayAdminPort), Path: "/readyz"}
 	for _, i := range []int{10, 11} {
 		e.setUp(i, blocks[4], "address="+e.ip(i)+" upstream="+api)
-		e.probe(i, &core.Probe{ProbeHandler: core.ProbeHandler{HTTPGet: ready}})
+		e.probe(i, &core.Probe{HTTPGet: ready})
 	}
 	if got := shell(t, home, e.localize(blocks[5], ""), "no_proxy=*", "setup="+home+"/sluice-setup"); got != exampleStatuses {
 		t.Errorf("the requests got:\n%s", got)

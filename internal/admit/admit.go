@@ -108,7 +108,7 @@ func hasEnded(ctx context.Context) bool {
 // own returns what the request takes from its own key, without Tokens.
 func (r *Request) own() client.CheckRequest {
 	return client.CheckRequest{
-		Key: r.Key, Tier: r.Tier, Organization: r.Organization, Quota: r.Quota, Cost: client.Cost(min(r.Cost, MaxCost)), Meters: r.Meters,
+		Key: r.Key, Tier: r.Tier, Organization: r.Organization, Quota: r.Quota, Cost: new(min(r.Cost, MaxCost)), Meters: r.Meters,
 	}
 }
 

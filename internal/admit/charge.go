@@ -62,7 +62,7 @@ func shadowed(remaining uint32, reset time.Duration) bool {
 // decisions returns what was asked of each key and, unless a lease was granted, the decision about each.
 func (v *Verdict) decisions() ([]client.CheckRequest, []client.Decision) {
 	if v.checks == nil {
-		return []client.CheckRequest{{Cost: client.Cost(v.cost), Meters: v.meters}}, []client.Decision{v.Decision}
+		return []client.CheckRequest{{Cost: new(v.cost), Meters: v.meters}}, []client.Decision{v.Decision}
 	}
 	return v.checks, v.each
 }

@@ -51,13 +51,13 @@ func (l *LastKnown) numbers(key counter, limit uint32, d client.Decision, now ti
 		return n
 	}
 	if d.Decided() && !d.Allowed {
-		return Numbers{RateLimit: contract.RateLimit{Limit: limit}}
+		return Numbers{Limit: limit}
 	}
 	k, ok := l.find(key)
 	if !ok {
-		return Numbers{RateLimit: contract.RateLimit{Limit: limit, Remaining: limit}}
+		return Numbers{Limit: limit, Remaining: limit}
 	}
-	return Numbers{RateLimit: contract.RateLimit{Limit: k.limit, Remaining: k.remaining, Reset: max(0, k.reset.Sub(now))}}
+	return Numbers{Limit: k.limit, Remaining: k.remaining, Reset: max(0, k.reset.Sub(now))}
 }
 
 func (l *LastKnown) find(key counter) (k known, ok bool) {

@@ -65,7 +65,7 @@ func (t *Ticket) SetCost(units uint32) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.cost = client.Cost(min(units, MaxCost))
+	t.cost = new(min(units, MaxCost))
 }
 
 // SetMeter notes what the request has really used of a meter, in place of an earlier number.

@@ -96,7 +96,7 @@ func TestReadmeLinksToEveryPage(t *testing.T) {
 
 // Alerts, error messages, comments and sample files of released versions send their readers to these places.
 func TestLinksOfReleasesStillLeadSomewhere(t *testing.T) {
-	for _, target := range strings.Fields(read(t, "internal/manual/testdata/released-links.txt")) {
+	for target := range strings.FieldsSeq(read(t, "internal/manual/testdata/released-links.txt")) {
 		file, anchor, _ := strings.Cut(target, "#")
 		text, err := os.ReadFile(root + file)
 		if err != nil || anchor != "" && !slices.Contains(anchorsOf(string(text)), anchor) {

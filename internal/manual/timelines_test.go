@@ -77,12 +77,7 @@ func cells(line string) []string {
 
 // has reports whether the timeline has a column of that name.
 func (tl *timeline) has(column string) bool {
-	for _, name := range tl.head {
-		if name == column {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(tl.head, column)
 }
 
 // cell returns what a row has in the column of that name.

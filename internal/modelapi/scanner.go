@@ -92,7 +92,7 @@ type scanner struct {
 
 // reset prepares s for another text.
 func (s *scanner) reset() {
-	*s = scanner{visit: s.visit, token: token{path: s.path[:0], text: s.text[:0]}, escape: s.escape[:0]}
+	*s = scanner{visit: s.visit, path: s.path[:0], text: s.text[:0], escape: s.escape[:0]}
 }
 
 func (s *scanner) write(b []byte) {

@@ -28,9 +28,9 @@ func fill(v reflect.Value, next *int64) {
 		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
 		fill(v.Index(0), next)
 	case v.Kind() == reflect.Struct:
-		for i := range v.NumField() {
-			if v.Field(i).CanSet() {
-				fill(v.Field(i), next)
+		for _, field := range v.Fields() {
+			if field.CanSet() {
+				fill(field, next)
 			}
 		}
 	}

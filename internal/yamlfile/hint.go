@@ -116,8 +116,7 @@ func wrongSpace(text []byte) (line int) {
 
 // failingLine returns the line, from 1, at which text is no YAML, or math.MaxInt if there is none.
 func failingLine(text []byte) int {
-	var at *yaml.LoadError
-	if errors.As(yaml.Load(text, new(yaml.Node)), &at) {
+	if at, ok := errors.AsType[*yaml.LoadError](yaml.Load(text, new(yaml.Node))); ok {
 		return at.Mark.Line
 	}
 	return math.MaxInt

@@ -28,15 +28,13 @@ const (
 func Load(path string) (*Policy, error) {
 	data, err := textfile.Read(path, MaxFileSize)
 	if err != nil {
-		var pathErr *fs.PathError
-		if errors.As(err, &pathErr) {
+		if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
 			err = pathErr.Err
 		}
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	p, err := Parse(data)
-	var problems *Error
-	if errors.As(err, &problems) {
+	if problems, ok := errors.AsType[*Error](err); ok {
 		problems.Path = path
 	}
 	if err == nil {

@@ -127,7 +127,7 @@ type contents struct {
 }
 
 func newPolicy() *Policy {
-	return &Policy{contents: contents{byName: make(map[string]*limiter.Tier), anyKey: make(map[string]bool)}}
+	return &Policy{byName: make(map[string]*limiter.Tier), anyKey: make(map[string]bool)}
 }
 
 // Default returns a new copy of the policy of a node without a policy file: the tiers free (the default), pro

@@ -7,13 +7,12 @@ import (
 
 	"github.com/overten/sluice/limiter/policy"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
-	"github.com/overten/sluice/server/lookup"
 )
 
 func TestASilentNodeMayStillAllowARevokedKey(t *testing.T) {
 	e := &enforcement{
 		subject:    subject{answers: new(cachedAnswers)},
-		database:   &cachedAnswer{Answer: lookup.Answer{Answered: true, Status: policy.Revoked}},
+		database:   &cachedAnswer{Answered: true, Status: policy.Revoked},
 		unanswered: []string{"c: no connection"},
 	}
 	resp := new(adminv1.InspectResponse)

@@ -176,7 +176,7 @@ func TestBadRequests(t *testing.T) {
 	fails(t, inspect(long, ""), codes.InvalidArgument, "VALIDATION_ERROR", "key")
 	fails(t, inspect("k", "platinum"), codes.InvalidArgument, "INVALID_REQUEST", "tier")
 	fails(t, reset(""), codes.InvalidArgument, "INVALID_REQUEST", "key")
-	fails(t, list(&adminv1.ListLeasesRequest{Key: proto.String("")}), codes.InvalidArgument, "INVALID_REQUEST", "key")
+	fails(t, list(&adminv1.ListLeasesRequest{Key: new("")}), codes.InvalidArgument, "INVALID_REQUEST", "key")
 	fails(t, list(&adminv1.ListLeasesRequest{Limit: 10_001}), codes.InvalidArgument, "VALIDATION_ERROR", "limit")
 	if len(c.asked) != 0 {
 		t.Errorf("the cluster was asked for %v", c.asked)
@@ -245,7 +245,7 @@ func TestListLeases(t *testing.T) {
 	if err != nil || !proto.Equal(got, want) || len(c.asked) != 0 {
 		t.Errorf("got %v, %v (asked %v),\nwant %v", got, err, c.asked, want)
 	}
-	got, err = r.ListLeases(t.Context(), &adminv1.ListLeasesRequest{Key: proto.String("k")})
+	got, err = r.ListLeases(t.Context(), &adminv1.ListLeasesRequest{Key: new("k")})
 	if err != nil || got.GetMore() || len(got.GetLeases()) != 3 || c.limit != 1000 || len(c.asked) != 1 || c.asked[0] != r.hasher.Key("k") {
 		t.Errorf("%v, %v; asked for %v, at most %d", got, err, c.asked, c.limit)
 	}

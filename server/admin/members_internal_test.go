@@ -5,12 +5,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/cluster/peer"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
 func TestEachNewMemberReplacesOneThatVanishedBefore(t *testing.T) {
-	up := func(d time.Duration) member { return member{NodeStatus: peer.NodeStatus{Uptime: d}} }
+	up := func(d time.Duration) member { return member{Uptime: d} }
 	for _, c := range []struct {
 		members []member
 		want    string
@@ -33,7 +32,7 @@ func TestEachNewMemberReplacesOneThatVanishedBefore(t *testing.T) {
 
 func TestThePolicyMayBeOlderThan49Days(t *testing.T) {
 	for age, want := range map[time.Duration]uint64{0: 0, time.Nanosecond: 1, 100 * 24 * time.Hour: 8_640_000_000} {
-		m := member{NodeStatus: peer.NodeStatus{PolicyAge: age}}
+		m := member{PolicyAge: age}
 		if got := m.toProto().GetPolicyAgeMs(); got != want {
 			t.Errorf("%v are %d ms, want %d", age, got, want)
 		}

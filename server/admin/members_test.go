@@ -16,11 +16,11 @@ import (
 )
 
 func up(name string, view uint64, policy string) member {
-	return member{NodeStatus: peer.NodeStatus{Name: name, State: peer.Serving, View: view, Policy: policy}}
+	return member{Name: name, State: peer.Serving, View: view, Policy: policy}
 }
 
 func silent(name string) member {
-	return member{NodeStatus: peer.NodeStatus{Name: name}, err: errors.New("connection refused")}
+	return member{Name: name, err: errors.New("connection refused")}
 }
 
 // Members agree if all that answered have the same view and the same policy. A missing view is no agreement.
@@ -49,11 +49,11 @@ func TestMembersAgree(t *testing.T) {
 
 // The response has every field of a member's status, sorted by name. A member that did not answer has an error.
 func TestMembersAreReturned(t *testing.T) {
-	full := member{NodeStatus: peer.NodeStatus{
+	full := member{
 		Name: "c", Boot: 3, Version: "v1", State: peer.Draining, GRPC: "g:1", Peer: "p:1", Admin: "a:1",
 		Uptime: 90 * 24 * time.Hour, View: 1 << 63, Members: 3, Policy: "p", Keys: 10, Owned: 1, Held: 2, Waiting: 3,
 		Copies: 4, Uncopied: 5, Unsent: 6, CopyLag: 1500 * time.Microsecond,
-	}}
+	}
 	r := serve(t, &fakeCluster{members: func(context.Context) []member {
 		return []member{full, silent("b"), up("a", 1, "p")}
 	}}, tiers(t))
@@ -80,7 +80,7 @@ func TestMembersAnswersBeforeTheDeadline(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		r := serveOn(t, new(memnet.Network), &fakeCluster{members: func(ctx context.Context) []member {
 			<-ctx.Done()
-			return []member{up("a", 1, "p"), {NodeStatus: peer.NodeStatus{Name: "b"}, err: ctx.Err()}}
+			return []member{up("a", 1, "p"), {Name: "b", err: ctx.Err()}}
 		}}, tiers(t))
 		ctx, cancel := context.WithTimeout(t.Context(), 800*time.Millisecond)
 		defer cancel()

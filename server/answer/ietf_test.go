@@ -20,7 +20,7 @@ const day = 86_400_000
 // resultOf returns what the fields need of a decision.
 func resultOf(d *sluicev1.Decision) *decide.Result {
 	ms := func(n uint32) time.Duration { return time.Duration(n) * time.Millisecond }
-	r := &decide.Result{Decision: limiter.Decision{RetryAfter: ms(d.GetRetryAfterMs())}}
+	r := &decide.Result{RetryAfter: ms(d.GetRetryAfterMs())}
 	for _, w := range d.GetWindows() {
 		per := map[sluicev1.Calendar]time.Duration{
 			sluicev1.Calendar_CALENDAR_UNSPECIFIED: ms(w.GetPerMs()),
@@ -28,7 +28,7 @@ func resultOf(d *sluicev1.Decision) *decide.Result {
 			sluicev1.Calendar_CALENDAR_MONTH:       limiter.CalendarMonth,
 		}[w.GetCalendar()]
 		r.Windows = append(r.Windows, limiter.WindowState{
-			Window: limiter.Window{Limit: w.GetLimit(), Per: per}, Remaining: w.GetRemaining(), Reset: ms(w.GetResetAfterMs()),
+			Limit: w.GetLimit(), Per: per, Remaining: w.GetRemaining(), Reset: ms(w.GetResetAfterMs()),
 		})
 	}
 	return r

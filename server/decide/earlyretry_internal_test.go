@@ -10,13 +10,13 @@ import (
 func TestEarlyRetryWaitsForAllKeys(t *testing.T) {
 	const soon = 15 * time.Second
 	denial := func(wait, early time.Duration) Result {
-		return Result{Decision: limiter.Decision{Reason: limiter.ReasonRateLimited, RetryAfter: wait, EarlyRetryAfter: early}}
+		return Result{Reason: limiter.ReasonRateLimited, RetryAfter: wait, EarlyRetryAfter: early}
 	}
 	for name, test := range map[string]struct {
 		other Result
 		want  time.Duration
 	}{
-		"is allowed":          {Result{Decision: limiter.Decision{Allowed: true}}, soon},
+		"is allowed":          {Result{Allowed: true}, soon},
 		"has reservations":    {denial(2*time.Hour, soon+time.Second), soon + time.Second},
 		"is full for a while": {denial(time.Minute, 0), time.Minute},
 		"is full for longer":  {denial(2*time.Hour, 0), 0},

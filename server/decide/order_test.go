@@ -25,7 +25,7 @@ func (r *renewingCluster) Check(k limiter.Key, tier *limiter.Tier, cost limiter.
 func TestChecksOfAKeyStayInOrderIfAPermitArrivesBetweenThem(t *testing.T) {
 	var now limiter.Instant
 	s := newService(t, &now, func(c *Config) {
-		c.Cluster = &renewingCluster{Alone: cluster.Alone{Table: c.Table, Clock: func() limiter.Instant { return now }}}
+		c.Cluster = &renewingCluster{Table: c.Table, Clock: func() limiter.Instant { return now }}
 	})
 	c := s.Begin(t.Context(), metrics.CheckBatch, "")
 	results := make([]Result, 2)

@@ -190,6 +190,6 @@ func (s *rateLimit) headersByRule(names *policy.EnvoyHeaders, r *ruling, wait ti
 		}
 		return all
 	}
-	window := limiter.WindowState{Window: limiter.Window{Limit: r.Limit, Per: r.Unit.Length()}, Remaining: r.remaining, Reset: r.reset, RetryAfter: wait}
+	window := limiter.WindowState{Limit: r.Limit, Per: r.Unit.Length(), Remaining: r.remaining, Reset: r.reset, RetryAfter: wait}
 	return new(headerList).set(s.headers().AppendWindow(nil, window))
 }

@@ -87,7 +87,7 @@ func describe(d grpc.ServiceDesc) *grpc.ServiceDesc {
 
 // unknownKey is the decision about a missing or malformed key. It is a denial and not an error: clients choose what
 // they send as a key, and Envoy may let a request pass if the call fails.
-var unknownKey = decide.Result{Decision: limiter.Decision{Reason: limiter.ReasonKeyUnknown}}
+var unknownKey = decide.Result{Reason: limiter.ReasonKeyUnknown}
 
 // forClient appends the headers that Envoy's client gets with a result. It also returns the client's error, which has no Code if the request
 // may pass.

@@ -24,10 +24,10 @@ func TestOnlyTheDescriptorThatFailsCountsAsFailed(t *testing.T) {
 	if err := errors.Join(errTable, errSecrets, errPolicy); err != nil {
 		t.Fatal(err)
 	}
-	s := &rateLimit{Config: Config{Decider: decide.New(decide.Config{
+	s := &rateLimit{Decider: decide.New(decide.Config{
 		Table: table, Hasher: limiter.NewHasher(secrets, 2), Sealer: limiter.NewSealer(secrets, 2), Policy: p, Log: slog.New(slog.DiscardHandler),
 		Clock: func() (limiter.Instant, time.Time) { return limiter.Instant(time.Hour), time.Unix(1_800_000_000, 0) },
-	})}}
+	})}
 	entry := func(key, value string) []byte {
 		return field(1, slices.Concat(field(1, []byte(key)), field(2, []byte(value))))
 	}

@@ -33,10 +33,10 @@ func TestRefusedRequestsHaveNoHitsWithinLimits(t *testing.T) {
 	if err := errors.Join(errTable, errSecrets, errPolicy, errTier); err != nil {
 		t.Fatal(err)
 	}
-	s := &rateLimit{Config: Config{Decider: decide.New(decide.Config{
+	s := &rateLimit{Decider: decide.New(decide.Config{
 		Table: table, Hasher: limiter.NewHasher(secrets, 2), Sealer: limiter.NewSealer(secrets, 2), Policy: p, Cluster: firstDenies{},
 		Clock: func() (limiter.Instant, time.Time) { return 0, time.Unix(1_800_000_000, 0) }, Log: slog.New(slog.DiscardHandler),
-	})}}
+	})}
 	all := make([]ruling, 2)
 	for i := range all {
 		all[i] = ruling{

@@ -123,7 +123,7 @@ func (elsewhere) Explain(limiter.Key, *limiter.Tier, limiter.Cost, limiter.Insta
 }
 
 func (elsewhere) CheckAll([]limiter.KeyCheck, limiter.Instant) ([]limiter.KeyDecision, bool) {
-	return []limiter.KeyDecision{{Decision: limiter.Decision{Exactness: limiter.Undecided}}}, false
+	return []limiter.KeyDecision{{Exactness: limiter.Undecided}}, false
 }
 
 func (e elsewhere) Ask(ctx context.Context, calls []*peer.Call) []peer.Answer {

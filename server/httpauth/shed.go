@@ -98,7 +98,7 @@ func (c *sheddingConn) shed(header []byte) bool {
 	request := &admission.Request{
 		Context: context.Background(), Flow: c.server.flows.of(c.remote, r.key),
 		Arrived: decider.Admission.Arrival(c.socket), Timeout: r.wait,
-		Work: admission.Work{Checks: 1, Acquires: r.lease},
+		Checks: 1, Acquires: r.lease,
 	}
 	if c.awaitTurn(request) || !decider.RejectEarly(request, method, r.key) {
 		c.submitted.Store(request)

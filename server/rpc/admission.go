@@ -63,10 +63,11 @@ func (s *service) tap(ctx context.Context, info *tap.Info) (context.Context, err
 	if _, hasDeadline := ctx.Deadline(); method == metrics.CheckBatch && !hasDeadline {
 		return ctx, nil // its default timeout starts after the upload
 	}
-	call := &tappedCall{hasRequestID: info.Header[requestIDKey] != nil, Request: admission.Request{
+	call := &tappedCall{
+		hasRequestID: info.Header[requestIDKey] != nil,
 		Context: ctx, Work: workOf(method),
 		Timeout: tryTimeout(info.Header, timeoutOf(ctx)), Retried: isEnvoyRetry(info.Header),
-	}}
+	}
 	if conn.admission.Arrive(&call.Request) || isFromSidecar(info) {
 		return call, nil
 	}

@@ -29,7 +29,7 @@ func anyDecision(t *rapid.T) *decide.Result {
 	windows := make([]limiter.WindowState, rapid.SampledFrom([]int{0, 0, 1, 4}).Draw(t, "windows"))
 	for i := range windows {
 		windows[i] = limiter.WindowState{
-			Window: limiter.Window{Limit: rapid.Uint32().Draw(t, "limit"), Per: ms("per")}, Used: rapid.Uint32().Draw(t, "used"),
+			Limit: rapid.Uint32().Draw(t, "limit"), Per: ms("per"), Used: rapid.Uint32().Draw(t, "used"),
 			Remaining: rapid.Uint32().Draw(t, "remaining"), Reset: ms("reset"), RetryAfter: ms("retry"),
 		}
 	}

@@ -33,7 +33,7 @@ func TestCheckIsTheEngine(t *testing.T) {
 		cost := limiter.Cost(1)
 		if rnd.IntN(2) == 0 {
 			cost = limiter.Cost(rnd.IntN(7))
-			req.Cost = proto.Uint32(uint32(cost))
+			req.Cost = new(uint32(cost))
 		}
 		resolved, err := tiers.Resolve(req.GetKey(), req.GetTier())
 		if err != nil {
@@ -47,7 +47,7 @@ func TestCheckIsTheEngine(t *testing.T) {
 			ResetUnix: (wall.Add(d.Reset).UnixNano() + 999_999_999) / 1e9,
 		}
 		if d.RetryAfter > 0 {
-			want.RetryAfterMs = proto.Uint32(uint32(d.RetryAfter.Milliseconds()))
+			want.RetryAfterMs = new(uint32(d.RetryAfter.Milliseconds()))
 		}
 		for i, s := range states {
 			if !req.GetExplain() {
@@ -58,7 +58,7 @@ func TestCheckIsTheEngine(t *testing.T) {
 				ResetAfterMs: uint32(s.Reset.Milliseconds()),
 			})
 			if s.RetryAfter > 0 {
-				want.Windows[i].RetryAfterMs = proto.Uint32(uint32(s.RetryAfter.Milliseconds()))
+				want.Windows[i].RetryAfterMs = new(uint32(s.RetryAfter.Milliseconds()))
 			}
 		}
 		if got := r.check(t, req); !proto.Equal(got, want) {
@@ -101,7 +101,7 @@ func TestDenied(t *testing.T) {
 func TestCostAboveLimit(t *testing.T) {
 	r := serve(t, small)
 	for _, cost := range []uint32{4, 1_000_000_000} {
-		d := r.check(t, &sluicev1.CheckRequest{Key: "k", Cost: proto.Uint32(cost)})
+		d := r.check(t, &sluicev1.CheckRequest{Key: "k", Cost: new(cost)})
 		if d.GetAllowed() || d.GetReason() != sluicev1.Reason_REASON_COST_EXCEEDS_LIMIT || d.RetryAfterMs != nil || d.GetRemaining() != 3 {
 			t.Errorf("cost %d: %v", cost, d)
 		}

@@ -191,7 +191,7 @@ func TestRequestCost(t *testing.T) {
 	r := serve(t, small)
 	withCost := func(id string, cost uint32) *sluicev1.AcquireRequest {
 		req := run(id)
-		req.RequestCost = proto.Uint32(cost)
+		req.RequestCost = new(cost)
 		return req
 	}
 	remaining := func(want uint32) {

@@ -79,7 +79,7 @@ func TestRequestID(t *testing.T) {
 	if got := echoedID(t, r, good, "first", "second"); got != "first" {
 		t.Errorf("sent two, got back %q", got)
 	}
-	for _, line := range strings.Split(r.log.String(), "\n") {
+	for line := range strings.SplitSeq(r.log.String(), "\n") {
 		if strings.Contains(line, "drop") || strings.Contains(line, "script") {
 			t.Errorf("the log has a hostile id: %s", line)
 		}

@@ -47,7 +47,7 @@ func connect(t *testing.T, port *Limited, from, text string) (net.Conn, bool) {
 // minutes afterwards.
 func TestPlainCallersAreRemembered(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
-		g := &Guard{Port: Port{Cert: "c", Mode: AcceptTLS}}
+		g := &Guard{Cert: "c", Mode: AcceptTLS}
 		port := g.Listen(nil, 0)
 		want := func(hosts ...string) {
 			t.Helper()

@@ -57,7 +57,7 @@ contenders:
 		t.Fatal(err)
 	}
 	var progress bytes.Buffer
-	b := &bench{options: options{peers: t.TempDir()}, dir: t.TempDir(), progress: &progress}
+	b := &bench{peers: t.TempDir(), dir: t.TempDir(), progress: &progress}
 	if err := b.build(t.Context()); err != nil {
 		t.Fatal(err)
 	}

@@ -51,7 +51,7 @@ func TestCollapseMissesEveryTarget(t *testing.T) {
 	config := surge.Config{Plan: surge.Plan{For: time.Second, Phases: []surge.Phase{{Name: "2x", Times: 2, AtLeast: 80}}}}
 	calls := surge.Tally{Served: 79, Rejected: 21, TimedOut: 100}
 	result := surge.Result{
-		Flood:    surge.Flood{Capacity: 100, Phases: []surge.Sent{{Tally: calls}}, Leases: surge.Leases{Tally: calls, Lost: 1}},
+		Capacity: 100, Phases: []surge.Sent{{Tally: calls}}, Leases: surge.Leases{Tally: calls, Lost: 1},
 		Balances: []surge.Balance{{Overcharged: 3, Lost: 1}}, Quiet: []surge.Sent{{Tally: calls}}, Probes: calls, Failovers: 1,
 	}
 	o := newSurgeOutcome("x", config)

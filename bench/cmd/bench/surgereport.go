@@ -29,7 +29,7 @@ func newSurgeOutcome(name string, config surge.Config) *surgeOutcome {
 		s.Contenders = append(s.Contenders, scenario.Contender{Name: phase.Name})
 	}
 	s.Contenders = append(s.Contenders, scenario.Contender{Name: surge.ControlPhase})
-	return &surgeOutcome{outcome: outcome{Scenario: s, samples: map[string][]sample{}}, config: config}
+	return &surgeOutcome{Scenario: s, samples: map[string][]sample{}, config: config}
 }
 
 func surgeFigures(plan surge.Plan) []scenario.Figure {

@@ -50,15 +50,16 @@ const (
 )
 
 func (c *lookupCommand) lookupPolicy() string {
-	policy := "default_tier: small\ntiers:\n"
+	var policy strings.Builder
+	policy.WriteString("default_tier: small\ntiers:\n")
 	for name, limit := range map[string]int{"small": smallLimit, "basic": basicLimit, "pro": proLimit, "company": 1_000_000} {
-		policy += fmt.Sprintf("  %s: {windows: [{limit: %d, per: 1h}]}\n", name, limit)
+		fmt.Fprintf(&policy, "  %s: {windows: [{limit: %d, per: 1h}]}\n", name, limit)
 	}
-	policy += fmt.Sprintf("key_lookup: {url: %q, token_file: %s, prefixes: [%s], ttl: %.0fs", application.URL, fleet.TokenFile, keyPrefix, c.ttl.Seconds())
+	fmt.Fprintf(&policy, "key_lookup: {url: %q, token_file: %s, prefixes: [%s], ttl: %.0fs", application.URL, fleet.TokenFile, keyPrefix, c.ttl.Seconds())
 	if c.feed.on {
-		policy += fmt.Sprintf(", changes_url: %q", application.ChangesURL)
+		fmt.Fprintf(&policy, ", changes_url: %q", application.ChangesURL)
 	}
-	return policy + "}\nkeys:\n" + listed(probeKey, "company")
+	return policy.String() + "}\nkeys:\n" + listed(probeKey, "company")
 }
 
 func (c *lookupCommand) parse(args []string, root, dir string) error {

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"math"
+	"strings"
 	"time"
 
 	"github.com/overten/sluice/bench/internal/stack"
@@ -119,19 +120,21 @@ func busy(nth int) string { return fmt.Sprint("busy", nth) }
 // floodPolicy lists the keys of all trials. Nodes deny any other key, so a request with a random
 // key can reach the API only by failing open.
 func floodPolicy(trials []trial) string {
-	policy := fmt.Sprintf(`require_known_keys: true
+	var policy strings.Builder
+	fmt.Fprintf(&policy, `require_known_keys: true
 tiers:
   free: {windows: [{limit: %d, per: 1m}]}
   pro: {windows: [{limit: 60000, per: 1m}]}
 keys:
-`, busyLimit) + listed(probeKey, "pro")
+`, busyLimit)
+	policy.WriteString(listed(probeKey, "pro"))
 	for _, t := range trials {
-		policy += listed(t.key(quiet), "pro")
+		policy.WriteString(listed(t.key(quiet), "pro"))
 		for i := range t.variant.busyKeys {
-			policy += listed(t.key(busy(i)), "free")
+			policy.WriteString(listed(t.key(busy(i)), "free"))
 		}
 	}
-	return policy
+	return policy.String()
 }
 
 // sources returns what each connection of the flood sends.

@@ -60,7 +60,7 @@ func TestJudge(t *testing.T) {
 		tr := fullTrial(t, c.subject, c.variant)
 		v := tr.judge(outcome{
 			flood:   traffic.Tally{{Status: 429}: 10_000},
-			quiet:   []traffic.Exchange{{Response: traffic.Response{Status: c.quiet}, Took: c.wait}},
+			quiet:   []traffic.Exchange{{Status: c.quiet, Took: c.wait}},
 			reached: map[string]int{tr.path(busy(tr.variant.busyKeys - 1)): c.busy, tr.path(unknown): c.random},
 			took:    8 * time.Second,
 		})

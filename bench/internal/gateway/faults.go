@@ -65,7 +65,7 @@ func (l *Load) LoseSplit(last time.Duration) {
 func (l *Load) Cut(since time.Duration, far map[string]string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	cut := audit.Cut{Span: audit.Span{From: since, To: l.Log.Now()}, Far: map[string]bool{}, Shared: map[int]bool{}}
+	cut := audit.Cut{From: since, To: l.Log.Now(), Far: map[string]bool{}, Shared: map[int]bool{}}
 	for _, address := range far {
 		cut.Far[address] = true
 	}

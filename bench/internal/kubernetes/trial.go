@@ -38,7 +38,7 @@ type trial struct {
 
 func newTrial(o options) *trial {
 	return &trial{
-		cluster: cluster{namespace: "sluice-test-" + strings.ToLower(rand.Text()[:6])}, options: o, pods: 3,
+		namespace: "sluice-test-" + strings.ToLower(rand.Text()[:6]), options: o, pods: 3,
 		values: object{
 			"replicas": 3, "image": imageValues(o.from), "minReadySeconds": 5,
 			"config":    object{"maxKeys": 100_000},

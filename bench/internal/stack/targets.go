@@ -111,12 +111,13 @@ func adaptNginx(conf string) (string, error) {
 	if !nginxEvents.MatchString(conf) || !nginxHTTP.MatchString(conf) {
 		return "", errors.New("nginx.conf needs the blocks events and http, each at the start of a line")
 	}
-	settings := " access_log off;"
+	var settings strings.Builder
+	settings.WriteString(" access_log off;")
 	for _, module := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
-		settings += fmt.Sprintf(" %s_temp_path %[1]s;", module)
+		fmt.Fprintf(&settings, " %s_temp_path %[1]s;", module)
 	}
 	conf = nginxEvents.ReplaceAllString(conf, "events { worker_connections 16384; }")
-	return nginxHTTP.ReplaceAllString(conf, "$0"+settings), nil
+	return nginxHTTP.ReplaceAllString(conf, "$0"+settings.String()), nil
 }
 
 func caddy(l launch) ([]string, error) {

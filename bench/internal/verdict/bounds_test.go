@@ -101,7 +101,7 @@ func TestOnlyLastMomentsAreExplainedByABusyMachine(t *testing.T) {
 func TestOnlySomeSplitsMayLeaveRequestsDoubled(t *testing.T) {
 	for doubles, want := range map[bool]uint64{false: 5, true: 2} {
 		var r Result
-		key := gateway.KeyEvidence{Finding: audit.Finding{Overcounted: 5, Doubled: 3}}
+		key := gateway.KeyEvidence{Overcounted: 5, Doubled: 3}
 		if r.Add(gateway.Evidence{Keys: []gateway.KeyEvidence{key}}, Bounds{Doubles: doubles}, 0, audit.Never); r.Overcounted != want {
 			t.Errorf("Doubles %v: %d units are overcounted, want %d", doubles, r.Overcounted, want)
 		}

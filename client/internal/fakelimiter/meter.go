@@ -5,8 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/overten/sluice/limiter/contract"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
@@ -129,7 +127,7 @@ func (f *Limiter) meterStateLocked(key, name string, units uint32) *sluicev1.Met
 		s.Reason = sluicev1.Reason_REASON_COST_EXCEEDS_LIMIT
 	default:
 		ms := uint32(f.Wait.Milliseconds())
-		s.Reason, s.ResetAfterMs, s.RetryAfterMs = sluicev1.Reason_REASON_RATE_LIMITED, ms, proto.Uint32(ms)
+		s.Reason, s.ResetAfterMs, s.RetryAfterMs = sluicev1.Reason_REASON_RATE_LIMITED, ms, new(ms)
 	}
 	for _, l := range f.liveOfLocked(key) {
 		s.Reserved += l.meters[name]

@@ -66,7 +66,7 @@ func newCluster(t *testing.T, size int, seed uint64) *cluster {
 	for i := range size {
 		name := fmt.Sprint("n", i)
 		c.nodes = append(c.nodes, &node{
-			Member: Member{Name: name, Allows: true}, detector: New(name, c.rand), boot: 1,
+			Name: name, Allows: true, detector: New(name, c.rand), boot: 1,
 			load: Load{CPU: 0.05, Capacity: 2, Memory: 0.4}, arrival: map[*node]limiter.Instant{},
 		})
 	}

@@ -82,8 +82,7 @@ type bar struct {
 func (p *page) inspectKey(w http.ResponseWriter, r *http.Request) (answer *keyAnswer, code int) {
 	r.Body = http.MaxBytesReader(w, r.Body, maxBody)
 	if err := r.ParseForm(); err != nil {
-		var large *http.MaxBytesError
-		if errors.As(err, &large) {
+		if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
 			return &keyAnswer{Error: "the form is too large. A key can have at most 256 bytes"}, http.StatusRequestEntityTooLarge
 		}
 		// The parser's error quotes the input, which may be a part of the key.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -16,7 +17,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	"github.com/overten/sluice/server/metrics"
@@ -69,7 +69,7 @@ type rig struct {
 
 func newRig() *rig {
 	r := &rig{now: start}
-	r.self = Self{NodeStatus: peer.NodeStatus{Name: "b", Version: "v1", Policy: "00c0ffee11223344", Uptime: 90 * time.Second, Keys: 12_345}, MaxKeys: 1_000_000}
+	r.self = Self{Name: "b", Version: "v1", Policy: "00c0ffee11223344", Uptime: 90 * time.Second, Keys: 12_345, MaxKeys: 1_000_000}
 	r.admin.members = &adminv1.MembersResponse{AnsweredBy: "b", Partitions: 6, Agree: true, Members: []*adminv1.Member{member("a"), member("b"), member("c")}}
 	r.owners = []string{"a", "a", "b", "b", "c", "c"}
 	r.holders = slices.Clone(r.owners)
@@ -314,9 +314,7 @@ func TestFormOfAnotherSite(t *testing.T) {
 			return explained(), nil
 		}
 		req := form("key", key)
-		for k, v := range c.header {
-			req.Header[k] = v
-		}
+		maps.Copy(req.Header, c.header)
 		if resp, _ := r.serve(req); resp.StatusCode != c.code || asked != (c.code == 200) {
 			t.Errorf("%s: %d, asked %v; want %d", name, resp.StatusCode, asked, c.code)
 		}

@@ -108,8 +108,7 @@ func failedPath(err error, fallback string) string {
 
 // withPath returns err with path before it, once.
 func withPath(path string, err error) error {
-	var of *fs.PathError
-	if errors.As(err, &of) {
+	if of, ok := errors.AsType[*fs.PathError](err); ok {
 		err = of.Err
 	}
 	return fmt.Errorf("%s: %w", path, err)

@@ -31,7 +31,7 @@ func loadShop(t *testing.T) *Config {
 // The answers are those of envoyproxy/ratelimit f2fb157: limit, unit, and its name for the metrics.
 func TestFindAnswersAsTheOriginal(t *testing.T) {
 	c := loadShop(t)
-	for _, line := range strings.Split(strings.TrimSpace(`
+	for line := range strings.SplitSeq(strings.TrimSpace(`
 path=/cart/pay                 | 1 second path_/cart/pay
 path=/cart/1/items             | 2 minute path_/cart/*/items
 path=/cart//items              | 2 minute path_/cart/*/items

@@ -20,7 +20,7 @@ const maxLevels = maxDepth / 3
 // If rules are wrong the error is an [*Error], and the Config has all others, and the wrong ones as old has them. If a domain is empty
 // or there twice the Config is nil.
 func FromXDS(old *Config, resources []*rlsv3.RateLimitConfig) (*Config, error) {
-	r := &xdsReader{reader: reader{old: old}, config: &Config{domains: make(map[string]*level)}}
+	r := &xdsReader{old: old, config: &Config{domains: make(map[string]*level)}}
 	r.where = r.position
 	c := r.config
 	for _, resource := range slices.SortedFunc(slices.Values(resources), func(a, b *rlsv3.RateLimitConfig) int {

@@ -48,14 +48,14 @@ func flood(t *testing.T, call Request) (perRound [8]int) {
 }
 
 func TestAConnectionIsHeldAfterItsRejections(t *testing.T) {
-	tooLarge := Request{Context: t.Context(), Timeout: time.Second, Work: Work{Checks: 1, Bytes: 1 << 30}}
+	tooLarge := Request{Context: t.Context(), Timeout: time.Second, Checks: 1, Bytes: 1 << 30}
 	if got, want := flood(t, tooLarge), minBudget/rejectionCost; got[7] != want {
 		t.Errorf("the rounds read %v calls, want %d", got, want)
 	}
 }
 
 func TestAFloodIsNotReadWhileTheQueueIsFull(t *testing.T) {
-	patient := Request{Context: t.Context(), Timeout: time.Hour, Work: Work{Checks: 1}}
+	patient := Request{Context: t.Context(), Timeout: time.Hour, Checks: 1}
 	if got := flood(t, patient); got[0] > maxCalls+2*minBudget/callCost || got[1] == 0 {
 		t.Errorf("the rounds read %v calls", got)
 	}

@@ -104,7 +104,7 @@ func TestARoundStartsHalfAsManyAcquisitionsAsChecks(t *testing.T) {
 			defer c.Close()
 			c.pacing.Store(true) // the round never ends
 			for ; ; calls++ {
-				r := &Request{Context: t.Context(), Flow: new(Flow), Arrived: time.Now(), Timeout: time.Second, Work: Work{Acquires: acquires}}
+				r := &Request{Context: t.Context(), Flow: new(Flow), Arrived: time.Now(), Timeout: time.Second, Acquires: acquires}
 				if c.Submit(r); r.FoundBusy() {
 					return
 				}

@@ -40,7 +40,7 @@ func TestAStreamKnowsWhichMessagesWaitedInAPause(t *testing.T) {
 				_, _ = socket.Read(buf)
 			}
 			submit := func(timeout time.Duration) Outcome {
-				r := &Request{Context: t.Context(), Flow: new(Flow), Arrived: time.Now(), Timeout: timeout, Work: Work{Bytes: 6}} // the rest is framing
+				r := &Request{Context: t.Context(), Flow: new(Flow), Arrived: time.Now(), Timeout: timeout, Bytes: 6} // the rest is framing
 				stream.Submit(r)
 				stream.BeforeMessage()
 				return r.Outcome()

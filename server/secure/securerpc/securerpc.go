@@ -83,7 +83,7 @@ type TLSWrapper interface {
 // guard, and has the connection closed gracefully once the caller's certificate is outdated. It blocks for about handshakeTimeout
 // at most, and closes raw itself after an error. On a port without TLS it returns raw at once.
 func (s *serverCreds) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	c := caller{Caller: s.guard.Caller(), CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.NoSecurity}}
+	c := caller{Caller: s.guard.Caller(), SecurityLevel: credentials.NoSecurity}
 	if !s.guard.Encrypted() {
 		return raw, c, nil
 	}

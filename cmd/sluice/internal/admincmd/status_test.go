@@ -74,7 +74,7 @@ func TestStatusNotHealthy(t *testing.T) {
 		case "node-b":
 			m.View, m.Policy, m.Waiting = 0x1122aabb00000000, "deadbeef00000000", 12
 		case "node-c":
-			*m = clitest.Member{NodeStatus: peer.NodeStatus{Name: "node-c", GRPC: "10.0.0.3:7070"}, Err: errors.New("connection refused")}
+			*m = clitest.Member{Name: "node-c", GRPC: "10.0.0.3:7070", Err: errors.New("connection refused")}
 		}
 	}
 	addr := o.Serve(t)

@@ -45,7 +45,7 @@ func (s *storedCounts) Usage(_ context.Context, queries []limiter.UsageQuery) []
 	defer s.mu.Unlock()
 	results := make([]peer.Result[limiter.KeyUsage], len(queries))
 	for i, q := range queries {
-		month := limiter.WindowState{Window: limiter.Window{Per: limiter.CalendarMonth}, Used: s.used[q.Key], End: someDate}
+		month := limiter.WindowState{Per: limiter.CalendarMonth, Used: s.used[q.Key], End: someDate}
 		results[i].Value.Windows = []limiter.WindowState{month}
 	}
 	return results

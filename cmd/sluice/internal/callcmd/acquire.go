@@ -230,8 +230,7 @@ func hold(cmd *cobra.Command, messages io.Writer, lease *client.Lease, args []st
 	}()
 	err = j.Wait(ctx, job.KillDelay, messages)
 	close(done)
-	var exit *exec.ExitError
-	if errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		return cli.ExitError(exitCode(exit))
 	}
 	return err

@@ -22,11 +22,12 @@ func Table(indent string, rows [][]string) string {
 	widths := columnWidths(rows)
 	var lines strings.Builder
 	for _, row := range rows {
-		line := indent
+		var line strings.Builder
+		line.WriteString(indent)
 		for i, cell := range row {
-			line += cell + strings.Repeat(" ", widths[i]-utf8.RuneCountInString(cell)) + gap
+			line.WriteString(cell + strings.Repeat(" ", widths[i]-utf8.RuneCountInString(cell)) + gap)
 		}
-		fmt.Fprintln(&lines, strings.TrimRight(line, " "))
+		fmt.Fprintln(&lines, strings.TrimRight(line.String(), " "))
 	}
 	return lines.String()
 }

@@ -126,8 +126,10 @@ func (r *rules) callerOf(req *http.Request) caller {
 	key := found.Text
 	if key == "" {
 		key = r.addressKeyOf(req)
-		c := caller{key: key, address: true, named: r.addressTierName(), standIn: p.BuiltIn()}
-		c.Plan = account.Plan{Tier: r.anonymous.Local, Status: policy.Active}
+		c := caller{
+			key: key, address: true, named: r.addressTierName(), standIn: p.BuiltIn(),
+			Tier: r.anonymous.Local, Status: policy.Active,
+		}
 		// The policy requires no address to be known, but may block one.
 		if res, _ := p.Resolve(key, ""); res.Known { // a listed key causes no error
 			c.Status = res.Status

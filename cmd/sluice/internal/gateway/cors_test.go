@@ -62,7 +62,7 @@ func TestPagesReadRefusals(t *testing.T) {
 				res.wantError(t, contract.UpstreamError)
 				res.wantCORS(t, test.origin, test.credentials, expose, test.vary)
 			}
-			if _, err := r.client.Check(t.Context(), client.CheckRequest{Key: free, Cost: client.Cost(r.left(t, free))}); err != nil {
+			if _, err := r.client.Check(t.Context(), client.CheckRequest{Key: free, Cost: new(r.left(t, free))}); err != nil {
 				t.Fatal(err)
 			}
 			for key, code := range map[string]contract.Code{

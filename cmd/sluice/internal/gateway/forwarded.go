@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"maps"
 	"net/http"
 	"net/http/httputil"
 	"slices"
@@ -64,7 +65,5 @@ func forwardedHeaders(pr *httputil.ProxyRequest, trusted bool) {
 	pr.Out.Header["X-Forwarded-For"] = said["X-Forwarded-For"] // to be appended to
 	pr.SetXForwarded()
 	delete(said, "X-Forwarded-For")
-	for name, values := range said {
-		pr.Out.Header[name] = values
-	}
+	maps.Copy(pr.Out.Header, said)
 }

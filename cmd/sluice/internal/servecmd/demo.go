@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -82,7 +83,8 @@ func (p *demoPorts) complete(flags *pflag.FlagSet, command string) error {
 		return err
 	}
 	var taken []error
-	instead := command
+	var instead strings.Builder
+	instead.WriteString(command)
 	for _, name := range []string{"listen", "grpc", "admin"} {
 		value := flags.Lookup(name).Value.String()
 		switch err := errTaken(value); {
@@ -90,13 +92,13 @@ func (p *demoPorts) complete(flags *pflag.FlagSet, command string) error {
 			p.admin = cli.AnyPort
 		case err != nil:
 			taken = append(taken, cli.ForFlag(name, err))
-			instead += " --" + name + "=" + cli.AnyPort
+			instead.WriteString(" --" + name + "=" + cli.AnyPort)
 		case flags.Changed(name):
-			instead += " --" + name + "=" + value
+			instead.WriteString(" --" + name + "=" + value)
 		}
 	}
 	if len(taken) > 0 {
-		return errors.Join(append(taken, errors.New("to use free ports, run: "+instead))...)
+		return errors.Join(append(taken, errors.New("to use free ports, run: "+instead.String()))...)
 	}
 	return nil
 }

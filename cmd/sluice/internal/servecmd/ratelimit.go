@@ -37,7 +37,7 @@ type standIn struct {
 
 // NewRatelimit returns the program's only command by the name ratelimit.
 func NewRatelimit(version string) *cobra.Command {
-	s := standIn{serveFlags: serveFlags{version: version}}
+	s := standIn{version: version}
 	return s.command()
 }
 

@@ -114,7 +114,7 @@ func (p program) acquire(ctx context.Context, r request, organization string) (r
 	defer cancel()
 	res, err := p.acquireRuns(timed, runs)
 	if timed.Err() != nil {
-		return response{visible: visible{status: http.StatusServiceUnavailable}}, cmp.Or(p.giveBack(runs), ctx.Err())
+		return response{status: http.StatusServiceUnavailable}, cmp.Or(p.giveBack(runs), ctx.Err())
 	}
 	return res, err
 }

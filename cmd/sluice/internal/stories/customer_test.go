@@ -122,7 +122,7 @@ func (w *world) addCustomers() {
 			for _, source := range few(w.sources(shape, plan)) {
 				for _, at := range few(w.placements(shape)) {
 					w.addCustomer(&customer{
-						account:   account{shape: shape, plan: s.plan, keyTier: cmp.Or(s.keyTier, "roomy")},
+						shape: shape, plan: s.plan, keyTier: cmp.Or(s.keyTier, "roomy"),
 						startedAs: shape, source: source, placement: at, way: way, leases: map[string]string{},
 					})
 				}

@@ -177,7 +177,7 @@ func (s *site) wantMaxBody(key string, size int) {
 // use takes units from a key's windows in one call, in place of that many requests.
 func (s *site) use(key string, units uint32) {
 	s.t.Helper()
-	s.wantAllowed(client.CheckRequest{Key: key, Cost: client.Cost(units)})
+	s.wantAllowed(client.CheckRequest{Key: key, Cost: new(units)})
 }
 
 // useMeter takes units from one of a key's meters only.
