@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
@@ -16,7 +17,6 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
 	"github.com/overten/sluice/internal/memnet"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -118,7 +118,7 @@ func TestRequestsThatAProxyRefuses(t *testing.T) {
 		{http.StatusInternalServerError, withMetadata, false},
 	} {
 		t.Run(http.StatusText(tt.status), func(t *testing.T) {
-			racetest.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				network := new(memnet.Network)
 				c := clusterClient(t, proxy(t, network, tt.status), over(network), client.WithPolicy(client.FailOpen))
 				pass(time.Second) // with a connection, a call without a trace tries a stream first

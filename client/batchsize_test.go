@@ -4,17 +4,17 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"google.golang.org/grpc"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
-	"github.com/overten/sluice/internal/racetest"
 )
 
 // This batch would fit into one message without its idempotency keys.
 func TestBatchLargerThanAMessage(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		limiter := fakelimiter.Start(t, grpc.MaxRecvMsgSize(8<<20))
 		limiter.Units = 31_000
 		checks := slices.Repeat([]client.CheckRequest{{Key: strings.Repeat("k", 256)}}, int(limiter.Units))

@@ -2,6 +2,7 @@ package client
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"time"
 
@@ -20,7 +21,7 @@ func TestProbeCanBeRepeatedAndClosed(t *testing.T) {
 }
 
 func TestIdleClientDoesNotProbe(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m := newDelayMeter()
 		defer m.close()
 		probes := make(chan struct{}, 1000)

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
-	"github.com/overten/sluice/internal/racetest"
 )
 
 func always(d time.Duration) func() time.Duration { return func() time.Duration { return d } }
@@ -67,7 +67,7 @@ func TestTimeoutInAnOutage(t *testing.T) {
 func TestBusyCallerAsksNoSecondNode(t *testing.T) {
 	for name, with := range both {
 		t.Run(name, func(t *testing.T) {
-			racetest.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				cluster := fakelimiter.StartClusterInMemory(t, 3)
 				c := clusterClient(t, cluster.Target(), readingLate(t, 200*time.Millisecond, cluster.DialNode))
 				pass(time.Second)

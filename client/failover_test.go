@@ -20,7 +20,6 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
@@ -197,7 +196,7 @@ func TestTopologyIsLearnedElsewhere(t *testing.T) {
 		// By another name than the node's own.
 		func(cluster *fakelimiter.Cluster) string { return "passthrough:///" + cluster.Target(2) },
 	} {
-		racetest.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			cluster := fakelimiter.StartClusterInMemory(t, 3)
 			c := clusterClient(t, targetOf(cluster), client.WithDialOptions(cluster.DialOption()))
 			pass(time.Second)
@@ -220,7 +219,7 @@ func TestTopologyIsLearnedElsewhere(t *testing.T) {
 
 // A server that closes a connection gracefully answers the calls that it has got.
 func TestGracefulCloseLosesNoCall(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		limiter := fakelimiter.Start(t, grpc.KeepaliveParams(keepalive.ServerParameters{
 			MaxConnectionAge: time.Second, MaxConnectionAgeGrace: 200 * time.Millisecond,
 		}))

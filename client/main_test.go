@@ -15,7 +15,6 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
 	"github.com/overten/sluice/internal/memnet"
-	"github.com/overten/sluice/internal/racetest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -24,7 +23,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // slots.
 func bubble(t *testing.T, f func(t *testing.T, limiter *fakelimiter.Limiter)) {
 	t.Helper()
-	racetest.Bubble(t, func(t *testing.T) { f(t, fakelimiter.Start(t)) })
+	synctest.Test(t, func(t *testing.T) { f(t, fakelimiter.Start(t)) })
 }
 
 func newClient(t *testing.T, limiter *fakelimiter.Limiter, opts ...client.Option) *client.Client {
@@ -86,8 +85,7 @@ func isLost(l *client.Lease) bool {
 
 // pass lets d go by in a bubble, and waits until everything that happens by then is done.
 func pass(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 }
 
 func canceled(t *testing.T) context.Context {

@@ -6,13 +6,13 @@ import (
 	"net"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
-	"github.com/overten/sluice/internal/racetest"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -58,7 +58,7 @@ func checkForAMinute(t *testing.T, c *client.Client, key string) {
 func TestAnotherClusterDecidesNothing(t *testing.T) {
 	for name, change := range otherClusters {
 		t.Run(name, func(t *testing.T) {
-			racetest.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				ours, others := fakelimiter.StartClusterInMemory(t, 2), fakelimiter.StartClusterInMemory(t, 2)
 				others.ChangeTopology(change)
 				c := newMisrouted(ours, others).client(t)
@@ -76,7 +76,7 @@ func TestAnotherClusterDecidesNothing(t *testing.T) {
 func TestAnotherClusterTakesOverTheAddressOfAMember(t *testing.T) {
 	for name, change := range otherClusters {
 		t.Run(name, func(t *testing.T) {
-			racetest.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				ours, others := fakelimiter.StartClusterInMemory(t, 2), fakelimiter.StartClusterInMemory(t, 2)
 				others.ChangeTopology(change)
 				network := newMisrouted(ours, ours)
@@ -97,7 +97,7 @@ func TestAnotherClusterTakesOverTheAddressOfAMember(t *testing.T) {
 
 // After a restart of all nodes the view is a new one, and the node that the target names may never come back.
 func TestAMemberIsCalledAgainIfNoOtherNodeIsLeft(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ours, restarted := fakelimiter.StartClusterInMemory(t, 2), fakelimiter.StartClusterInMemory(t, 2)
 		restarted.ChangeTopology(otherClusters["same key"])
 		network := newMisrouted(ours, ours)
@@ -112,7 +112,7 @@ func TestAMemberIsCalledAgainIfNoOtherNodeIsLeft(t *testing.T) {
 }
 
 func TestTheTargetOverrulesMembersThatCameBackWithAnotherView(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ours, others, moved := fakelimiter.StartClusterInMemory(t, 2), fakelimiter.StartClusterInMemory(t, 2), fakelimiter.StartClusterInMemory(t, 1)
 		others.ChangeTopology(otherClusters["same key"])
 		network := newMisrouted(ours, ours)
@@ -132,7 +132,7 @@ func TestTheTargetOverrulesMembersThatCameBackWithAnotherView(t *testing.T) {
 }
 
 func TestAMemberThatWasNeverReachedIsDialedSeldom(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ours := fakelimiter.StartClusterInMemory(t, 2)
 		network := newMisrouted(ours, fakelimiter.StartClusterInMemory(t, 1)) // which lacks the address
 		c := network.client(t)
@@ -163,7 +163,7 @@ func TestMembersAreNotDialedFromBehindAProxy(t *testing.T) {
 		"target only": {options: []client.Option{client.WithTargetOnly()}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			racetest.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				cluster := fakelimiter.StartClusterInMemory(t, 2)
 				cluster.ChangeTopology(func(topology *sluicev1.WatchResponse) { topology.RequiresTls = c.requiresTLS })
 				network := newMisrouted(cluster, cluster)

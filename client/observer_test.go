@@ -6,13 +6,13 @@ import (
 	"maps"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/codes"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testwait"
 )
 
@@ -90,7 +90,7 @@ func TestObserver(t *testing.T) {
 }
 
 func TestObserverOfRetries(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		cluster := fakelimiter.StartClusterInMemory(t, 2)
 		failed := make(chan string, 100)
 		c := clusterClient(t, cluster.Target(), client.WithDialOptions(cluster.DialOption()), client.WithTimeout(5*time.Second), client.WithObserver(client.Observer{

@@ -138,13 +138,11 @@ func TestNobodyWaitsLongForAProbe(t *testing.T) {
 		if got := w.ask(5); got != 1 {
 			t.Errorf("%d calls at first, want 1", got)
 		}
-		time.Sleep(49 * time.Millisecond)
-		synctest.Wait()
+		synctest.Sleep(49 * time.Millisecond)
 		if got := len(limiter.Calls("Check")) - before; got != 1 {
 			t.Errorf("%d calls after 49 ms, want 1", got)
 		}
-		time.Sleep(time.Millisecond)
-		synctest.Wait()
+		synctest.Sleep(time.Millisecond)
 		close(unblock)
 		for range 5 {
 			<-w.answers

@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
@@ -19,7 +20,6 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
 	"github.com/overten/sluice/internal/memnet"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testwait"
 )
 
@@ -40,7 +40,7 @@ func TestReady(t *testing.T) {
 }
 
 func TestReadyFindsAWrongAddress(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		network := new(memnet.Network)
 		listener := listen(t, network)
 		another := grpc.NewServer()
@@ -83,7 +83,7 @@ func TestReadyFindsATLSMismatch(t *testing.T) {
 		"only the client": {nil, []client.Option{clientTLS}, "leave out the TLS options"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			racetest.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				network := new(memnet.Network)
 				listener := listen(t, network)
 				var opts []grpc.ServerOption

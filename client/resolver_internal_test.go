@@ -9,8 +9,6 @@ import (
 
 	"google.golang.org/grpc/resolver"
 	"google.golang.org/grpc/resolver/manual"
-
-	"github.com/overten/sluice/internal/racetest"
 )
 
 // timedDNS stands in for grpc's DNS resolver. It finds an address at once, and records when it was asked.
@@ -32,7 +30,7 @@ func (acceptingConn) UpdateState(resolver.State) error { return nil }
 // However often connections fail, the pause between lookups starts at one second and doubles up to five. After a calm
 // period, the name is looked up at once.
 func TestPausesBetweenLookups(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		dns := timedDNS{manual.NewBuilderWithScheme("dns"), make(chan time.Time, 10_000)}
 		names := newNames()
 		names.dns = dns

@@ -13,14 +13,13 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
-	"github.com/overten/sluice/internal/racetest"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
 // clusterBubble runs f in a synctest bubble, with a cluster in memory and a client that knows its topology.
 func clusterBubble(t *testing.T, nodes int, f func(*testing.T, *fakelimiter.Cluster, *client.Client), opts ...client.Option) {
 	t.Helper()
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		cluster := fakelimiter.StartClusterInMemory(t, nodes)
 		c := clusterClient(t, cluster.Target(), append(opts, client.WithDialOptions(cluster.DialOption()))...)
 		pass(time.Second)
@@ -162,7 +161,7 @@ func TestDrainingNodeIsSpared(t *testing.T) {
 
 // From any node the client learns of all others.
 func TestNodesThatTheTargetLacksAreLearned(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		cluster := fakelimiter.StartClusterInMemory(t, 3)
 		c := clusterClient(t, cluster.Target(1), client.WithDialOptions(cluster.DialOption()))
 		pass(time.Second)
@@ -191,7 +190,7 @@ func TestNodesThatTheTargetLacksAreLearned(t *testing.T) {
 
 // Nodes may advertise addresses that only they can reach.
 func TestUnreachableMembers(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		cluster := fakelimiter.StartClusterInMemory(t, 2)
 		cluster.ChangeTopology(func(topology *sluicev1.WatchResponse) {
 			topology.Nodes[0].Address, topology.Nodes[1].Address = "10.9.9.1:1", "10.9.9.2:1"

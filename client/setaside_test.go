@@ -4,13 +4,13 @@ import (
 	"context"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
-	"github.com/overten/sluice/internal/racetest"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -56,7 +56,7 @@ func TestANodeThatIsSetAsideIsTheLastResort(t *testing.T) {
 }
 
 func TestTheSubscriptionLeavesANodeThatIsSetAside(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		cluster := fakelimiter.StartClusterInMemory(t, 3)
 		setFirstNodeAside(cluster, true)
 		var watched atomic.Value

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -15,7 +16,6 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
-	"github.com/overten/sluice/internal/racetest"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -168,7 +168,7 @@ func countRetries(n *int) client.Option {
 }
 
 func TestAnOlderNodeGetsUnaryCalls(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		limiter, retries := fakelimiter.Start(t), 0
 		c := connected(t, limiter, countRetries(&retries))
 		for round, isOld := range []bool{true, false, true} { // an upgrade and a rollback

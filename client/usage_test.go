@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -20,7 +21,6 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
@@ -51,7 +51,7 @@ func organizations(count int) []client.Organization {
 // usageBubble runs f with three nodes, and a client that fails open and is connected to all of them.
 func usageBubble(t *testing.T, f func(*testing.T, *fakelimiter.Cluster, *client.Client)) {
 	t.Helper()
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		cluster := fakelimiter.StartClusterInMemory(t, 3)
 		cluster.Report = echoID
 		c, err := client.New(cluster.Target(), client.WithDialOptions(cluster.DialOption()), client.WithPolicy(client.FailOpen),

@@ -5,12 +5,12 @@ import (
 	"log/slog"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/cluster/gossip"
 	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/cluster/peer"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter"
 )
@@ -94,7 +94,7 @@ func TestASlowCallDelaysNoOther(t *testing.T) {
 }
 
 func TestWaitingCallsAreNotOvertakenIfAPermitArrivesBetweenThem(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		tier, err := limiter.NewTier(limiter.TierSpec{Name: "t", Windows: []limiter.Window{{Limit: 1, Per: time.Minute}}})
 		if err != nil {
 			t.Fatal(err)
@@ -133,7 +133,7 @@ func TestWaitingCallsAreNotOvertakenIfAPermitArrivesBetweenThem(t *testing.T) {
 
 // A route that changes after a call was tried, and before it waits, wakes it at once.
 func TestWaitingCallsMissNoChange(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := &Node{Clock: func() limiter.Instant { return 1000 }}
 		n.announceRoutes()
 		r := &request{node: n, ctx: t.Context()}

@@ -4,13 +4,13 @@ import (
 	"errors"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter"
 )
 
 func TestOperatorsWaitForAPartitionThatMoves(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		other := errors.New("no answer")
 		for _, last := range []error{nil, other, errNotHeld} {
 			tries := 0

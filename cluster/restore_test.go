@@ -9,14 +9,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter"
 )
 
 // A start that fails returns its error although the disk hangs. Here the journal hangs as it reads the clock for its last write.
 func TestAFailedStartDoesNotWaitForTheDiskForEver(t *testing.T) {
 	dir := t.TempDir()
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var hangs, hung atomic.Bool
 		diskIsBack, errTaken := make(chan struct{}), errors.New("the port is taken")
 		_, err := Start(Config{

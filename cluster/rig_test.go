@@ -4,11 +4,11 @@ import (
 	"context"
 	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/cluster/gossip"
 	"github.com/overten/sluice/cluster/gossip/gossiptest"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testlog"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter"
@@ -19,7 +19,7 @@ func TestMain(m *testing.M) { gossiptest.VerifyTestMain(m) }
 // inBubble runs a test with a virtual clock, on a network in memory.
 func inBubble(t *testing.T, test func(t *testing.T, nw gossip.Network)) {
 	t.Helper()
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist leaves running probes to their timeouts
 		test(t, new(gossiptest.Network))
 	})

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
@@ -34,7 +35,7 @@ func inBubble(t *testing.T, test func(t *testing.T)) {
 // inParallelBubble is inBubble on all processors, for tests of concurrent calls.
 func inParallelBubble(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
-	racetest.Bubble(t, onMemoryNetwork(test))
+	synctest.Test(t, onMemoryNetwork(test))
 }
 
 func onMemoryNetwork(test func(t *testing.T)) func(t *testing.T) {

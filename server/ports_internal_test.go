@@ -6,10 +6,10 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/cluster/diagnosis"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/server/secure"
 )
 
@@ -19,7 +19,7 @@ func (withoutDescriptors) Accept() (net.Conn, error) { return nil, syscall.EMFIL
 func (withoutDescriptors) Addr() net.Addr            { return new(net.TCPAddr) }
 
 func TestTheStatusNotesAPortThatCannotAccept(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g, err := secure.Open(secure.Port{Name: "grpc"}, slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)

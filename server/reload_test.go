@@ -105,8 +105,7 @@ func TestReloadOutcomes(t *testing.T) {
 	removeRules := func(r *reloadRig) { remove(r, filepath.Join(r.rules, "shop.yaml")) }
 	sighup := func(r *reloadRig) { r.node.ReloadPolicy() }
 	poll := func(*reloadRig) {
-		time.Sleep(8 * time.Second) // long enough for a missing file to count as removed
-		synctest.Wait()
+		synctest.Sleep(8 * time.Second) // long enough for a missing file to count as removed
 	}
 	// Each of these has a rule "user_a": in place of "user", in addition to it, or as a second file.
 	renamed := strings.Replace(shopOf(20), "key: user", "key: user, value: a", 1)

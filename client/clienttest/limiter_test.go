@@ -9,13 +9,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/clienttest"
-	"github.com/overten/sluice/internal/racetest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -87,7 +87,7 @@ func TestDeny(t *testing.T) {
 
 // Denials do not end by themselves, also if hours pass in a bubble.
 func TestDenialsLastUntilTheTestEndsThem(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l := clienttest.New(t)
 		c := l.Client()
 		l.Deny("k", 17*time.Second)
@@ -226,7 +226,7 @@ func TestLoseRuns(t *testing.T) {
 }
 
 func TestDown(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l := clienttest.New(t)
 		closed, open := l.Client(), l.Client(client.WithPolicy(client.FailOpen))
 		begun := time.Now()
@@ -251,7 +251,7 @@ func TestDown(t *testing.T) {
 }
 
 func TestDelay(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l := clienttest.New(t)
 		c := l.Client(client.WithTimeout(50 * time.Millisecond))
 		for delay, decided := range map[time.Duration]bool{40 * time.Millisecond: true, time.Second: false} {
@@ -394,7 +394,7 @@ func TestMisspelledKeyIsNamedWhenTheTestFails(t *testing.T) {
 }
 
 func TestSlowAnswerIsATimeout(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l := clienttest.New(t)
 		c := l.Client(client.WithTimeout(100 * time.Millisecond))
 		l.SetDelay(time.Second)

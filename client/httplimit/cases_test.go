@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
@@ -22,7 +23,6 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/httplimit"
 	"github.com/overten/sluice/client/internal/fakelimiter"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
@@ -121,7 +121,7 @@ func TestSharedOutages(t *testing.T) {
 
 // playCalls sends the requests through one client that fails open, starting at now in Unix seconds.
 func playCalls(t *testing.T, now float64, calls ...sharedCall) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(time.UnixMilli(int64(now * 1000))))
 		var current atomic.Pointer[sharedCall]
 		current.Store(&calls[0])
@@ -202,7 +202,7 @@ func TestSharedKeys(t *testing.T) {
 // answerOfNode compares the response of a limited API at now, in Unix seconds, with want. prepare sets what the node
 // answers, and returns the method of the request.
 func answerOfNode(t *testing.T, now float64, policy client.Policy, want *sharedResponse, prepare func(*fakelimiter.Limiter) string) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(time.UnixMilli(int64(now * 1000)))) // before anything has a timer
 		f := fakelimiter.Start(t)
 		method := prepare(f)

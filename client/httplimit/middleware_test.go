@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -18,12 +19,11 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/clienttest"
 	"github.com/overten/sluice/client/httplimit"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 )
 
 func TestTenRequestsAndTheEleventh(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		limiter := clienttest.New(t)
 		limiter.Limit(apiKey, 10)
 		h := limited(t, limiter.Client(), config(), nil)
@@ -105,7 +105,7 @@ func TestUndecidedFollowsThePolicy(t *testing.T) {
 }
 
 func TestLastKnownValuesWithoutADecision(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		limiter := clienttest.New(t)
 		limiter.Limit(apiKey, 18)
 		h := limited(t, limiter.Client(), config(), nil)
@@ -232,7 +232,7 @@ func TestConfigIsValidated(t *testing.T) {
 // A client that can choose the deadline of its request must not get past the limiter by a very short one.
 func TestRequestThatIsOverDoesNotPassUndecided(t *testing.T) {
 	for _, method := range []string{http.MethodGet, http.MethodPost} {
-		racetest.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			limiter := clienttest.New(t)
 			limiter.SetDelay(time.Hour)
 			c := limiter.Client(client.WithPolicy(client.FailOpen))
@@ -280,7 +280,7 @@ func TestNilHandlerIsTheDefaultServeMux(t *testing.T) {
 
 // If Config.Key looks keys up in a database that is down, each client gets 401, and only the log says why.
 func TestFailingKeyIsLogged(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
 		cfg := config()
 		cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
@@ -335,7 +335,7 @@ func TestErrorOfKeyIsTheAnswer(t *testing.T) {
 
 // A refused token or a missing tier fails each request, but must not fill the log.
 func TestRefusedCallsAreSummedUp(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
 		cfg := config()
 		cfg.Log = slog.New(slog.NewTextHandler(&log, nil))

@@ -3,12 +3,12 @@ package httplimit_test
 import (
 	"net/http"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/clienttest"
 	"github.com/overten/sluice/client/httplimit"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -25,7 +25,7 @@ func withAlso(also ...client.CheckRequest) httplimit.Config {
 func TestAWorkerGetsTheOrganizationsLease(t *testing.T) {
 	for name, otherProcess := range map[string]bool{"Attach": true, "TakeLease": false} {
 		t.Run(name, func(t *testing.T) {
-			racetest.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				l := clienttest.New(t)
 				l.LimitRuns("acme", 1)
 				var lease *client.Lease

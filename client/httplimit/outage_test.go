@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"net/http"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -12,12 +13,11 @@ import (
 	"github.com/overten/sluice/client/clienttest"
 	"github.com/overten/sluice/client/httplimit"
 	"github.com/overten/sluice/client/internal/fakelimiter"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 )
 
 func TestSpellingsOfAKeyShareTheAllowance(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		limiter := clienttest.New(t)
 		limiter.SetDown(true)
 		c := limiter.Client(client.WithPolicy(client.FailOpen), client.WithAllowance(client.Allowance{PerKey: 1}), client.WithTimeout(time.Millisecond))
@@ -37,7 +37,7 @@ func TestSpellingsOfAKeyShareTheAllowance(t *testing.T) {
 }
 
 func TestKeyOverItsLimitGets429InAnOutage(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		limiter := fakelimiter.Start(t)
 		limiter.Units = 1
 		c, err := client.New(fakelimiter.Target, client.WithDialOptions(limiter.DialOption()),

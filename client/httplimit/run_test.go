@@ -15,12 +15,11 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/clienttest"
 	"github.com/overten/sluice/client/httplimit"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 )
 
 func TestRunIsOneCall(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		limiter := clienttest.New(t)
 		h := limited(t, limiter.Client(), config(), func(w http.ResponseWriter, r *http.Request) {
 			if runs := limiter.Runs(apiKey); len(runs) != 1 {
@@ -46,7 +45,7 @@ func TestRunIsOneCall(t *testing.T) {
 }
 
 func TestThirdRunIsDenied(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		limiter := clienttest.New(t)
 		limiter.Limit(apiKey, 10)
 		limiter.LimitRuns(apiKey, 2)
@@ -76,7 +75,7 @@ func TestThirdRunIsDenied(t *testing.T) {
 }
 
 func TestPanicFreesTheSlot(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		limiter := clienttest.New(t)
 		h := limited(t, limiter.Client(), config(), func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
 		func() {
@@ -94,7 +93,7 @@ func TestPanicFreesTheSlot(t *testing.T) {
 }
 
 func TestClientGoneFreesTheSlot(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		limiter := clienttest.New(t)
 		ctx, cancel := context.WithCancel(t.Context())
 		h := limited(t, limiter.Client(), config(), func(_ http.ResponseWriter, r *http.Request) {
@@ -109,7 +108,7 @@ func TestClientGoneFreesTheSlot(t *testing.T) {
 }
 
 func TestAcceptedRunKeepsItsLease(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		limiter := clienttest.New(t)
 		var id string
 		h := limited(t, limiter.Client(), config(), func(w http.ResponseWriter, r *http.Request) {
@@ -120,8 +119,7 @@ func TestAcceptedRunKeepsItsLease(t *testing.T) {
 		serve(h, request("POST"))
 		time.Sleep(29 * time.Second) // a worker has 30 to take the lease over
 		worker := limiter.Client().Attach(id, 0)
-		time.Sleep(5 * time.Minute)
-		synctest.Wait()
+		synctest.Sleep(5 * time.Minute)
 		if len(limiter.Runs(apiKey)) != 1 {
 			t.Error("the worker could not keep the lease")
 		}
@@ -198,7 +196,7 @@ func TestRepeatedRunIsRefused(t *testing.T) {
 		"id": "order-17", "long id": strings.Repeat("x", 300), "no text": "\xff", "the key": apiKey,
 	} {
 		t.Run(name, func(t *testing.T) {
-			racetest.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				limiter := clienttest.New(t)
 				limiter.LimitRuns(apiKey, 2)
 				cfg := config()
@@ -284,7 +282,7 @@ func TestGoroutineKeepsTheSlot(t *testing.T) {
 		},
 	} {
 		for _, status := range []int{http.StatusAccepted, http.StatusOK, http.StatusInternalServerError} {
-			racetest.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				limiter := clienttest.New(t)
 				limiter.LimitRuns(apiKey, 2)
 				c := limiter.Client()
@@ -320,7 +318,7 @@ func TestGoroutineKeepsTheSlot(t *testing.T) {
 
 // The goroutine may end before the handler returns.
 func TestGoroutineThatIsDoneEarlyFreesTheSlot(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		limiter := clienttest.New(t)
 		h := limited(t, limiter.Client(), config(), func(w http.ResponseWriter, r *http.Request) {
 			if err := httplimit.TakeLease(r.Context()).Release(r.Context()); err != nil {
@@ -353,7 +351,7 @@ func TestDenialOfATierWithoutRuns(t *testing.T) {
 // The handler or a worker in another process may end the run before the response with 202 is sent. Nothing is logged
 // then.
 func TestWorkDoneBeforeItsAnswer(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		limiter := clienttest.New(t)
 		worker := limiter.Client()
 		var log bytes.Buffer

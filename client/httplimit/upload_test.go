@@ -13,12 +13,12 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/clienttest"
 	"github.com/overten/sluice/internal/memnet"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -134,7 +134,7 @@ func TestAnswerBeforeAnUpload(t *testing.T) {
 // the time for which a response waits for the body.
 func TestShortUploadKeepsTheConnection(t *testing.T) {
 	const request = "POST / HTTP/1.1\r\nHost: x\r\nAuthorization: sk_live_1\r\nContent-Length: 5\r\n\r\nshort"
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		for name, test := range answerers(t) {
 			_, conn := serveInMemory(t, test.handler)
 			in := bufio.NewReader(conn)
@@ -150,7 +150,7 @@ func TestShortUploadKeepsTheConnection(t *testing.T) {
 
 // Over HTTP/2 a client may send all of a body that nobody reads. One that stops sending gets the end of the response too.
 func TestAnswerBeforeAnUploadOverHTTP2(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		network := new(memnet.Network)
 		lis, err := network.Listen("127.0.0.1:0")
 		if err != nil {
@@ -215,7 +215,7 @@ func serveInMemory(t *testing.T, handler http.Handler) (*http.Server, net.Conn) 
 // A client that was refused and stops sending keeps its connection for 10 s, and delays a shutdown by 1 s at most.
 func TestStalledUploadIsGivenUp(t *testing.T) {
 	for _, shutdown := range []bool{false, true} {
-		racetest.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			srv, ours := serveInMemory(t, limited(t, deniedClient(t), config(), nil))
 			begun := time.Now()
 			io.WriteString(ours, "PUT / HTTP/1.1\r\nHost: x\r\nAuthorization: sk_live_1\r\nContent-Length: 100\r\n\r\npart")
@@ -291,7 +291,7 @@ func (w gzipWriter) WriteHeader(status int) {
 
 // An outer middleware can still end the response to a client that waits for 100 Continue.
 func TestCompressedRejectionIsComplete(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		denied := answerers(t)["denied"]
 		_, conn := serveInMemory(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			compressed := gzipWriter{w, gzip.NewWriter(w)}

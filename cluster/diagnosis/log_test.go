@@ -4,14 +4,14 @@ import (
 	"log/slog"
 	"maps"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testlog"
 )
 
 func TestAnIncidentHasOneLineAMinuteForEachSubject(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var log testlog.Log
 		l, lines := NewLog(log.Logger(slog.LevelInfo)), 0
 		for i, step := range []struct {

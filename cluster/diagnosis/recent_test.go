@@ -3,13 +3,12 @@ package diagnosis
 import (
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/overten/sluice/internal/racetest"
 )
 
 func TestARecentNoteLastsUntilItsEventsHaveStopped(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var r Recent
 		r.Report(CallsFailing, "first")
 		r.Report(TracesDropped, "other")

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cluster/gossip/gossiptest"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testwait"
 )
 
@@ -26,7 +25,7 @@ var realSockets Network
 // inBubble runs a test with a virtual clock, on a network in memory.
 func inBubble(t *testing.T, test func(t *testing.T, nw Network)) {
 	t.Helper()
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist leaves running probes to their timeouts
 		test(t, new(gossiptest.Network))
 	})

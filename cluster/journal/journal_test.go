@@ -9,10 +9,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/cluster/ownership"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/limiter"
 )
@@ -54,7 +54,7 @@ func TestARestartFindsWhatWasWritten(t *testing.T) {
 // decide something and be killed before it writes that.
 func TestACleanEnd(t *testing.T) {
 	dir := t.TempDir()
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, dir)
 		if err := r.Read(t.Context(), r); err != nil {
 			t.Fatal(err)
@@ -246,7 +246,7 @@ func TestTheLogStaysSmall(t *testing.T) {
 
 // While the disk fails nothing is kept. When it works again the whole states are written.
 func TestADiskThatFails(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, t.TempDir())
 		r.segment = 1 // so that each write needs a new file
 		r.read()

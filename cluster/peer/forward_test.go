@@ -191,8 +191,7 @@ func TestQueuesAreBounded(t *testing.T) {
 		if undecided.Load() < n-maxQueuedCalls-maxSentCalls {
 			t.Errorf("%d of %d refused at once", undecided.Load(), n)
 		}
-		time.Sleep(timeout)
-		synctest.Wait()
+		synctest.Sleep(timeout)
 		if got := undecided.Load() + unknown.Load() + decided.Load(); got != n {
 			t.Fatalf("%d of %d calls were answered by their deadline", got, n)
 		}

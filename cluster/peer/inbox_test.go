@@ -8,14 +8,13 @@ import (
 	"testing/synctest"
 
 	"github.com/overten/sluice/cluster/ownership"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter"
 )
 
 // While a large batch is being handled, others overtake it, but for what is about the same partitions. What
 // waits keeps its content, though the stream uses its memory again.
 func TestOthersOvertakeLargeBatch(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex // guards got
 		var got []string
 		taken := make(chan struct{})

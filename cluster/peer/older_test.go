@@ -129,8 +129,7 @@ func TestOnlyANewcomerEndsBesideAnEarlierRelease(t *testing.T) {
 		old.SetPeers([]Address{{Name: "first", Addr: first.addr}, {Name: "newcomer", Addr: newcomer.addr}, {Name: "in-cluster", Addr: inCluster.addr}})
 		for m, ends := range map[*member]bool{first: false, newcomer: true, inCluster: false} {
 			testwait.Until(t, m.name+" refuses the older node", func() bool { return m.Refusals()["protocol"] > 0 })
-			time.Sleep(connectGrace)
-			synctest.Wait()
+			synctest.Sleep(connectGrace)
 			if failed := len(m.Failed()) > 0; failed != ends || failed && !errors.Is(<-m.Failed(), ErrOldRelease) {
 				t.Errorf("%s has failed: %v, want %v with the remedy", m.name, failed, ends)
 			}

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -17,7 +18,6 @@ import (
 
 	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/internal/memnet"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testlog"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter"
@@ -69,7 +69,7 @@ var realSockets = &network{
 // inBubble runs a test with a virtual clock, on a network in memory.
 func inBubble(t *testing.T, test func(t *testing.T, nw *network)) {
 	t.Helper()
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var memory memnet.Network
 		test(t, &network{open: memory.Listen, dial: memory.Dial, origin: time.Now()})
 	})

@@ -243,8 +243,7 @@ func TestSilentConnectionIsReplaced(t *testing.T) {
 					t.Errorf("a has dialled again after only %v", time.Since(began))
 				}
 				longest := slices.Max(silenceTimeout[:])
-				time.Sleep(longest + silenceStep - time.Since(began))
-				synctest.Wait()
+				synctest.Sleep(longest + silenceStep - time.Since(began))
 				b.Send("a", &ownership.Message{Frame: new(ownership.Frame), Replication: &ownership.ReplicationBatch{Acks: []ownership.Ack{{Partition: 1}}}})
 				answer := a.forwardOne("b", &Call{Kind: Check, Tier: "t"})
 				synctest.Wait()

@@ -16,6 +16,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
@@ -25,7 +26,6 @@ import (
 	"github.com/overten/sluice/cmd/sluice/internal/clitest"
 	"github.com/overten/sluice/internal/address"
 	"github.com/overten/sluice/internal/memnet"
-	"github.com/overten/sluice/internal/racetest"
 )
 
 // command runs the program in this process and returns its exit code and output.
@@ -300,7 +300,7 @@ func TestAcquireTellsAnErrorOnce(t *testing.T) {
 
 // A command that calls the wrong kind of port prints that, once.
 func TestCheckOfTheWrongPort(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		network := new(memnet.Network)
 		lis := clitest.ListenOn(t, network)
 		go func() {

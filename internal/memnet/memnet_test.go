@@ -8,10 +8,10 @@ import (
 	"os"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/internal/memnet"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testrand"
 )
 
@@ -47,7 +47,7 @@ func TestBytesArriveInOrderBeforeEOF(t *testing.T) {
 }
 
 func TestDeadlinesFollowTheClockOfABubble(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		client, _ := connect(t)
 		began := time.Now()
 		client.SetReadDeadline(began.Add(time.Hour))

@@ -8,9 +8,8 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+	"testing/synctest"
 	"time"
-
-	"github.com/overten/sluice/internal/racetest"
 )
 
 const (
@@ -41,7 +40,7 @@ func TestTheClientGetsTheStreamWithoutTheUsageThatItDidNotAskFor(t *testing.T) {
 		finishEvent + failure:                                                           finishEvent + failure,
 		withUsage + `data: {"cut`:                                                       withUsage + `data: {"cut`,
 	} {
-		racetest.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			for _, lineBreak := range []string{"\n", "\r\n", "\r"} {
 				for _, split := range []func(io.Reader) io.Reader{iotest.OneByteReader, iotest.DataErrReader} {
 					res, _ := readAnswer(split(strings.NewReader(strings.ReplaceAll(sent, "\n", lineBreak))), Request{}, true, true)
@@ -81,7 +80,7 @@ func slowServer(parts ...string) io.Reader {
 }
 
 func TestALateUsageDoesNotDelayTheFinish(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		res, _ := readAnswer(slowServer(finishEvent, timedUsage), Request{}, true, true)
 		start, first := time.Now(), make([]byte, len(finishEvent))
 		if io.ReadFull(res.Body, first); string(first) != finishEvent || time.Since(start) != lookaheadWait {
@@ -111,7 +110,7 @@ func TestWhenAnAnswerIsComplete(t *testing.T) {
 		{[]string{`[{"usage":{"total_tokens":1}}`, "]"}, false, 0},
 		{[]string{`{"usage":{"total_tokens":0}}`, "\n"}, false, 0},
 	} {
-		racetest.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			res, a := readAnswer(slowServer(c.parts...), Request{}, strings.HasPrefix(c.parts[0], "data:"), false)
 			start := time.Now()
 			io.ReadFull(res.Body, make([]byte, len(c.parts[0])))

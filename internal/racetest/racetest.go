@@ -25,21 +25,11 @@ func Few(n int) int {
 	return n
 }
 
-// Bubble is synctest.Test, on one processor if the race detector is on. On two the detector of Go 1.26 crashes when
-// goroutines of a bubble fire timers at the same moment: https://go.dev/issue/78156.
-func Bubble(t *testing.T, f func(*testing.T)) {
-	t.Helper()
-	if detecting {
-		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	}
-	defer debug.SetGCPercent(debug.SetGCPercent(400)) // with a test's small heap, the collector would run all the time
-	synctest.Test(t, f)
-}
-
-// BubbleOnOneProcessor is like Bubble, but always uses one processor. That saves the CPU time of waking
-// other threads at each step of the clock. Tests of concurrent calls should use Bubble.
+// BubbleOnOneProcessor is synctest.Test on one processor. That saves the CPU time of waking other
+// threads at each step of the clock. Tests of concurrent calls should use synctest.Test.
 func BubbleOnOneProcessor(t *testing.T, f func(*testing.T)) {
 	t.Helper()
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	Bubble(t, f)
+	defer debug.SetGCPercent(debug.SetGCPercent(400)) // with a test's small heap, the collector would run all the time
+	synctest.Test(t, f)
 }

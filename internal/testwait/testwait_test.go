@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testwait"
 )
 
@@ -27,7 +27,7 @@ func TestWaitingEndsAtTheEventOrTheDeadline(t *testing.T) {
 	}
 	for name, wait := range waits {
 		for _, delay := range []time.Duration{0, time.Second, time.Hour} {
-			racetest.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				r, began := &recorder{TB: t}, time.Now()
 				wait(r, began.Add(delay))
 				took, failed := time.Since(began).Truncate(time.Second), strings.Contains(r.failure, "the event")

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/internal/textfile"
 )
@@ -52,7 +52,7 @@ func TestReadPipes(t *testing.T) {
 
 // Reading a pipe that has no writer never blocks in the kernel, so the bubble's clock advances.
 func TestReadPipeWithoutAWriter(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		begun := time.Now()
 		_, err := textfile.Read(namedPipe(t), textfile.SmallFile)
 		if err == nil || !strings.Contains(err.Error(), "is a pipe that was not written and closed within 5s") {

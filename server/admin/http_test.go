@@ -10,10 +10,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/internal/memnet"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testwait"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	"github.com/overten/sluice/server/admin"
@@ -81,7 +81,7 @@ func TestShutdownEndsProfile(t *testing.T) {
 func TestStalledBodyIsClosed(t *testing.T) {
 	tokens := pkitest.Write(t, filepath.Join(t.TempDir(), "tokens"), []byte("the token of operators, long enough\n"))
 	for path, want := range map[string]string{"/livez": " 200 OK", "/metrics": " 401 Unauthorized"} {
-		racetest.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			r, begun := inMemory(t, tokens), time.Now()
 			if _, err := io.WriteString(r, "GET "+path+" HTTP/1.1\r\nHost: a\r\nContent-Length: 100\r\n\r\nx"); err != nil {
 				t.Fatal(err)
@@ -97,7 +97,7 @@ func TestStalledBodyIsClosed(t *testing.T) {
 
 // A request without a body may take longer than bodyTime.
 func TestRequestWithoutBodyHasNoDeadline(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := inMemory(t, "")
 		if _, err := io.WriteString(r, "GET /metrics HTTP/1.0\r\n\r\n"); err != nil {
 			t.Fatal(err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -11,7 +12,6 @@ import (
 
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/internal/memnet"
-	"github.com/overten/sluice/internal/racetest"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
@@ -77,7 +77,7 @@ func TestMembersAreReturned(t *testing.T) {
 
 // If a member does not answer, the caller still gets the answers of the others before its own deadline.
 func TestMembersAnswersBeforeTheDeadline(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := serveOn(t, new(memnet.Network), &fakeCluster{members: func(ctx context.Context) []member {
 			<-ctx.Done()
 			return []member{up("a", 1, "p"), {Name: "b", err: ctx.Err()}}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -12,14 +13,13 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/internal/memnet"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testwait"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
 // Shutdown waits until a call under way is answered.
 func TestShutdownWaitsForCalls(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		asked, answer := make(chan struct{}), make(chan struct{})
 		r := serveOn(t, new(memnet.Network), &fakeCluster{members: func(context.Context) []member {
 			close(asked)
@@ -74,7 +74,7 @@ func TestShutdownEndsCallsAtItsDeadline(t *testing.T) {
 
 // An open reflection stream does not delay the shutdown.
 func TestShutdownEndsReflection(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := serveOn(t, new(memnet.Network), &fakeCluster{}, tiers(t))
 		stream, err := reflectiongrpc.NewServerReflectionClient(r.conn).ServerReflectionInfo(t.Context())
 		if err != nil {

@@ -8,9 +8,9 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/server/internal/admission"
 	"github.com/overten/sluice/server/internal/admission/admissiontest"
@@ -32,7 +32,7 @@ func TestACallThatRunsOutOfTimeOnAnOverloadedNodeIsRejected(t *testing.T) {
 		{batch: true, overloaded: true, rejected: true, cause: "deadline"},
 		{batch: true, overloaded: true, outage: "a peer is unreachable"},
 	} {
-		racetest.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			now, node := limiter.Instant(time.Hour), admissiontest.New()
 			defer time.Sleep(time.Second) // for the last rounds
 			defer node.SetRound(0)
@@ -83,7 +83,7 @@ func (overloadedLeader) Check(limiter.Key, *limiter.Tier, limiter.Cost, limiter.
 
 func TestALeadersRejectionIsNotBlamedOnTheNodeThatForwarded(t *testing.T) {
 	for _, method := range []metrics.Method{metrics.Check, metrics.CheckBatch, metrics.CheckStream} {
-		racetest.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			now := limiter.Instant(time.Hour)
 			s := newService(t, &now, func(c *Config) { c.Cluster, c.Admission = overloadedLeader{}, admissiontest.New().Controller })
 			r := &admission.Request{Context: t.Context(), Flow: new(admission.Flow), Arrived: time.Now(), Timeout: time.Second}
@@ -107,7 +107,7 @@ func TestOfTheEssentialCallsOnlyAReportIsDecidedAfterItsDeadline(t *testing.T) {
 		{hungUp: true},
 		{age: time.Second, report: true, decided: true},
 	} {
-		racetest.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			now := limiter.Instant(time.Hour)
 			s := newService(t, &now, func(c *Config) { c.Admission = admissiontest.New().Controller })
 			r := &admission.Request{Context: t.Context(), Flow: new(admission.Flow), Arrived: time.Now().Add(-test.age), Timeout: time.Second}
@@ -125,7 +125,7 @@ func TestOfTheEssentialCallsOnlyAReportIsDecidedAfterItsDeadline(t *testing.T) {
 }
 
 func TestAKeyThatIsFirstDeniedWhileItsCallWaitsIsDecided(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		now, node := limiter.Instant(time.Hour), admissiontest.New()
 		s := newService(t, &now, func(c *Config) { c.Admission = node.Controller })
 		item, resume := Item{Key: "key"}, node.Stall()
@@ -148,7 +148,7 @@ func TestAPauseIsNoOverloadForAnyKindOfCall(t *testing.T) {
 		metrics.CheckAll: func(c *Call) error { return c.Together([]Item{{Key: "a"}, {Key: "b"}}, make([]Result, 2)) },
 		metrics.Usage:    func(c *Call) error { return c.forEachAdmitted(1, func(int) {}) },
 	} {
-		racetest.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			now := limiter.Instant(time.Hour)
 			s := newService(t, &now, func(c *Config) { c.Admission = admissiontest.New().Controller })
 			r := &admission.Request{Context: t.Context(), Flow: new(admission.Flow), Arrived: time.Now().Add(-time.Second), Timeout: time.Second}
@@ -185,7 +185,7 @@ func (c canceledInAdmission) Err() error {
 
 func TestACallThatIsCanceledWhileItWaitsCountsNothing(t *testing.T) {
 	for name, decide := range map[string]func(*Call, []Item, []Result) error{"Each": (*Call).Each, "Together": (*Call).Together} {
-		racetest.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			now := limiter.Instant(time.Hour)
 			s := newService(t, &now, func(c *Config) { c.Admission = admissiontest.New().Controller })
 			r := &admission.Request{Context: t.Context(), Flow: new(admission.Flow), Arrived: time.Now(), Timeout: time.Second}

@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 	"unsafe"
 
@@ -17,7 +18,6 @@ import (
 
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/cluster/peer"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testlog"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
@@ -57,7 +57,7 @@ default_tier: small
 
 // A call gives up early enough for its error, which says why, to reach the caller.
 func TestCallEndsBeforeItsCallersDeadline(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var now limiter.Instant
 		s := newService(t, &now, nil)
 		for timeout, want := range map[time.Duration]time.Duration{2 * time.Second: 1950 * time.Millisecond, 100 * time.Millisecond: 95 * time.Millisecond} {

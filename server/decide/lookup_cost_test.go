@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/internal/memnet"
@@ -45,7 +46,7 @@ key_lookup: {url: %q}
 
 func TestCachedKeyAllocatesNoMoreThanListedKey(t *testing.T) {
 	racetest.InOneGoroutine(t) // the detector adds allocations
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		app := new(lookuptest.App)
 		app.Set("cached", `{"tier": "pro", "name": "Ann"}`)
 		app.Set("cached-member", `{"tier": "pro", "name": "Bob", "organization": {"id": "org_17", "tier": "pro"}}`)

@@ -12,7 +12,6 @@ import (
 
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/cluster/peer"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 	envoyv1 "github.com/overten/sluice/proto/sluice/envoy/v1"
@@ -64,7 +63,7 @@ func TestARunThatEnvoyHasCanceledKeepsNoSlotAndNoTokens(t *testing.T) {
 		"canceled after the answer":  {func(cancel func(), _ *peer.Answer) { cancel() }, 0, 0},
 		"canceled before the answer": {func(cancel func(), a *peer.Answer) { cancel(); *a = peer.Answer{Unknown: true} }, 0, 0},
 	} {
-		racetest.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			s := &authz{Config{Decider: newInterruptedService(t, func(a *peer.Answer) { c.granted(cancel, a) })}}
@@ -100,7 +99,7 @@ func TestACanceledTryLeavesTheLeaseToItsRetry(t *testing.T) {
 		"broken connection":           {from: closedAddr{}},
 		"the retry overtakes the try": {retryFirst: true},
 	} {
-		racetest.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			first, cancel := context.WithTimeout(grpcpeer.NewContext(t.Context(), &grpcpeer.Peer{Addr: c.from}), 300*time.Millisecond)
 			defer cancel()
 			s := &authz{Config{Decider: newInterruptedService(t, func(a *peer.Answer) {
@@ -130,7 +129,7 @@ func TestACanceledTryLeavesTheLeaseToItsRetry(t *testing.T) {
 
 // The try never reached the leader, so the search for its lease creates one, which the retry joins.
 func TestARetryThatJoinsTheSearchForALeaseIsCounted(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s, runs := new(authz), route{cost: 1, lease: true, ttl: defaultTTL}
 		var retry decide.Result
 		s.Decider = newInterruptedService(t, func(*peer.Answer) {

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.yaml.in/yaml/v4"
@@ -20,7 +21,6 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"github.com/overten/sluice/cluster/peer"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -290,7 +290,7 @@ func sentAlways(t *testing.T, of protoreflect.MessageDescriptor, required []stri
 
 // The time for a decision begins when the whole body has arrived.
 func TestASlowBodyTakesNoTimeToDecide(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var left time.Duration
 		handler := elsewhere(func(ctx context.Context) peer.Answer {
 			if deadline, ok := ctx.Deadline(); ok {

@@ -8,10 +8,10 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/cluster"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server"
 	"github.com/overten/sluice/server/decide"
@@ -98,7 +98,7 @@ func TestJSONWithTooManyMeters(t *testing.T) {
 		fmt.Fprintf(&meters, `"m%d":1,`, i)
 	}
 	body := `{"key": "a", "meters": {` + meters.String() + `"tokens":1}}`
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newServer(t, io.Discard, func(alone cluster.Alone) decide.Cluster { return alone })
 		conn := serveInMemory(t, s)()
 		defer conn.Close()

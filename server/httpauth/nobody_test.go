@@ -10,11 +10,11 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/internal/memnet"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/httpauth"
@@ -43,7 +43,7 @@ func serveInMemory(t *testing.T, s *httpauth.Server) (dial func() net.Conn) {
 // A request may announce a body and never send it. The answer must come at once, as the request has already been
 // counted.
 func TestAnswersThoughTheBodyNeverComes(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		tokens, err := secure.Open(secure.Port{Name: "http", TokenFile: tokenFile(t)}, slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)
@@ -80,7 +80,7 @@ func TestAnswersThoughTheBodyNeverComes(t *testing.T) {
 }
 
 func TestAMethodWhoseBodyNeverComesGetsAnError(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newServer(t, io.Discard, func(alone cluster.Alone) decide.Cluster { return alone })
 		conn := serveInMemory(t, s)()
 		defer conn.Close()
@@ -99,7 +99,7 @@ func TestAMethodWhoseBodyNeverComesGetsAnError(t *testing.T) {
 
 // A gateway that fails open would let a client skip its limit by sending many short headers.
 func TestOnlyTheSizeOfHeadersIsLimited(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		dial := serveInMemory(t, newServer(t, io.Discard, func(alone cluster.Alone) decide.Cluster { return alone }))
 		for lines, want := range map[int]int{2000: http.StatusOK, 5000: http.StatusRequestHeaderFieldsTooLarge} {
 			conn := dial()

@@ -10,7 +10,6 @@ import (
 
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/cluster/peer"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/httpauth"
@@ -63,7 +62,7 @@ func TestALeaseThatTheGatewayNeverGetsIsFreed(t *testing.T) {
 		"it has gone":        {func(hangUp func()) bool { hangUp(); return true }, 503, 0},
 		"the answer is late": {func(func()) bool { return false }, 503, 0},
 	} {
-		racetest.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			ctx, hangUp := context.WithCancel(t.Context())
 			defer hangUp()
 			slots := newSlots(func() bool { return c.granted(hangUp) })

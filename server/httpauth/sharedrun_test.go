@@ -11,7 +11,6 @@ import (
 
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/cluster/peer"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/httpauth"
@@ -69,7 +68,7 @@ func TestTheTriesOfARunShareOneLease(t *testing.T) {
 		"the answer is late":   func(a *peer.Answer, _ func()) { *a = peer.Answer{Unknown: true} },
 	} {
 		t.Run(name, func(t *testing.T) {
-			racetest.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				f := newFaultyRuns(t)
 				f.try(t, "retried", fails, 503)
 				if left := f.try(t, "retried", nil, 200).Get("X-RateLimit-Remaining"); left != "9" {
@@ -89,7 +88,7 @@ func TestTheTriesOfARunShareOneLease(t *testing.T) {
 }
 
 func TestATryThatArrivesAfterItsHangUpTakesNothing(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFaultyRuns(t)
 		ctx, hangUp := context.WithCancel(t.Context())
 		hangUp()

@@ -4,14 +4,13 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/overten/sluice/internal/racetest"
 )
 
 // The context has no timer until somebody waits for it. Then it ends at its deadline, with the context below, or when it is cancelled.
 func TestTimeout(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		below, end := context.WithCancel(t.Context())
 		begun := time.Now()
 		for name, c := range map[string]struct {

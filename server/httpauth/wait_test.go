@@ -6,10 +6,10 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/cluster/peer"
-	"github.com/overten/sluice/internal/racetest"
 )
 
 // frozen is a cluster in which another node holds all keys and never answers.
@@ -21,7 +21,7 @@ var frozen = elsewhere(func(ctx context.Context) peer.Answer {
 // The query's wait limits the time for a decision, so that the gateway does not give up first. An invalid wait changes
 // nothing, and the request does not fail.
 func TestTheGatewaySaysHowLongItWaits(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		log := new(logText)
 		handler := frozen.server(t, log).Handler()
 		ask := func(query string) (status int, took time.Duration) {

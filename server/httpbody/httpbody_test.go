@@ -12,11 +12,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
 
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/server/httpbody"
 )
 
@@ -110,7 +110,7 @@ func TestAnswersWithoutTheBody(t *testing.T) {
 		"POST / HTTP/1.0\r\nContent-Length: 5\r\n\r\n",
 		"POST / HTTP/1.0\r\nConnection: keep-alive\r\nContent-Length: 5\r\n\r\n",
 	} {
-		racetest.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			conn := connect(t)
 			answers := bufio.NewReader(conn)
 			resp, _, took := exchange(t, conn, answers, request)
@@ -128,7 +128,7 @@ func TestAnswersWithoutTheBody(t *testing.T) {
 
 // A body that is there, or was read, leaves a connection that serves further requests.
 func TestKeepsTheConnectionAfterAWholeBody(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		conn := connect(t)
 		answers := bufio.NewReader(conn)
 		for _, c := range []struct{ request, want string }{
@@ -149,7 +149,7 @@ func TestKeepsTheConnectionAfterAWholeBody(t *testing.T) {
 
 // A handler that reads the body gets it, however late it comes, and a client that asks is told to send it.
 func TestHandlersReadTheBody(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		conn := connect(t)
 		answers := bufio.NewReader(conn)
 		if _, err := io.WriteString(conn, "POST /read HTTP/1.1\r\nHost: n\r\nContent-Length: 5\r\nExpect: 100-continue\r\n\r\n"); err != nil {

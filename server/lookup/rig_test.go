@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/overten/sluice/internal/memnet"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testlog"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/lookup"
@@ -45,7 +44,7 @@ type rig struct {
 }
 
 func inRig(t *testing.T, maxKeys int, test func(r *rig)) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := &rig{t: t, app: new(lookuptest.App), network: new(memnet.Network)}
 		lis, err := r.network.Listen("127.0.0.1:0")
 		if err != nil {
@@ -188,6 +187,5 @@ func (r *rig) wantsNoProblem() {
 }
 
 func pass(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 }

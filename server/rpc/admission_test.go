@@ -5,19 +5,19 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/overten/sluice/internal/racetest"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server/metrics"
 )
 
 // What an overloaded node refuses takes no units, says when to try again, and is counted.
 func TestAnOverloadedNodeRefusesBatchesUncounted(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := serveInMemory(t, small)
 		checks := make([]*sluicev1.CheckRequest, 2000) // more than one frame of HTTP/2
 		for i := range checks {
@@ -75,7 +75,7 @@ func TestAnOverloadedNodeRefusesBatchesUncounted(t *testing.T) {
 
 // The log names a client whose batches are refused: while a node is overloaded that is mostly the one that sends too much.
 func TestRefusedBatchesAreLogged(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := serveInMemory(t, small)
 		defer r.cpu.Overload()()
 		refuse := func(want ...string) {
@@ -103,7 +103,7 @@ func TestRefusedBatchesAreLogged(t *testing.T) {
 
 // Protobuf allows fields in any order, and of two values the last counts.
 func TestARefusedBatchHasItsSequenceWhereverThatStands(t *testing.T) {
-	racetest.Bubble(t, testSequenceOfRefusedBatch)
+	synctest.Test(t, testSequenceOfRefusedBatch)
 }
 
 func testSequenceOfRefusedBatch(t *testing.T) {

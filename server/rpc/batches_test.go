@@ -17,7 +17,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/overten/sluice/cluster/peer"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server/decide"
@@ -132,7 +131,7 @@ const maxUnanswered = maxWaiting/(1000+batchWeight) + 1
 
 // What waited for other nodes once had no bound: the node read on.
 func TestAStreamIsReadNoFurtherWhileTooMuchWaits(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		s := &batchStream{ctx: ctx, batches: batchesOf(t, 2*maxUnanswered, 1000)}
 		answer := make(chan struct{})
@@ -162,7 +161,7 @@ func TestAStreamIsReadNoFurtherWhileTooMuchWaits(t *testing.T) {
 
 // Single checks cost the most, as each is a batch.
 func TestBatchesThatWaitHaveAWeight(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		s := &batchStream{ctx: ctx, batches: batchesOf(t, maxWaiting/batchWeight, 1)}
 		_, _, ended := serveBatches(t, s, func(ctx context.Context, _ []*peer.Call) { <-ctx.Done() })
@@ -189,7 +188,7 @@ func TestShutdownOfAStreamThatWaits(t *testing.T) {
 		"too many, forever": {2 * maxUnanswered, time.Hour, answerTimeout, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			racetest.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				s := &batchStream{ctx: t.Context(), batches: batchesOf(t, c.batches, 1000)}
 				_, of, ended := serveBatches(t, s, func(ctx context.Context, _ []*peer.Call) {
 					select {
@@ -232,7 +231,7 @@ func TestTimeoutOfABatch(t *testing.T) {
 		"a far stream":      {0, math.MaxInt64, time.Hour},
 	} {
 		t.Run(name, func(t *testing.T) {
-			racetest.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				s := &batchStream{ctx: t.Context(), batches: [][]byte{
 					wire(t, &sluicev1.CheckStreamRequest{TimeoutMs: c.timeout, Checks: []*sluicev1.CheckRequest{{Key: "k"}}}),
 				}}
@@ -263,7 +262,7 @@ func TestPanicWhileABatchWaits(t *testing.T) {
 		"sent":    {sent: func() { panic("the stream") }, answers: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			racetest.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				s := &batchStream{ctx: t.Context(), batches: batchesOf(t, 2, 3), sending: first(c.sent)}
 				decided := first(c.decided)
 				r, of, ended := serveBatches(t, s, func(context.Context, []*peer.Call) { decided() })

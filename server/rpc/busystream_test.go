@@ -9,7 +9,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server/decide"
@@ -42,7 +41,7 @@ func (s *service) unused(t *testing.T) {
 
 // A busy node once left batches unread, and took them for new when it read them.
 func TestABusyNodeReadsStreamsAhead(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		s := &batchStream{ctx: ctx}
 		for i, timeout := range []uint32{600_000, 1_000, 600_000, 1_000, 600_000} {
@@ -103,7 +102,7 @@ func TestABusyNodeReadsABoundedNumberOfChecks(t *testing.T) {
 		"shutdown":  func(of *service, _ func()) { of.drain() },
 	} {
 		t.Run(name, func(t *testing.T) {
-			racetest.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
 				s := &batchStream{ctx: ctx, batches: batchesOf(t, 2*maxUnanswered, 1000)}
@@ -128,7 +127,7 @@ func TestABusyNodeReadsABoundedNumberOfChecks(t *testing.T) {
 
 // A batch that is wrong as a whole ends the stream, and none behind it is decided, though the node has read them.
 func TestAWrongBatchEndsAStreamThatIsReadAhead(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		one := func(key string, timeout uint32) []byte {
 			return wire(t, &sluicev1.CheckStreamRequest{TimeoutMs: timeout, Checks: []*sluicev1.CheckRequest{{Key: key}}})
 		}

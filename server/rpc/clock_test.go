@@ -2,13 +2,12 @@ package rpc
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/overten/sluice/internal/racetest"
 )
 
 func TestTheClockIsExactBetweenReadingsOfTheWallClock(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		start, clock := time.Now(), NewClock()
 		for range 10 {
 			time.Sleep(wallInterval * 3 / 10)

@@ -7,7 +7,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/secure/securerpc"
 )
@@ -58,7 +57,7 @@ func accept(t *testing.T, conn net.Conn) *fairConn {
 }
 
 func TestABlockedWritePausesReads(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := &flood{stuck: make(chan struct{})}
 		c := accept(t, f)
 		go c.Write([]byte("answer"))

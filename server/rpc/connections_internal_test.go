@@ -5,8 +5,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/overten/sluice/internal/racetest"
 )
 
 func TestStalledClientsAreClosed(t *testing.T) {
@@ -27,7 +25,7 @@ func TestStalledClientsAreClosed(t *testing.T) {
 		"in a write in a shutdown":    {writing: true, shutdown: true, want: 6 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
-			racetest.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				f := &flood{stuck: make(chan struct{})}
 				defer close(f.stuck)
 				c := accept(t, f)
@@ -45,8 +43,7 @@ func TestStalledClientsAreClosed(t *testing.T) {
 				var got time.Duration
 				for passed := time.Second; passed < 5*time.Minute && got == never; passed += time.Second {
 					c.written.Add(test.reads)
-					time.Sleep(time.Second)
-					synctest.Wait()
+					synctest.Sleep(time.Second)
 					if f.closed.Load() {
 						got = passed - stallCheckEvery
 					}

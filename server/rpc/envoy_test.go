@@ -3,19 +3,19 @@ package rpc
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/rpcerror"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
 func TestACallExpiresWithEnvoysTry(t *testing.T) {
 	for timeout, counted := range map[string]int{"300": 0, "900": 1, "0": 1, "-1": 1, "soon": 1, "99999999999999999999": 1} {
-		racetest.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			r := serveInMemory(t, small)
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 			defer cancel()
@@ -29,7 +29,7 @@ func TestACallExpiresWithEnvoysTry(t *testing.T) {
 }
 
 func TestASidecarIsToldNotToRetryARejection(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := serveInMemory(t, small)
 		defer r.cpu.Overload()()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -43,7 +43,7 @@ func TestASidecarIsToldNotToRetryARejection(t *testing.T) {
 }
 
 func TestAClientCanGiveUpBeforeItsDeadline(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := serveInMemory(t, small)
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
@@ -57,7 +57,7 @@ func TestAClientCanGiveUpBeforeItsDeadline(t *testing.T) {
 
 func TestAnOverloadedNodeServesEnvoysRetries(t *testing.T) {
 	for attempt, rejected := range map[string]bool{"1": true, "2": false} {
-		racetest.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			r := serveInMemory(t, small)
 			defer time.Sleep(time.Second) // for the overload to end
 			time.AfterFunc(100*time.Millisecond, r.cpu.Overload())

@@ -2,14 +2,14 @@ package rpc
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/overten/sluice/internal/racetest"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
 func TestAnOverloadedNodeIsNotWorthWaitingFor(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := serveInMemory(t, small)
 		ping := func(want bool) {
 			t.Helper()

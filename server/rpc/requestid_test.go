@@ -6,13 +6,13 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
@@ -149,7 +149,7 @@ func TestStreamSendsRequestIDOnce(t *testing.T) {
 }
 
 // The log has a stream that fails once, whatever ends it, and not the batches that an overloaded node refuses.
-func TestAStreamThatFailsIsLoggedOnce(t *testing.T) { racetest.Bubble(t, testLogOfFailedStream) }
+func TestAStreamThatFailsIsLoggedOnce(t *testing.T) { synctest.Test(t, testLogOfFailedStream) }
 
 func testLogOfFailedStream(t *testing.T) {
 	r := serveInMemory(t, small)

@@ -18,7 +18,6 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 
 	"github.com/overten/sluice/cluster/peer"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
@@ -169,7 +168,7 @@ func TestBounds(t *testing.T) {
 
 // An open reflection stream once held up every shutdown until its deadline.
 func TestShutdownEndsReflection(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := serveInMemory(t, small)
 		stream, err := reflectiongrpc.NewServerReflectionClient(r.conn).ServerReflectionInfo(t.Context())
 		if err != nil {
@@ -193,7 +192,7 @@ func TestShutdownEndsReflection(t *testing.T) {
 // A client that takes no answers once held up a shutdown until its deadline; and, if its answer was on
 // its way before, for forty seconds.
 func TestShutdownWaitsForNoClientThatDoesNotRead(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := serveInMemory(t, small)
 		stream := r.stream(t, t.Context())
 		checks := make([]*sluicev1.CheckRequest, 10_000)

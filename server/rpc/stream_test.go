@@ -5,13 +5,13 @@ import (
 	"errors"
 	"io"
 	"testing"
+	"testing/synctest"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testwait"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
@@ -113,7 +113,7 @@ func TestStreamError(t *testing.T) {
 }
 
 func TestShutdownEndsIdleStream(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := serveInMemory(t, small)
 		s := r.stream(t, t.Context())
 		sendBatch(t, s, &sluicev1.CheckStreamRequest{})
@@ -128,7 +128,7 @@ func TestShutdownEndsIdleStream(t *testing.T) {
 
 // TestShutdownAnswersBatch holds that a batch that is being decided is answered first.
 func TestShutdownAnswersBatch(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := serveInMemory(t, small)
 		s := r.stream(t, t.Context())
 		idle := r.stream(t, t.Context())

@@ -19,7 +19,6 @@ import (
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/internal/memnet"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
@@ -254,7 +253,7 @@ func slowCall(id uint64, timeout time.Duration) *sluicev1.StreamCall {
 
 // withSlowRuns runs a test in a bubble. Closing proceed lets the calls of slowCall be decided.
 func withSlowRuns(t *testing.T, test func(t *testing.T, r *rig, proceed chan struct{})) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, r := newConfig(t, small, limiter.Config{MaxKeys: 10_000})
 		slow := slowRuns{cluster.Alone{Table: r.table, Clock: func() limiter.Instant { return 0 }}, make(chan struct{})}
 		c.Cluster, r.network = slow, new(memnet.Network)
@@ -355,7 +354,7 @@ func TestAShutdownWaitsForTheCallsInAStream(t *testing.T) {
 }
 
 func TestAnOverloadedNodeRejectsTheCallsOfABatchExceptReleases(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := serveInMemory(t, small)
 		stream := r.openCalls(t)
 		lease := stream.call(acquireCall(1, "k")).GetAcquire().GetLeaseId()

@@ -16,7 +16,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/overten/sluice/internal/memnet"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
@@ -66,7 +65,7 @@ func (r *rig) watch(t *testing.T) sluicev1.TopologyService_WatchClient {
 // A watcher gets the topology at once and after each change, and can find the holder of a
 // key from that alone. When the node shuts down, the stream ends with an error that sends it to another node.
 func TestWatchSendsTheTopology(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, r := newConfig(t, small, limiter.Config{MaxKeys: 1000})
 		topology := newTopology(two(7, "a", "b", "", "gone", "b", "a", "a"))
 		r.topology, r.network = topology, new(memnet.Network)
@@ -112,7 +111,7 @@ func TestWatchOfALoneNode(t *testing.T) {
 // A watcher gets at most one message in 20 ms, however much changes, and the last one is current. A topology that is not
 // known yet, or that has not changed, is not sent.
 func TestWatchGathersChanges(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		topology := newTopology(TopologyState{Nodes: []TopologyNode{{Name: "a"}}, AnsweredBy: "a"})
 		s := &topologyServer{topology: topology}
 		var times []time.Duration

@@ -8,9 +8,8 @@ import (
 	"net"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/overten/sluice/internal/racetest"
 )
 
 // comes is the server's end of a connection from an address.
@@ -46,7 +45,7 @@ func connect(t *testing.T, port *Limited, from, text string) (net.Conn, bool) {
 // Operators must know who still speaks plain text before they refuse it: hosts count while they are connected, and for ten
 // minutes afterwards.
 func TestPlainCallersAreRemembered(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := &Guard{Cert: "c", Mode: AcceptTLS}
 		port := g.Listen(nil, 0)
 		want := func(hosts ...string) {

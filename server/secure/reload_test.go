@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/internal/testlog"
 	"github.com/overten/sluice/server/secure"
@@ -43,8 +42,7 @@ func watch(t *testing.T, p secure.Port) watched {
 
 // pass lets enough time go by for new files to be read.
 func pass(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 }
 
 // shows returns the certificate that a new connection is shown.
@@ -68,7 +66,7 @@ func (w watched) reloads(t *testing.T, applied, refused uint64) {
 
 // What is of no use does not replace what is good, and holds up no other file of the port.
 func TestAGoodCertificateStays(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a := pkitest.New(t, "ours")
 		other := a.Issue("other.test")
 		for what, test := range map[string]struct {
@@ -117,7 +115,7 @@ func TestAGoodCertificateStays(t *testing.T) {
 
 // A node's certificate that other nodes would refuse does not replace a good one, until its authority is known too.
 func TestACertificateThatOtherNodesRefuse(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a, next := pkitest.New(t, "ours"), pkitest.New(t, "next")
 		own := a.Issue("node.test")
 		trusted := filepath.Join(t.TempDir(), "ca.pem")
@@ -138,7 +136,7 @@ func TestACertificateThatOtherNodesRefuse(t *testing.T) {
 // A certificate that is not valid yet is taken when it is; one that has expired if the one before has too.
 func TestWhatIsNoWorseIsTaken(t *testing.T) {
 	shorttest.Skip(t)
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a := pkitest.New(t, "ours")
 		own := a.Issue("node.test")
 		w := watch(t, secure.Port{Cert: own.Cert, Key: own.Key})
@@ -167,7 +165,7 @@ func TestWhatIsNoWorseIsTaken(t *testing.T) {
 
 // Authorities that have all expired would keep every caller out.
 func TestGoodAuthoritiesStay(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a, expired := pkitest.New(t, "ours"), pkitest.NewUntil(t, "gone", -time.Minute)
 		own, caller := a.Issue("node.test"), a.Issue("gw.test")
 		trusted := filepath.Join(t.TempDir(), "ca.pem")
@@ -202,7 +200,7 @@ func TestAnExpiredCertificateAtTheStart(t *testing.T) {
 
 // A file is written in steps: what is there in between does not count.
 func TestHalfWrittenFilesDoNotCount(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		tokens := pkitest.Write(t, filepath.Join(t.TempDir(), "tokens"), []byte("the first of the tokens\nthe second of the tokens\n"))
 		w := watch(t, secure.Port{TokenFile: tokens})
 		pass(500 * time.Millisecond)
@@ -223,7 +221,7 @@ func TestHalfWrittenFilesDoNotCount(t *testing.T) {
 
 // A connection is asked to leave before it is closed, with time for what is under way.
 func TestFollower(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		left, ended := make(chan time.Duration, 1), make(chan time.Duration, 1)
 		var f secure.Follower
@@ -245,7 +243,7 @@ func TestFollower(t *testing.T) {
 
 // On the port of nodes a certificate that runs out ends no connection; a withdrawn authority does.
 func TestOutdated(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		for _, keep := range []bool{false, true} {
 			a, next := pkitest.New(t, "ours"), pkitest.New(t, "next")
 			own, caller := a.Issue("node.test"), a.IssueUntil(time.Minute, "gw.test")

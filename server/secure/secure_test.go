@@ -12,11 +12,11 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
 
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testlog"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/server/secure"
@@ -140,7 +140,7 @@ type ends struct{ server, client *tls.Conn }
 // Links are followed: a ConfigMap's files are links into a folder that is a link, and that one
 // is replaced. What is withdrawn is worth nothing any more, also on connections that are open.
 func TestFilesBehindLinksAreReadAgain(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		old, next := pkitest.New(t, "old"), pkitest.New(t, "new")
 		dir := t.TempDir()
 		for name, a := range map[string]*pkitest.Authority{"1": old, "2": next} {

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testlog"
 	"github.com/overten/sluice/server/secure"
 	"github.com/overten/sluice/server/secure/pkitest"
@@ -76,7 +76,7 @@ func TestNoAuthorityIsOnBothSides(t *testing.T) {
 // Files that would bring an authority to both sides are refused, which is logged once. They are accepted when the files of the
 // other side have changed.
 func TestNoReloadBringsAnAuthorityToBothSides(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a, b, c := pkitest.New(t, "a"), pkitest.New(t, "b"), pkitest.New(t, "c")
 		own, dir, log := a.Issue("node.test"), t.TempDir(), new(testlog.Log)
 		nodes, gateways := bundle(t, filepath.Join(dir, "nodes"), a), bundle(t, filepath.Join(dir, "gateways"), b)

@@ -5,9 +5,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/server/secure"
 	"github.com/overten/sluice/server/secure/pkitest"
 )
@@ -85,7 +85,7 @@ func TestBadTokenFiles(t *testing.T) {
 
 // A port that runs does not take the lines of a certificate for tokens, when its file is replaced by one.
 func TestACertificateReplacesNoTokens(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		path := tokenFile(t, token)
 		w := watch(t, secure.Port{TokenFile: path})
 		pkitest.Write(t, path, []byte("-----BEGIN CERTIFICATE-----\n"))

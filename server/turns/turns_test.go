@@ -9,10 +9,10 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/iotest"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/internal/chanlock"
-	"github.com/overten/sluice/internal/racetest"
 )
 
 const (
@@ -149,7 +149,7 @@ func served(clients []*client) (requests []int64) {
 
 func onAllPorts(t *testing.T, test func(*testing.T, port)) {
 	for name, p := range ports {
-		t.Run(name, func(t *testing.T) { racetest.Bubble(t, func(t *testing.T) { test(t, p) }) })
+		t.Run(name, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { test(t, p) }) })
 	}
 }
 
@@ -185,7 +185,7 @@ func TestAGatewayWorksOffItsBacklogDuringAFlood(t *testing.T) {
 }
 
 func TestFloodsGetEqualSharesOfAllThatIsLeft(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const count, rounds = 10, 20
 		n := newBusyNode()
 		floods := n.connectFloods(ports["gRPC"], count)
@@ -216,7 +216,7 @@ func TestAGatewayThatFloodsLosesItsPriority(t *testing.T) {
 }
 
 func TestOnlyAGatewayIsBesideFloods(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var readers []*Reader
 		p := func(s *Scheduler, socket net.Conn) (io.Reader, int) {
 			readers = append(readers, s.NewReader(socket))
@@ -253,7 +253,7 @@ func TestAReaderReturnsTheBytesOfItsSocket(t *testing.T) {
 }
 
 func TestABurstOfConnectionsIsAcceptedInTurns(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const turns = 10
 		n := newBusyNode()
 		n.connectFloods(ports["gRPC"], 50)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
@@ -15,7 +16,6 @@ import (
 
 	"github.com/overten/sluice/bench/internal/audit"
 	"github.com/overten/sluice/internal/memnet"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/internal/testwait"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
@@ -105,7 +105,7 @@ func outcomes(l *audit.Log) (out []audit.Outcome) {
 }
 
 func TestPlainGatewayMovesOn(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		for _, c := range []struct {
 			name  string
 			nodes []node
@@ -145,7 +145,7 @@ func TestPlainGatewayMovesOn(t *testing.T) {
 
 // An impatient gateway has no time for a second try if the first node is silent.
 func TestImpatientGatewayFails(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		d := &Desk{Keys: NameKeys("key", 2), Log: audit.NewLog()}
 		network := new(memnet.Network)
 		circle, err := Dial(serve(t, network, isSilent, isSilent), grpc.WithContextDialer(network.Dial))

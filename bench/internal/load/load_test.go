@@ -4,13 +4,12 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/overten/sluice/internal/racetest"
 )
 
 func TestClosed(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		// Worker 0 needs 10 ms a call and worker 1 30 ms; every fourth call of worker 2 fails.
 		broken, workers := errors.New("broken"), 0
 		r := Closed{Workers: 3, For: 120 * time.Millisecond, Deadline: time.Second}.Run(t.Context(), func() Call {
@@ -44,7 +43,7 @@ func TestClosed(t *testing.T) {
 // A call under way at the end is waited for and counted, as the processor time that it
 // took is counted too.
 func TestClosedCountsCallsUnderWay(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := Closed{Workers: 1, For: 10 * time.Millisecond, Deadline: time.Second}.Run(t.Context(), func() Call {
 			return func(context.Context) error { time.Sleep(7 * time.Millisecond); return nil }
 		})
@@ -55,7 +54,7 @@ func TestClosedCountsCallsUnderWay(t *testing.T) {
 }
 
 func TestClosedGivesDeadlines(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := Closed{Workers: 1, For: 90 * time.Millisecond, Deadline: 30 * time.Millisecond}.Run(t.Context(), func() Call {
 			return func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
 		})
@@ -67,7 +66,7 @@ func TestClosedGivesDeadlines(t *testing.T) {
 
 // No call begins after the end of the context; those under way have their deadline.
 func TestClosedEndsWithContext(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 		defer cancel()
 		r := Closed{Workers: 4, For: time.Hour, Deadline: time.Second}.Run(ctx, func() Call {
@@ -86,7 +85,7 @@ func sleeping(d time.Duration) func() Call {
 
 // No call waits for another.
 func TestOpen(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := Open{Rate: 1000, For: time.Second}.Run(t.Context(), sleeping(100*time.Millisecond))
 		if took := r.Quantile(1); r.Calls != 1000 || took < 100*time.Millisecond || took > 101*time.Millisecond || r.Elapsed != 1099*time.Millisecond {
 			t.Errorf("%d calls of up to %v in %v, want 1000 of 100ms in 1.099s", r.Calls, took, r.Elapsed)
@@ -96,7 +95,7 @@ func TestOpen(t *testing.T) {
 
 // A call that the generator begins late counts from when it was due, but for the slack of timers.
 func TestOpenCountsFromWhenCallsAreDue(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		first := true
 		r := Open{Rate: 100, For: 20 * time.Millisecond}.Run(t.Context(), func() Call {
 			if first {
@@ -121,7 +120,7 @@ func TestOpenFailures(t *testing.T) {
 		"too late":         {Open{Deadline: 40 * time.Millisecond}, 0, 100, context.DeadlineExceeded},
 		"after settling":   {Open{Bound: 2, Settle: time.Second}, 40, 60, ErrBound},
 	} {
-		racetest.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			c.load.Rate, c.load.For = 100, time.Second
 			if r := c.load.Run(t.Context(), sleeping(45*time.Millisecond)); r.Calls != c.calls || r.Failed != c.failed || !errors.Is(r.Err, c.err) {
 				t.Errorf("%s: %d calls and %d failed (%v), want %d and %d (%v)", name, r.Calls, r.Failed, r.Err, c.calls, c.failed, c.err)

@@ -7,11 +7,11 @@ import (
 	"net/netip"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"golang.org/x/net/dns/dnsmessage"
 
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testwait"
 )
 
@@ -135,7 +135,7 @@ func (s *sentAt) WriteTo(b []byte, _ net.Addr) (int, error) {
 }
 
 func TestDelay(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const delay = 3 * time.Second
 		query, err := (&dnsmessage.Message{Questions: []dnsmessage.Question{
 			{Name: dnsmessage.MustNewName("gossip.test."), Type: dnsmessage.TypeA, Class: dnsmessage.ClassINET},

@@ -6,6 +6,7 @@ import (
 	"context"
 	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	oldcluster "github.com/overten/sluice/bin/testdata/base/cluster"
@@ -13,7 +14,6 @@ import (
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/cluster/gossip/gossiptest"
 	"github.com/overten/sluice/cluster/ownership"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter"
 )
@@ -35,7 +35,7 @@ func must[T any](v T, err error) T {
 
 // runToday runs a node of today's version on dir, at the given time after the start of January.
 func runToday(t *testing.T, dir string, at time.Duration, use func(*limiter.Table, limiter.Instant)) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		defer time.Sleep(time.Minute) // memberlist leaves running probes to their timeouts
 		start := time.Now()
 		n := must(cluster.Start(cluster.Config{

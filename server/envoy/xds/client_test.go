@@ -15,8 +15,6 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/test/bufconn"
 	"google.golang.org/protobuf/types/known/anypb"
-
-	"github.com/overten/sluice/internal/racetest"
 )
 
 // A rig is a client with a server that the test speaks for, in virtual time.
@@ -118,7 +116,7 @@ func isFirst(req *discoveryv3.DiscoveryRequest) bool {
 }
 
 func TestResponsesAreAcknowledged(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		if req := <-r.requests; !isFirst(req) {
 			t.Fatalf("the first request is %v", req)
@@ -137,7 +135,7 @@ func TestResponsesAreAcknowledged(t *testing.T) {
 }
 
 func TestWhatIsNoRulesIsRefused(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		<-r.requests
 		r.send(response(t, "1"))
@@ -155,7 +153,7 @@ func TestWhatIsNoRulesIsRefused(t *testing.T) {
 }
 
 func TestGarbageEndsTheStream(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		<-r.requests
 		garbage := new(discoveryv3.DiscoveryResponse)
@@ -167,7 +165,7 @@ func TestGarbageEndsTheStream(t *testing.T) {
 }
 
 func TestRefusalsComeMoreAndMoreSlowly(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		<-r.requests
 		wrong := response(t, "1", new(rlsv3.RateLimitConfig))
@@ -184,7 +182,7 @@ func TestRefusalsComeMoreAndMoreSlowly(t *testing.T) {
 }
 
 func TestAPauseEndsWithItsConnection(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		<-r.requests
 		wrong := response(t, "1", new(rlsv3.RateLimitConfig))
@@ -203,7 +201,7 @@ func TestAPauseEndsWithItsConnection(t *testing.T) {
 }
 
 func TestAServerThatIsBackIsAskedAfresh(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		<-r.requests
 		r.send(response(t, "1"))
@@ -221,7 +219,7 @@ func TestAServerThatIsBackIsAskedAfresh(t *testing.T) {
 }
 
 func TestASilentServerIsWaitedFor(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		time.Sleep(2 * time.Hour)
 		if len(r.requests) != 1 || len(r.lost) > 0 {

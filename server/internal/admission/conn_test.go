@@ -8,7 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/server/turns"
 )
 
@@ -20,7 +19,7 @@ func (flooder) Read(p []byte) (int, error) { return min(100, len(p)), nil }
 // flood has an overloaded node read 5,000 calls from one connection, and returns how many it read in each of the
 // first rounds.
 func flood(t *testing.T, call Request) (perRound [8]int) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		poller := make(manualPoller)
 		conn := newOverloaded(poller).NewConn(flooder{}, turns.NewScheduler(), func() {})
 		var calls atomic.Int64

@@ -9,13 +9,12 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cluster"
-	"github.com/overten/sluice/internal/racetest"
 )
 
 // Rounds of the real poller take no virtual time, so nothing may be rejected.
 func TestAnIdleNodeStartsEverythingAndKeepsNothing(t *testing.T) {
 	for _, closed := range []bool{false, true} {
-		racetest.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			c := New(NewPoller())
 			defer c.Close()
 			if closed {
@@ -53,7 +52,7 @@ func TestAnIdleNodeStartsEverythingAndKeepsNothing(t *testing.T) {
 }
 
 func TestAnIdleNodeRejectsACallThatHasWaitedInItsSocket(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := New(NewPoller())
 		defer c.Close()
 		for _, waited := range []time.Duration{80 * ms, 95 * ms, 80 * ms} {
@@ -66,7 +65,7 @@ func TestAnIdleNodeRejectsACallThatHasWaitedInItsSocket(t *testing.T) {
 }
 
 func TestOnePauseIsNoOverload(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := New(NewPoller())
 		defer c.Close()
 		c.pacing.Store(true) // the node never catches up
@@ -84,7 +83,7 @@ func TestOnePauseIsNoOverload(t *testing.T) {
 }
 
 func TestRepeatedPausesAreNoOverloadIfTheNodeCatchesUp(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := New(NewPoller())
 		defer c.Close()
 		for i := range 20 {
@@ -99,7 +98,7 @@ func TestRepeatedPausesAreNoOverloadIfTheNodeCatchesUp(t *testing.T) {
 
 func TestARoundStartsHalfAsManyAcquisitionsAsChecks(t *testing.T) {
 	started := func(acquires bool) (calls int) {
-		racetest.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			c := New(NewPoller())
 			defer c.Close()
 			c.pacing.Store(true) // the round never ends
@@ -119,7 +118,7 @@ func TestARoundStartsHalfAsManyAcquisitionsAsChecks(t *testing.T) {
 
 func TestCallsInAStreamAreWeighedByTheirKeys(t *testing.T) {
 	started := func(w Work) (calls int) {
-		racetest.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			c := New(NewPoller())
 			defer c.Close()
 			c.pacing.Store(true) // the round never ends
@@ -170,7 +169,7 @@ func submitAndWait(t *testing.T, c *Controller, calls int) {
 }
 
 func TestANodeWithTimeToSpareRarelyPolls(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		poller := new(countingPoller)
 		submitAndWait(t, New(poller), 1000)
 		if polls, yields := poller.polls.Load(), poller.yields.Load(); polls > 5 || yields > 0 {
@@ -182,7 +181,7 @@ func TestANodeWithTimeToSpareRarelyPolls(t *testing.T) {
 // Go may have many more processors than the system gives it CPU time for.
 func TestRoundsFollowTheCPUTimeAndNotTheProcessors(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(16))
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		poller := new(countingPoller)
 		submitAndWait(t, newOverloaded(poller), 5*minBudget/callCost)
 		if polls, yields := poller.polls.Load(), poller.yields.Load(); polls < 4 || yields != polls {
@@ -192,7 +191,7 @@ func TestRoundsFollowTheCPUTimeAndNotTheProcessors(t *testing.T) {
 }
 
 func TestGoroutinesThatYieldLetTheRoundEnd(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, began := newOverloaded(slowPoller{ms}), time.Now()
 		for range 10 * minBudget / yieldCost {
 			c.Yield()
@@ -205,7 +204,7 @@ func TestGoroutinesThatYieldLetTheRoundEnd(t *testing.T) {
 
 // Most of each burst is admitted before the node begins to poll, so the poll's length says nothing.
 func TestShortBurstsDontMakeANodeSeemFast(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := New(slowPoller{ms / 10})
 		for range 300 {
 			for range idleBudget/callCost + 1 {

@@ -6,8 +6,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/overten/sluice/internal/racetest"
 )
 
 type slowPoller struct{ round time.Duration }
@@ -26,7 +24,7 @@ func newOverloaded(poller Poller) *Controller {
 
 func TestRejectionsAreHeldAndThenSpreadOverRounds(t *testing.T) {
 	for _, cost := range []int{ParsedHTTP, UnparsedHTTP} {
-		racetest.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			const rounds, round = 5, 2 * ms
 			c := newOverloaded(slowPoller{round})
 			perRound := minBudget / cost
@@ -53,7 +51,7 @@ func TestRejectionsAreHeldAndThenSpreadOverRounds(t *testing.T) {
 }
 
 func TestReadsAreHeldOnlyInALongRound(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		poller := make(manualPoller)
 		c := newOverloaded(poller)
 		defer close(poller)

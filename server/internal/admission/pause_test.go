@@ -5,8 +5,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/overten/sluice/internal/racetest"
 )
 
 // newPausedSocket returns the socket of a process that was stopped for 200 ms. It has 90 bytes from the
@@ -28,7 +26,7 @@ func newPausedSocket(t *testing.T) (*Controller, *socket, *sender) {
 
 func TestAStreamKnowsWhichMessagesWaitedInAPause(t *testing.T) {
 	for _, beatsFirst := range []bool{false, true} {
-		racetest.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			c, socket, client := newPausedSocket(t)
 			stream, buf := Stream{node: c, socket: socket}, make([]byte, 1000)
 			stream.BeforeMessage()
@@ -60,7 +58,7 @@ func TestAStreamKnowsWhichMessagesWaitedInAPause(t *testing.T) {
 }
 
 func TestTheSystemIsAskedForArrivalsAfterAPause(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, _, _ := newPausedSocket(t)
 		c.lag.beat()
 		if _, known := c.lag.read(time.Now()); known {
@@ -78,7 +76,7 @@ func TestALongPauseExplainsCallsThatGetNoDecision(t *testing.T) {
 		length, ago time.Duration
 		want        Outcome
 	}{{300 * ms, 500 * ms, Paused}, {100 * ms, 0, Admitted}, {300 * ms, calmAfter, Admitted}} {
-		racetest.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			c, end := New(slowPoller{}), time.Now().Add(-test.ago)
 			c.lag.paused.Store(&pause{end.Add(-test.length), end})
 			if got := c.WhyLate(); got != test.want {
@@ -89,7 +87,7 @@ func TestALongPauseExplainsCallsThatGetNoDecision(t *testing.T) {
 }
 
 func TestACallThatMayHaveExpiredWaitsForItsCancellation(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, socket, client := newPausedSocket(t)
 		c.lag.beat()
 		buf, started := make([]byte, 50), make(chan Outcome, 3)

@@ -3,9 +3,8 @@ package admission
 import (
 	"net"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/overten/sluice/internal/racetest"
 )
 
 // A sender is a socket in virtual time, in which a byte arrives at each of the given times.
@@ -45,7 +44,7 @@ func TestASocketKnowsWhenItsBytesArrived(t *testing.T) {
 		"a slow client":         {every: time.Second, perRead: 300 * ms},
 	} {
 		t.Run(name, func(t *testing.T) {
-			racetest.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				controller, client := New(NewPoller()), new(sender)
 				defer controller.Close()
 				client.send(1000, c.after, c.every)
@@ -66,7 +65,7 @@ func TestASocketKnowsWhenItsBytesArrived(t *testing.T) {
 }
 
 func TestAStoppedProcessHasLag(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var m lagMeter
 		m.init(func() { t.Error("a punctual heartbeat reported a stall") })
 		want := func(when string, after, lag time.Duration, known bool) {

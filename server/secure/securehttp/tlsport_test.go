@@ -13,7 +13,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/server/secure"
 	"github.com/overten/sluice/server/secure/pkitest"
 )
@@ -83,7 +82,7 @@ func ask(t *testing.T, c net.Conn) {
 
 // A caller that sends nothing holds up no other, and is dropped after five seconds, as is one that begins and never ends.
 func TestSilentCallersAreDropped(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s, lis, config := serveMixed(t)
 		began := time.Now()
 		for text, most := range map[string]time.Duration{"": 5 * time.Second, "G": 10 * time.Second, "\x16": 10 * time.Second} {
@@ -110,15 +109,14 @@ func TestSilentCallersAreDropped(t *testing.T) {
 		if waited := time.Since(began); waited != 0 {
 			t.Errorf("others waited for %v", waited)
 		}
-		time.Sleep(11 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(11 * time.Second)
 		_ = s.Close()
 	})
 }
 
 // A server that shuts down does not wait for callers that have said nothing.
 func TestAShutdownDropsSilentCallers(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s, lis, _ := serveMixed(t)
 		silent := lis.dial()
 		synctest.Wait()

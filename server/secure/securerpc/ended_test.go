@@ -13,7 +13,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/server/secure"
 	"github.com/overten/sluice/server/secure/pkitest"
@@ -33,7 +32,7 @@ func TestAWithdrawnAuthorityEndsConnections(t *testing.T) {
 		{false, secure.Grace, time.Minute, nil},
 		{true, nodeGrace, nodeGrace + time.Minute, []string{"h2"}},
 	} {
-		racetest.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			a, next := pkitest.New(t, "ours"), pkitest.New(t, "next")
 			own, caller := a.Issue("node.test"), a.Issue("caller.test")
 			trusted := filepath.Join(t.TempDir(), "ca.pem")
@@ -68,8 +67,7 @@ func TestAWithdrawnAuthorityEndsConnections(t *testing.T) {
 			time.Sleep(2 * nodeGrace) // nothing changes
 			withdrawn := time.Now()
 			pkitest.Copy(t, trusted, next.File)
-			time.Sleep(2 * nodeGrace)
-			synctest.Wait()
+			synctest.Sleep(2 * nodeGrace)
 			if took := ended.Sub(withdrawn); took < test.after || took > test.before {
 				t.Errorf("of nodes: %v, protocols %q; it was closed after %v, want %v to %v", test.nodes, test.protocols, took, test.after, test.before)
 			}

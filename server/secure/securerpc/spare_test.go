@@ -7,6 +7,7 @@ import (
 	"net"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
@@ -16,7 +17,6 @@ import (
 	"google.golang.org/grpc/peer"
 
 	"github.com/overten/sluice/internal/memnet"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/server/secure"
 	"github.com/overten/sluice/server/secure/pkitest"
@@ -25,7 +25,7 @@ import (
 // A client whose certificate was renewed has its next connection before it leaves the old one: no call waits for a
 // handshake. This server is slow in the second handshake, and never ends a later one.
 func TestTheNextConnectionIsReadyBeforeTheOldOneIsLeft(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		authority := pkitest.New(t, "ours")
 		own, caller := authority.Issue("node.test"), authority.Issue("caller.test")
 		pair, err := tls.LoadX509KeyPair(own.Cert, own.Key)

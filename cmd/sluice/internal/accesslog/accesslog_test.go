@@ -12,8 +12,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/overten/sluice/internal/racetest"
 )
 
 type trouble struct{ dropped, reopens atomic.Int64 }
@@ -43,12 +41,11 @@ func wantFile(t *testing.T, path, want string) {
 // add adds a line, and waits until it is written.
 func add(l *Log, line string) {
 	l.Add([]byte(line + "\n"))
-	time.Sleep(time.Second)
-	synctest.Wait()
+	synctest.Sleep(time.Second)
 }
 
 func TestAStuckOutputDropsLinesAndBlocksNobody(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var c trouble
 		var got, want bytes.Buffer
 		resume := make(chan struct{})
@@ -78,7 +75,7 @@ func TestAStuckOutputDropsLinesAndBlocksNobody(t *testing.T) {
 }
 
 func TestCloseGivesUpOnAStuckOutput(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var c trouble
 		r, w := io.Pipe()
 		l := New(w, c.hooks())
@@ -98,7 +95,7 @@ func TestCloseGivesUpOnAStuckOutput(t *testing.T) {
 }
 
 func TestRotation(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var c trouble
 		path := filepath.Join(t.TempDir(), "access.log")
 		must(t, os.WriteFile(path, []byte("earlier\n"), 0o600))

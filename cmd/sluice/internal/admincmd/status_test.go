@@ -7,6 +7,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
@@ -16,7 +17,6 @@ import (
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/cmd/sluice/internal/clitest"
 	"github.com/overten/sluice/internal/memnet"
-	"github.com/overten/sluice/internal/racetest"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
@@ -129,7 +129,7 @@ func TestStatusJSONHasCodes(t *testing.T) {
 
 // If one of several nodes is down, hangs or has no port for operators at that address, the command asks the next.
 func TestStatusAsksTheNextNode(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		network := new(memnet.Network)
 		admin, hanging, otherPort := clitest.ThreeNodes().ServeOn(t, clitest.ListenOn(t, network)), clitest.ListenOn(t, network), clitest.ListenOn(t, network)
 		other := grpc.NewServer()

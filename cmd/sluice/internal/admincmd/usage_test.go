@@ -11,12 +11,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/cmd/sluice/internal/clitest"
 	"github.com/overten/sluice/internal/memnet"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/admin"
@@ -72,7 +72,7 @@ func (s *storedCounts) SetUsage(_ context.Context, updates []limiter.UsageUpdate
 
 // withStoredCounts runs a test in a bubble with an admin port.
 func withStoredCounts(t *testing.T, test func(t *testing.T, s *storedCounts)) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := &storedCounts{t: t, network: new(memnet.Network), used: make(map[limiter.Key]uint32)}
 		p, err := policy.Parse([]byte(`
 tiers: {pro: {windows: [{limit: 1000, per: calendar_month}]}, team: {windows: [{limit: 9000, per: calendar_month}]}}

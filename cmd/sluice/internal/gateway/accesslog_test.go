@@ -17,7 +17,6 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/policy"
 )
 
@@ -60,7 +59,7 @@ func (r *rig) logAccess(t *testing.T) func() []accessLine {
 }
 
 func TestALineOfTheAccessLog(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := pricedRig(t, setup{upstream: func(w http.ResponseWriter, r *http.Request) {
 			time.Sleep(1500 * time.Millisecond)
 			replying(200, cachedUsage)(w, r)
@@ -78,7 +77,7 @@ func TestALineOfTheAccessLog(t *testing.T) {
 }
 
 func TestTheAccessLogAddsUpToTheNodesCounts(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		answers := []http.HandlerFunc{
 			replying(200, cachedUsage), replying(200, `{}`), replying(500, `{"error":{}}`), replying(200, textEvent+doneEvent),
 			stalling(""), stalling(textEvent), func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("X-Cost", "2") },
@@ -149,7 +148,7 @@ func TestTheAccessLogAddsUpToTheNodesCounts(t *testing.T) {
 }
 
 func TestUnusualRequestsGetOneLineWithoutSecrets(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := modelRig(t, setup{
 			config: func(c *config.Config) { c.KeyPrefixes, c.CORS.Origins = nil, []string{"*"} },
 			upstream: func(w http.ResponseWriter, r *http.Request) {
@@ -189,7 +188,7 @@ func TestUnusualRequestsGetOneLineWithoutSecrets(t *testing.T) {
 }
 
 func TestTheAccessLogNamesLookedUpCustomers(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newLookupRig(t, setup{}, "ttl: 30s", "")
 		lines := r.logAccess(t)
 		r.app.Set(customer, `{"tier": "pro", "name": "Acme", "organization": {"id": "org_17", "tier": "team"}}`)
@@ -239,7 +238,7 @@ func TestTheAccessLogSaysWhenUnitsAreUncertain(t *testing.T) {
 }
 
 func TestDroppedLinesAreCounted(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{})
 		reader, broken := io.Pipe()
 		reader.Close()

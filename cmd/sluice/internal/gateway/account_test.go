@@ -6,9 +6,9 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
-	"github.com/overten/sluice/internal/racetest"
 )
 
 // The three kinds of route that differ in which headers concern the account.
@@ -99,7 +99,7 @@ func TestCustomersDoNotSeeTheAccount(t *testing.T) {
 }
 
 func TestAHiddenHeaderStillSetsTheCost(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{raw: "HTTP/1.1 204 X\r\nX-Litellm-Units: 2\r\n\r\n", config: func(c *config.Config) {
 			c.UpstreamKey, c.Routes = providerKey, []config.Route{{Pattern: "/", Cost: 5, CostHeader: "X-Litellm-Units"}}
 		}})

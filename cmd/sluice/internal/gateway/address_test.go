@@ -3,17 +3,17 @@ package gateway_test
 import (
 	"net/netip"
 	"testing"
+	"testing/synctest"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/policy"
 )
 
 // An address that the gateway's policy blocks is refused even if no node decides.
 func TestBlockedAddressInAnOutage(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := testPolicy(t, "  - {sha256: "+policy.HashKey("ip:127.0.0.1")+", status: suspended}\n")
 		r := newRig(t, setup{config: func(c *config.Config) { c.Policy = p }, limiter: deadLimiter(t, client.FailOpen)})
 		for _, path := range []string{"/public", "/"} {
@@ -26,7 +26,7 @@ func TestBlockedAddressInAnOutage(t *testing.T) {
 }
 
 func TestAnonymous(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{})
 		for want := int64(4); want >= 1; want-- {
 			res := r.request(t, "GET", "/", "", nil)
@@ -48,7 +48,7 @@ func TestAnonymous(t *testing.T) {
 
 // Addresses may have limits that no tier of the policy has.
 func TestAnonymousWithLimits(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := testPolicy(t, "call_limits: {limit: 100}\n")
 		r := newRig(t, setup{node: p, config: func(c *config.Config) { c.Policy, c.Anonymous.Tier = p, "=3/1m" }})
 		for want := int64(2); want >= 0; want-- {
@@ -66,7 +66,7 @@ func TestAnonymousWithLimits(t *testing.T) {
 
 // The built-in policy of a node has no tier for addresses: they get 60 a minute.
 func TestAnonymousWithoutConfiguration(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{config: func(c *config.Config) { *c = config.Default() }})
 		for range 60 {
 			r.request(t, "GET", "/", "", nil).wantError(t, contract.InvalidAPIKey)
@@ -105,7 +105,7 @@ func TestNodeThatCannotCountAddresses(t *testing.T) {
 }
 
 func TestRequiringKnownKeysIsNoMistake(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := testPolicy(t, "require_known_keys: true\n")
 		r := newRig(t, setup{node: p, config: func(c *config.Config) { c.Policy = p }})
 		r.request(t, "GET", "/", "", nil).wantError(t, contract.InvalidAPIKey)

@@ -9,12 +9,12 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/andybalholm/brotli"
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
-	"github.com/overten/sluice/internal/racetest"
 )
 
 // allocated returns how many bytes the process allocates while f runs.
@@ -95,7 +95,7 @@ func TestCompressedPromptsCostInProportionToTheirSize(t *testing.T) {
 		"zstd window": {"zstd", withLargeWindow("zstd", chatStream), estimated},
 	} {
 		t.Run(name, func(t *testing.T) {
-			racetest.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				r := modelRig(t, setup{upstream: replying(http.StatusOK, textEvent+doneEvent)})
 				r.request(t, "GET", "/", pro, nil) // connects
 				got := allocated(func() { r.post(t, chatPath, free, test.body, header{"Content-Encoding", test.coding}) })

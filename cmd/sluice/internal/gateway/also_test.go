@@ -4,8 +4,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -78,7 +78,7 @@ func TestWhatSharesTheCountOfAnItem(t *testing.T) {
 }
 
 func TestItemAtTheEndOfAPath(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, itemFiles(t, "/files/{name...}", "also: [{tier: item, by: [{path: name}]}]"))
 		r.wantStatus(t, 200, "/files/a/b", free)
 		r.wantStatus(t, 200, "/files/a//b/", free)
@@ -89,7 +89,7 @@ func TestItemAtTheEndOfAPath(t *testing.T) {
 }
 
 func TestAmbiguousValuesGet400(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := itemFiles(t, "/", "also: [{tier: item, by: [{query: id}, {header: X-User}]}]")
 		got := recording(&s)
 		r := newRig(t, s)
@@ -112,7 +112,7 @@ func (r result) wantBody(t *testing.T, part string) {
 }
 
 func TestRequestCountsForAllLimitsOrNone(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, itemFiles(t, "/i/{id}", "also: [{tier: item, by: [{path: id}]}, {tier: daily, by: [key], tiers: [free]}]"))
 		lines := r.logAccess(t)
 		r.wantStatus(t, 401, "/i/1", unlisted)
@@ -139,7 +139,7 @@ func TestRequestCountsForAllLimitsOrNone(t *testing.T) {
 }
 
 func TestItemOfARouteThatSkipsTheWindows(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, itemFiles(t, "/", "cost: 0, meters: {search: 1}, also: [{tier: item, by: [key]}]"))
 		for _, status := range []int{200, 200, 429} {
 			r.wantStatus(t, status, "/", free)
@@ -150,7 +150,7 @@ func TestItemOfARouteThatSkipsTheWindows(t *testing.T) {
 }
 
 func TestItemWithoutConcurrentAllowsRuns(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, itemFiles(t, "/", "run: true, also: [{tier: item, by: [key]}]"))
 		for _, status := range []int{200, 200, 429} {
 			r.wantStatus(t, status, "/", member)
@@ -159,7 +159,7 @@ func TestItemWithoutConcurrentAllowsRuns(t *testing.T) {
 }
 
 func TestDryRunOfAnItem(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, itemFiles(t, "/", "also: [{tier: trial, by: [key]}]"))
 		lines := r.logAccess(t)
 		r.wantStatus(t, 200, "/", free)
@@ -171,7 +171,7 @@ func TestDryRunOfAnItem(t *testing.T) {
 }
 
 func TestNodesThatRejectItemsDoNotBlameTheClient(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := itemFiles(t, "/", "public: true, also: [{tier: item, by: [key]}]")
 		s.node = mustParse(t, strings.ReplaceAll(itemPolicy, "any_key: true, ", ""))
 		r := newRig(t, s)

@@ -6,15 +6,15 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
-	"github.com/overten/sluice/internal/racetest"
 )
 
 func TestALimitIsExplained(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := modelRig(t, setup{upstream: replying(200, `{"usage":{"total_tokens":995}}`)})
 		r.post(t, chatPath, free, chat)
 		for path, kind := range map[string]string{chatPath: "tokens", "/v1/messages": "rate_limit_error"} {
@@ -38,7 +38,7 @@ func TestALimitIsExplained(t *testing.T) {
 }
 
 func TestReservationsOfOthersMakeAShortWait(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := modelRig(t, setup{upstream: stalling(textEvent)})
 		r.open(t, free, `{"max_tokens":500}`)
 		r.open(t, free, `{"max_tokens":500}`)
@@ -53,7 +53,7 @@ func TestReservationsOfOthersMakeAShortWait(t *testing.T) {
 }
 
 func TestOwnRefusalsHaveTheFormOfTheAPI(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := modelRig(t, setup{upstream: replying(500, "Traceback")})
 		r.post(t, "/v1/messages", "", chat).wantAPIError(t, 401, "authentication_error")
 		r.post(t, "/v1/messages", suspended, chat).wantAPIError(t, 403, "permission_error")
@@ -73,7 +73,7 @@ func TestOwnRefusalsHaveTheFormOfTheAPI(t *testing.T) {
 }
 
 func TestHeadersOfTheAPIs(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := modelRig(t, setup{upstream: func(w http.ResponseWriter, req *http.Request) {
 			for _, name := range []string{"X-Ratelimit-Limit-Tokens", "X-Ratelimit-Limit-Images", "Anthropic-Ratelimit-Input-Tokens-Limit", "Retry-After"} {
 				w.Header().Set(name, "7")
@@ -102,7 +102,7 @@ func TestHeadersOfTheAPIs(t *testing.T) {
 
 // Without a decision the headers about tokens are the last that are known, in the form of the API.
 func TestTokensInAnOutage(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := modelRig(t, setup{})
 		r.post(t, chatPath, free, chat)
 		_ = r.client.Close()
@@ -116,7 +116,7 @@ func TestTokensInAnOutage(t *testing.T) {
 }
 
 func TestAnUpstreamThatEndsInV1GetsAWarning(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		for at, want := range map[string]int{"http://model.example/v1/": 1, "http://model.example/openai": 0} {
 			if got := modelRig(t, setup{at: at}).logs.count("the upstream will get paths that start with /v1/v1"); got != want {
 				t.Errorf("%s: %d warnings", at, got)

@@ -6,13 +6,13 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/modelapi"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/server/lookup/lookuptest"
 )
 
@@ -98,7 +98,7 @@ func (r result) wantRenewal(t *testing.T, cause string, at time.Time) {
 }
 
 func TestKeyAndOrganizationRenewOnTheirOwnDays(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r, app := calendarRig(t, nil, nil)
 		entry := `{"tier": "` + longTier + `", "renews_on": 17, "organization": {"id": "org_1", "tier": "team", "renews_on": 20}}`
 		app.Set(customer, entry)
@@ -131,7 +131,7 @@ func TestKeyAndOrganizationRenewOnTheirOwnDays(t *testing.T) {
 const tooFewTokens = "This API key has too little left of its monthly quota of tokens for this request."
 
 func TestAMonthOfTokensIsUsedUp(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r, app := calendarRig(t, replying(200, `{"usage":{"total_tokens":995}}`), func(c *config.Config) {
 			c.Models = []config.Model{{Name: "m", Price: modelapi.PlainPrice(), Tiers: []string{"pro"}}}
 		})
@@ -164,7 +164,7 @@ func TestAMonthOfTokensIsUsedUp(t *testing.T) {
 
 // The month ends on 31 January, so the first 29th that follows is 59 days away.
 func TestAWaitOfMoreThan49Days(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r, app := calendarRig(t, replying(200, `{"usage":{"total_tokens":995}}`), nil)
 		app.Set(customer, `{"tier": "pro", "renews_on": 31}`)
 		r.post(t, chatPath, customer, chat)
@@ -176,7 +176,7 @@ func TestAWaitOfMoreThan49Days(t *testing.T) {
 }
 
 func TestReservationsDoNotUseUpAMonth(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r, app := calendarRig(t, stalling(textEvent), nil)
 		app.Set(customer, `{"tier": "pro"}`)
 		r.open(t, customer, `{"max_tokens":500}`)
@@ -192,7 +192,7 @@ func TestReservationsDoNotUseUpAMonth(t *testing.T) {
 }
 
 func TestALongWaitIsWrittenInDays(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r, app := calendarRig(t, nil, nil)
 		app.Set(customer, `{"tier": "sliding"}`)
 		r.request(t, "GET", "/v1/models", customer, nil)
@@ -203,7 +203,7 @@ func TestALongWaitIsWrittenInDays(t *testing.T) {
 }
 
 func TestTheGatewayCountsAddressesByCalendarDays(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(5 * time.Hour)
 		r := newRig(t, setup{config: func(c *config.Config) {
 			c.Policy = mustParse(t, "{tiers: {anonymous: {windows: [{limit: 1, per: calendar_day}]}}, require_known_keys: true}")
@@ -215,7 +215,7 @@ func TestTheGatewayCountsAddressesByCalendarDays(t *testing.T) {
 }
 
 func TestTheQuotaOfAnAddressIsNotCalledThatOfAKey(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{config: func(c *config.Config) {
 			c.Policy = mustParse(t, "{tiers: {anonymous: {windows: [{limit: 1, per: calendar_day}], meters: {search: [{limit: 9}]}}}, default_tier: anonymous}")
 			c.Routes = []config.Route{{Pattern: "/", Public: true}, {Pattern: "/meter", Public: true, API: modelapi.OpenAI, CostHeader: "X-Cost", Meters: map[string]uint32{"search": 1}}}

@@ -7,11 +7,11 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -87,7 +87,7 @@ func (r *rig) wantSlotFreedAfter(t *testing.T, key string, d time.Duration) {
 
 // The sync ceiling frees the slot of a client that does not read its response.
 func TestSyncCeilingOfAClientThatDoesNotRead(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{upstream: flood})
 		conn := r.dial(t)
 		fmt.Fprintf(conn, "POST /run HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\nContent-Length: 0\r\n\r\n", free)
@@ -97,7 +97,7 @@ func TestSyncCeilingOfAClientThatDoesNotRead(t *testing.T) {
 
 // The ceiling of a request does not affect the next request on the same connection.
 func TestCeilingEndsWithItsRequest(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const ceiling = time.Minute // the default is longer than a connection may be idle
 		r := newRig(t, setup{config: func(c *config.Config) { c.SyncCeiling = ceiling }})
 		conn := r.dial(t)
@@ -118,7 +118,7 @@ func TestCeilingEndsWithItsRequest(t *testing.T) {
 // The time that the limiter needs at the end of a run does not count for the ceiling. The connection serves the next
 // request.
 func TestCeilingWhileTheLeaseIsReleased(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const ceiling = time.Second // the default is longer than the client waits for a node
 		const release = ceiling + 2*gateway.AnswerPatience
 		r := newRig(t, setup{
@@ -145,7 +145,7 @@ func TestCeilingWhileTheLeaseIsReleased(t *testing.T) {
 
 // A client gets the refusal even if it never sends the rest of its body.
 func TestRefusalOfAStalledUpload(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{})
 		conn, start := r.dial(t), time.Now()
 		fmt.Fprint(conn, "POST /files HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\nhalf")

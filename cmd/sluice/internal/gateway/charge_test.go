@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
-	"github.com/overten/sluice/internal/racetest"
 )
 
 func chargeFiles(t *testing.T, statuses string) setup {
@@ -43,7 +42,7 @@ func TestChargedStatuses(t *testing.T) {
 }
 
 func TestWebSocketIsChargedAsASuccess(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := chargeFiles(t, "statuses: [2xx]")
 		s.upstream = func(w http.ResponseWriter, _ *http.Request) {
 			conn, rw := upgrade(t, w, "")
@@ -89,7 +88,7 @@ func TestChargeWithoutAResponse(t *testing.T) {
 }
 
 func TestOnlyRunsLeaveTheirLeaseToAWorker(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := chargeFiles(t, "statuses: [2xx]")
 		got := recording(&s)
 		r := newRig(t, s)
@@ -107,7 +106,7 @@ func TestOnlyRunsLeaveTheirLeaseToAWorker(t *testing.T) {
 }
 
 func TestGRPCErrorsAreFree(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newGRPCRig(t, chargeFiles(t, "statuses: [2xx]"), false)
 		if _, err := r.unary(t.Context(), free, "bad"); err == nil {
 			t.Fatal("no error")

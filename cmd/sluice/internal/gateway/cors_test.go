@@ -5,10 +5,10 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/policy"
 )
@@ -78,7 +78,7 @@ func TestPagesReadRefusals(t *testing.T) {
 
 // The upstream decides which pages may read its responses. These pages may also read the contract's headers.
 func TestPagesReadTheUpstream(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const page = "https://app.example"
 		upstream := func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Query().Has("cors") {
@@ -163,7 +163,7 @@ func TestPreflight(t *testing.T) {
 }
 
 func TestPreflightsReachTheHostOfTheirRoute(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{
 			config: func(c *config.Config) {
 				c.CORS.Origins = []string{"*"}
@@ -199,7 +199,7 @@ func TestPagesReadLimitsAfterInformationalResponses(t *testing.T) {
 
 // Preflights have the limit of the most generous tier, and are refused from blocked addresses.
 func TestPreflightsAreLimited(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		preflight := []header{{"Origin", "https://app.example"}, {"Access-Control-Request-Method", "POST"}}
 		r := newRig(t, setup{config: func(c *config.Config) { c.CORS.Origins = []string{"*"} }})
 		for i := range 600 {
@@ -221,7 +221,7 @@ func TestPreflightsAreLimited(t *testing.T) {
 
 // The configured text for an error is used wherever the gateway writes that error.
 func TestOwnRefusals(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{
 			config: func(c *config.Config) {
 				c.Refusals = map[contract.Code]config.Refusal{

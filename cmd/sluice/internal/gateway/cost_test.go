@@ -6,10 +6,10 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/policy"
 )
 
@@ -25,7 +25,7 @@ func costly(c *config.Config) {
 }
 
 func TestRouteSaysTheCost(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{config: costly})
 		r.request(t, "POST", "/export", free, nil)
 		if got := r.left(t, free); got != 6 {
@@ -147,7 +147,7 @@ func post(t *testing.T, url, key string) *http.Request {
 
 // The directory's organization has a limit that its keys share, and a made-up key with its name does not reach it.
 func TestOrganizationLimitsItsKeys(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const first, second = "sk_live_acme_1", "sk_live_acme_2"
 		p, err := policy.Parse([]byte(fmt.Sprintf(`
 tiers:

@@ -7,11 +7,11 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/modelapi"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/policy"
 )
 
@@ -118,7 +118,7 @@ func TestTheAccessLogNamesTheGatewaysOwnLimits(t *testing.T) {
 }
 
 func TestTheAccessLogNamesTheAllowance(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r, cut := outageRig(t, &client.Allowance{PerKey: 1, Total: 9})
 		lines := r.logAccess(t)
 		cut()

@@ -3,10 +3,10 @@ package gateway_test
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/server/lookup/lookuptest"
 )
@@ -35,7 +35,7 @@ func (r result) wantUnverified(t *testing.T) {
 }
 
 func TestTheFallbackHasItsOwnCount(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newFallbackRig(t, "free")
 		for left := range int64(10) {
 			r.post(t, "/", customer, "").wantPassed(t, 10, 9-left)
@@ -53,7 +53,7 @@ func TestTheFallbackHasItsOwnCount(t *testing.T) {
 }
 
 func TestTheFallbackNeverAnnouncesALongWait(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newFallbackRig(t, "hourly")
 		last := r.post(t, "/", customer, "")
 		if reset := last.number(t, "X-RateLimit-Reset"); last.status != 200 || reset > time.Now().Unix()+2 {
@@ -65,17 +65,17 @@ func TestTheFallbackNeverAnnouncesALongWait(t *testing.T) {
 }
 
 func TestTheFallbackNeverRejectsARequestForGood(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newFallbackRig(t, "free")
 		r.post(t, "/paid", customer, "").wantUnverified(t)
 		r.post(t, "/costly", customer, "").wantUnverified(t)
 		r.post(t, "/", customer, strings.Repeat("x", 2000)).wantUnverified(t)
 		r.request(t, "GET", "/v1/usage", customer, nil).wantUnverified(t)
 	})
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		newFallbackRig(t, "anonymous").post(t, "/run", customer, "").wantUnverified(t) // the tier has no runs
 	})
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		prompt := `{"model": "m", "messages": [{"role": "user", "content": "` + strings.Repeat("word ", 400) + `"}]}`
 		got := newFallbackRig(t, "team").post(t, chatPath, customer, prompt)
 		if got.status != 503 || got.header.Get("Retry-After") != "1" || !strings.Contains(string(got.body), "could not be verified") {

@@ -7,14 +7,14 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
-	"github.com/overten/sluice/internal/racetest"
 )
 
 // Headers that describe the client pass only from trusted proxies, in whatever spelling they are sent.
 func TestHeadersOfProxies(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		seen := make(chan *http.Request, 1)
 		names := []string{
 			"Forwarded", "X-Forwarded-Prefix", "X-Forwarded-Port", "X-Forwarded-Ssl", "X-Forwarded-Scheme", "X-Forwarded-Server",
@@ -63,7 +63,7 @@ func TestHeadersOfProxies(t *testing.T) {
 
 // The upstream gets the request's trailer, but without such headers.
 func TestTrailerOfTheRequest(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		seen := make(chan *http.Request, 1)
 		r := newRig(t, setup{upstream: func(_ http.ResponseWriter, r *http.Request) {
 			io.Copy(io.Discard, r.Body)

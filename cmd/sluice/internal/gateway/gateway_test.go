@@ -5,16 +5,16 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
-	"github.com/overten/sluice/internal/racetest"
 )
 
 // A misspelled method is valid in HTTP, so the gateway accepts it and logs a warning.
 func TestUnusualMethodIsWarnedOf(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{config: func(c *config.Config) {
 			c.Routes = []config.Route{{Pattern: "PSOT /run", Run: true}, {Pattern: "GTE\t/z"}, {Pattern: "PROPFIND /x"}, {Pattern: "/y"}}
 		}})

@@ -25,7 +25,6 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/server/secure/pkitest"
@@ -395,7 +394,7 @@ func TestGRPCAPIThatStops(t *testing.T) {
 }
 
 func TestGRPCThroughTheProxy(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		network := newMemoryNetwork(t)
 		proxy, seen := startProxy(t, network)
 		r := newGRPCRig(t, setup{network: network, config: func(c *config.Config) { c.UpstreamProxy = "http://" + proxyUser + proxy }}, false)
@@ -407,7 +406,7 @@ func TestGRPCThroughTheProxy(t *testing.T) {
 
 func TestGRPCWeb(t *testing.T) {
 	web := header{"Content-Type", "application/grpc-web+proto"}
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{
 			config: func(c *config.Config) {
 				c.Refusals = map[contract.Code]config.Refusal{contract.InvalidAPIKey: {Message: "Schlüssel?"}}

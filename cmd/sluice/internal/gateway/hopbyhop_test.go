@@ -6,8 +6,7 @@ import (
 	"net/http"
 	"reflect"
 	"testing"
-
-	"github.com/overten/sluice/internal/racetest"
+	"testing/synctest"
 )
 
 const connectionHeaders = "Connection: keep-alive, x-hop\r\nX-Hop: 1\r\nKeep-Alive: timeout=5\r\nUpgrade: h2c\r\nProxy-Connection: keep-alive\r\n"
@@ -43,7 +42,7 @@ func TestConnectionHeadersStayWithTheUpstream(t *testing.T) {
 
 // A client of HTTP/1.0, such as nginx by default, would take an informational response for the final one.
 func TestHTTP10GetsNoInformationalResponse(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{raw: "HTTP/1.1 103 Early Hints\r\nLink: </a.css>\r\n\r\nHTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"})
 		conn := r.dial(t)
 		fmt.Fprintf(conn, "GET / HTTP/1.0\r\nAuthorization: Bearer %s\r\n\r\n", free)

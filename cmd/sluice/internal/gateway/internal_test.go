@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/overten/sluice/internal/lookedup"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/policy"
 )
 
@@ -93,7 +92,7 @@ func TestAddressCounterOfAShadowTier(t *testing.T) {
 
 // A ceiling that was lifted does nothing, even if its time is up.
 func TestCeiling(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var set, lifted ceiling
 		calls := 0
 		rc := http.NewResponseController(nil)
@@ -103,8 +102,7 @@ func TestCeiling(t *testing.T) {
 			t.Error("reached at once")
 		}
 		lifted.lift()
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		if calls != 1 || !set.reached() || lifted.reached() {
 			t.Errorf("%d calls", calls)
 		}
@@ -125,7 +123,7 @@ func (w *deadlineWriter) SetWriteDeadline(t time.Time) error {
 
 // The client has the rest of the ceiling's time to receive the last bytes, and at least a second.
 func TestLastBytesAreBounded(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var c ceiling
 		var w deadlineWriter
 		begun := time.Now()

@@ -6,8 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/overten/sluice/internal/racetest"
+	"testing/synctest"
 )
 
 const (
@@ -26,7 +25,7 @@ func basic(credentials string) header {
 }
 
 func TestKeyHasOneCountWhateverItsSource(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, files(t, hundredAndThree, allSources))
 		r.wantStatus(t, 200, "/", pro)
 		r.wantStatus(t, 200, "/", "", basic(pro+":"))
@@ -41,7 +40,7 @@ func TestKeyHasOneCountWhateverItsSource(t *testing.T) {
 }
 
 func TestTwoDifferentKeysGet401(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, files(t, hundredAndThree, allSources))
 		r.wantStatus(t, 401, "/?api_key="+free, pro)
 		r.wantStatus(t, 401, "/?api_key="+free+"&api_key="+pro, "")
@@ -60,7 +59,7 @@ func TestTwoDifferentKeysGet401(t *testing.T) {
 
 // Python's HTTPBasicAuthHandler sends each request without a key first.
 func TestClientsThatWaitForAChallenge(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, files(t, hundredAndThree, "key_from: [basic, {scheme: Token}]\nanonymous: {tier: visitors}"))
 		for range 10 {
 			got := r.wantStatus(t, 401, "/", "").header.Values("WWW-Authenticate")
@@ -94,7 +93,7 @@ func TestPlaceholderPasswords(t *testing.T) {
 }
 
 func TestPlusInAKeyInTheQuery(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, files(t, hundredAndThree, "key_from: [{query: api_key}]\nkey_prefixes: []"))
 		r.wantStatus(t, 200, "/?api_key=ab+cd/ef=", "")
 		r.wantStatus(t, 200, "/?api_key=ab%2Bcd%2Fef%3D", "")
@@ -103,7 +102,7 @@ func TestPlusInAKeyInTheQuery(t *testing.T) {
 }
 
 func TestKeyAloneInAuthorization(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, files(t, hundredAndThree, "key_from: [bearer, {header: Authorization}]\nkey_prefixes: []"))
 		r.wantStatus(t, 200, "/", "abc")
 		r.wantStatus(t, 200, "/", "", header{"Authorization", "abc"})
@@ -112,7 +111,7 @@ func TestKeyAloneInAuthorization(t *testing.T) {
 }
 
 func TestCustomerIDIsNoSecret(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := files(t, hundredAndThree, allSources+"upstream_key_file: upstream.key\nupstream_key_header: Authorization")
 		got := recording(&s)
 		r := newRig(t, s)
@@ -153,7 +152,7 @@ func TestTrustedHeaderCountsOnlyFromTrustedProxies(t *testing.T) {
 }
 
 func TestConnectionHeaderCannotHideTheKey(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := files(t, hundredAndThree, allSources)
 		got := recording(&s)
 		newRig(t, s).wantStatus(t, 200, "/", "", header{"X-Auth-Token", pro}, header{"Connection", "X-Auth-Token"})
@@ -164,7 +163,7 @@ func TestConnectionHeaderCannotHideTheKey(t *testing.T) {
 }
 
 func TestPreflightWithTheKeyInItsQueryCostsTheKeyNothing(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, files(t, hundredAndThree, allSources+`cors: {origins: ["*"]}`))
 		res := r.request(t, http.MethodOptions, "/?api_key="+pro, "", nil, header{"Origin", "https://app.example"}, header{"Access-Control-Request-Method", "PUT"})
 		if res.status != http.StatusOK {
@@ -175,7 +174,7 @@ func TestPreflightWithTheKeyInItsQueryCostsTheKeyNothing(t *testing.T) {
 }
 
 func TestKeysOfNewSourcesReachNoLog(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const key, other = "Zm9vYmFy+secretOfTheClient", "anotherSecretOfTheClient"
 		s := files(t, hundredAndThree, allSources+"key_prefixes: []")
 		s.at = nowhere

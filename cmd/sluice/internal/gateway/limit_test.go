@@ -12,13 +12,12 @@ import (
 	"github.com/overten/sluice/client/clienttest"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/policy"
 )
 
 func TestElevenRequests(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{})
 		for want := int64(9); want >= 0; want-- {
 			res := r.request(t, "GET", "/verify", free, nil)
@@ -112,7 +111,7 @@ func TestRefusals(t *testing.T) {
 }
 
 func TestUnknownKey(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := testPolicy(t, "require_known_keys: true\n")
 		r := newRig(t, setup{config: func(c *config.Config) { c.Policy = p }})
 		res := r.request(t, "GET", "/", unlisted, nil)
@@ -125,7 +124,7 @@ func TestUnknownKey(t *testing.T) {
 
 // Each 401 has a challenge, as HTTP requires.
 func TestChallenge(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{upstream: func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/own" {
 				w.WriteHeader(http.StatusUnauthorized)
@@ -188,7 +187,7 @@ func TestKeyPrefixes(t *testing.T) {
 
 // A request that would be refused anyway gets 429 if the key has no units left.
 func TestDenialComesBeforeStaticRefusal(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{})
 		for range 10 {
 			r.request(t, "POST", "/templates", free, nil).wantError(t, contract.Forbidden)
@@ -199,7 +198,7 @@ func TestDenialComesBeforeStaticRefusal(t *testing.T) {
 
 // A key that is revoked in the gateway's policy does not pass, even if the node allows it.
 func TestStricterPolicyCounts(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{node: policy.Default(), upstream: func(http.ResponseWriter, *http.Request) {
 			t.Error("the upstream was asked")
 		}})
@@ -212,7 +211,7 @@ func TestStricterPolicyCounts(t *testing.T) {
 }
 
 func TestDirectoryOfTheGatewayNamesTheTier(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{node: policy.Default()})
 		if got := r.request(t, "GET", "/", pro, nil).number(t, contract.HeaderLimit); got != 60 {
 			t.Errorf("limit is %d, want 60", got)
@@ -221,7 +220,7 @@ func TestDirectoryOfTheGatewayNamesTheTier(t *testing.T) {
 }
 
 func TestWarnsOfAnotherPolicy(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{config: func(c *config.Config) {
 			c.Policy, c.Anonymous.Tier, c.Routes = mustParse(t, "tiers: {free: {windows: [{limit: 10}]}}"), "", nil
 		}, node: testPolicy(t, "")})
@@ -229,24 +228,21 @@ func TestWarnsOfAnotherPolicy(t *testing.T) {
 			r.request(t, "GET", "/", enterprise, nil)
 		}
 		const warning = "the nodes use a different policy"
-		time.Sleep(gateway.PolicyGrace - time.Nanosecond)
-		synctest.Wait()
+		synctest.Sleep(gateway.PolicyGrace - time.Nanosecond)
 		r.logs.want(t, warning, 0)
-		time.Sleep(time.Nanosecond)
-		synctest.Wait()
+		synctest.Sleep(time.Nanosecond)
 		r.logs.want(t, warning, 1)
 	})
 }
 
 // A node that lost a key's history with --when-lost half decides by half its limit.
 func TestHalvedLimitIsNoOtherPolicy(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{limiter: func(c *client.Client) gateway.Limiter { return halvingLimiter{c} }})
 		if got := r.request(t, "GET", "/", free, nil).number(t, contract.HeaderLimit); got != 5 {
 			t.Fatalf("limit is %d, want 5", got)
 		}
-		time.Sleep(gateway.PolicyGrace)
-		synctest.Wait()
+		synctest.Sleep(gateway.PolicyGrace)
 		if n := r.logs.count("the nodes use a different policy"); n != 0 {
 			t.Errorf("warned %d times", n)
 		}
@@ -295,7 +291,7 @@ func TestLimiterOutOfReach(t *testing.T) {
 
 // Without a decision the headers have the last known numbers of the key.
 func TestLastKnownHeaders(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var failing failingLimiter
 		r := newRig(t, setup{limiter: func(c *client.Client) gateway.Limiter {
 			failing.Limiter = c

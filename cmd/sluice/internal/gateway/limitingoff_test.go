@@ -6,12 +6,12 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -28,7 +28,7 @@ func (r *rig) wantMetric(t *testing.T, line string) {
 }
 
 func TestLimitingOffRemovesOnlyLimits(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const upstreamKey = "the-key-of-the-upstream"
 		r := modelRig(t, setup{
 			limiter: noLimiter,
@@ -67,7 +67,7 @@ func TestLimitingOffRemovesOnlyLimits(t *testing.T) {
 }
 
 func TestLimitingIsSwitchedOffAndOnByReloading(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := follow(t, setup{limiter: func(c *client.Client) gateway.Limiter {
 			return &failingLimiter{Limiter: c, err: client.ErrUndecided}
 		}})

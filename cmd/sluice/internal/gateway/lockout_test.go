@@ -4,9 +4,9 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -22,7 +22,7 @@ func (r *rig) wantWait(t *testing.T, path string, seconds int64) result {
 }
 
 func TestLockout(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, files(t, `tiers: {t: {windows: [{limit: 1, per: 1s}], meters: {lockout: [{limit: 1, per: 30s}]}}}`,
 			"on_denial: {lockout: 1}\nroutes: [{pattern: /health, unlimited: true}]"))
 		lines := r.logAccess(t)
@@ -50,7 +50,7 @@ func TestLockout(t *testing.T) {
 }
 
 func TestLockoutAfterSeveralStrikes(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, files(t, `tiers: {t: {windows: [{limit: 1, per: 5s}], meters: {lockout: [{limit: 5, per: 1m}]}}}`, "on_denial: {lockout: 2}"))
 		r.wantStatus(t, 200, "/", free)
 		for _, wait := range []int64{5, 5, 60, 60} {
@@ -61,7 +61,7 @@ func TestLockoutAfterSeveralStrikes(t *testing.T) {
 
 // The client asks again every ten seconds. Its first Retry-After must hold.
 func TestLockoutNeverProlongsALongerWait(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, files(t, `tiers: {t: {windows: [{limit: 100, per: 1s}], meters: {search: [{limit: 1, per: 1220s}], lockout: [{limit: 1, per: 45s}]}}}`,
 			"on_denial: {lockout: 1}\nroutes: [{pattern: /search, meters: {search: 1}}]"))
 		r.wantStatus(t, 200, "/search", free)
@@ -76,7 +76,7 @@ func TestLockoutNeverProlongsALongerWait(t *testing.T) {
 }
 
 func TestFloodIsLockedOutInEachWindow(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, files(t, `tiers: {t: {windows: [{limit: 1, per: 4s}], meters: {lockout: [{limit: 1, per: 3s}]}}}`, "on_denial: {lockout: 1}"))
 		for range 3 {
 			r.wantStatus(t, 200, "/", free)
@@ -92,7 +92,7 @@ func TestFloodIsLockedOutInEachWindow(t *testing.T) {
 }
 
 func TestOnlyRateLimitsLock(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := files(t, `tiers: {t: {windows: [{limit: 9, per: 1s}], concurrent: 1, meters: {calls: [{limit: 1, per: 1h}], lockout: [{limit: 1, per: 30s}]}}}`, `
 on_denial: {lockout: 1}
 charge: {meters: [calls], statuses: [2xx]}

@@ -7,14 +7,14 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 )
 
 func TestRequestID(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		seen := make(chan string, 1)
 		r := newRig(t, setup{upstream: func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set(contract.HeaderRequestID, "the-upstreams-own")
@@ -41,7 +41,7 @@ func TestRequestID(t *testing.T) {
 
 // The log never contains an API key, wherever the client or the upstream puts it.
 func TestKeyIsNeverLogged(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		for _, prefixes := range [][]string{{"sk_live_"}, {"sk_"}, nil} {
 			testKeyIsNeverLogged(t, prefixes)
 		}
@@ -50,7 +50,7 @@ func TestKeyIsNeverLogged(t *testing.T) {
 
 // The standard library quotes an upstream's broken trailer in its own log lines.
 func TestKeyInATrailerIsNotLogged(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{raw: "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n0\r\nno trailer " + free + "\r\n\r\n"})
 		conn := r.dial(t)
 		fmt.Fprintf(conn, "GET / HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\n\r\n", pro)

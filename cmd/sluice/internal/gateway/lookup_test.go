@@ -18,7 +18,6 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/policy"
@@ -46,7 +45,7 @@ func TestNewKeyWaitsForOneLookup(t *testing.T) {
 }
 
 func TestLookedUpKeyFollowsItsEntry(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newLookupRig(t, setup{}, "ttl: 2s", "")
 		change := func(entry string) {
 			r.app.Set(customer, entry)
@@ -121,7 +120,7 @@ func TestLookupRejectsKeysWithoutTheNodes(t *testing.T) {
 }
 
 func TestTheNodesLearnOfAListedOrganizationsSuspension(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newLookupRig(t, setup{}, "", "default_tier: free")
 		r.nodeApp.Override(nil)
 		for _, app := range []*lookuptest.App{r.app, r.nodeApp} {
@@ -143,7 +142,7 @@ func TestTheNodesLearnOfAListedOrganizationsSuspension(t *testing.T) {
 }
 
 func TestSlowLookupDeniesAndFinishesInTheBackground(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newLookupRig(t, setup{}, "", "")
 		r.app.Set(customer, `{"tier": "pro"}`)
 		r.app.SetLatency(1500 * time.Millisecond)
@@ -161,7 +160,7 @@ func TestSlowLookupDeniesAndFinishesInTheBackground(t *testing.T) {
 }
 
 func TestUnverifiedKeysGetTheDefaultTier(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newLookupRig(t, setup{}, "on_failure: default_tier", "default_tier: free\nrequire_known_keys: true")
 		r.gateway.RememberOnly(2)
 		r.app.Set(customer, `{"tier": "pro"}`)
@@ -180,7 +179,7 @@ func TestUnverifiedKeysGetTheDefaultTier(t *testing.T) {
 }
 
 func TestUnlimitedRouteShowsLookedUpLimits(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newLookupRig(t, setup{}, "", "")
 		r.app.Set(customer, `{"limits": "=77/1m"}`)
 		r.post(t, "/unlimited", customer, "").wantPassed(t, 77, 77)
@@ -188,7 +187,7 @@ func TestUnlimitedRouteShowsLookedUpLimits(t *testing.T) {
 }
 
 func TestLeasesWithLookedUpLimitsAreRenewed(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newLookupRig(t, setup{upstream: func(_ http.ResponseWriter, req *http.Request) {
 			if req.URL.RawQuery == "long" {
 				time.Sleep(4 * client.DefaultTTL)
@@ -212,7 +211,7 @@ func TestLeasesWithLookedUpLimitsAreRenewed(t *testing.T) {
 }
 
 func TestAddressesAreNeverLookedUp(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const origin = "https://app.example"
 		r := newLookupRig(t, setup{config: func(c *config.Config) { c.CORS.Origins = []string{origin} }}, "", "")
 		r.request(t, "GET", "/public", "", nil).wantPassed(t, 5, 4)
@@ -226,7 +225,7 @@ func TestAddressesAreNeverLookedUp(t *testing.T) {
 }
 
 func TestWarnsIfNodesRejectLookedUpKeys(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newLookupRig(t, setup{node: testPolicy(t, "require_known_keys: true")}, "", "")
 		r.app.Set(customer, `{"tier": "pro"}`)
 		r.post(t, "/", customer, "").wantError(t, contract.InvalidAPIKey)

@@ -8,12 +8,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/filewatch"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/server/lookup/lookuptest"
 )
@@ -60,7 +60,7 @@ func TestLookupConfiguration(t *testing.T) {
 }
 
 func TestReloadAddsAndRemovesKeyLookup(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var app, nodeApp lookuptest.App
 		app.Set(customer, `{"tier": "pro"}`)
 		nodeApp.Override(lookuptest.Hang)

@@ -22,7 +22,6 @@ import (
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -80,7 +79,7 @@ func wantStatus(t *testing.T, conn net.Conn, want int) {
 }
 
 func TestInventedKeysDisplaceOnlyTheirOwnPrompts(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const limit = 4 * mebibyte
 		r := modelRig(t, setup{upstream: replying(200, "{}"), config: withMemory(config.Memory{Prompts: limit})})
 		slow := r.beginPrompt(t, daily, mebibyte, mebibyte-1)
@@ -108,7 +107,7 @@ func TestInventedKeysDisplaceOnlyTheirOwnPrompts(t *testing.T) {
 }
 
 func TestAStalledPromptIsDropped(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := modelRig(t, setup{})
 		conn := r.beginPrompt(t, free, 1000, 500)
 		time.Sleep(gateway.PromptSilence - time.Second)
@@ -122,7 +121,7 @@ func TestAStalledPromptIsDropped(t *testing.T) {
 }
 
 func TestADeniedKeyHoldsNoLargePrompt(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := modelRig(t, setup{upstream: replying(200, "{}")})
 		if res := r.post(t, chatPath, free, chat+strings.Repeat(" ", mebibyte)); res.status != 200 || r.left(t, free) != 9 {
 			t.Fatalf("status %d, and %d of 10 requests are left", res.status, r.left(t, free))
@@ -146,7 +145,7 @@ func TestADeniedKeyHoldsNoLargePrompt(t *testing.T) {
 }
 
 func TestAPromptIsFreedWhenItsAnswerBegins(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := modelRig(t, setup{upstream: stalling(textEvent)})
 		body := chatStream + strings.Repeat(" ", 8*mebibyte) // far more than the rig itself allocates
 		before := liveHeap()
@@ -160,7 +159,7 @@ func TestAPromptIsFreedWhenItsAnswerBegins(t *testing.T) {
 }
 
 func TestEvictingASentPromptDoesNoHarm(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const size = 600 << 10
 		r := modelRig(t, setup{config: withMemory(config.Memory{Prompts: mebibyte}), upstream: func(w http.ResponseWriter, r *http.Request) {
 			io.Copy(io.Discard, r.Body)
@@ -175,7 +174,7 @@ func TestEvictingASentPromptDoesNoHarm(t *testing.T) {
 }
 
 func TestAPromptEvictedBeforeItIsSentGets503(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const size = 7 * mebibyte // more than the network buffers
 		r := modelRig(t, setup{config: withMemory(config.Memory{Prompts: size}), upstream: func(_ http.ResponseWriter, r *http.Request) {
 			time.Sleep(time.Second)
@@ -237,7 +236,7 @@ func TestUnusedConnectionsMakeRoomForNewOnes(t *testing.T) {
 }
 
 func TestAClientThatReadsNoRejectionsIsDisconnected(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{config: func(c *config.Config) {
 			large := config.Refusal{Body: strings.Repeat("a", 64<<10)}
 			c.Refusals = map[contract.Code]config.Refusal{contract.InvalidAPIKey: large, contract.RateLimitExceeded: large}
@@ -254,7 +253,7 @@ func TestAClientThatReadsNoRejectionsIsDisconnected(t *testing.T) {
 
 // A client of HTTP/2 that grants no window keeps each rejection from being sent.
 func TestRejectedStreamsAreLimited(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := overTLS(t, setup{config: withMemory(config.Memory{Connections: mebibyte})})
 		config := r.trust.Clone()
 		config.NextProtos = []string{"h2"}
@@ -281,8 +280,7 @@ func TestRejectedStreamsAreLimited(t *testing.T) {
 		if held := runtime.NumGoroutine() - before; held < 20 || held > 40 {
 			t.Errorf("%d goroutines are held, want about 30", held)
 		}
-		time.Sleep(gateway.RefusalTimeout)
-		synctest.Wait()
+		synctest.Sleep(gateway.RefusalTimeout)
 		if held := runtime.NumGoroutine() - before; held > 10 {
 			t.Errorf("%d goroutines are held after the timeout", held)
 		}

@@ -9,14 +9,14 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 )
 
 func TestARouteTakesFromAMeter(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := modelRig(t, setup{})
 		for _, want := range []int64{1, 0} {
 			if res := r.request(t, "GET", "/search", free, nil); res.status != 200 || res.number(t, "X-RateLimit-Remaining-Search") != want {
@@ -37,7 +37,7 @@ func TestARouteTakesFromAMeter(t *testing.T) {
 }
 
 func TestARoutePassesErrorsAndKeepsTheHost(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		long := strings.Repeat(".", 100<<10)
 		r := modelRig(t, setup{upstream: func(w http.ResponseWriter, req *http.Request) { replying(418, req.Host+long)(w, req) }})
 		if res := r.request(t, "GET", "/own", free, nil); res.status != 418 || "http://"+string(res.body) != r.url+long {
@@ -52,7 +52,7 @@ const providerKey = "provider-0123456789abcdef"
 func withProviderKey(c *config.Config) { c.UpstreamKey = providerKey }
 
 func TestTheUpstreamGetsItsOwnKey(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := modelRig(t, setup{config: withProviderKey, upstream: func(w http.ResponseWriter, req *http.Request) {
 			if all := fmt.Sprint(req.Header, req.URL.Query()); strings.Contains(all, "sk_live_") {
 				t.Errorf("the upstream got %s", all)
@@ -73,7 +73,7 @@ func TestTheUpstreamGetsItsOwnKey(t *testing.T) {
 }
 
 func TestNobodySeesTheUpstreamsKey(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := modelRig(t, setup{config: withProviderKey, upstream: func(w http.ResponseWriter, req *http.Request) {
 			w.Header().Set("Location", "/login?key="+providerKey)
 			replying(401, `{"error":{"message":"`+providerKey+` is wrong"}}`)(w, req)
@@ -147,7 +147,7 @@ func TestTheFieldsOfMetersAndModels(t *testing.T) {
 }
 
 func TestTheUpstreamsKeyIsReadAgain(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := follow(t, setup{upstream: func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, r.Header.Get("Authorization")) }})
 		f.write(t, "provider.key", "first")
 		f.write(t, "gateway.yaml", followedConfig+"upstream_key_file: provider.key\n")

@@ -2,8 +2,7 @@ package gateway_test
 
 import (
 	"testing"
-
-	"github.com/overten/sluice/internal/racetest"
+	"testing/synctest"
 )
 
 func modelMeterFiles(t *testing.T) setup {
@@ -29,7 +28,7 @@ routes: [{pattern: /v1/, api: openai, usage: credits, plain_usage: plain}]`)
 }
 
 func TestModelCountsInItsOwnMetersToo(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, modelMeterFiles(t))
 		h := r.post(t, chatPath, free, chatWith("big")).header
 		if h.Get("X-Ratelimit-Limit-Tokens") != "500" || h.Get("X-Ratelimit-Remaining-Requests") != "1" {
@@ -47,7 +46,7 @@ func TestModelCountsInItsOwnMetersToo(t *testing.T) {
 }
 
 func TestFailedCallOfAModelGivesItsMetersBack(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := modelMeterFiles(t)
 		s.upstream = replying(500, `{}`)
 		r := newRig(t, s)

@@ -9,10 +9,10 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/internal/memnet"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server"
@@ -40,7 +40,7 @@ func (loopback) DialContext(ctx context.Context, network, address string) (net.C
 func newMemoryNetwork(t testing.TB) *memnet.Network {
 	t.Helper()
 	if !inBubble() {
-		t.Fatal("run the test in racetest.Bubble, or set the rig's network to loopback{}")
+		t.Fatal("run the test in synctest.Test, or set the rig's network to loopback{}")
 	}
 	// net/http sleeps before it closes some connections, and a bubble's clock stops when its test ends.
 	t.Cleanup(func() { time.Sleep(time.Minute) })
@@ -53,7 +53,7 @@ func inBubble() bool { return time.Now().UTC().Year() == 2000 }
 // runInBubble runs a subtest in a bubble of its own.
 func runInBubble(t *testing.T, name string, test func(*testing.T)) {
 	t.Helper()
-	t.Run(name, func(t *testing.T) { racetest.Bubble(t, test) })
+	t.Run(name, func(t *testing.T) { synctest.Test(t, test) })
 }
 
 // wantElapsed requires that exactly this much of a bubble's time has passed since start.

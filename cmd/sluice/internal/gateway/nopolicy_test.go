@@ -7,12 +7,12 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/modelapi"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/lookup/lookuptest"
@@ -79,7 +79,7 @@ func TestTheTierOfAddresses(t *testing.T) {
 }
 
 func TestTheTierProCanBeRenamed(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		renamed := strings.ReplaceAll(followedPolicy, "pro", "team") + listed(enterprise, "enterprise")
 		f := follow(t, setup{node: mustParse(t, renamed)})
 		f.write(t, "policy.yaml", renamed)
@@ -97,7 +97,7 @@ func TestMaxBodyComesFromTheNodes(t *testing.T) {
 	chunked := func(size int) io.Reader {
 		return io.MultiReader(strings.NewReader(chat + strings.Repeat(" ", size-len(chat))))
 	}
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := withoutPolicy(t, text, setup{}, routes...)
 		for _, path := range []string{"/upload", chatPath, "/report"} {
 			if res := r.request(t, "POST", path, free, chunked(11<<20)); res.status != 200 {
@@ -139,7 +139,7 @@ func TestUsageRouteWithoutAPolicy(t *testing.T) {
 }
 
 func TestNoLimitIsInventedForHeaders(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var limiter failingLimiter
 		r := withoutPolicy(t, "tiers: {business: {windows: [{limit: 600}]}}", setup{limiter: func(c *client.Client) gateway.Limiter {
 			limiter.Limiter = c
@@ -161,7 +161,7 @@ func TestNoLimitIsInventedForHeaders(t *testing.T) {
 }
 
 func TestNoBuiltInTierShowsWithoutAPolicy(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := withoutPolicy(t, "tiers: {business: {windows: [{limit: 10, per: 1h}]}}", setup{config: func(c *config.Config) { c.CORS.Origins = []string{"*"} }},
 			config.Route{Pattern: "/v1/models", API: modelapi.OpenAI, Cost: 10}, config.Route{Pattern: "/report", Cost: 2000})
 		r.logs.want(t, "a route costs more", 0)

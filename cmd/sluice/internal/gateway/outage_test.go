@@ -15,7 +15,6 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -88,7 +87,7 @@ func TestKeyOverItsLimitStaysDeniedInAnOutage(t *testing.T) {
 }
 
 func TestAllowanceLimitsWhatFailsOpen(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r, cut := outageRig(t, &client.Allowance{PerKey: 1})
 		cut()
 		for _, got := range []result{
@@ -105,7 +104,7 @@ func TestAllowanceLimitsWhatFailsOpen(t *testing.T) {
 }
 
 func TestRejectedRequestsLeaveTheAllowanceToCustomers(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r, cut := outageRig(t, &client.Allowance{Total: 2})
 		cut()
 		for range 10 {

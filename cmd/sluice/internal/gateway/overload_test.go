@@ -8,19 +8,19 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter/contract"
 )
 
 func TestDeniedKeyDoesNotFailOpenDuringOverload(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		limiter := new(struct{ gateway.Limiter })
 		r := modelRig(t, setup{
 			limiter:  func(*client.Client) gateway.Limiter { return limiter },

@@ -12,7 +12,6 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/modelapi"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/limiter/policy"
 )
@@ -130,7 +129,7 @@ func TestPricesWeightTheSettlement(t *testing.T) {
 }
 
 func TestPricesWeightTheReservation(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := pricedRig(t, setup{upstream: stalling("")})
 		begin := func(path, key string) (leave func()) {
 			ctx, cancel := context.WithCancel(t.Context())
@@ -155,7 +154,7 @@ func TestPricesWeightTheReservation(t *testing.T) {
 }
 
 func TestPricesWeightAnAbortedStream(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		start := `data: {"type":"message_start","message":{"usage":{"input_tokens":3,"cache_read_input_tokens":500,"output_tokens":1}}}` + "\n\n"
 		r := pricedRig(t, setup{upstream: stalling(start + textEvent)})
 		body := r.open(t, pro, chatWith("large"))
@@ -167,7 +166,7 @@ func TestPricesWeightAnAbortedStream(t *testing.T) {
 }
 
 func TestWeightedLimits(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := pricedRig(t, setup{upstream: replying(200, `{"usage":{"prompt_tokens":10,"completion_tokens":10}}`)})
 		long := `{"model":"a-mini","prompt":"` + strings.Repeat("x", 4*34) + `"}`
 		if text := r.post(t, chatPath, free, long).wantAPIError(t, 422, "invalid_request_error"); !strings.Contains(text, "34 tokens, which count as 102") {
@@ -193,7 +192,7 @@ func TestWeightedLimits(t *testing.T) {
 }
 
 func TestThePlainMeterLimitsToo(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := pricedRig(t, setup{upstream: replying(200, `{"usage":{"prompt_tokens":10,"completion_tokens":940}}`)})
 		long := `{"model":"small-1","prompt":"` + strings.Repeat("x", 4*1001) + `"}`
 		if text := r.post(t, chatPath, pro, long).wantAPIError(t, 422, "invalid_request_error"); !strings.Contains(text, "tokens limit of 1000") {
@@ -210,7 +209,7 @@ func TestThePlainMeterLimitsToo(t *testing.T) {
 
 func TestNoUnpricedModelReachesTheUpstream(t *testing.T) {
 	shorttest.Skip(t)
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var calls atomic.Int64
 		r := pricedRig(t, setup{upstream: func(http.ResponseWriter, *http.Request) { calls.Add(1) }})
 		gzip := header{"Content-Encoding", "gzip"}
@@ -251,7 +250,7 @@ func TestNoUnpricedModelReachesTheUpstream(t *testing.T) {
 }
 
 func TestModelsAreCheckedWhileLimitingIsOff(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := pricedRig(t, setup{upstream: replying(200, cachedUsage), config: func(c *config.Config) { c.LimitingOff = true }})
 		r.post(t, chatPath, free, chatWith("large")).wantAPIError(t, 403, "invalid_request_error")
 		if res := r.post(t, chatPath, pro, chatWith("large")); res.status != 200 {
@@ -262,7 +261,7 @@ func TestModelsAreCheckedWhileLimitingIsOff(t *testing.T) {
 }
 
 func TestModelTiersOfLookedUpKeys(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newLookupRig(t, setup{config: func(c *config.Config) {
 			c.Models = []config.Model{{Name: "m", Price: modelapi.PlainPrice(), Tiers: []string{"pro"}}}
 		}}, "ttl: 30s", "")
@@ -277,7 +276,7 @@ func TestModelTiersOfLookedUpKeys(t *testing.T) {
 }
 
 func TestPricesAreReloaded(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := follow(t, setup{upstream: replying(200, cachedUsage), node: mustParse(t, pricedPolicy())})
 		f.write(t, "policy.yaml", pricedPolicy())
 		for i, input := range []string{"1", "2"} {

@@ -3,14 +3,14 @@ package gateway_test
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/overten/sluice/internal/modelapi"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/shorttest"
 )
 
 func TestThePromptsOfAKeyHaveBoundedMemory(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := modelRig(t, setup{upstream: replying(200, "{}")})
 		r.gateway.AddPending(free, r.gateway.AddPending(free, 0)-len(chat))
 		for _, res := range []result{r.post(t, chatPath, free, chat+" "), r.post(t, chatPath, free, "small", header{"Content-Encoding", "gzip"})} {
@@ -29,7 +29,7 @@ func TestThePromptsOfAKeyHaveBoundedMemory(t *testing.T) {
 
 func TestAPromptCannotHide(t *testing.T) {
 	shorttest.Skip(t)
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		for _, c := range []struct {
 			body   string
 			header header

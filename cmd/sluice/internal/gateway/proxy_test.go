@@ -11,16 +11,16 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 )
 
 func TestUpstreamRequest(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		seen := make(chan *http.Request, 1)
 		r := newRig(t, setup{upstream: func(_ http.ResponseWriter, r *http.Request) { seen <- r }})
 		r.request(t, "POST", "/a%20b/c?x=1", pro, nil,
@@ -43,7 +43,7 @@ func TestUpstreamRequest(t *testing.T) {
 
 // The upstream gets the query byte for byte, even if Go's parser does not understand it.
 func TestQueryPassesAsItIs(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		seen := make(chan string, 1)
 		r := newRig(t, setup{upstream: func(_ http.ResponseWriter, r *http.Request) { seen <- r.RequestURI }})
 		for _, uri := range []string{"/x?filter=a;b&z=1&a=2", "/x?q=100%&z=1&a=2", "/x?sig=%zz", "/x?b=1&a=%2f", "/x?", "/x"} {
@@ -59,7 +59,7 @@ func TestQueryPassesAsItIs(t *testing.T) {
 
 // Clients cannot forge the gateway's headers with underscores, which servers for CGI and WSGI read as hyphens.
 func TestOwnHeadersHaveOneSpelling(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		seen := make(chan http.Header, 1)
 		for _, trusted := range [][]netip.Prefix{nil, {netip.MustParsePrefix("127.0.0.1/32")}} {
 			r := newRig(t, setup{
@@ -83,7 +83,7 @@ func TestOwnHeadersHaveOneSpelling(t *testing.T) {
 }
 
 func TestTrustedProxyIsBelieved(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		seen := make(chan http.Header, 1)
 		r := newRig(t, setup{
 			config:   func(c *config.Config) { c.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")} },
@@ -101,7 +101,7 @@ func TestTrustedProxyIsBelieved(t *testing.T) {
 
 // The gateway replaces the upstream's headers about limits, and passes on the rest.
 func TestUpstreamResponse(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const text = "as it is"
 		var packed bytes.Buffer
 		z := gzip.NewWriter(&packed)
@@ -243,7 +243,7 @@ func TestUpstreamErrors(t *testing.T) {
 // HTTP clients act by themselves on some statuses that the contract lacks. At a 416 a download that is resumed knows that
 // it has all.
 func TestStatusesForHTTPClientsStay(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const own = `{"success":false,"error":"invalid_request","message":"own words"}`
 		r := newRig(t, setup{upstream: func(w http.ResponseWriter, r *http.Request) {
 			switch r.URL.Path {
@@ -276,7 +276,7 @@ func TestStatusesForHTTPClientsStay(t *testing.T) {
 
 // The gateway does not add a Content-Type to a response without one.
 func TestAnswerWithoutAType(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{raw: "HTTP/1.1 200 OK\r\nContent-Length: 6\r\n\r\n<html>"})
 		res := r.request(t, "GET", "/", free, nil)
 		if got := res.header.Values("Content-Type"); string(res.body) != "<html>" || len(got) != 0 {
@@ -286,7 +286,7 @@ func TestAnswerWithoutAType(t *testing.T) {
 }
 
 func TestRetryAfterOfTheUpstreamStays(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{upstream: func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Retry-After", "99")
 			http.Error(w, "busy", http.StatusServiceUnavailable)
@@ -300,7 +300,7 @@ func TestRetryAfterOfTheUpstreamStays(t *testing.T) {
 }
 
 func TestUpstreamDown(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{at: nowhere})
 		res := r.request(t, "POST", "/run", free, strings.NewReader("x"))
 		res.wantError(t, contract.UpstreamError)
@@ -321,7 +321,7 @@ func TestUpstreamDown(t *testing.T) {
 
 // The log says what to do when --upstream has the wrong scheme, or a certificate of an authority that is not trusted.
 func TestUpstreamWithAnotherScheme(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		network := newMemoryNetwork(t)
 		encrypted, plain := newUpstream(t, network, http.NotFound), newUpstream(t, network, http.NotFound)
 		encrypted.Config.ErrorLog = log.New(io.Discard, "", 0)
@@ -341,7 +341,7 @@ func TestUpstreamWithAnotherScheme(t *testing.T) {
 }
 
 func TestUploadThatGrowsTooLarge(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		got := make(chan int64, 1)
 		r := newRig(t, setup{upstream: func(_ http.ResponseWriter, r *http.Request) {
 			n, err := io.Copy(io.Discard, r.Body)
@@ -372,7 +372,7 @@ func TestUploadThatGrowsTooLarge(t *testing.T) {
 }
 
 func TestUploadThatIsBroken(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{upstream: func(_ http.ResponseWriter, r *http.Request) { io.Copy(io.Discard, r.Body) }})
 		conn := r.dial(t)
 		fmt.Fprintf(conn, "POST /run HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\nTransfer-Encoding: chunked\r\n\r\nnonsense\r\n", free)

@@ -3,11 +3,11 @@ package gateway_test
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/modelapi"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/lookup/lookuptest"
 )
@@ -63,7 +63,7 @@ organizations: {listed: {tier: month}}
 
 // The node's application never responds, so only the gateway knows of the suspension.
 func TestAListedKeyIsSuspendedWithItsOrganizationAndNotCounted(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		file := "tiers: {pro: {windows: [{limit: 9, per: 1h}]}, anonymous: {windows: [{limit: 5}]}}\norganizations: {listed: {tier: pro}}\n" +
 			"keys: [{sha256: " + policy.HashKey(colleague) + ", tier: '@organization', organization: listed}]\n"
 		app, nodeApp := new(lookuptest.App), new(lookuptest.App)

@@ -10,14 +10,12 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/clienttest"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/filewatch"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/policy"
@@ -82,8 +80,7 @@ func (f *followed) hangUp() {
 // awaitPolls waits for the two polls that notice a changed file: the second sees that it is no
 // longer being written.
 func (f *followed) awaitPolls() {
-	time.Sleep(2 * filewatch.Interval)
-	synctest.Wait()
+	synctest.Sleep(2 * filewatch.Interval)
 }
 
 // wantChanges requires that the gateway has applied n new configurations.
@@ -94,7 +91,7 @@ func (f *followed) wantChanges(t *testing.T, n int) {
 
 // A customer becomes enterprise while the gateway serves, then the route is closed.
 func TestPolicyAndRoutesAreReadAgain(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := follow(t, setup{})
 		f.request(t, "GET", "/templates", pro, nil).wantError(t, contract.Forbidden)
 		f.write(t, "policy.yaml", followedPolicy+listed(enterprise, "enterprise")+listed(pro, "enterprise"))
@@ -112,7 +109,7 @@ func TestPolicyAndRoutesAreReadAgain(t *testing.T) {
 
 // A request keeps the configuration that it began with.
 func TestReloadLeavesRequestsUnderWayAlone(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		started, finish := make(chan struct{}), make(chan struct{})
 		f := follow(t, setup{upstream: func(w http.ResponseWriter, _ *http.Request) {
 			close(started)
@@ -134,7 +131,7 @@ func TestReloadLeavesRequestsUnderWayAlone(t *testing.T) {
 
 // A configuration with a mistake is refused as a whole, and so is a file that a full disk has left empty.
 func TestABadConfigurationIsRefused(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := follow(t, setup{})
 		for i, bad := range []string{"routes: [{patern: /}]", "", "# routes:\n", "---\n", "null", "\uFEFF", "policy: missing.yaml", "policy: [a]"} {
 			f.write(t, "gateway.yaml", bad)
@@ -150,7 +147,7 @@ func TestABadConfigurationIsRefused(t *testing.T) {
 
 // The settings of the client for the nodes stay until a restart. The rest of the file is applied.
 func TestWhatNeedsARestartIsRefused(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := follow(t, setup{})
 		f.write(t, "gateway.yaml", strings.Replace(followedConfig, ":7070", ":7071\nfail: open\nallowance: {}\ntimeout: 1s", 1)+"cors: {origins: [\"*\"]}\n")
 		f.hangUp()
@@ -163,7 +160,7 @@ func TestWhatNeedsARestartIsRefused(t *testing.T) {
 
 // A reload keeps the gateway's own counts of addresses.
 func TestReloadForgetsNoAddress(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := follow(t, setup{})
 		const open = "policy: policy.yaml\nanonymous: {tier: low}\nroutes: [{pattern: /, public: true}]\n"
 		withLow := strings.Replace(followedPolicy, "tiers:\n", "tiers:\n  low: {windows: [{limit: 2}]}\n", 1) + listed(pro, "pro")
@@ -185,7 +182,7 @@ func TestReloadForgetsNoAddress(t *testing.T) {
 
 // A route without limits needs no node, and keeps the rest of its rules.
 func TestUnlimitedRoute(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		down := clienttest.New(t)
 		down.SetDown(true)
 		r := newRig(t, setup{
@@ -218,7 +215,7 @@ func TestUnlimitedRoute(t *testing.T) {
 
 // Responses without a decision show the last known numbers of a key, also after a new customer was added.
 func TestReloadKeepsTheLastKnownNumbers(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := follow(t, setup{})
 		f.request(t, "GET", "/", pro, nil)
 		f.write(t, "policy.yaml", followedPolicy+listed(enterprise, "enterprise")+listed(free, "pro"))
@@ -233,7 +230,7 @@ func TestReloadKeepsTheLastKnownNumbers(t *testing.T) {
 }
 
 func TestCustomersOutliveTheirTier(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		app, s := new(lookuptest.App), setup{network: newMemoryNetwork(t)}
 		app.Set(customer, `{"organization": {"id": "o", "tier": "legacy"}}`)
 		without := "key_lookup: {url: '" + app.Serve(t, listen(t, s.network)) + "'}\n" + strings.TrimSuffix(followedPolicy, "keys:\n")

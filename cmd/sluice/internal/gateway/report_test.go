@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
@@ -12,7 +13,6 @@ import (
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
 	"github.com/overten/sluice/internal/gatewayv1"
 	"github.com/overten/sluice/internal/memnet"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/server/lookup/lookuptest"
 )
 
@@ -39,7 +39,7 @@ func watchReports(t *testing.T, r *lookupRig) <-chan *gatewayv1.ReportProblemReq
 
 func TestLookupProblemsAreReportedOnlyWhileTheyLast(t *testing.T) {
 	for onFailure, useDefaultTier := range map[string]bool{"deny": false, "default_tier": true} {
-		racetest.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			r := newLookupRig(t, setup{}, "ttl: 5s, on_failure: "+onFailure, "default_tier: free")
 			reports := watchReports(t, r)
 			sentWithin := func(d time.Duration) int {

@@ -10,13 +10,13 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/modelapi"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/policy"
 )
 
@@ -74,7 +74,7 @@ func TestWhatIsReserved(t *testing.T) {
 }
 
 func TestMaxAnswerReservationLetsMoreRequestsRun(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := modelRig(t, setup{upstream: stalling(textEvent), config: func(c *config.Config) { c.Routes[0].MaxAnswerReservation = 50 }})
 		r.open(t, free, prompt(10, 32000))
 		r.open(t, free, `{"max_tokens":32000,"n":3}`)
@@ -129,7 +129,7 @@ func (r *rig) use(t *testing.T, key string, tokens uint32) {
 }
 
 func TestOnlyOneRequestGetsWhatIsLeft(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := modelRig(t, setup{upstream: stalling(textEvent)})
 		r.use(t, free, 900)
 		results := make(chan result, 8)
@@ -149,7 +149,7 @@ func TestOnlyOneRequestGetsWhatIsLeft(t *testing.T) {
 }
 
 func TestTheWaitIsUntilThePromptFits(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := modelRig(t, setup{upstream: replying(200, "{}")})
 		r.use(t, free, 100)
 		time.Sleep(50 * time.Minute)
@@ -176,7 +176,7 @@ func (l *dyingLimiter) Acquire(ctx context.Context, req client.AcquireRequest) (
 }
 
 func TestADenialStandsIfTheSecondCallGetsNoDecision(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		for used, want := range map[uint32]int{995: 429, 990: 200} {
 			r := modelRig(t, setup{upstream: replying(200, "{}"), limiter: func(c *client.Client) gateway.Limiter { return &dyingLimiter{Limiter: c} }})
 			r.use(t, free, used)
@@ -211,7 +211,7 @@ func TestAKeyAndItsOrganizationReserveByTheirOwnLimits(t *testing.T) {
 }
 
 func TestARequestWhoseUsageComesLaterIsRejected(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := modelRig(t, setup{upstream: unreachable(t)})
 		const background = `{"input":"Write a book","background":true}`
 		for _, res := range []result{
@@ -228,7 +228,7 @@ func TestARequestWhoseUsageComesLaterIsRejected(t *testing.T) {
 }
 
 func TestBodiesThatAreNoPlainJSONPassUnchanged(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		for _, c := range []struct {
 			body     string
 			header   header

@@ -12,10 +12,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/limiter/policy"
 )
@@ -147,7 +147,7 @@ func TestNoRequestMeetsTheIdleTimeout(t *testing.T) {
 }
 
 func TestAPromptIsNotRepeatedForItsIdempotencyKey(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var server closingServer
 		r := server.start(t, "http")
 		r.wantEcho(t, "/buffered", "{}")

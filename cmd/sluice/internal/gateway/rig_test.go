@@ -75,7 +75,7 @@ keys:
 // A rig is a gateway between an upstream and a node. By default it runs on a network in memory,
 // and the test must be in a bubble:
 //
-//	racetest.Bubble(t, func(t *testing.T) {
+//	synctest.Test(t, func(t *testing.T) {
 //		r := newRig(t, setup{})
 //		r.request(t, "GET", "/", free, nil)
 //	})

@@ -8,18 +8,18 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/clienttest"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter/contract"
 )
 
 func TestThirdRunIsDenied(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		started, finish := make(chan struct{}), make(chan struct{})
 		r := newRig(t, setup{upstream: func(http.ResponseWriter, *http.Request) {
 			started <- struct{}{}
@@ -53,7 +53,7 @@ func TestThirdRunIsDenied(t *testing.T) {
 
 // The gateway calls the limiter once for a run, which takes one unit.
 func TestRunIsOneAcquire(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		limiter := clienttest.New(t)
 		r := newRig(t, setup{limiter: func(*client.Client) gateway.Limiter { return limiter.Client() }})
 		r.request(t, "POST", "/run", pro, nil)
@@ -67,7 +67,7 @@ func TestRunIsOneAcquire(t *testing.T) {
 
 // A client cannot exceed its limit by sending the id of a run again: each request is a new run.
 func TestRepeatedRunsAreCounted(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		limiter := clienttest.New(t)
 		limiter.LimitRuns(free, 2)
 		started, finish := make(chan struct{}), make(chan struct{})
@@ -139,7 +139,7 @@ func TestSlotIsFreeWhenTheResponseIsThere(t *testing.T) {
 
 // The gateway releases the slot before it sends the last bytes of the response.
 func TestSlotIsFreeBeforeTheLastBytes(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const release = time.Second
 		r := newRig(t, setup{
 			upstream: func(w http.ResponseWriter, _ *http.Request) {
@@ -158,7 +158,7 @@ func TestSlotIsFreeBeforeTheLastBytes(t *testing.T) {
 
 // The gateway writes no response to a client that has gone.
 func TestNothingIsWrittenToAClientThatHasGone(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{unserved: true})
 		ctx, leave := context.WithCancel(context.Background())
 		leave()
@@ -173,7 +173,7 @@ func TestNothingIsWrittenToAClientThatHasGone(t *testing.T) {
 }
 
 func TestBrokenResponseFreesTheSlot(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		for _, length := range []string{"", "1000"} {
 			r := newRig(t, setup{upstream: func(w http.ResponseWriter, _ *http.Request) {
 				if length != "" {
@@ -240,7 +240,7 @@ func TestClientGoneFreesTheSlot(t *testing.T) {
 
 // After 202 the lease stays, for the worker.
 func TestAcceptedKeepsTheLease(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		leases := make(chan string, 1)
 		r := newRig(t, setup{upstream: func(w http.ResponseWriter, r *http.Request) {
 			leases <- r.Header.Get(gateway.LeaseHeader)
@@ -268,7 +268,7 @@ func TestAcceptedKeepsTheLease(t *testing.T) {
 
 // A worker may release the lease before its 202 arrives. That is no reason for a warning.
 func TestWorkerFasterThanItsAnswer(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var r *rig
 		r = newRig(t, setup{upstream: func(w http.ResponseWriter, req *http.Request) {
 			// Another client, as a worker has: the gateway's own would know the lease.
@@ -291,7 +291,7 @@ func TestWorkerFasterThanItsAnswer(t *testing.T) {
 
 // If the limiter cannot be told that a run is over, the log says what that does to the run's slot.
 func TestTheLogSaysThatASlotMayStayTaken(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		limiter := clienttest.New(t)
 		r := newRig(t, setup{
 			limiter: func(*client.Client) gateway.Limiter {
@@ -307,7 +307,7 @@ func TestTheLogSaysThatASlotMayStayTaken(t *testing.T) {
 // Only the upstream gets the lease's id. No header, trailer or early hint brings it to a client, and no client can
 // send one.
 func TestLeaseHeaderStaysInside(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		seen := make(chan http.Header, 1)
 		r := newRig(t, setup{upstream: func(w http.ResponseWriter, r *http.Request) {
 			seen <- r.Header
@@ -366,7 +366,7 @@ func TestLeaseHeaderStaysInside(t *testing.T) {
 }
 
 func TestBugIsAnInternalError(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{limiter: func(*client.Client) gateway.Limiter { return &failingLimiter{bug: true} }})
 		res := r.request(t, "GET", "/", free, nil)
 		res.wantError(t, contract.InternalError)

@@ -13,18 +13,18 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter/contract"
 )
 
 // Requests under way finish, and their slots are free when Serve returns.
 func TestStopLetsRequestsFinish(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		started, finish := make(chan struct{}), make(chan struct{})
 		r := newRig(t, setup{unserved: true, upstream: func(w http.ResponseWriter, _ *http.Request) {
 			close(started)
@@ -72,7 +72,7 @@ func (l lateListener) Close() error {
 
 // An idle gateway ends without an error, although its listener is already closed when the server closes it.
 func TestStopWhileItStillAccepts(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{unserved: true})
 		l := listen(t, r.network)
 		ctx, stop := context.WithCancel(t.Context())
@@ -85,7 +85,7 @@ func TestStopWhileItStillAccepts(t *testing.T) {
 
 // Requests that take longer than DrainTimeout are cut off, and their slots become free.
 func TestStopCutsOffWhatDoesNotFinish(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		started := make(chan struct{})
 		r := newRig(t, setup{unserved: true, upstream: func(_ http.ResponseWriter, r *http.Request) {
 			close(started)
@@ -148,7 +148,7 @@ func TestStopWaitsForLeases(t *testing.T) {
 
 // A WebSocket whose client does not read is cut off too.
 func TestStopCutsOffAWebSocketThatIsNotRead(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		stuck := make(chan struct{})
 		r := newRig(t, setup{
 			unserved: true,
@@ -186,7 +186,7 @@ func TestStopCutsOffAWebSocketThatIsNotRead(t *testing.T) {
 }
 
 func TestServeReportsABrokenListener(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{unserved: true})
 		l := listen(t, r.network)
 		l.Close()
@@ -198,7 +198,7 @@ func TestServeReportsABrokenListener(t *testing.T) {
 
 // Requests of unusual forms also get the contract's errors.
 func TestOddRequests(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{})
 		for _, line := range []string{"OPTIONS * HTTP/1.1", "CONNECT x:443 HTTP/1.1", "GET http://elsewhere/public/%2e%2e HTTP/1.1", "X / HTTP/1.1"} {
 			conn := r.dial(t)
@@ -225,7 +225,7 @@ func TestUnparsedRequests(t *testing.T) {
 
 // Go's server needs 14 bytes to rule out HTTP/2, and waits for them until its timeout.
 func TestAVeryShortUnparsedRequest(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		wantUnparsed(t, newRig(t, setup{}), map[string]contract.Code{"nonsense\r\n\r\n": contract.InvalidRequest})
 	})
 }
@@ -288,7 +288,7 @@ func TestNewRefuses(t *testing.T) {
 }
 
 func TestUpstreamWithAPath(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		seen := make(chan string, 1)
 		up := newRig(t, setup{upstream: func(_ http.ResponseWriter, r *http.Request) { seen <- r.URL.Path }})
 		// A gateway in front of a gateway: its errors are the contract's, and pass.

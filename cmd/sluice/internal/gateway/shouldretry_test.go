@@ -2,10 +2,10 @@ package gateway_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/policy"
 )
 
@@ -14,7 +14,7 @@ func TestShouldRetryOnEveryRoute(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{config: func(c *config.Config) {
 			c.Policy, c.Anonymous.Tier = p, "pro"
 			c.Routes = []config.Route{{Pattern: "/model", API: "openai"}, {Pattern: "/run", Run: true}, {Pattern: "/public", Public: true}}

@@ -5,9 +5,9 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -18,7 +18,7 @@ func TestRespelledPathsKeepTheirRulesAndTheirSpelling(t *testing.T) {
 		{Pattern: "GET /health", Public: true, Unlimited: true},
 	}
 	for _, routes := range [][]config.Route{routes, append(routes, config.Route{Pattern: "/", KeepHost: true})} {
-		racetest.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			r := newRig(t, setup{
 				config:   func(c *config.Config) { c.Routes = routes },
 				upstream: func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, r.RequestURI) },
@@ -40,7 +40,7 @@ func TestRespelledPathsKeepTheirRulesAndTheirSpelling(t *testing.T) {
 }
 
 func TestUnescapedCharacterKeepsTheOtherEscapes(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{upstream: func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, r.RequestURI) }})
 		for path, want := range map[string]string{"/a%3Bb|c": "/a%3Bb%7Cc", "/a%2Fb|c": string(contract.InvalidRequest)} {
 			req, _ := http.NewRequestWithContext(t.Context(), "GET", r.url, nil)

@@ -7,15 +7,15 @@ import (
 	"io"
 	"net/http"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
-	"github.com/overten/sluice/internal/racetest"
 )
 
 // The client gets what the upstream has sent, even if the rest of a response whose length is known takes long.
 func TestSlowResponseIsNotHeldBack(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		read := make(chan struct{})
 		r := newRig(t, setup{upstream: func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Length", "8")
@@ -46,7 +46,7 @@ func TestSlowResponseIsNotHeldBack(t *testing.T) {
 
 // The gateway sends each part of a stream on at once.
 func TestServerSentEvents(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		next := make(chan string)
 		r := newRig(t, setup{upstream: func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "text/event-stream")

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
-	"github.com/overten/sluice/internal/racetest"
 )
 
 // A pickyModel streams 42 tokens, of which 2 can be seen. It answers requests for which reject
@@ -62,7 +62,7 @@ func rejectingStreamOptions(message string) *pickyModel {
 }
 
 func TestARejectionThatNamesStreamOptionsIsRememberedForAWhile(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m := rejectingStreamOptions("Unknown parameter: stream_options")
 		r := modelRig(t, setup{upstream: m.serve})
 		m.expect(t, r, free, chatStream, 200, true, false)
@@ -76,7 +76,7 @@ func TestARejectionThatNamesStreamOptionsIsRememberedForAWhile(t *testing.T) {
 }
 
 func TestARejectionThatNamesNothingIsNotRemembered(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m := rejectingStreamOptions("Bad request")
 		r := modelRig(t, setup{upstream: m.serve})
 		m.expect(t, r, free, chatStream, 200, true, false)
@@ -107,7 +107,7 @@ func TestAnErrorThatACustomerProvokesChangesNoCount(t *testing.T) {
 }
 
 func TestTheClientGetsTheTimingsOfAStream(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const finish, timings = `data: {"choices":[{"delta":{},"finish_reason":"stop"}]`, `,"timings":{"predicted_ms":9}}` + "\n\n"
 		usage := `data: {"choices":[],"usage":{"total_tokens":42}` + timings
 		r := modelRig(t, setup{upstream: replying(200, textEvent+finish+"}\n\n"+usage+doneEvent)})

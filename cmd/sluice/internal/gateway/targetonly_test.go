@@ -6,13 +6,13 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/internal/memnet"
-	"github.com/overten/sluice/internal/racetest"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -61,7 +61,7 @@ func TestTargetOnlyDialsNoOtherMember(t *testing.T) {
 }
 
 func TestTargetOnlyNeedsARestart(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := follow(t, setup{})
 		f.write(t, "gateway.yaml", followedConfig+"target_only: true\n")
 		f.hangUp()

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testlog"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter/contract"
@@ -294,7 +293,7 @@ func TestWebSocketOverTLS(t *testing.T) {
 
 // Data that is not a request gets the contract's error, also from a client that does not speak TLS.
 func TestUnparsedRequestsOverTLS(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := overTLS(t, setup{})
 		secured := s.tlsDial(t)
 		plain := s.dial(t)
@@ -314,7 +313,7 @@ func TestUnparsedRequestsOverTLS(t *testing.T) {
 // A client that never completes its handshake doesn't delay other clients, and is disconnected
 // after a timeout.
 func TestStalledHandshake(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := overTLS(t, setup{})
 		stalled, start := s.dial(t), time.Now()
 		io.WriteString(stalled, "\x16\x03\x01")
@@ -329,7 +328,7 @@ func TestStalledHandshake(t *testing.T) {
 
 // Such a client doesn't delay the end of the gateway either.
 func TestStopDuringAStalledHandshake(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := overTLS(t, setup{})
 		io.WriteString(s.dial(t), "\x16\x03\x01")
 		synctest.Wait()
@@ -345,7 +344,7 @@ func TestStopDuringAStalledHandshake(t *testing.T) {
 // When clients refuse the gateway's certificate, every customer is shut out: the default log says so, in one line a
 // minute for all clients together. What strangers do wrong is counted alone.
 func TestClientsThatRefuseTheCertificateAreLogged(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var log testlog.Log
 		pair := pkitest.New(t, "ca").Issue("127.0.0.1")
 		guard, err := secure.Open(secure.Port{Name: "listen", Cert: pair.Cert, Key: pair.Key, Public: true}, log.Logger(slog.LevelInfo), "http/1.1")

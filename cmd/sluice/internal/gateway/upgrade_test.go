@@ -7,18 +7,18 @@ import (
 	"net"
 	"net/http"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 )
 
 // The gateway passes on only upgrades to WebSocket. With h2c a client could send requests that no limit and no route
 // applies to.
 func TestUpgradeIsToWebSocketsOnly(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		seen := make(chan http.Header, 1)
 		r := newRig(t, setup{upstream: func(_ http.ResponseWriter, r *http.Request) { seen <- r.Header }})
 		for protocol, want := range map[string]string{
@@ -44,7 +44,7 @@ func TestUpgradeIsToWebSocketsOnly(t *testing.T) {
 
 // An upstream cannot upgrade a connection if the client did not ask for that.
 func TestUpgradeThatWasNotAskedFor(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		for _, named := range []string{"", "Connection: Upgrade\r\nUpgrade: h2c\r\n"} {
 			r := newRig(t, setup{raw: "HTTP/1.1 101 Switching Protocols\r\n" + named + "\r\n"})
 			r.request(t, "GET", "/", free, nil).wantError(t, contract.UpstreamError)
@@ -66,7 +66,7 @@ func upgrade(t *testing.T, w http.ResponseWriter, headers string) (net.Conn, *bu
 
 // Some clients send the first frame together with the request.
 func TestWebSocketFrameBeforeTheResponse(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{upstream: func(w http.ResponseWriter, _ *http.Request) {
 			conn, rw := upgrade(t, w, "")
 			defer conn.Close()
@@ -88,7 +88,7 @@ func TestWebSocketFrameBeforeTheResponse(t *testing.T) {
 // An upgraded connection passes both ways, outlives the sync ceiling, and holds
 // its slot until it is closed.
 func TestWebSocket(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{
 			config: func(c *config.Config) {
 				c.Routes = []config.Route{{Pattern: "GET /socket", Run: true}}

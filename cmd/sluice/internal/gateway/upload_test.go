@@ -11,17 +11,17 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/limiter/contract"
 )
 
 // The upstream gets the whole upload, also the part that the client sends after the response has begun.
 func TestUploadGoesOnAfterTheAnswerHasBegun(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		got := make(chan string, 1)
 		r := newRig(t, setup{upstream: func(w http.ResponseWriter, r *http.Request) {
 			rc := http.NewResponseController(w)
@@ -65,7 +65,7 @@ func TestUploadGoesOnAfterTheAnswerHasBegun(t *testing.T) {
 
 // After an upload that was read to its end the connection serves the next request.
 func TestConnectionServesTheNextUpload(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{upstream: func(w http.ResponseWriter, r *http.Request) { io.Copy(w, r.Body) }})
 		conn := r.dial(t)
 		in := bufio.NewReader(conn)
@@ -183,7 +183,7 @@ func (c lateUpload) Read([]byte) (int, error) {
 
 // After a read deadline net/http cancels each further request of the connection, so the client must not send one.
 func TestConnectionIsClosedIfTheUploadEndsAsItIsStopped(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{unserved: true, raw: "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nearly"})
 		stopped := make(chan struct{})
 		conn := lateUpload{httptest.NewRecorder(), sync.OnceFunc(func() { close(stopped) }), stopped}
@@ -198,7 +198,7 @@ func TestConnectionIsClosedIfTheUploadEndsAsItIsStopped(t *testing.T) {
 
 // If a response breaks off, the client notices, even if it has stopped sending its upload.
 func TestBrokenAnswerBeforeTheUpload(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{raw: "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nearly\r\nnonsense\r\n"})
 		conn := r.dial(t)
 		fmt.Fprintf(conn, "POST /run HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\nContent-Length: 1000\r\n\r\nhalf", free)
@@ -215,7 +215,7 @@ func TestBrokenAnswerBeforeTheUpload(t *testing.T) {
 
 // After a broken upload the gateway takes nothing on the connection for a request, as it may belong to the upload.
 func TestNoRequestBehindABrokenUpload(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{upstream: func(w http.ResponseWriter, r *http.Request) {
 			io.Copy(io.Discard, r.Body)
 			if r.URL.Path == "/smuggled" {
@@ -319,7 +319,7 @@ func TestLongRefusalBehindAnUpload(t *testing.T) {
 // A short upload that is refused leaves its connection to the next request, also when no upstream takes it.
 // The bubble's clock stands still, so a busy machine cannot use up the time for which a response waits for the body.
 func TestRefusedShortUploadKeepsItsConnection(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{at: nowhere})
 		conn := r.dial(t)
 		in := bufio.NewReader(conn)

@@ -5,15 +5,15 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 )
 
 func TestPlainRequestsAreRefundedWhileTheUpstreamIsDown(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const address = "127.0.0.1:9000"
 		network := newMemoryNetwork(t)
 		r := newRig(t, setup{network: network, at: "http://" + address})
@@ -56,7 +56,7 @@ func (fullLimiter) Acquire(context.Context, client.AcquireRequest) (client.Grant
 }
 
 func TestPlainRequestsNeedNoMemoryForLeases(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{at: nowhere, limiter: func(c *client.Client) gateway.Limiter { return fullLimiter{c} }})
 		for range 3 {
 			r.request(t, "GET", "/", pro, nil).wantError(t, contract.UpstreamError)
@@ -65,7 +65,7 @@ func TestPlainRequestsNeedNoMemoryForLeases(t *testing.T) {
 }
 
 func TestTheUpstreams413DoesNotBlameTheTier(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{upstream: func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusRequestEntityTooLarge) }})
 		body := r.request(t, "POST", "/", pro, strings.NewReader("small")).wantError(t, contract.PayloadTooLarge)
 		if want := "The upload is larger than this API accepts."; body.Message != want {

@@ -4,9 +4,9 @@ import (
 	"net/http"
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -19,7 +19,7 @@ routes:
   - {pattern: /replace, errors: replace}
   - {pattern: GET /usage, show: usage}
 `
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := follow(t, setup{upstream: replying(http.StatusTeapot, "no coffee")})
 		for i, step := range []struct {
 			setting string
@@ -48,7 +48,7 @@ routes:
 }
 
 func TestErrorsSettingStillHidesTheUpstreamKey(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const secret = "the-key-of-the-upstream"
 		r := newRig(t, setup{
 			config:   func(c *config.Config) { c.PassErrors, c.UpstreamKey = true, secret },

@@ -10,10 +10,10 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -87,7 +87,7 @@ func TestRequestsGoThroughTheProxy(t *testing.T) {
 }
 
 func TestWebSocketThroughTheProxy(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		network := newMemoryNetwork(t)
 		proxy, seen := startProxy(t, network)
 		r := newRig(t, setup{
@@ -162,7 +162,7 @@ func TestProxyOfTheEnvironment(t *testing.T) {
 }
 
 func TestANewProxyNeedsARestart(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := follow(t, setup{})
 		f.write(t, "gateway.yaml", followedConfig+"upstream_proxy: http://"+proxyUser+"proxy.example\n")
 		f.hangUp()

@@ -8,11 +8,11 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
-	"github.com/overten/sluice/internal/racetest"
 )
 
 func TestUsageIsSettled(t *testing.T) {
@@ -60,7 +60,7 @@ func TestUsageIsSettled(t *testing.T) {
 }
 
 func TestOnlyAPostHasAUsage(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := modelRig(t, setup{upstream: replying(200, `{"usage":{"total_tokens":42}}`)})
 		r.request(t, "GET", "/v1/responses/1", free, nil)
 		r.wantTokens(t, free, "", 0)
@@ -68,7 +68,7 @@ func TestOnlyAPostHasAUsage(t *testing.T) {
 }
 
 func TestAStreamIsSettledBeforeItsLastEvent(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := modelRig(t, setup{upstream: stalling(textEvent + usageEvent + doneEvent)})
 		if _, err := io.ReadFull(r.open(t, free, chatStream), make([]byte, len(textEvent+doneEvent))); err != nil {
 			t.Fatal(err)
@@ -78,7 +78,7 @@ func TestAStreamIsSettledBeforeItsLastEvent(t *testing.T) {
 }
 
 func TestLaterModelCallsOfAStreamCount(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const message = `data: {"type":"message_start","message":{"usage":{"input_tokens":30}}}` + "\n\n" +
 			`data: {"type":"message_delta","usage":{"output_tokens":12}}` + "\n\n" + `data: {"type":"message_stop"}` + "\n\n"
 		r := modelRig(t, setup{upstream: func(w http.ResponseWriter, req *http.Request) {
@@ -96,7 +96,7 @@ func TestLaterModelCallsOfAStreamCount(t *testing.T) {
 }
 
 func TestAClientThatLeavesPaysForWhatWasSeen(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := modelRig(t, setup{upstream: stalling(textEvent)})
 		body := r.open(t, free, chatStream)
 		if _, err := bufio.NewReader(body).ReadString('\n'); err != nil {
@@ -109,7 +109,7 @@ func TestAClientThatLeavesPaysForWhatWasSeen(t *testing.T) {
 }
 
 func TestAClientThatLeavesBeforeTheAnswerPaysForThePrompt(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, leave := context.WithCancel(t.Context())
 		defer leave()
 		r := modelRig(t, setup{upstream: func(w http.ResponseWriter, req *http.Request) { leave(); stalling("")(w, req) }})
@@ -125,7 +125,7 @@ func TestAClientThatLeavesBeforeTheAnswerPaysForThePrompt(t *testing.T) {
 }
 
 func TestAServerThatDies(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		for sent, tokens := range map[string]uint32{"": 0, "data: {}\n\n": 0, textEvent: 12} {
 			r := modelRig(t, setup{upstream: func(w http.ResponseWriter, req *http.Request) {
 				if sent != "" {
@@ -190,7 +190,7 @@ func (openLimiter) Acquire(context.Context, client.AcquireRequest) (client.Grant
 }
 
 func TestAModelAnswersWithoutADecision(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := modelRig(t, setup{
 			upstream: replying(200, textEvent+usageEvent+doneEvent),
 			limiter:  func(c *client.Client) gateway.Limiter { return openLimiter{c} },

@@ -6,12 +6,12 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
-	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -40,7 +40,7 @@ func (r *rig) usage(t *testing.T, key string) (u shownUsage) {
 }
 
 func TestUsageRouteShowsKeyAndOrganization(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := pricedRig(t, setup{upstream: replying(200, cachedUsage)})
 		r.post(t, chatPath, member, chatWith("large"))
 		r.post(t, chatPath, pro, chatWith("small-x")) // somebody else
@@ -65,7 +65,7 @@ func TestUsageRouteShowsKeyAndOrganization(t *testing.T) {
 }
 
 func TestUsageRouteWorksWhenNothingIsLeft(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := modelRig(t, setup{config: addUsageRoute, upstream: replying(200, `{"usage":{"total_tokens":1500}}`)})
 		r.post(t, chatPath, free, chat)
 		for _, key := range []string{free, pro} {
@@ -83,7 +83,7 @@ func TestUsageRouteWorksWhenNothingIsLeft(t *testing.T) {
 }
 
 func TestUsageRouteShowsMoreMetersThanACallCanName(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const n = 2*contract.MaxMeters + 1
 		var meters []string
 		for i := range n {
@@ -104,7 +104,7 @@ func TestUsageRouteShowsMoreMetersThanACallCanName(t *testing.T) {
 }
 
 func TestUsageRouteForLookedUpKeys(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newLookupRig(t, setup{config: addUsageRoute}, "ttl: 30s", "")
 		r.app.Set(customer, `{"tier": "pro", "organization": {"id": "org_17", "tier": "team"}}`)
 		r.app.Set(colleague, `{"limits": "=7/1m", "organization": {"id": "org_17", "tier": "team"}}`)
@@ -124,7 +124,7 @@ func TestUsageRouteForLookedUpKeys(t *testing.T) {
 }
 
 func TestUsageRouteRejectsKeysAsOtherRoutesDo(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, setup{config: addUsageRoute, node: mustParse(t, "require_known_keys: true\ntiers: {free: {windows: [{limit: 10}]}}")})
 		for _, key := range []string{"", revoked, unlisted} { // only the node rejects the last
 			r.request(t, "GET", usagePath, key, nil).wantError(t, contract.InvalidAPIKey)
@@ -133,7 +133,7 @@ func TestUsageRouteRejectsKeysAsOtherRoutesDo(t *testing.T) {
 }
 
 func TestUsageRouteCannotFloodTheNodes(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newLookupRig(t, setup{config: addUsageRoute}, "ttl: 30s", "")
 		for range 10 {
 			r.usage(t, free)
@@ -172,7 +172,7 @@ func TestUsageRouteInventsNoNumbers(t *testing.T) {
 }
 
 func TestPagesMayReadTheUsage(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := pricedRig(t, setup{upstream: http.NotFound})
 		origin := header{"Origin", "https://app.example"}
 		preflight := r.request(t, "OPTIONS", usagePath, "", nil, origin,

@@ -9,8 +9,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/overten/sluice/internal/racetest"
 )
 
 // reader is a log's reader that takes lines only while it is awake.
@@ -28,7 +26,7 @@ func report(w io.Writer, lost int) { fmt.Fprintf(w, "%d lost\n", lost) }
 
 // A line is written when Write returns, so it is not lost if the process crashes afterwards.
 func TestLinesArriveAtOnce(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var got bytes.Buffer
 		w := New(&got, report)
 		defer w.Close()
@@ -41,7 +39,7 @@ func TestLinesArriveAtOnce(t *testing.T) {
 
 // A reader that does not read delays one Write by 10 ms, and no other.
 func TestAReaderThatStandsStillHoldsNobodyUp(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := &reader{awake: make(chan struct{})}
 		w := New(r, report)
 		begun := time.Now()
@@ -65,7 +63,7 @@ func TestAReaderThatStandsStillHoldsNobodyUp(t *testing.T) {
 
 // Lines that do not fit into the queue are lost, and a line in their place says how many.
 func TestLostLinesAreCounted(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := &reader{awake: make(chan struct{})}
 		w := New(r, report)
 		long := strings.Repeat("x", maxQueued/2-1) + "\n"
@@ -84,7 +82,7 @@ func TestLostLinesAreCounted(t *testing.T) {
 
 // A process can end even if its log is not read.
 func TestCloseGivesUp(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := &reader{awake: make(chan struct{})}
 		w := New(r, report)
 		fmt.Fprintln(w, "never read")
@@ -114,7 +112,7 @@ func (d *disk) Write(p []byte) (int, error) {
 
 // A full disk loses lines. When there is room again, the log continues on a new line.
 func TestAFullDiskLosesLines(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		d := &disk{room: 7}
 		w := New(d, report)
 		for _, line := range []string{"one\n", "two two\n", "three\n"} {

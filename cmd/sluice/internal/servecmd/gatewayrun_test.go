@@ -8,12 +8,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/clienttest"
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
-	"github.com/overten/sluice/internal/racetest"
 )
 
 func TestStoppingGatewaySettlesWithinItsDrainTimeout(t *testing.T) {
@@ -25,7 +25,7 @@ func TestStoppingGatewaySettlesWithinItsDrainTimeout(t *testing.T) {
 		{10 * time.Second, 15 * time.Second, 32_000},
 		{0, 2 * time.Second, 130},
 	} {
-		racetest.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			nodes := clienttest.New(t)
 			limiter := nodes.Client(client.WithTimeout(client.DefaultTimeout))
 			g, err := limiter.Acquire(t.Context(), client.AcquireRequest{Key: "k", Meters: client.Meter("tokens", 32_000)})

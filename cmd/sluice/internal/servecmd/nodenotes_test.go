@@ -5,11 +5,11 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/cmd/sluice/internal/logwriter"
-	"github.com/overten/sluice/internal/racetest"
 )
 
 func TestTheStatusNotesWarningsAboutSettings(t *testing.T) {
@@ -29,7 +29,7 @@ func TestTheStatusNotesWarningsAboutSettings(t *testing.T) {
 }
 
 func TestTheStatusNotesABrokenLog(t *testing.T) {
-	racetest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		reader, broken := io.Pipe()
 		reader.Close()
 		output := logwriter.New(broken, nil)

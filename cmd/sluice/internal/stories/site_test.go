@@ -220,8 +220,7 @@ func (s *site) keys() (n int) {
 }
 
 func (s *site) keysByNode() (keys []int) {
-	time.Sleep(100 * time.Millisecond) // for the replicas
-	synctest.Wait()
+	synctest.Sleep(100 * time.Millisecond) // for the replicas
 	for _, node := range s.nodes {
 		keys = append(keys, node.Cluster().Status().Keys)
 	}
