@@ -125,7 +125,7 @@ func TestTierAndLimits(t *testing.T) {
 			t.Fatal(err)
 		}
 		for name, err := range map[string]error{"Check": check, "Start": run, "CheckBatch": batch[0].Err} {
-			if e := (*client.Error)(nil); !errors.As(err, &e) || e.Code != contract.InvalidRequest {
+			if e, ok := errors.AsType[*client.Error](err); !ok || e.Code != contract.InvalidRequest {
 				t.Errorf("%s: %v", name, err)
 			}
 		}

@@ -56,12 +56,12 @@ func (t *Tier) withRenewal(day uint8) *Tier {
 // CutRenewalDay splits the Ref of a result of [Tier.RenewingOn] into that of the original tier and the
 // day. For any other text it returns that, and 0. Only nodes call it.
 func CutRenewalDay(ref string) (original string, day int) {
-	at := strings.LastIndexByte(ref, '@')
-	if at <= 0 || at == len(ref)-1 || ref[at+1] < '1' || ref[at+1] > '9' {
+	original, digits, _ := strings.CutLast(ref, "@")
+	if original == "" || digits == "" || digits[0] < '1' || digits[0] > '9' {
 		return ref, 0
 	}
-	if day, err := strconv.Atoi(ref[at+1:]); err == nil && day <= MaxRenewalDay {
-		return ref[:at], day
+	if day, err := strconv.Atoi(digits); err == nil && day <= MaxRenewalDay {
+		return original, day
 	}
 	return ref, 0
 }

@@ -67,12 +67,11 @@ func (d *leaseDetails) size() int {
 // parseRequestID is the inverse of appendRequestID. It keeps the meters up to the first that is
 // malformed. details is nil if there are neither meters nor periods.
 func parseRequestID(stored string) (id string, details *leaseDetails) {
-	i := strings.LastIndex(stored, detailsSeparator)
-	if i < 0 {
+	id, text, found := strings.CutLast(stored, detailsSeparator)
+	if !found {
 		return stored, nil
 	}
 	var d leaseDetails
-	id, text := stored[:i], stored[i+len(detailsSeparator):]
 	for d.periods, text, d.dated = cutPeriods(text); text != ""; {
 		m, rest, ok := cutLeasedMeter(text)
 		if !ok {

@@ -67,7 +67,7 @@ keys:
 
 // describe returns an answer as text. Its waits are in whole minutes, as those of a node depend on the time.
 func describe(d client.Decision, err error) string {
-	if e := (*client.Error)(nil); errors.As(err, &e) {
+	if e, ok := errors.AsType[*client.Error](err); ok {
 		return fmt.Sprintf("%s %s", e.Code, e.GRPC)
 	}
 	return fmt.Sprintf("allowed=%t %v %d/%d reset=%v wait=%v %v", d.Allowed, d.Reason, d.Remaining, d.Limit,

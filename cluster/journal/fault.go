@@ -244,7 +244,7 @@ func isDiskError(err error) bool {
 // explain returns a text for operators, without a final period: dir, the cause in err, and what to do. err must not be nil.
 func explain(dir string, err error) string {
 	cause := err
-	if of := (*fs.PathError)(nil); errors.As(err, &of) {
+	if of, ok := errors.AsType[*fs.PathError](err); ok {
 		cause = of.Err
 	}
 	text := fmt.Sprintf("%s: %v", dir, cause)

@@ -24,7 +24,7 @@ func (t *Transport) report(i diagnosis.Incident, node, reason string, attrs ...a
 // caller does, by returning err to gRPC. h is the hello of the other node, or nil, and err what acceptHello has returned.
 func (t *Transport) logRefusal(h *peerv1.Hello, err error) {
 	cause := "hello"
-	if u := (*helloError)(nil); errors.As(err, &u) {
+	if u, ok := errors.AsType[*helloError](err); ok {
 		cause = u.reason
 	}
 	node, reason := truncate(h.GetName()), status.Convert(err).Message()

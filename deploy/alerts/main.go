@@ -163,8 +163,8 @@ func lines(page []byte, sample func(series, value string) error) error {
 	scanner := bufio.NewScanner(bytes.NewReader(page))
 	for scanner.Scan() {
 		line := scanner.Text()
-		if cut := strings.LastIndexByte(line, ' '); cut > 0 && line[0] != '#' {
-			if err := sample(line[:cut], line[cut+1:]); err != nil {
+		if series, value, ok := strings.CutLast(line, " "); ok && line[0] != '#' {
+			if err := sample(series, value); err != nil {
 				return err
 			}
 		}

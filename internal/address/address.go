@@ -229,8 +229,8 @@ func repair(s, usualPort string) string {
 	if _, rest, ok := strings.Cut(s, "://"); ok {
 		s = rest
 	}
-	if at := strings.LastIndex(s, "@"); at >= 0 {
-		s = s[at+1:]
+	if _, host, ok := strings.CutLast(s, "@"); ok {
+		s = host
 	}
 	if i := strings.IndexAny(s, "/?#"); i >= 0 {
 		s = s[:i]

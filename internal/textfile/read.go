@@ -62,7 +62,7 @@ func readWithin(path string, limit int64, timeout time.Duration) ([]byte, error)
 // or from where a relative path counts. The result is a new *fs.PathError that wraps the cause. err must not be nil.
 func explainOpen(path string, err error) error {
 	cause := err
-	if of := (*fs.PathError)(nil); errors.As(err, &of) {
+	if of, ok := errors.AsType[*fs.PathError](err); ok {
 		cause = of.Err
 	}
 	folder, unknown := os.Getwd()

@@ -104,7 +104,7 @@ func TestRead(t *testing.T) {
 		filepath.Join(dir, "absent"): "no such file or directory",
 	} {
 		got, err := textfile.Read(path, 7)
-		if of := (*fs.PathError)(nil); !errors.As(err, &of) || of.Path != path || of.Err.Error() != want {
+		if of, ok := errors.AsType[*fs.PathError](err); !ok || of.Path != path || of.Err.Error() != want {
 			t.Errorf("%s: %q, %v; want the cause %q", path, got, err, want)
 		}
 	}

@@ -96,18 +96,16 @@ func WriteErrorBody(w http.ResponseWriter, e Error, contentType string, body []b
 // hold a stack trace. The caller bounds the length of b, and compares the status of the code with that of the
 // response.
 func ParseBody(b []byte) (Body, bool) {
-	members, ok := object(b, "success", "error", "message")
-	if !ok {
+	var body struct { // nil: missing or null
+		Success *bool   `json:"success"`
+		Error   Code    `json:"error"`
+		Message *string `json:"message"`
+	}
+	if !decodeObject(b, &body) || body.Success == nil || *body.Success || body.Message == nil {
 		return Body{}, false
 	}
-	success, ok1 := value[bool](members["success"])
-	code, ok2 := value[Code](members["error"])
-	message, ok3 := value[string](members["message"])
-	if !ok1 || !ok2 || !ok3 || success {
+	if _, known := Lookup(body.Error); !known {
 		return Body{}, false
 	}
-	if _, known := Lookup(code); !known {
-		return Body{}, false
-	}
-	return Body{Error: code, Message: message}, true
+	return Body{Error: body.Error, Message: *body.Message}, true
 }

@@ -2,22 +2,21 @@ package contract
 
 import "testing"
 
-func TestObjectHasExactlyTheNamedMembers(t *testing.T) {
+func TestBodyHasExactlyItsMembers(t *testing.T) {
 	for text, want := range map[string]bool{
-		`{"a":1,"b":null}`:   true,
-		`{"b":[2],"a":{}}`:   true,
-		`{}`:                 false,
-		`{"a":1}`:            false,
-		`{"a":1,"a":1}`:      false,
-		`{"a":1,"B":2}`:      false,
-		`{"a":1,"b":2,"":3}`: false,
+		`{"success":false,"error":"gone","message":""}`:           true,
+		`{"message":"cut \ud83d","error":"gone","success":false}`: true,
+		`{}`:                               false,
+		`null`:                             false,
+		`{"success":false,"error":"gone"}`: false,
+		`{"success":null,"error":"gone","message":""}`:                false,
+		`{"success":false,"error":"gone","message":"","message":""}`:  false,
+		`{"success":false,"error":"gone","Message":""}`:               false,
+		`{"success":false,"error":"gone","message":"","":3}`:          false,
+		`{"success":false,"error":"gone","message":"` + "\xff" + `"}`: false,
 	} {
-		members, ok := object([]byte(text), "a", "b")
-		if ok != want {
-			t.Errorf("object(%s) = %s, %v; want %v", text, members, ok, want)
-		}
-		if ok && (members["a"] == nil || members["b"] == nil) {
-			t.Errorf("object(%s) lost a member: %s", text, members)
+		if _, ok := ParseBody([]byte(text)); ok != want {
+			t.Errorf("ParseBody(%q) returns %v, want %v", text, ok, want)
 		}
 	}
 }

@@ -39,33 +39,24 @@ func NewFailedTask(taskID string, e Error, creditsUsed uint64, d time.Duration) 
 // members, each once, and no other, the status failed, a task id that is not empty, and an error with a code of the catalogue and
 // a message. The caller bounds the length of b.
 func ParseFailedTask(b []byte) (FailedTask, bool) {
-	members, ok := object(b, "task_id", "status", "error", "credits_used", "duration_ms")
-	if !ok {
+	var task struct { // nil: missing or null
+		TaskID string `json:"task_id"`
+		Status string `json:"status"`
+		Error  struct {
+			Code    Code    `json:"code"`
+			Message *string `json:"message"`
+		} `json:"error"`
+		CreditsUsed *uint64 `json:"credits_used"`
+		DurationMS  *uint64 `json:"duration_ms"`
+	}
+	if !decodeObject(b, &task) || task.Error.Message == nil || task.CreditsUsed == nil || task.DurationMS == nil {
 		return FailedTask{}, false
 	}
-	id, ok1 := value[string](members["task_id"])
-	status, ok2 := value[string](members["status"])
-	credits, ok3 := value[uint64](members["credits_used"])
-	duration, ok4 := value[uint64](members["duration_ms"])
-	e, ok5 := parseError(members["error"])
-	if !ok1 || !ok2 || !ok3 || !ok4 || !ok5 || id == "" || status != TaskFailed {
+	if _, known := Lookup(task.Error.Code); !known || task.TaskID == "" || task.Status != TaskFailed {
 		return FailedTask{}, false
 	}
-	return FailedTask{TaskID: id, Status: status, Error: e, CreditsUsed: credits, DurationMS: duration}, true
-}
-
-// parseError reads b as the error of a failed task. It returns false unless that has exactly a code of the
-// catalogue and a message.
-func parseError(b []byte) (Error, bool) {
-	members, ok := object(b, "code", "message")
-	if !ok {
-		return Error{}, false
-	}
-	code, ok1 := value[Code](members["code"])
-	message, ok2 := value[string](members["message"])
-	_, known := Lookup(code)
-	if !ok1 || !ok2 || !known {
-		return Error{}, false
-	}
-	return Error{code, message}, true
+	return FailedTask{
+		TaskID: task.TaskID, Status: TaskFailed, Error: Error{task.Error.Code, *task.Error.Message},
+		CreditsUsed: *task.CreditsUsed, DurationMS: *task.DurationMS,
+	}, true
 }

@@ -19,7 +19,7 @@ const alertTimeout = time.Second
 // refusePlainText sends a TLS alert to a node that spoke plain text, so that it can log why it is refused. It does nothing if
 // err, with which the handshake failed, has another cause. The caller closes raw. It blocks for alertTimeout at most.
 func refusePlainText(raw net.Conn, err error) {
-	if noTLS := (tls.RecordHeaderError{}); !errors.As(err, &noTLS) || noTLS.Conn == nil {
+	if noTLS, ok := errors.AsType[tls.RecordHeaderError](err); !ok || noTLS.Conn == nil {
 		return
 	}
 	_ = raw.SetDeadline(time.Now().Add(alertTimeout))

@@ -42,7 +42,7 @@ func CheckFiles(files []FlagFile) error {
 			continue
 		}
 		data, err := textfile.Read(f.path, textfile.SmallFile)
-		if of := (*fs.PathError)(nil); errors.As(err, &of) {
+		if of, ok := errors.AsType[*fs.PathError](err); ok {
 			err = of.Err
 		}
 		if err == nil {

@@ -139,7 +139,7 @@ func explainValue(err error) error {
 	if !errors.As(err, &invalid) {
 		return err
 	}
-	if of := (ValueError{}); errors.As(err, &of) {
+	if of, ok := errors.AsType[ValueError](err); ok {
 		return fmt.Errorf("--%s: %w", invalid.GetFlag().Name, of)
 	}
 	want := map[string]string{

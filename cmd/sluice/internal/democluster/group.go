@@ -125,7 +125,7 @@ func exitCause(err error, logPath string) string {
 	if err == nil {
 		return "clean shutdown"
 	}
-	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) && exit.ExitCode() == cli.ExitFailed {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == cli.ExitFailed {
 		log, _ := os.ReadFile(logPath)
 		text := strings.TrimSpace(string(log))
 		if message, ok := strings.CutPrefix(text[strings.LastIndexByte(text, '\n')+1:], "sluice: "); ok {

@@ -126,7 +126,7 @@ func (u *upload) stop(client *http.ResponseController) {
 
 // uploadRefusal returns the error for a request whose body could not be read because of err.
 func uploadRefusal(err error) *contract.Error {
-	if tooLarge := (*http.MaxBytesError)(nil); errors.As(err, &tooLarge) {
+	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return &contract.Error{Code: contract.PayloadTooLarge}
 	}
 	if errors.Is(err, os.ErrDeadlineExceeded) {

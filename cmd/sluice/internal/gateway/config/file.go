@@ -86,7 +86,7 @@ func (f *File) read() ([]byte, error) {
 	data, err := textfile.Read(f.path, maxFileSize)
 	if err != nil {
 		f.watch.ReadFailed()
-		if pathErr := (*fs.PathError)(nil); errors.As(err, &pathErr) {
+		if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
 			err = pathErr.Err
 		}
 		f.unread = err.Error()

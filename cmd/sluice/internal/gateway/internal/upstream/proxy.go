@@ -154,7 +154,7 @@ func openTunnel(conn net.Conn, proxy *url.URL, address string) error {
 	}
 	// The buffer takes no bytes of the upstream, which is silent until it gets a request.
 	res, err := http.ReadResponse(bufio.NewReader(io.LimitReader(conn, maxResponseHeader)), req) //nolint:bodyclose // the body is the tunnel
-	if netErr := net.Error(nil); errors.As(err, &netErr) {
+	if _, ok := errors.AsType[net.Error](err); ok {
 		return unreachableProxy(proxy, err)
 	} else if err != nil { // it may quote the response, and that may echo the password
 		return &ProxyError{proxy, "sent no HTTP response to CONNECT: check the scheme and the port in upstream_proxy"}
@@ -215,7 +215,7 @@ func blameProxy(proxy *url.URL, err error) error {
 	if proxy == nil || err == nil {
 		return err
 	}
-	if op := (*net.OpError)(nil); errors.As(err, &op) && (op.Op == "proxyconnect" || strings.HasPrefix(op.Op, "socks")) {
+	if op, ok := errors.AsType[*net.OpError](err); ok && (op.Op == "proxyconnect" || strings.HasPrefix(op.Op, "socks")) {
 		return unreachableProxy(proxy, op.Err)
 	}
 	return err
