@@ -316,7 +316,7 @@ func TestErrorOfKeyIsTheAnswer(t *testing.T) {
 	}{
 		"value":           {contract.Error{Code: contract.InsufficientCredits}, 402, contract.InsufficientCredits, ""},
 		"pointer":         {&contract.Error{Code: contract.InsufficientCredits}, 402, contract.InsufficientCredits, ""},
-		"wrapped pointer": {fmt.Errorf("bill: %w", &contract.Error{Code: contract.Forbidden}), 403, contract.Forbidden, ""},
+		"wrapped pointer": {fmt.Errorf("bill: %w", error(&contract.Error{Code: contract.Forbidden})), 403, contract.Forbidden, ""},
 		"nil pointer":     {(*contract.Error)(nil), 401, contract.InvalidAPIKey, "error_type=*contract.Error"},
 		"unknown code":    {contract.Error{Code: "no_plan"}, 500, contract.InternalError, "code=no_plan"},
 	} {
