@@ -197,10 +197,10 @@ stale: proto proto-clients reference manifests nginx-conf
 	@git diff --exit-code -- deploy/gateways/sluice-server.conf || \
 		{ echo 'sluice-server.conf differs from its parts: run make nginx-conf and commit'; exit 1; }
 
-# BASE is the latest release, 0.5.0. Whatever its users rely on must keep working.
-BASE ?= fe7ecd10
-# EARLIER has the releases before BASE: 0.1.0 to 0.4.0. Their nodes can't join a cluster, but everything else must keep working.
-EARLIER ?= 00633dd a6f9c3d4 df4ad5c7 02dab17f
+# BASE is the latest release, 0.6.0. A program that follows its manual must keep working.
+BASE ?= 5c8858a6
+# EARLIER has the releases before BASE: 0.1.0 to 0.5.0. Their nodes can't join a cluster, but their data directories must open.
+EARLIER ?= 00633dd a6f9c3d4 df4ad5c7 02dab17f fe7ecd10
 .PHONY: compatible
 compatible: ## Check backward compatibility with all releases
 	cd deploy/check && $(GO) run ./compatible $(BASE) $(EARLIER)
@@ -237,7 +237,7 @@ test-routers:
 	cd $(ROUTERS) && $(GO) test ./... $(ARGS)
 
 # What a test of deploy/ needs from PyPI goes into an environment of its own.
-PYTHON = python3 -c 'import ensurepip' || $(call install,python3-venv)
+PYTHON = @python3 -c 'import sys; sys.exit(0 if sys.version_info >= (3, 15) else "python3 is too old: put Python 3.15 first in PATH")'
 bin/%/installed: deploy/%/requirements.txt
 	$(PYTHON)
 	python3 -m venv --clear $(@D) && $(@D)/bin/pip install -q --disable-pip-version-check -r $< && touch $@
@@ -273,8 +273,8 @@ bench-clients: ## Compare the Python and Node.js clients with Redis libraries
 	command -v redis-server >/dev/null || $(call install,redis-server)
 	set -e; TEST_DIR=$$(mktemp -d); export TEST_DIR; trap 'rm -rf "$$TEST_DIR"' EXIT; \
 		$(MAKE) test-client-python test-client-typescript ARGS=--prepare; \
-		"$$TEST_DIR/python/venv/bin/pip" install -q --disable-pip-version-check redis==7.4.1; \
-		npm install --silent --no-audit --no-fund --prefix "$$TEST_DIR/typescript" ioredis@6.2.0 rate-limiter-flexible@11.7.1; \
+		"$$TEST_DIR/python/venv/bin/pip" install -q --disable-pip-version-check redis==8.2.1; \
+		npm install --silent --no-audit --no-fund --prefix "$$TEST_DIR/typescript" ioredis@6.2.0 rate-limiter-flexible@11.10.0; \
 		cd bench && $(GO) run ./cmd/clients -clients "$$TEST_DIR" $(ARGS)
 
 .PHONY: bench-gateways
@@ -335,10 +335,9 @@ bin/clients/sluice:
 .PHONY: test-clients
 test-clients: test-client-python test-client-typescript test-client-java ## Lint the clients in clients/ and test them against real nodes
 
-# Run deploy/clients/Limiter.java. This installs Java.
+# Run deploy/clients/Limiter.java. This needs Java 25.
 .PHONY: test-client-java
 test-client-java:
-	command -v java >/dev/null || $(call install,default-jdk-headless)
 	$(GO) test -count 1 -tags java -run Java ./internal/manual
 
 .PHONY: test-client-python
@@ -348,7 +347,6 @@ test-client-python: bin/clients/sluice
 
 .PHONY: test-client-typescript
 test-client-typescript: bin/clients/sluice
-	command -v npm >/dev/null || $(call install,nodejs npm)
 	SLUICE_BINARY=$(CURDIR)/$< clients/typescript/test/run $(ARGS)
 
 # The clients are installed as for test-flood. ARGS are for pytest, as in ARGS='-k celery'.
@@ -358,7 +356,7 @@ test-hosts: bin/clients/sluice ## Run the clients inside Gunicorn, uWSGI and nod
 		$(MAKE) --assume-old=bin/clients/sluice test-client-python test-client-typescript ARGS=--prepare; \
 		SLUICE_BINARY=$(CURDIR)/$< "$$TEST_DIR/python/venv/bin/pytest" -p no:cacheprovider clients/hosts $(ARGS)
 
-# Run the clients in every host, with the oldest and the newest Python and Node.js. micromamba installs those.
+# Run the clients in every host, including job queues and Next.js.
 test-all-hosts:
 	command -v redis-server >/dev/null || $(call install,redis-server)
 	$(MAKE) test-hosts ARGS='--all $(ARGS)'

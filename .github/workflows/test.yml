@@ -1,4 +1,4 @@
-# The checks that need only Go, Python and Node.js. .ci/run also has those that need Debian's
+# The checks that need only Go, Python, Node.js and Java. .ci/run also has those that need Debian's
 # packages and root, such as the tests with real gateways.
 name: test
 
@@ -26,7 +26,7 @@ jobs:
           - lint platforms stale
           - compatible
           - vuln
-          - test-python test-client-python test-client-typescript
+          - test-python test-clients
     steps:
       - uses: actions/checkout@v5
         with:
@@ -34,7 +34,17 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
-          check-latest: true # tools.mod needs a recent patch release
+          go-version: "1.27"
+          check-latest: true # go.mod needs a recent patch release
           cache-dependency-path: "**/*.sum"
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.15"
+      - uses: actions/setup-node@v6
+        with:
+          node-version: "26"
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: "25"
       - run: make ${{ matrix.targets }}

@@ -6,7 +6,7 @@
 #     --build-arg DATE="$(TZ=UTC git show -s --date=format-local:%Y-%m-%dT%H:%M:%SZ --format=%cd)" .
 #
 # The version of Go names no patch release, so that each build with --pull has the latest security fixes.
-ARG GO_VERSION=1.26
+ARG GO_VERSION=1.27
 
 # Only BuildKit sets BUILDPLATFORM.
 FROM --platform=${BUILDPLATFORM:-linux} golang:${GO_VERSION} AS build
