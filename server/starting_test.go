@@ -40,7 +40,7 @@ func TestANodeFailsBesideAReleaseThatIsTooOld(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		n := newNodes(t).launch("a")
 		conn := dialGRPC(t, n.Cluster().PeerAddr())
-		hello := &peerv1.Hello{Protocol: 1, Name: "old", Boot: 1, Cluster: n.Cluster().Secrets, To: "a", Release: "0.4.0"}
+		hello := &peerv1.Hello{Protocol: 1, Name: "old", Boot: 1, Cluster: n.Cluster().Secrets, To: "a", Release: "0.5.0"}
 		if _, err := peerv1.NewPeerServiceClient(conn).Frames(t.Context(), &peerv1.FramesRequest{Hello: hello}); err != nil {
 			t.Fatal(err)
 		}

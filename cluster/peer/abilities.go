@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// policyFields are the fields of the policy file that this release knows and 0.5.0 doesn't. A hello has an
-// ability for each.
+// policyFields are the fields of the policy file for which a hello has an ability. A node of 0.6.0 rejects a
+// policy with one of them unless every member announces it.
 var policyFields = []string{"any_key", "burst", "fixed", "time_zone"}
 
 func abilityFor(policyField string) string { return "policy:" + policyField }

@@ -14,9 +14,9 @@ import (
 
 const (
 	// thisRelease is announced in every hello, so that later releases can recognize this one.
-	thisRelease = "0.6.0"
+	thisRelease = "0.7.0"
 	// previousRelease is the oldest release whose nodes can be members.
-	previousRelease = "0.5.0"
+	previousRelease = "0.6.0"
 )
 
 // formerAbilities are what releases up to 0.3.0 look for in a hello. Without them, such a node would

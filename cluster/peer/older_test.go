@@ -28,7 +28,7 @@ func TestHelloNamesTheRelease(t *testing.T) {
 func TestThePreviousAndTheNextReleaseAreAccepted(t *testing.T) {
 	inBubble(t, func(t *testing.T, nw *network) {
 		a, hello := nw.start(t, "a", 2), nw.start(t, "b", 1).newHello("a")
-		for _, hello.Release = range []string{"0.5.0", "0.5.1", thisRelease, "0.7.0", "0.10.0", "1.0.0"} {
+		for _, hello.Release = range []string{"0.6.0", "0.6.1", thisRelease, "0.8.0", "0.10.0", "1.0.0"} {
 			if err := a.checkHello(hello); err != nil {
 				t.Errorf("%s: %v", hello.Release, err)
 			}
@@ -39,7 +39,7 @@ func TestThePreviousAndTheNextReleaseAreAccepted(t *testing.T) {
 func TestAnOldOrInvalidReleaseInTheHelloIsRejected(t *testing.T) {
 	inBubble(t, func(t *testing.T, nw *network) {
 		a, hello := nw.start(t, "a", 1), nw.start(t, "b", 2).newHello("a")
-		for _, hello.Release = range []string{"0.4.0", "0.4.12", "", "0.5", "-1.5.0", "next"} {
+		for _, hello.Release = range []string{"0.5.0", "0.5.12", "", "0.6", "-1.6.0", "next"} {
 			rejection, ok := errors.AsType[*helloError](a.checkHello(hello))
 			if !ok || rejection.reason != "protocol" {
 				t.Errorf("%q: %v", hello.Release, rejection)
@@ -83,8 +83,8 @@ func TestHelloHasWhatEarlierReleasesAskFor(t *testing.T) {
 
 func TestTheErrorNamesTheOldNodeAndTheReleaseThatItNeeds(t *testing.T) {
 	inBubble(t, func(t *testing.T, nw *network) {
-		const want = `node "old" runs a release older than 0.5.0: a cluster is upgraded one release at a time, ` +
-			"so upgrade all nodes to 0.5.0 first, or stop that node"
+		const want = `node "old" runs a release older than 0.6.0: a cluster is upgraded one release at a time, ` +
+			"so upgrade all nodes to 0.6.0 first, or stop that node"
 		a := nw.start(t, "a", 1)
 		hello := nw.start(t, "old", 1, as030).newHello("a")
 		for release, abilities := range map[string][]string{

@@ -3,7 +3,7 @@ name: sluice
 description: A distributed rate limiter with exact sliding windows and no database
 type: application
 # Keep this version equal to cmd/sluice/VERSION.
-version: 0.6.0
+version: 0.7.0
 # The default image tag. `make image` uses the tag "devel". In the packaged chart, `make dist` sets
 # appVersion to the release's version.
 appVersion: devel

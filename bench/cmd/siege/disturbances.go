@@ -179,7 +179,7 @@ var rehearse = []disturbance{
 	{name: "first-start-slow", play: scale(), network: needed, dns: dnsSlow},
 	{name: "upgrade", play: upgrade(oneByOne), network: wanted, previous: true, reserves: true, short: true},
 	{name: "upgrade-stopped", play: upgrade(allAtOnce), bounds: bounds{Failures: verdict.AllFail}, previous: true, kept: true, short: true},
-	{name: "policy-too-early", play: deployTooEarly, previous: true, short: true},
+	{name: "policy-while-upgrading", play: deployWhileUpgrading, previous: true, short: true},
 	{name: "scale-up-stepwise", play: scale(4, 5, 6, 7), network: wanted, spare: 4},
 	{name: "scale-down-stepwise", play: scale(6, 5, 4, 3), network: wanted, nodes: 7},
 	{name: "scale-up-at-once", play: scale(7), network: wanted, spare: 4},

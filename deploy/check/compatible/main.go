@@ -1,6 +1,6 @@
 // Command compatible fails for each thing that users of a released commit rely on and that this checkout has removed or
 // changed. Additions pass, and the exported Go names that are new since the latest release are printed.
-// Breaks that are listed in accepted.txt would pass too, but that file must stay empty.
+// Breaks that are listed in accepted.txt pass too. CONTRIBUTING.md says which are acceptable.
 // Run it in deploy/check:
 //
 //	go run ./compatible COMMIT [EARLIER...]
@@ -118,7 +118,7 @@ func check(ctx context.Context, commit string, released, latest, today *tree) er
 		inUpgrade = []string{"the upgrade of a node failed: " + err.Error()}
 	}
 	if breaks := without(append(found.breaks, inUpgrade...), accepted); len(breaks) > 0 {
-		return fmt.Errorf("%s\n\nUsers of %s rely on these. Keep them, and add what is new next to them", strings.Join(breaks, "\n"), commit)
+		return fmt.Errorf("%s\n\nThese have changed since %s. Keep what its docs show, and add the other lines to compatible/accepted.txt", strings.Join(breaks, "\n"), commit)
 	}
 	fmt.Println("compatible with", commit)
 	return nil
@@ -127,7 +127,7 @@ func check(ctx context.Context, commit string, released, latest, today *tree) er
 // printAdded lists the new exported names, so that their author can still make them private.
 func printAdded(commit string, added []string) {
 	if len(added) > 0 {
-		fmt.Printf("%s\n\nThese %d exported names are new since %s. Once they are released, they can never change. "+
+		fmt.Printf("%s\n\nThese %d exported names are new since %s. "+
 			"Move those that users don't need to an internal package.\n", strings.Join(added, "\n"), len(added), commit)
 	}
 }
