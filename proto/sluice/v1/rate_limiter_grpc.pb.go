@@ -53,9 +53,9 @@ type RateLimiterServiceClient interface {
 	//
 	// Errors:
 	//
-	//   - `INVALID_ARGUMENT`: A field is missing or out of range, or the tier, meter or organization is
-	//     unknown. An unknown API key is not an error.
-	//   - `UNAVAILABLE`: The node is overloaded, or no node made a decision in time.
+	// - `INVALID_ARGUMENT`: A field is missing or out of range, or the tier, meter or organization is
+	//   unknown. An unknown API key is not an error.
+	// - `UNAVAILABLE`: The node is overloaded, or no node made a decision in time.
 	Check(ctx context.Context, in *CheckRequest, opts ...grpc.CallOption) (*CheckResponse, error)
 	// Checks many independent requests in one call. The node handles the checks in order. A check
 	// that is denied or fails doesn't affect the others, and its result has one of the errors of
@@ -65,10 +65,10 @@ type RateLimiterServiceClient interface {
 	//
 	// Errors of the whole call:
 	//
-	//   - `INVALID_ARGUMENT`: The batch has too many checks, or the message can't be parsed, for
-	//     example because a key is not valid UTF-8.
-	//   - `UNAVAILABLE`: The node is overloaded, the client has too many unread responses, or the call
-	//     ended before all checks were decided. In the last case, some checks may have been counted.
+	// - `INVALID_ARGUMENT`: The batch has too many checks, or the message can't be parsed, for
+	//   example because a key is not valid UTF-8.
+	// - `UNAVAILABLE`: The node is overloaded, the client has too many unread responses, or the call
+	//   ended before all checks were decided. In the last case, some checks may have been counted.
 	CheckBatch(ctx context.Context, in *CheckBatchRequest, opts ...grpc.CallOption) (*CheckBatchResponse, error)
 	// Checks batches of requests over one long-lived stream. Each batch is handled as in
 	// `CheckBatch`. The node sends each response as soon as it is ready, so responses can arrive out
@@ -83,10 +83,10 @@ type RateLimiterServiceClient interface {
 	//
 	// Errors that end the stream:
 	//
-	//   - `INVALID_ARGUMENT`: A batch has too many checks or calls, has both, or can't be parsed. Or it
-	//     has checks and an invalid `timeout_ms`.
-	//   - `UNAVAILABLE`: The node is shutting down, or the client has too many unread responses. Open a
-	//     new stream.
+	// - `INVALID_ARGUMENT`: A batch has too many checks or calls, has both, or can't be parsed. Or it
+	//   has checks and an invalid `timeout_ms`.
+	// - `UNAVAILABLE`: The node is shutting down, or the client has too many unread responses. Open a
+	//   new stream.
 	CheckStream(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[CheckStreamRequest, CheckStreamResponse], error)
 	// Starts a run or a reservation, and returns its lease. A run is a request or job that takes one
 	// slot of the key's concurrency limit. If you set `request_cost` or `meters`, the call also
@@ -99,13 +99,13 @@ type RateLimiterServiceClient interface {
 	//
 	// Errors:
 	//
-	//   - `INVALID_ARGUMENT`: A field is missing or out of range, or the tier, meter or organization is
-	//     unknown.
-	//   - `ALREADY_EXISTS`: The `run_id` already has a lease with a different tier, different limits or
-	//     a different `task_id`.
-	//   - `FAILED_PRECONDITION`: The call repeats an `attempt` whose lease has been released.
-	//   - `UNAVAILABLE`: The node is overloaded, or no node made a decision in time. Retry with the
-	//     same `run_id` and `attempt`.
+	// - `INVALID_ARGUMENT`: A field is missing or out of range, or the tier, meter or organization is
+	//   unknown.
+	// - `ALREADY_EXISTS`: The `run_id` already has a lease with a different tier, different limits or
+	//   a different `task_id`.
+	// - `FAILED_PRECONDITION`: The call repeats an `attempt` whose lease has been released.
+	// - `UNAVAILABLE`: The node is overloaded, or no node made a decision in time. Retry with the
+	//   same `run_id` and `attempt`.
 	Acquire(ctx context.Context, in *AcquireRequest, opts ...grpc.CallOption) (*AcquireResponse, error)
 	// Extends leases so that they don't expire. Each lease has its own result, and a renewal that
 	// fails doesn't affect the others. `LeaseRenewalResult` lists the errors of a single renewal.
@@ -135,9 +135,9 @@ type RateLimiterServiceClient interface {
 	//
 	// Errors:
 	//
-	//   - `INVALID_ARGUMENT`: The number of checks is not from 1 to 8, two checks have the same key, or
-	//     a check is invalid as in `Check`.
-	//   - `UNAVAILABLE`: The node is overloaded, or one of the checks was not decided in time.
+	// - `INVALID_ARGUMENT`: The number of checks is not from 1 to 8, two checks have the same key, or
+	//   a check is invalid as in `Check`.
+	// - `UNAVAILABLE`: The node is overloaded, or one of the checks was not decided in time.
 	CheckAll(ctx context.Context, in *CheckAllRequest, opts ...grpc.CallOption) (*CheckAllResponse, error)
 	// Acquires a lease for each of several keys, or for none of them. Each lease can take a slot,
 	// units or both. Renew and release each lease separately.
@@ -146,10 +146,10 @@ type RateLimiterServiceClient interface {
 	//
 	// Errors:
 	//
-	//   - `INVALID_ARGUMENT`: The number of runs is not from 1 to 8, two runs have the same key, or a
-	//     run is invalid as in `Acquire`.
-	//   - `ALREADY_EXISTS`, `FAILED_PRECONDITION`, `UNAVAILABLE`: One of the runs failed as in
-	//     `Acquire`.
+	// - `INVALID_ARGUMENT`: The number of runs is not from 1 to 8, two runs have the same key, or a
+	//   run is invalid as in `Acquire`.
+	// - `ALREADY_EXISTS`, `FAILED_PRECONDITION`, `UNAVAILABLE`: One of the runs failed as in
+	//   `Acquire`.
 	AcquireAll(ctx context.Context, in *AcquireAllRequest, opts ...grpc.CallOption) (*AcquireAllResponse, error)
 }
 
@@ -265,9 +265,9 @@ type RateLimiterServiceServer interface {
 	//
 	// Errors:
 	//
-	//   - `INVALID_ARGUMENT`: A field is missing or out of range, or the tier, meter or organization is
-	//     unknown. An unknown API key is not an error.
-	//   - `UNAVAILABLE`: The node is overloaded, or no node made a decision in time.
+	// - `INVALID_ARGUMENT`: A field is missing or out of range, or the tier, meter or organization is
+	//   unknown. An unknown API key is not an error.
+	// - `UNAVAILABLE`: The node is overloaded, or no node made a decision in time.
 	Check(context.Context, *CheckRequest) (*CheckResponse, error)
 	// Checks many independent requests in one call. The node handles the checks in order. A check
 	// that is denied or fails doesn't affect the others, and its result has one of the errors of
@@ -277,10 +277,10 @@ type RateLimiterServiceServer interface {
 	//
 	// Errors of the whole call:
 	//
-	//   - `INVALID_ARGUMENT`: The batch has too many checks, or the message can't be parsed, for
-	//     example because a key is not valid UTF-8.
-	//   - `UNAVAILABLE`: The node is overloaded, the client has too many unread responses, or the call
-	//     ended before all checks were decided. In the last case, some checks may have been counted.
+	// - `INVALID_ARGUMENT`: The batch has too many checks, or the message can't be parsed, for
+	//   example because a key is not valid UTF-8.
+	// - `UNAVAILABLE`: The node is overloaded, the client has too many unread responses, or the call
+	//   ended before all checks were decided. In the last case, some checks may have been counted.
 	CheckBatch(context.Context, *CheckBatchRequest) (*CheckBatchResponse, error)
 	// Checks batches of requests over one long-lived stream. Each batch is handled as in
 	// `CheckBatch`. The node sends each response as soon as it is ready, so responses can arrive out
@@ -295,10 +295,10 @@ type RateLimiterServiceServer interface {
 	//
 	// Errors that end the stream:
 	//
-	//   - `INVALID_ARGUMENT`: A batch has too many checks or calls, has both, or can't be parsed. Or it
-	//     has checks and an invalid `timeout_ms`.
-	//   - `UNAVAILABLE`: The node is shutting down, or the client has too many unread responses. Open a
-	//     new stream.
+	// - `INVALID_ARGUMENT`: A batch has too many checks or calls, has both, or can't be parsed. Or it
+	//   has checks and an invalid `timeout_ms`.
+	// - `UNAVAILABLE`: The node is shutting down, or the client has too many unread responses. Open a
+	//   new stream.
 	CheckStream(grpc.BidiStreamingServer[CheckStreamRequest, CheckStreamResponse]) error
 	// Starts a run or a reservation, and returns its lease. A run is a request or job that takes one
 	// slot of the key's concurrency limit. If you set `request_cost` or `meters`, the call also
@@ -311,13 +311,13 @@ type RateLimiterServiceServer interface {
 	//
 	// Errors:
 	//
-	//   - `INVALID_ARGUMENT`: A field is missing or out of range, or the tier, meter or organization is
-	//     unknown.
-	//   - `ALREADY_EXISTS`: The `run_id` already has a lease with a different tier, different limits or
-	//     a different `task_id`.
-	//   - `FAILED_PRECONDITION`: The call repeats an `attempt` whose lease has been released.
-	//   - `UNAVAILABLE`: The node is overloaded, or no node made a decision in time. Retry with the
-	//     same `run_id` and `attempt`.
+	// - `INVALID_ARGUMENT`: A field is missing or out of range, or the tier, meter or organization is
+	//   unknown.
+	// - `ALREADY_EXISTS`: The `run_id` already has a lease with a different tier, different limits or
+	//   a different `task_id`.
+	// - `FAILED_PRECONDITION`: The call repeats an `attempt` whose lease has been released.
+	// - `UNAVAILABLE`: The node is overloaded, or no node made a decision in time. Retry with the
+	//   same `run_id` and `attempt`.
 	Acquire(context.Context, *AcquireRequest) (*AcquireResponse, error)
 	// Extends leases so that they don't expire. Each lease has its own result, and a renewal that
 	// fails doesn't affect the others. `LeaseRenewalResult` lists the errors of a single renewal.
@@ -347,9 +347,9 @@ type RateLimiterServiceServer interface {
 	//
 	// Errors:
 	//
-	//   - `INVALID_ARGUMENT`: The number of checks is not from 1 to 8, two checks have the same key, or
-	//     a check is invalid as in `Check`.
-	//   - `UNAVAILABLE`: The node is overloaded, or one of the checks was not decided in time.
+	// - `INVALID_ARGUMENT`: The number of checks is not from 1 to 8, two checks have the same key, or
+	//   a check is invalid as in `Check`.
+	// - `UNAVAILABLE`: The node is overloaded, or one of the checks was not decided in time.
 	CheckAll(context.Context, *CheckAllRequest) (*CheckAllResponse, error)
 	// Acquires a lease for each of several keys, or for none of them. Each lease can take a slot,
 	// units or both. Renew and release each lease separately.
@@ -358,10 +358,10 @@ type RateLimiterServiceServer interface {
 	//
 	// Errors:
 	//
-	//   - `INVALID_ARGUMENT`: The number of runs is not from 1 to 8, two runs have the same key, or a
-	//     run is invalid as in `Acquire`.
-	//   - `ALREADY_EXISTS`, `FAILED_PRECONDITION`, `UNAVAILABLE`: One of the runs failed as in
-	//     `Acquire`.
+	// - `INVALID_ARGUMENT`: The number of runs is not from 1 to 8, two runs have the same key, or a
+	//   run is invalid as in `Acquire`.
+	// - `ALREADY_EXISTS`, `FAILED_PRECONDITION`, `UNAVAILABLE`: One of the runs failed as in
+	//   `Acquire`.
 	AcquireAll(context.Context, *AcquireAllRequest) (*AcquireAllResponse, error)
 	mustEmbedUnimplementedRateLimiterServiceServer()
 }

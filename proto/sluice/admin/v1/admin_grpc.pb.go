@@ -68,9 +68,9 @@ type AdminServiceClient interface {
 	//
 	// Errors:
 	//
-	//   - `INVALID_ARGUMENT`: A field is invalid, the tier or organization is unknown, `name` or `hash`
-	//     doesn't match exactly one key, or the key's counts can't be found without the API key.
-	//   - `UNAVAILABLE`: The key's leader didn't respond, or the key has no leader at the moment.
+	// - `INVALID_ARGUMENT`: A field is invalid, the tier or organization is unknown, `name` or `hash`
+	//   doesn't match exactly one key, or the key's counts can't be found without the API key.
+	// - `UNAVAILABLE`: The key's leader didn't respond, or the key has no leader at the moment.
 	Inspect(ctx context.Context, in *InspectRequest, opts ...grpc.CallOption) (*InspectResponse, error)
 	// Lists the active leases of one key or of the whole cluster, including reservations. The list is
 	// not a snapshot of one moment: each lease was active when its node was queried.
@@ -90,10 +90,10 @@ type AdminServiceClient interface {
 	//
 	// Errors:
 	//
-	//   - `INVALID_ARGUMENT`: The key can't be identified (as in `Inspect`), the meter is unknown, or
-	//     the key has no limits of its own.
-	//   - `UNAVAILABLE`: A node didn't respond, or a key lookup failed. Some of the counts may have
-	//     been cleared. Try again.
+	// - `INVALID_ARGUMENT`: The key can't be identified (as in `Inspect`), the meter is unknown, or
+	//   the key has no limits of its own.
+	// - `UNAVAILABLE`: A node didn't respond, or a key lookup failed. Some of the counts may have
+	//   been cleared. Try again.
 	Reset(ctx context.Context, in *ResetRequest, opts ...grpc.CallOption) (*ResetResponse, error)
 	// Lists the keys with the most denials, the most requests or the highest usage across all nodes.
 	// A node that doesn't respond is listed in `unanswered`, and the call still succeeds.
@@ -213,9 +213,9 @@ type AdminServiceServer interface {
 	//
 	// Errors:
 	//
-	//   - `INVALID_ARGUMENT`: A field is invalid, the tier or organization is unknown, `name` or `hash`
-	//     doesn't match exactly one key, or the key's counts can't be found without the API key.
-	//   - `UNAVAILABLE`: The key's leader didn't respond, or the key has no leader at the moment.
+	// - `INVALID_ARGUMENT`: A field is invalid, the tier or organization is unknown, `name` or `hash`
+	//   doesn't match exactly one key, or the key's counts can't be found without the API key.
+	// - `UNAVAILABLE`: The key's leader didn't respond, or the key has no leader at the moment.
 	Inspect(context.Context, *InspectRequest) (*InspectResponse, error)
 	// Lists the active leases of one key or of the whole cluster, including reservations. The list is
 	// not a snapshot of one moment: each lease was active when its node was queried.
@@ -235,10 +235,10 @@ type AdminServiceServer interface {
 	//
 	// Errors:
 	//
-	//   - `INVALID_ARGUMENT`: The key can't be identified (as in `Inspect`), the meter is unknown, or
-	//     the key has no limits of its own.
-	//   - `UNAVAILABLE`: A node didn't respond, or a key lookup failed. Some of the counts may have
-	//     been cleared. Try again.
+	// - `INVALID_ARGUMENT`: The key can't be identified (as in `Inspect`), the meter is unknown, or
+	//   the key has no limits of its own.
+	// - `UNAVAILABLE`: A node didn't respond, or a key lookup failed. Some of the counts may have
+	//   been cleared. Try again.
 	Reset(context.Context, *ResetRequest) (*ResetResponse, error)
 	// Lists the keys with the most denials, the most requests or the highest usage across all nodes.
 	// A node that doesn't respond is listed in `unanswered`, and the call still succeeds.

@@ -39,10 +39,10 @@ type CountsAdminServiceClient interface {
 	//
 	// Errors:
 	//
-	//   - `FAILED_PRECONDITION`: The cluster is waiting for the counts on a node's disk. Nothing was
-	//     accepted.
-	//   - `UNAVAILABLE`: A node didn't respond, or partitions are moving between nodes. Some counts may
-	//     have been accepted. Try again.
+	// - `FAILED_PRECONDITION`: The cluster is waiting for the counts on a node's disk. Nothing was
+	//   accepted.
+	// - `UNAVAILABLE`: A node didn't respond, or partitions are moving between nodes. Some counts may
+	//   have been accepted. Try again.
 	AcceptCounts(ctx context.Context, in *AcceptCountsRequest, opts ...grpc.CallOption) (*AcceptCountsResponse, error)
 }
 
@@ -79,10 +79,10 @@ type CountsAdminServiceServer interface {
 	//
 	// Errors:
 	//
-	//   - `FAILED_PRECONDITION`: The cluster is waiting for the counts on a node's disk. Nothing was
-	//     accepted.
-	//   - `UNAVAILABLE`: A node didn't respond, or partitions are moving between nodes. Some counts may
-	//     have been accepted. Try again.
+	// - `FAILED_PRECONDITION`: The cluster is waiting for the counts on a node's disk. Nothing was
+	//   accepted.
+	// - `UNAVAILABLE`: A node didn't respond, or partitions are moving between nodes. Some counts may
+	//   have been accepted. Try again.
 	AcceptCounts(context.Context, *AcceptCountsRequest) (*AcceptCountsResponse, error)
 	mustEmbedUnimplementedCountsAdminServiceServer()
 }

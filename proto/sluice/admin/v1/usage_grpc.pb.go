@@ -39,10 +39,10 @@ type UsageAdminServiceClient interface {
 	//
 	// Errors of the whole call:
 	//
-	//   - `INVALID_ARGUMENT`: The number of counts is not from 1 to 1,000.
-	//   - `FAILED_PRECONDITION`: The cluster is waiting for the counts on the disk of a node that
-	//     hasn't started yet.
-	//   - `UNAVAILABLE`: A node didn't respond. Try again.
+	// - `INVALID_ARGUMENT`: The number of counts is not from 1 to 1,000.
+	// - `FAILED_PRECONDITION`: The cluster is waiting for the counts on the disk of a node that
+	//   hasn't started yet.
+	// - `UNAVAILABLE`: A node didn't respond. Try again.
 	SetUsage(ctx context.Context, in *SetUsageRequest, opts ...grpc.CallOption) (*SetUsageResponse, error)
 }
 
@@ -79,10 +79,10 @@ type UsageAdminServiceServer interface {
 	//
 	// Errors of the whole call:
 	//
-	//   - `INVALID_ARGUMENT`: The number of counts is not from 1 to 1,000.
-	//   - `FAILED_PRECONDITION`: The cluster is waiting for the counts on the disk of a node that
-	//     hasn't started yet.
-	//   - `UNAVAILABLE`: A node didn't respond. Try again.
+	// - `INVALID_ARGUMENT`: The number of counts is not from 1 to 1,000.
+	// - `FAILED_PRECONDITION`: The cluster is waiting for the counts on the disk of a node that
+	//   hasn't started yet.
+	// - `UNAVAILABLE`: A node didn't respond. Try again.
 	SetUsage(context.Context, *SetUsageRequest) (*SetUsageResponse, error)
 	mustEmbedUnimplementedUsageAdminServiceServer()
 }
