@@ -68,6 +68,7 @@ spec:
     matchLabels:
       app.kubernetes.io/name: sluice
       app.kubernetes.io/instance: sluice
+
 ---
 apiVersion: v1
 kind: ConfigMap
@@ -101,6 +102,7 @@ data:
         windows:
         - limit: 60
           per: 1m
+
 ---
 # The load-balanced address of the nodes. Any node can serve a call for any key.
 apiVersion: v1
@@ -121,6 +123,7 @@ spec:
   ports:
     - {name: grpc, port: 7070, targetPort: grpc, appProtocol: kubernetes.io/h2c}
     - {name: http, port: 7080, targetPort: http, appProtocol: http}
+
 ---
 # Resolves to the addresses of all ready nodes. Use this Service for clients that choose a node
 # themselves, such as the Go client.
@@ -142,6 +145,7 @@ spec:
   ports:
     - {name: grpc, port: 7070, targetPort: grpc, appProtocol: kubernetes.io/h2c}
     - {name: http, port: 7080, targetPort: http, appProtocol: http}
+
 ---
 # Nodes discover each other through this Service. It includes pods that are not ready, because a
 # node becomes ready only after it has looked for the other nodes.
@@ -165,6 +169,7 @@ spec:
     - {name: gossip, port: 7946, targetPort: gossip, appProtocol: tcp}
     - {name: gossip-udp, port: 7946, targetPort: gossip-udp, protocol: UDP}
     - {name: peer, port: 7071, targetPort: peer, appProtocol: tcp}
+
 ---
 # The admin port, for operators and Prometheus. This Service includes pods that are not ready, so
 # that you can diagnose them.
