@@ -65,7 +65,7 @@ func (s *service) tap(ctx context.Context, info *tap.Info) (context.Context, err
 	}
 	call := &tappedCall{
 		hasRequestID: info.Header[requestIDKey] != nil,
-		Context: ctx, Work: workOf(method),
+		Context:      ctx, Work: workOf(method),
 		Timeout: tryTimeout(info.Header, timeoutOf(ctx)), Retried: isEnvoyRetry(info.Header),
 	}
 	if conn.admission.Arrive(&call.Request) || isFromSidecar(info) {
