@@ -31,6 +31,7 @@ func (r registrar) RegisterService(d *grpc.ServiceDesc, impl any) {
 	for i, m := range d.Methods {
 		handle := m.Handler
 		m.Handler = func(srv any, ctx context.Context, receive func(any) error, interceptor grpc.UnaryServerInterceptor) (any, error) {
+			growStack(false)
 			if err := refuseCompressed(ctx); err != nil {
 				return nil, err
 			}
