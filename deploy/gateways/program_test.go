@@ -141,7 +141,9 @@ func (p *program) start(t *testing.T, s setup) *gateway {
 		if late := own[p.lateListener]; late != "" && !isListening(late) {
 			return false
 		}
-		resp, err := http.Get(g.url + "/api/")
+		// A pooled connection would count toward the gateway's limits until some other test closes it.
+		probe := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+		resp, err := probe.Get(g.url + "/api/")
 		if err != nil {
 			return false
 		}
