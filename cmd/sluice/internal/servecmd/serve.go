@@ -73,9 +73,9 @@ nor --key-file generates a random secret. No other node can join such a node, an
 become invalid when it restarts.
 
 Without --policy, the node has three tiers. Keys get the free tier unless a request names another.
-  free         10 requests per minute,  2 concurrent runs
-  pro          60 requests per minute, 10 concurrent runs
-  enterprise  600 requests per minute, 50 concurrent runs
+  free         10 requests per minute,  2 concurrent runs, uploads up to  10 MiB
+  pro          60 requests per minute, 10 concurrent runs, uploads up to  50 MiB
+  enterprise  600 requests per minute, 50 concurrent runs, uploads up to 200 MiB
 
 The node reloads the policy, Envoy rules, certificates and tokens when their files change. SIGHUP
 also reloads the policy and the Envoy rules. A reload keeps all counts. If a file is invalid, the
