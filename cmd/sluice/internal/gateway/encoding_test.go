@@ -24,7 +24,7 @@ func compressed(body []byte, formats string) []byte {
 		var w io.WriteCloser
 		switch format {
 		case "gzip":
-			w = gzip.NewWriter(&b)
+			w, _ = gzip.NewWriterLevel(&b, gzip.BestCompression) // the default level makes a weaker bomb
 		case "zlib":
 			w = zlib.NewWriter(&b)
 		case "flate":
