@@ -1,6 +1,6 @@
 package rpc
 
-// checkStack is about how many bytes of stack a check needs below its handler.
+// checkStack is roughly how many bytes of stack a check uses.
 const checkStack = 8 << 10
 
 // growStack gives the goroutine enough stack for a check.
@@ -9,7 +9,8 @@ const checkStack = 8 << 10
 // double it twice during a check, each time copying more frames, which takes a sixth of the call's
 // CPU time. Growing it once, while it has few frames, is much cheaper.
 //
-// Pass false. The argument only keeps the compiler from removing the array, and saves clearing it.
+// Callers pass false, so the array is never zeroed. The compiler still reserves room for it in
+// the frame, and that makes the stack grow.
 //
 //go:noinline
 func growStack(use bool) {

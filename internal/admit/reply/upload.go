@@ -164,7 +164,7 @@ func ExpectsContinue(r *http.Request) bool {
 	return strings.EqualFold(r.Header.Get("Expect"), "100-continue")
 }
 
-// finishWithoutContinue sends the held response to a client that wasn't asked for its body.
+// finishWithoutContinue sends the held response to a client that is still waiting for 100 Continue.
 //
 // Some clients send the body anyway, and curl does so after a second. net/http doesn't let a handler
 // read the body after such a response, and would break the upload before the client reads the response.
