@@ -104,6 +104,24 @@ func (l List) Has(kinds ...Kind) bool {
 	return slices.ContainsFunc(l, func(s Source) bool { return slices.Contains(kinds, s.Kind) })
 }
 
+// Vary returns the names of the headers that may have a key, as a list for the header Vary.
+func (l List) Vary() string {
+	if len(l) == 0 {
+		return "Authorization, X-Api-Key"
+	}
+	var names []string
+	for _, s := range l {
+		name := http.CanonicalHeaderKey(s.Name)
+		if s.readsAuthorization() {
+			name = "Authorization"
+		}
+		if s.Kind != Query && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return strings.Join(names, ", ")
+}
+
 // SetChallenge is [contract.SetChallenge] with the schemes that the API accepts. Some clients send
 // their key only after a challenge with its scheme.
 func (l List) SetChallenge(h http.Header) {
