@@ -86,6 +86,7 @@ func (w *ways) authorize(key, query, cost string) (int, http.Header) {
 func (w *ways) send(method, path string, header http.Header) (int, http.Header) {
 	req, _ := http.NewRequestWithContext(w.t.Context(), method, "http://"+w.http+path, nil)
 	req.Header = header
+	req.Header.Set("X-Sluice-Token", trustedToken)
 	resp, err := w.client.Do(req)
 	if err != nil {
 		w.t.Error(err)

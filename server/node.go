@@ -68,7 +68,7 @@ type Config struct {
 
 	Cluster       *cluster.Config // nil: the node has no cluster, and cannot join one later
 	HTTP          string          // address for gateways that ask over HTTP, host:port; "": none
-	HTTPTokenFile string          // path of the tokens, one a line, of HTTP callers that may set tier and cost; "": no caller may
+	HTTPTokenFile string          // path of the tokens, one a line, of which HTTP callers need one; "": none, and no caller may set tier or cost
 	HTTPFields    bool            // answers over HTTP and to Envoy also have the headers of the IETF draft
 	// EnvoyRateLimit and EnvoyAuthz enable Envoy's two services on the port of GRPC.
 	EnvoyRateLimit, EnvoyAuthz bool

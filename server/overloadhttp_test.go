@@ -152,6 +152,25 @@ func TestAnOverloadedNodeKeepsAConnectionsRequestsApart(t *testing.T) {
 	})
 }
 
+// An overload rejection would let the gateway fail open.
+func TestAnOverloadedNodeStillChecksTheToken(t *testing.T) {
+	withToken := func(t *testing.T, c *server.Config) { c.HTTPTokenFile = newSecret(t).known }
+	onSlowNodeWith(t, withToken, func(t *testing.T, n *slowNode) {
+		c := n.connect(nil)
+		request := func(token string) string {
+			return strings.Replace(authRequest("GET", "wait=50ms&deny_status=403", "k"), "Host:", "X-Sluice-Token: "+token+"\r\nHost:", 1)
+		}
+		c.exchange(request(oldToken))
+		defer n.cpu.Saturate()()
+		if got := c.exchange(request(oldToken)); !got.early {
+			t.Errorf("with the token: %+v", got)
+		}
+		if got := c.exchange(request(newToken)); got.status != http.StatusForbidden || got.header.Get(httpauth.OverloadedHeader) != "" {
+			t.Errorf("with another token: %+v", got)
+		}
+	})
+}
+
 func TestAConnectionThatGetsOnlyRejectionsStaysOpen(t *testing.T) {
 	onSlowNode(t, func(t *testing.T, n *slowNode) {
 		c := n.connect(nil)

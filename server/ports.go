@@ -37,7 +37,7 @@ const DefaultMaxConnections = 16384
 // guards authenticate the clients of each port.
 type guards struct {
 	grpc, http, peer, admin *secure.Guard
-	tokens                  *secure.Guard // has the tokens of trusted HTTP callers; nil: there are none
+	tokens                  *secure.Guard // has the tokens of the HTTP port; nil: there are none
 	maxConnections          int           // of each port
 }
 

@@ -139,8 +139,8 @@ secrets:
   gossipKey: {name: sluice-gossip-key, key: keys, mode: ""}
   # Optional tokens that authenticate callers of the gRPC port, one token per line.
   grpcTokens: {name: "", key: tokens}
-  # Optional tokens for the HTTP port. A gateway needs such a token to set a request's tier or cost.
-  # When these tokens are set, calls to the JSON API need a token too.
+  # Optional tokens that authenticate callers of the HTTP port, including /v1/auth. A gateway can set
+  # a request's tier or cost only if the port has tokens.
   httpTokens: {name: "", key: tokens}
   # Optional tokens that authenticate callers of the admin port.
   adminTokens: {name: "", key: tokens}

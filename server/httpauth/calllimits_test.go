@@ -27,7 +27,7 @@ func TestLimitsInTheCall(t *testing.T) {
 	}
 	a = r.auth("", "Authorization", "Bearer "+key, "X-Sluice-Token", token, "X-Sluice-Tier", "=7/1m")
 	a.wants(t, 200, "", "X-Ratelimit-Limit", "7", "X-Ratelimit-Remaining", "5")
-	a = r.auth("", "Authorization", "Bearer "+key, "X-Sluice-Tier", "=7/1m")
+	a = r.auth("", "Authorization", "Bearer "+key, "X-Sluice-Token", "", "X-Sluice-Tier", "=7/1m")
 	if a.header.Get("X-Ratelimit-Limit") == "7" {
 		t.Error("a caller without a token chose its own limits")
 	}

@@ -9,9 +9,10 @@
 //   - GET /readyz, /healthcheck and /livez are health checks of the node, for gateways.
 //   - GET /v1/openapi.yaml describes the API.
 //
-// A client can set any header that its gateway passes on. So the tier and the cost of a request are read only from
-// headers of trusted callers, which send one of the configured tokens. Such a gateway must set or remove these headers
-// itself.
+// If the port has tokens, every request but a health check needs one in [TokenHeader].
+//
+// A client can set any header that its gateway passes on. So the tier and the cost of a request are
+// read only on a port with tokens, whose gateways must set or remove these headers themselves.
 //
 // This package belongs to the implementation and may change without notice.
 package httpauth

@@ -116,10 +116,10 @@ func TestNoLogTellsAKeyThatIsSentAsRequestID(t *testing.T) {
 	}
 }
 
-func TestTierAndCostCountFromTrustedCallersOnly(t *testing.T) {
+func TestCallersWithATokenSetTierAndCost(t *testing.T) {
 	r := start(t, nil)
-	r.auth("", "X-Api-Key", key, "X-Sluice-Tier", "pro", "X-Sluice-Cost", "0").wants(t, 200, "", "X-RateLimit-Limit", "2", "X-RateLimit-Remaining", "1")
-	r.auth("", "X-Api-Key", key, "X-Sluice-Tier", "pro", "X-Sluice-Token", token[1:]).wants(t, 200, "", "X-RateLimit-Limit", "2", "X-RateLimit-Remaining", "0")
+	r.auth("", "X-Api-Key", key).wants(t, 200, "", "X-RateLimit-Limit", "2", "X-RateLimit-Remaining", "1")
+	r.auth("", "X-Api-Key", key).wants(t, 200, "", "X-RateLimit-Limit", "2", "X-RateLimit-Remaining", "0")
 	r.auth("", "X-Api-Key", key, "X-Sluice-Tier", "pro", "X-Sluice-Cost", "8", "X-Sluice-Token", token).
 		wants(t, 200, "", "X-RateLimit-Limit", "60", "X-RateLimit-Remaining", "50")
 	if a := r.auth("", "X-Api-Key", key, "X-Sluice-Tier", "gold", "X-Sluice-Token", token); a.status != 400 || !strings.Contains(a.body, "/tier") {
@@ -137,6 +137,7 @@ func TestTierAndCostCountFromTrustedCallersOnly(t *testing.T) {
 func TestNobodyIsTrustedWithoutTokens(t *testing.T) {
 	r := start(t, func(c *server.Config) { c.HTTPTokenFile = "" })
 	r.auth("", "X-Api-Key", key, "X-Sluice-Tier", "pro", "X-Sluice-Token", "").wants(t, 200, "", "X-RateLimit-Limit", "2")
+	r.auth("", "X-Api-Key", key, "X-Sluice-Tier", "pro", "X-Sluice-Cost", "0").wants(t, 200, "", "X-RateLimit-Limit", "2", "X-RateLimit-Remaining", "0")
 }
 
 // nginx passes on only 401 and 403, without a body. Headers have the status and body for the client.
@@ -239,33 +240,21 @@ func TestRunOfATierWithoutRunsIsForbidden(t *testing.T) {
 		`{"success":false,"error":"forbidden","message":"The tier of this API key has no concurrent runs."}`+"\n", "Retry-After", "")
 }
 
-// A gateway with an old token gets the default tier for all its keys. The log must say so.
+// On a port without tokens, all keys of a gateway get the default tier. The log must say so.
 func TestIgnoredTierIsLogged(t *testing.T) {
 	var log logText
-	r := start(t, func(c *server.Config) { c.Log = slog.New(slog.NewTextHandler(&log, nil)) })
+	r := start(t, func(c *server.Config) { c.Log, c.HTTPTokenFile = slog.New(slog.NewTextHandler(&log, nil)), "" })
 	lines := func() int { return strings.Count(log.String(), "from a caller are ignored") }
-	r.auth("", "X-Api-Key", key, "X-Sluice-Token", "replaced")
-	r.auth("", "X-Api-Key", key, "X-Sluice-Token", token, "X-Sluice-Tier", "pro")
-	if lines() != 0 {
+	if r.auth("", "X-Api-Key", key); lines() != 0 {
 		t.Errorf("nothing was ignored:\n%s", &log)
 	}
 	for range 3 {
-		r.auth("", "X-Api-Key", key, "X-Sluice-Token", "replaced", "X-Sluice-Tier", "pro")
+		r.auth("", "X-Api-Key", key, "X-Sluice-Tier", "pro")
 	}
-	if lines() != 1 || !strings.Contains(log.String(), "not in --http-token-file") {
-		t.Errorf("the log of three requests with a wrong token:\n%s", &log)
+	if lines() != 1 || !strings.Contains(log.String(), "the node has no --http-token-file") {
+		t.Errorf("the log of three requests with a tier:\n%s", &log)
 	}
-	r.auth("", "X-Api-Key", key, "X-Sluice-Cost", "2")
-	if lines() != 2 || !strings.Contains(log.String(), "sent no X-Sluice-Token") {
-		t.Errorf("the log of another cause:\n%s", &log)
-	}
-	for range 2 {
-		r.do(http.MethodPost, "/v1/check", "{}", "X-Sluice-Token", "replaced")
-	}
-	if strings.Count(log.String(), "rejected a caller") != 1 {
-		t.Errorf("the log of two calls that need a token:\n%s", &log)
-	}
-	if strings.Contains(log.String(), "replaced") || strings.Contains(log.String(), key) {
+	if strings.Contains(log.String(), token) || strings.Contains(log.String(), key) {
 		t.Errorf("the log has a token or a key:\n%s", &log)
 	}
 }

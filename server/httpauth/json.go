@@ -92,7 +92,7 @@ func setRetryAfter(h http.Header, millis uint32) {
 // files. Metrics know the call by kind.
 func asJSON[M any, P message[M], R proto.Message](s *Server, kind metrics.Method, method jsonMethod[P, R]) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		body, ok := s.readTrustedJSON(w, r)
+		body, ok := readJSON(w, r)
 		if !ok {
 			return
 		}
@@ -166,13 +166,9 @@ func keysOf(req proto.Message) (keys []string) {
 	return keys
 }
 
-// readTrustedJSON returns the body of a request to a JSON method. It writes an error and returns false
-// if the caller lacks a required token, or if the body is too large or not application/json.
-func (s *Server) readTrustedJSON(w http.ResponseWriter, r *http.Request) (body []byte, ok bool) {
-	if s.Tokens != nil && !s.trusted(r) {
-		s.refuseToken(w, r)
-		return nil, false
-	}
+// readJSON returns the body of a request to a JSON method. It writes an error and returns false if the
+// body is too large or not application/json.
+func readJSON(w http.ResponseWriter, r *http.Request) (body []byte, ok bool) {
 	if kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || kind != "application/json" {
 		contract.WriteError(w, contract.Error{Code: contract.InvalidRequest, Message: "Content-Type must be application/json."})
 		return nil, false

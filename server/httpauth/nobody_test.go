@@ -64,7 +64,11 @@ func TestAnswersThoughTheBodyNeverComes(t *testing.T) {
 			conn := dial()
 			begun := time.Now()
 			_ = conn.SetDeadline(begun.Add(testwait.Deadline))
-			fmt.Fprintf(conn, "%s HTTP/1.1\r\nHost: n\r\nX-Api-Key: %s\r\nContent-Length: 5\r\n\r\n", request, request[:3])
+			shown := token
+			if want == http.StatusUnauthorized {
+				shown = ""
+			}
+			fmt.Fprintf(conn, "%s HTTP/1.1\r\nHost: n\r\nX-Api-Key: %s\r\nX-Sluice-Token: %s\r\nContent-Length: 5\r\n\r\n", request, request[:3], shown)
 			resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
 			if err != nil {
 				t.Errorf("%s: %v", request, err)

@@ -73,7 +73,7 @@ paths:
     delete:
       operationId: endLease
       summary: End a run by releasing its lease
-      security: []
+      security: &trusted [{token: []}, {}]
       parameters: [{name: id, in: path, required: true, schema: {type: string}}]
       responses:
         "204": {description: "The lease was released, or had already ended."}
@@ -83,7 +83,7 @@ paths:
     post:
       operationId: check
       summary: Check one request
-      security: &trusted [{token: []}, {}]
+      security: *trusted
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/CheckRequest"}}}}
       responses:
         "200": {description: "The node made a decision. A denial also has status 200, so read the result from the body.", content: {application/json: {schema: {$ref: "#/components/schemas/CheckResponse"}}}}
@@ -163,7 +163,7 @@ paths:
     get:
       operationId: openapi
       summary: Get this OpenAPI document
-      security: []
+      security: *trusted
       responses: {"200": {description: "This OpenAPI document.", content: {application/yaml: {schema: {type: string}}}}}
   /readyz:
     get:
@@ -191,7 +191,7 @@ components:
   securitySchemes:
     bearer: {type: http, scheme: bearer, description: "The API key of the request that you want to check."}
     apiKey: {type: apiKey, in: header, name: X-Api-Key, description: "The API key of the request that you want to check, as an alternative to the Authorization header."}
-    token: {type: apiKey, in: header, name: X-Sluice-Token, description: "One of the tokens in the node's --http-token-file. If the node runs without that flag, you don't need a token."}
+    token: {type: apiKey, in: header, name: X-Sluice-Token, description: "One of the tokens in the node's --http-token-file. Every path but the health checks needs it. Without it, /v1/auth denies the request with 503, and other paths return 401. If the node runs without that flag, you don't need a token."}
   headers:
     Limit: {schema: {type: integer}, description: "The limit of the window that has the fewest units remaining."}
     Remaining: {schema: {type: integer}, description: "How many units the key can use right now."}

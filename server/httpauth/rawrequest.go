@@ -13,6 +13,7 @@ type rawRequest struct {
 	head       bool
 	key        string // without its scope
 	id         string
+	token      string
 	wait       time.Duration
 	denyStatus bool
 	scoped     bool
@@ -77,6 +78,7 @@ func parameter(query, name string) string {
 
 func (r *rawRequest) scanFields(fields string) bool {
 	var authorization, apiKey, scope string
+	var hasToken bool
 	for line := range strings.Lines(strings.TrimSuffix(fields, "\r\n")) {
 		name, value, ok := strings.Cut(line, ":")
 		value = strings.Trim(value, " \t\r\n")
@@ -95,6 +97,8 @@ func (r *rawRequest) scanFields(fields string) bool {
 			ok = setOnce(&scope, value)
 		case strings.EqualFold(name, contract.HeaderRequestID):
 			ok = setOnce(&r.id, value)
+		case strings.EqualFold(name, TokenHeader): // a gateway without a token may send it empty
+			ok, hasToken, r.token = !hasToken, true, value
 		}
 		if !ok {
 			return false

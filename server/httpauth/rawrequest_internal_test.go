@@ -18,7 +18,10 @@ var rawRequests = map[string]bool{
 	"HEAD /v1/auth?deny_status=403&wait=250ms&lease=1 HTTP/1.1\r\nx_api_key:k\r\n\r\n":                 true,
 	"GET /v1/auth?scoped=1 HTTP/1.1\r\nX-Api-Key: k/a\r\nX-Sluice-Scope: a\r\nX-Request-Id: k\r\n\r\n": true,
 	"GET /v1/auth?wait=1h HTTP/1.1\r\nX-Api-Key: k\r\nContent-Length: 0\r\nX-Request-Id: i\r\n\r\n":    true,
+	"GET /v1/auth HTTP/1.1\r\nX-Api-Key: k\r\nx-sluice-token: t\r\n\r\n":                               true,
+	"GET /v1/auth HTTP/1.1\r\nX-Api-Key: k\r\nX-Sluice-Token:\r\n\r\n":                                 true,
 
+	"GET /v1/auth HTTP/1.1\r\nX-Api-Key: k\r\nX-Sluice-Token:\r\nX-Sluice-Token: t\r\n\r\n": false,
 	"GET /v1/auth HTTP/1.1\r\n\r\n":                                               false,
 	"GET /v1/auth HTTP/1.0\r\nX-Api-Key: k\r\n\r\n":                               false,
 	"GET /v1/authors HTTP/1.1\r\nX-Api-Key: k\r\n\r\n":                            false,
@@ -65,7 +68,7 @@ func FuzzScanAgreesWithNetHTTP(f *testing.F) {
 		}
 		query := r.URL.Query()
 		want := rawRequest{
-			head: r.Method == http.MethodHead, key: apiKeyOf(r.Header),
+			head: r.Method == http.MethodHead, key: apiKeyOf(r.Header), token: r.Header.Get(TokenHeader),
 			denyStatus: query.Get("deny_status") != "", scoped: query.Get("scoped") == "1", lease: query.Get("lease") == "1",
 		}
 		want.wait, _ = parseWait(query.Get("wait"))

@@ -151,13 +151,14 @@ type answer struct {
 	body   string
 }
 
-// do sends a request. headers are alternating names and values.
+// do sends a request with the port's token. headers are alternating names and values, and can replace it.
 func (r *rig) do(method, path, body string, headers ...string) answer {
 	r.t.Helper()
 	req, err := http.NewRequestWithContext(r.t.Context(), method, r.url+path, strings.NewReader(body))
 	if err != nil {
 		r.t.Fatal(err)
 	}
+	req.Header.Set(httpauth.TokenHeader, token)
 	for i := 0; i < len(headers); i += 2 {
 		req.Header.Set(headers[i], headers[i+1])
 	}

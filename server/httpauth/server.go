@@ -5,7 +5,6 @@ import (
 	_ "embed"
 	"hash/maphash"
 	"log/slog"
-	mathrand "math/rand/v2"
 	"net"
 	"net/http"
 	"strings"
@@ -39,8 +38,8 @@ const (
 type Config struct {
 	Decider *decide.Service
 	Log     *slog.Logger
-	// Tokens has the tokens of trusted callers. nil: no caller of /v1/auth is trusted, and everyone may call the JSON
-	// methods, as with gRPC.
+	// Tokens has the tokens of which every request needs one, except for health checks. nil: no token
+	// is needed, and no caller of /v1/auth may set a tier or a cost.
 	Tokens *secure.Guard
 	// Fields adds the headers RateLimit and RateLimit-Policy of the IETF draft to the usual X-RateLimit headers.
 	Fields bool
@@ -49,7 +48,7 @@ type Config struct {
 	// SetAside reports whether a readiness check should fail although the node is ready, so that its
 	// sender prefers other nodes. nil: never.
 	SetAside func(check *http.Request) bool
-	// Guard authenticates callers, and reports those without a valid token. nil: all are accepted.
+	// Guard checks the callers' certificates, and reports rejected callers. nil: no certificate is needed.
 	Guard *secure.Guard
 }
 
@@ -73,14 +72,14 @@ func NewServer(c Config) *Server {
 	s := &Server{Config: c, headers: answer.Headers{Service: c.Decider, Fields: c.Fields}}
 	s.flows.seed = maphash.MakeSeed()
 	s.http = &http.Server{
-		Handler: s.pages(), MaxHeaderBytes: maxHeader,
+		Handler: s.requireToken(s.pages()), MaxHeaderBytes: maxHeader,
 		// Gateways pass on their clients' headers, and may fail open after an error. So only the size is limited.
 		MaxHeaderValueCount: maxHeader,
 		ReadHeaderTimeout:   headerTimeout, ReadTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute,
 		WriteTimeout: 20 * time.Second,                                    // counts from the header, so it includes the wait for the body
 		ErrorLog:     slog.NewLogLogger(c.Log.Handler(), slog.LevelDebug), // these are mistakes of callers
 	}
-	securehttp.Protect(s.http, c.Guard, s.refuseCaller, probes.Live, probes.Ready, probes.Healthcheck)
+	securehttp.Protect(s.http, c.Guard, s.refuseCertificate, probes.Live, probes.Ready, probes.Healthcheck)
 	s.http.Handler = httpbody.Handler(s.wrap(s.http.Handler))
 	addSheddingConns(s.http)
 	return s
@@ -135,21 +134,6 @@ func (s *Server) whyCheckFails(check *http.Request) (why string) {
 		return "set aside: this node was much slower than the others. It still responds to calls, but prefer another node"
 	}
 	return why
-}
-
-// refuseCaller answers a gateway that failed to authenticate. For /v1/auth the answer is that of a node that cannot
-// decide. Some gateways pass this answer on to their client, and the client's key is not the problem. The node's log
-// has the reason. err says why it failed. Other paths get the answer of securehttp.Refuse.
-func (s *Server) refuseCaller(w http.ResponseWriter, r *http.Request, err error) {
-	if !isAuthPath(r.URL.Path) {
-		securehttp.Refuse(w, r, err)
-		return
-	}
-	if !r.URL.Query().Has("deny_status") {
-		s.setDefaults(w)
-	}
-	contract.SetRetryAfter(w.Header(), contract.UnavailableRetryAfter(mathrand.Float64()))
-	contract.WriteError(w, contract.Error{Code: contract.ServiceUnavailable})
 }
 
 // notFound answers requests that no other pattern of mux matches. If only the method is wrong, the answer lists the

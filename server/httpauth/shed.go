@@ -85,8 +85,8 @@ func (c *sheddingConn) shed(header []byte) bool {
 		return false
 	}
 	r, ok := scanRequest(string(header))
-	if !ok {
-		return false
+	if !ok || !c.server.acceptsToken(r.token) {
+		return false // a caller without the token gets no place in the queue, and no reason to fail open
 	}
 	if c.remote == "" {
 		c.remote, c.socket = c.RemoteAddr().String(), httpbody.ConnAt(c.LocalAddr())

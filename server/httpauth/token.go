@@ -2,56 +2,86 @@ package httpauth
 
 import (
 	"log/slog"
+	mathrand "math/rand/v2"
 	"net/http"
 
 	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/server/admin/probes"
 	"github.com/overten/sluice/server/secure"
+	"github.com/overten/sluice/server/secure/securehttp"
 )
 
-// TokenHeader is the header with the token of a trusted caller.
+// TokenHeader is the header with the port's token. Authorization can't carry it, because on /v1/auth
+// that header has the API key of the gateway's client.
 const TokenHeader = "X-Sluice-Token" //nolint:gosec // the name of a header
 
-// trusted reports whether the request has one of the configured tokens.
-func (s *Server) trusted(r *http.Request) bool {
-	return s.Tokens != nil && s.Tokens.Knows(valueOf(r.Header, TokenHeader))
+// requireToken passes on health checks, and the requests that have one of s.Tokens.
+func (s *Server) requireToken(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !s.acceptsToken(valueOf(r.Header, TokenHeader)) && !probes.IsCheck(r.URL.Path) {
+			s.refuseToken(w, r)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
 }
 
-// refuseToken counts and logs a caller that lacks a valid token where one is required, and writes the whole answer: 401. The
-// caller has checked the token.
+func (s *Server) acceptsToken(token string) bool { return s.Tokens == nil || s.Tokens.Knows(token) }
+
+// trusted reports whether a request that requireToken has passed on may set the tier and the cost.
+func (s *Server) trusted(*http.Request) bool { return s.Tokens != nil }
+
+// refuseToken counts, logs and responds to a caller that lacks a valid token.
 func (s *Server) refuseToken(w http.ResponseWriter, r *http.Request) {
-	e := contract.Error{Code: contract.InvalidAPIKey, Message: "A token is required in " + TokenHeader + "."}
-	if r.Header.Get(TokenHeader) != "" {
-		e.Message = "The token in " + TokenHeader + " is not valid."
-	}
-	s.reportToken(r, "rejected a caller", e.Message)
-	contract.WriteError(w, e)
-}
-
-// ignoreHeaders counts and logs why the request's tier and cost headers are ignored, if it has either. It does not change the
-// request. Call it only for callers without a valid token. The log line helps to find a gateway with an old token, all of whose
-// keys get the default tier.
-func (s *Server) ignoreHeaders(r *http.Request) {
-	if valueOf(r.Header, TierHeader) == "" && valueOf(r.Header, CostHeader) == "" {
-		return
-	}
-	why := "the caller's " + TokenHeader + " is not in --http-token-file"
-	switch {
-	case s.Tokens == nil:
-		why = "the node has no --http-token-file"
-	case r.Header.Get(TokenHeader) == "":
-		why = "the caller sent no " + TokenHeader
-	}
-	s.reportToken(r, TierHeader+" and "+CostHeader+" from a caller are ignored", why)
-}
-
-// reportToken counts and logs a caller without a valid token. what is the log message, why its reason. Without a Guard it does
-// nothing. It does not answer the request.
-func (s *Server) reportToken(r *http.Request, what, why string) {
-	cause := secure.WrongToken
-	if r.Header.Get(TokenHeader) == "" {
-		cause = secure.NoToken
+	cause, reason := secure.NoToken, "the caller sent no "+TokenHeader
+	message := "A token is required in " + TokenHeader + "."
+	if valueOf(r.Header, TokenHeader) != "" {
+		cause, reason = secure.WrongToken, "the caller's "+TokenHeader+" is not in --http-token-file"
+		message = "The token in " + TokenHeader + " is not valid."
 	}
 	if s.Guard != nil {
-		s.Guard.Refuse(cause, r.RemoteAddr, what, slog.String("reason", why))
+		s.Guard.Refuse(cause, r.RemoteAddr, "rejected a caller", slog.String("reason", reason))
 	}
+	if isAuthPath(r.URL.Path) {
+		s.refuseGateway(w, r)
+		return
+	}
+	contract.WriteError(w, contract.Error{Code: contract.InvalidAPIKey, Message: message})
+}
+
+// refuseCertificate responds to a caller that lacks a valid certificate. err says why.
+func (s *Server) refuseCertificate(w http.ResponseWriter, r *http.Request, err error) {
+	if isAuthPath(r.URL.Path) {
+		s.refuseGateway(w, r)
+		return
+	}
+	securehttp.Refuse(w, r, err)
+}
+
+// refuseGateway denies a request for /v1/auth whose gateway failed to authenticate. The gateway's
+// client gets 503, because a 401 would blame its API key. With deny_status the response is a denial and
+// not a failure, or a gateway that fails open would serve everyone unchecked for as long as its
+// credentials are wrong.
+func (s *Server) refuseGateway(w http.ResponseWriter, r *http.Request) {
+	var a authRequest
+	_ = a.readQuery(r.URL.Query()) // only deny_status matters, which is read first
+	if a.denyStatus == 0 {
+		s.setDefaults(w)
+	}
+	contract.SetRetryAfter(w.Header(), contract.UnavailableRetryAfter(mathrand.Float64()))
+	a.writeError(w, contract.Error{Code: contract.ServiceUnavailable})
+}
+
+// ignoreHeaders counts and logs that a port without tokens ignores the request's tier and cost, if it
+// has either. The log line helps to find a gateway whose keys all get the default tier.
+func (s *Server) ignoreHeaders(r *http.Request) {
+	if s.Guard == nil || valueOf(r.Header, TierHeader) == "" && valueOf(r.Header, CostHeader) == "" {
+		return
+	}
+	cause := secure.WrongToken
+	if valueOf(r.Header, TokenHeader) == "" {
+		cause = secure.NoToken
+	}
+	s.Guard.Refuse(cause, r.RemoteAddr, TierHeader+" and "+CostHeader+" from a caller are ignored",
+		slog.String("reason", "the node has no --http-token-file"))
 }

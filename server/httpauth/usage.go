@@ -21,7 +21,7 @@ const usageTime = 8 * time.Second
 // usage serves POST /v1/usage. Its items aren't parsed as protobuf's JSON, because each may have any
 // form that a key lookup accepts, and must fail alone.
 func (s *Server) usage(w http.ResponseWriter, r *http.Request) {
-	body, ok := s.readTrustedJSON(w, r)
+	body, ok := readJSON(w, r)
 	if !ok {
 		return
 	}

@@ -23,6 +23,9 @@ const (
 	Healthcheck = "/healthcheck"
 )
 
+// IsCheck reports whether path is that of a health check.
+func IsCheck(path string) bool { return path == Live || path == Ready || path == Healthcheck }
+
 // Handle adds the pages to mux. metrics serves /metrics; if it is nil there is no such page. notReady returns why the
 // process is not ready for calls, "" if it is; nil means always ready.
 func Handle(mux *http.ServeMux, metrics http.Handler, notReady func() string) {

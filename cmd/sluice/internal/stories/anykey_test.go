@@ -77,7 +77,7 @@ func TestAnyKeyOnEveryPort(t *testing.T) {
 				// A client can send the header for the tier, but it lacks the proxy's token.
 				h := http.Header{"X-Api-Key": {"sk_live_invented"}, "X-Sluice-Tier": {"login"}}
 				res, _, err := s.client.do(context.Background(), http.MethodGet, "http://"+s.nodes[entryNode].HTTPAddr()+"/v1/auth", h, nil)
-				if s.must(err); res.StatusCode != http.StatusUnauthorized {
+				if s.must(err); res.StatusCode != http.StatusServiceUnavailable {
 					s.t.Errorf("a client that names the tier got %d", res.StatusCode)
 				}
 				s.want(1, bearer("/", "sk_live_invented", "X-Sluice-Tier", "login"), result{status: http.StatusUnauthorized})

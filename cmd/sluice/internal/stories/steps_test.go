@@ -155,7 +155,7 @@ type free struct{ run string }
 func (s free) play(w *world) {
 	client, url := w.httpClient(), "http://"+w.workersNode().HTTPAddr()+"/v1/leases/"
 	w.each(func(c *customer) error {
-		res, body, err := client.do(context.Background(), http.MethodDelete, url+c.leases[s.run], http.Header{}, nil)
+		res, body, err := client.do(context.Background(), http.MethodDelete, url+c.leases[s.run], http.Header{"X-Sluice-Token": {token}}, nil)
 		if err == nil && res.StatusCode != http.StatusNoContent {
 			return fmt.Errorf("status %d, %s", res.StatusCode, body)
 		}
