@@ -164,8 +164,8 @@ func (x *exchange) describeWouldDeny(e *accessEntry) {
 	if w.Subject == client.OrganizationSubject {
 		e.WouldDenySubject = "organization"
 	}
-	if by := x.receipt.wouldDenyBy; by != nil && by.Subject == subjectAlso {
-		e.WouldDenySubject = subjectAlso
+	if by := x.receipt.wouldDenyBy; by != nil && (by.Subject == subjectAlso || by.Subject == "address" && !x.caller.address) {
+		e.WouldDenySubject = by.Subject
 	}
 }
 

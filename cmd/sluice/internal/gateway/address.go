@@ -1,12 +1,14 @@
 package gateway
 
 import (
+	"crypto/sha256"
 	"net/http"
 	"net/netip"
 	"slices"
 	"strings"
 
 	"github.com/overten/sluice/internal/lookedup"
+	"github.com/overten/sluice/limiter/policy"
 )
 
 // clientAddress returns the IP address of the client that sent r, or the zero Addr if it is not known. That is the
@@ -57,4 +59,12 @@ func contains(networks []netip.Prefix, a netip.Addr) bool {
 // addressKeyOf returns the key under which the client that sent req is counted by its address.
 func (r *rules) addressKeyOf(req *http.Request) string {
 	return lookedup.AddressKey(clientAddress(req, r.TrustedProxies))
+}
+
+// entryOfAddress returns the policy's entry for a result of addressKeyOf. It is zero if there is none.
+func (r *rules) entryOfAddress(key string) policy.Resolution {
+	if r.Policy.Keys() == 0 {
+		return policy.Resolution{}
+	}
+	return r.Policy.Listed(sha256.Sum256([]byte(key)))
 }

@@ -2,7 +2,9 @@ package gateway
 
 import (
 	"crypto/rand"
+	"hash/maphash"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/overten/sluice/client"
@@ -16,14 +18,19 @@ import (
 type addressCounter struct {
 	tier   *limiter.Tier
 	table  *limiter.Table
+	shared *limiter.Table // has the counts of addresses for which table has no room
 	hasher limiter.Hasher
-	origin time.Time // of the table's clock
+	seed   maphash.Seed // chooses an address's shared count
+	origin time.Time    // of the table's clock
 }
 
 const (
 	countedPartitions = 16
-	countedAddresses  = 100_000 // at a time, in some megabytes; requests from further addresses pass uncounted
-	sweptPerCheck     = 4       // places of the table: enough to remove idle addresses faster than new ones arrive
+	countedAddresses  = 100_000 // at a time, in some megabytes
+	// Further addresses are spread over so many shared counts. A flood of addresses then neither lifts
+	// the limit nor shuts all newcomers out.
+	sharedCounts  = 1 << 15
+	sweptPerCheck = 4 // places of the table: enough to remove idle addresses faster than new ones arrive
 )
 
 // newAddressCounter returns a counter that limits addresses by tier and has counted nothing yet. tier must not be nil. The
@@ -35,13 +42,15 @@ func newAddressCounter(tier *limiter.Tier) (*addressCounter, error) {
 	if err != nil {
 		return nil, err
 	}
-	table, err := limiter.NewTable(limiter.Config{
-		Partitions: countedPartitions, MaxKeys: countedAddresses, WhenFull: limiter.Open,
-	})
+	table, err := limiter.NewTable(limiter.Config{Partitions: countedPartitions, MaxKeys: countedAddresses, WhenFull: limiter.Closed})
 	if err != nil {
 		return nil, err
 	}
-	return &addressCounter{tier, table, limiter.NewHasher(secrets, countedPartitions), time.Now()}, nil
+	shared, err := limiter.NewTable(limiter.Config{Partitions: countedPartitions, MaxKeys: 2 * sharedCounts, WhenFull: limiter.Closed})
+	if err != nil {
+		return nil, err
+	}
+	return &addressCounter{tier, table, shared, limiter.NewHasher(secrets, countedPartitions), maphash.MakeSeed(), time.Now()}, nil
 }
 
 // withTier returns a counter that limits addresses by tier and shares its counts with c. Both can be used. If c is
@@ -50,21 +59,24 @@ func (c *addressCounter) withTier(tier *limiter.Tier) (*addressCounter, error) {
 	if c == nil {
 		return newAddressCounter(tier)
 	}
+	return c.using(tier), nil
+}
+
+// using is withTier for a counter that isn't nil.
+func (c *addressCounter) using(tier *limiter.Tier) *addressCounter {
 	next := *c
 	next.tier = tier
-	return &next, nil
+	return &next
 }
 
 // check counts one request under key, and returns the decision. With a shadow tier the request is always allowed. key is
 // usually a result of addressKeyOf, and now a recent result of time.Now. A denied request is not counted. check is safe for
 // concurrent use.
 func (c *addressCounter) check(key string, now time.Time) client.Decision {
-	at := limiter.Instant(now.Sub(c.origin))
-	if c.tier.HasCalendarWindows() || c.tier.Kind().Fixed {
-		c.table.SetWallClock(at, now)
+	d := c.checkIn(c.table, key, now)
+	if d.Reason == limiter.ReasonTableFull {
+		d = c.checkIn(c.shared, strconv.FormatUint(maphash.String(c.seed, key)%sharedCounts, 10), now)
 	}
-	c.table.Sweep(at, sweptPerCheck)
-	d := c.table.Check(c.hasher.Key(key), c.tier, 1, at)
 	why := c.tier.Shade(&d)
 	out := client.Decision{
 		Allowed: d.Allowed, Limit: d.Limit, Remaining: d.Remaining,
@@ -78,6 +90,15 @@ func (c *addressCounter) check(key string, now time.Time) client.Decision {
 		out.DeniedCalendar = c.deniedCalendar(d.Limit)
 	}
 	return out
+}
+
+func (c *addressCounter) checkIn(table *limiter.Table, key string, now time.Time) limiter.Decision {
+	at := limiter.Instant(now.Sub(c.origin))
+	if c.tier.HasCalendarWindows() || c.tier.Kind().Fixed {
+		table.SetWallClock(at, now)
+	}
+	table.Sweep(at, sweptPerCheck)
+	return table.Check(c.hasher.Key(key), c.tier, 1, at)
 }
 
 // deniedCalendar returns the period of the quota that has denied a request. If the tier has both a daily

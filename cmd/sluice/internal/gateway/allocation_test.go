@@ -52,6 +52,7 @@ func TestAllocationsDoNotOutgrowTheRequest(t *testing.T) {
 		runInBubble(t, name, func(t *testing.T) {
 			r := newRig(t, setup{config: func(c *config.Config) {
 				c.KeyPrefixes, c.UpstreamKey = nil, "the-key-of-the-upstream"
+				c.Policy = testPolicy(t, listing("a", "tier: free"))
 				c.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
 			}})
 			r.request(t, "GET", "/", pro, nil) // connects

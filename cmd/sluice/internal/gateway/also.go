@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -16,9 +17,11 @@ import (
 	"github.com/overten/sluice/internal/lookedup"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/limiter/policy"
 )
 
-// An item is the count that an entry of the route's also has for one request.
+// An item is a count that a request must fit in addition to its caller's. It is that of an entry of
+// the route's also, or that of the client's address.
 type item struct {
 	key  string
 	tier *limiter.Tier
@@ -38,21 +41,35 @@ func (it item) addTo(req *admit.Request) {
 
 // findItems returns the request's items, or an error for the client.
 func (x *exchange) findItems() (items []item, _ *contract.Error) {
+	c, r := &x.caller, x.rules
+	entries := make([]*config.Also, 0, config.MaxAlso)
+	for i := range x.route.Also {
+		a := &x.route.Also[i]
+		if a.AppliesTo(c.Tier) || a.AppliesTo(c.shared.tier) || c.visitor && a.AppliesTo(r.anonymous.Local) {
+			entries = append(entries, a)
+		}
+	}
+	reader := itemReader{request: x.request, caller: c, rules: r}
+	if c.visitor || slices.ContainsFunc(entries, (*config.Also).ReadsAddress) {
+		reader.address = r.addressKeyOf(x.request)
+		reader.listed = r.entryOfAddress(reader.address)
+	}
+	if reader.listed.Known && reader.listed.Status != policy.Active {
+		c.judgedByAddress = true
+		return nil, &contract.Error{Code: contract.Forbidden, Message: "Requests from this IP address are blocked."}
+	}
 	if x.unlimited() {
 		return nil, nil
 	}
-	c := &x.caller
-	for i := range x.route.Also {
-		a := &x.route.Also[i]
-		if !a.AppliesTo(c.Tier) && !a.AppliesTo(c.shared.tier) {
-			continue
-		}
-		key, e := itemReader{x.request, c, x.rules}.key(a)
+	if c.visitor {
+		items = append(items, item{reader.address, cmp.Or(reader.listed.Tier, r.anonymous.Local)})
+	}
+	for _, a := range entries {
+		it, e := reader.item(a)
 		if e != nil {
 			return nil, e
 		}
-		tier, _ := x.rules.Policy.Tier(a.Tier) // the configuration is valid
-		if it := (item{key, tier}); !slices.Contains(items, it) {
+		if it.key != c.key && !slices.Contains(items, it) { // a request without a key counts for its address anyway
 			items = append(items, it)
 		}
 	}
@@ -64,6 +81,23 @@ type itemReader struct {
 	request *http.Request
 	caller  *caller
 	rules   *rules
+
+	// These are zero unless an item needs them.
+	address string            // the key of the client's address
+	listed  policy.Resolution // the policy's entry for it
+}
+
+// item returns the count that a has for the request.
+//
+// If the policy gives the address other limits than a does, and a counts nothing but addresses, those
+// limits win. The nodes find them under the address's own key, so that is the count.
+func (r itemReader) item(a *config.Also) (item, *contract.Error) {
+	if l := &r.listed; l.Known && a.CountsAddresses() && (l.Tier.Name() != a.Tier || l.OwnLimits()) {
+		return item{r.address, l.Tier}, nil
+	}
+	key, e := r.key(a)
+	tier, _ := r.rules.Policy.Tier(a.Tier) // the configuration is valid
+	return item{key, tier}, e
 }
 
 func (r itemReader) key(a *config.Also) (string, *contract.Error) {
@@ -75,7 +109,7 @@ func (r itemReader) key(a *config.Also) (string, *contract.Error) {
 		case config.ByKey:
 			key = r.withKey(key)
 		case config.ByAddress:
-			key = key.Address(r.rules.addressKeyOf(r.request))
+			key = key.Address(r.address)
 		case config.ByRoute:
 			key = key.Route(a.Pattern)
 		case config.ByHeader, config.ByQuery, config.ByPath:
@@ -102,8 +136,11 @@ func (r itemReader) withCustomer(key lookedup.Item) lookedup.Item {
 }
 
 func (r itemReader) withKey(key lookedup.Item) lookedup.Item {
-	if r.caller.address {
+	switch {
+	case r.caller.address:
 		return key.Address(r.caller.key)
+	case r.caller.visitor: // it could make up a new key for each request
+		return key.Address(r.address)
 	}
 	return key.APIKey(sha256.Sum256([]byte(r.caller.countedKey())))
 }

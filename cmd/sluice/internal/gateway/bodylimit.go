@@ -15,7 +15,11 @@ func (c *caller) maxBody() int64 {
 	if c.standIn {
 		return c.nodesMaxBody
 	}
-	return c.Tier.MaxBody()
+	most := c.Tier.MaxBody()
+	if c.visitorsMaxBody > 0 && (most == 0 || most > c.visitorsMaxBody) {
+		return c.visitorsMaxBody
+	}
+	return most
 }
 
 // bodyRefusal returns an error if the body is already known to be too large. Any other body is cut off

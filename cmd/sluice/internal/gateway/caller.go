@@ -33,6 +33,10 @@ type caller struct {
 	nodesMaxBody int64 // see applyNodesMaxBody
 	countedHere  bool  // it is an address that the nodes can't count
 
+	visitor         bool  // the key is no customer's and the route is public, so its address's limits apply too
+	visitorsMaxBody int64 // the max_body of that address; 0: none
+	judgedByAddress bool  // the verdict is about its address's status or wrong keys, not about its own count
+
 	hash lookup.Hash // of a listed key, or of a looked-up one, whose Plan comes from exchange.lookUp
 }
 

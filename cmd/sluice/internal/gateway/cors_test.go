@@ -97,13 +97,13 @@ func TestPagesReadTheUpstream(t *testing.T) {
 			origin, credentials, exposed string
 			vary                         string
 		}{
-			{"/?cors", nil, page, "", merged, "Origin"},
-			{"/", nil, "", "", "", ""},
-			{"/broken?cors", nil, page, "", merged, "Origin"},
-			{"/broken", nil, "", "", "", ""},
-			{"/?cors", []string{page}, page, "", merged, "Origin"},
-			{"/", []string{page}, "", "", "", ""},
-			{"/broken?cors", []string{page}, page, "", merged, "Origin"},
+			{"/?cors", nil, page, "", merged, "Origin, " + keyHeaders},
+			{"/", nil, "", "", "", keyHeaders},
+			{"/broken?cors", nil, page, "", merged, "Origin, " + keyHeaders},
+			{"/broken", nil, "", "", "", keyHeaders},
+			{"/?cors", []string{page}, page, "", merged, "Origin, " + keyHeaders},
+			{"/", []string{page}, "", "", "", keyHeaders},
+			{"/broken?cors", []string{page}, page, "", merged, "Origin, " + keyHeaders},
 			{"/broken", []string{page}, page, "true", exposed, "Origin"},
 			{"/broken", []string{"*"}, "*", "", exposed, ""},
 		} {
@@ -192,7 +192,7 @@ func TestPagesReadLimitsAfterInformationalResponses(t *testing.T) {
 			}})
 			res := r.request(t, "POST", "/", pro, strings.NewReader("upload"), header{"Expect", "100-continue"})
 			res.wantHeaders(t)
-			res.wantCORS(t, "*", "", "X-One, X-Two, "+exposed, "")
+			res.wantCORS(t, "*", "", "X-One, X-Two, "+exposed, keyHeaders)
 		})
 	}
 }

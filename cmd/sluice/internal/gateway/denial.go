@@ -9,6 +9,7 @@ import (
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/internal/tokens"
 	"github.com/overten/sluice/internal/admit"
 	"github.com/overten/sluice/internal/failopen"
+	"github.com/overten/sluice/internal/lookedup"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -60,7 +61,11 @@ func (x *exchange) describeDenier(d admit.Denier, it *item) *denial {
 		RetryAfter: int64((d.Window.RetryAfter + time.Second - 1) / time.Second),
 	}
 	tier := x.limitingTier(d.Subject)
-	if it != nil {
+	switch {
+	case it == nil:
+	case lookedup.IsAddress(it.key):
+		out.Subject, tier = "address", it.tier
+	default:
 		out.Subject, out.Tier, tier = subjectAlso, it.tier.Name(), it.tier
 	}
 	window := limiter.Window{Limit: d.Window.Limit, Per: policyPeriod(d.Window)}
@@ -115,6 +120,8 @@ func (x *exchange) limitingTier(subject client.Subject) *limiter.Tier {
 	switch {
 	case x.preflight && x.rules.preflights != nil:
 		return x.rules.preflights.tier
+	case c.judgedByAddress:
+		return x.rules.wrongKeys.tier
 	case c.countedHere:
 		return x.rules.addresses.tier
 	case c.standIn:
@@ -131,7 +138,7 @@ func (x *exchange) subjectName(subject client.Subject) string {
 		subject = x.caller.Subject()
 	}
 	switch {
-	case x.caller.address:
+	case x.caller.address, x.caller.judgedByAddress:
 		return "address"
 	case subject == client.OrganizationSubject:
 		return "organization"

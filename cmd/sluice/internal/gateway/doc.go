@@ -35,6 +35,7 @@
 //	connections      serve.go, connection.go, unparsed.go
 //	/readyz          readiness.go
 //	key_from         keyfrom.go
+//	unknown keys     customer.go for what only customers get, and wrongkey.go for keys that get 401
 //	also, charge     also.go, charge.go. Package admit has on_denial.
 //	routes           cors.go, and usageroute.go for a route that shows usage
 //	tier's settings  anonymous.go for requests without a key, and bodylimit.go for max_body
@@ -62,8 +63,9 @@
 // it. Only a request with a lease gets everything back, if it can't have reached the upstream. So while
 // the upstream fails, every request gets a lease.
 //
-// Every response has X-Request-Id, and the X-RateLimit headers if a limit is known. Every error has the
-// contract's body, or a gRPC status. The gateway replaces an upstream's error that has another body.
+// Every response has X-Request-Id, and the X-RateLimit headers if a limit is known and no shared cache may
+// store it. Every error has the contract's body, or a gRPC status. The gateway replaces an upstream's error
+// that has another body.
 //
 // A run holds a lease while it is served. The upstream gets the lease's id in [LeaseHeader], and
 // clients never see it. If the upstream responds with 202 and no cost, the lease stays for the worker

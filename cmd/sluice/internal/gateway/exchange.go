@@ -94,6 +94,9 @@ func (x *exchange) serve() {
 		return
 	}
 	verdict := x.admit(denial)
+	if !x.caller.address && isWrongKey(&verdict) || x.hasWrongKey() {
+		verdict = x.limitWrongKey(verdict)
+	}
 	x.noteDenial(&verdict)
 	x.beginResponse(&verdict)
 	if x.request.Context().Err() != nil {
@@ -130,7 +133,8 @@ func (x *exchange) classify() (denial *client.Decision) {
 	} else if x.caller.Organization.Name != "" {
 		x.updateOrganization()
 	}
-	if x.static = x.staticRefusal(route, plain); x.static == nil && len(route.Also) > 0 {
+	x.caller.restrictUnknownKey(x.rules, route)
+	if x.static = x.staticRefusal(route, plain); x.static == nil && (len(route.Also) > 0 || x.caller.visitor) {
 		x.items, x.static = x.findItems()
 	}
 	if x.static == nil {
@@ -155,6 +159,7 @@ func (x *exchange) beginResponse(verdict *admit.Verdict) {
 	x.writer.GuardUpload(&x.gateway.shutdowns)
 	h, now := x.out.Header(), time.Now()
 	h.Set(contract.HeaderRequestID, x.id)
+	x.out.public, x.out.keyed, x.out.keyHeaders = x.route.Public || x.preflight, !x.caller.address, x.rules.keyHeaders
 	limits := x.limits(verdict, now)
 	x.writer.KeepHeaders(limits.Set(h, now))
 	if x.asked {

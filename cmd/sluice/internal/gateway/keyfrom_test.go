@@ -60,7 +60,7 @@ func TestTwoDifferentKeysGet401(t *testing.T) {
 // Python's HTTPBasicAuthHandler sends each request without a key first.
 func TestClientsThatWaitForAChallenge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, files(t, hundredAndThree, "key_from: [basic, {scheme: Token}]\nanonymous: {tier: visitors}"))
+		r := newRig(t, files(t, strings.Replace(hundredAndThree, "3, per: 1h", "3, per: 1m", 1), "key_from: [basic, {scheme: Token}]\nanonymous: {tier: visitors}"))
 		for range 10 {
 			got := r.wantStatus(t, 401, "/", "").header.Values("WWW-Authenticate")
 			if !slices.Equal(got, []string{`Basic realm="api"`, `Token realm="api"`}) {
@@ -112,7 +112,7 @@ func TestKeyAloneInAuthorization(t *testing.T) {
 
 func TestCustomerIDIsNoSecret(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := files(t, hundredAndThree, allSources+"upstream_key_file: upstream.key\nupstream_key_header: Authorization")
+		s := files(t, hundredAndThree+"keys:\n"+listing(pro, "tier: plan"), allSources+"upstream_key_file: upstream.key\nupstream_key_header: Authorization")
 		got := recording(&s)
 		r := newRig(t, s)
 		r.wantStatus(t, 200, "/x?page=42", "", header{"X-Customer-Id", "42"}, header{"X-Page", "42"}, header{"X-Request-Id", "job-42"})
@@ -176,7 +176,7 @@ func TestPreflightWithTheKeyInItsQueryCostsTheKeyNothing(t *testing.T) {
 func TestKeysOfNewSourcesReachNoLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const key, other = "Zm9vYmFy+secretOfTheClient", "anotherSecretOfTheClient"
-		s := files(t, hundredAndThree, allSources+"key_prefixes: []")
+		s := files(t, hundredAndThree, strings.Replace(allSources, ", {trusted_header: X-Customer-Id}", "", 1)+"key_prefixes: []")
 		s.at = nowhere
 		r := newRig(t, s)
 		lines := r.logAccess(t)

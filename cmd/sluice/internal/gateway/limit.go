@@ -36,7 +36,7 @@ func (x *exchange) limits(verdict *admit.Verdict, now time.Time) admit.Limits {
 	if c.countedHere || c.IsLookedUp() && c.Tier != nil { // it may have limits instead of one of the policy's tiers
 		limit = c.Tier.Limit()
 	}
-	if c.isUnverified() { // a flood of invented keys must not push out the numbers of customers
+	if c.isUnverified() || c.judgedByAddress { // a flood of invented keys must not push out the numbers of customers
 		known = nil
 	}
 	if len(x.items) > 0 && verdict.Decided { // the numbers may be those of an item, and say nothing about other requests
@@ -107,8 +107,9 @@ func (x *exchange) limiterRequest() admit.Request {
 	return req
 }
 
-// admit decides whether the request's limits allow it. The gateway itself decides about keys
-// that their lookup rejects, unlimited routes, preflights, and addresses that the nodes can't count.
+// admit decides whether the request's limits allow it. The gateway itself decides about wrong keys,
+// keys that their lookup rejects, blocked addresses in also, unlimited routes, preflights, and addresses
+// that the nodes can't count.
 // earlyDenial is the result of classify. Unless it is nil, the nodes are not called again.
 func (x *exchange) admit(earlyDenial *client.Decision) admit.Verdict {
 	req, asked := x.limiterRequest(), time.Now()
@@ -117,7 +118,13 @@ func (x *exchange) admit(earlyDenial *client.Decision) admit.Verdict {
 	case denial != client.NotDenied:
 		x.shareSuspension()
 		return admit.Local(&req, client.Decision{Reason: denial, Exactness: client.Exact})
-	case x.unlimited(), x.awaitsChallenge(), x.preflight && x.rules.preflights == nil:
+	case x.hasWrongKey() && !x.caller.address:
+		return admit.Local(&req, client.Decision{Reason: client.Reason(x.caller.Refusal()), Exactness: client.Exact})
+	case x.caller.judgedByAddress:
+		return admit.Local(&req, client.Decision{Reason: client.KeySuspended, Exactness: client.Exact})
+	case x.needsNodesStatus():
+		return x.askForStatus(&req)
+	case x.unlimited(), x.hasWrongKey(), x.awaitsChallenge(), x.preflight && x.rules.preflights == nil:
 		return admit.Local(&req, client.Decision{Allowed: true}) // undecided, so the last known numbers are shown
 	case x.preflight:
 		return admit.Local(&req, x.rules.preflights.check(req.Key, asked))
@@ -172,12 +179,12 @@ func (x *exchange) askNodes(req admit.Request) (verdict admit.Verdict) {
 // to be forwarded.
 func (x *exchange) refusalOf(verdict *admit.Verdict) (*contract.Error, time.Duration) {
 	byItem := x.culprit(verdict) != nil
-	if x.caller.address || byItem {
+	if x.caller.address || x.caller.judgedByAddress || byItem {
 		verdict.Anonymize()
 	}
 	e, wait, refused := verdict.Refusal()
 	switch {
-	case !refused:
+	case !refused, verdict.Reason == client.KeySuspended && x.caller.judgedByAddress:
 		return x.static, 0
 	case verdict.Reason == client.KeySuspended && x.caller.Status == policy.Suspended:
 		return x.caller.suspension(), 0
@@ -288,8 +295,8 @@ func (x *exchange) comparePolicies(d client.Decision, now time.Time) {
 // warnOfMissingPolicy says what a gateway without the nodes' policy file can't enforce.
 func (x *exchange) warnOfMissingPolicy(now time.Time) {
 	if x.gateway.warnedPolicy.Due(now, time.Hour) {
-		x.gateway.log.Warn("the nodes have a policy file and this gateway has none, so it does not limit CORS preflights or enforce the organization's "+
-			"limit for keys with limits of their own, and it enforces max_body only when a node of 0.4.0 or later decides a request: "+
+		x.gateway.log.Warn("the nodes have a policy file and this gateway has none, so it does not limit CORS preflights, count unknown keys against their "+
+			"address on public routes, or enforce the organization's limit for keys with limits of their own, and it enforces max_body only when a node of 0.4.0 or later decides a request: "+
 			"set policy in the gateway's --config file to the nodes' policy file", "request_id", x.id)
 	}
 }

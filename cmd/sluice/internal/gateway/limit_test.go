@@ -178,9 +178,6 @@ func TestKeyPrefixes(t *testing.T) {
 			if h := <-seen; h.Get(test.headers[0].name) != test.headers[0].value {
 				t.Errorf("the upstream did not get the key: %v", h)
 			}
-			if n := r.logs.count("any token is accepted as an API key"); n != map[bool]int{true: 1, false: 0}[test.prefixes == nil] {
-				t.Errorf("warned %d times of keys without a form", n)
-			}
 		})
 	}
 }

@@ -111,8 +111,12 @@ func TestLookupRejectsKeysWithoutTheNodes(t *testing.T) {
 					got.header.Get("Retry-After") != test.retryAfter || !strings.Contains(string(got.body), `"error":{`) {
 					t.Errorf("a model's route: %d with Retry-After %q, %s", got.status, got.header.Get("Retry-After"), got.body)
 				}
-				if n := r.calls.Load(); n != 0 {
-					t.Errorf("the node was called %d times", n)
+				var forAddress int64
+				if test.code == contract.InvalidAPIKey && !off {
+					forAddress = 5
+				}
+				if n := r.calls.Load(); n != forAddress {
+					t.Errorf("the node was called %d times, want %d", n, forAddress)
 				}
 			})
 		}

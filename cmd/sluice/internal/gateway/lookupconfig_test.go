@@ -36,7 +36,7 @@ func TestLookupConfiguration(t *testing.T) {
 		"no timeout":            {change: func(c *config.Config) { c.LookupTimeout = 0 }, want: "lookup_timeout: must be from 1ms to 10s"},
 		"upstream key for unverified keys": {
 			fields: "on_failure: default_tier", extra: "default_tier: free",
-			change: func(c *config.Config) { c.UpstreamKey = providerKey }, want: "set key_lookup.on_failure to deny",
+			change: func(c *config.Config) { c.UpstreamKey = providerKey },
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

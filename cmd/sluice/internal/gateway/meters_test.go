@@ -90,11 +90,12 @@ func TestNobodySeesTheUpstreamsKey(t *testing.T) {
 	})
 }
 
-// loadWithKey loads a configuration beside the file provider.key.
+// loadWithKey loads a configuration beside the files provider.key and policy.yaml.
 func loadWithKey(t *testing.T, cfg, key string) (config.Config, error) {
 	t.Helper()
 	dir := t.TempDir()
-	for name, text := range map[string]string{"gateway.yaml": cfg, "provider.key": key} {
+	customers := followedPolicy + listed(pro, "pro")
+	for name, text := range map[string]string{"gateway.yaml": cfg, "provider.key": key, "policy.yaml": customers} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -103,7 +104,7 @@ func loadWithKey(t *testing.T, cfg, key string) (config.Config, error) {
 }
 
 func TestTheFileOfTheUpstreamsKey(t *testing.T) {
-	const cfg = "upstream_key_file: provider.key"
+	const cfg = "policy: policy.yaml\nupstream_key_file: provider.key"
 	for _, text := range []string{"sk-1", "sk-1\n", "\ufeffsk-1\r\n\r\n", "# ours\n \"sk-1\" ", "\xff\xfes\x00k\x00-\x001\x00\r\x00\n\x00"} {
 		if c, err := loadWithKey(t, cfg, text); err != nil || c.UpstreamKey != "sk-1" {
 			t.Errorf("%q: %q, %v", text, c.UpstreamKey, err)
@@ -117,12 +118,12 @@ func TestTheFileOfTheUpstreamsKey(t *testing.T) {
 }
 
 func TestTheFieldsOfMetersAndModels(t *testing.T) {
-	c, err := loadWithKey(t, "upstream_key_file: provider.key\nroutes: [{pattern: /, api: openai, usage: tokens, meters: {search: 2}, cost: 0, errors: pass, host: keep}]", "k")
+	c, err := loadWithKey(t, "routes: [{pattern: /, api: openai, usage: tokens, meters: {search: 2}, cost: 0, errors: pass, host: keep}]", "k")
 	want := []config.Route{{Pattern: "/", API: "openai", Usage: "tokens", Meters: map[string]uint32{"search": 2}, MetersOnly: true, PassErrors: true, KeepHost: true}}
 	if err != nil || !reflect.DeepEqual(c.Routes, want) {
 		t.Fatalf("%+v, %v", c.Routes, err)
 	}
-	for _, text := range []string{"meter search]", "meter tokens]", "anyone can call the upstream with a random key"} {
+	for _, text := range []string{"meter search]", "meter tokens]"} {
 		if all := fmt.Sprint(c.Mistakes()); !strings.Contains(all, text) {
 			t.Errorf("the warnings lack %q: %s", text, all)
 		}
@@ -156,7 +157,7 @@ func TestTheUpstreamsKeyIsReadAgain(t *testing.T) {
 		f.write(t, "provider.key", "second")
 		f.awaitPolls()
 		f.wantChanges(t, 2)
-		if got := f.request(t, "GET", "/", pro, nil).body; string(got) != "Bearer second" {
+		if got := f.request(t, "GET", "/", enterprise, nil).body; string(got) != "Bearer second" {
 			t.Errorf("the upstream got %s", got)
 		}
 	})

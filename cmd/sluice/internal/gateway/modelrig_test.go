@@ -39,6 +39,7 @@ tiers:
 default_tier: free
 organizations: {acme: {tier: team}}
 keys:
+  - {sha256: ` + policy.HashKey(free) + `, tier: free}
   - {sha256: ` + policy.HashKey(pro) + `, tier: small}
   - {sha256: ` + policy.HashKey(suspended) + `, tier: free, status: suspended}
   - {sha256: ` + policy.HashKey(daily) + `, tier: free, meters: {tokens: [{limit: 100, per: 1d}]}}

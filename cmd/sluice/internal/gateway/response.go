@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
+	"github.com/overten/sluice/internal/admit/caching"
 	"github.com/overten/sluice/internal/admit/grpcreply"
 	"github.com/overten/sluice/internal/httptext"
 	"github.com/overten/sluice/limiter/contract"
@@ -28,6 +29,12 @@ type response struct {
 	ctx    context.Context // of the call of the upstream, once the request is forwarded
 
 	hideAccount func(http.Header) // see exchange.hideAccount; set once the request is forwarded
+
+	// For keepFromOthers.
+	public     bool   // the request needs no key
+	keyed      bool   // it has one
+	keyHeaders string // see rules.keyHeaders
+	private    caching.Private
 
 	costHeader string // in which the upstream says the real cost, or empty
 	last       bool   // the connection is closed after this response
@@ -55,7 +62,7 @@ func (w *response) WriteHeader(status int) {
 			w.hideAccount(h)
 		}
 	default:
-		w.setPromisedHeaders()
+		w.setPromisedHeaders(status)
 		if w.statusOnly = w.http2 && grpcreply.HasStatus(w.Header()); w.statusOnly {
 			w.Header()["Content-Length"] = nil // else net/http adds one
 		}
@@ -89,7 +96,7 @@ func (w *response) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	w.setPromisedHeaders() // this response does not go through WriteHeader
+	w.setPromisedHeaders(http.StatusSwitchingProtocols) // this response does not go through WriteHeader
 	context.AfterFunc(w.ctx, func() { _ = conn.Close() })
 	if n := rw.Reader.Buffered(); n > 0 { // they came with the request, and httputil.ReverseProxy reads only from the connection
 		early, _ := rw.Peek(n)
@@ -98,9 +105,9 @@ func (w *response) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	return conn, rw, nil
 }
 
-// setPromisedHeaders adds w.limits and the headers of CORS to the response's header, gives the contract's headers their exact
+// setPromisedHeaders adds w.limits and the headers for CORS and caches to the response's header, gives the contract's headers their exact
 // spelling, and keeps net/http from guessing a Content-Type. Call it once, just before the final header is written.
-func (w *response) setPromisedHeaders() {
+func (w *response) setPromisedHeaders(status int) {
 	h := w.Header()
 	if h.Get("Content-Type") == "" {
 		h["Content-Type"] = nil // else net/http guesses one
@@ -118,7 +125,27 @@ func (w *response) setPromisedHeaders() {
 	if h.Get(headerAllowOrigin) != "" && w.own && grpcreply.HasStatus(h) {
 		exposeHeaders(h, grpcreply.HeaderStatus, grpcreply.HeaderMessage, grpcreply.HeaderDetails)
 	}
+	w.keepFromOthers(status, h)
 	contract.Spell(h)
+}
+
+// keepFromOthers keeps shared caches from giving one caller's response or limits to another. Only a
+// response to a request without a key can be for everyone, if the upstream says so. It then has no
+// limit headers.
+func (w *response) keepFromOthers(status int, h http.Header) {
+	if w.keyed && !w.own { // no cache stores the gateway's own responses
+		w.private.Vary = w.keyHeaders
+	}
+	forEveryone := w.public && !w.keyed && caching.IsShared(h)
+	if !forEveryone && w.private.Apply(status, h) || !w.public {
+		return
+	}
+	for _, name := range []string{contract.HeaderLimit, contract.HeaderRemaining, contract.HeaderReset} {
+		h.Del(name)
+	}
+	for name := range w.limits {
+		delete(h, name)
+	}
 }
 
 // removeOwnHeaders removes from h the headers about the limit, the request and the lease, which only the gateway may

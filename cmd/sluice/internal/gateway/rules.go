@@ -24,9 +24,14 @@ type rules struct {
 	addresses  *addressCounter   // counts addresses if the node cannot
 	preflights *addressCounter   // counts preflights, of which each request of a page may need one; nil: they have no limit
 	usageReads *addressCounter   // counts reads of usage by key; nil: no route shows usage
+	wrongKeys  *addressCounter   // counts wrong keys if the nodes can't: see wrongkey.go
 	limits     map[string]uint32 // see shownLimits
 	known      *admit.LastKnown  // the last numbers of each key, for responses without a decision
 	settled    time.Time         // when all nodes should have read the same policy
+
+	keyHeaders          string // that may have a key, as a list for Vary
+	hasCustomers        bool
+	nodesCountAddresses bool
 }
 
 // newRules returns the rules for cfg, or an error with the problems of cfg. It does not put them in force. old are the present
@@ -47,6 +52,14 @@ func (g *Gateway) newRules(cfg config.Config, old *rules) (*rules, error) {
 	if r.addresses, err = old.addresses.withTier(r.anonymous.Local); err != nil {
 		return nil, err
 	}
+	rateLimits, err := rateLimitsOf(r.anonymous.Local)
+	if err != nil {
+		return nil, err
+	}
+	if r.wrongKeys, err = old.wrongKeys.withTier(rateLimits); err != nil {
+		return nil, err
+	}
+	r.keyHeaders, r.hasCustomers, r.nodesCountAddresses = cfg.KeyFrom.Vary(), cfg.HasCustomers(), cfg.NodesCountAddresses()
 	r.limits, r.known = shownLimits(cfg.Policy, r.anonymous), old.known
 	if r.known == nil || !maps.Equal(r.limits, old.limits) {
 		r.known = admit.NewLastKnown(admit.LastKnownKeys)

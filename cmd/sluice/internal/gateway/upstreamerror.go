@@ -32,7 +32,7 @@ func fits(code contract.Code, status int) bool {
 // with the status, such as Retry-After, except to an error that passes on a route with PassErrors or API. It returns an error
 // only if the body cannot be read for another reason than a reset.
 func (x *exchange) checkError(res *http.Response) error {
-	if res.StatusCode == http.StatusUnauthorized && x.rules.UpstreamKey != "" && !x.caller.address {
+	if res.StatusCode == http.StatusUnauthorized && x.rules.UpstreamKey != "" && x.caller.isCustomer() {
 		x.gateway.warn("the upstream returned 401: check the key in upstream_key_file, "+
 			"and check that upstream_key_header is the header that the upstream expects", "request_id", x.id)
 	}

@@ -10,8 +10,8 @@ import (
 )
 
 // swapKey removes the client's credentials and its choice of account from out, the request for the
-// upstream, and adds the upstream's key. A request without a key gets none, and neither does TRACE,
-// which servers answer with its headers. If the client has a key, out loses its trailer.
+// upstream, and adds the upstream's key. Only a customer's request gets that, and never TRACE, which
+// servers answer with its headers. If the client has a key, out loses its trailer.
 // x.rules.UpstreamKey must not be empty.
 func (x *exchange) swapKey(out *http.Request) {
 	key, h := x.caller.key, out.Header
@@ -27,7 +27,7 @@ func (x *exchange) swapKey(out *http.Request) {
 		removeSecret(h, key)
 		removeParameters(out.URL, func(p string) bool { return apikey.Reveals(p, key) })
 	}
-	if out.Method == http.MethodTrace {
+	if !x.caller.isCustomer() || out.Method == http.MethodTrace {
 		return
 	}
 	for _, name := range names {

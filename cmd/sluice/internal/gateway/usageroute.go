@@ -273,6 +273,10 @@ func (x *exchange) peekRejection(all client.AllDecision, err error) *rejection {
 		switch {
 		case d.Reason != client.NotDenied && d.Reason != client.RateLimited:
 			verdict := admit.Local(&admit.Request{}, d)
+			if isWrongKey(&verdict) {
+				verdict = x.limitWrongKey(verdict)
+				verdict.Anonymize()
+			}
 			x.noteDenial(&verdict)
 			e, wait, _ := verdict.Refusal()
 			return reject(e, wait)

@@ -90,7 +90,8 @@ func TestGatewayCheckShowsTheUpstreamsSettings(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for name, text := range map[string]string{
 		"provider.key": "hush",
-		"gateway.yaml": "upstream_key_file: provider.key\nupstream_key_header: api-key\nupstream_proxy: http://me:hush@proxy:3128\n" +
+		"policy.yaml":  "tiers: {pro: {windows: [{limit: 9}]}}\nkeys: [{sha256: " + strings.Repeat("ab", 32) + "}]\ndefault_tier: pro",
+		"gateway.yaml": "policy: policy.yaml\nupstream_key_file: provider.key\nupstream_key_header: api-key\nupstream_proxy: http://me:hush@proxy:3128\n" +
 			"routes: [{pattern: /, api: openai, usage: tokens, max_answer_reservation: 4000}]\n",
 	} {
 		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {

@@ -67,6 +67,16 @@ func (a *Also) AppliesTo(tier *limiter.Tier) bool {
 	return len(a.Tiers) == 0 || tier != nil && slices.Contains(a.Tiers, tier.Name())
 }
 
+// ReadsAddress reports whether the client's address is one of the parts.
+func (a *Also) ReadsAddress() bool {
+	return slices.ContainsFunc(a.By, func(p Part) bool { return p.Kind == ByAddress })
+}
+
+// CountsAddresses reports whether this is a limit for each address, on all its routes or on each.
+func (a *Also) CountsAddresses() bool {
+	return a.ReadsAddress() && !slices.ContainsFunc(a.By, func(p Part) bool { return p.Kind != ByAddress && p.Kind != ByRoute })
+}
+
 // readsPath reports whether one of the route's further limits depends on a path variable.
 func (r *Route) readsPath() bool {
 	return slices.ContainsFunc(r.Also, func(a Also) bool {
@@ -171,7 +181,7 @@ func (c *Config) alsoProblems(at string, r *Route) (found []problem) {
 		for j, name := range a.Tiers {
 			found = append(found, c.unknownTier(yamlfile.Index(at+".tiers", j), name)...)
 		}
-		if err == nil && r.Public && a.AppliesTo(anonymous.Local) && !c.nodesCountAddresses() {
+		if err == nil && r.Public && a.AppliesTo(anonymous.Local) && !c.NodesCountAddresses() {
 			found = append(found, problem{Field: at, Text: "this limit can't apply to requests without a key, " +
 				"because the nodes don't count their addresses: set anonymous.tier to a tier that has any_key: true"})
 		}

@@ -55,8 +55,8 @@ type Anonymous struct {
 	Tier string
 }
 
-// nodesCountAddresses reports whether nodes with the gateway's policy accept a client's address as a key.
-func (c *Config) nodesCountAddresses() bool {
+// NodesCountAddresses reports whether nodes with the gateway's policy accept a client's address as a key.
+func (c *Config) NodesCountAddresses() bool {
 	anonymous, _ := c.AnonymousTier()
 	r, _ := c.Policy.Resolve(lookedup.AddressPrefix, anonymous.Named)
 	return anonymous.Named != "" && (r.Status == policy.Active || r.LookUp) // nodes skip the lookup of a gateway's addresses

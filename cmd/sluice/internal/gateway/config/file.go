@@ -23,13 +23,14 @@ var ErrEmpty = errors.New("the file is empty, so it has no routes and no policy:
 // A File is a configuration file and the files that it names. It notices when one of them changes. Its
 // methods must not be called at the same time.
 type File struct {
-	path          string
-	watch         *filewatch.Watcher
-	named, before map[string]*filewatch.Watcher // of the files that it names, and that it named at the Load before, by their paths
-	loaded        bool                          // Load has succeeded once
-	keyLookup     *policy.KeyLookup             // of the last Load that succeeded
-	empty         bool                          // the last Load found the file empty
-	unread        string                        // why one of the files could not be read; "": both could
+	path           string
+	watch          *filewatch.Watcher
+	named, before  map[string]*filewatch.Watcher // of the files that it names, and that it named at the Load before, by their paths
+	loaded         bool                          // Load has succeeded once
+	keyLookup      *policy.KeyLookup             // of the last Load that succeeded
+	hasUpstreamKey bool                          // in that Load
+	empty          bool                          // the last Load found the file empty
+	unread         string                        // why one of the files could not be read; "": both could
 }
 
 // Open returns the configuration file at path. It reads nothing yet.
@@ -56,7 +57,7 @@ func (f *File) Load() (Config, error) {
 		return Config{}, fmt.Errorf("%s: %w", f.path, ErrEmpty)
 	}
 	f.before, f.named = f.named, map[string]*filewatch.Watcher{}
-	c, problems := parseConfig(data, namedFiles{f.readPolicy, f.readUpstreamKey})
+	c, problems := parseConfig(data, namedFiles{f.readPolicy, f.readUpstreamKey, f.hasUpstreamKey})
 	var errs []error
 	for _, p := range problems {
 		errs = append(errs, fmt.Errorf("%s: %v", f.path, p))
@@ -64,7 +65,7 @@ func (f *File) Load() (Config, error) {
 	if len(errs) > 0 {
 		return Config{LimitingOff: c.LimitingOff}, errors.Join(errs...)
 	}
-	f.loaded, f.keyLookup = true, c.Policy.KeyLookup()
+	f.loaded, f.keyLookup, f.hasUpstreamKey = true, c.Policy.KeyLookup(), c.UpstreamKey != ""
 	return c, nil
 }
 

@@ -24,7 +24,7 @@ func FuzzParseConfig(f *testing.F) {
 				return policy.Default(), nil
 			}
 			return nil, errors.New("no such file")
-		}, func(name string) (string, error) { return parseUpstreamKey([]byte(name)) }})
+		}, func(name string) (string, error) { return parseUpstreamKey([]byte(name)) }, false})
 		if len(problems) == 0 {
 			if err := c.Validate(); err != nil {
 				t.Fatalf("accepted, but %v", err)

@@ -74,6 +74,9 @@ func (c *Config) keyFromProblems() (found []problem) {
 			report("a trusted_header counts only from a trusted proxy: add the proxy's address to trusted_proxies")
 		case s.Kind == keysource.TrustedHeader && slices.ContainsFunc(c.KeyFrom, isOpenToo):
 			report("this header is also listed as a header that any client may send: remove one of the two entries")
+		case s.Kind == keysource.TrustedHeader && len(c.KeyPrefixes) == 0 && c.clientsSendKeys():
+			report("a client could send a customer's ID as its API key, and be taken for that customer: " +
+				"set key_prefixes to a prefix that no ID has, or keep only trusted_header in key_from")
 		}
 	}
 	if i := slices.IndexFunc(c.KeyFrom, isUnusualSource); i >= 0 && c.UpstreamKey != "" && c.UpstreamKeyHeader == "" {
@@ -94,15 +97,9 @@ func (c *Config) clientsSendKeys() bool {
 	return len(c.KeyFrom) == 0 || slices.ContainsFunc(c.KeyFrom, func(s keysource.Source) bool { return s.Kind != keysource.TrustedHeader })
 }
 
-func (c *Config) clientsCanInventKeys() bool { return c.clientsSendKeys() && !c.rejectsUnknownKeys() }
-
 func (c *Config) keyFromMistakes() (all []Mistake) {
 	if !c.KeyFrom.Has(keysource.TrustedHeader) {
 		return nil
-	}
-	if len(c.KeyPrefixes) == 0 && c.clientsSendKeys() {
-		all = append(all, Mistake{Text: "a client can send a customer's ID as its API key, and is then taken for that customer: " +
-			"set key_prefixes to a prefix that no ID has, or keep only trusted_header in key_from"})
 	}
 	if slices.ContainsFunc(c.TrustedProxies, func(p netip.Prefix) bool { return p.Bits() == 0 }) {
 		all = append(all, Mistake{Text: "anyone can name any customer in the trusted_header, because trusted_proxies has all addresses: " +

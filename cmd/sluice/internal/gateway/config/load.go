@@ -21,6 +21,8 @@ import (
 type namedFiles struct {
 	policy      func(string) (*policy.Policy, error)
 	upstreamKey func(string) (string, error)
+
+	hadUpstreamKey bool // the configuration that is in use has one
 }
 
 // parseConfig returns the configuration in data, and its problems in the order of their lines. If there are problems,
@@ -33,7 +35,7 @@ func parseConfig(data []byte, open namedFiles) (Config, []problem) {
 		d.config(&c, yamlfile.Root(root), open)
 	}
 	if len(d.Problems) == 0 {
-		for _, p := range c.problems() {
+		for _, p := range append(c.problems(), c.customerProblems(open.hadUpstreamKey)...) {
 			p.Line = d.line(p.Field)
 			d.Problems = append(d.Problems, p)
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/overten/sluice/internal/admit/keysource"
+	"github.com/overten/sluice/limiter/policy"
 )
 
 // looksUpAllKeys reports whether every API key that the gateway accepts is listed or looked up.
@@ -20,24 +21,36 @@ func (c *Config) looksUpAllKeys() bool {
 // rejectsUnknownKeys reports whether a key passes only if the policy or the application knows it.
 func (c *Config) rejectsUnknownKeys() bool { return c.Policy.RequireKnownKeys() || c.looksUpAllKeys() }
 
-// lookupMistakes returns the probable mistakes in how c and its policy's key_lookup fit together.
-func (c *Config) lookupMistakes() (all []Mistake) {
+// looksUpAnyKeys reports whether an API key that the gateway accepts can be looked up.
+func (c *Config) looksUpAnyKeys() bool {
 	l := c.Policy.KeyLookup()
-	if l == nil {
-		return nil
-	}
 	overlaps := func(own string) bool {
 		return l.Covers(own) || slices.ContainsFunc(l.Prefixes, func(prefix string) bool { return strings.HasPrefix(prefix, own) })
 	}
-	if len(c.KeyPrefixes) > 0 && !c.KeyFrom.Has(keysource.TrustedHeader) && !slices.ContainsFunc(c.KeyPrefixes, overlaps) {
-		all = append(all, Mistake{Text: "no key will be looked up, because key_prefixes does not overlap with the policy's key_lookup.prefixes: " +
-			"add the policy's prefixes to key_prefixes"})
+	return l != nil && (len(c.KeyPrefixes) == 0 || c.KeyFrom.Has(keysource.TrustedHeader) || slices.ContainsFunc(c.KeyPrefixes, overlaps))
+}
+
+// HasCustomers reports whether any key can be an active customer's. A policy that lists keys and
+// addresses only to block them has none.
+func (c *Config) HasCustomers() bool {
+	if c.looksUpAnyKeys() {
+		return true
 	}
-	if l.UseDefaultTier && c.UpstreamKey != "" {
-		all = append(all, Mistake{Text: "while key lookups are failing or slow, anyone can call the upstream with a random key, " +
-			"at the expense of the key in upstream_key_file: set key_lookup.on_failure to deny in the policy"})
+	for hash := range c.Policy.AllKeys() {
+		if c.Policy.Listed(hash).Status == policy.Active {
+			return true
+		}
 	}
-	return all
+	return false
+}
+
+// lookupMistakes returns the probable mistakes in how c and its policy's key_lookup fit together.
+func (c *Config) lookupMistakes() []Mistake {
+	if c.Policy.KeyLookup() == nil || c.looksUpAnyKeys() {
+		return nil
+	}
+	return []Mistake{{Text: "no key will be looked up, because key_prefixes does not overlap with the policy's key_lookup.prefixes: " +
+		"add the policy's prefixes to key_prefixes"}}
 }
 
 // lookedUpMetadata adds lookedup.Metadata to every call and stream of a connection. It is sent even

@@ -15,8 +15,7 @@ type Mistake struct {
 }
 
 // Mistakes returns the probable mistakes in c, or nil. Among them are a route whose method no client uses, a route that costs
-// more than a tier's limit or names a meter that the policy lacks, and settings by which any token is an API key. c must be
-// valid.
+// more than a tier's limit or names a meter that the policy lacks, and a short upstream key. c must be valid.
 func (c *Config) Mistakes() (all []Mistake) {
 	warn := func(text string, details ...any) { all = append(all, Mistake{text, details}) }
 	if c.LimitingOff {
@@ -45,13 +44,6 @@ func (c *Config) Mistakes() (all []Mistake) {
 				"raise the limit, or restrict the route with tiers",
 				"pattern", route.Pattern, "cost", route.Cost, "tiers", strings.Join(tiers, ", "))
 		}
-	}
-	if len(c.KeyPrefixes) == 0 && c.clientsCanInventKeys() {
-		warn("any token is accepted as an API key and gets its own limit: set key_prefixes, or set require_known_keys in the policy")
-	}
-	if c.UpstreamKey != "" && c.clientsCanInventKeys() {
-		warn("anyone can call the upstream with a random key, at the expense of the key in upstream_key_file: list your keys in the policy, " +
-			"and set require_known_keys")
 	}
 	switch {
 	case c.UpstreamKey == "" || len(c.UpstreamKey) >= apikey.LongSecret:

@@ -80,13 +80,12 @@ func TestMistakesOfRules(t *testing.T) {
 	for text, want := range map[string]string{
 		"on_denial: {lockout: 1}\ncharge: {meters: [calls], statuses: [2xx]}" + calls: "",
 
-		"charge: {meters: [calls], statuses: [2xx]}":                                                "no route uses",
-		"charge: {meters: [calls], statuses: [200]}" + calls:                                        "add 202",
-		"on_denial: {lockout: 30}":                                                                  "not a duration",
-		"key_from: [{trusted_header: X-Id}]\ntrusted_proxies: [0.0.0.0/0]":                          "list only your proxies",
-		"on_denial: {lockout: 1}\nanonymous: {tier: free}":                                          "never locked out",
-		"routes: [{pattern: /, cost: 6, also: [{tier: item, by: []}]}]":                             "always get 422",
-		"key_from: [bearer, {trusted_header: X-Id}]\ntrusted_proxies: [10.0.0.1]\nkey_prefixes: []": "send a customer's ID as its API key",
+		"charge: {meters: [calls], statuses: [2xx]}":                       "no route uses",
+		"charge: {meters: [calls], statuses: [200]}" + calls:               "add 202",
+		"on_denial: {lockout: 30}":                                         "not a duration",
+		"key_from: [{trusted_header: X-Id}]\ntrusted_proxies: [0.0.0.0/0]": "list only your proxies",
+		"on_denial: {lockout: 1}\nanonymous: {tier: free}":                 "never locked out",
+		"routes: [{pattern: /, cost: 6, also: [{tier: item, by: []}]}]":    "always get 422",
 	} {
 		c, err := loadRules(t, text)
 		if err != nil {

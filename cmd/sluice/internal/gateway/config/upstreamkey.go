@@ -67,3 +67,26 @@ func (c *Config) keyHeaderProblems() []problem {
 	}
 	return []problem{{Field: "upstream_key_header", Text: text}}
 }
+
+// customerProblems returns a problem if clients send keys and none of them could get the upstream's key.
+//
+// isReload says that a running gateway has had an upstream key before. It may lose its last customer,
+// because rejecting that policy would undo the revocation.
+func (c *Config) customerProblems(isReload bool) []problem {
+	text := "only customers get this key, and "
+	switch p := c.Policy; {
+	case c.UpstreamKey == "" || !c.clientsSendKeys() || c.HasCustomers():
+		return nil
+	case p.BuiltIn():
+		text += `without the nodes' policy file the gateway knows none: add the line "policy: policy.yaml", ` +
+			"and list your customers' keys in that file, or look them up with key_lookup"
+	case isReload || p.RequireKnownKeys() && p.Keys() > 0: // the operator has blocked all customers
+		return nil
+	case p.KeyLookup() != nil:
+		text += "no key would be looked up: add the policy's key_lookup.prefixes to key_prefixes"
+	default:
+		text += `the policy has none: add each customer's key to the policy, as in "keys: [{sha256: HASH, tier: ` + p.Tiers()[0].Name() +
+			`}]" with the HASH that sluice policy hash prints, or look the keys up with key_lookup`
+	}
+	return []problem{{Field: "upstream_key_file", Text: text}}
+}
