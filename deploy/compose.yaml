@@ -1,5 +1,5 @@
 # A demo that runs three Sluice nodes, nginx and a small API on one machine. Don't use it in
-# production, because the cluster secret in compose/key is public.
+# production, because the cluster secret and the admin token in compose/ are public.
 #
 # From the root of the repository, start the demo, send a request, list the busiest keys, and stop a
 # node:
@@ -9,9 +9,10 @@
 #   docker compose -f deploy/compose.yaml exec node-1 sluice top
 #   docker compose -f deploy/compose.yaml stop node-2
 #
-# The status page is at http://127.0.0.1:7090/statusz. The limits are in compose/policy.yaml, and
-# the nodes reload that file when you change it. If you change Sluice's source code, add --build to
-# the first command. The counts are kept in volumes. To delete them, run `down` with --volumes.
+# The status page is at http://127.0.0.1:7090/statusz. Log in with any user name and the password
+# sluice-demo-token. The limits are in compose/policy.yaml, and the nodes reload that file when you
+# change it. If you change Sluice's source code, add --build to the first command. The counts are
+# kept in volumes. To delete them, run `down` with --volumes.
 name: sluice
 
 x-node: &node
@@ -29,6 +30,10 @@ x-node: &node
     - --peer=0.0.0.0:7071
     - --gossip=0.0.0.0:7946
     - --admin=0.0.0.0:7090
+  # To a node, your browser is on another machine, so it needs a token. The node and the commands in
+  # its container both read this variable.
+  environment:
+    SLUICE_ADMIN_TOKEN_FILE: /etc/sluice/admin.tokens
   # `sluice status` would be the wrong check, because it fails on every node as soon as one is down.
   healthcheck:
     test: [CMD, /sluice, ready]

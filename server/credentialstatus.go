@@ -37,23 +37,7 @@ func (n *Node) diagnoseCredentials() (problems, notes []diagnosis.Message) {
 			problems = append(problems, m)
 		}
 	}
-	if warning := n.allowListWarning(); warning != "" {
-		notes = append(notes, diagnosis.AllowListMissing.Message(warning))
-	}
 	return problems, append(notes, n.rejectedCallerNotes()...)
-}
-
-// allowListWarning returns a sentence if only one of the two client ports has an allow list, or "".
-func (n *Node) allowListWarning() string {
-	listed, open := n.guards.grpc, n.guards.http
-	if len(listed.Allow) == 0 {
-		listed, open = open, listed
-	}
-	if n.httpLis == nil || len(listed.Allow) == 0 || len(open.Allow) > 0 || open.CA == "" {
-		return ""
-	}
-	return fmt.Sprintf("--%[1]s-allow is set but --%[2]s-allow is not, so --%[2]s accepts every certificate that the CA has signed, "+
-		"including those that --%[1]s rejects. Set --%[2]s-allow too", listed.Name, open.Name)
 }
 
 // maxListedCallers is how many rejected callers a note names.

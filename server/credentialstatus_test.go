@@ -2,7 +2,6 @@ package server_test
 
 import (
 	"io"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/internal/gatewayv1"
-	"github.com/overten/sluice/internal/testlog"
 	"github.com/overten/sluice/limiter/policy"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
@@ -138,37 +136,6 @@ func TestRejectedCallersAreANoteWhileTheyLast(t *testing.T) {
 		time.Sleep(time.Minute)
 		expectStatus(t, node, healthyHeadline)
 	})
-}
-
-func TestAnAllowListOnOnlyOneClientPortIsReported(t *testing.T) {
-	names := []string{"gateway.test"}
-	for _, test := range []struct {
-		grpc, http []string
-		address    string // of the HTTP port
-		want       string // "": no warning
-	}{
-		{names, nil, "127.0.0.1:0", "Set --http-allow too"},
-		{nil, names, "127.0.0.1:0", "Set --grpc-allow too"},
-		{names, names, "127.0.0.1:0", ""},
-		{nil, nil, "127.0.0.1:0", ""},
-		{names, nil, "", ""},
-	} {
-		inBubble(t, func(t *testing.T) {
-			ca, log := pkitest.New(t, "ours"), new(testlog.Log)
-			own := ca.Issue("node.test")
-			node := newNodes(t).start("a", withAdmin, func(c *server.Config) {
-				c.HTTP, c.Log = test.address, log.Logger(slog.LevelWarn)
-				c.Ports.GRPC = secure.Port{Cert: own.Cert, Key: own.Key, CA: ca.File, Allow: test.grpc}
-				c.Ports.HTTP = secure.Port{Cert: own.Cert, Key: own.Key, CA: ca.File, Allow: test.http}
-			})
-			if test.want == "" {
-				expectStatus(t, node, healthyHeadline)
-				return
-			}
-			expectText(t, expectStatus(t, node, healthyHeadline, diagnosis.AllowListMissing), test.want)
-			expectText(t, log.String(), test.want)
-		})
-	}
 }
 
 func TestTheCredentialFaultsOfAGatewayHaveTheirSeverity(t *testing.T) {

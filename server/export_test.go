@@ -1,6 +1,8 @@
 package server
 
 import (
+	"google.golang.org/grpc"
+
 	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/cluster/gossip"
 	"github.com/overten/sluice/server/internal/admission"
@@ -22,3 +24,19 @@ func SetAdmission(c *Config, controller *admission.Controller) { c.admission = c
 func Problems(n *Node) []string { return diagnosis.Texts(n.problems()) }
 
 const MaxAdminDrain = maxAdminDrain
+
+// A Registration is what a port's server says that it serves.
+type Registration struct {
+	Address  string
+	Services map[string]grpc.ServiceInfo
+	Patterns []string // of http.ServeMux
+}
+
+// Registrations returns what each port of a node serves, by the port's flag.
+func Registrations(n *Node) map[string]Registration {
+	return map[string]Registration{
+		"--grpc":  {n.Addr(), n.rpc.Services(), nil},
+		"--http":  {n.HTTPAddr(), nil, n.http.Patterns()},
+		"--admin": {n.AdminAddr(), n.admin.Services(), n.admin.Patterns()},
+	}
+}

@@ -332,7 +332,7 @@ func (n *Node) serve(c *Config, secrets limiter.Secrets) {
 	n.watchCredentials(ctx)
 	n.workers.Go(func() { n.sweep(ctx, c.MaxKeys) })
 	n.workers.Go(func() { n.reportFailure(n.rpc.Serve(n.grpcLis)) })
-	n.guards.grpc.WarnIfOpen("gRPC", n.grpcLis.Addr())
+	n.warnCallerPort("gRPC", n.guards.grpc, n.grpcLis.Addr())
 	if n.httpLis != nil {
 		n.serveHTTP(c)
 	}
@@ -359,10 +359,7 @@ func (n *Node) serveHTTP(c *Config) {
 		NotReady: n.notReady, SetAside: n.isSetAsideFor, Guard: n.guards.http,
 	})
 	n.workers.Go(func() { n.reportFailure(n.http.Serve(n.rpc.Turns().Listen(n.httpLis))) })
-	n.guards.http.WarnIfOpen("HTTP", n.httpLis.Addr())
-	if warning := n.allowListWarning(); warning != "" {
-		n.log.Warn(warning)
-	}
+	n.warnCallerPort("HTTP", n.guards.http, n.httpLis.Addr())
 }
 
 // serveAdmin starts the server for operators. Its status page samples counters until ctx ends. It does not block, and the server
@@ -377,8 +374,12 @@ func (n *Node) serveAdmin(ctx context.Context, c *Config, hasher limiter.Hasher)
 		Register: (&adminUsage{decider: n.decider}).register,
 	})
 	n.workers.Go(func() { n.reportFailure(n.admin.Serve(n.adminLis)) })
-	n.guards.admin.WarnIfOpen("admin", n.adminLis.Addr())
-	c.Log.Info("serving the status page", "url", statusURL(n.adminLis.Addr(), n.cluster.Admin, n.guards.admin.Encrypted()))
+	public := "localhost:0" // without credentials, the page is only for this machine
+	if n.guards.admin.Authenticated() {
+		n.guards.admin.WarnIfUnencrypted("admin", n.adminLis.Addr())
+		public = n.cluster.Admin
+	}
+	c.Log.Info("serving the status page", "url", statusURL(n.adminLis.Addr(), public, n.guards.admin.Encrypted()))
 }
 
 // watchCluster blocks until the node's part in its cluster fails or a newer node takes its name, and sends that error to Failed.

@@ -22,7 +22,8 @@ import (
 	"github.com/overten/sluice/server/secure/securerpc"
 )
 
-// Ports says how a node's ports are encrypted and whom they accept. The zero value accepts everyone, in plain text.
+// Ports says how a node's ports are encrypted and whom they accept. With the zero value,
+// the gRPC and HTTP ports accept everyone in plain text, and the admin port serves this machine.
 type Ports struct {
 	GRPC, HTTP, Peer, Admin secure.Port // Start sets their Name
 	MaxConnections          int         // open connections of each port; 0: DefaultMaxConnections
@@ -59,6 +60,8 @@ func openGuards(c *Config) (g guards, err error) {
 	if c.Ports.Admin.Mode != "" {
 		return g, errors.New("admin: a TLS mode can be set only for the gRPC, HTTP and peer ports")
 	}
+	c.Ports.shareAllowList()
+	c.Ports.Admin.Hosts = c.adminHosts()
 	for _, of := range []struct {
 		guard     **secure.Guard
 		port      *secure.Port
@@ -81,7 +84,29 @@ func openGuards(c *Config) (g guards, err error) {
 			return g, err
 		}
 	}
+	g.admin.Exclude(g.grpc, g.http)
 	return g, secure.KeepApart([]*secure.Guard{g.peer, g.admin}, []*secure.Guard{g.grpc, g.http})
+}
+
+// shareAllowList gives the gRPC or HTTP port the other's list of names if it has the same CA and no
+// list. Otherwise a certificate that one port rejects could make the same calls on the other.
+func (p *Ports) shareAllowList() {
+	switch {
+	case p.GRPC.CA != p.HTTP.CA:
+	case len(p.HTTP.Allow) == 0:
+		p.HTTP.Allow = p.GRPC.Allow
+	case len(p.GRPC.Allow) == 0:
+		p.GRPC.Allow = p.HTTP.Allow
+	}
+}
+
+// adminHosts returns the names that c gives to this machine.
+func (c *Config) adminHosts() []string {
+	if c.Cluster == nil {
+		return nil
+	}
+	host, _, _ := net.SplitHostPort(c.Admin)
+	return []string{host, c.Cluster.Advertise}
 }
 
 // all returns the guards of all ports, and that of the HTTP tokens if there is one.
@@ -187,21 +212,26 @@ func (n *Node) protectPeers(of *cluster.Config) {
 	of.PeerDial = securerpc.DialOptionsOver(n.guards.peer, n.dialer())
 }
 
-// warnCluster logs a warning for each port between nodes that other machines can reach and that lacks encryption or
-// authentication. c must not be nil, and n.guards must be set.
-func (n *Node) warnCluster(c *cluster.Config) {
-	if at, err := net.ResolveTCPAddr("tcp", c.Peer); err == nil {
-		n.guards.peer.WarnIfOpen("peer", at)
-	}
-	at, err := net.ResolveTCPAddr("tcp", c.Gossip)
-	if err != nil || isLoopback(at) {
+// warnCallerPort logs a warning if other machines can reach the gRPC or HTTP port, and it lacks
+// credentials or encryption.
+func (n *Node) warnCallerPort(name string, g *secure.Guard, at net.Addr) {
+	hasCredentials := g.Authenticated() || g == n.guards.http && n.guards.tokens != nil
+	if hasCredentials || isLoopback(at) || g.TakesPlainText() {
+		g.WarnIfUnencrypted(name, at)
 		return
 	}
-	switch {
-	case len(c.GossipKeys) == 0:
-		n.log.Warn("the gossip port is reachable from other machines, and is neither encrypted nor authenticated: set --gossip-key-file, "+
-			"or restrict access to the port", "address", c.Gossip)
-	case c.GossipKeyMode.TakesPlainText():
+	n.log.Warn("every machine that reaches this port can use up customers' limits: require tokens or client certificates, or restrict access to the port",
+		"port", g.Name, "address", at.String())
+}
+
+// warnCluster logs a warning if other machines can reach the peer port and it takes plain text, or if
+// gossip encryption is only half turned on. c must not be nil, and n.guards must be set.
+func (n *Node) warnCluster(c *cluster.Config) {
+	if at, err := net.ResolveTCPAddr("tcp", c.Peer); err == nil {
+		n.guards.peer.WarnIfUnencrypted("peer", at)
+	}
+	at, err := net.ResolveTCPAddr("tcp", c.Gossip)
+	if err == nil && !isLoopback(at) && len(c.GossipKeys) > 0 && c.GossipKeyMode.TakesPlainText() {
 		n.log.Warn("the gossip port is reachable from other machines, and accepts unencrypted gossip from anyone: "+
 			"once all nodes encrypt their gossip, set --gossip-key-mode=require",
 			"address", c.Gossip, "mode", string(c.GossipKeyMode))

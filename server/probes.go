@@ -8,6 +8,7 @@ import (
 	"github.com/overten/sluice/internal/address"
 	"github.com/overten/sluice/server/admin/probes"
 	"github.com/overten/sluice/server/secure"
+	"github.com/overten/sluice/server/secure/securehttp"
 )
 
 // probePorts are the ports of Config.Healthcheck and Config.Metrics. With them the port for operators can stay closed to other machines.
@@ -48,7 +49,8 @@ func (n *Node) serveProbes(ctx context.Context, c *Config) {
 		if c.Cluster != nil {
 			version = c.Cluster.Version
 		}
-		n.workers.Go(func() { n.reportFailure(probes.ServePage(ctx, lis, "/metrics", n.metrics.Handler(version), n.log)) })
+		page := securehttp.HideFromWebPages(n.metrics.Handler(version), nil)
+		n.workers.Go(func() { n.reportFailure(probes.ServePage(ctx, lis, probes.Metrics, page, n.log)) })
 	}
 }
 

@@ -79,7 +79,6 @@ const (
 	CertificateInvalid  // Problem: A certificate or CA in use has expired, or can't be used for another reason.
 	CertificateExpiring // Note: A certificate or CA in use is due for renewal.
 	CredentialsRejected // Problem: A certificate, key, CA or token file is invalid, and its previous contents stay in use.
-	AllowListMissing    // Note: Only one of the two client ports has an allow list.
 	CallersRejected     // Note: A port has rejected callers in the last minute. See docs/troubleshooting.md#a-caller-is-rejected.
 	CallersLockedOut    // Note: A client port keeps rejecting the same caller, which may be a gateway.
 
@@ -179,7 +178,6 @@ var codes = [...]string{
 	CertificateInvalid:  "certificate_invalid",
 	CertificateExpiring: "certificate_expiring",
 	CredentialsRejected: "credentials_rejected",
-	AllowListMissing:    "allow_list_missing",
 	CallersRejected:     "callers_rejected",
 	CallersLockedOut:    "callers_locked_out",
 

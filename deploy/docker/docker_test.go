@@ -73,6 +73,7 @@ func TestComposeKeepsAMonthlyCountWithANewImage(t *testing.T) {
 	}
 	m.run(useImage)
 	upAndRequest(1)
+	m.expect("curl --silent --user any:sluice-demo-token --output /dev/null --write-out '%{http_code}' 127.0.0.1:7090/statusz", "200")
 
 	m.run(compose + "down; " + loadNewImage + "; " + useImage)
 	upAndRequest(2)

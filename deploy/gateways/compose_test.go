@@ -24,6 +24,9 @@ type service struct {
 	Image       string
 	Hostname    string
 	Command     []string
+	Environment struct {
+		AdminTokenFile string `yaml:"SLUICE_ADMIN_TOKEN_FILE"`
+	}
 	Volumes     []string // SOURCE:TARGET, optionally with :ro
 	Ports       []string // IP:PORT:PORT
 	Healthcheck struct{ Test []string }
@@ -65,7 +68,7 @@ func TestCompose(t *testing.T) {
 	if err := c.exec("node-1", "top"); err != nil {
 		t.Error("sluice top:", err)
 	}
-	page, err := do(t, "GET", "http://"+c.published("node-1", "7090")+"/statusz", "", "")
+	page, err := do(t, "GET", "http://any:sluice-demo-token@"+c.published("node-1", "7090")+"/statusz", "", "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -144,6 +147,12 @@ func (c *composition) mounts(name string) map[string]string {
 	return sources
 }
 
+// adminTokenFile returns the file that the service called name has in SLUICE_ADMIN_TOKEN_FILE.
+func (c *composition) adminTokenFile(name string) string {
+	folder, file := filepath.Split(c.services[name].Environment.AdminTokenFile)
+	return filepath.Join(c.mounts(name)[filepath.Clean(folder)], file)
+}
+
 // startNode runs the command of the service called name until the test ends. It does not wait until the node is ready.
 func (c *composition) startNode(name string) *process {
 	log, err := os.Create(filepath.Join(c.t.TempDir(), name+".log"))
@@ -157,7 +166,7 @@ func (c *composition) startNode(name string) *process {
 		}
 		n.args = append(n.args, c.onLoopback(name, arg))
 	}
-	n.args = append(n.args, "--name", c.services[name].Hostname)
+	n.args = append(n.args, "--name", c.services[name].Hostname, "--admin-token-file", c.adminTokenFile(name))
 	n.start()
 	c.t.Cleanup(n.end)
 	return n
@@ -167,7 +176,7 @@ func (c *composition) startNode(name string) *process {
 // unless the exit code is 0.
 func (c *composition) exec(name string, args ...string) error {
 	cmd := exec.Command(c.sluice, args...)
-	cmd.Env = append(environment(), "SLUICE_ADMIN="+c.address(name, "7090"))
+	cmd.Env = append(environment(), "SLUICE_ADMIN="+c.address(name, "7090"), "SLUICE_ADMIN_TOKEN_FILE="+c.adminTokenFile(name))
 	return cmd.Run()
 }
 

@@ -48,6 +48,11 @@ func (n *Network) Listen(address string) (net.Listener, error) {
 
 // Dial connects to a TCP port. It fails with syscall.ECONNREFUSED if nothing listens there.
 func (n *Network) Dial(ctx context.Context, address string) (net.Conn, error) {
+	return n.DialFrom(ctx, loopback(), address)
+}
+
+// DialFrom is Dial for a caller on another machine, whose address the server sees as from.
+func (n *Network) DialFrom(ctx context.Context, from netip.Addr, address string) (net.Conn, error) {
 	to, err := parse(address)
 	if err == nil {
 		err = ctx.Err()
@@ -57,7 +62,7 @@ func (n *Network) Dial(ctx context.Context, address string) (net.Conn, error) {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	client, server := newPair(netip.AddrPortFrom(loopback(), n.freePortLocked()), to)
+	client, server := newPair(netip.AddrPortFrom(from, n.freePortLocked()), to)
 	if l := n.listeners[to.Port()]; l != nil && len(l.pending) < backlog {
 		l.pending <- server
 		return client, nil

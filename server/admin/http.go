@@ -48,17 +48,21 @@ func limitBodyTime(next http.Handler) http.Handler {
 // pages returns the handler of all requests that are not gRPC. These are the probes, the metrics, the status page and the
 // profiles. g wraps the status page. s.service must be set. The handler authenticates nobody: the caller adds that.
 func (s *Server) pages(c *Config, g guard) http.Handler {
-	mux := http.NewServeMux()
-	probes.Handle(mux, c.Metrics, c.NotReady)
+	mux := &s.mux
+	probes.Handle(mux, c.Guard, c.Metrics, c.NotReady)
 	if c.Page != nil {
 		mux.Handle(statusz.Path, g.page(statusz.New(guarded{s.service, g}, *c.Page, c.Log)))
 		mux.Handle("GET /{$}", http.RedirectHandler(statusz.Path, http.StatusFound))
 	}
-	mux.HandleFunc("GET /debug/pprof/", untilRevoked(pprof.Index))
-	mux.HandleFunc("GET /debug/pprof/cmdline", pprof.Cmdline)
-	mux.HandleFunc("GET /debug/pprof/profile", untilRevoked(pprof.Profile))
-	mux.HandleFunc("GET /debug/pprof/symbol", pprof.Symbol)
-	mux.HandleFunc("POST /debug/pprof/symbol", pprof.Symbol)
-	mux.HandleFunc("GET /debug/pprof/trace", untilRevoked(pprof.Trace))
-	return mux
+	for pattern, profile := range map[string]http.HandlerFunc{
+		"GET /debug/pprof/":        untilRevoked(pprof.Index),
+		"GET /debug/pprof/cmdline": pprof.Cmdline,
+		"GET /debug/pprof/profile": untilRevoked(pprof.Profile),
+		"GET /debug/pprof/symbol":  pprof.Symbol,
+		"POST /debug/pprof/symbol": pprof.Symbol,
+		"GET /debug/pprof/trace":   untilRevoked(pprof.Trace),
+	} {
+		mux.Handle(pattern, rejectCrossSite(profile))
+	}
+	return rejectCrossSiteForms(mux)
 }

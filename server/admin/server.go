@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -19,6 +20,7 @@ import (
 	"github.com/overten/sluice/server/admin/probes"
 	"github.com/overten/sluice/server/admin/statusz"
 	"github.com/overten/sluice/server/httpbody"
+	"github.com/overten/sluice/server/internal/routes"
 	"github.com/overten/sluice/server/keynames"
 	"github.com/overten/sluice/server/lookup"
 	"github.com/overten/sluice/server/secure"
@@ -48,7 +50,7 @@ type Config struct {
 	NotReady   func() string           // returns why the node is not ready for calls, "" if it is. nil: always ready
 	Health     healthgrpc.HealthServer // follows NotReady; nil: there is no such service
 	Forget     Forgetter               // required
-	Guard      *secure.Guard           // authenticates clients; nil: all are accepted
+	Guard      *secure.Guard           // authenticates clients; nil or without credentials: only this machine is served
 	Lookups    *lookup.Cache           // asks the application; nil: only the nodes' cached answers are known
 	Usage      UsageSetter             // nil: there is no UsageAdminService
 	Replicas   bool                    // nodes are replaced under new names, so one that vanished is missed only until another starts
@@ -68,6 +70,7 @@ type Server struct {
 	service  *service
 	grpc     *grpc.Server
 	http     *http.Server
+	mux      routes.Mux
 	draining context.Context // ends when the server shuts down
 	drain    context.CancelFunc
 }
@@ -108,14 +111,29 @@ func NewServer(c Config) *Server {
 	s.http.Protocols.SetHTTP1(true)
 	s.http.Protocols.SetHTTP2(true)
 	s.http.Protocols.SetUnencryptedHTTP2(true)
-	securehttp.Protect(s.http, c.Guard, nil, probes.Live, probes.Ready, probes.Healthcheck,
-		healthgrpc.Health_Check_FullMethodName, healthgrpc.Health_List_FullMethodName, healthgrpc.Health_Watch_FullMethodName)
-	if c.Page != nil {
-		securehttp.AllowLogin(s.http, c.Guard, statusz.Path, "/")
-	}
+	s.protect(c.Page != nil)
 	s.http.Handler = httpbody.Handler(limitBodyTime(s.http.Handler))
 	return s
 }
+
+// protect makes the port serve only callers with credentials, or only this machine if it has none.
+func (s *Server) protect(hasPage bool) {
+	checks := []string{
+		probes.Live, probes.Ready, probes.Healthcheck,
+		healthgrpc.Health_Check_FullMethodName, healthgrpc.Health_List_FullMethodName, healthgrpc.Health_Watch_FullMethodName,
+	}
+	securehttp.Protect(s.http, s.guard, nil, checks...)
+	securehttp.KeepLocal(s.http, s.guard, slices.Concat(checks, []string{probes.Metrics})...)
+	if hasPage {
+		securehttp.AllowLogin(s.http, s.guard, statusz.Path, "/")
+	}
+}
+
+// Services returns the gRPC services that the port serves.
+func (s *Server) Services() map[string]grpc.ServiceInfo { return s.grpc.GetServiceInfo() }
+
+// Patterns returns the HTTP routes that the port serves, in the form of [http.ServeMux].
+func (s *Server) Patterns() []string { return s.mux.Patterns }
 
 // SetPolicy replaces the policy by which later requests resolve tiers.
 func (s *Server) SetPolicy(p *policy.Policy) {

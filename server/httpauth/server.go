@@ -19,6 +19,7 @@ import (
 	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/httpbody"
 	"github.com/overten/sluice/server/internal/deadline"
+	"github.com/overten/sluice/server/internal/routes"
 	"github.com/overten/sluice/server/metrics"
 	"github.com/overten/sluice/server/secure"
 	"github.com/overten/sluice/server/secure/securehttp"
@@ -57,6 +58,7 @@ type Server struct {
 	Config
 	headers        answer.Headers
 	http           *http.Server
+	mux            routes.Mux
 	badWaits       throttle.Throttle
 	strangeQueries throttle.Throttle
 	lastQuery      atomic.Pointer[parsedQuery]
@@ -88,10 +90,13 @@ func NewServer(c Config) *Server {
 // Handler returns the handler of all requests.
 func (s *Server) Handler() http.Handler { return s.http.Handler }
 
+// Patterns returns the routes that the port serves, in the form of [http.ServeMux].
+func (s *Server) Patterns() []string { return s.mux.Patterns }
+
 // pages returns the handler of all paths, without authentication. The caller must put Server.wrap around it, which /v1/auth
 // needs.
 func (s *Server) pages() http.Handler {
-	mux := http.NewServeMux()
+	mux := &s.mux
 	mux.HandleFunc("GET /v1/auth", s.auth)
 	mux.HandleFunc("POST /v1/auth", s.auth)
 	mux.HandleFunc("GET /v1/idempotent-auth", s.auth)
@@ -138,7 +143,7 @@ func (s *Server) whyCheckFails(check *http.Request) (why string) {
 
 // notFound answers requests that no other pattern of mux matches. If only the method is wrong, the answer lists the
 // methods that the path supports. Its status is 404 even then, as the API contract has no code for 405.
-func notFound(mux *http.ServeMux) http.HandlerFunc {
+func notFound(mux *routes.Mux) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		e := contract.Error{Code: contract.NotFound}
 		var methods []string

@@ -55,7 +55,7 @@ func (s *Server) refuseCertificate(w http.ResponseWriter, r *http.Request, err e
 		s.refuseGateway(w, r)
 		return
 	}
-	securehttp.Refuse(w, r, err)
+	securehttp.WriteRefusal(w, r, err)
 }
 
 // refuseGateway denies a request for /v1/auth whose gateway failed to authenticate. The gateway's

@@ -111,6 +111,9 @@ func (s *Server) RegisterService(of *grpc.ServiceDesc, impl any) {
 	s.SetServing(s.alone)
 }
 
+// Services returns the services that the port serves.
+func (s *Server) Services() map[string]grpc.ServiceInfo { return s.grpc.GetServiceInfo() }
+
 // SetServing sets the health that the server reports. Calls are answered in either case, as far as possible. A server without a
 // Cluster serves from the start. With Config.NotReady, the next poll or health check overwrites it. After EndServing it has no
 // effect.

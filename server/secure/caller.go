@@ -47,7 +47,7 @@ func (c *Caller) Check(state *tls.ConnectionState, token string) error {
 		if c.named.Load() {
 			return nil
 		}
-		if err = g.allows(state.PeerCertificates[0]); err == nil {
+		if err = g.admits(state.PeerCertificates); err == nil {
 			c.named.Store(true)
 			return nil
 		}

@@ -26,6 +26,7 @@ type Guard struct {
 	reloading  sync.Mutex // held while files is reloaded
 	files      store
 	separation *separation   // set by KeepApart; nil: none
+	excluded   []*Guard      // set by Exclude
 	epoch      atomic.Uint64 // grows when the files have changed: callers are then verified again
 	reloaded   broadcast     // sent when the files have changed
 	refusals   refusals
@@ -174,7 +175,9 @@ func (g *Guard) Dial() (config *tls.Config, outdated func(tls.ConnectionState) b
 // Errors of callers. They contain nothing that a stranger could use.
 var (
 	ErrUnknown   = errors.New("authentication failed") // wrapped with the cause
-	ErrForbidden = errors.New("permission denied: no name in the client certificate is on this port's allow list")
+	ErrForbidden = errors.New("permission denied")     // likewise
+
+	errNotAllowed = fmt.Errorf("%w: no name in the client certificate is on this port's allow list", ErrForbidden)
 )
 
 // verifyServer returns an error if a server's certificates lead to none of the port's authorities, or have none of the
@@ -193,14 +196,14 @@ func (g *Guard) verifyServer(chain []*x509.Certificate) error {
 	return nil
 }
 
-// allows returns ErrForbidden for a certificate that has none of the names which are allowed. If Allow is empty it returns nil.
+// allows returns errNotAllowed for a certificate that has none of the names which are allowed. If Allow is empty it returns nil.
 // It does not verify the certificate.
 func (g *Guard) allows(c *x509.Certificate) error {
 	has := func(allowed string) bool {
 		return hasName(c, allowed) || g.LikeRatelimit && c.VerifyHostname(allowed) == nil
 	}
 	if len(g.Allow) > 0 && !slices.ContainsFunc(g.Allow, has) {
-		return ErrForbidden
+		return errNotAllowed
 	}
 	return nil
 }
@@ -219,24 +222,21 @@ func hasName(c *x509.Certificate, allowed string) bool {
 	return false
 }
 
-// WarnIfOpen logs a warning if the port lacks encryption or authentication, or takes plain text too, unless at, the address that
-// it listens on, is a loopback one. name is what the warning calls the port, such as "gRPC".
-func (g *Guard) WarnIfOpen(name string, at net.Addr) {
+// WarnIfUnencrypted logs a warning if the port takes plain text, unless at, the address that it listens
+// on, is a loopback one. name is what the warning calls the port, such as "gRPC".
+func (g *Guard) WarnIfUnencrypted(name string, at net.Addr) {
 	if tcp, ok := at.(*net.TCPAddr); ok && tcp.IP.IsLoopback() {
 		return
 	}
 	port := "the " + name + " port is reachable from other machines, and "
 	switch {
-	case g.TakesPlainText() && !g.Nodes:
+	case !g.Encrypted():
+		g.Log().Warn(port+"is not encrypted: set up TLS, or its traffic can be read in transit", "address", at.String())
+	case g.TakesPlainText() && g.Nodes:
+		g.Log().Warn(port+"accepts nodes without TLS: once all nodes connect with TLS, set --peer-tls-mode=require",
+			"address", at.String(), "mode", string(g.Mode))
+	case g.TakesPlainText():
 		g.Log().Warn(port+"also accepts connections without TLS: once sluice status lists no callers without TLS, set --tls-mode=require",
 			"address", at.String(), "mode", string(g.Mode))
-	case !g.Encrypted() && !g.Authenticated():
-		g.Log().Warn(port+"is neither encrypted nor authenticated: set up TLS and authentication, or restrict access to the port", "address", at.String())
-	case !g.Encrypted():
-		g.Log().Warn(port+"is not encrypted: set up TLS, or tokens and API keys can be read in transit", "address", at.String())
-	case !g.Authenticated():
-		g.Log().Warn(port+"is not authenticated: require tokens or client certificates, or restrict access to the port", "address", at.String())
-	case g.TakesPlainText():
-		g.Log().Warn(port+"accepts connections without TLS from anyone: once all nodes connect with TLS, set --"+g.Name+"-tls-mode=require", "address", at.String(), "mode", string(g.Mode))
 	}
 }

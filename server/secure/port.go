@@ -18,6 +18,9 @@ type Port struct {
 	Public    bool
 	TokenFile string // tokens, one a line, of which a caller may show one in place of a certificate
 
+	// Hosts are further names of this machine, which a port without credentials accepts in the Host header.
+	Hosts []string
+
 	// LikeRatelimit means that the port accepts the callers that envoyproxy/ratelimit does: those with TLS 1.2, which is Envoy's default, and
 	// those whose certificate has a wildcard that covers a name of Allow.
 	LikeRatelimit bool

@@ -26,9 +26,11 @@ const (
 	Distrusted     Cause = "certificate_distrusted" // the caller refuses the port's
 	NoToken        Cause = "no_token"
 	WrongToken     Cause = "wrong_token"
-	PlainText      Cause = "plain_text"  // to a port that speaks TLS
-	Encrypted      Cause = "tls"         // to a port that speaks plain text
-	OldTLS         Cause = "tls_version" // the caller speaks no version that the port takes
+	OtherMachine   Cause = "other_machine" // to an admin port without credentials
+	ForeignHost    Cause = "foreign_host"  // likewise, with a Host header that a web page may have chosen
+	PlainText      Cause = "plain_text"    // to a port that speaks TLS
+	Encrypted      Cause = "tls"           // to a port that speaks plain text
+	OldTLS         Cause = "tls_version"   // the caller speaks no version that the port takes
 	OtherHandshake Cause = "handshake"
 	Full           Cause = "too_many_connections"
 	Invalid        Cause = "invalid_request" // by the caller's configuration
@@ -142,6 +144,9 @@ func (c *Caller) ReportRefusal(from string, state *tls.ConnectionState, token st
 	switch {
 	case certified(state):
 		cause, reason = NotAllowed, "the caller's certificate has no name that is listed in --"+g.Name+"-allow"
+		if g.allows(state.PeerCertificates[0]) == nil {
+			reason = "the caller's certificate is one for calling --grpc or --http: if it is an operator's, list its full name in --" + g.Name + "-allow"
+		}
 		names = []slog.Attr{slog.String("names", strings.Join(namesOf(state.PeerCertificates[0]), ","))}
 	case token != "" && g.TokenFile != "":
 		cause, reason = WrongToken, "the caller's token is not in --"+g.Name+"-token-file"

@@ -83,7 +83,7 @@ func TestCheck(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := g.Caller().Check(state, ""); err != test.err {
+		if err := g.Caller().Check(state, ""); !errors.Is(err, test.err) {
 			t.Errorf("allowed %s, has %s: %v, want %v", test.allow, test.has, err, test.err)
 		}
 		if err := g.Caller().Check(nil, "anything at all"); !errors.Is(err, secure.ErrUnknown) {

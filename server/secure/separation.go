@@ -1,9 +1,13 @@
 package secure
 
 import (
+	"crypto/x509"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"sync"
+	"time"
 )
 
 // A separation refuses files by which one authority would sign the callers of an inner and of an outer port.
@@ -55,4 +59,37 @@ func (b *separation) check(g *Guard, m *material) error {
 		}
 	}
 	return nil
+}
+
+var errForCalling = fmt.Errorf("%w: the client certificate is one for calling the node, and this port's allow list doesn't have its full name", ErrForbidden)
+
+// Exclude makes g reject the certificates that are meant for the outer ports. KeepApart can't see all
+// of them: a wildcard in g.Allow may cover a caller's name, and a caller may bring along the
+// certificates that link its CA to g's. Call it before g is used.
+func (g *Guard) Exclude(outer ...*Guard) { g.excluded = outer }
+
+// admits returns an error unless the holder of a verified chain, with the leaf first, may use the port.
+func (g *Guard) admits(chain []*x509.Certificate) error {
+	if err := g.allows(chain[0]); err != nil {
+		return err
+	}
+	inFull := slices.ContainsFunc(g.Allow, func(name string) bool { return !strings.HasPrefix(name, "*") && hasName(chain[0], name) })
+	claims := func(outer *Guard) bool {
+		// A port without a list accepts the operators' certificates too, so g's list tells them apart.
+		return (len(outer.Allow) > 0 || len(g.Allow) == 0) && outer.wouldAccept(chain)
+	}
+	if !inFull && slices.ContainsFunc(g.excluded, claims) {
+		return errForCalling
+	}
+	return nil
+}
+
+// wouldAccept reports whether a chain has one of the port's CAs and allowed names.
+func (g *Guard) wouldAccept(chain []*x509.Certificate) bool {
+	m := g.current()
+	if m.authorities == nil || g.allows(chain[0]) != nil {
+		return false
+	}
+	_, err := m.verify(chain, x509.ExtKeyUsageClientAuth, time.Now())
+	return err == nil
 }

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"os"
 	"time"
 
 	"google.golang.org/grpc"
@@ -32,6 +33,9 @@ const (
 // ready is the line that the load prints when it runs at its full rate.
 const ready = "ready"
 
+// tokenVariable is the environment variable with the token for the admin port.
+const tokenVariable = "ADMIN_TOKEN"
+
 // load makes load until in has a line or ends, and writes the result to out in JSON.
 func load(ctx context.Context, args []string, in io.Reader, out io.Writer) error {
 	flags := flag.NewFlagSet(loadCommand, flag.ContinueOnError)
@@ -53,7 +57,8 @@ func load(ctx context.Context, args []string, in io.Reader, out io.Writer) error
 		}
 		encryption = grpc.WithTransportCredentials(authority)
 	}
-	admin, err := grpc.NewClient(*operators, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(64<<20)))
+	admin, err := grpc.NewClient(*operators, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(64<<20)),
+		grpc.WithPerRPCCredentials(client.Token(func() string { return os.Getenv(tokenVariable) })))
 	if err != nil {
 		return err
 	}

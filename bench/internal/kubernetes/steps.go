@@ -77,6 +77,7 @@ func (t *trial) loadObject() object {
 			}}},
 			"containers": []object{{
 				"name": loadPod, "image": t.options.loadImage, "args": []string{Command, waitCommand}, "resources": resources(),
+				"env":             []object{{"name": tokenVariable, "valueFrom": object{"secretKeyRef": object{"name": adminSecret, "key": "tokens"}}}},
 				"volumeMounts":    []object{{"name": nodesTLS, "mountPath": authorityFolder}},
 				"securityContext": object{"allowPrivilegeEscalation": false, "readOnlyRootFilesystem": true, "capabilities": object{"drop": []string{"ALL"}}},
 			}},

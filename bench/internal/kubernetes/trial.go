@@ -20,6 +20,7 @@ const (
 	loadPod = "load"
 
 	gossipSecret = "sluice-gossip-key"
+	adminSecret  = "sluice-admin-tokens"
 
 	// rolloutTimeout is for a change of the pods, and policyTimeout for a changed policy, which the kubelet brings once a minute.
 	rolloutTimeout = 5 * time.Minute
@@ -44,7 +45,9 @@ func newTrial(o options) *trial {
 			"config":    object{"maxKeys": 100_000},
 			"resources": resources(),
 			"spread":    object{"hosts": "ScheduleAnyway", "zones": "ScheduleAnyway"},
-			// The load reads counts at the operators' port.
+			// The load reads counts at the admin port.
+			"secrets":       object{"adminTokens": object{"name": adminSecret}},
+			"extraEnv":      []object{{"name": "SLUICE_ADMIN_TOKEN_FILE", "value": "/etc/sluice/admin-tokens/tokens"}},
 			"networkPolicy": object{"operators": []object{{"podSelector": object{"matchLabels": object{"app": loadPod}}}}},
 			"policy": object{"document": object{"default_tier": "trial", "tiers": object{
 				"trial": object{"windows": []object{{"limit": limit, "per": window.String()}}, "concurrent": gateway.Concurrent},
@@ -167,6 +170,7 @@ func secrets() []object {
 	return []object{
 		secret("sluice-key", map[string]string{"key": rand.Text() + rand.Text()}),
 		secret(gossipSecret, map[string]string{"keys": base64.StdEncoding.EncodeToString(random)}),
+		secret(adminSecret, map[string]string{"tokens": rand.Text()}),
 	}
 }
 

@@ -326,7 +326,7 @@ func hasUnclassifiedNote(m *adminv1.Member) bool {
 	harmless := hasKind(diagnosis.Other, diagnosis.SilentPeers, diagnosis.DiskDamaged, diagnosis.NoDataDir,
 		diagnosis.PlainText, diagnosis.CountsAlone, diagnosis.LookupCacheFull,
 		diagnosis.ReplicasInOneZone, diagnosis.ZoneHasQuorum,
-		diagnosis.CertificateExpiring, diagnosis.AllowListMissing, diagnosis.CallersRejected,
+		diagnosis.CertificateExpiring, diagnosis.CallersRejected,
 		diagnosis.ConfigWarning, diagnosis.OrganizationUncounted, diagnosis.CallerMistake, diagnosis.NodeRejected,
 		diagnosis.NodePaused, diagnosis.TracesDropped, diagnosis.LogDropped,
 		diagnosis.CountsRecovering, diagnosis.CountsDegraded)

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/overten/sluice/server/internal/routes"
 	"github.com/overten/sluice/server/secure"
 	"github.com/overten/sluice/server/secure/securehttp"
 )
@@ -23,20 +24,23 @@ const (
 	Healthcheck = "/healthcheck"
 )
 
+// Metrics is the path that Prometheus scrapes.
+const Metrics = "/metrics"
+
 // IsCheck reports whether path is that of a health check.
 func IsCheck(path string) bool { return path == Live || path == Ready || path == Healthcheck }
 
 // Handle adds the pages to mux. metrics serves /metrics; if it is nil there is no such page. notReady returns why the
-// process is not ready for calls, "" if it is; nil means always ready.
-func Handle(mux *http.ServeMux, metrics http.Handler, notReady func() string) {
+// process is not ready for calls, "" if it is; nil means always ready. guard is the port's, and may be nil.
+func Handle(mux *routes.Mux, guard *secure.Guard, metrics http.Handler, notReady func() string) {
 	if metrics != nil {
-		mux.Handle("GET /metrics", metrics)
+		mux.Handle("GET "+Metrics, securehttp.HideFromWebPages(metrics, guard))
 	}
 	HandleChecks(mux, forAnyRequest(notReady))
 }
 
 // HandleChecks adds only the health checks to mux, for a port whose readiness depends on who asks.
-func HandleChecks(mux *http.ServeMux, notReady func(*http.Request) string) {
+func HandleChecks(mux *routes.Mux, notReady func(*http.Request) string) {
 	mux.HandleFunc("GET "+Live, func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok\n") })
 	mux.Handle("GET "+Ready, readiness(notReady, "ok\n", http.StatusServiceUnavailable))
 	mux.Handle("GET "+Healthcheck, healthcheck(notReady))
@@ -73,8 +77,8 @@ func readiness(notReady func(*http.Request) string, ok string, failed int) http.
 // Serve serves the pages on lis until ctx ends, and closes lis. guard authenticates clients of /metrics; nil accepts
 // all. The error is nil if ctx ended, else it says why serving failed. The other arguments are those of Handle.
 func Serve(ctx context.Context, lis net.Listener, guard *secure.Guard, metrics http.Handler, notReady func() string, log *slog.Logger) error {
-	mux := http.NewServeMux()
-	Handle(mux, metrics, notReady)
+	mux := new(routes.Mux)
+	Handle(mux, guard, metrics, notReady)
 	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, "not found. This port serves "+Live+", "+Ready+" and /metrics", http.StatusNotFound)
 	})
@@ -83,14 +87,14 @@ func Serve(ctx context.Context, lis net.Listener, guard *secure.Guard, metrics h
 
 // ServePage is Serve for a port that has one page, at path, and shows it to everybody.
 func ServePage(ctx context.Context, lis net.Listener, path string, page http.Handler, log *slog.Logger) error {
-	mux := http.NewServeMux()
+	mux := new(routes.Mux)
 	mux.Handle("GET "+path, page)
 	return serve(ctx, lis, nil, mux, log)
 }
 
 // serve serves mux on lis until ctx ends, and closes lis and all connections. guard authenticates clients, except for the health
 // checks; nil accepts all. The error is nil if ctx ended.
-func serve(ctx context.Context, lis net.Listener, guard *secure.Guard, mux *http.ServeMux, log *slog.Logger) error {
+func serve(ctx context.Context, lis net.Listener, guard *secure.Guard, mux *routes.Mux, log *slog.Logger) error {
 	server := &http.Server{
 		Handler: mux, MaxHeaderBytes: 16 << 10, ReadTimeout: 10 * time.Second, WriteTimeout: time.Minute, IdleTimeout: 5 * time.Minute,
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug), // these are mistakes of clients

@@ -28,7 +28,7 @@ type callerKey struct{}
 // A Refusal answers a caller that may not ask. err is [secure.ErrUnknown] or [secure.ErrForbidden] (errors.Is).
 type Refusal func(w http.ResponseWriter, r *http.Request, err error)
 
-// Protect makes s use the TLS configuration of g, and serve only clients that g accepts. refuse answers the others; nil: Refuse.
+// Protect makes s use the TLS configuration of g, and serve only clients that g accepts. refuse answers the others; nil: WriteRefusal.
 // The paths in open have nothing confidential, and are served to every client that can connect. If g is nil, s stays as it is.
 // Call Protect before Serve. s.Handler must be set before; Protect may wrap it, and replace s.ConnContext and s.ConnState.
 func Protect(s *http.Server, g *secure.Guard, refuse Refusal, open ...string) {
@@ -36,7 +36,7 @@ func Protect(s *http.Server, g *secure.Guard, refuse Refusal, open ...string) {
 		return
 	}
 	if refuse == nil {
-		refuse = Refuse
+		refuse = WriteRefusal
 	}
 	s.TLSConfig = g.TLS()
 	if !g.Authenticated() {
@@ -112,9 +112,9 @@ func token(h http.Header) string {
 	return ""
 }
 
-// Refuse answers a client that the guard does not accept, and says why. err is the error of [secure.Caller.Check]. A call of gRPC
+// WriteRefusal answers a client that the guard does not accept, and says why. err is the error of [secure.Caller.Check]. A call of gRPC
 // gets a gRPC status, any other request an HTTP error. It writes the whole answer, and counts and logs nothing.
-func Refuse(w http.ResponseWriter, r *http.Request, err error) {
+func WriteRefusal(w http.ResponseWriter, r *http.Request, err error) {
 	if r.ProtoMajor == 2 && strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc") {
 		refuseRPC(w, status.Convert(securerpc.Denial(err)))
 		return

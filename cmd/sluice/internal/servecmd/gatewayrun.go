@@ -145,7 +145,9 @@ func (run *gatewayRun) serveOperators(ctx context.Context, gw *gateway.Gateway, 
 		r.Expiry, r.CredentialFiles = metrics.OfCredentials(run.credentialConditions(gw))
 		return r
 	})
-	g.WarnIfOpen("admin", lis.Addr())
+	if g.Authenticated() {
+		g.WarnIfUnencrypted("admin", lis.Addr())
+	}
 	notReady := func() string { return run.readiness.NotReady(gw) }
 	if err := probes.Serve(ctx, lis, g, gw.Metrics().Handler(run.version), notReady, run.log); err != nil {
 		run.log.Error("the admin port stopped serving", "error", err)

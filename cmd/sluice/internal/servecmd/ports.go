@@ -24,9 +24,9 @@ type portFlags struct {
 func (f *portFlags) add(to *pflag.FlagSet) {
 	addPort(to, &f.gateways, "", "gateways")
 	to.StringVar((*string)(&f.gateways.Mode), "tls-mode", "", "require (TLS only, the default) or accept (--grpc and --http also accept plaintext, for moving gateways to TLS one at a time). Needs --tls-cert")
-	to.StringSliceVar(&f.gateways.Allow, "grpc-allow", nil, "DNS or URI `names` of the client certificates that can call --grpc. In *.example.com, the * matches one label (default any name)")
+	to.StringSliceVar(&f.gateways.Allow, "grpc-allow", nil, "DNS or URI `names` of the client certificates that can call --grpc. In *.example.com, the * matches one label (default --http-allow, or else any name)")
 	to.StringVar(&f.gateways.TokenFile, "grpc-token-file", "", "`file` with bearer tokens for --grpc, one per line. A caller can send a token instead of a client certificate")
-	to.StringSliceVar(&f.httpAllow, "http-allow", nil, "`names` of the client certificates that can call --http (default any name)")
+	to.StringSliceVar(&f.httpAllow, "http-allow", nil, "`names` of the client certificates that can call --http (default --grpc-allow, or else any name)")
 	addPort(to, &f.peer, "peer-", "other nodes")
 	to.StringVar((*string)(&f.peer.Mode), "peer-tls-mode", "", "step in turning TLS between nodes on or off: accept (connect in plaintext, accept both), dial (connect with TLS, accept both) or require (TLS only, the default). Finish each step on all nodes before the next. Needs --peer-tls-cert")
 	to.StringSliceVar(&f.peer.Allow, "peer-allow", nil, "`names` of the certificates that are accepted from other nodes (default any name)")

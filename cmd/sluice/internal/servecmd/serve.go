@@ -195,7 +195,7 @@ func (f *serveFlags) add(to *pflag.FlagSet) {
 	to.StringVar(&f.zone, "zone", "", "`name` of this node's availability zone or data center. Once all nodes have a zone, each replica is kept in another zone than its leader (default none)")
 	to.StringVar(&f.peer, "peer", "127.0.0.1:7071", "listen `address` for calls and replication from other nodes")
 	to.StringVar(&f.gossip, "gossip", "127.0.0.1:7946", "listen `address` for gossip between nodes (TCP and UDP)")
-	to.StringVar(&f.admin, "admin", cli.DefaultAdmin, "listen `address` of the admin port, which serves /statusz, /metrics and commands such as sluice status; empty turns it off")
+	to.StringVar(&f.admin, "admin", cli.DefaultAdmin, "listen `address` of the admin port, which serves /statusz, /metrics and commands such as sluice status. Without a token file or a CA, other machines get only probes and metrics. Empty turns the port off")
 	to.StringVar(&f.healthcheck, "healthcheck", "", "listen `address` of a plaintext port that serves only /healthcheck. It returns 500 during startup, then 200 until SIGTERM (default none)")
 	to.StringVar(&f.metrics, "metrics", "", "listen `address` of a plaintext port that serves only /metrics, without authentication (default none)")
 	to.StringVar(&f.advertise, "advertise", "", "IP `address` or hostname, without a port, that other nodes use to reach this node (default the host of --gossip, or one of this machine's addresses if that is 0.0.0.0)")
