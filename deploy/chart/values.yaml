@@ -21,6 +21,10 @@ image:
 # release name. If the release name doesn't contain "sluice", the chart appends "-sluice".
 fullnameOverride: ""
 
+# If an upgrade from the previous release could cut callers off, Helm stops and lists what to check.
+# To go on, set this to the version that the message names.
+confirmUpgrade: ""
+
 # These values become flags of `sluice serve`. Run `sluice serve -h` for details.
 config:
   logLevel: info
@@ -142,7 +146,8 @@ secrets:
   # Optional tokens that authenticate callers of the HTTP port, including /v1/auth. A gateway can set
   # a request's tier or cost only if the port has tokens.
   httpTokens: {name: "", key: tokens}
-  # Optional tokens that authenticate callers of the admin port.
+  # Optional tokens that authenticate callers of the admin port. Without tokens or tls.admin.clientCA,
+  # other pods get only probes and metrics from that port.
   adminTokens: {name: "", key: tokens}
 
 # TLS for the nodes' ports. Each `secret` names a Secret with tls.crt and tls.key. A port without a
@@ -225,12 +230,12 @@ networkPolicy:
   # If you disable the network policy, any pod can connect to every port of the nodes, including the
   # ports that are meant only for other nodes.
   enabled: true
-  # Who may connect to the gRPC and HTTP ports (7070 and 7080). Use "any", or a list of
-  # NetworkPolicy peers such as:
+  # Who may connect to the gRPC and HTTP ports (7070 and 7080). The default admits the pods in the
+  # release's namespace. Replace it with "any", or with your own list of NetworkPolicy peers such as:
   #   [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: ingress-nginx}}}]
   # List every gateway except the chart's own. A gateway that can't reach the nodes either allows
   # requests without counting them (fail open) or rejects all requests (fail closed).
-  gateways: any
+  gateways: [{podSelector: {}}]
   # Who may connect to the admin port (7090), as a list of NetworkPolicy peers. Add Prometheus here.
   # By default, only the kubelet can connect.
   operators: []

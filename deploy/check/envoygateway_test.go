@@ -341,6 +341,9 @@ func TestChartServesQuotaPolicies(t *testing.T) {
 	}
 	all := objects(t, file)
 	_, c := nodes(t, all)
+	if got := reachable(t, only[*networking.NetworkPolicy](t, all)[0], c, caller{namespace: "envoy-gateway-system"}); !slices.Contains(got, grpcPort) {
+		t.Errorf("the proxies reach only the ports %v", got)
+	}
 	got := slices.DeleteFunc(c.Args, func(arg string) bool { return !strings.HasPrefix(arg, "--xds-") })
 	if want := []string{"--xds-server=ai-gateway-controller.envoy-ai-gateway-system:18002", "--xds-node-id=envoy-ai-gateway-ratelimit"}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)

@@ -160,6 +160,13 @@ func upgradeFromSetValues(o operator) {
 	rollback := commandsUnder(t, operationsPage, "### Roll back with Helm")[0]
 	o.run(commandsUnder(t, operationsPage, "### Save the values")[0])
 
+	// The old release admitted every pod.
+	if out, err := o.try(setTag("new") + upgrade); err == nil || !strings.Contains(out, "networkPolicy.gateways") {
+		t.Errorf("an upgrade that closes the network policy must stop first: %v\n%s", err, out)
+	}
+	wantTag("old")
+	o.run(`echo 'confirmUpgrade: "0.7.0"' >>my-values.yaml`)
+
 	if out, err := o.try(setTag("broken") + upgrade); err == nil {
 		t.Errorf("an upgrade to a release that doesn't start succeeds:\n%s", out)
 	}

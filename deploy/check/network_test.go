@@ -90,10 +90,11 @@ func matches(t *testing.T, selector *meta.LabelSelector, of labels.Set) bool {
 	return s.Matches(of)
 }
 
-// Gateways are answered wherever they run, unless somebody says otherwise. Nodes' ports are for nodes
-// only, and the operators' port for those that are named.
+// Only the release's namespace can call the nodes, unless the values say otherwise. Nodes' ports are for
+// nodes only, and the admin port for those that are named.
 func TestNetworkPolicyLetsGatewaysIn(t *testing.T) {
 	gateways := []int32{grpcPort, httpPort}
+	ownNamespace := map[string][]int32{"node": {grpcPort, peerPort, httpPort, gossipPort}, "neighbour": gateways}
 	everybody := map[string][]int32{
 		"node": {grpcPort, peerPort, httpPort, gossipPort}, "neighbour": gateways, "ingress-nginx": gateways,
 		"gateway": gateways, "prometheus": gateways, "host network": gateways,
@@ -103,8 +104,9 @@ func TestNetworkPolicyLetsGatewaysIn(t *testing.T) {
 		all  []object
 		want map[string][]int32
 	}{
-		{"manifests", manifests(t), everybody},
-		{"default", objects(t, chart+"/ci/default-values.yaml"), everybody},
+		{"manifests", manifests(t), ownNamespace},
+		{"default", objects(t, chart+"/ci/default-values.yaml"), ownNamespace},
+		{"any", objectsOf(t, "networkPolicy: {gateways: any}"), everybody},
 		{"strict", objects(t, chart+"/ci/strict-values.yaml"), map[string][]int32{
 			"node": {peerPort, gossipPort}, "gateway": gateways, "prometheus": {adminPort},
 		}},
@@ -134,7 +136,7 @@ func TestManualNarrowsTheNetworkPolicy(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i, rule := range policy.Spec.Ingress {
-		if len(rule.From) == 0 {
+		if rule.Ports[0].Port.StrVal == "grpc" {
 			policy.Spec.Ingress = slices.Replace(policy.Spec.Ingress, i, i+1, rules...)
 			break
 		}

@@ -56,16 +56,17 @@ func TestNotesSayWhoReachesTheNodes(t *testing.T) {
 		values      string
 		says, omits string
 	}{
-		{"{}", "Pods in every namespace can connect to ports 7070 and 7080.", "Prometheus"},
+		{"{}", "Only pods in the namespace limits can connect to ports 7070 and 7080.", "Prometheus"},
+		{"networkPolicy: {gateways: any}", "Pods in every namespace can connect to ports 7070 and 7080.", "Prometheus"},
 		{"{}", " sluice-nodes.limits.svc:7070\n", "sluice.limits.svc:7070"},
 		{"{}", " sluice.limits.svc.cluster.local:7080\n", "sluice-nodes.limits.svc:7080"},
-		{"config: {http: false}", "Pods in every namespace can connect to port 7070.", "7080"},
-		{"networkPolicy: {gateways: [{podSelector: {}}]}", "Only the following peers can connect to ports 7070 and 7080:", "every namespace"},
-		{"networkPolicy: {gateways: [{podSelector: {}}]}", "\n  - podSelector: {}\n", "every namespace"},
+		{"config: {http: false}", "Only pods in the namespace limits can connect to port 7070.", "7080"},
+		{"networkPolicy: {gateways: [{namespaceSelector: {}}]}", "Only the following peers can connect to ports 7070 and 7080:", "every namespace"},
+		{"networkPolicy: {gateways: [{namespaceSelector: {}}]}", "\n  - namespaceSelector: {}\n", "every namespace"},
 		{"networkPolicy: {gateways: []}", "No gateway can connect to ports 7070 and 7080", "every namespace"},
 		{"networkPolicy: {enabled: false}", "To check the cluster's health", "networkPolicy"},
 		{"serviceMonitor: {enabled: true}", "Add Prometheus to networkPolicy.operators", "collector"},
-		{"{serviceMonitor: {enabled: true}, networkPolicy: {operators: [{podSelector: {}}]}}", "in every namespace", "networkPolicy.operators"},
+		{"{serviceMonitor: {enabled: true}, networkPolicy: {operators: [{podSelector: {}}]}}", "in the namespace limits", "networkPolicy.operators"},
 		{"{}", "Traffic between nodes is not encrypted. To turn TLS on, set tls.peer. In a running cluster, also set tls.peer.mode", "To continue"},
 		{"{}", "Traffic from gateways is not encrypted. To turn TLS on, set tls.gateways. In a running cluster, also set tls.gateways.mode", "accept both TLS and plain text"},
 		{"tls: {gateways: {secret: a, mode: accept}}", "lists no more plain text callers, set tls.gateways.mode=require.", "Traffic from gateways is not encrypted"},

@@ -67,6 +67,11 @@ func TestUpgradeAndRollbackWithSystemd(t *testing.T) {
 	first.wantFailure(upgrade("1.2.3"), "sluice_1.2.3_") // there is no such package
 	wantRelease(first, previous)
 
+	first.run("echo SLUICE_HTTP_TOKEN_FILE=/etc/sluice/tokens >>/etc/sluice/env")
+	first.wantFailure(upgrade(current), "sudo touch /run/sluice-0.7.0-confirmed")
+	wantRelease(first, previous)
+	first.run("sed -i '/TOKEN_FILE/d' /etc/sluice/env")
+
 	first.wantFailure(upgrade("9.9.9"), "Job for sluice.service failed")
 	all[1].wantFailure("sluice status --members 3", "not healthy")
 	first.run(rollback)

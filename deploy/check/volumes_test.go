@@ -8,16 +8,20 @@ import (
 	"helm.sh/helm/v4/pkg/chart/v2/loader"
 	"helm.sh/helm/v4/pkg/engine"
 	apps "k8s.io/api/apps/v1"
+	networking "k8s.io/api/networking/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/dynamic/fake"
 	"sigs.k8s.io/yaml"
 )
 
-// cluster is a cluster in which StatefulSets run, for a chart that looks them up.
+// cluster is a cluster in which StatefulSets and NetworkPolicies exist, for a chart that looks them up.
 type cluster struct{ dynamic.Interface }
 
-func (c cluster) GetClientFor(string, string) (dynamic.NamespaceableResourceInterface, bool, error) {
+func (c cluster) GetClientFor(_, kind string) (dynamic.NamespaceableResourceInterface, bool, error) {
+	if kind == "NetworkPolicy" {
+		return c.Resource(networking.SchemeGroupVersion.WithResource("networkpolicies")), true, nil
+	}
 	return c.Resource(apps.SchemeGroupVersion.WithResource("statefulsets")), true, nil
 }
 

@@ -27,9 +27,10 @@ spec:
         - {port: 7946, protocol: TCP}
         - {port: 7946, protocol: UDP}
         - {port: 7071, protocol: TCP}
-    # Gateways in any namespace. If you restrict this rule, list every gateway. A gateway that can't
-    # reach the nodes fails open or fails closed, depending on its configuration.
-    - ports:
+    # Gateways. List all of them: one that can't reach the nodes fails open or fails closed.
+    - from:
+        - podSelector: {}
+      ports:
         - {port: grpc, protocol: TCP}
         - {port: http, protocol: TCP}
   egress:

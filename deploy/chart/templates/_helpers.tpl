@@ -185,4 +185,5 @@ value of the last upgrade.
 {{- include "sluice.checkPolicy" .Values.policy.document -}}
 {{- end -}}
 {{- include "sluice.checkLookup" . -}}
+{{- include "sluice.checkUpgrade" . -}}
 {{- end -}}

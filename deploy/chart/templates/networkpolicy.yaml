@@ -19,11 +19,10 @@ spec:
         {{- include "sluice.nodePorts" . | nindent 8 }}
     {{- with .Values.networkPolicy.gateways }}
     {{- if eq (toString .) "any" }}
-    # Gateways in any namespace. If you restrict this rule, list every gateway. A gateway that can't
-    # reach the nodes fails open or fails closed, depending on its configuration.
+    # Gateways in any namespace.
     - ports:
     {{- else }}
-    # Gateways.
+    # Gateways. List all of them: one that can't reach the nodes fails open or fails closed.
     - from:
         {{- toYaml . | nindent 8 }}
       ports:
