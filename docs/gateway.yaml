@@ -39,8 +39,9 @@ lookup_timeout: 1s
 
 # To switch off all rate limits in an emergency, add this line:
 #     limiting: off
-# Within 2 s, the gateway stops counting requests and calling the nodes. It still
-# checks keys, tiers, models and max_body. Remove the line to switch limits back on.
+# Within 2 s, the gateway stops counting requests. It still checks keys, tiers, models
+# and max_body. It calls the nodes only to check keys, and only if it has no `policy`.
+# Remove the line to switch limits back on.
 # See "First aid" in troubleshooting.md.
 
 # The policy file, from which the gateway reads each key's tier. Use the same policy
@@ -90,8 +91,7 @@ errors: replace
 
 # A file with an API key that the upstream receives instead of the client's key:
 #     upstream_key_file: provider.key
-# Also set require_known_keys or key_lookup in the policy. Otherwise, anyone can use
-# your upstream account by inventing a key.
+# Only customers get it: the keys that the policy lists or looks up. Other keys get 401.
 #
 # The gateway sends your key in the same header that the client used. If the upstream
 # reads only one particular header, name that header:
