@@ -166,7 +166,7 @@ tiers:
   large: {windows: [{limit: 1000000, per: 1h}], concurrent: 100}
   small: {windows: [{limit: 3, per: 1h}], concurrent: 100}
   item:  {windows: [{limit: 2, per: 1h}]}
-  visitors: {any_key: true, windows: [{limit: 2, per: 1h}]}
+  visitors: {any_key: true, windows: [{limit: 1000}, {limit: 2, per: 1h}]}
 default_tier: small
 organizations: {acme: {tier: small}}
 keys:

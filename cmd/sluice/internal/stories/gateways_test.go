@@ -35,7 +35,7 @@ const (
 
 var gatewayConfig = fmt.Sprintf(`
 policy: policy.yaml
-anonymous: {tier: tight}
+anonymous: {tier: crowd}
 routes:
   - {pattern: POST %s, api: openai, usage: %s}
   - {pattern: POST %s, run: true, cost_header: X-Request-Cost, meters: {%[2]s: %[4]d}}

@@ -60,7 +60,10 @@ func keyInQuery(s *site) {
 	s.wantLimit(120, callOf("/styles?access_token="+pro), 60)
 
 	s.wantLimit(5, callOf("/tiles/1/2/3"), 60) // one count, although the requests go to two gateways
-	s.want(1, callOf("/tiles/1/2/3?access_token=mw_invented"), result{status: http.StatusUnauthorized})
+	s.want(1, callOf("/tiles/1/2/3?access_token=mw_invented"), limited(60))
+	time.Sleep(time.Minute + time.Second)
+	s.want(5, callOf("/tiles/1/2/3?access_token=mw_invented"), result{status: http.StatusUnauthorized})
+	s.want(1, callOf("/tiles/1/2/3?access_token=mw_invented"), limited(60))
 }
 
 func itemLockout(s *site) {
