@@ -274,6 +274,7 @@ gateway:
   # If the upstream's certificate comes from a private CA, name a Secret that has the CA under ca.crt.
   upstreamCA: ""
   # Optional. The Secret with an API key that the upstream receives instead of the client's key.
+  # Only customers get it, so the policy needs keys or key_lookup.
   upstreamKey: {name: "", key: key}
   # The gateway's configuration file, with its routes. See docs/sluice-gateway.md. The chart sets
   # limiter, policy and upstream_key_file.

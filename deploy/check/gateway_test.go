@@ -232,7 +232,8 @@ func TestChartAcceptsEverySettingOfTheGateway(t *testing.T) {
 
 // helm upgrade --reuse-values leaves out the gateway's defaults.
 func TestGatewayHasItsDefaultsWithOlderValues(t *testing.T) {
-	for _, turnOn := range []string{gatewayWith(""), gatewayWith("upstreamKey: {name: a}, nodes: {token: {name: b}}")} {
+	const customers = "policy: {document: {key_lookup: {url: 'https://app/keys'}}}\n"
+	for _, turnOn := range []string{gatewayWith(""), customers + gatewayWith("upstreamKey: {name: a}, nodes: {token: {name: b}}")} {
 		c := must(loader.Load(chart))(t)
 		want := must(renderChart(c, read(t, turnOn)))(t)
 		c.Values = nil

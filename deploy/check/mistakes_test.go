@@ -148,6 +148,7 @@ func TestMistakesAreRefused(t *testing.T) {
 		{"gateway: {networkPolicy: {clients: all}}", "/gateway/networkPolicy/clients"},
 		{gatewayWith("config: {limiter: 'a:1'}"), "gateway.config.limiter"},
 		{gatewayWith("config: {upstream_key_file: a}"), "gateway.upstreamKey"},
+		{gatewayWith("upstreamKey: {name: a}"), "gateway.upstreamKey: only customers"},
 		{gatewayWith("config: {anonymous: {tier: gold}}"), "gateway.config.anonymous.tier"},
 		{gatewayWith("nodes: {caSecret: a}"), "gateway.nodes.caSecret"},
 		{gatewayWith("nodes: {clientSecret: a}"), "gateway.nodes.clientSecret"},

@@ -4,7 +4,9 @@ tls:
   gateways: {clientCA: gateways-ca, allow: [spiffe://example.org/gateway]}
   certManager: {enabled: true, issuer: {name: nodes}}
 policy:
-  document: {require_known_keys: true}
+  document:
+    require_known_keys: true
+    keys: [{sha256: b2817799acd7f3337c32f967a7c4ca32a767c94190298bace3e0447120385c09, tier: pro}]
 networkPolicy:
   gateways: []
   operators: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}]

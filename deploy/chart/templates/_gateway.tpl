@@ -133,6 +133,10 @@ mounted, so the gateway never sees the nodes' private key.
 {{- fail (printf "gateway.config.%s: is set by the chart, so remove it. %s" $field $fix) -}}
 {{- end -}}
 {{- end -}}
+{{- $policy := .Values.policy.document | default dict -}}
+{{- if and $gateway.upstreamKey.name (not (or .Values.policy.existingConfigMap $policy.keys $policy.key_lookup $gateway.config.key_from)) -}}
+{{- fail "gateway.upstreamKey: only customers get this key, and the policy has none. List their keys in policy.document.keys, or look them up with policy.document.key_lookup" -}}
+{{- end -}}
 {{- if and $gateway.nodes.caSecret (not $tls.secret) -}}
 {{- fail "gateway.nodes.caSecret: requires tls.gateways.secret, because the nodes accept only plain text without it" -}}
 {{- end -}}
