@@ -118,6 +118,9 @@ func printGatewayConfig(w io.Writer, c *config.Config) error {
 	if text := passedErrorsText(c); text != "" {
 		fmt.Fprintln(w, text)
 	}
+	if c.UpstreamKey != "" {
+		fmt.Fprintln(w, "only customers get the upstream's API key: a key that is neither listed nor found by a lookup gets 401, except on public routes")
+	}
 	if c.UpstreamKeyHeader != "" {
 		fmt.Fprintf(w, "the upstream's API key is sent in the header %s\n", c.UpstreamKeyHeader)
 	}

@@ -99,7 +99,7 @@ func TestGatewayCheckShowsTheUpstreamsSettings(t *testing.T) {
 		}
 	}
 	_, out, stderr := command(t, "", "gateway", "check", "gateway.yaml")
-	for _, want := range []string{"at most 4000 per response", "header api-key\n", ": http://proxy:3128\n", "upstream_key_file is short"} {
+	for _, want := range []string{"at most 4000 per response", "only customers get", "header api-key\n", ": http://proxy:3128\n", "upstream_key_file is short"} {
 		if !strings.Contains(out, want) || strings.Contains(out, "hush") {
 			t.Errorf("want %q and no secret:\n%s%s", want, out, stderr)
 		}
