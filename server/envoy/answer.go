@@ -52,6 +52,8 @@ func (a *keyAnswer) build(c *Config, results []*decide.Result) *envoyv1.RateLimi
 	var denial contract.Error
 	if a.header, denial = c.forClient(a.header[:0], &shown); denial.Code != "" {
 		resp.RawBody = denial.Body().Encode()
+	} else {
+		a.header = append(a.header, privateHeaders[:]...)
 	}
 	resp.OverallCode, resp.ResponseHeadersToAdd = limitCode(strictest.Allowed), a.headers.set(a.header)
 	return resp

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/overten/sluice/internal/lookedup"
 	"github.com/overten/sluice/limiter/contract"
 	envoyv1 "github.com/overten/sluice/proto/sluice/envoy/v1"
 	"github.com/overten/sluice/server/answer"
@@ -67,7 +68,7 @@ func (s *authz) check(ctx context.Context, req *envoyv1.Attributes) (*envoyv1.Ch
 		id, changed = rand.Text(), true
 	}
 	r := unknownKey
-	if key != "" {
+	if key != "" && !lookedup.IsAddress(key) { // a client must not use up an address's limit
 		item := rt.item(key, request.GetId(), s.Fields)
 		if isIdempotent(ctx) {
 			item.IdempotencyKey = text(request.GetId())
@@ -95,7 +96,7 @@ func (s *authz) check(ctx context.Context, req *envoyv1.Attributes) (*envoyv1.Ch
 	}
 	return &envoyv1.CheckResponse{
 		Status:          &envoyv1.Status{Code: int32(codes.OK)},
-		OkResponse:      &envoyv1.OkResponse{Headers: headerOptions(toAPI), ResponseHeadersToAdd: headerOptions(toClient)},
+		OkResponse:      &envoyv1.OkResponse{Headers: headerOptions(toAPI), ResponseHeadersToAdd: headerOptions(toClient, privateOptions...)},
 		DynamicMetadata: wouldDenyMetadata(r.WouldDeny),
 	}, nil
 }
@@ -194,13 +195,14 @@ func denyResponse(e contract.Error, h []answer.Header) *envoyv1.CheckResponse {
 }
 
 // headerOptions returns the headers sorted by name. Each replaces a header of the same name. It sorts h in place.
-func headerOptions(h []answer.Header) []*envoyv1.HeaderOption {
-	options, values := make([]*envoyv1.HeaderOption, len(h)), make([]envoyv1.HeaderOption, len(h))
+// The options in more follow as they are.
+func headerOptions(h []answer.Header, more ...*envoyv1.HeaderOption) []*envoyv1.HeaderOption {
+	options, values := make([]*envoyv1.HeaderOption, len(h), len(h)+len(more)), make([]envoyv1.HeaderOption, len(h))
 	for i, header := range new(headerList).set(h) {
 		values[i] = envoyv1.HeaderOption{Header: header, AppendAction: int32(corev3.HeaderValueOption_OVERWRITE_IF_EXISTS_OR_ADD)}
 		options[i] = &values[i]
 	}
-	return options
+	return append(options, more...)
 }
 
 // codeOf returns the gRPC code for a denial. Envoy distinguishes only OK from all others.

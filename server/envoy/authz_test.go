@@ -44,10 +44,13 @@ func headerLine(all []*corev3.HeaderValueOption) string {
 	return strings.Join(list, " ")
 }
 
+// private ends the headers of an allowed request.
+const private = " appended cache-control=private appended vary=Authorization, X-Api-Key"
+
 func TestAuthz(t *testing.T) {
 	r := start(t, nil)
 	ok := r.authorize(t, nil, "authorization", "Bearer a", "x-sluice-tier", "pro", "tier", "pro", "x-request-id", "req-7")
-	if got, want := headerLine(ok.GetOkResponse().GetResponseHeadersToAdd()), "x-ratelimit-limit=2 x-ratelimit-remaining=1 x-ratelimit-reset=1800000060 x-request-id=req-7"; got != want || ok.GetStatus().GetCode() != 0 {
+	if got, want := headerLine(ok.GetOkResponse().GetResponseHeadersToAdd()), "x-ratelimit-limit=2 x-ratelimit-remaining=1 x-ratelimit-reset=1800000060 x-request-id=req-7"+private; got != want || ok.GetStatus().GetCode() != 0 {
 		t.Errorf("allowed: %v %q, want %q", ok.GetStatus(), got, want)
 	}
 	r.authorize(t, nil, "x-api-key", "a")
@@ -140,7 +143,7 @@ func TestTheAPIGetsTheIDThatTheClientGets(t *testing.T) {
 	r := start(t, nil)
 	for id, kept := range map[string]bool{"req-7": true, "not valid": false, "of-0123456789abcdef0123": false} {
 		ok := r.authorize(t, nil, "x-api-key", "0123456789abcdef0123", "x-request-id", id).GetOkResponse()
-		api, client := headerLine(ok.GetHeaders()), headerLine(ok.GetResponseHeadersToAdd())
+		api, client := headerLine(ok.GetHeaders()), strings.TrimSuffix(headerLine(ok.GetResponseHeadersToAdd()), private)
 		if kept != (api == "") || !strings.HasSuffix(client, api) || kept != strings.HasSuffix(client, "x-request-id="+id) {
 			t.Errorf("%s: the API gets %q, the client %q", id, api, client)
 		}
@@ -178,7 +181,7 @@ func TestTheCostOfARouteNamesMeters(t *testing.T) {
 		"x-ratelimit-reset=1800000060 x-ratelimit-reset-tokens=1800000060 x-request-id=id"
 	for key, lease := range map[string]string{"of a check": "0", "of a run": "1"} {
 		route, headers := map[string]string{"cost": "2;tokens=60", "lease": lease}, []string{"x-api-key", strings.ReplaceAll(key, " ", "-"), "x-request-id", "id"}
-		if got := headerLine(r.authorize(t, route, headers...).GetOkResponse().GetResponseHeadersToAdd()); got != numbers {
+		if got := headerLine(r.authorize(t, route, headers...).GetOkResponse().GetResponseHeadersToAdd()); got != numbers+private {
 			t.Errorf("the headers %s: %s", key, got)
 		}
 		no := r.authorize(t, route, headers...).GetDeniedResponse()

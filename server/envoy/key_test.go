@@ -9,6 +9,7 @@ import (
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
 
+	"github.com/overten/sluice/internal/lookedup"
 	"github.com/overten/sluice/internal/testlog"
 	"github.com/overten/sluice/server"
 )
@@ -36,6 +37,20 @@ func TestUnderscoresMakeNoOtherHeader(t *testing.T) {
 	}})
 	if err != nil || resp.GetDeniedResponse().GetStatus().GetCode() != 401 {
 		t.Errorf("raw headers: %v, %v", resp, err)
+	}
+}
+
+func TestNoClientCanChooseAnInternalKey(t *testing.T) {
+	r := start(t, nil)
+	for _, key := range []string{"ip:203.0.113.7", "ip:2001:db8::/64", lookedup.OrganizationKey("org_17"), lookedup.NewItem("free").Key()} {
+		for _, headers := range [][]string{{"x-api-key", key}, {"authorization", "Bearer " + key}} {
+			if got := r.authorize(t, nil, headers...).GetDeniedResponse().GetStatus().GetCode(); got != 401 {
+				t.Errorf("external authorization with %v: %v, want 401", headers, got)
+			}
+		}
+		if got := r.limit(t, 1, descriptor("api_key", key)); string(got.GetRawBody()) != noSuchKey {
+			t.Errorf("rate limit service with %q: %v", key, got)
+		}
 	}
 }
 

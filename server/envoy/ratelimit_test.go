@@ -66,9 +66,9 @@ func wants(t *testing.T, resp *ratelimitv3.RateLimitResponse, want string) {
 func TestRateLimit(t *testing.T) {
 	r := start(t, nil)
 	a := descriptor("api_key", "a", "path", "/x")
-	wants(t, r.limit(t, 0, a), "OK; OK 1/2 a MINUTE, 1m0s\nx-ratelimit-limit: 2\nx-ratelimit-remaining: 1\nx-ratelimit-reset: 1800000060\n")
+	wants(t, r.limit(t, 0, a), "OK; OK 1/2 a MINUTE, 1m0s\ncache-control: private\nvary: Authorization, X-Api-Key\nx-ratelimit-limit: 2\nx-ratelimit-remaining: 1\nx-ratelimit-reset: 1800000060\n")
 	r.wait(10 * time.Second)
-	wants(t, r.limit(t, 1, a), "OK; OK 0/2 a MINUTE, 50s\nx-ratelimit-limit: 2\nx-ratelimit-remaining: 0\nx-ratelimit-reset: 1800000060\n")
+	wants(t, r.limit(t, 1, a), "OK; OK 0/2 a MINUTE, 50s\ncache-control: private\nvary: Authorization, X-Api-Key\nx-ratelimit-limit: 2\nx-ratelimit-remaining: 0\nx-ratelimit-reset: 1800000060\n")
 	wants(t, r.limit(t, 0, a), "OVER_LIMIT; OVER_LIMIT 0/2 a MINUTE, 50s\ncache-control: no-store\ncontent-type: application/json\n"+
 		"retry-after: 50\nx-ratelimit-limit: 2\nx-ratelimit-remaining: 0\nx-ratelimit-reset: 1800000060\n"+limited)
 	r.wait(50 * time.Second)

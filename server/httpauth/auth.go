@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/overten/sluice/internal/lookedup"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/server/answer"
 	"github.com/overten/sluice/server/api"
@@ -145,6 +146,9 @@ func (s *Server) readRequest(r *http.Request, key string) (*authRequest, error) 
 	}
 	if query.Get("scoped") == "1" {
 		a.item.Key, a.item.Scope = cutScope(key, valueOf(r.Header, ScopeHeader))
+	}
+	if lookedup.IsAddress(key) {
+		a.item.Key = keyOfAddress(a.item.Key, query.Get("address") == "1")
 	}
 	if !s.trusted(r) {
 		s.ignoreHeaders(r)

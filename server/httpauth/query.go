@@ -40,7 +40,7 @@ type parsedQuery struct {
 }
 
 // parameters are those that the query of /v1/auth may have.
-var parameters = []string{"deny_status", "wait", "lease", "ttl", "scoped"}
+var parameters = []string{"deny_status", "wait", "lease", "ttl", "scoped", "address"}
 
 // warn reports a mistake in the configuration of a gateway, and logs it at most once a minute.
 func (s *Server) warn(r *http.Request, mistake *throttle.Throttle, message string) {

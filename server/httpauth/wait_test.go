@@ -67,7 +67,7 @@ func TestQueriesOfWhichAPartDoesNotCount(t *testing.T) {
 		for range 2 {
 			handler.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/v1/auth"+query, nil))
 		}
-		warned := strings.Count(log.String(), "the valid parameters are deny_status, wait, lease, ttl, scoped, separated by &")
+		warned := strings.Count(log.String(), "the valid parameters are deny_status, wait, lease, ttl, scoped, address, separated by &")
 		if warned == 1 != strange || warned > 1 || strings.Contains(log.String(), "secret") {
 			t.Errorf("%s: the log has %q", query, log)
 		}

@@ -57,7 +57,7 @@ tiers:
   pro:   {windows: [{limit: 100, per: 1h}]}
   login: {any_key: true, windows: [{limit: 2, per: 1h}, {limit: 50, per: calendar_month}]}
 default_tier: login
-keys: [{sha256: HASH(ip:blocked), status: revoked}]
+keys: [{sha256: HASH(user:blocked), status: revoked}]
 `
 
 func TestAnyKeyOnEveryPort(t *testing.T) {
@@ -65,11 +65,11 @@ func TestAnyKeyOnEveryPort(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			onSite(t, anyKeyTiers+setting, "policy: policy.yaml\nanonymous: {tier: login}", func(s *site) {
 				for port, passes := range anyKeyPorts(s) {
-					key := "ip:" + port
+					key := "user:" + port
 					if got := [...]bool{passes(key, "login"), passes(key, "login"), passes(key, "login")}; got != [...]bool{true, true, false} {
 						s.t.Errorf("%s: three logins with a limit of 2 passed: %v", port, got)
 					}
-					if passes(key+"2", "pro") || passes(key+"3", "") || passes("ip:blocked", "login") {
+					if passes(key+"2", "pro") || passes(key+"3", "") || passes("user:blocked", "login") {
 						s.t.Errorf("%s: a revoked key passed, or an unknown one without naming the tier", port)
 					}
 				}

@@ -1,0 +1,22 @@
+package httpauth
+
+import (
+	"net/netip"
+	"strings"
+
+	"github.com/overten/sluice/internal/lookedup"
+)
+
+// keyOfAddress returns the key under which to count sent, which begins with lookedup.AddressPrefix.
+// It returns "" unless the gateway says, with address=1 in the query, that it wrote sent itself. A
+// header couldn't say that, because some gateways pass on all of a client's headers.
+func keyOfAddress(sent string, byGateway bool) string {
+	if !byGateway {
+		return ""
+	}
+	address, err := netip.ParseAddr(strings.TrimPrefix(sent, lookedup.AddressPrefix))
+	if err != nil || address.Is4() { // nginx has "unix:" for a client on a Unix socket
+		return sent
+	}
+	return lookedup.AddressKey(address.Unmap())
+}
