@@ -47,6 +47,12 @@ type sharedCases struct {
 		GRPC         codes.Code
 		Open, Closed sharedResponse
 	}
+	Caching []struct {
+		Name string
+		Keys []string
+		Sent [][2]string
+		sharedResponse
+	}
 	Keys []struct {
 		Name, Key string
 		Headers   map[string]string

@@ -5,6 +5,7 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 
@@ -45,11 +46,21 @@ func TestPagesReadLimitsThroughAReverseProxy(t *testing.T) {
 					} else if name == "Access-Control-Expose-Headers" {
 						want += ", X-RateLimit-Limit, X-RateLimit-Remaining, X-RateLimit-Reset, Retry-After, X-Request-Id, X-Should-Retry"
 					}
-					if got := strings.Join(h.Values(name), ", "); got != want {
+					got := strings.Join(h.Values(name), ", ")
+					if name == "Vary" { // in any order
+						got, want = sortedList(got), sortedList(want+", Authorization, X-Api-Key")
+					}
+					if got != want {
 						t.Errorf("%s is %q, want %q", name, got, want)
 					}
 				}
 			})
 		}
 	}
+}
+
+func sortedList(list string) string {
+	names := strings.Fields(strings.ReplaceAll(list, ",", " "))
+	slices.Sort(names)
+	return strings.Join(names, ", ")
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/internal/admit"
 	"github.com/overten/sluice/internal/admit/reply"
+	"github.com/overten/sluice/internal/lookedup"
 	"github.com/overten/sluice/internal/modelapi"
 	"github.com/overten/sluice/internal/throttle"
 	"github.com/overten/sluice/limiter/contract"
@@ -60,13 +62,16 @@ func newMiddleware(limiter Limiter, cfg Config) (*middleware, error) {
 		cfg.Key = keys.key
 	}
 	known := admit.NewLastKnown(admit.LastKnownKeys)
-	return &middleware{Config: cfg, limiter: limiter, keys: keys, lockout: lockout, charge: charge, known: known}, nil
+	return &middleware{
+		Config: cfg, limiter: limiter, keys: keys, vary: keys.sources.Vary(), lockout: lockout, charge: charge, known: known,
+	}, nil
 }
 
 type middleware struct {
 	Config
 	limiter   Limiter
 	keys      *keyFinder
+	vary      string // the headers that may have the key
 	lockout   admit.Lockout
 	charge    *admit.ChargeRule
 	known     *admit.LastKnown
@@ -88,7 +93,7 @@ func (m *middleware) serve(out http.ResponseWriter, original *http.Request, next
 	defer copyParsed(original, r)
 	w := reply.NewWriter(out, r)
 	w.KeepReadable()
-	defer w.RestoreHeaders() // for a handler that writes nothing
+	defer w.CompleteHeaders() // for a handler that writes nothing
 	if err == nil && (key == "" || len(key) > maxKey || !utf8.ValidString(key)) {
 		err = contract.Error{Code: contract.InvalidAPIKey}
 	}
@@ -103,6 +108,12 @@ func (m *middleware) serve(out http.ResponseWriter, original *http.Request, next
 type request struct {
 	admit.Request
 	model *modelapi.Request // nil: Config.Usage names no meter
+}
+
+// countsOnlyAddresses reports whether the request needs no API key, so that its response may be for everyone.
+func (r *request) countsOnlyAddresses() bool {
+	isOther := func(c client.CheckRequest) bool { return !lookedup.IsAddress(c.Key) }
+	return lookedup.IsAddress(r.Key) && !slices.ContainsFunc(r.Also, isOther)
 }
 
 // classify calls the functions of Config. It copies their strings, because the limiter's client may
@@ -146,7 +157,11 @@ func (m *middleware) admit(ctx context.Context, w *reply.Writer, r *http.Request
 	if verdict.WouldDeny != nil && m.WouldDeny != nil {
 		next = m.reporting(verdict.WouldDeny, next)
 	}
-	switch e, wait, refused := verdict.Refusal(); {
+	e, wait, refused := verdict.Refusal()
+	if !refused && !req.countsOnlyAddresses() {
+		w.KeepPrivate(m.vary)
+	}
+	switch {
 	case refused:
 		if e.Code == contract.InternalError && verdict.Err != nil {
 			m.warn(r, "the limiter rejected the call with an error", withoutKey(verdict.Err, req.Key), "tier", tiersToLog(r, req.Tier, req.Also))

@@ -1,5 +1,6 @@
 // What the middleware of all frameworks does: it asks about a request, and says how to answer one that may not pass.
 import type { IncomingHttpHeaders, ServerResponse } from 'node:http'
+import { keepPrivate, needsPrivacy } from './caching.js'
 import { ietfHeadersOf, refusalOfDenial, refusalOfError, refusalOfKey, type Refusal } from './contract.js'
 import { SluiceError, Undecided } from './errors.js'
 import { isRequestId, type Key } from './options.js'
@@ -31,6 +32,8 @@ type RequestKey = KeyValue | (Omit<Key, 'key'> & { key: KeyValue })
 export interface Verdict {
   headers: Record<string, string>
   refusal?: Refusal
+  /** The request passes with an API key, so shared caches must not store its response. */
+  isPrivate?: boolean
 }
 
 /** Decides about a request. Returns undefined if it is to be skipped. */
@@ -51,7 +54,7 @@ export async function decide<Request, Response>(
     const decision = await limiter.check(key, { ...rest, also, explain: options.ietf, requestId: headers['X-Request-Id'] })
     if (options.ietf) Object.assign(headers, ietfHeadersOf(decision))
     if (!decision.allowed) return refusedBy(refusalOfDenial(decision), headers)
-    return { headers: { ...headers, ...decision.headers } }
+    return { headers: { ...headers, ...decision.headers }, isPrivate: needsPrivacy(keys.map(k => k.key)) }
   } catch (error) {
     if (!(error instanceof Undecided)) limiter.log.warn(`sluice: the limiter rejected a call: ${String(error)} [request ${headers['X-Request-Id']}]`)
     return refusedBy(refusalOfError(error), headers)
@@ -59,7 +62,8 @@ export async function decide<Request, Response>(
 }
 
 /** Sets the headers of a verdict. Those of an earlier limiter stay if that is tighter, unless this one refuses. */
-export function setHeaders(response: ServerResponse, { headers, refusal }: Verdict): void {
+export function setHeaders(response: ServerResponse, { headers, refusal, isPrivate }: Verdict): void {
+  if (isPrivate) keepPrivate(response)
   const left = (value: unknown) => Number(value ?? Infinity)
   const isLooser = (name: string) => {
     const meter = /^X-RateLimit-[A-Za-z]+(-.+)$/.exec(name)?.[1] ?? '' // each is compared by itself

@@ -1,6 +1,7 @@
 // Reserves the tokens of a model call for the client of an HTTP response, and settles what the model used.
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { unescape } from 'node:querystring'
+import { needsPrivacy } from './caching.js'
 import { Charge } from './charge.js'
 import { Decision } from './decision.js'
 import { LimitReached, SluiceError } from './errors.js'
@@ -63,7 +64,7 @@ export async function limitUsage<T>(
   if (signal.aborted) charge.close(true)
   return charge.watch(() => {
     signal.throwIfAborted()
-    if (!response.headersSent) setHeaders(response, { headers: lease.decision!.headers })
+    if (!response.headersSent) setHeaders(response, { headers: lease.decision!.headers, isPrivate: needsPrivacy([key]) })
     return ask(signal)
   }) as Promise<Counted<T>>
 }

@@ -42,6 +42,7 @@ type Writer struct {
 
 	request *http.Request
 	cors    corsHeaders
+	privacy privacy
 }
 
 // NewWriter returns the writer for the response to r.
@@ -103,7 +104,7 @@ func (w *Writer) WriteHeader(status int) {
 	case status < 200 && status != http.StatusSwitchingProtocols:
 		w.informed = true
 	case w.status == 0:
-		w.RestoreHeaders()
+		w.completeHeaders(status)
 		w.status = status
 		if status >= 200 && w.upload.pending() {
 			w.held = &heldResponse{status: status, header: w.Header().Clone()}
@@ -133,7 +134,7 @@ func (w *Writer) ReadFrom(r io.Reader) (int64, error) {
 	if w.held != nil || w.status == 0 && w.implicit != 0 {
 		return io.Copy(struct{ io.Writer }{w}, r)
 	}
-	w.RestoreHeaders()
+	w.CompleteHeaders()
 	n, err := io.Copy(w.ResponseWriter, r)
 	if n > 0 { // otherwise the handler can still choose a status
 		w.status = cmp.Or(w.status, http.StatusOK)
@@ -168,7 +169,7 @@ func (w *Writer) begin() {
 	case w.implicit != 0:
 		w.WriteHeader(w.implicit)
 	default: // some writers detect the Content-Type only if they get no status first
-		w.RestoreHeaders()
+		w.CompleteHeaders()
 		w.status = http.StatusOK
 	}
 }

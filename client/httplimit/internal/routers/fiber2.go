@@ -30,19 +30,41 @@ func forFiber(limit func(http.Handler) http.Handler) fiber.Handler {
 			setHeaders()
 			c.SetUserContext(r.Context())
 			if err = c.Next(); err != nil {
-				w.WriteHeader(http.StatusInternalServerError) // only the middleware sees this
+				writeHeader(c, w, http.StatusInternalServerError)
 				return
 			}
 			if f := c.Context(); f.ConnRequestNum() > 0 && (f.IsBodyStream() || f.Hijacked()) {
 				c.Locals(r, heldLease{httplimit.TakeLease(r.Context())})
 			}
-			w.WriteHeader(c.Response().StatusCode())
+			writeHeader(c, w, c.Response().StatusCode())
 		})).ServeHTTP(res, r.WithContext(c.UserContext()))
 		if allowed {
 			return err
 		}
 		setHeaders()
 		return c.Status(res.Code).Send(res.Body.Bytes())
+	}
+}
+
+// writeHeader shows the middleware a status, and lets it make the response private.
+func writeHeader(c *fiber.Ctx, w http.ResponseWriter, status int) {
+	names := []string{
+		"Cache-Control", "Vary", "CDN-Cache-Control", "Cloudflare-CDN-Cache-Control",
+		"Surrogate-Control", "Edge-Control", "X-Accel-Expires",
+	}
+	h := &c.Response().Header
+	for _, name := range names {
+		w.Header().Del(name)
+		for _, value := range h.PeekAll(name) {
+			w.Header().Add(name, string(value))
+		}
+		h.Del(name)
+	}
+	w.WriteHeader(status)
+	for _, name := range names {
+		for _, value := range w.Header().Values(name) {
+			h.Add(name, value)
+		}
 	}
 }
 

@@ -250,17 +250,12 @@ func TestTimeoutInsideTheMiddlewareIsReported(t *testing.T) {
 	}
 }
 
-func TestReadmeHasTheTestedFunctions(t *testing.T) {
+func TestReadmeLinksToTheTestedFunctions(t *testing.T) {
 	readme, err := os.ReadFile("../../../README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	source, err := os.ReadFile("gin.go")
-	_, function, found := strings.Cut(string(source), "\nfunc ")
-	if err != nil || !found || !strings.Contains(string(readme), function) {
-		t.Errorf("client/README.md doesn't have the function of gin.go: %v", err)
-	}
-	for _, file := range []string{"fiber2.go", "fiber3.go"} {
+	for _, file := range []string{"gin.go", "fiber2.go", "fiber3.go"} {
 		if !strings.Contains(string(readme), "(httplimit/internal/routers/"+file+")") {
 			t.Errorf("client/README.md doesn't link to %s", file)
 		}

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -17,7 +18,10 @@ import (
 	"github.com/overten/sluice/internal/testwait"
 )
 
-const apiKey = "sk_live_1"
+const (
+	apiKey     = "sk_live_1"
+	keyHeaders = "Authorization, X-Api-Key"
+)
 
 func always(*http.Request) bool   { return true }
 func tokens(*http.Request) string { return "tokens" }
@@ -77,6 +81,9 @@ func observe(t *testing.T, r router, a *app, x exchange) outcome {
 	maps.DeleteFunc(o.Header, func(name string, _ []string) bool {
 		return name == "Date" || name == "X-Request-Id" || strings.HasPrefix(name, "X-Ratelimit-")
 	})
+	maps.DeleteFunc(o.Header, func(name string, values []string) bool {
+		return name == "Cache-Control" && slices.Equal(values, []string{"private"}) || name == "Vary" && slices.Equal(values, []string{keyHeaders})
+	})
 	o.Notes = a.notes.String()
 	files, err := os.ReadDir(os.TempDir())
 	if err != nil {
@@ -110,6 +117,31 @@ func TestAllowedRequestsBehaveAsWithoutTheMiddleware(t *testing.T) {
 						}
 					}
 				})
+			}
+		}
+	}
+}
+
+func TestResponsesArePrivate(t *testing.T) {
+	limit := newLimit(t, clienttest.New(t).Client(), httplimit.Config{})
+	for _, r := range routers {
+		for name, finish := range map[string]func(http.ResponseWriter) error{
+			"a body":   func(w http.ResponseWriter) error { _, err := io.WriteString(w, "export"); return err },
+			"a status": func(w http.ResponseWriter) error { w.WriteHeader(http.StatusNotFound); return nil },
+			"a flush":  func(w http.ResponseWriter) error { _ = http.NewResponseController(w).Flush(); return nil },
+			"an error": func(http.ResponseWriter) error { return io.EOF },
+		} {
+			url, stop := r.serve(t, &app{limits: []middleware{limit}, handler: func(w http.ResponseWriter, _ *http.Request) error {
+				w.Header().Set("Cache-Control", "public, max-age=60")
+				w.Header().Set("CDN-Cache-Control", "max-age=60")
+				w.Header().Set("Vary", "Origin")
+				return finish(w)
+			}})
+			h := send(url, false, exchange{}).Header
+			stop()
+			got := slices.Concat(h["Cache-Control"], h["Cdn-Cache-Control"], h["Vary"])
+			if want := []string{"private, max-age=60", "no-store", "Origin, " + keyHeaders}; !slices.Equal(got, want) {
+				t.Errorf("%s with %s: got %q, want %q", r.name, name, got, want)
 			}
 		}
 	}

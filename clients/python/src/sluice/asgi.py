@@ -65,7 +65,7 @@ class SluiceMiddleware:
                 return await send_refusal(self._rules.refusal(error, question.request_id), send)
             if decision is None or not decision.allowed:
                 return await send_refusal(self._rules.refusal(decision, question.request_id), send)
-            add_headers(scope, self._rules.headers(decision, question.request_id))
+            add_headers(scope, self._rules.headers(decision, question.request_id), question.keys)
         await self._app(scope, receive, send)
 
 
@@ -122,10 +122,10 @@ class _Sender:
         if message["type"] in ("http.response.start", "websocket.accept", "websocket.http.response.start"):
             self.started = True
             if self._added:
-                headers = list(message.get("headers") or ())
-                present = {name.lower() for name, _ in headers}
-                missing = [header for header in _encode(self._added) if header[0] not in present]
-                message = {**message, "headers": headers + missing}
+                own = [(n.decode("latin-1"), v.decode("latin-1")) for n, v in message.get("headers") or ()]
+                headers = self._added.complete(message.get("status", 101), own)
+                encoded = [(n.lower().encode("latin-1"), v.encode("latin-1")) for n, v in headers]
+                message = {**message, "headers": encoded}
         await self._send(message)
 
 

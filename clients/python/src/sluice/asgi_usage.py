@@ -62,7 +62,7 @@ class UsageMiddleware(SluiceMiddleware):
                 usage = await stack.enter_async_context(reserve_usage(self._limiter, request=body, **arguments))
             except (LimitReached, SluiceError) as error:
                 return await send_refusal(self._rules.refusal(error, question.request_id), send)
-            add_headers(scope, self._rules.headers(usage.decision, question.request_id))
+            add_headers(scope, self._rules.headers(usage.decision, question.request_id), question.keys)
             scope.setdefault("state", {})["usage"] = usage
             reader = _Reader(usage, send)
             stack.push(reader.end)

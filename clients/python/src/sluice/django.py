@@ -57,10 +57,10 @@ class _Middleware:
             return _answer(self._rules.refusal(error, question.request_id))
         if decision is None or not decision.allowed:
             return _answer(self._rules.refusal(decision, question.request_id))
-        added = add_headers(request.META, self._rules.headers(decision, question.request_id))
+        added = add_headers(request.META, self._rules.headers(decision, question.request_id), question.keys)
         response = self._get_response(request)
-        for name, value in added.items():
-            response.headers.setdefault(name, value)
+        for name, value in added.complete(response.status_code, list(response.headers.items())):
+            response.headers[name] = value
         return response
 
     def process_exception(self, request: HttpRequest, error: Exception) -> HttpResponseBase | None:

@@ -55,7 +55,7 @@ class RateLimit:
             raise self._refused(request, error, question.request_id) from error
         if decision is None or not decision.allowed:
             raise self._refused(request, decision, question.request_id)
-        headers = add_headers(request.scope, self._rules.headers(decision, question.request_id))
+        headers = add_headers(request.scope, self._rules.headers(decision, question.request_id), question.keys)
         response.headers.update(headers)  # where the route can read them
         return decision
 

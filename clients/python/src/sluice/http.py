@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 from uuid import UUID
 
+from .caching import HeaderList, needs_privacy, private
 from .client import Sluice, SyncSluice
 from .contract import HasHeaders, Refusal, bearer, ietf_headers, rate_limit_headers, refusal, request_id
 from .decision import Decision, Key, check_text
@@ -76,14 +77,27 @@ class Question:
         }
 
 
-def added_headers(scope: MutableMapping[str, Any]) -> dict[str, str]:
+class Added(dict[str, str]):
+    """The headers that the limiters of a request add to its response."""
+
+    #: A limiter has counted the request for an API key, so shared caches must not store the response.
+    is_private = False
+
+    def complete(self, status: int, headers: HeaderList) -> HeaderList:
+        """Returns the application's headers, with those that they lack."""
+        present = {name.lower() for name, _ in headers}
+        headers = [*headers, *((name, value) for name, value in self.items() if name.lower() not in present)]
+        return private(status, headers) if self.is_private else headers
+
+
+def added_headers(scope: MutableMapping[str, Any]) -> Added:
     """Returns the headers for the response, which all limiters of a request keep in its scope or environ."""
-    added: dict[str, str] = scope.setdefault("sluice.headers", {})
+    added: Added = scope.setdefault("sluice.headers", Added())
     return added
 
 
-def add_headers(scope: MutableMapping[str, Any], headers: Mapping[str, str]) -> dict[str, str]:
-    """Adds the headers of a limiter that has allowed a request, and returns all.
+def add_headers(scope: MutableMapping[str, Any], headers: Mapping[str, str], keys: list[Key]) -> Added:
+    """Adds the headers of a limiter that has allowed a request for these keys, and returns all.
 
     For the tier's windows, and for each meter by itself, those of the tightest limiter stay.
     """
@@ -95,6 +109,7 @@ def add_headers(scope: MutableMapping[str, Any], headers: Mapping[str, str]) -> 
 
     added = added_headers(scope)
     added.update({n: value for n, value in headers.items() if n not in added or room(headers, n) < room(added, n)})
+    added.is_private |= needs_privacy(key.key for key in keys)
     return added
 
 

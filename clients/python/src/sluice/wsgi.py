@@ -44,12 +44,10 @@ class SluiceWSGI:
             return _answer(self._rules.refusal(error, question.request_id), start_response)
         if decision is None or not decision.allowed:
             return _answer(self._rules.refusal(decision, question.request_id), start_response)
-        added = add_headers(environ, self._rules.headers(decision, question.request_id))
+        added = add_headers(environ, self._rules.headers(decision, question.request_id), question.keys)
 
         def start_with_headers(status: str, headers: list[tuple[str, str]], *exc_info: Any) -> Any:
-            present = {name.lower() for name, _ in headers}
-            missing = [(name, value) for name, value in added.items() if name.lower() not in present]
-            return start_response(status, [*headers, *missing], *exc_info)
+            return start_response(status, added.complete(int(status[:3]), headers), *exc_info)
 
         return self._app(environ, start_with_headers)
 

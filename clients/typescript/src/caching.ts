@@ -1,0 +1,60 @@
+// Keeps one caller's response from reaching another caller through an HTTP cache.
+import type { OutgoingHttpHeader, OutgoingHttpHeaders, ServerResponse } from 'node:http'
+
+type GivenHeaders = OutgoingHttpHeaders | OutgoingHttpHeader[]
+
+const keyHeaders = ['Authorization', 'X-Api-Key']
+
+/** Reports whether a request is counted by anything but its address. */
+export function needsPrivacy(keys: string[]): boolean {
+  return !keys.every(key => key.startsWith('ip:'))
+}
+
+/** Makes the response private when it begins, which is when the route can no longer change its headers. */
+export function keepPrivate(response: ServerResponse): void {
+  const writeHead = response.writeHead.bind(response)
+  response.writeHead = (status: number, second?: string | GivenHeaders, third?: GivenHeaders) => {
+    if (response.headersSent) return writeHead(status) // throws the usual error
+    setGiven(response, typeof second === 'string' ? third : (third ?? second))
+    makePrivate(response, status)
+    return typeof second === 'string' ? writeHead(status, second) : writeHead(status)
+  }
+}
+
+/** Sets the headers that were passed to `writeHead`: an object, a list of pairs, or a list of names and values in turn. */
+function setGiven(response: ServerResponse, given: GivenHeaders | undefined): void {
+  if (!Array.isArray(given)) {
+    for (const [name, value] of Object.entries(given ?? {})) if (name && value !== undefined) response.setHeader(name, value)
+    return
+  }
+  const list = (Array.isArray(given[0]) ? given.flat() : given) as string[]
+  for (let i = 0; i < list.length; i += 2) response.removeHeader(list[i]!)
+  for (let i = 0; i < list.length; i += 2) response.appendHeader(list[i]!, list[i + 1]!)
+}
+
+/** The headers of a 304 replace those that the client has stored, so a 304 gets no new ones. */
+function makePrivate(response: ServerResponse, status: number): void {
+  for (const name of response.getHeaderNames()) {
+    // Some CDNs and proxies obey these headers instead of Cache-Control.
+    if (/(-cache|^surrogate|^edge)-control$/.test(name)) response.setHeader(name, 'no-store')
+    else if (name === 'x-accel-expires') response.setHeader(name, '0')
+  }
+  const directives = elementsOf(response.getHeader('Cache-Control'))
+  if ((directives.length > 0 || status !== 304) && directives.join() !== 'no-store') {
+    // With a list of headers, private would let caches share the others.
+    const kept = directives.filter(directive => !/^(public|s-maxage|private)\s*(=|$)/i.test(directive))
+    response.setHeader('Cache-Control', ['private', ...kept].join(', '))
+  }
+  const vary = elementsOf(response.getHeader('Vary'))
+  if (vary.length > 0 || status !== 304) {
+    const missing = keyHeaders.filter(name => !vary.some(listed => listed === '*' || listed.toLowerCase() === name.toLowerCase()))
+    response.setHeader('Vary', [...vary, ...missing].join(', '))
+  }
+}
+
+/** Splits a header's list. A quoted comma separates nothing. */
+function elementsOf(header: OutgoingHttpHeader | undefined): string[] {
+  if (header === undefined) return []
+  const elements = String(header).match(/(?:[^,"]|"(?:[^"\\]|\\.)*"?)+/g) ?? []
+  return elements.map(element => element.trim()).filter(Boolean)
+}
