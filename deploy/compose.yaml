@@ -64,6 +64,7 @@ services:
       - ./compose/nginx.conf:/etc/nginx/nginx.conf:ro
       - ./gateways/sluice-allowance.conf:/etc/nginx/sluice-allowance.conf:ro
       - ./gateways/sluice-http.conf:/etc/nginx/sluice-http.conf:ro
+      - ./gateways/sluice-guard.conf:/etc/nginx/sluice-guard.conf:ro
       - ./gateways/sluice-server.conf:/etc/nginx/sluice-server.conf:ro
     ports: ["127.0.0.1:8080:8080"]
     # Start nginx last, and restart it when Compose replaces another container. nginx resolves the

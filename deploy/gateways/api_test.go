@@ -37,6 +37,7 @@ type received struct {
 //	?status=403          answers with that status
 //	?hints               sends 103 Early Hints first
 //	?readable            allows every origin, with CORS headers
+//	?cacheable           lets all caches store the response
 //	/api/hangup/...      takes the request, and closes the connection
 //	/api/events          sends an event at once, and another on request; with ?whole in no chunks, as simple servers do
 //	/api/socket          a WebSocket that echoes
@@ -90,6 +91,11 @@ func (a *api) echo(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Query().Has("readable") {
 		w.Header().Set("Access-Control-Allow-Origin", "*")
 		w.Header().Set("Access-Control-Expose-Headers", "X-Total")
+	}
+	if r.URL.Query().Has("cacheable") {
+		w.Header().Set("Cache-Control", "public, max-age=60")
+		w.Header().Set("CDN-Cache-Control", "max-age=60")
+		w.Header().Set("Vary", "Accept-Language")
 	}
 	if code, err := strconv.Atoi(r.URL.Query().Get("status")); err == nil {
 		w.WriteHeader(code)

@@ -7,10 +7,14 @@ plugins:
     uri: http://sluice.limits.svc:7080/v1/auth?wait=300ms
     timeout: 500
     status_on_error: 503
-    # Never list X-Sluice-Tier or X-Sluice-Cost here, because the values would come from the client.
+    # Never list an X-Sluice-* header here, because its value would come from the client.
     request_headers: [Authorization, X-Request-Id]
     # request_headers would send only the first of two X-Api-Key headers, while your API gets both.
-    extra_headers: {X-Api-Key: $http_x_api_key}
+    extra_headers:
+      X-Api-Key: $http_x_api_key
+      # If the nodes have --http-token-file, uncomment the next line and insert a token from that file.
+      # Otherwise every request gets 503.
+      # X-Sluice-Token: a-line-of-http-token-file
     # APISIX copies these headers only to denials. Add those of your meters.
     client_headers: [Content-Type, Cache-Control, Retry-After, X-Should-Retry, WWW-Authenticate,
       X-Request-Id, X-RateLimit-Limit, X-RateLimit-Remaining, X-RateLimit-Reset]
@@ -33,6 +37,11 @@ plugins:
         - "X-RateLimit-Limit: $http_x_ratelimit_limit"
         - "X-RateLimit-Remaining: $http_x_ratelimit_remaining"
         - "X-RateLimit-Reset: $http_x_ratelimit_reset"
+        # These keep a shared cache from serving the response to anybody else.
+        - "Cache-Control: private"
+        - "Vary: Authorization, X-Api-Key"
+      # CDNs would obey these headers instead of Cache-Control.
+      remove: [CDN-Cache-Control, Cloudflare-CDN-Cache-Control, Surrogate-Control, Edge-Control]
 
   # APISIX can't send a header that has a control character, and takes that for an outage. If you fail
   # open without this plugin, any client can skip its limit in that way.

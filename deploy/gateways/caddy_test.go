@@ -25,6 +25,7 @@ var caddy = &program{
 	failClosed: edit{"import only_in_outage # fail open", "import unavailable # fail open"},
 	tls:        edit{"# tls_", "tls_"},
 	sixAtOnce:  edit{"max_conns_per_host 128", "max_conns_per_host 6", "700ms", "300ms", "lb_try_duration 1s", "lb_try_duration 200ms", "1000.0", "200.0"}, // the others wait for their turn
+	token:      edit{"# vars token", "vars token"},
 	byRoute:    edit{"# vars", "vars", "# @reports", "@reports", "# @partners", "@partners"},
 	cannot: map[string]string{
 		"pages":                  "its file lists none: preflights are the API's to answer",

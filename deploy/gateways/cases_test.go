@@ -12,8 +12,10 @@ var cases = []struct {
 	{"contract", followsContract},
 	{"API's answers are untouched", leavesAnswersAlone},
 	{"long waits", stopsRetriesOfLongWaits},
+	{privateResponses, keepsResponsesPrivate},
 
 	{"clients steer nothing", clientsSteerNothing},
+	{"an address as the key", rejectsAnAddressAsTheKey},
 	{"repeated requests", countsRepeatedRequests},
 	{"other spellings", countsOtherSpellings},
 	{"two keys", countsTheKeyThatTheAPIGets},

@@ -40,6 +40,13 @@ func clientsSteerNothing(t *testing.T, g *gateway) {
 	}
 }
 
+func rejectsAnAddressAsTheKey(t *testing.T, g *gateway) {
+	for _, key := range []string{"ip:203.0.113.7", "ip:127.0.0.1"} {
+		g.send(t, "GET", "/api/items?address=1", key, "").says(t, 401, noSuchKey)
+		g.send(t, "GET", "/api/items?address=1", "", "", "X-Api-Key", key).says(t, 401, noSuchKey)
+	}
+}
+
 // countPassed sends four requests for a limit of two, and fails the test if more reach the API.
 func (g *gateway) countPassed(t *testing.T, path, key string, headers ...string) {
 	t.Helper()

@@ -63,7 +63,7 @@ type relay struct {
 
 func (p *program) startRelayed(t *testing.T, edits ...edit) (*gateway, *relay) {
 	t.Helper()
-	node, r := startNode(t), new(relay)
+	node, r := startNode(t, withToken(t)), new(relay)
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: node.HTTPAddr()})
 	proxy.ModifyResponse = func(resp *http.Response) error {
 		if wait := r.wait.Load(); wait != 0 && resp.Header.Get("Retry-After") != "" {
@@ -82,6 +82,7 @@ func (p *program) startRelayed(t *testing.T, edits ...edit) (*gateway, *relay) {
 		if key := r.forgets.Load(); key != nil && call.Header.Get("Authorization") == "Bearer "+*key {
 			call.Header.Set("Authorization", "Bearer "+newKey())
 		}
+		call.Header.Set("X-Sluice-Token", routeToken) // only the files with byRoute send it
 		proxy.ServeHTTP(w, call)
 	}))
 	t.Cleanup(server.Close)
@@ -250,8 +251,11 @@ func TestLaterReleasedConfigurationsWork(t *testing.T) {
 			t.Run(p.name+"/"+commit, func(t *testing.T) {
 				t.Parallel()
 				released := p.configuredAsIn(t, commit)
+				released.cannot = maps.Clone(p.cannot)
+				if p == haproxy {
+					released.cannot[privateResponses] = "that takes rules which the configurations up to 0.6.0 lack"
+				}
 				if p == haproxy && commit == beforeOwnCORS {
-					released.cannot = maps.Clone(p.cannot)
 					released.cannot["API's own CORS"] = "that takes a rule which the configuration of 0.2.0 lacks"
 				}
 				released.runCases(t)

@@ -167,6 +167,7 @@ static_resources:
                             metadata:set("sluice", "limited", true)
                             request:clearRouteCache() -- routes can now match the metadata
                             if is_preflight(headers) then metadata:set("sluice", "skip", true) end
+                            if headers:get("authorization") or headers:get("x-api-key") then metadata:set("sluice", "keyed", true) end
                             if headers:get("origin") then metadata:set("sluice", "browser", true) end
                             drop_reserved(headers)
                             local id = headers:get("x-request-id") or ""
@@ -189,9 +190,24 @@ static_resources:
                             end
                           end
 
+                          -- Keeps a shared cache from serving the response to anybody else. A node has already
+                          -- added to Cache-Control and Vary, unless Envoy has failed open.
+                          local function make_private(headers)
+                            local caching = headers:get("cache-control") or ""
+                            if caching ~= "no-store" and not caching:find("private$") then
+                              headers:add("cache-control", "private")
+                              headers:add("vary", "Authorization, X-Api-Key")
+                            end
+                            -- CDNs obey these headers instead of Cache-Control.
+                            for _, name in ipairs({"cdn-cache-control", "cloudflare-cdn-cache-control", "surrogate-control", "edge-control"}) do
+                              headers:remove(name)
+                            end
+                          end
+
                           function envoy_on_response(response)
                             local metadata = response:streamInfo():dynamicMetadata():get("sluice")
                             if metadata and metadata.limited then set_grpc_status(response:headers()) end
+                            if metadata and metadata.keyed then make_private(response:headers()) end
                             -- Scripts that may read a response (CORS) may also read its rate limit headers.
                             if metadata and metadata.browser then
                               response:headers():add("access-control-expose-headers", "X-RateLimit-Limit, X-RateLimit-Remaining, X-RateLimit-Reset, RateLimit, RateLimit-Policy, Retry-After, X-Should-Retry, X-Request-Id")

@@ -33,7 +33,11 @@ var envoy = &program{
 		"max_tokens: 20, tokens_per_fill: 10,", "max_tokens: 5, tokens_per_fill: 2,",
 		"max_tokens: 1000, tokens_per_fill: 1000,", "max_tokens: 30, tokens_per_fill: 4,",
 	},
-	cannot: map[string]string{"pages": "lists no pages"},
+	cannot: map[string]string{
+		"pages":    "lists no pages",
+		"token":    "it calls the gRPC port",
+		"no token": "it calls the gRPC port",
+	},
 }
 
 // The file has the rate limit service as a comment, to take the place of external authorization.
@@ -55,6 +59,20 @@ func TestEnvoyRateLimitService(t *testing.T) {
 		g.send(t, "GET", "/api/items", "", "", "X-Api-Key", key).wants(t, 200, "X-RateLimit-Limit", "2", "X-RateLimit-Remaining", remaining)
 	}
 	g.send(t, "GET", "/api/items", "", "", "X-Api-Key", key).says(t, 429, limited, "Content-Type", "application/json", "Retry-After", "60")
+	keepsResponsesPrivate(t, g)
+}
+
+// Istio and Envoy Gateway lack the sample's script, so there the node's headers must be enough.
+func TestEnvoyGetsPrivateHeadersFromTheNode(t *testing.T) {
+	t.Parallel()
+	inBothVersions(t, []*program{envoy}, func(t *testing.T, p *program) {
+		node := startNode(t)
+		s := before(node.Addr(), node.HTTPAddr(), startAPI(t).at)
+		s.edits = []edit{{"then make_private(response:headers()) end", "then end"}}
+		a := p.start(t, s).send(t, "GET", "/api/items?cacheable", newKey(), "")
+		a.lists(t, "Cache-Control", "max-age=60", "private")
+		a.lists(t, "Vary", "Accept-Language", "X-Api-Key")
+	})
 }
 
 // With the files of envoyproxy/ratelimit Envoy needs no API key.

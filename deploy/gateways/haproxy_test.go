@@ -32,6 +32,7 @@ var haproxy = &program{
 	smallAllowance: edit{"KEY_RATE 10", "KEY_RATE 2", "KEY_BURST 20", "KEY_BURST 5", "TOTAL_RATE 1000", "TOTAL_RATE 4", "TOTAL_BURST 1000", "TOTAL_BURST 30"},
 	tls:            edit{"# default-server ssl", "default-server ssl"},
 	sixAtOnce:      edit{"maxconn 500", "maxconn 2"},
+	token:          edit{"# http-request set-var(txn.x_sluice_token)", "http-request set-var(txn.x_sluice_token)"},
 	byRoute:        edit{"# http-request set-var", "http-request set-var"},
 	cannot:         map[string]string{"pages": "its file lists none: preflights are the API's to answer"},
 }

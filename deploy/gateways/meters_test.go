@@ -13,7 +13,7 @@ func TestMetersByRoute(t *testing.T) {
 	} {
 		t.Run(p.name, func(t *testing.T) {
 			t.Parallel()
-			node := startNode(t)
+			node := startNode(t, withToken(t))
 			s := before(node.Addr(), node.HTTPAddr(), startAPI(t).at)
 			s.edits = []edit{p.byRoute, meter}
 			g, key := p.start(t, s), newKey()

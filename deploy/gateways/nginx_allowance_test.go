@@ -31,8 +31,8 @@ func TestNginxAllowanceNextToOtherSettings(t *testing.T) {
 		"limit_req with no key":    inServer("limit_req zone=exempt;"),
 		"dry run that rejects":     inHTTP("limit_req zone=own; limit_req_dry_run on;"),
 		"dry run and no limit_req": inHTTP("limit_req_dry_run on; limit_req_status 403;"),
-		"settings that are inherited": inHTTP(own + `auth_request /_limit; proxy_intercept_errors on;
-			recursive_error_pages on; error_page 429 503 =200 /; real_ip_header X-Forwarded-For;`),
+		"settings that are inherited": append(withoutGuard(), inHTTP(own+`auth_request /_limit; proxy_intercept_errors on;
+			recursive_error_pages on; error_page 429 503 =200 /; real_ip_header X-Forwarded-For;`)...),
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := nginx.startUndecided(t, settings, zones, nginx.smallAllowance)

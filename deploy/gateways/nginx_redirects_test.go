@@ -35,7 +35,7 @@ func TestNginxInternalRedirects(t *testing.T) {
 
 func TestNginxKeepsAMetersHeaderAfterARedirect(t *testing.T) {
 	t.Parallel()
-	s, node := newSite(t), startNode(t)
+	s, node := newSite(t), startNode(t, withToken(t))
 	s.Sample = true
 	nodes := before(node.Addr(), node.HTTPAddr(), startAPI(t).at)
 	nodes.edits = []edit{{
@@ -57,7 +57,7 @@ func TestNginxKeepsOwnAuthentication(t *testing.T) {
 			satisfy any; allow 192.0.2.0/24; deny all;
 			auth_request /session; auth_request_set $user $cookie_session;
 			location = /session { if ($cookie_session) { return 204; } return 401; }
-			location /in-one-step/ {`, "snippets/", ""}}
+			location /in-one-step/ {`, "snippets/", ""}, withoutGuard()}
 		g, key := s.servedBy(t, *p).start(t, nodes), newKey()
 		g.send(t, "GET", "/in-one-step/", key, "").wants(t, 403)
 		g.send(t, "GET", "/api/items", key, "").wants(t, 401)

@@ -15,7 +15,7 @@ var nginx = &program{
 	files: []string{
 		"nginx.conf", "sluice-http.conf", "sluice-server.conf", "sluice-location.conf",
 		"sluice-site.conf", "sluice-limit.conf", "sluice-headers.conf",
-		"sluice-allowance.conf", "sluice-tls.conf", "sluice-meters.conf",
+		"sluice-allowance.conf", "sluice-tls.conf", "sluice-meters.conf", "sluice-guard.conf",
 	},
 	command: func(path, folder string) *exec.Cmd {
 		global := "daemon off; pid " + filepath.Join(folder, "pid") + ";"
@@ -27,6 +27,7 @@ var nginx = &program{
 	failClosed:     edit{"set $sluice_fail open;", "set $sluice_fail closed;"},
 	tls:            edit{"# set $sluice_scheme", "set $sluice_scheme", "# proxy_ssl_", "proxy_ssl_"},
 	sixAtOnce:      edit{"max_conns=250", "max_conns=1"},
+	token:          edit{"# set $sluice_token", "set $sluice_token"},
 	byRoute:        edit{"# set $sluice_t", "set $sluice_t", "# if ($", "if ($"},
 	smallAllowance: edit{"rate=10r/s", "rate=2r/s", "burst=20 ", "burst=5 ", "rate=1000r/s", "rate=4r/s", "burst=1000 ", "burst=30 "},
 	cannot: map[string]string{
@@ -95,6 +96,38 @@ func TestNginxCountsAddressesAndEndpoints(t *testing.T) {
 	}
 }
 
+// No key that a client sends is counted as an address or a customer ID, and an IPv6 network has one count.
+func TestNginxKeepsClientsFromOtherCounts(t *testing.T) {
+	t.Parallel()
+	inBothVersions(t, []*program{nginx}, func(t *testing.T, p *program) {
+		node := startNode(t)
+		s := before(node.Addr(), node.HTTPAddr(), startAPI(t).at)
+		s.edits = []edit{inServer(nginxExample(t, "Count by IP address or customer ID") + `
+			set_real_ip_from 127.0.0.0/8;
+			if ($uri = /api/search) { set $sluice_scope search; }
+			if ($uri = /api/query) { set $sluice_key $arg_key; }
+			if ($uri = /api/verified) { set $sluice_key "customer:$http_x_customer_id"; }`)}
+		g := p.start(t, s)
+		for _, key := range []string{"ip:203.0.113.7", "ip:127.0.0.1", "customer:17"} {
+			for _, path := range []string{"/api/items", "/api/search"} {
+				g.send(t, "GET", path, key, "").says(t, 401, noSuchKey)
+				g.send(t, "GET", path, "", "", "X-Api-Key", key).says(t, 401, noSuchKey)
+			}
+		}
+		g.send(t, "GET", "/api/query?key=ip:203.0.113.7", "", "").says(t, 401, noSuchKey)
+
+		verified := g.send(t, "GET", "/api/verified?cacheable", "", "", "X-Customer-Id", "17")
+		verified.wants(t, 200, "X-RateLimit-Remaining", "1")
+		verified.isPrivate(t)
+		for _, c := range []struct{ address, remaining string }{
+			{"203.0.113.7", "1"}, {"203.0.113.8", "1"}, {"2001:db8::1", "1"}, {"2001:db8::2", "0"}, {"2001:db8:0:1::1", "1"},
+		} {
+			g.send(t, "GET", "/api/login?cacheable", "ip:203.0.113.8", "", "X-Real-IP", c.address).
+				wants(t, 200, "X-RateLimit-Remaining", c.remaining, "Cache-Control", "public, max-age=60", "CDN-Cache-Control", "max-age=60")
+		}
+	})
+}
+
 // debianLayout has what Debian's nginx.conf has around the files of a site.
 const debianLayout = `events {}
 http {
@@ -137,7 +170,8 @@ func TestNginxInDebiansLayout(t *testing.T) {
   location ~ (limit|items)$ { proxy_pass http://127.0.0.1:9000; }
 }`,
 	}
-	node := startNode(t)
+	edit{"server_name api.example;", "server_name api.example; set $sluice_token " + routeToken + ";"}.apply(t, debian.texts)
+	node := startNode(t, withToken(t))
 	var api *gateway
 	t.Cleanup(func() { // once nginx has ended
 		if api != nil && strings.Contains(api.log.String(), "[warn]") {

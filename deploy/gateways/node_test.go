@@ -10,7 +10,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"path/filepath"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -31,7 +30,7 @@ const (
 	suspended  = "sk_live_suspended"
 	large      = "sk_live_large"             // a key of the tier enterprise
 	daily      = "sk_live_daily"             // a key with one request a day
-	routeToken = "a-line-of-http-token-file" // stands in the files for the token by which a route sets cost and tier
+	routeToken = "a-line-of-http-token-file" // stands in the files for the token of the HTTP port
 )
 
 // now is when the node's clock, which stands still, says it is.
@@ -54,12 +53,8 @@ keys:
 	if err != nil {
 		t.Fatal(err)
 	}
-	tokens := filepath.Join(t.TempDir(), "tokens")
-	if err := os.WriteFile(tokens, []byte(routeToken+"\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
 	c := server.Config{
-		GRPC: "127.0.0.1:0", HTTP: "127.0.0.1:0", HTTPTokenFile: tokens, HTTPFields: true, EnvoyRateLimit: true, EnvoyAuthz: true,
+		GRPC: "127.0.0.1:0", HTTP: "127.0.0.1:0", HTTPFields: true, EnvoyRateLimit: true, EnvoyAuthz: true,
 		Policy: p, MaxKeys: 10_000, Log: slog.New(slog.DiscardHandler),
 		Clock: func() (limiter.Instant, time.Time) { return limiter.Instant(100 * 24 * time.Hour), now },
 	}

@@ -59,6 +59,8 @@ type program struct {
 	tls edit
 	// sixAtOnce has it send the nodes six requests at a time, in place of hundreds.
 	sixAtOnce edit
+	// token makes it send routeToken with every call to the nodes.
+	token edit
 	// byRoute gives requests to /api/reports/ a cost of 5, and those to /api/partners/ the tier enterprise. The token that
 	// allows it to is routeToken.
 	byRoute edit

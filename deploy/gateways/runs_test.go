@@ -19,7 +19,7 @@ func startsRuns(t *testing.T, g *gateway) {
 	if a := g.send(t, "POST", "/api/runs/", key, ""); a.status != 429 || !strings.Contains(a.body, "concurrent runs") || a.header.Get("Retry-After") == "" {
 		t.Errorf("a run beyond the tier's: %d %q", a.status, a.body)
 	}
-	ended, err := do(t, "DELETE", "http://"+g.node.HTTPAddr()+"/v1/leases/"+lease, "", "")
+	ended, err := do(t, "DELETE", "http://"+g.node.HTTPAddr()+"/v1/leases/"+lease, "", "", "X-Sluice-Token", routeToken)
 	if err != nil || ended.status != 204 {
 		t.Errorf("ending it: %d %q, %v", ended.status, ended.body, err)
 	}

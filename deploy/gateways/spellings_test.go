@@ -72,7 +72,10 @@ func TestPathSpellings(t *testing.T) {
 			p.start(t, s).treatsSpellings(t, "items", countedOnce)
 			return
 		}
-		t.Run("routes", func(t *testing.T) { appliesRoutesToSpellings(t, p, s) })
+		t.Run("routes", func(t *testing.T) {
+			guarded := startNode(t, withToken(t))
+			appliesRoutesToSpellings(t, p, before(guarded.Addr(), guarded.HTTPAddr(), s.api))
+		})
 		t.Run("exemptions", func(t *testing.T) { exemptsOnlyExactSpellings(t, p, s) })
 		t.Run("fail closed", func(t *testing.T) { failsClosedForSpellings(t, p, s.api) })
 	})

@@ -90,7 +90,7 @@ http:
     # add your own forwardAuth for Sluice, chain such a middleware before it, with the same URL.
     limit-repeat: {plugin: {ratelimitanswers: {repeatDenialsOf: *limit}}}
     run-repeat: {plugin: {ratelimitanswers: {repeatDenialsOf: *run}}}
-    # Copies the node's rate limit headers to the response for the client. It also drops request
+    # Copies the node's rate limit headers to the response, and makes it private. It also drops request
     # headers with names such as X_Api_Key, which some APIs read as X-Api-Key.
     tell:
       plugin: {ratelimitheaders: {}}
@@ -114,8 +114,8 @@ http:
     # connections. Requests beyond the cap fail open or closed, according to failOpen. Set the cap
     # to 500 times the number of nodes.
     bound: {inFlightReq: {amount: 1500}}
-    # To let routes set a cost or a tier, insert a token from the nodes' --http-token-file. Traefik
-    # doesn't forward the token to your API.
+    # If the nodes have --http-token-file, insert a token from that file. Otherwise every request
+    # gets 503. Traefik doesn't forward the token to your API.
     token: {headers: {customRequestHeaders: {X-Sluice-Token: ""}}}
     # Retries the call on another node if a node doesn't respond or can't decide. The request still
     # counts once, because "answer" adds an idempotency key and calls /v1/idempotent-auth. Keep

@@ -9,6 +9,8 @@ import (
 	"strings"
 )
 
+var traefikToken = edit{`customRequestHeaders: {X-Sluice-Token: ""}}}`, "customRequestHeaders: {X-Sluice-Token: " + routeToken + "}}}"}
+
 var traefik = &program{
 	name:  "traefik",
 	files: append([]string{"traefik-static.yaml", "traefik.yaml"}, traefikPlugins()...),
@@ -20,8 +22,8 @@ var traefik = &program{
 	tls: append(uncommented("traefik.yaml", "# For TLS to the nodes, change their URLs above to https:// and uncomment these lines:"),
 		"http://127.0.0.1:7080", "https://127.0.0.1:7080", "http://127.0.0.2:7080", "https://127.0.0.2:7080", "http://127.0.0.3:7080", "https://127.0.0.3:7080"),
 	sixAtOnce: edit{"amount: 1500", "amount: 6"},
-	byRoute: append(uncommented("traefik.yaml", "# Two example routes:"),
-		`customRequestHeaders: {X-Sluice-Token: ""}}}`, "customRequestHeaders: {X-Sluice-Token: "+routeToken+"}}}"),
+	byRoute:   append(uncommented("traefik.yaml", "# Two example routes:"), traefikToken...),
+	token:     traefikToken,
 	cannot: map[string]string{
 		"pages":           "lists no pages",
 		"the API is gone": "its errors middleware cannot tell its own 502 from the API's",

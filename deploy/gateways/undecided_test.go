@@ -64,6 +64,7 @@ func failsOpen(t *testing.T, g *gateway) {
 		t.Errorf("the API got %+v", r)
 	}
 	repeatsNothing(t, g)
+	keepsResponsesPrivate(t, g)
 }
 
 func failsClosed(t *testing.T, g *gateway) {

@@ -26,6 +26,8 @@ var variants = []struct {
 	{"one node is gone", refusesMalformedHeaders},
 	{"nodes by name", findsNodesByName},
 	{"TLS", speaksTLS},
+	{"token", sendsToken},
+	{"no token", failsClosedWithoutToken},
 	{"tier and cost by route", countsByRoute},
 }
 
@@ -105,9 +107,9 @@ func findsNodesByName(t *testing.T, p *program) {
 func speaksTLS(t *testing.T, p *program) {
 	nodes, gateways, api := pkitest.New(t, "nodes"), pkitest.New(t, "gateways"), startAPI(t)
 	serving, own := nodes.Issue("sluice.internal"), gateways.Issue("a.gateways.internal")
-	refused := failsOpen
-	if !p.can(t, passesWhileNodesAreReady) {
-		refused = failsClosed // /readyz is open to every certificate of the CA
+	refused := func(t *testing.T, g *gateway) { g.send(t, "GET", "/api/items", newKey(), "").says(t, 503, undecided) }
+	if p == envoy { // the gRPC port returns an error, and not a denial
+		refused = failsOpen
 	}
 	for welcome, check := range map[string]func(*testing.T, *gateway){
 		"*.gateways.internal":  func(t *testing.T, g *gateway) { g.countPassed(t, "/api/items", newKey()) },
@@ -129,7 +131,7 @@ func speaksTLS(t *testing.T, p *program) {
 
 // The route of a request sets what it costs and its key's tier. The API does not see by which token.
 func countsByRoute(t *testing.T, p *program) {
-	node, api := startNode(t), startAPI(t)
+	node, api := startNode(t, withToken(t)), startAPI(t)
 	s := before(node.Addr(), node.HTTPAddr(), api.at)
 	s.edits = []edit{p.byRoute}
 	g := p.start(t, s)

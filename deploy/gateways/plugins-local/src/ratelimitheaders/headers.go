@@ -48,6 +48,18 @@ func dropAliases(h http.Header) {
 	}
 }
 
+// makePrivate keeps a shared cache from serving a response to anybody else.
+func makePrivate(h http.Header) {
+	h.Add("Cache-Control", "private")
+	h.Add("Vary", "Authorization, X-Api-Key")
+	for _, name := range cdnHeaders {
+		delete(h, name)
+	}
+}
+
+// cdnHeaders are those that CDNs obey instead of Cache-Control.
+var cdnHeaders = []string{"Cdn-Cache-Control", "Cloudflare-Cdn-Cache-Control", "Surrogate-Control", "Edge-Control"}
+
 // A keeper restores the response headers after a 1xx response, such as 100 Continue, because Go's reverse proxy clears them then.
 //
 // The interpreter hides a Flush method from the proxy, so a keeper flushes by itself to keep streams moving.
@@ -73,6 +85,7 @@ func (k *keeper) WriteHeader(status int) {
 			}
 		}
 	}
+	makePrivate(header)
 	// A gRPC error without a body must end with its headers, which a flush would prevent.
 	isStream := header.Get("Content-Length") == "" && header.Get("Grpc-Status") == ""
 	k.next.WriteHeader(status)
