@@ -49,7 +49,9 @@ func TestHelmStopsAnUpgradeThatCouldCutCallersOff(t *testing.T) {
 		httpTokens = "secrets: {httpTokens: {name: tokens}}\n"
 		operators  = "networkPolicy: {gateways: any, operators: [{podSelector: {}}]}\n"
 		wildcard   = `tls: {gateways: {secret: s, clientCA: ca, allow: [edge.corp.test]}, admin: {secret: s, clientCA: ca, allow: ["*.corp.test"]}}` + "\n"
+		lookup     = "key_lookup: {url: 'https://app/keys', prefixes: [sk_live_a]}"
 	)
+	upstreamKey := gatewayWith("upstreamKey: {name: a}")
 	for _, test := range []struct {
 		version, running, upgrade string
 		want                      []string
@@ -68,6 +70,9 @@ func TestHelmStopsAnUpgradeThatCouldCutCallersOff(t *testing.T) {
 		{"0.6.0", "networkPolicy: {enabled: false}", "networkPolicy: {enabled: false}", []string{"secrets.adminTokens"}},
 		{"0.6.0", open, open + wildcard, []string{"tls.admin.allow"}},
 		{"0.6.0", open, open + strings.Replace(wildcard, "*.corp", "*.ops", 1), nil},
+		{"0.6.0", open, open + upstreamKey + "policy: {existingConfigMap: policy}", []string{"gateway.upstreamKey"}},
+		{"0.6.0", open, open + upstreamKey + "policy: {document: {" + lookup + "}}", []string{"gateway.upstreamKey"}},
+		{"0.6.0", open, open + upstreamKey + "policy: {document: {require_known_keys: true, " + lookup + "}}", nil},
 		{"0.7.0", open, httpTokens + wildcard, nil},
 	} {
 		c := must(loader.Load(chart))(t)
@@ -120,6 +125,8 @@ func TestThePackageStopsAnUpgradeThatCouldCutCallersOff(t *testing.T) {
 		sed -i 's/^Version: .*/Version: 1:0.6.0/' old/DEBIAN/control && dpkg-deb --root-owner-group --build old old.deb`, "DIST="+dist)
 	s := newSystem(t, filepath.Join(dist, "new.deb"), "", "")
 	const tokens = "echo SLUICE_HTTP_TOKEN_FILE=/etc/sluice/tokens >etc/sluice/env"
+	const upstreamKey = `echo '{policy: "keys.yaml", upstream_key_file: key} # ours' >etc/sluice-gateway/gateway.yaml
+		echo '# require_known_keys: true' >etc/sluice-gateway/keys.yaml`
 	old := "-i " + filepath.Join(dist, "old.deb")
 	for _, step := range []struct{ name, before, dpkg, prints, installed string }{
 		{"a first installation", "mkdir etc/sluice && " + tokens, `-i "$DEB"`, "", "new"},
@@ -127,6 +134,9 @@ func TestThePackageStopsAnUpgradeThatCouldCutCallersOff(t *testing.T) {
 		{"a rollback", "", old, "", "old"},
 		{"an upgrade", "", `-i "$DEB" 2>&1 || true`, "sudo touch /run/sluice-0.7.0-confirmed", "old"},
 		{"an upgrade without tokens", ": >etc/sluice/env", `-i "$DEB"`, "", "new"},
+		{"a rollback of a gateway", upstreamKey, old, "", "old"},
+		{"an upgrade with an upstream key", "", `-i "$DEB" 2>&1 || true`, "- upstream_key_file: ", "old"},
+		{"an upgrade with known keys", "echo 'require_known_keys: true' >etc/sluice-gateway/keys.yaml", `-i "$DEB"`, "", "new"},
 		{"another rollback", tokens, old, "", "old"},
 		{"a confirmed upgrade", "touch run/sluice-0.7.0-confirmed", `-i "$DEB"`, "", "new"},
 	} {
