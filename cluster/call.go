@@ -61,7 +61,7 @@ func apply(t *limiter.Table, c *peer.Call, tier *limiter.Tier, now limiter.Insta
 
 func applyCheck(t *limiter.Table, c *peer.Call, tier *limiter.Tier, now limiter.Instant, a *peer.Answer) {
 	switch {
-	case len(c.Meters) > 0 || c.Explain && !c.CheckID.IsZero():
+	case len(c.Meters) > 0 || c.Sponsor != 0 || c.Explain && !c.CheckID.IsZero():
 		a.Meters = slices.Clone(c.Meters)
 		d := t.CheckMeters(checkOf(c, tier), a.Meters, now)
 		a.Decision, a.Windows = d.Decision, d.Windows
@@ -88,7 +88,7 @@ func acquisitionOf(c *peer.Call, tier *limiter.Tier) limiter.Acquisition {
 	a := limiter.Acquisition{
 		Key: c.Key, Tier: tier, Run: c.Run, RunID: c.RunID, TaskID: c.TaskID, RequestID: c.RequestID, TTL: c.TTL, Nonce: c.Nonce,
 		Cost: costOf(c), NoSlot: c.NoSlot, Peek: c.Peek, Pending: c.Pending, Last: c.Last, AnyTier: c.AnyTier,
-		Uncounted: c.Uncounted, Estimates: c.Estimates,
+		Uncounted: c.Uncounted, Estimates: c.Estimates, Sponsor: c.Sponsor,
 	}
 	if len(c.Meters) > 0 {
 		a.Meters, a.Windows = new(slices.Clone(c.Meters)), new([]limiter.WindowState)

@@ -19,7 +19,7 @@ func metersFor(c *peer.Call, a *peer.Answer) *limiter.Meters {
 // checkOf returns what c, a plain or pending check, asks a table for, without its meters. tier is
 // the one that it names.
 func checkOf(c *peer.Call, tier *limiter.Tier) limiter.KeyCheck {
-	check := limiter.KeyCheck{Key: c.Key, Tier: tier, Cost: limiter.Cost(c.Cost), Peek: c.Peek, Explain: c.Explain, ID: c.CheckID}
+	check := limiter.KeyCheck{Key: c.Key, Tier: tier, Cost: limiter.Cost(c.Cost), Peek: c.Peek, Explain: c.Explain, ID: c.CheckID, Sponsor: c.Sponsor}
 	if c.Operation() == peer.OpPendingCheck {
 		check.Pending = &limiter.PendingCheck{Run: c.Run, Nonce: c.Nonce, Last: c.Last}
 	}

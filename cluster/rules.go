@@ -70,10 +70,10 @@ func (n *Node) tier(c *peer.Call) *limiter.Tier {
 		return c.Of
 	}
 	tier := n.rules.Load().tierWithQuota(c.Tier, c.Quota)
-	if tier != nil && c.Secondary {
-		return tier.Secondary()
+	if tier == nil {
+		return nil
 	}
-	return tier
+	return tier.For(c.Class)
 }
 
 // tierWithQuota returns the tier or meter with this Ref under a customer's quota, or nil if there is none.

@@ -13,12 +13,12 @@ import (
 // flood on one key would thus use up a limit that the key shares with others. So holders are asked
 // in stages, and once one has denied, the rest are only asked for their numbers.
 //
-// Secondary keys come last, because a denied call would leave a record for each new one.
+// Items come last, because a denied call would leave a record for each new one.
 const (
 	deniedStage       = iota // the holder of the key that was denied most recently
 	usualStage               // all other holders, at the same time
 	organizationStage        // holders of organizations
-	secondaryStage           // holders of secondary keys
+	itemStage                // holders of items
 	stageCount
 )
 
@@ -31,12 +31,12 @@ func (n *Node) stages(calls []*peer.Call) [][]int {
 		stage := usualStage
 		switch {
 		case c.Peek || !spread:
-		case !c.IsSecondary():
+		case !c.IsItem():
 			stage = n.holderStage(c, calls, suspect)
 		case i == suspect:
 			stage = deniedStage
 		default:
-			stage = secondaryStage
+			stage = itemStage
 		}
 		all[stage] = append(all[stage], i)
 	}
@@ -44,12 +44,12 @@ func (n *Node) stages(calls []*peer.Call) [][]int {
 }
 
 // holderStage returns the stage of c, one of calls. The calls of one holder stay together unless
-// they are secondary, because it decides them in one step. suspect is the result of lastDenied.latest.
+// they are items, because it decides them in one step. suspect is the result of lastDenied.latest.
 func (n *Node) holderStage(c *peer.Call, calls []*peer.Call, suspect int) int {
 	stage := usualStage
 	for i, other := range calls {
 		switch {
-		case other.IsSecondary() || !n.haveOneHolder(c, other):
+		case other.IsItem() || !n.haveOneHolder(c, other):
 		case other.IsOrganization:
 			return organizationStage
 		case i == suspect:

@@ -214,27 +214,9 @@ func (n *Node) WhyWaiting() string {
 	return wait + " for former nodes that may have newer counts in their --data-dir: " + strings.Join(missing, ", ")
 }
 
-// fullFor is for how long a table counts as full after it had no room for a new key, as keys come and go.
-const fullFor = time.Minute
-
 // problems returns what is wrong with this node's key table, leases, disk and gossip.
 func (n *Node) problems() (all []diagnosis.Message) {
-	if at, ever := n.table.LastFull(); n.table.Keys() >= n.table.Capacity() || ever && n.Clock().Sub(at) < fullFor {
-		kind, effect := whenFull(n.WhenFull)
-		all = append(all, kind.Message(fmt.Sprintf(
-			diagnosis.KeyTableFull+"%s (%d keys including replicas, --max-keys is %d)", effect, n.table.Keys(), n.MaxKeys)))
-	}
-	if at, ever := n.table.LastFullForSecondary(); ever && n.Clock().Sub(at) < fullFor {
-		all = append(all, diagnosis.NoRoomForItems.Message(fmt.Sprintf(
-			"there is no room for new items of a gateway's also, which need the key table to be less than three quarters full "+
-				"(%d keys including replicas, --max-keys is %d): look for a customer that invents IDs with sluice top --by requests, or raise --max-keys",
-			n.table.Keys(), n.MaxKeys)))
-	}
-	if effect := n.leaseMemoryEffect(); effect != "" {
-		all = append(all, diagnosis.LeaseMemoryFull.Message(fmt.Sprintf(
-			diagnosis.LeaseMemoryUsedUp+"%s (%d MiB including replicas, --max-lease-mib is %d)",
-			effect, n.table.LeaseMemory()>>20, n.table.MaxLeaseMemory()>>20)))
-	}
+	all = n.roomProblems()
 	all = append(all, diagnosis.DiskBehind.Messages(n.diskProblems())...)
 	if n.hasJoined() { // else it is refused: see Refusal
 		if err := n.gossip.Unread(); err != nil {
@@ -243,23 +225,6 @@ func (n *Node) problems() (all []diagnosis.Message) {
 		all = append(all, diagnosis.GossipPortClosed.Messages(n.gossip.Closed())...)
 	}
 	return all
-}
-
-// leaseMemoryEffect says whose new runs are being denied for lack of memory, or returns "". Under load
-// the memory keeps dropping just below the point at which denials begin, so it also counts as full if
-// it nearly is and has recently denied a run. For keys with many leases that point is at three quarters.
-func (n *Node) leaseMemoryEffect() string {
-	used, limit := n.table.LeaseMemory(), n.table.MaxLeaseMemory()
-	at, ever := n.table.LastLeaseMemoryFull()
-	denies := ever && n.Clock().Sub(at) < fullFor
-	switch {
-	case limit <= 0:
-	case used >= limit || denies && used >= limit-limit/10:
-		return ", so new runs are denied"
-	case denies && used >= limit-limit/3:
-		return " for keys with many leases, so their new runs are denied"
-	}
-	return ""
 }
 
 // diskProblems returns one sentence if the disk of DataDir has a fault or hangs.
@@ -274,18 +239,6 @@ func (n *Node) diskProblems() (all []string) {
 			"counts that are not on another node's disk are lost. Cause: %s", limiter.FormatPeriod(disk.Behind.Round(time.Second)), disk.Fault))
 	}
 	return all
-}
-
-// whenFull says what happens to a new key while the table is full.
-func whenFull(w limiter.WhenFull) (diagnosis.Kind, string) {
-	switch w {
-	case limiter.Open:
-		return diagnosis.TableFull, "requests with new keys are allowed without being counted"
-	case limiter.Displace:
-		return diagnosis.TableFull, "each new key replaces a barely used key, or is denied if there is no such key"
-	default:
-		return diagnosis.TableDenies, diagnosis.NewKeysDenied
-	}
 }
 
 // former returns the nodes that were members lately: those that gossip has removed, and those whose process has ended although

@@ -81,13 +81,13 @@ type acquiredKey struct {
 func (r *acquiredKey) decide(t *Table, now Instant) {
 	named := r.Meters.list()
 	if len(named) > 0 {
-		r.meters = t.decideMeters(nil, r.Key, r.Tier, named, now)
+		r.meters = t.decideMeters(nil, r.Key, r.Tier, r.Sponsor, named, now)
 		if r.Cost == nil {
 			r.Cost = new(Cost)
 		}
 		r.ev.unasked = *r.Cost == 0
 	}
-	r.begin(t, r.Key, r.Tier, now)
+	r.begin(t, r.Key, r.Tier, r.Sponsor, now)
 	r.answer.Grant, r.free, r.answer.Err = r.partition.decideLocked(&r.Acquisition, &r.ev, r.mayRetake)
 	if r.free && r.Tier.Shadow() {
 		r.checkShadowMemory(t)
@@ -113,7 +113,7 @@ func (t *Table) makeRoom(runs []acquiredKey) bool {
 	}
 	for i := range runs {
 		r := &runs[i]
-		if !r.free || r.hasMemory(t) && r.partition.sets.room() >= sets && r.insertAll(t, kept) {
+		if !r.free || r.hasMemory(t) && r.partition.sets.room() >= sets && r.insertAll(t, kept) && r.chargeSponsor(t) {
 			continue
 		}
 		if r.Tier.Shadow() {
@@ -135,7 +135,26 @@ func (r *acquiredKey) hasMemory(t *Table) bool {
 	if r.Tier.Shadow() {
 		return !r.unstored
 	}
-	return t.hasLeaseMemory(r.partition, r.id, r.Tier, r.ev.now)
+	return t.hasLeaseMemory(r.partition, r.id, &r.ev)
+}
+
+// chargeSponsor makes a sponsored key take a place of its sponsor's share if memory for leases is short.
+// hasLeaseMemory counts those places, and so also the tombstones that a sponsor's released leases leave.
+// The key must have a record. The result is false if the share is used up.
+func (r *acquiredKey) chargeSponsor(t *Table) bool {
+	if r.Sponsor == 0 || r.Tier.Shadow() || !t.IsShortOfLeaseMemory() {
+		return true
+	}
+	record := r.partition.find(r.id)
+	if origin := record.origin(); origin == inReserve || origin == ofCustomer {
+		return true
+	}
+	if !t.reserve.takePlace(r.id, r.Sponsor) {
+		t.noteShortage(NoRoomForItems, r.ev.now)
+		return false
+	}
+	t.reserve.track(record, inReserve)
+	return true
 }
 
 // insertAll makes the missing records of the key and of the meters that the lease takes units of. It displaces no key in kept. It

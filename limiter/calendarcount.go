@@ -197,10 +197,9 @@ func (t *Table) insertPeriods(p *partition, ev *evaluation, id Identity) bool {
 		if c.end == 0 || c.recorded {
 			continue
 		}
-		if !t.claimRoom(p, ev, id) {
+		if t.insertRecord(p, ev, id.ofPeriod(unit, c.record)) == nil {
 			return false
 		}
-		p.records.insert(id.ofPeriod(unit, c.record))
 		ev.h.record = p.find(id)
 	}
 	return true

@@ -43,7 +43,7 @@ func (t *Tier) RenewingOn(day int) *Tier {
 // withRenewal returns a copy of t, which renews on the 1st, for another day.
 func (t *Tier) withRenewal(day uint8) *Tier {
 	c := *t
-	c.secondary = new(atomic.Pointer[Tier])
+	c.classes = new(classVariants)
 	c.renewsOn, c.ref, c.meters = day, t.ref+"@"+strconv.Itoa(int(day)), slices.Clone(t.meters)
 	for i, m := range c.meters {
 		c.meters[i] = m.withRenewal(day)

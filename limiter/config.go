@@ -17,19 +17,19 @@ const (
 	// Displace lets a new key take the place of one that has no leases and has used at most one unit, or 1 % of the
 	// smallest limit that a new key has had. Its first answer is Degraded. The displaced key regains its units. If the
 	// table finds no such key in the same partition, the new one is denied as with Closed. That happens
-	// if MaxKeys leaves fewer than about 100 keys for each partition.
+	// if MaxKeys leaves fewer than about 100 keys for each partition. No customer is displaced: see [Table.SetCoverage].
 	Displace
 )
 
 // Config sets up a Table.
 type Config struct {
 	Partitions int // 1 to MaxPartitions
-	MaxKeys    int // 1 to [MaxKeys]: how many keys may have a history or leases at a time
+	MaxKeys    int // 1 to [MaxKeys]: how many keys may have a history or leases at a time, but see [Class]
 	WhenFull   WhenFull
 	// MaxLeaseMemory limits [Table.LeaseMemory], in bytes; 0 means no limit. At the limit, runs that
 	// need a new lease are denied with ReasonTableFull, whatever WhenFull says. A key with many leases is
 	// denied from three quarters of the limit. Runs of a shadow tier are never denied, but get no lease
-	// above half of it. Leases and tombstones from other nodes or from a disk are still accepted.
+	// above half of it. Customers may exceed the limit by a quarter. Leases and tombstones from other nodes or from a disk are still accepted.
 	MaxLeaseMemory int64
 	// LargestLimit is the largest limit of all tiers that will be asked for: histories keep so many units.
 	// If a tier with a larger limit is asked for later, longer histories are kept from then on only.
@@ -81,6 +81,7 @@ func NewTable(c Config) (*Table, error) {
 		partitions: make([]partition, c.Partitions), maxKeys: int64(c.MaxKeys), whenFull: c.WhenFull,
 		largest: c.LargestLimit, periods: new(periods), tier: c.Tier, repeats: &repeatMemory{set: newRecentSet()},
 	}
+	t.reserve.setSize(c.MaxKeys)
 	t.SetMaxLeaseMemory(c.MaxLeaseMemory)
 	t.smallest.Store(MaxLimit)
 	t.SetMaxBehind(c.MaxBehind)

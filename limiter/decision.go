@@ -160,6 +160,7 @@ type evaluation struct {
 	// fullTier is nil, or the tier that was asked for while tier has half of its limits, until halfUntil.
 	fullTier  *Tier
 	halfUntil Instant
+	sponsor   Sponsor
 	kept      []Identity // keys that are decided together with this one: none of them may be displaced for it
 }
 

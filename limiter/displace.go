@@ -22,7 +22,7 @@ func (t *Table) displace(p *partition, ev *evaluation, id Identity) bool {
 	if t.whenFull != Displace {
 		return false
 	}
-	least, ok := p.leastUsed(id, max(1, t.smallest.Load()/100), ev)
+	least, ok := p.leastUsed(id, max(1, t.smallest.Load()/100), t.hasCustomers(), ev)
 	if !ok {
 		return false
 	}
@@ -59,9 +59,9 @@ func (t *Table) noteSmallest(tier *Tier) {
 
 // leastUsed returns the key with the fewest units that count at ev.now, among the neighbours of the key id; of several the one
 // that was idle for longest. Keys with more than maxUnits are passed over, and so are the families of id and ev.kept, and keys with leases,
-// also if these were released and are remembered. The neighbours are the records from where id belongs on. If no key is
-// left, ok is false. It removes nothing. The partition must be locked.
-func (s *state) leastUsed(id Identity, maxUnits uint32, ev *evaluation) (least Identity, ok bool) {
+// also if these were released and are remembered. With onlyStrangers, so are all records that may be a customer's.
+// The neighbours are the records from where id belongs on. If no key is left, ok is false. It removes nothing. The partition must be locked.
+func (s *state) leastUsed(id Identity, maxUnits uint32, onlyStrangers bool, ev *evaluation) (least Identity, ok bool) {
 	fewest, lastHit := maxUnits, ev.now+1
 	searched, limit := 0, min(maxSearch, int(s.records.n))
 	if limit == 0 {
@@ -77,6 +77,9 @@ func (s *state) leastUsed(id Identity, maxUnits uint32, ev *evaluation) (least I
 			continue
 		}
 		searched++
+		if onlyStrangers && r.origin() != ofStranger {
+			continue
+		}
 		if s.leasesOf(r) != nil || r.isLong() || isKept(r.id) { // a history beyond the record has many hits, or is swept soon
 			continue
 		}
@@ -105,5 +108,5 @@ func (s *state) forget(id Identity) {
 	for s.records.at(slot) != h.record {
 		slot++
 	}
-	s.records.remove(slot)
+	s.removeRecord(slot)
 }

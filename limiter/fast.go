@@ -11,7 +11,7 @@ import "time"
 // the request. Before, the caller calls advanceClock for now, asks mayDecide and calls raiseLargest.
 func (p *partition) checkFast(r *record, tier *Tier, cost Cost, now Instant, d *Decision) bool {
 	w := &tier.windows[0]
-	if r == nil || cost == 0 {
+	if r == nil || cost == 0 || r.needsProtection(tier) {
 		return false
 	}
 	if int64(r.retention) != tier.plainPer {

@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 )
 
-// Leases and tombstones are in Go's heap. The table estimates how much of it they take, and grants no
-// new leases above Config.MaxLeaseMemory. Nothing else is refused for that: a release, a renewal or
+// Leases and tombstones are in Go's heap. The table estimates how much of it they take, and limits
+// new leases by Config.MaxLeaseMemory. Nothing else is refused for that: a release, a renewal or
 // another node's state is about leases that exist already.
 //
 // So that no key or dry run can take the memory that other customers need, it is handed out like this:
@@ -14,7 +14,9 @@ import (
 //	in use     a new lease of a shadow tier     a new lease of an enforced tier
 //	to 1/2     stored if the key has few        granted
 //	to 3/4     not stored: see unstored.go      granted
-//	to 1       not stored                       granted if the key has few
+//	to 1       not stored                       granted if the key has few, and is unlisted, sponsored or a customer
+//	to 9/8     not stored                       granted if the key has few, and is sponsored or a customer
+//	to 5/4     not stored                       granted if the key has few, and is a customer
 //
 // What counts as few shrinks as the memory fills up: see hasFewLeases.
 
@@ -39,23 +41,50 @@ func (t *Table) SetMaxLeaseMemory(bytes int64) { t.maxLeaseMemory.Store(bytes) }
 func (t *Table) LeaseMemory() int64 { return t.leaseMemory.Load() }
 
 // LastLeaseMemoryFull returns when the table last denied a run because of Config.MaxLeaseMemory. ever
-// is false if it never has.
+// is false if it never has. Where customers had more room than the run's key, it is a [Shortage] instead.
 func (t *Table) LastLeaseMemoryFull() (at Instant, ever bool) {
 	at = Instant(t.lastLeaseMemoryFull.Load())
 	return at, at != 0
 }
 
-// hasLeaseMemory reports whether the key id may have another lease of an enforced tier, and notes now
-// if not. The last quarter of the memory is kept for keys that have few leases and are not secondary.
-func (t *Table) hasLeaseMemory(p *partition, id Identity, tier *Tier, now Instant) bool {
-	limit, used := t.MaxLeaseMemory(), t.LeaseMemory()
-	if limit <= 0 || used < limit-limit/4 {
+// LeaseCapacity returns up to which [Table.LeaseMemory] customers get new leases, or 0 if there is no limit.
+func (t *Table) LeaseCapacity() int64 {
+	limit := t.MaxLeaseMemory()
+	if t.hasCustomers() {
+		return limit + limit/4
+	}
+	return limit
+}
+
+// IsShortOfLeaseMemory reports whether some keys get no new leases.
+func (t *Table) IsShortOfLeaseMemory() bool {
+	limit := t.MaxLeaseMemory()
+	return limit > 0 && t.LeaseMemory() >= limit-limit/4
+}
+
+// hasLeaseMemory reports whether the key id may have another lease of the enforced tier of ev, and
+// notes the time if not.
+func (t *Table) hasLeaseMemory(p *partition, id Identity, ev *evaluation) bool {
+	if !t.IsShortOfLeaseMemory() {
 		return true
 	}
-	if !tier.isSecondary && hasFewLeases(p.sets.get(p.records.find(id)).countLive(now), limit-used) {
+	limit, leases := t.MaxLeaseMemory(), p.sets.get(p.records.find(id)).countLive(ev.now)
+	switch {
+	case t.isCustomer(ev.tier):
+		limit += limit / 4
+	case ev.sponsor != 0:
+		limit, leases = limit+limit/8, leases+uint32(t.reserve.placesOf(ev.sponsor))
+	case ev.tier.class == ClassSecondary || ev.tier.class == ClassItem:
+		limit = 0
+	}
+	if hasFewLeases(leases, limit-t.LeaseMemory()) {
 		return true
 	}
-	t.lastLeaseMemoryFull.Store(int64(now))
+	if shortage := t.shortageOf(ev); shortage != NoRoomForCustomers {
+		t.noteShortage(shortage, ev.now)
+	} else {
+		t.lastLeaseMemoryFull.Store(int64(ev.now))
+	}
 	return false
 }
 

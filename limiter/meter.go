@@ -173,7 +173,7 @@ type meterTally struct {
 // tier lacks is allowed. For each other one it appends a tally, which points into meters, to tallies, which may be nil, and
 // returns that. The caller must conclude each, also after a denial, and insert the missing record of one that is to be counted.
 // The key's partition must be locked, and mayDecide true.
-func (t *Table) decideMeters(tallies []meterTally, k Key, tier *Tier, meters Meters, now Instant) []meterTally {
+func (t *Table) decideMeters(tallies []meterTally, k Key, tier *Tier, sponsor Sponsor, meters Meters, now Instant) []meterTally {
 	for i := range meters {
 		m := &meters[i]
 		m.Decision, m.Reserved, m.Fitted, m.Windows = Decision{}, 0, false, nil
@@ -184,7 +184,7 @@ func (t *Table) decideMeters(tallies []meterTally, k Key, tier *Tier, meters Met
 		}
 		tallies = append(tallies, meterTally{Meter: m})
 		s := &tallies[len(tallies)-1]
-		s.begin(t, k.shifted(of.shift), of, now)
+		s.begin(t, k.shifted(of.shift), of, sponsor, now)
 		s.ev.measure()
 		if m.HasMinCost && m.Cost > 0 {
 			s.decideFitted()

@@ -251,6 +251,10 @@ func (t *Table) recordToSettle(p *partition, k Key, id Identity, limits *Tier, u
 	if r := p.find(id); r != nil {
 		return r
 	}
+	if r := p.find(k.ID); r != nil && r.origin() != ofCustomer && r.origin() != unknownOrigin {
+		limits = new(*limits) // a lease doesn't know the class of its key
+		limits.class = ClassUnlisted
+	}
 	ev := evaluation{tier: limits, now: now}
 	if t.whenFull == Displace {
 		for i := range used {

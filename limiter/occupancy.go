@@ -6,12 +6,8 @@ import "unsafe"
 // removed yet.
 func (t *Table) Keys() int { return int(t.keys.Load()) }
 
-// LastFull returns when the table last had no room for a new key. If it always had room, ever is false and at means
-// nothing.
-func (t *Table) LastFull() (at Instant, ever bool) {
-	at = Instant(t.lastFull.Load())
-	return at, at != 0
-}
+// LastFull is [Table.LastShortage] for NoRoomForCustomers.
+func (t *Table) LastFull() (at Instant, ever bool) { return t.LastShortage(NoRoomForCustomers) }
 
 // Memory returns how many bytes the table has taken from the system for keys and their histories, and how many of
 // them are in pages that partitions use. [Table.LeaseMemory] has the leases. It locks no partition.

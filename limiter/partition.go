@@ -15,7 +15,7 @@ type partition struct {
 	recorder *recorder // nil: changes are not recorded
 	state              // most decisions need only its first fields, which share a cache line with those above
 	paused   *recorder // the recorder during a Pause, when the field recorder is nil
-	_        [48]byte
+	_        [40]byte
 }
 
 // A state is what a partition knows of its keys. Leaving expired data in it changes no decision.
@@ -35,8 +35,9 @@ type state struct {
 	sections  Sections // nil unless the partition has begun in a cluster with disks
 	splits    *splits  // nil unless there is a split
 	marks     *usageMarks
-	levels    *levelCache // nil until a bucket needs it
-	splitRoom *splitRoom  // of the table
+	levels    *levelCache  // nil until a bucket needs it
+	splitRoom *splitRoom   // of the table
+	reserve   *roomReserve // of the table
 	// replayed is the latest instant at which changes of another holder were made that this state has: entries may have
 	// been dropped that had expired then.
 	replayed Instant
@@ -55,7 +56,7 @@ func (t *Table) newState() state {
 	return state{
 		records: newRecords(t.records, nil), lastDoubt: noDoubt, largest: t.largest, chunks: chunkPool{arena: t.chunks}, periods: t.periods,
 		sets: leaseSets{memory: new(atomic.Int64)}, counted: t.repeats.forNewState(), marks: new(usageMarks),
-		splitRoom: &t.splitRoom,
+		splitRoom: &t.splitRoom, reserve: &t.reserve,
 	}
 }
 
@@ -63,6 +64,7 @@ func (t *Table) newState() state {
 // more. The state itself may be.
 func (s *state) release() {
 	s.forgetSplits()
+	s.forEach(s.reserve.untrack)
 	s.records.release()
 	s.sets.release()
 	s.marks.release()
@@ -70,7 +72,7 @@ func (s *state) release() {
 	*s = state{
 		records:   newRecords(s.records.arena, s.records.published),
 		lastDoubt: noDoubt, largest: s.largest, chunks: chunkPool{arena: s.chunks.arena}, periods: s.periods, sets: s.sets,
-		counted: s.counted.memory.forNewState(), marks: s.marks, splitRoom: s.splitRoom,
+		counted: s.counted.memory.forNewState(), marks: s.marks, splitRoom: s.splitRoom, reserve: s.reserve,
 	}
 }
 

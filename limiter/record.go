@@ -8,7 +8,7 @@ type record struct {
 	id        Identity
 	lastHit   Instant // the time of the latest hit in the newest entry
 	retention uint32  // ms: the longest window that the history is kept for
-	// meta holds, from the highest bits down: leaseSet (21 bits), three unused, cachedBit, isLong (1), occupied (1), and how
+	// meta holds, from the highest bits down: leaseSet (21 bits), origin (3), cachedBit, isLong (1), occupied (1), and how
 	// many words hold entries (5).
 	meta uint32
 	// words holds the newest entries. Of a long history it holds up to maxEntryWords words, and behind these a longHistory.
@@ -30,12 +30,18 @@ const (
 	occupiedBit   = 1 << 5
 	longBit       = 1 << 6
 	cachedBit     = 1 << 7 // see levelCache
+	originShift   = 8
+	originMask    = 7 << originShift
 	leaseSetShift = 11
 	maxLeaseSets  = 1<<(32-leaseSetShift) - 1
 )
 
 // occupied reports whether the slot holds a record.
 func (r *record) occupied() bool { return r.meta&occupiedBit != 0 }
+
+func (r *record) origin() origin { return origin(r.meta & originMask >> originShift) }
+
+func (r *record) setOrigin(o origin) { r.meta = r.meta&^originMask | uint32(o)<<originShift }
 
 // isEmpty reports whether the history has no entry, not even one that has expired.
 func (r *record) isEmpty() bool { return r.meta&countMask == 0 }

@@ -55,6 +55,8 @@ type Acquisition struct {
 	Estimates *[]string
 	// Windows gets the states of the tier's windows if these or a meter deny an acquisition with Meters. It may be nil.
 	Windows *[]WindowState
+	// Sponsor is as in KeyCheck.
+	Sponsor Sponsor
 }
 
 // run returns the hash by which the lease is kept.

@@ -177,7 +177,7 @@ func (t *Table) settleExcess(p *partition, id Identity, l *Lease, limits *Tier, 
 
 // tier returns a stand-in for the tier from which the units were taken. It has no windows.
 func (t Taken) tier() *Tier {
-	return &Tier{longest: int64(t.Period), quantum: int64(t.Tick), minLimit: MaxLimit}
+	return &Tier{longest: int64(t.Period), quantum: int64(t.Tick), minLimit: MaxLimit, class: ClassCustomer}
 }
 
 // countInHistory counts an excess in the history of the key or meter id, which must have a record. It

@@ -109,6 +109,9 @@ func (t *Table) SetUsage(u UsageUpdate, now Instant) (UsageChange, error) {
 	}
 	if u.Used > 0 {
 		r := t.recordOf(p, target)
+		if r.origin() == unknownOrigin && t.hasCustomers() {
+			t.reserve.track(r, ofCustomer)
+		}
 		p.noteRewrite(target, now)
 		p.countMore(r, u.Used, 1, unit.retention(), now)
 	}
@@ -129,10 +132,10 @@ func (s *state) planUpdate(u *UsageUpdate, unit calendarUnit, today Date, now In
 	return byDate, change
 }
 
-// hasRoomFor reports whether the family of id may get another record. It follows claimRoom, but
-// displaces no other key.
+// hasRoomFor reports whether the family of id may get another record. It follows insertRecord for
+// a customer, but displaces no other key.
 func (t *Table) hasRoomFor(p *partition, id Identity) bool {
-	return t.records.hasRoom() && t.chunks.hasRoom() && (!t.isFull() || p.knowsFamily(id))
+	return t.records.hasRoom() && t.chunks.hasRoom() && (t.HasRoomForCustomers() || p.knowsFamily(id))
 }
 
 // noteRewrite empties the history of id, and records that for the copies. Unlike after a reset, the

@@ -123,7 +123,7 @@ func (t *Table) findOrRevive(p *partition, ref LeaseRef, now Instant) (*leaseSet
 	return p.sets.get(p.find(ref.Key.ID)), list, l
 }
 
-// hasRoomToRevive reports whether the key or meter id has a record, or may get one as in claimRoom.
+// hasRoomToRevive reports whether the key or meter id has a record, or may get one as in insertRecord.
 // If not, none of its units are left, so its lapsed leases have nothing to return.
 func (t *Table) hasRoomToRevive(p *partition, id Identity) bool {
 	return !t.isFull() || p.find(id) != nil || p.knowsFamily(id)

@@ -65,7 +65,7 @@ func (p *partition) sweep(now Instant, from uint32, maxSlots int) (next uint32, 
 		leases += forgotten
 		switch {
 		case r.isEmpty() && r.leaseSet() == 0:
-			p.records.remove(i)
+			p.removeRecord(i)
 			removed++
 		case forgotten < expireBatch:
 			i++

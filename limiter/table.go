@@ -25,14 +25,15 @@ type Table struct {
 	dirty       dirtyPartitions
 	keys        atomic.Int64
 	marks       atomic.Int64 // how many usage marks the partitions have
-	lastFull    atomic.Int64 // Instant at which there was last no room for a new key; 0: never
 	displaced   atomic.Uint64
 	smallest    atomic.Uint32 // with Displace: the smallest limit that a new key has had
 	reports     ExpectedReports
 	repeats     *repeatMemory
 
-	hasSecondary         atomic.Bool  // a secondary key has asked for room: see secondary.go
-	lastFullForSecondary atomic.Int64 // as lastFull
+	hasSecondary atomic.Bool   // an item or a secondary key has asked for room: see secondary.go
+	coverage     atomic.Uint32 // a Coverage
+	reserve      roomReserve
+	lastShortage [shortageCount]atomic.Int64 // Instant; 0: never
 
 	maxLeaseMemory      atomic.Int64 // at first Config.MaxLeaseMemory
 	leaseMemory         atomic.Int64 // bytes: see leasememory.go
@@ -137,6 +138,9 @@ func (p *partition) conclude(id Identity, ev *evaluation, cost Cost, d *Decision
 // admit counts cost units, 1 or more, for the key id, and records that for the copies. It does not ask whether they
 // fit: evaluation.decide does. ev must have measured, and the records of the key and of its current periods must exist.
 func (p *partition) admit(id Identity, ev *evaluation, cost Cost) {
+	if ev.h.needsProtection(ev.tier) {
+		p.protect(id)
+	}
 	if ev.tier.hasCalendar {
 		p.admitToPeriods(id, ev, uint32(cost))
 	}
@@ -163,41 +167,12 @@ func (p *partition) recordRetention(id Identity, ev *evaluation) {
 	}
 }
 
-// insertKey makes a record for the new key id, sets it in ev, and counts it in Table.keys; pointers to other records of p are
-// then void. If the table is at its Capacity or gets no more memory, insertKey returns false and changes no record. But
-// with Displace it first tries to remove a little used key instead; if that works, ev.exactness is Degraded. p must be locked.
+// insertKey makes a record for the new key id with insertRecord, and sets it in ev. It returns false if
+// there is no room.
 func (t *Table) insertKey(p *partition, ev *evaluation, id Identity) bool {
-	if !t.claimRoom(p, ev, id) {
+	if ev.h.record = t.insertRecord(p, ev, id); ev.h.record == nil {
 		return false
 	}
-	ev.h.record = p.records.insert(id)
 	ev.h.retention = uint32(ev.tier.longest)
-	return true
-}
-
-// claimRoom is insertKey without the insertion, which the caller must do next.
-//
-// A full table still takes the missing records of a key that has another one in its family. Otherwise a
-// customer in the middle of a month would count as new whenever its sliding windows are empty, and at
-// each boundary.
-func (t *Table) claimRoom(p *partition, ev *evaluation, id Identity) bool {
-	if t.whenFull == Displace {
-		t.noteSmallest(ev.tier)
-	}
-	hasMemory := t.records.hasRoom() && t.chunks.hasRoom()
-	room, lastFull := t.roomFor(ev.tier)
-	if t.keys.Add(1) <= room && hasMemory {
-		return true
-	}
-	t.keys.Add(-1)
-	lastFull.Store(int64(ev.now))
-	p.wasFull = true
-	if t.displace(p, ev, id) {
-		return true
-	}
-	if !hasMemory || !p.knowsFamily(id) {
-		return false
-	}
-	t.keys.Add(1)
 	return true
 }

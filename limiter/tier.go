@@ -3,7 +3,6 @@ package limiter
 import (
 	"fmt"
 	"maps"
-	"sync/atomic"
 	"time"
 )
 
@@ -108,8 +107,8 @@ type Tier struct {
 	quota        Quota                // see WithQuota
 	quotas       *quotaVariants       // shared by all variants of the tier; nil if renewals is
 
-	isSecondary bool
-	secondary   *atomic.Pointer[Tier] // caches the result of Secondary
+	class   Class
+	classes *classVariants // caches the results of For
 }
 
 // A window is a Window in the units that decisions are made in.
@@ -178,7 +177,7 @@ func newTier(spec TierSpec) (*Tier, error) {
 	}
 	spec.Windows = append([]Window(nil), spec.Windows...)
 	t := &Tier{spec: spec, n: len(spec.Windows), minLimit: spec.Windows[0].Limit, ref: spec.Name, renewsOn: 1}
-	t.secondary = new(atomic.Pointer[Tier])
+	t.class, t.classes = ClassCustomer, new(classVariants)
 	if spec.Variant != "" {
 		t.ref += "~" + spec.Variant
 	}

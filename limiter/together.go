@@ -17,6 +17,8 @@ type KeyCheck struct {
 	Pending *PendingCheck
 	// ID makes the check count only once if it is repeated within RepeatWindow. It is optional.
 	ID CheckID
+	// Sponsor is the customer for whose request the key counts, unless the key is that customer. It is optional.
+	Sponsor Sponsor
 }
 
 // A KeyDecision is the answer to a KeyCheck.
@@ -95,9 +97,9 @@ func (t *Table) checkAllLocked(keys []checkedKey, now Instant) (allowed bool) {
 	for i := range keys {
 		k := &keys[i]
 		k.firstMeter = len(meters)
-		meters = t.decideMeters(meters, k.Key, k.Tier, k.named, now)
+		meters = t.decideMeters(meters, k.Key, k.Tier, k.Sponsor, k.named, now)
 		k.endMeter = len(meters)
-		k.begin(t, k.Key, k.Tier, now)
+		k.begin(t, k.Key, k.Tier, k.Sponsor, now)
 		if k.answer.Repeat = k.partition.counted.has(k.ID, k.ev.now); k.answer.Repeat {
 			allowMeters(meters[k.firstMeter:])
 		}
@@ -162,11 +164,11 @@ type tally struct {
 // begin sets s up to decide key by tier at now: it finds the history, if there is one, and applies the partition's doubts. It
 // also advances the partition's clock and calls raiseLargest. s must be new, and the partition locked. The caller goes on with
 // s.ev.measure.
-func (s *tally) begin(t *Table, key Key, tier *Tier, now Instant) {
+func (s *tally) begin(t *Table, key Key, tier *Tier, sponsor Sponsor, now Instant) {
 	p := &t.partitions[key.Partition]
 	now = p.advanceClock(now)
 	p.raiseLargest(tier.maxLimit, now)
-	s.id, s.partition = key.ID, p
+	s.id, s.partition, s.ev.sponsor = key.ID, p, sponsor
 	s.ev.tier, s.ev.h, s.ev.now = tier, p.history(p.find(key.ID)), now
 	s.ev.readPeriods(t, &p.state, key.ID)
 	s.ev.applyDoubts(p.doubts)

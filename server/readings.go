@@ -17,7 +17,10 @@ func (n *Node) readings() metrics.Readings {
 	r.LeaseMemory, r.MaxLeaseMemory = n.table.LeaseMemory(), n.table.MaxLeaseMemory()
 	now, _ := n.clock()
 	isRecent := func(at limiter.Instant, ever bool) bool { return ever && now.Sub(at) < time.Minute }
-	r.TableFull, r.Displaced = isRecent(n.table.LastFull()) || isRecent(n.table.LastFullForSecondary()), n.table.Displaced()
+	lacksRoom := func(s limiter.Shortage) bool { return isRecent(n.table.LastShortage(s)) }
+	lacksKeys := lacksRoom(limiter.NoRoomForCustomers) || lacksRoom(limiter.NoRoomForItems) || lacksRoom(limiter.NoRoomForUnlisted)
+	r.TableFull, r.Displaced = lacksKeys || lacksRoom(limiter.NoRoomForSecondary), n.table.Displaced()
+	r.CustomersLackRoom = lacksKeys || isRecent(n.table.LastLeaseMemoryFull())
 	r.Lookups, r.Repeats = n.lookups.Status(), n.table.RepeatStats()
 	r.Queued = n.decider.Admission.Queued()
 	if n.xds != nil {

@@ -105,7 +105,9 @@ const (
 	RemovedTierInUse   // Problem: Cached keys have a tier that the policy no longer has, so they would get 503 after a restart.
 	DefaultTierMissing // Problem: The policy now has several tiers but no default_tier, so requests without a tier would fail after a restart.
 
-	NoRoomForItems // Problem: The key table has no room for new items of a route's also. Other routes are not affected. See docs/sizing.md#room-for-items.
+	NoRoomForItems        // Problem: There is no room for new items of a route's also, or for new scopes, of at least one customer. See docs/sizing.md#room-for-items.
+	NoRoomForUnlistedKeys // Problem: There is no room for new keys that the policy doesn't list. Listed and looked-up keys have room. See docs/sizing.md#room-for-customers.
+	NoRoomForVisitors     // Problem: There is no room for new addresses or unknown keys. Customers have room. See docs/sizing.md#room-for-customers.
 
 	PolicyUnsupported // Problem: The policy uses fields that a node of an older release doesn't support, so that node enforces other limits. See docs/operations.md#upgrade.
 
@@ -200,7 +202,9 @@ var codes = [...]string{
 	RemovedTierInUse:   "removed_tier_in_use",
 	DefaultTierMissing: "default_tier_missing",
 
-	NoRoomForItems: "no_room_for_items",
+	NoRoomForItems:        "no_room_for_items",
+	NoRoomForUnlistedKeys: "no_room_for_unlisted_keys",
+	NoRoomForVisitors:     "no_room_for_visitors",
 
 	PolicyUnsupported: "policy_unsupported",
 

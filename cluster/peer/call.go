@@ -33,8 +33,10 @@ type Call struct {
 	Of *limiter.Tier
 	// Quota is what another node has sent next to Tier. A caller that sets Of needn't set it: see TierQuota.
 	Quota limiter.Quota
-	// Secondary is what another node has sent to say that Tier is for a secondary key. Read it with IsSecondary.
-	Secondary bool
+	// Class is what another node has sent next to Tier. A caller that sets Of needn't set it: see KeyClass.
+	Class limiter.Class
+	// Sponsor is as in limiter.KeyCheck. Check, Acquire.
+	Sponsor limiter.Sponsor
 
 	Cost    uint32 // in units. Check; Acquire and Release: if HasCost
 	HasCost bool   // Acquire: the windows of the tier count too, even if Cost is 0. Release: Cost is what the run has really cost
@@ -101,8 +103,16 @@ func (c *Call) TierQuota() limiter.Quota {
 	return c.Of.Quota()
 }
 
-// IsSecondary reports whether the call's tier is a [limiter.Tier.Secondary].
-func (c *Call) IsSecondary() bool { return c.Secondary || c.Of.IsSecondary() }
+// KeyClass returns the class that goes with c.Tier.
+func (c *Call) KeyClass() limiter.Class {
+	if c.Of == nil {
+		return c.Class
+	}
+	return c.Of.Class()
+}
+
+// IsItem reports whether the call's key is an item of a gateway's also.
+func (c *Call) IsItem() bool { return c.KeyClass() == limiter.ClassItem }
 
 // SetEstimates sets c.Estimates to those of names that stand for the cost or for one of meters. The
 // result doesn't refer to names.

@@ -32,8 +32,9 @@ func appendCall(b []byte, id uint64, c *Call, remaining time.Duration) []byte {
 	m := peerv1.Call{
 		Id: id, Kind: peerv1.Kind(c.Kind), Partition: uint32(key.Partition), Tier: c.Tier, Explain: c.Explain,
 		Hops: uint32(min(max(c.Hops, 0), math.MaxUint8)), RemainingUs: uint64(max(remaining.Microseconds(), 1)),
-		ExpectsReport: c.ExpectsReport, ClaimsReport: c.ClaimsReport, Quota: c.TierQuota().String(), Secondary: c.IsSecondary(),
+		ExpectsReport: c.ExpectsReport, ClaimsReport: c.ClaimsReport, Quota: c.TierQuota().String(), Sponsor: uint64(c.Sponsor),
 	}
+	setClass(&m, c.KeyClass())
 	m.IdentityHi, m.IdentityLo = key.ID.Words()
 	m.CheckIdHi, m.CheckIdLo = c.CheckID.Words()
 	if c.HasCost || c.Kind == Check {
@@ -63,9 +64,34 @@ func appendCall(b []byte, id uint64, c *Call, remaining time.Duration) []byte {
 	return appendMessage(b, request.SizeVT(), request.MarshalToSizedBufferVT)
 }
 
+// setClass writes a key's class into m. Items have a field of their own, which nodes of 0.6.0 know too.
+func setClass(m *peerv1.Call, class limiter.Class) {
+	switch class {
+	case limiter.ClassItem:
+		m.Secondary = true
+	case limiter.ClassCustomer:
+		m.KeyClass = peerv1.KeyClass_KEY_CLASS_CUSTOMER
+	case limiter.ClassSecondary:
+		m.KeyClass = peerv1.KeyClass_KEY_CLASS_SECONDARY
+	}
+}
+
+// classOf reverses setClass.
+func classOf(m *peerv1.Call) limiter.Class {
+	switch {
+	case m.Secondary:
+		return limiter.ClassItem
+	case m.KeyClass == peerv1.KeyClass_KEY_CLASS_CUSTOMER:
+		return limiter.ClassCustomer
+	case m.KeyClass == peerv1.KeyClass_KEY_CLASS_SECONDARY:
+		return limiter.ClassSecondary
+	}
+	return limiter.ClassUnlisted
+}
+
 // maxCallSize returns an upper bound of the encoded size of c, in bytes.
 func maxCallSize(c *Call) int {
-	return 227 + len(c.Tier) + len(c.TierQuota().String()) + len(c.RunID) + len(c.TaskID) + len(c.RequestID) +
+	return 240 + len(c.Tier) + len(c.TierQuota().String()) + len(c.RunID) + len(c.TaskID) + len(c.RequestID) +
 		len(c.Meters)*(24+2*contract.MaxMeterName)
 }
 
@@ -157,7 +183,8 @@ func (c *receivedCall) set(m *peerv1.Call, likelyTier string) error {
 	c.ExpectsReport, c.ClaimsReport = m.ExpectsReport, m.ClaimsReport
 	c.RunID, c.TaskID, c.RequestID = strings.Clone(m.RunId), strings.Clone(m.TaskId), strings.Clone(m.RequestId)
 	c.TTL, c.Pending, c.Group, c.Peek = time.Duration(m.TtlNs), m.Pending, m.Group, m.Peek
-	c.Last, c.AnyTier, c.Uncounted, c.Secondary = m.Last, m.AnyTier, m.Uncounted, m.Secondary
+	c.Last, c.AnyTier, c.Uncounted = m.Last, m.AnyTier, m.Uncounted
+	c.Class, c.Sponsor = classOf(m), limiter.Sponsor(m.Sponsor)
 	if m.Quota != "" {
 		c.Quota = quotaOf(strings.Clone(m.Quota))
 	}

@@ -90,6 +90,7 @@ func goldenFiles(t *testing.T) map[string]goldenFile {
 		"forward_kept":        {appendKept(requestOf(lastCalls), goldenKept), new(peerv1.ForwardRequest)},
 		"forward_provisional": {appendAnswer(nil, callID{1, Check}, &provisionalAnswer), new(peerv1.ForwardResponse)},
 		"forward_estimates":   {requestOf(estimatedCalls), new(peerv1.ForwardRequest)},
+		"forward_sponsored":   {requestOf(sponsoredCalls), new(peerv1.ForwardRequest)},
 		"forward_secondary":   {requestOf(secondaryCalls), new(peerv1.ForwardRequest)},
 		"forward_early_retry": {appendAnswer(nil, callID{1, Check}, &earlyAnswer), new(peerv1.ForwardResponse)},
 		"forward_reports":     {requestOf(reportCalls), new(peerv1.ForwardRequest)},

@@ -60,7 +60,7 @@ func PendingCall(c *Call) *Call {
 	return &Call{
 		Kind: Acquire, Key: c.Key, Tier: c.Tier, Of: c.Of, Quota: c.Quota, Cost: c.Cost, HasCost: true, Meters: c.Meters,
 		Explain: c.Explain, Peek: c.Peek, ExpectsReport: c.ExpectsReport, Trace: c.Trace, CheckID: c.CheckID,
-		Run: run, Nonce: rand.Uint64(), TTL: limiter.MinTTL, NoSlot: true, Pending: true, Secondary: c.Secondary,
+		Run: run, Nonce: rand.Uint64(), TTL: limiter.MinTTL, NoSlot: true, Pending: true, Class: c.Class, Sponsor: c.Sponsor,
 	}
 }
 

@@ -136,16 +136,29 @@ groups:
             automatically.
       - alert: SluiceTableFull
         expr: |
-          sum by (job, namespace, service) (rate(sluice_decisions_total{reason="table_full"}[2m])) > 0
-            or sum by (job, namespace, service) (rate(sluice_acquisitions_total{reason="table_full"}[2m])) > 0
+          (sum by (job, namespace, service) (rate(sluice_decisions_total{reason="table_full"}[2m])) > 0
+            or sum by (job, namespace, service) (rate(sluice_acquisitions_total{reason="table_full"}[2m])) > 0)
+            unless max by (job, namespace, service) (max_over_time(sluice_customers_lack_room[2m])) == 0
         for: 1m
         labels: {severity: page}
         annotations:
           summary: "The key table or the memory for leases is full, and {{ $value | humanize }} requests per second are denied as a result"
           description: >-
-            Customers are affected. New keys or new runs are denied, and sluice status says which. If the
+            Customers may be affected. New keys or new runs are denied, and sluice status says whose. If the
             traffic is legitimate, raise --max-keys or --max-lease-mib, and the nodes' memory. If someone is
             sending random keys, block the sender in front of the gateway.
+      - alert: SluiceTableFlooded
+        expr: |
+          (sum by (job, namespace, service) (rate(sluice_decisions_total{reason="table_full"}[2m])) > 0
+            or sum by (job, namespace, service) (rate(sluice_acquisitions_total{reason="table_full"}[2m])) > 0)
+            and max by (job, namespace, service) (max_over_time(sluice_customers_lack_room[2m])) == 0
+        for: 1m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $value | humanize }} requests per second from new addresses or unknown keys are denied for lack of room"
+          description: >-
+            Customers are not affected, but new visitors without a known key are. Block the sender of the
+            flood in front of the gateway. If the traffic is legitimate, raise --max-keys or --max-lease-mib.
       # The "for" duration is longer than the rate window, so a single failed lookup never fires this alert.
       - alert: SluiceKeyLookupFailing
         expr: |

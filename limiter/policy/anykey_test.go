@@ -3,8 +3,6 @@ package policy
 import (
 	"strings"
 	"testing"
-
-	"github.com/overten/sluice/internal/lookedup"
 )
 
 func TestAnyKey(t *testing.T) {
@@ -29,10 +27,6 @@ keys: [{sha256: ` + HashKey("listed") + `, tier: pro}]
 	}
 
 	p := mustParse(t, file)
-	item, _ := p.Resolve(lookedup.NewItem("pro").Key(), "pro")
-	if other, _ := p.Resolve("also this", "login"); !item.Tier.IsSecondary() || other.Tier.IsSecondary() {
-		t.Error("items and only items must be secondary, whatever their tier")
-	}
 	without, off := mustParse(t, strings.Replace(file, ", any_key: true", "", 1)), mustParse(t, strings.Replace(file, "true", "false", 1))
 	if p.Fingerprint() == without.Fingerprint() || off.Fingerprint() != without.Fingerprint() {
 		t.Errorf("the fingerprints are %s with, %s without and %s with false", p.Fingerprint(), without.Fingerprint(), off.Fingerprint())

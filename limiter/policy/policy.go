@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/overten/sluice/internal/lookedup"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -208,9 +207,6 @@ func (p *Policy) Resolve(key, tier string) (Resolution, error) {
 		return Resolution{}, ErrNoTier
 	case tier == "" && p.keptDefaultUsed != nil && !p.keptDefaultUsed.Load():
 		p.keptDefaultUsed.Store(true)
-	}
-	if lookedup.IsItem(key) { // so that items never crowd customers out of the key table
-		t = t.Secondary()
 	}
 	return Resolution{Tier: t, Status: Active}, nil
 }

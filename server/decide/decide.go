@@ -151,10 +151,10 @@ func (c *Call) decideHere(it *resolved, item *Item, r *Result, now limiter.Insta
 	case c.pooled != nil && c.pooled.undecided.Has(it.key.Partition):
 		c.deferItem(it, item)
 		return
-	case it.fingerprint.isSet() && len(it.meters) == 0 && !it.explain && c.service.idempotent != nil:
+	case it.fingerprint.isSet() && len(it.meters) == 0 && !it.explain && it.sponsor == 0 && c.service.idempotent != nil:
 		r.Decision = c.service.idempotent.CheckIdempotent(it.key, it.tier, it.cost, it.checkID(), now)
-	case it.fingerprint.isSet() || len(it.meters) > 0:
-		check := limiter.KeyCheck{Key: it.key, Tier: it.tier, Cost: it.cost, Explain: it.explain, ID: it.checkID()}
+	case it.fingerprint.isSet() || len(it.meters) > 0 || it.sponsor != 0:
+		check := limiter.KeyCheck{Key: it.key, Tier: it.tier, Cost: it.cost, Explain: it.explain, ID: it.checkID(), Sponsor: it.sponsor}
 		d := c.service.Cluster.CheckMeters(check, it.meters, now)
 		r.Decision, r.Windows, r.Meters = d.Decision, d.Windows, it.meters
 	case it.explain:

@@ -101,7 +101,7 @@ func (c *Call) deferredCalls(flow any) []*peer.Call {
 		}
 		call.Deadline, call.Trace, call.Peek, call.Flow = deadline, trace, d.peek, flow
 		call.ExpectsReport, call.MayBeReport = d.expectsReport, d.ofRule && d.cost > 1
-		call.IsOrganization = d.countsForOrganization()
+		call.IsOrganization, call.Sponsor = d.countsForOrganization(), d.sponsor
 		call.Meters = slices.Clone(d.meters) // the call may wait to be sent after the item's memory is used again
 		calls[i] = call
 	}

@@ -75,6 +75,10 @@ type Run struct {
 type Rule struct {
 	Key  limiter.Key
 	Tier *limiter.Tier
+
+	// These are set if the key is that of a resolved item: see room.go.
+	class   limiter.Class
+	sponsor limiter.Sponsor
 }
 
 // A Result is what became of an item. If Err is set, nothing else is.

@@ -146,7 +146,7 @@ func spread(sealer *limiter.Sealer, mergers []merger, results []Result) {
 // has no limits of its own and also its organization, the request is charged once.
 func (c *Call) EachOfRequest(items []Item, results []Result) (err error) {
 	c.ofOneRequest = true
-	if len(items) < 2 || len(items) > limiter.MaxTogether || !slices.ContainsFunc(items, Item.namesOrganization) {
+	if len(items) < 2 || len(items) > limiter.MaxTogether || !c.mayNameCustomer(items) {
 		err = c.Each(items, results)
 	} else {
 		err = c.eachWithOrganizations(items, results)
@@ -156,6 +156,11 @@ func (c *Call) EachOfRequest(items []Item, results []Result) (err error) {
 		alignEarlyRetries(results)
 	}
 	return err
+}
+
+// mayNameCustomer reports whether one of the items may be an organization, or a sponsor of the others.
+func (c *Call) mayNameCustomer(items []Item) bool {
+	return c.rules.coverage != limiter.KnowsNone && items[0].Rule == nil || slices.ContainsFunc(items, Item.namesOrganization)
 }
 
 // eachWithOrganizations is Each for up to limiter.MaxTogether items, which it resolves together.

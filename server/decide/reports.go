@@ -31,7 +31,7 @@ func (s *Service) ClaimReports(ctx context.Context, items []Item) []Claim {
 		if err := c.resolve(&it, &items[i], i, nil); err != nil || it.refused != limiter.ReasonNone {
 			continue // the policy has changed since the item was decided
 		}
-		claims[i] = Claim{Rule: Rule{it.key, it.tier}, Expected: s.Table.Reports().Claim(it.key, c.began)}
+		claims[i] = Claim{Rule: Rule{it.key, it.tier, it.tier.Class(), it.sponsor}, Expected: s.Table.Reports().Claim(it.key, c.began)}
 		call := peer.ClaimReportCall(it.key, it.tier)
 		call.Deadline = c.Deadline()
 		calls, places = append(calls, call), append(places, i)

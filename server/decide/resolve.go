@@ -30,6 +30,12 @@ type resolved struct {
 	listedOrganization bool             // key is that of an organization in the policy
 	skipsOrganization  bool             // the API key has an organization, which the call doesn't count
 
+	// See room.go.
+	classIfUnknown limiter.Class
+	isMadeUp       bool            // a lookup covers the key, but it is an address, an item or a gateway's fallback count
+	scopeOf        limiter.Sponsor // the key without its scope; 0 if it has none
+	sponsor        limiter.Sponsor
+
 	unfinished *unfinished // nil unless resolver.finish has work to do
 
 	lease          *peer.Call     // what the cluster is asked for a run or its lease; nil for a check
@@ -85,7 +91,8 @@ func (c *Call) finishResolving(it *resolved) error {
 func (r *resolver) start(it *resolved, item *Item, place int, keys []resolved) error {
 	*it = resolved{place: place, cost: 1, explain: item.Explain, period: item.Period, expectsReport: item.ExpectsReport}
 	if item.Rule != nil {
-		it.key, it.tier, it.cost, it.ofRule = item.Rule.Key, item.Rule.Tier, limiter.Cost(item.Cost), true
+		it.key, it.tier, it.cost, it.ofRule = item.Rule.Key, item.Rule.Tier.For(item.Rule.class), limiter.Cost(item.Cost), true
+		it.sponsor = item.Rule.sponsor
 		return nil
 	}
 	if err := checkKey(item, r.field(place)); err != nil {
@@ -113,15 +120,20 @@ func (r *resolver) start(it *resolved, item *Item, place int, keys []resolved) e
 func (r *resolver) identify(it *resolved, item *Item, of *policy.Resolution) {
 	r.rules.names.Note(item.Key, of)
 	it.named, it.listed = r.service.Hasher.Key(item.countedKey()), of.SHA256
+	r.noteRoom(it, item, of)
 }
 
 // use gives an item a plan, and with it the count that it takes from.
 func (r *resolver) use(it *resolved, plan account.Plan) {
 	it.plan, it.key, it.tier, it.refused, it.subject = plan, it.named, plan.Tier, plan.Refusal(), plan.Subject()
-	it.listedOrganization, it.skipsOrganization = false, false
-	if plan.Counts != account.OwnCount && it.refused == limiter.ReasonNone {
+	it.listedOrganization, it.skipsOrganization, it.sponsor = false, false, 0
+	if it.refused != limiter.ReasonNone {
+		return
+	}
+	if plan.Counts != account.OwnCount {
 		r.chooseCount(it)
 	}
+	r.classify(it)
 }
 
 // resolveUnits validates what the item takes. The item must have a plan.

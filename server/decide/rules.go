@@ -12,12 +12,13 @@ import (
 type rules struct {
 	policy    *policy.Policy
 	names     *keynames.Names
-	tiers     map[*limiter.Tier]tierCounters // of its tiers, and of nil
+	tiers     map[*limiter.Tier]tierCounters // of its tiers, their variants for unknown keys, and nil
 	calls     tierCounters                   // of all limits that calls bring
 	tierNames map[uint64]string              // by the hash in lease references
 
 	limitsNameMeters bool // limits may have meters that the policy doesn't know
 	hasFallback      bool // the policy has on_failure: default_tier
+	coverage         limiter.Coverage
 }
 
 // tierCounters has the counters of a tier. A tier of the same name in the next policy keeps them.
@@ -34,6 +35,7 @@ func newRules(p *policy.Policy, names *keynames.Names, sealer *limiter.Sealer, c
 	_, hasCallLimits := p.CallLimits()
 	r.limitsNameMeters = hasCallLimits && p.MeterBounds() == nil
 	r.hasFallback = p.KeyLookup() != nil && p.KeyLookup().UseDefaultTier
+	r.coverage = p.Coverage()
 	kept := make(map[string]*denialLines)
 	if old != nil {
 		for _, of := range old.tiers {
@@ -52,6 +54,7 @@ func newRules(p *policy.Policy, names *keynames.Names, sealer *limiter.Sealer, c
 	for _, tier := range tiers {
 		r.tierNames[sealer.Tier(tier.Name())] = tier.Name()
 		r.tiers[tier] = countersFor(tier.Name())
+		r.tiers[tier.For(r.coverage.UnknownKeyClass())] = r.tiers[tier]
 	}
 	for _, tier := range p.RemovedTiers() {
 		r.tiers[tier] = countersFor(tier.Name())

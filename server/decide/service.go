@@ -124,7 +124,9 @@ func New(c Config) *Service {
 // SetPolicy has calls go by p if they begin from now on. One goroutine at a time may call it.
 func (s *Service) SetPolicy(p *policy.Policy) {
 	s.Lookups.SetPolicy(p)
-	s.rules.Store(newRules(p, keynames.New(p, s.Hasher, s.Seen), s.Sealer, s.Metrics, s.rules.Load()))
+	next := newRules(p, keynames.New(p, s.Hasher, s.Seen), s.Sealer, s.Metrics, s.rules.Load())
+	s.Table.SetCoverage(next.coverage)
+	s.rules.Store(next)
 }
 
 // SetGate has Each wait at g before it decides many items, unless they are rules. Call it before the first call begins.

@@ -78,6 +78,7 @@ func (c *Call) resolveTogether(all []resolved, items []Item, failed func(place i
 			key.skipsOrganization = !slices.ContainsFunc(all, func(it resolved) bool { return it.key == organization })
 		}
 	}
+	c.resolver.assignSponsor(all)
 }
 
 // checkOrganizationsDiffer returns an error if two items name one organization, which a gateway can do in two ways.
@@ -199,7 +200,7 @@ func (c *Call) checkAllHere(results []Result) bool {
 	checks := make([]limiter.KeyCheck, len(c.deferred))
 	for i := range c.deferred {
 		d := &c.deferred[i]
-		checks[i] = limiter.KeyCheck{Key: d.key, Tier: d.tier, Cost: d.cost, Peek: d.peek, Explain: d.explain, ID: d.checkID()}
+		checks[i] = limiter.KeyCheck{Key: d.key, Tier: d.tier, Cost: d.cost, Peek: d.peek, Explain: d.explain, ID: d.checkID(), Sponsor: d.sponsor}
 		if len(d.meters) > 0 {
 			checks[i].Meters = &d.meters
 		}

@@ -18,6 +18,9 @@ type Readings struct {
 	TableFull  bool   // a new key found no room within the last minute
 	Displaced  uint64 // keys that made room for new ones
 
+	// CustomersLackRoom says that a key or a run that may be a customer's found no room within the last minute.
+	CustomersLackRoom bool
+
 	LeaseMemory    int64 // bytes of leases and finished runs, including copies for other nodes
 	MaxLeaseMemory int64 // their limit; 0: none
 
@@ -109,8 +112,11 @@ var (
 			"It is not part of sluice_table_bytes.")
 	leaseLimitDesc = desc("sluice_lease_limit_bytes",
 		"The value of sluice_lease_bytes at which this node denies new runs (--max-lease-mib). Keys with many leases are "+
-			"denied earlier.")
-	tableFullDesc  = desc("sluice_table_full", "1 if the key table had no room for a new key within the last minute, otherwise 0.")
+			"denied earlier, and listed or looked-up keys a quarter later.")
+	tableFullDesc         = desc("sluice_table_full", "1 if the key table had no room for a new key within the last minute, otherwise 0.")
+	customersLackRoomDesc = desc("sluice_customers_lack_room",
+		"1 if the key table or the memory for leases had no room for a request that may be a customer's within the last minute. "+
+			"It stays 0 if only addresses, or keys that no customer has, had none.")
 	displacedDesc  = desc("sluice_displaced_keys_total", "Keys evicted from the full key table to make room for new keys (--when-full=displace).")
 	zonelessDesc   = desc("sluice_members_without_zone", "Nodes that have no zone although others do, which turns zones off for the whole cluster.")
 	membersDesc    = desc("sluice_members", "Nodes in the cluster as this node sees it, including this node.")
@@ -172,7 +178,7 @@ func desc(name, help string, labels ...string) *prometheus.Desc {
 
 // readingDescs are the metrics that Readings.collect sends.
 var readingDescs = []*prometheus.Desc{
-	keysDesc, leasesDesc, tableTakenDesc, tableUsedDesc, tableFullDesc, displacedDesc, leaseBytesDesc, leaseLimitDesc,
+	keysDesc, leasesDesc, tableTakenDesc, tableUsedDesc, tableFullDesc, customersLackRoomDesc, displacedDesc, leaseBytesDesc, leaseLimitDesc,
 	repeatsDesc, unrememberedDesc, repeatBytesDesc, queuedDesc,
 	membersDesc, zonelessDesc, partitionsDesc, copyLagDesc, unsentDesc, incompleteDesc, lockDesc,
 	diskWrittenDesc, diskSizeDesc, diskFailuresDesc, diskLagDesc, diskDamagedDesc,
@@ -194,6 +200,7 @@ func (r *Readings) collect(to chan<- prometheus.Metric) {
 	gauge(leaseBytesDesc, float64(r.LeaseMemory))
 	gauge(leaseLimitDesc, float64(r.MaxLeaseMemory))
 	gauge(tableFullDesc, oneIf(r.TableFull))
+	gauge(customersLackRoomDesc, oneIf(r.CustomersLackRoom))
 	to <- counter(displacedDesc, r.Displaced)
 	to <- counter(repeatsDesc, r.Repeats.Repeats)
 	to <- counter(unrememberedDesc, r.Repeats.Unremembered)

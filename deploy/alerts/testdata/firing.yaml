@@ -292,7 +292,7 @@ tests:
             exp_annotations:
               summary: "The key table or the memory for leases is full, and 2 requests per second are denied as a result"
               description: &TableFull >-
-                Customers are affected. New keys or new runs are denied, and sluice status says which. If the
+                Customers may be affected. New keys or new runs are denied, and sluice status says whose. If the
                 traffic is legitimate, raise --max-keys or --max-lease-mib, and the nodes' memory. If someone
                 is sending random keys, block the sender in front of the gateway.
 
@@ -300,7 +300,10 @@ tests:
     interval: 15s
     input_series:
       - {series: 'sluice_acquisitions_total{job="sluice",instance="a",tier="free",reason="table_full",exactness="exact"}', values: '0+15x40'}
+      - {series: 'sluice_customers_lack_room{job="sluice",instance="a"}', values: '0x40'}
+      - {series: 'sluice_customers_lack_room{job="sluice",instance="b"}', values: '1x40'}
     alert_rule_test:
+      - {eval_time: 4m, alertname: SluiceTableFlooded, exp_alerts: []}
       - eval_time: 4m
         alertname: SluiceTableFull
         exp_alerts:
@@ -308,6 +311,23 @@ tests:
             exp_annotations:
               summary: "The key table or the memory for leases is full, and 1 requests per second are denied as a result"
               description: *TableFull
+
+  - name: the table is full only for addresses and unknown keys
+    interval: 15s
+    input_series:
+      - {series: 'sluice_decisions_total{job="sluice",instance="a",tier="free",reason="table_full",exactness="exact"}', values: '0+30x40'}
+      - {series: 'sluice_customers_lack_room{job="sluice",instance="a"}', values: '0x40'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: SluiceTableFull, exp_alerts: []}
+      - eval_time: 4m
+        alertname: SluiceTableFlooded
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sluice}
+            exp_annotations:
+              summary: "2 requests per second from new addresses or unknown keys are denied for lack of room"
+              description: >-
+                Customers are not affected, but new visitors without a known key are. Block the sender of the
+                flood in front of the gateway. If the traffic is legitimate, raise --max-keys or --max-lease-mib.
 
   - name: decisions are not exact
     interval: 15s

@@ -276,7 +276,7 @@ func nodeFindings(answered []*adminv1.Member) (all findings) {
 	}
 	all.about(answered, noRules, affected, "%s [has|have] no xDS rules, so Envoy's calls fail")
 	all.about(answered, hasProblem(diagnosis.TableDenies), affected, "New keys are denied: the key table is full on %s")
-	all.about(answered, hasProblem(diagnosis.NoRoomForItems), affected, "Routes with also have no room for new items on %s")
+	all.about(answered, hasProblem(diagnosis.NoRoomForItems), affected, "A customer has no room for new items on %s")
 	all.about(answered, hasProblem(diagnosis.LeaseMemoryFull), affected, "New runs are denied: the memory for leases is full on %s")
 	all.about(answered, hasProblem(diagnosis.Overloaded), affected, "%s [is|are] overloaded")
 	all = slices.Concat(all, lookupFindings(answered), credentialFindings(answered))
@@ -286,6 +286,7 @@ func nodeFindings(answered []*adminv1.Member) (all findings) {
 		all.add(maybeAffected, "Add default_tier to the policy before a node restarts")
 	}
 	all.about(answered, hasProblem(diagnosis.TableFull), maybeAffected, "The key table is full on %s")
+	all.about(answered, hasProblem(diagnosis.NoRoomForUnlistedKeys), maybeAffected, "Unlisted keys have no room on %s")
 	all.about(answered, func(m *adminv1.Member) bool { return m.GetWaiting() > 0 }, maybeAffected, "%s can't make decisions for some keys")
 	if viewsDiffer(answered) {
 		all.add(maybeAffected, "The nodes disagree about who is in the cluster")
@@ -306,6 +307,7 @@ func nodeFindings(answered []*adminv1.Member) (all findings) {
 	all.about(answered, hasProblem(diagnosis.FileRejected), notAffected, "%s rejected a configuration file")
 	all.about(answered, hasProblem(diagnosis.DiskBehind), notAffected, "%s can't write counts to disk")
 	all.about(answered, hasProblem(diagnosis.GossipPortClosed), notAffected, "some gossip traffic from %s is blocked")
+	all.about(answered, hasProblem(diagnosis.NoRoomForVisitors), notAffected, "new addresses and unknown keys have no room on %s")
 	if slices.ContainsFunc(answered, func(m *adminv1.Member) bool { return m.GetUncopied() > 0 }) {
 		all.add(notAffected, "some counts have no replica")
 	}
@@ -316,7 +318,7 @@ func nodeFindings(answered []*adminv1.Member) (all findings) {
 // are outdated xDS rules, an unreachable peer and any code of a later release.
 func hasUnclassifiedProblem(m *adminv1.Member) bool {
 	harmless := hasKind(diagnosis.FileRejected, diagnosis.DiskBehind, diagnosis.GossipPortClosed, diagnosis.NodeSetAside,
-		diagnosis.CredentialsRejected)
+		diagnosis.CredentialsRejected, diagnosis.NoRoomForVisitors)
 	return len(slices.DeleteFunc(ProblemsOf(m), harmless)) > 0
 }
 

@@ -185,8 +185,8 @@ func (f *serveFlags) add(to *pflag.FlagSet) {
 	f.xds.add(to)
 	to.StringVar(&f.policyFile, "policy", "", "policy `file`, which defines the tiers and assigns keys to them (default the three built-in tiers)")
 	to.StringVar(&f.keyFile, "key-file", "", "`file` with the cluster secret, at least 16 bytes. All nodes need the same secret")
-	to.IntVar(&f.maxKeys, "max-keys", 10_000_000, "maximum number of keys in memory (the key table), including replicas, up to 100,000,000. Each key uses about 100 bytes. The default is lowered to fit the available memory")
-	to.IntVar(&f.maxLeaseMiB, "max-lease-mib", defaultLeaseMiB, "memory for leases and finished runs in `MiB`, including replicas. At this limit, new runs are denied. The default is lowered to fit the available memory")
+	to.IntVar(&f.maxKeys, "max-keys", 10_000_000, "maximum number of keys in memory (the key table), including replicas, up to 100,000,000. Listed and looked-up keys may exceed it. Each key uses about 100 bytes. The default is lowered to fit the available memory")
+	to.IntVar(&f.maxLeaseMiB, "max-lease-mib", defaultLeaseMiB, "memory for leases and finished runs in `MiB`, including replicas. At this limit, new runs are denied, but those of listed and looked-up keys only a quarter later. The default is lowered to fit the available memory")
 	to.StringVar(&f.whenFull, "when-full", "closed", "how to treat new keys when the key table is full: open (allow without counting), displace (evict a key with very little usage) or closed (deny)")
 
 	to.StringVar(&f.traceEndpoint, "trace-endpoint", "", "`address` of an OpenTelemetry collector (OTLP over gRPC): host:port, or https://host:port for TLS. Only calls with a sampled traceparent are traced (default $OTEL_EXPORTER_OTLP_ENDPOINT)")

@@ -198,8 +198,11 @@ func TestFloodOfItemsLeavesRoomForCustomers(t *testing.T) {
 			}
 		})
 		// A node that is three quarters full still gets replicas from the others, until they are too. So only
-		// the last one stops exactly there.
-		if keys := s.keysByNode(); rejected.Load() == 0 || slices.Min(keys) != maxKeys*3/4 || slices.Max(keys) > maxKeys {
+		// the last one stops there. On top come the customer's share of that node, and replicas of its
+		// shares of the two others.
+		const share = maxKeys / 48
+		keys := s.keysByNode()
+		if least := slices.Min(keys); rejected.Load() == 0 || least < maxKeys*3/4 || least > maxKeys*3/4+3*(share+1) || slices.Max(keys) > maxKeys {
 			s.t.Fatalf("%d items were rejected, and the nodes have %d keys", rejected.Load(), keys)
 		}
 		var denied atomic.Int64
@@ -214,6 +217,8 @@ func TestFloodOfItemsLeavesRoomForCustomers(t *testing.T) {
 			s.t.Errorf("%d other customers were denied", denied.Load())
 		}
 		s.want(1, callOf("/public"), passed)
+		s.want(1, bearer("/items/new", "sk_live_member"), passed)
+		s.want(1, bearer("/runs/other", "sk_live_member"), passed)
 		if problems := fmt.Sprint(s.nodes[0].Cluster().Status().Problems); !strings.Contains(problems, "new items") || strings.Contains(problems, "new keys") {
 			s.t.Errorf("the node's problems are %s", problems)
 		}

@@ -146,6 +146,59 @@ func (Kind) EnumDescriptor() ([]byte, []int) {
 	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{1}
 }
 
+// KeyClass says how much room in the key table a key is entitled to.
+type KeyClass int32
+
+const (
+	// Nobody knows the key, but it may well be a customer's. Nodes of 0.6.0 treat all keys but items like this.
+	KeyClass_KEY_CLASS_UNSPECIFIED KeyClass = 0
+	// The policy or the application knows the key or the organization.
+	KeyClass_KEY_CLASS_CUSTOMER KeyClass = 1
+	// It is an address, or an unknown key where customers' keys are known.
+	KeyClass_KEY_CLASS_SECONDARY KeyClass = 2
+)
+
+// Enum value maps for KeyClass.
+var (
+	KeyClass_name = map[int32]string{
+		0: "KEY_CLASS_UNSPECIFIED",
+		1: "KEY_CLASS_CUSTOMER",
+		2: "KEY_CLASS_SECONDARY",
+	}
+	KeyClass_value = map[string]int32{
+		"KEY_CLASS_UNSPECIFIED": 0,
+		"KEY_CLASS_CUSTOMER":    1,
+		"KEY_CLASS_SECONDARY":   2,
+	}
+)
+
+func (x KeyClass) Enum() *KeyClass {
+	p := new(KeyClass)
+	*p = x
+	return p
+}
+
+func (x KeyClass) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (KeyClass) Descriptor() protoreflect.EnumDescriptor {
+	return file_sluice_peer_v1_peer_proto_enumTypes[2].Descriptor()
+}
+
+func (KeyClass) Type() protoreflect.EnumType {
+	return &file_sluice_peer_v1_peer_proto_enumTypes[2]
+}
+
+func (x KeyClass) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use KeyClass.Descriptor instead.
+func (KeyClass) EnumDescriptor() ([]byte, []int) {
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{2}
+}
+
 // Outcome says what became of a call.
 type Outcome int32
 
@@ -199,11 +252,11 @@ func (x Outcome) String() string {
 }
 
 func (Outcome) Descriptor() protoreflect.EnumDescriptor {
-	return file_sluice_peer_v1_peer_proto_enumTypes[2].Descriptor()
+	return file_sluice_peer_v1_peer_proto_enumTypes[3].Descriptor()
 }
 
 func (Outcome) Type() protoreflect.EnumType {
-	return &file_sluice_peer_v1_peer_proto_enumTypes[2]
+	return &file_sluice_peer_v1_peer_proto_enumTypes[3]
 }
 
 func (x Outcome) Number() protoreflect.EnumNumber {
@@ -212,7 +265,7 @@ func (x Outcome) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Outcome.Descriptor instead.
 func (Outcome) EnumDescriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{2}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{3}
 }
 
 // Hello is how each side of a stream begins.
@@ -3130,7 +3183,12 @@ type Call struct {
 	Estimates *Estimates `protobuf:"bytes,33,opt,name=estimates,proto3" json:"estimates,omitempty"`
 	// Of a Check or an Acquire: whether the key is an item of a gateway's also, which gets less room in
 	// the key table than a customer. A node that ignores this field treats it like any other key.
-	Secondary     bool `protobuf:"varint,34,opt,name=secondary,proto3" json:"secondary,omitempty"`
+	Secondary bool `protobuf:"varint,34,opt,name=secondary,proto3" json:"secondary,omitempty"`
+	// Of a Check or an Acquire: how much room in the key table the key is entitled to, unless it is an item.
+	KeyClass KeyClass `protobuf:"varint,35,opt,name=key_class,json=keyClass,proto3,enum=sluice.peer.v1.KeyClass" json:"key_class,omitempty"`
+	// Of a Check or an Acquire: a keyed hash of the customer for whose request the key counts, if the key
+	// is not that customer. The key may take room from that customer's share. Absent: there is none.
+	Sponsor       uint64 `protobuf:"fixed64,36,opt,name=sponsor,proto3" json:"sponsor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3401,6 +3459,20 @@ func (x *Call) GetSecondary() bool {
 		return x.Secondary
 	}
 	return false
+}
+
+func (x *Call) GetKeyClass() KeyClass {
+	if x != nil {
+		return x.KeyClass
+	}
+	return KeyClass_KEY_CLASS_UNSPECIFIED
+}
+
+func (x *Call) GetSponsor() uint64 {
+	if x != nil {
+		return x.Sponsor
+	}
+	return 0
 }
 
 // Estimates lists the amounts of an acquisition that are estimates.
@@ -6921,7 +6993,7 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x06run_hi\x18\x02 \x01(\x06R\x05runHi\x12\x15\n" +
 	"\x06run_lo\x18\x03 \x01(\x06R\x05runLo\x12\x17\n" +
 	"\ano_slot\x18\x04 \x01(\bR\x06noSlot\x12\x16\n" +
-	"\x06meters\x18\x05 \x03(\tR\x06meters\"\xd8\a\n" +
+	"\x06meters\x18\x05 \x03(\tR\x06meters\"\xa9\b\n" +
 	"\x04Call\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12(\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x14.sluice.peer.v1.KindR\x04kind\x12\x1c\n" +
@@ -6961,7 +7033,9 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\vcheck_id_hi\x18\x1f \x01(\x06R\tcheckIdHi\x12\x1e\n" +
 	"\vcheck_id_lo\x18  \x01(\x06R\tcheckIdLo\x127\n" +
 	"\testimates\x18! \x01(\v2\x19.sluice.peer.v1.EstimatesR\testimates\x12\x1c\n" +
-	"\tsecondary\x18\" \x01(\bR\tsecondaryB\a\n" +
+	"\tsecondary\x18\" \x01(\bR\tsecondary\x125\n" +
+	"\tkey_class\x18# \x01(\x0e2\x18.sluice.peer.v1.KeyClassR\bkeyClass\x12\x18\n" +
+	"\asponsor\x18$ \x01(\x06R\asponsorB\a\n" +
 	"\x05_cost\"!\n" +
 	"\tEstimates\x12\x14\n" +
 	"\x05names\x18\x01 \x03(\tR\x05names\"\\\n" +
@@ -7260,7 +7334,11 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\fKIND_ACQUIRE\x10\x02\x12\x0e\n" +
 	"\n" +
 	"KIND_RENEW\x10\x03\x12\x10\n" +
-	"\fKIND_RELEASE\x10\x04*\x9f\x01\n" +
+	"\fKIND_RELEASE\x10\x04*V\n" +
+	"\bKeyClass\x12\x19\n" +
+	"\x15KEY_CLASS_UNSPECIFIED\x10\x00\x12\x16\n" +
+	"\x12KEY_CLASS_CUSTOMER\x10\x01\x12\x17\n" +
+	"\x13KEY_CLASS_SECONDARY\x10\x02*\x9f\x01\n" +
 	"\aOutcome\x12\x17\n" +
 	"\x13OUTCOME_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fOUTCOME_DECIDED\x10\x01\x12\x15\n" +
@@ -7297,211 +7375,213 @@ func file_sluice_peer_v1_peer_proto_rawDescGZIP() []byte {
 	return file_sluice_peer_v1_peer_proto_rawDescData
 }
 
-var file_sluice_peer_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_sluice_peer_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
 var file_sluice_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 74)
 var file_sluice_peer_v1_peer_proto_goTypes = []any{
 	(Purpose)(0),               // 0: sluice.peer.v1.Purpose
 	(Kind)(0),                  // 1: sluice.peer.v1.Kind
-	(Outcome)(0),               // 2: sluice.peer.v1.Outcome
-	(*Hello)(nil),              // 3: sluice.peer.v1.Hello
-	(*Greeting)(nil),           // 4: sluice.peer.v1.Greeting
-	(*FramesRequest)(nil),      // 5: sluice.peer.v1.FramesRequest
-	(*FramesResponse)(nil),     // 6: sluice.peer.v1.FramesResponse
-	(*CopiesRequest)(nil),      // 7: sluice.peer.v1.CopiesRequest
-	(*CopiesResponse)(nil),     // 8: sluice.peer.v1.CopiesResponse
-	(*Envelope)(nil),           // 9: sluice.peer.v1.Envelope
-	(*Chunk)(nil),              // 10: sluice.peer.v1.Chunk
-	(*Process)(nil),            // 11: sluice.peer.v1.Process
-	(*Generation)(nil),         // 12: sluice.peer.v1.Generation
-	(*Position)(nil),           // 13: sluice.peer.v1.Position
-	(*Frame)(nil),              // 14: sluice.peer.v1.Frame
-	(*Heartbeat)(nil),          // 15: sluice.peer.v1.Heartbeat
-	(*PledgeRequest)(nil),      // 16: sluice.peer.v1.PledgeRequest
-	(*PledgeReply)(nil),        // 17: sluice.peer.v1.PledgeReply
-	(*VoteRequest)(nil),        // 18: sluice.peer.v1.VoteRequest
-	(*VoteReply)(nil),          // 19: sluice.peer.v1.VoteReply
-	(*Withdrawal)(nil),         // 20: sluice.peer.v1.Withdrawal
-	(*HandoffCommit)(nil),      // 21: sluice.peer.v1.HandoffCommit
-	(*GenerationLog)(nil),      // 22: sluice.peer.v1.GenerationLog
-	(*RecentCheck)(nil),        // 23: sluice.peer.v1.RecentCheck
-	(*CopyRemoval)(nil),        // 24: sluice.peer.v1.CopyRemoval
-	(*RemovedCopy)(nil),        // 25: sluice.peer.v1.RemovedCopy
-	(*MergeRequest)(nil),       // 26: sluice.peer.v1.MergeRequest
-	(*Offer)(nil),              // 27: sluice.peer.v1.Offer
-	(*LogSegment)(nil),         // 28: sluice.peer.v1.LogSegment
-	(*Changes)(nil),            // 29: sluice.peer.v1.Changes
-	(*MergeReply)(nil),         // 30: sluice.peer.v1.MergeReply
-	(*ReplicationBatch)(nil),   // 31: sluice.peer.v1.ReplicationBatch
-	(*Snapshot)(nil),           // 32: sluice.peer.v1.Snapshot
-	(*Delta)(nil),              // 33: sluice.peer.v1.Delta
-	(*Ack)(nil),                // 34: sluice.peer.v1.Ack
-	(*ForwardRequest)(nil),     // 35: sluice.peer.v1.ForwardRequest
-	(*KeptLease)(nil),          // 36: sluice.peer.v1.KeptLease
-	(*Call)(nil),               // 37: sluice.peer.v1.Call
-	(*Estimates)(nil),          // 38: sluice.peer.v1.Estimates
-	(*Meter)(nil),              // 39: sluice.peer.v1.Meter
-	(*ForwardResponse)(nil),    // 40: sluice.peer.v1.ForwardResponse
-	(*Answer)(nil),             // 41: sluice.peer.v1.Answer
-	(*MeterAnswer)(nil),        // 42: sluice.peer.v1.MeterAnswer
-	(*Decision)(nil),           // 43: sluice.peer.v1.Decision
-	(*Boundary)(nil),           // 44: sluice.peer.v1.Boundary
-	(*WindowState)(nil),        // 45: sluice.peer.v1.WindowState
-	(*Grant)(nil),              // 46: sluice.peer.v1.Grant
-	(*StatusRequest)(nil),      // 47: sluice.peer.v1.StatusRequest
-	(*StatusResponse)(nil),     // 48: sluice.peer.v1.StatusResponse
-	(*StoredCounts)(nil),       // 49: sluice.peer.v1.StoredCounts
-	(*StatusMessage)(nil),      // 50: sluice.peer.v1.StatusMessage
-	(*XdsStatus)(nil),          // 51: sluice.peer.v1.XdsStatus
-	(*EnvoyRulesRequest)(nil),  // 52: sluice.peer.v1.EnvoyRulesRequest
-	(*EnvoyRulesResponse)(nil), // 53: sluice.peer.v1.EnvoyRulesResponse
-	(*FormerMember)(nil),       // 54: sluice.peer.v1.FormerMember
-	(*Key)(nil),                // 55: sluice.peer.v1.Key
-	(*InspectRequest)(nil),     // 56: sluice.peer.v1.InspectRequest
-	(*InspectResponse)(nil),    // 57: sluice.peer.v1.InspectResponse
-	(*Entry)(nil),              // 58: sluice.peer.v1.Entry
-	(*Lease)(nil),              // 59: sluice.peer.v1.Lease
-	(*LeasesRequest)(nil),      // 60: sluice.peer.v1.LeasesRequest
-	(*LeasesResponse)(nil),     // 61: sluice.peer.v1.LeasesResponse
-	(*ResetRequest)(nil),       // 62: sluice.peer.v1.ResetRequest
-	(*ResetResponse)(nil),      // 63: sluice.peer.v1.ResetResponse
-	(*ForgetRequest)(nil),      // 64: sluice.peer.v1.ForgetRequest
-	(*ForgetResponse)(nil),     // 65: sluice.peer.v1.ForgetResponse
-	(*FindRequest)(nil),        // 66: sluice.peer.v1.FindRequest
-	(*FindResponse)(nil),       // 67: sluice.peer.v1.FindResponse
-	(*FoundKey)(nil),           // 68: sluice.peer.v1.FoundKey
-	(*CachedAnswer)(nil),       // 69: sluice.peer.v1.CachedAnswer
-	(*Account)(nil),            // 70: sluice.peer.v1.Account
-	(*LimitedRequest)(nil),     // 71: sluice.peer.v1.LimitedRequest
-	(*LimitedResponse)(nil),    // 72: sluice.peer.v1.LimitedResponse
-	(*LimitedKey)(nil),         // 73: sluice.peer.v1.LimitedKey
-	(*ProbeRequest)(nil),       // 74: sluice.peer.v1.ProbeRequest
-	(*ProbeResponse)(nil),      // 75: sluice.peer.v1.ProbeResponse
-	nil,                        // 76: sluice.peer.v1.StoredCounts.ActiveUnixMsEntry
+	(KeyClass)(0),              // 2: sluice.peer.v1.KeyClass
+	(Outcome)(0),               // 3: sluice.peer.v1.Outcome
+	(*Hello)(nil),              // 4: sluice.peer.v1.Hello
+	(*Greeting)(nil),           // 5: sluice.peer.v1.Greeting
+	(*FramesRequest)(nil),      // 6: sluice.peer.v1.FramesRequest
+	(*FramesResponse)(nil),     // 7: sluice.peer.v1.FramesResponse
+	(*CopiesRequest)(nil),      // 8: sluice.peer.v1.CopiesRequest
+	(*CopiesResponse)(nil),     // 9: sluice.peer.v1.CopiesResponse
+	(*Envelope)(nil),           // 10: sluice.peer.v1.Envelope
+	(*Chunk)(nil),              // 11: sluice.peer.v1.Chunk
+	(*Process)(nil),            // 12: sluice.peer.v1.Process
+	(*Generation)(nil),         // 13: sluice.peer.v1.Generation
+	(*Position)(nil),           // 14: sluice.peer.v1.Position
+	(*Frame)(nil),              // 15: sluice.peer.v1.Frame
+	(*Heartbeat)(nil),          // 16: sluice.peer.v1.Heartbeat
+	(*PledgeRequest)(nil),      // 17: sluice.peer.v1.PledgeRequest
+	(*PledgeReply)(nil),        // 18: sluice.peer.v1.PledgeReply
+	(*VoteRequest)(nil),        // 19: sluice.peer.v1.VoteRequest
+	(*VoteReply)(nil),          // 20: sluice.peer.v1.VoteReply
+	(*Withdrawal)(nil),         // 21: sluice.peer.v1.Withdrawal
+	(*HandoffCommit)(nil),      // 22: sluice.peer.v1.HandoffCommit
+	(*GenerationLog)(nil),      // 23: sluice.peer.v1.GenerationLog
+	(*RecentCheck)(nil),        // 24: sluice.peer.v1.RecentCheck
+	(*CopyRemoval)(nil),        // 25: sluice.peer.v1.CopyRemoval
+	(*RemovedCopy)(nil),        // 26: sluice.peer.v1.RemovedCopy
+	(*MergeRequest)(nil),       // 27: sluice.peer.v1.MergeRequest
+	(*Offer)(nil),              // 28: sluice.peer.v1.Offer
+	(*LogSegment)(nil),         // 29: sluice.peer.v1.LogSegment
+	(*Changes)(nil),            // 30: sluice.peer.v1.Changes
+	(*MergeReply)(nil),         // 31: sluice.peer.v1.MergeReply
+	(*ReplicationBatch)(nil),   // 32: sluice.peer.v1.ReplicationBatch
+	(*Snapshot)(nil),           // 33: sluice.peer.v1.Snapshot
+	(*Delta)(nil),              // 34: sluice.peer.v1.Delta
+	(*Ack)(nil),                // 35: sluice.peer.v1.Ack
+	(*ForwardRequest)(nil),     // 36: sluice.peer.v1.ForwardRequest
+	(*KeptLease)(nil),          // 37: sluice.peer.v1.KeptLease
+	(*Call)(nil),               // 38: sluice.peer.v1.Call
+	(*Estimates)(nil),          // 39: sluice.peer.v1.Estimates
+	(*Meter)(nil),              // 40: sluice.peer.v1.Meter
+	(*ForwardResponse)(nil),    // 41: sluice.peer.v1.ForwardResponse
+	(*Answer)(nil),             // 42: sluice.peer.v1.Answer
+	(*MeterAnswer)(nil),        // 43: sluice.peer.v1.MeterAnswer
+	(*Decision)(nil),           // 44: sluice.peer.v1.Decision
+	(*Boundary)(nil),           // 45: sluice.peer.v1.Boundary
+	(*WindowState)(nil),        // 46: sluice.peer.v1.WindowState
+	(*Grant)(nil),              // 47: sluice.peer.v1.Grant
+	(*StatusRequest)(nil),      // 48: sluice.peer.v1.StatusRequest
+	(*StatusResponse)(nil),     // 49: sluice.peer.v1.StatusResponse
+	(*StoredCounts)(nil),       // 50: sluice.peer.v1.StoredCounts
+	(*StatusMessage)(nil),      // 51: sluice.peer.v1.StatusMessage
+	(*XdsStatus)(nil),          // 52: sluice.peer.v1.XdsStatus
+	(*EnvoyRulesRequest)(nil),  // 53: sluice.peer.v1.EnvoyRulesRequest
+	(*EnvoyRulesResponse)(nil), // 54: sluice.peer.v1.EnvoyRulesResponse
+	(*FormerMember)(nil),       // 55: sluice.peer.v1.FormerMember
+	(*Key)(nil),                // 56: sluice.peer.v1.Key
+	(*InspectRequest)(nil),     // 57: sluice.peer.v1.InspectRequest
+	(*InspectResponse)(nil),    // 58: sluice.peer.v1.InspectResponse
+	(*Entry)(nil),              // 59: sluice.peer.v1.Entry
+	(*Lease)(nil),              // 60: sluice.peer.v1.Lease
+	(*LeasesRequest)(nil),      // 61: sluice.peer.v1.LeasesRequest
+	(*LeasesResponse)(nil),     // 62: sluice.peer.v1.LeasesResponse
+	(*ResetRequest)(nil),       // 63: sluice.peer.v1.ResetRequest
+	(*ResetResponse)(nil),      // 64: sluice.peer.v1.ResetResponse
+	(*ForgetRequest)(nil),      // 65: sluice.peer.v1.ForgetRequest
+	(*ForgetResponse)(nil),     // 66: sluice.peer.v1.ForgetResponse
+	(*FindRequest)(nil),        // 67: sluice.peer.v1.FindRequest
+	(*FindResponse)(nil),       // 68: sluice.peer.v1.FindResponse
+	(*FoundKey)(nil),           // 69: sluice.peer.v1.FoundKey
+	(*CachedAnswer)(nil),       // 70: sluice.peer.v1.CachedAnswer
+	(*Account)(nil),            // 71: sluice.peer.v1.Account
+	(*LimitedRequest)(nil),     // 72: sluice.peer.v1.LimitedRequest
+	(*LimitedResponse)(nil),    // 73: sluice.peer.v1.LimitedResponse
+	(*LimitedKey)(nil),         // 74: sluice.peer.v1.LimitedKey
+	(*ProbeRequest)(nil),       // 75: sluice.peer.v1.ProbeRequest
+	(*ProbeResponse)(nil),      // 76: sluice.peer.v1.ProbeResponse
+	nil,                        // 77: sluice.peer.v1.StoredCounts.ActiveUnixMsEntry
 }
 var file_sluice_peer_v1_peer_proto_depIdxs = []int32{
-	3,   // 0: sluice.peer.v1.Greeting.hello:type_name -> sluice.peer.v1.Hello
-	3,   // 1: sluice.peer.v1.FramesRequest.hello:type_name -> sluice.peer.v1.Hello
-	3,   // 2: sluice.peer.v1.FramesResponse.hello:type_name -> sluice.peer.v1.Hello
-	14,  // 3: sluice.peer.v1.FramesResponse.frames:type_name -> sluice.peer.v1.Frame
-	10,  // 4: sluice.peer.v1.FramesResponse.chunk:type_name -> sluice.peer.v1.Chunk
-	3,   // 5: sluice.peer.v1.CopiesRequest.hello:type_name -> sluice.peer.v1.Hello
-	3,   // 6: sluice.peer.v1.CopiesResponse.hello:type_name -> sluice.peer.v1.Hello
-	31,  // 7: sluice.peer.v1.CopiesResponse.batches:type_name -> sluice.peer.v1.ReplicationBatch
-	10,  // 8: sluice.peer.v1.CopiesResponse.chunk:type_name -> sluice.peer.v1.Chunk
-	10,  // 9: sluice.peer.v1.Envelope.chunk:type_name -> sluice.peer.v1.Chunk
-	11,  // 10: sluice.peer.v1.Frame.processes:type_name -> sluice.peer.v1.Process
-	15,  // 11: sluice.peer.v1.Frame.heartbeat:type_name -> sluice.peer.v1.Heartbeat
-	16,  // 12: sluice.peer.v1.Frame.pledge_requests:type_name -> sluice.peer.v1.PledgeRequest
-	17,  // 13: sluice.peer.v1.Frame.pledge_replies:type_name -> sluice.peer.v1.PledgeReply
-	18,  // 14: sluice.peer.v1.Frame.vote_requests:type_name -> sluice.peer.v1.VoteRequest
-	19,  // 15: sluice.peer.v1.Frame.vote_replies:type_name -> sluice.peer.v1.VoteReply
-	20,  // 16: sluice.peer.v1.Frame.withdrawals:type_name -> sluice.peer.v1.Withdrawal
-	21,  // 17: sluice.peer.v1.Frame.commits:type_name -> sluice.peer.v1.HandoffCommit
-	24,  // 18: sluice.peer.v1.Frame.copy_removals:type_name -> sluice.peer.v1.CopyRemoval
-	25,  // 19: sluice.peer.v1.Frame.removed_copies:type_name -> sluice.peer.v1.RemovedCopy
-	26,  // 20: sluice.peer.v1.Frame.merge_requests:type_name -> sluice.peer.v1.MergeRequest
-	30,  // 21: sluice.peer.v1.Frame.merge_replies:type_name -> sluice.peer.v1.MergeReply
-	13,  // 22: sluice.peer.v1.PledgeRequest.parent:type_name -> sluice.peer.v1.Position
-	12,  // 23: sluice.peer.v1.PledgeReply.latest:type_name -> sluice.peer.v1.Generation
+	4,   // 0: sluice.peer.v1.Greeting.hello:type_name -> sluice.peer.v1.Hello
+	4,   // 1: sluice.peer.v1.FramesRequest.hello:type_name -> sluice.peer.v1.Hello
+	4,   // 2: sluice.peer.v1.FramesResponse.hello:type_name -> sluice.peer.v1.Hello
+	15,  // 3: sluice.peer.v1.FramesResponse.frames:type_name -> sluice.peer.v1.Frame
+	11,  // 4: sluice.peer.v1.FramesResponse.chunk:type_name -> sluice.peer.v1.Chunk
+	4,   // 5: sluice.peer.v1.CopiesRequest.hello:type_name -> sluice.peer.v1.Hello
+	4,   // 6: sluice.peer.v1.CopiesResponse.hello:type_name -> sluice.peer.v1.Hello
+	32,  // 7: sluice.peer.v1.CopiesResponse.batches:type_name -> sluice.peer.v1.ReplicationBatch
+	11,  // 8: sluice.peer.v1.CopiesResponse.chunk:type_name -> sluice.peer.v1.Chunk
+	11,  // 9: sluice.peer.v1.Envelope.chunk:type_name -> sluice.peer.v1.Chunk
+	12,  // 10: sluice.peer.v1.Frame.processes:type_name -> sluice.peer.v1.Process
+	16,  // 11: sluice.peer.v1.Frame.heartbeat:type_name -> sluice.peer.v1.Heartbeat
+	17,  // 12: sluice.peer.v1.Frame.pledge_requests:type_name -> sluice.peer.v1.PledgeRequest
+	18,  // 13: sluice.peer.v1.Frame.pledge_replies:type_name -> sluice.peer.v1.PledgeReply
+	19,  // 14: sluice.peer.v1.Frame.vote_requests:type_name -> sluice.peer.v1.VoteRequest
+	20,  // 15: sluice.peer.v1.Frame.vote_replies:type_name -> sluice.peer.v1.VoteReply
+	21,  // 16: sluice.peer.v1.Frame.withdrawals:type_name -> sluice.peer.v1.Withdrawal
+	22,  // 17: sluice.peer.v1.Frame.commits:type_name -> sluice.peer.v1.HandoffCommit
+	25,  // 18: sluice.peer.v1.Frame.copy_removals:type_name -> sluice.peer.v1.CopyRemoval
+	26,  // 19: sluice.peer.v1.Frame.removed_copies:type_name -> sluice.peer.v1.RemovedCopy
+	27,  // 20: sluice.peer.v1.Frame.merge_requests:type_name -> sluice.peer.v1.MergeRequest
+	31,  // 21: sluice.peer.v1.Frame.merge_replies:type_name -> sluice.peer.v1.MergeReply
+	14,  // 22: sluice.peer.v1.PledgeRequest.parent:type_name -> sluice.peer.v1.Position
+	13,  // 23: sluice.peer.v1.PledgeReply.latest:type_name -> sluice.peer.v1.Generation
 	0,   // 24: sluice.peer.v1.VoteRequest.purpose:type_name -> sluice.peer.v1.Purpose
-	13,  // 25: sluice.peer.v1.VoteRequest.position:type_name -> sluice.peer.v1.Position
-	13,  // 26: sluice.peer.v1.VoteRequest.stored:type_name -> sluice.peer.v1.Position
-	12,  // 27: sluice.peer.v1.VoteReply.latest:type_name -> sluice.peer.v1.Generation
-	13,  // 28: sluice.peer.v1.HandoffCommit.position:type_name -> sluice.peer.v1.Position
-	23,  // 29: sluice.peer.v1.HandoffCommit.checks:type_name -> sluice.peer.v1.RecentCheck
-	22,  // 30: sluice.peer.v1.HandoffCommit.logs:type_name -> sluice.peer.v1.GenerationLog
-	12,  // 31: sluice.peer.v1.GenerationLog.generation:type_name -> sluice.peer.v1.Generation
-	13,  // 32: sluice.peer.v1.GenerationLog.parent:type_name -> sluice.peer.v1.Position
-	28,  // 33: sluice.peer.v1.GenerationLog.changes:type_name -> sluice.peer.v1.LogSegment
-	12,  // 34: sluice.peer.v1.MergeRequest.generation:type_name -> sluice.peer.v1.Generation
-	13,  // 35: sluice.peer.v1.MergeRequest.versions:type_name -> sluice.peer.v1.Position
-	28,  // 36: sluice.peer.v1.MergeRequest.changes:type_name -> sluice.peer.v1.LogSegment
-	27,  // 37: sluice.peer.v1.MergeRequest.offer:type_name -> sluice.peer.v1.Offer
-	22,  // 38: sluice.peer.v1.MergeRequest.earlier:type_name -> sluice.peer.v1.GenerationLog
-	13,  // 39: sluice.peer.v1.Offer.position:type_name -> sluice.peer.v1.Position
-	29,  // 40: sluice.peer.v1.LogSegment.changes:type_name -> sluice.peer.v1.Changes
-	13,  // 41: sluice.peer.v1.LogSegment.merged:type_name -> sluice.peer.v1.Position
-	29,  // 42: sluice.peer.v1.LogSegment.replacing:type_name -> sluice.peer.v1.Changes
-	12,  // 43: sluice.peer.v1.MergeReply.generation:type_name -> sluice.peer.v1.Generation
-	11,  // 44: sluice.peer.v1.ReplicationBatch.processes:type_name -> sluice.peer.v1.Process
-	32,  // 45: sluice.peer.v1.ReplicationBatch.snapshots:type_name -> sluice.peer.v1.Snapshot
-	33,  // 46: sluice.peer.v1.ReplicationBatch.deltas:type_name -> sluice.peer.v1.Delta
-	34,  // 47: sluice.peer.v1.ReplicationBatch.acks:type_name -> sluice.peer.v1.Ack
-	13,  // 48: sluice.peer.v1.Snapshot.position:type_name -> sluice.peer.v1.Position
-	13,  // 49: sluice.peer.v1.Snapshot.versions:type_name -> sluice.peer.v1.Position
-	29,  // 50: sluice.peer.v1.Delta.changes:type_name -> sluice.peer.v1.Changes
-	13,  // 51: sluice.peer.v1.Delta.merged:type_name -> sluice.peer.v1.Position
-	13,  // 52: sluice.peer.v1.Ack.position:type_name -> sluice.peer.v1.Position
-	3,   // 53: sluice.peer.v1.ForwardRequest.hello:type_name -> sluice.peer.v1.Hello
-	37,  // 54: sluice.peer.v1.ForwardRequest.calls:type_name -> sluice.peer.v1.Call
-	36,  // 55: sluice.peer.v1.ForwardRequest.kept:type_name -> sluice.peer.v1.KeptLease
-	55,  // 56: sluice.peer.v1.KeptLease.key:type_name -> sluice.peer.v1.Key
+	14,  // 25: sluice.peer.v1.VoteRequest.position:type_name -> sluice.peer.v1.Position
+	14,  // 26: sluice.peer.v1.VoteRequest.stored:type_name -> sluice.peer.v1.Position
+	13,  // 27: sluice.peer.v1.VoteReply.latest:type_name -> sluice.peer.v1.Generation
+	14,  // 28: sluice.peer.v1.HandoffCommit.position:type_name -> sluice.peer.v1.Position
+	24,  // 29: sluice.peer.v1.HandoffCommit.checks:type_name -> sluice.peer.v1.RecentCheck
+	23,  // 30: sluice.peer.v1.HandoffCommit.logs:type_name -> sluice.peer.v1.GenerationLog
+	13,  // 31: sluice.peer.v1.GenerationLog.generation:type_name -> sluice.peer.v1.Generation
+	14,  // 32: sluice.peer.v1.GenerationLog.parent:type_name -> sluice.peer.v1.Position
+	29,  // 33: sluice.peer.v1.GenerationLog.changes:type_name -> sluice.peer.v1.LogSegment
+	13,  // 34: sluice.peer.v1.MergeRequest.generation:type_name -> sluice.peer.v1.Generation
+	14,  // 35: sluice.peer.v1.MergeRequest.versions:type_name -> sluice.peer.v1.Position
+	29,  // 36: sluice.peer.v1.MergeRequest.changes:type_name -> sluice.peer.v1.LogSegment
+	28,  // 37: sluice.peer.v1.MergeRequest.offer:type_name -> sluice.peer.v1.Offer
+	23,  // 38: sluice.peer.v1.MergeRequest.earlier:type_name -> sluice.peer.v1.GenerationLog
+	14,  // 39: sluice.peer.v1.Offer.position:type_name -> sluice.peer.v1.Position
+	30,  // 40: sluice.peer.v1.LogSegment.changes:type_name -> sluice.peer.v1.Changes
+	14,  // 41: sluice.peer.v1.LogSegment.merged:type_name -> sluice.peer.v1.Position
+	30,  // 42: sluice.peer.v1.LogSegment.replacing:type_name -> sluice.peer.v1.Changes
+	13,  // 43: sluice.peer.v1.MergeReply.generation:type_name -> sluice.peer.v1.Generation
+	12,  // 44: sluice.peer.v1.ReplicationBatch.processes:type_name -> sluice.peer.v1.Process
+	33,  // 45: sluice.peer.v1.ReplicationBatch.snapshots:type_name -> sluice.peer.v1.Snapshot
+	34,  // 46: sluice.peer.v1.ReplicationBatch.deltas:type_name -> sluice.peer.v1.Delta
+	35,  // 47: sluice.peer.v1.ReplicationBatch.acks:type_name -> sluice.peer.v1.Ack
+	14,  // 48: sluice.peer.v1.Snapshot.position:type_name -> sluice.peer.v1.Position
+	14,  // 49: sluice.peer.v1.Snapshot.versions:type_name -> sluice.peer.v1.Position
+	30,  // 50: sluice.peer.v1.Delta.changes:type_name -> sluice.peer.v1.Changes
+	14,  // 51: sluice.peer.v1.Delta.merged:type_name -> sluice.peer.v1.Position
+	14,  // 52: sluice.peer.v1.Ack.position:type_name -> sluice.peer.v1.Position
+	4,   // 53: sluice.peer.v1.ForwardRequest.hello:type_name -> sluice.peer.v1.Hello
+	38,  // 54: sluice.peer.v1.ForwardRequest.calls:type_name -> sluice.peer.v1.Call
+	37,  // 55: sluice.peer.v1.ForwardRequest.kept:type_name -> sluice.peer.v1.KeptLease
+	56,  // 56: sluice.peer.v1.KeptLease.key:type_name -> sluice.peer.v1.Key
 	1,   // 57: sluice.peer.v1.Call.kind:type_name -> sluice.peer.v1.Kind
-	39,  // 58: sluice.peer.v1.Call.meters:type_name -> sluice.peer.v1.Meter
-	38,  // 59: sluice.peer.v1.Call.estimates:type_name -> sluice.peer.v1.Estimates
-	3,   // 60: sluice.peer.v1.ForwardResponse.hello:type_name -> sluice.peer.v1.Hello
-	41,  // 61: sluice.peer.v1.ForwardResponse.answers:type_name -> sluice.peer.v1.Answer
-	2,   // 62: sluice.peer.v1.Answer.outcome:type_name -> sluice.peer.v1.Outcome
-	43,  // 63: sluice.peer.v1.Answer.decision:type_name -> sluice.peer.v1.Decision
-	45,  // 64: sluice.peer.v1.Answer.windows:type_name -> sluice.peer.v1.WindowState
-	46,  // 65: sluice.peer.v1.Answer.grant:type_name -> sluice.peer.v1.Grant
-	42,  // 66: sluice.peer.v1.Answer.meters:type_name -> sluice.peer.v1.MeterAnswer
-	43,  // 67: sluice.peer.v1.MeterAnswer.decision:type_name -> sluice.peer.v1.Decision
-	45,  // 68: sluice.peer.v1.MeterAnswer.windows:type_name -> sluice.peer.v1.WindowState
-	44,  // 69: sluice.peer.v1.Decision.reset_at:type_name -> sluice.peer.v1.Boundary
-	44,  // 70: sluice.peer.v1.WindowState.end_at:type_name -> sluice.peer.v1.Boundary
-	43,  // 71: sluice.peer.v1.Grant.decision:type_name -> sluice.peer.v1.Decision
-	54,  // 72: sluice.peer.v1.StatusResponse.former:type_name -> sluice.peer.v1.FormerMember
-	51,  // 73: sluice.peer.v1.StatusResponse.xds:type_name -> sluice.peer.v1.XdsStatus
-	50,  // 74: sluice.peer.v1.StatusResponse.problem_details:type_name -> sluice.peer.v1.StatusMessage
-	50,  // 75: sluice.peer.v1.StatusResponse.note_details:type_name -> sluice.peer.v1.StatusMessage
-	49,  // 76: sluice.peer.v1.StatusResponse.stored_counts:type_name -> sluice.peer.v1.StoredCounts
-	76,  // 77: sluice.peer.v1.StoredCounts.active_unix_ms:type_name -> sluice.peer.v1.StoredCounts.ActiveUnixMsEntry
-	55,  // 78: sluice.peer.v1.InspectRequest.key:type_name -> sluice.peer.v1.Key
-	58,  // 79: sluice.peer.v1.InspectResponse.history:type_name -> sluice.peer.v1.Entry
-	59,  // 80: sluice.peer.v1.InspectResponse.leases:type_name -> sluice.peer.v1.Lease
-	55,  // 81: sluice.peer.v1.Lease.key:type_name -> sluice.peer.v1.Key
-	55,  // 82: sluice.peer.v1.LeasesRequest.key:type_name -> sluice.peer.v1.Key
-	59,  // 83: sluice.peer.v1.LeasesResponse.leases:type_name -> sluice.peer.v1.Lease
-	55,  // 84: sluice.peer.v1.ResetRequest.key:type_name -> sluice.peer.v1.Key
-	55,  // 85: sluice.peer.v1.FindRequest.keys:type_name -> sluice.peer.v1.Key
-	55,  // 86: sluice.peer.v1.FindRequest.name:type_name -> sluice.peer.v1.Key
-	68,  // 87: sluice.peer.v1.FindResponse.keys:type_name -> sluice.peer.v1.FoundKey
-	55,  // 88: sluice.peer.v1.FoundKey.key:type_name -> sluice.peer.v1.Key
-	69,  // 89: sluice.peer.v1.FoundKey.answer:type_name -> sluice.peer.v1.CachedAnswer
-	70,  // 90: sluice.peer.v1.CachedAnswer.key:type_name -> sluice.peer.v1.Account
-	70,  // 91: sluice.peer.v1.CachedAnswer.organization:type_name -> sluice.peer.v1.Account
-	73,  // 92: sluice.peer.v1.LimitedResponse.keys:type_name -> sluice.peer.v1.LimitedKey
-	3,   // 93: sluice.peer.v1.ProbeRequest.hello:type_name -> sluice.peer.v1.Hello
-	5,   // 94: sluice.peer.v1.PeerService.Frames:input_type -> sluice.peer.v1.FramesRequest
-	7,   // 95: sluice.peer.v1.PeerService.Copies:input_type -> sluice.peer.v1.CopiesRequest
-	35,  // 96: sluice.peer.v1.PeerService.Forward:input_type -> sluice.peer.v1.ForwardRequest
-	47,  // 97: sluice.peer.v1.PeerService.Status:input_type -> sluice.peer.v1.StatusRequest
-	64,  // 98: sluice.peer.v1.PeerService.Forget:input_type -> sluice.peer.v1.ForgetRequest
-	56,  // 99: sluice.peer.v1.PeerService.Inspect:input_type -> sluice.peer.v1.InspectRequest
-	60,  // 100: sluice.peer.v1.PeerService.Leases:input_type -> sluice.peer.v1.LeasesRequest
-	66,  // 101: sluice.peer.v1.PeerService.Find:input_type -> sluice.peer.v1.FindRequest
-	62,  // 102: sluice.peer.v1.PeerService.Reset:input_type -> sluice.peer.v1.ResetRequest
-	71,  // 103: sluice.peer.v1.PeerService.Limited:input_type -> sluice.peer.v1.LimitedRequest
-	52,  // 104: sluice.peer.v1.PeerService.EnvoyRules:input_type -> sluice.peer.v1.EnvoyRulesRequest
-	74,  // 105: sluice.peer.v1.PeerProbeService.Probe:input_type -> sluice.peer.v1.ProbeRequest
-	6,   // 106: sluice.peer.v1.PeerService.Frames:output_type -> sluice.peer.v1.FramesResponse
-	8,   // 107: sluice.peer.v1.PeerService.Copies:output_type -> sluice.peer.v1.CopiesResponse
-	40,  // 108: sluice.peer.v1.PeerService.Forward:output_type -> sluice.peer.v1.ForwardResponse
-	48,  // 109: sluice.peer.v1.PeerService.Status:output_type -> sluice.peer.v1.StatusResponse
-	65,  // 110: sluice.peer.v1.PeerService.Forget:output_type -> sluice.peer.v1.ForgetResponse
-	57,  // 111: sluice.peer.v1.PeerService.Inspect:output_type -> sluice.peer.v1.InspectResponse
-	61,  // 112: sluice.peer.v1.PeerService.Leases:output_type -> sluice.peer.v1.LeasesResponse
-	67,  // 113: sluice.peer.v1.PeerService.Find:output_type -> sluice.peer.v1.FindResponse
-	63,  // 114: sluice.peer.v1.PeerService.Reset:output_type -> sluice.peer.v1.ResetResponse
-	72,  // 115: sluice.peer.v1.PeerService.Limited:output_type -> sluice.peer.v1.LimitedResponse
-	53,  // 116: sluice.peer.v1.PeerService.EnvoyRules:output_type -> sluice.peer.v1.EnvoyRulesResponse
-	75,  // 117: sluice.peer.v1.PeerProbeService.Probe:output_type -> sluice.peer.v1.ProbeResponse
-	106, // [106:118] is the sub-list for method output_type
-	94,  // [94:106] is the sub-list for method input_type
-	94,  // [94:94] is the sub-list for extension type_name
-	94,  // [94:94] is the sub-list for extension extendee
-	0,   // [0:94] is the sub-list for field type_name
+	40,  // 58: sluice.peer.v1.Call.meters:type_name -> sluice.peer.v1.Meter
+	39,  // 59: sluice.peer.v1.Call.estimates:type_name -> sluice.peer.v1.Estimates
+	2,   // 60: sluice.peer.v1.Call.key_class:type_name -> sluice.peer.v1.KeyClass
+	4,   // 61: sluice.peer.v1.ForwardResponse.hello:type_name -> sluice.peer.v1.Hello
+	42,  // 62: sluice.peer.v1.ForwardResponse.answers:type_name -> sluice.peer.v1.Answer
+	3,   // 63: sluice.peer.v1.Answer.outcome:type_name -> sluice.peer.v1.Outcome
+	44,  // 64: sluice.peer.v1.Answer.decision:type_name -> sluice.peer.v1.Decision
+	46,  // 65: sluice.peer.v1.Answer.windows:type_name -> sluice.peer.v1.WindowState
+	47,  // 66: sluice.peer.v1.Answer.grant:type_name -> sluice.peer.v1.Grant
+	43,  // 67: sluice.peer.v1.Answer.meters:type_name -> sluice.peer.v1.MeterAnswer
+	44,  // 68: sluice.peer.v1.MeterAnswer.decision:type_name -> sluice.peer.v1.Decision
+	46,  // 69: sluice.peer.v1.MeterAnswer.windows:type_name -> sluice.peer.v1.WindowState
+	45,  // 70: sluice.peer.v1.Decision.reset_at:type_name -> sluice.peer.v1.Boundary
+	45,  // 71: sluice.peer.v1.WindowState.end_at:type_name -> sluice.peer.v1.Boundary
+	44,  // 72: sluice.peer.v1.Grant.decision:type_name -> sluice.peer.v1.Decision
+	55,  // 73: sluice.peer.v1.StatusResponse.former:type_name -> sluice.peer.v1.FormerMember
+	52,  // 74: sluice.peer.v1.StatusResponse.xds:type_name -> sluice.peer.v1.XdsStatus
+	51,  // 75: sluice.peer.v1.StatusResponse.problem_details:type_name -> sluice.peer.v1.StatusMessage
+	51,  // 76: sluice.peer.v1.StatusResponse.note_details:type_name -> sluice.peer.v1.StatusMessage
+	50,  // 77: sluice.peer.v1.StatusResponse.stored_counts:type_name -> sluice.peer.v1.StoredCounts
+	77,  // 78: sluice.peer.v1.StoredCounts.active_unix_ms:type_name -> sluice.peer.v1.StoredCounts.ActiveUnixMsEntry
+	56,  // 79: sluice.peer.v1.InspectRequest.key:type_name -> sluice.peer.v1.Key
+	59,  // 80: sluice.peer.v1.InspectResponse.history:type_name -> sluice.peer.v1.Entry
+	60,  // 81: sluice.peer.v1.InspectResponse.leases:type_name -> sluice.peer.v1.Lease
+	56,  // 82: sluice.peer.v1.Lease.key:type_name -> sluice.peer.v1.Key
+	56,  // 83: sluice.peer.v1.LeasesRequest.key:type_name -> sluice.peer.v1.Key
+	60,  // 84: sluice.peer.v1.LeasesResponse.leases:type_name -> sluice.peer.v1.Lease
+	56,  // 85: sluice.peer.v1.ResetRequest.key:type_name -> sluice.peer.v1.Key
+	56,  // 86: sluice.peer.v1.FindRequest.keys:type_name -> sluice.peer.v1.Key
+	56,  // 87: sluice.peer.v1.FindRequest.name:type_name -> sluice.peer.v1.Key
+	69,  // 88: sluice.peer.v1.FindResponse.keys:type_name -> sluice.peer.v1.FoundKey
+	56,  // 89: sluice.peer.v1.FoundKey.key:type_name -> sluice.peer.v1.Key
+	70,  // 90: sluice.peer.v1.FoundKey.answer:type_name -> sluice.peer.v1.CachedAnswer
+	71,  // 91: sluice.peer.v1.CachedAnswer.key:type_name -> sluice.peer.v1.Account
+	71,  // 92: sluice.peer.v1.CachedAnswer.organization:type_name -> sluice.peer.v1.Account
+	74,  // 93: sluice.peer.v1.LimitedResponse.keys:type_name -> sluice.peer.v1.LimitedKey
+	4,   // 94: sluice.peer.v1.ProbeRequest.hello:type_name -> sluice.peer.v1.Hello
+	6,   // 95: sluice.peer.v1.PeerService.Frames:input_type -> sluice.peer.v1.FramesRequest
+	8,   // 96: sluice.peer.v1.PeerService.Copies:input_type -> sluice.peer.v1.CopiesRequest
+	36,  // 97: sluice.peer.v1.PeerService.Forward:input_type -> sluice.peer.v1.ForwardRequest
+	48,  // 98: sluice.peer.v1.PeerService.Status:input_type -> sluice.peer.v1.StatusRequest
+	65,  // 99: sluice.peer.v1.PeerService.Forget:input_type -> sluice.peer.v1.ForgetRequest
+	57,  // 100: sluice.peer.v1.PeerService.Inspect:input_type -> sluice.peer.v1.InspectRequest
+	61,  // 101: sluice.peer.v1.PeerService.Leases:input_type -> sluice.peer.v1.LeasesRequest
+	67,  // 102: sluice.peer.v1.PeerService.Find:input_type -> sluice.peer.v1.FindRequest
+	63,  // 103: sluice.peer.v1.PeerService.Reset:input_type -> sluice.peer.v1.ResetRequest
+	72,  // 104: sluice.peer.v1.PeerService.Limited:input_type -> sluice.peer.v1.LimitedRequest
+	53,  // 105: sluice.peer.v1.PeerService.EnvoyRules:input_type -> sluice.peer.v1.EnvoyRulesRequest
+	75,  // 106: sluice.peer.v1.PeerProbeService.Probe:input_type -> sluice.peer.v1.ProbeRequest
+	7,   // 107: sluice.peer.v1.PeerService.Frames:output_type -> sluice.peer.v1.FramesResponse
+	9,   // 108: sluice.peer.v1.PeerService.Copies:output_type -> sluice.peer.v1.CopiesResponse
+	41,  // 109: sluice.peer.v1.PeerService.Forward:output_type -> sluice.peer.v1.ForwardResponse
+	49,  // 110: sluice.peer.v1.PeerService.Status:output_type -> sluice.peer.v1.StatusResponse
+	66,  // 111: sluice.peer.v1.PeerService.Forget:output_type -> sluice.peer.v1.ForgetResponse
+	58,  // 112: sluice.peer.v1.PeerService.Inspect:output_type -> sluice.peer.v1.InspectResponse
+	62,  // 113: sluice.peer.v1.PeerService.Leases:output_type -> sluice.peer.v1.LeasesResponse
+	68,  // 114: sluice.peer.v1.PeerService.Find:output_type -> sluice.peer.v1.FindResponse
+	64,  // 115: sluice.peer.v1.PeerService.Reset:output_type -> sluice.peer.v1.ResetResponse
+	73,  // 116: sluice.peer.v1.PeerService.Limited:output_type -> sluice.peer.v1.LimitedResponse
+	54,  // 117: sluice.peer.v1.PeerService.EnvoyRules:output_type -> sluice.peer.v1.EnvoyRulesResponse
+	76,  // 118: sluice.peer.v1.PeerProbeService.Probe:output_type -> sluice.peer.v1.ProbeResponse
+	107, // [107:119] is the sub-list for method output_type
+	95,  // [95:107] is the sub-list for method input_type
+	95,  // [95:95] is the sub-list for extension type_name
+	95,  // [95:95] is the sub-list for extension extendee
+	0,   // [0:95] is the sub-list for field type_name
 }
 
 func init() { file_sluice_peer_v1_peer_proto_init() }
@@ -7517,7 +7597,7 @@ func file_sluice_peer_v1_peer_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_sluice_peer_v1_peer_proto_rawDesc), len(file_sluice_peer_v1_peer_proto_rawDesc)),
-			NumEnums:      3,
+			NumEnums:      4,
 			NumMessages:   74,
 			NumExtensions: 0,
 			NumServices:   2,

@@ -2378,6 +2378,21 @@ func (m *Call) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Sponsor != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.Sponsor))
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0xa1
+	}
+	if m.KeyClass != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.KeyClass))
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0x98
+	}
 	if m.Secondary {
 		i--
 		if m.Secondary {
@@ -4891,6 +4906,12 @@ func (m *Call) SizeVT() (n int) {
 	}
 	if m.Secondary {
 		n += 3
+	}
+	if m.KeyClass != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.KeyClass))
+	}
+	if m.Sponsor != 0 {
+		n += 10
 	}
 	n += len(m.unknownFields)
 	return n
@@ -12078,6 +12099,35 @@ func (m *Call) unmarshalVTUnsafeDepth(dAtA []byte, dEpTh int) error {
 				}
 			}
 			m.Secondary = bool(v != 0)
+		case 35:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field KeyClass", wireType)
+			}
+			m.KeyClass = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.KeyClass |= KeyClass(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 36:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Sponsor", wireType)
+			}
+			m.Sponsor = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Sponsor = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
