@@ -44,7 +44,7 @@ type Config struct {
 	// NameSource says whether DataDir may be a copy of the directory of a running node with this Name.
 	NameSource NameSource
 
-	Secrets  uint64                 // fingerprint of the secrets that all members share
+	Secret   []byte                 // the cluster secret, which all members share
 	Rules    Rules                  // until Node.SetRules
 	Clock    func() limiter.Instant // monotonic, and far above limiter.MaxPer from the start
 	Wall     func() time.Time       // the wall clock, for calendar windows and the age of counts in DataDir; nil: time.Now

@@ -12,6 +12,8 @@ import (
 
 	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/cluster/gossip"
+	"github.com/overten/sluice/cluster/internal/proof"
+	"github.com/overten/sluice/cluster/internal/upgrade"
 	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/cluster/ring"
@@ -26,6 +28,11 @@ type Node struct {
 	files     *files // what is kept on disk; nil: nothing is
 	transport *peer.Transport
 	rules     atomic.Pointer[Rules]
+
+	// Who may be a member: see secret.go.
+	key         proof.Key
+	fingerprint uint64 // of the secret
+	oldRelease  *upgrade.Gate
 
 	// Who decides: see loop.go.
 	mu      sync.Mutex         // guards this group, and all that the machine calls
@@ -99,6 +106,9 @@ func Start(c Config) (_ *Node, err error) {
 		incidents: diagnosis.NewLog(c.Log), absences: absences{of: make(map[string]absence)},
 		ended: ended{changed: newSignal(), boot: make(map[string]uint64)},
 	}
+	if err := n.deriveKeys(); err != nil {
+		return nil, err
+	}
 	n.rules.Store(&c.Rules)
 	n.topology.init()
 	n.prober = newProber(n)
@@ -128,6 +138,7 @@ func Start(c Config) (_ *Node, err error) {
 			}
 		}()
 	}
+	n.oldRelease = n.newUpgradeGate()
 	ctx, stop := context.WithCancel(context.Background())
 	n.stop = stop
 	n.boot.Store(firstBoot())
@@ -141,7 +152,8 @@ func Start(c Config) (_ *Node, err error) {
 	n.replaceWildcards()
 	n.mu.Lock() // the transport serves at once, and its handlers read n.transport once they have had the lock
 	n.transport = peer.New(peer.Config{
-		Name: c.Name, Listener: lis, Cluster: c.Secrets, Handler: (*handler)(n), Log: c.Log, Clock: c.Clock,
+		Name: c.Name, Listener: lis, Cluster: n.fingerprint, Handler: (*handler)(n), Log: c.Log, Clock: c.Clock,
+		Key: n.key, Address: n.Peer, Gate: n.oldRelease,
 		ServerOptions: c.PeerServer, DialOptions: c.PeerDial, Dial: c.dialer(),
 		ForgetMember: n.forgetMember, OwnEnvoyRules: c.EnvoyRules, Abilities: c.Abilities, OnKeep: n.keep, Usage: (*handler)(n),
 		Probes: n.prober, AcceptOwnCounts: n.acceptOwnCounts,
@@ -150,7 +162,7 @@ func Start(c Config) (_ *Node, err error) {
 	n.openPeerPort()
 	started, err := gossip.Start(gossip.Config{
 		Meta: n.announcedMeta(), Bind: c.Gossip, Advertise: c.Advertise, Seeds: c.Join, Label: c.Label,
-		Keys: c.GossipKeys, KeyMode: c.GossipKeyMode, Log: c.Log, Network: c.Network,
+		Key: n.key, Gate: n.oldRelease, Keys: c.GossipKeys, KeyMode: c.GossipKeyMode, Log: c.Log, Network: c.Network,
 	})
 	if err != nil {
 		stop()
@@ -208,7 +220,7 @@ func (n *Node) GossipAddr() string { return n.gossip.Addr() }
 func (n *Node) meta() gossip.Meta {
 	return gossip.Meta{
 		Name: n.Name, Boot: n.Boot(), Draining: n.draining.Load(), Peer: n.Peer, GRPC: n.GRPC, Admin: n.Admin,
-		Protocol: Protocol, Ring: ring.Fingerprint(n.Partitions), Keys: n.Secrets, Policy: fingerprint(n.rules.Load().Policy),
+		Protocol: Protocol, Ring: ring.Fingerprint(n.Partitions), Keys: n.fingerprint, Policy: fingerprint(n.rules.Load().Policy),
 		AllowsAside: !n.NeverSetAside, WantsAside: n.Sickness().Aside, Zone: n.Zone, InheritedName: n.NameSource == NameInherited,
 	}
 }

@@ -31,7 +31,7 @@ func (n *Node) restore(patience time.Duration) (*files, error) {
 	done := make(chan result, 1)
 	go func() {
 		j, err := journal.Open(journal.Config{
-			Dir: n.DataDir, Node: n.Name, Keys: n.Secrets, Partitions: n.Partitions, Log: n.Log, Source: (*source)(n),
+			Dir: n.DataDir, Node: n.Name, Keys: n.fingerprint, Partitions: n.Partitions, Log: n.Log, Source: (*source)(n),
 			Clock: func() (limiter.Instant, time.Time) { return n.Clock(), n.Wall() }, Progress: func() { l.steps.Add(1) },
 		})
 		if err == nil && j.Read(ctx, l) != nil {

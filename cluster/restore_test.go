@@ -19,7 +19,7 @@ func TestAFailedStartDoesNotWaitForTheDiskForEver(t *testing.T) {
 		var hangs, hung atomic.Bool
 		diskIsBack, errTaken := make(chan struct{}), errors.New("the port is taken")
 		_, err := Start(Config{
-			Name: "a", Partitions: 3, Peer: "127.0.0.1:0", Gossip: "127.0.0.1:0", Secrets: 1, MaxKeys: 10, DataDir: dir,
+			Name: "a", Partitions: 3, Peer: "127.0.0.1:0", Gossip: "127.0.0.1:0", Secret: []byte("the secret of the cluster"), MaxKeys: 10, DataDir: dir,
 			Rules: Rules{Policy: "p", Tier: func(string) *limiter.Tier { return nil }, Horizon: time.Minute, LargestLimit: 100},
 			Clock: func() limiter.Instant { return 1 << 50 }, Log: slog.New(slog.DiscardHandler),
 			Wall: func() time.Time {

@@ -35,7 +35,7 @@ func newClock() func() limiter.Instant {
 // real sockets.
 func configOf(nw gossip.Network, name string, join ...string) Config {
 	return Config{
-		Name: name, Partitions: 31, Peer: "127.0.0.1:0", Gossip: "127.0.0.1:0", Join: join, Secrets: 1, MaxKeys: 1000,
+		Name: name, Partitions: 31, Peer: "127.0.0.1:0", Gossip: "127.0.0.1:0", Join: join, Secret: []byte("the secret of the cluster"), MaxKeys: 1000,
 		Rules: Rules{Policy: "p", Tier: func(string) *limiter.Tier { return nil }, Horizon: time.Minute, LargestLimit: 100},
 		Clock: newClock(), Log: slog.New(slog.DiscardHandler), Network: nw,
 	}

@@ -266,7 +266,7 @@ func (n *Node) join(c *Config, secrets limiter.Secrets) (err error) {
 	if n.adminLis != nil {
 		of.Admin = advertised(n.adminLis.Addr(), of.Advertise)
 	}
-	of.Secrets, of.Rules = secrets.Fingerprint(), n.reloader.Current().ClusterRules()
+	of.Secret, of.Rules = c.Secret, n.reloader.Current().ClusterRules()
 	of.Clock = func() limiter.Instant {
 		now, _ := n.clock()
 		return now
@@ -371,7 +371,7 @@ func (n *Node) serveAdmin(ctx context.Context, c *Config, hasher limiter.Hasher)
 		Metrics: n.metrics.Handler(c.Cluster.Version), Page: n.page(ctx, c.MaxKeys), NotReady: n.notReady, Health: n.rpc.Health(),
 		Forget: n.cluster.Forget, Guard: n.guards.admin, Replicas: c.Ratelimit != nil, Lookups: n.lookups,
 		ReadUsage: n.cluster.Usage, Usage: n.cluster, AwaitedDisks: n.cluster.AwaitedDisks, AcceptCounts: n.cluster.AcceptCounts,
-		Register: (&adminUsage{decider: n.decider}).register,
+		AdmitRelease: n.cluster.AdmitRelease, Register: (&adminUsage{decider: n.decider}).register,
 	})
 	n.workers.Go(func() { n.reportFailure(n.admin.Serve(n.adminLis)) })
 	public := "localhost:0" // without credentials, the page is only for this machine

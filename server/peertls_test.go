@@ -9,8 +9,6 @@ import (
 	"sync"
 	"testing"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cluster/gossip"
@@ -123,12 +121,12 @@ func TestTLSIsMutualInEachMode(t *testing.T) {
 					"a wrong authority": {credential{tls: authority.Client(&wrong)}, false},
 					"one in plain text": {credential{}, mode != secure.RequireTLS},
 				} {
-					stream, err := peerv1.NewPeerServiceClient(test.dial(t, at)).Frames(t.Context(), &peerv1.FramesRequest{})
+					stream, err := peerv1.NewPeerProofServiceClient(test.dial(t, at)).Prove(t.Context())
 					if err == nil {
 						_, err = stream.Recv()
 					}
-					// Who may come in is asked for the Hello, which is missing.
-					if enters := status.Code(err) == codes.InvalidArgument; enters != test.enters || !enters && !shut(err) {
+					// Who may come in is asked to prove the cluster secret.
+					if enters := err == nil; enters != test.enters || !enters && !shut(err) {
 						t.Errorf("%s: %v", who, err)
 					}
 				}

@@ -163,7 +163,7 @@ func TestRefusedNodeDoesNotStartAlone(t *testing.T) {
 		if text := log.String(); strings.Contains(text, "starting alone") {
 			t.Errorf("it started beside a cluster that refuses it:\n%s", text)
 		}
-		if status, why := refused.page("/readyz"); status != 503 || !strings.Contains(why, "key file") {
+		if status, why := refused.page("/readyz"); status != 503 || !strings.Contains(why, "different cluster secrets") {
 			t.Errorf("readyz: %d %q, want 503 with the reason", status, why)
 		}
 		if _, page := refused.page("/statusz"); !strings.Contains(page, "refused is joining") || !strings.Contains(page, "refused: the running nodes in --join reject this node") {

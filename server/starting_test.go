@@ -12,6 +12,7 @@ import (
 
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/limiter"
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 	"github.com/overten/sluice/server"
 )
@@ -26,7 +27,10 @@ func TestAStartingNodeAnswersForItsStatus(t *testing.T) {
 	defer asking.Wait()
 	defer cancel()
 	asking.Go(func() {
-		s, err := peerv1.NewPeerServiceClient(conn).Status(ctx, &peerv1.StatusRequest{}, grpc.WaitForReady(true))
+		if err := proveSecret(ctx, conn, address, all.secret()); err != nil {
+			t.Error(err)
+		}
+		s, err := peerv1.NewPeerServiceClient(conn).Status(ctx, &peerv1.StatusRequest{})
 		if err != nil || s.GetName() != "a" {
 			t.Errorf("the status is %v, %v", s, err)
 		}
@@ -38,9 +42,17 @@ func TestAStartingNodeAnswersForItsStatus(t *testing.T) {
 // A node that has skipped a release ends with the remedy.
 func TestANodeFailsBesideAReleaseThatIsTooOld(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		n := newNodes(t).launch("a")
+		all := newNodes(t)
+		n := all.launch("a")
+		if err := n.Cluster().AdmitRelease("0.6.0", false); err != nil { // as gossip would, on meeting the old node
+			t.Fatal(err)
+		}
+		secrets, err := limiter.NewSecrets(all.secret())
+		if err != nil {
+			t.Fatal(err)
+		}
 		conn := dialGRPC(t, n.Cluster().PeerAddr())
-		hello := &peerv1.Hello{Protocol: 1, Name: "old", Boot: 1, Cluster: n.Cluster().Secrets, To: "a", Release: "0.5.0"}
+		hello := &peerv1.Hello{Protocol: 1, Name: "old", Boot: 1, Cluster: secrets.Fingerprint(), To: "a", Release: "0.5.0"}
 		if _, err := peerv1.NewPeerServiceClient(conn).Frames(t.Context(), &peerv1.FramesRequest{Hello: hello}); err != nil {
 			t.Fatal(err)
 		}

@@ -131,7 +131,7 @@ func (f *fortress) ask(c credential) (gateways, peers, operators error) {
 	ctx, cancel := context.WithTimeout(f.t.Context(), testwait.Deadline)
 	defer cancel()
 	_, gateways = sluicev1.NewRateLimiterServiceClient(c.dial(f.t, f.Addr())).Check(ctx, &sluicev1.CheckRequest{Key: "k"})
-	stream, peers := peerv1.NewPeerServiceClient(c.dial(f.t, f.Cluster().PeerAddr())).Frames(ctx, &peerv1.FramesRequest{})
+	stream, peers := peerv1.NewPeerProofServiceClient(c.dial(f.t, f.Cluster().PeerAddr())).Prove(ctx)
 	if peers == nil {
 		_, peers = stream.Recv()
 	}
@@ -231,8 +231,8 @@ func TestEachPortHasItsOwnCallers(t *testing.T) {
 		if open := gateways == nil; open != (c.opens&grpcPort != 0) || !open && !shut(gateways) {
 			t.Errorf("%s, at grpc: %v", who, gateways)
 		}
-		if open := status.Code(peers) == codes.InvalidArgument || status.Code(peers) == codes.FailedPrecondition; open != (c.opens&peerPort != 0) || !open && !shut(peers) {
-			t.Errorf("%s, at peer: %v", who, peers) // an accepted caller is asked for its Hello
+		if open := peers == nil; open != (c.opens&peerPort != 0) || !open && !shut(peers) {
+			t.Errorf("%s, at peer: %v", who, peers) // an accepted caller is asked to prove the cluster secret
 		}
 		if open := operators == nil; open != (c.opens&adminPort != 0) || !open && !shut(operators) {
 			t.Errorf("%s, at admin: %v", who, operators)

@@ -33,6 +33,12 @@ var (
 	RefusedByCluster = Incident{level: slog.LevelError, line: "the running nodes in --join reject this node, so it is waiting. Give it the same --key-file, gossip keys and version as those nodes, or stop them"}
 )
 
+// Upgrades from a release that can't prove the cluster secret.
+var (
+	AdmitsOldRelease = info("the cluster admits nodes of a release that can't prove the cluster secret")
+	DemandsProof     = info("every node must now prove that it has the cluster secret")
+)
+
 // Gossip.
 var (
 	RefusedMember    = warning("gossip: a node was rejected and cannot join the cluster")

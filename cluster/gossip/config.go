@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/overten/sluice/cluster/internal/proof"
+	"github.com/overten/sluice/cluster/internal/upgrade"
 	"github.com/overten/sluice/internal/address"
 )
 
@@ -22,6 +24,9 @@ type Config struct {
 	Label     string   // clusters of different labels never mix; at most 255 bytes, no secret
 	Keys      [][]byte // AES keys of 16, 24 or 32 bytes: the first encrypts, all decrypt; none: plain
 	KeyMode   Mode     // which messages are encrypted, and must be; needs Keys
+
+	Key  proof.Key     // only nodes with the same key are heard
+	Gate *upgrade.Gate // makes the exception for nodes of the old release; nil: a new one
 
 	Log    *slog.Logger // nil: silent. Gossip stands still while it blocks
 	Timing Timing
@@ -81,10 +86,13 @@ type seed struct {
 
 func (s seed) String() string { return net.JoinHostPort(s.host, strconv.Itoa(int(s.port))) }
 
-// withDefaults returns c with the defaults of Timing, Log and Resolve, and with no address resolved.
+// withDefaults returns c with the defaults of Timing, Gate, Log and Resolve, and with no address resolved.
 func withDefaults(c Config) settled {
 	s := settled{Config: c}
 	s.Timing = c.Timing.withDefaults()
+	if s.Gate == nil {
+		s.Gate = upgrade.NewGate(false, nil)
+	}
 	if s.Log == nil {
 		s.Log = slog.New(slog.DiscardHandler)
 	}

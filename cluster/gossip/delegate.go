@@ -77,7 +77,12 @@ func (d *delegate) NotifyMerge(nodes []*memberlist.Node) error {
 	return nil
 }
 
-func (d *delegate) NotifyJoin(n *memberlist.Node) { d.present(n) }
+func (d *delegate) NotifyJoin(n *memberlist.Node) {
+	if m, err := decodeMeta(n.Meta); err == nil && m.oldRelease {
+		d.g.gate.OldNodeJoined() // first, so that the peer port admits the node once it is a member
+	}
+	d.present(n)
+}
 
 func (d *delegate) NotifyUpdate(n *memberlist.Node) { d.present(n) }
 

@@ -13,7 +13,9 @@
 //     process with the higher boot number counts at once, also at another address.
 //   - A split heals, however long it lasted: every few seconds a node tries to reach its seeds, whose names
 //     it resolves again, and the last known addresses of missing members.
-//   - Two nodes whose protocol, ring configuration or keys differ refuse each other, and both log the reason.
+//   - A machine without the cluster secret can't add, change or remove a member: see packet.go and
+//     handshake.go. Package upgrade describes the one exception.
+//   - Two nodes whose protocol, ring configuration or secrets differ refuse each other, and both log the reason.
 //     No node is a member for some nodes and not for others. Nodes with another label or other gossip keys
 //     are refused too: their messages cannot even be read.
 //

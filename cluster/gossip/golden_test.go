@@ -10,14 +10,16 @@ const goldenMeta = "0101ffff800000000000000000000000000000010000010000000000ffff
 
 // Nodes of different versions gossip with each other, so the encoding of Meta must keep its meaning.
 func TestMetaStaysAsItIs(t *testing.T) {
-	if got := hex.EncodeToString(encoded(t, fullMeta)); got != goldenMeta {
+	old := fullMeta
+	old.oldRelease = true
+	if got := hex.EncodeToString(encoded(t, old)); got != goldenMeta {
 		t.Errorf("it is now\n%s, want\n%s", got, goldenMeta)
 	}
 	b, err := hex.DecodeString(goldenMeta)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if m, err := decodeMeta(b); err != nil || m != fullMeta {
+	if m, err := decodeMeta(b); err != nil || m != old {
 		t.Errorf("it is read as %+v, %v", m, err)
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/overten/sluice/cluster/diagnosis"
+	"github.com/overten/sluice/cluster/internal/upgrade"
 	"github.com/overten/sluice/internal/address"
 	"github.com/overten/sluice/internal/chanlock"
 	"github.com/overten/sluice/internal/tick"
@@ -42,6 +43,10 @@ type Gossip struct {
 	refusal   atomic.Pointer[refusal] // the last one; nil: none yet
 	unreached atomic.Pointer[error]   // why no seed was reached in the last round; nil: one was, or there are none but this node
 	addr      netip.AddrPort
+
+	gate       *upgrade.Gate
+	triedSeeds atomic.Pointer[time.Time] // when the first round ended; nil: it hasn't
+	seedFailed atomic.Bool               // in the last round
 
 	stop  context.CancelFunc // ends the loops and every connection attempt
 	loops sync.WaitGroup
@@ -69,7 +74,7 @@ func Start(c Config) (*Gossip, error) {
 		stop()
 		return nil, err
 	}
-	g := &Gossip{config: s, meta: s.Meta, incidents: diagnosis.NewLog(s.Log, notAccepted), stop: stop, updated: make(chan struct{}, 1)}
+	g := &Gossip{config: s, meta: s.Meta, gate: s.Gate, incidents: diagnosis.NewLog(s.Log, notAccepted), stop: stop, updated: make(chan struct{}, 1)}
 	g.paths.to = make(map[netip.AddrPort]path)
 	g.meta.Gossip = ""
 	g.encoded, _ = g.meta.encode() // settle did it before
@@ -85,6 +90,7 @@ func Start(c Config) (*Gossip, error) {
 	g.loops.Go(func() { g.rejoinLoop(ctx, g.rejoinMissing) })
 	g.loops.Go(func() { g.reconcileLoop(ctx) })
 	g.loops.Go(func() { g.repeatLoop(ctx) })
+	g.loops.Go(func() { g.reviewLoop(ctx) })
 	return g, nil
 }
 
@@ -93,7 +99,7 @@ func Start(c Config) (*Gossip, error) {
 // After an error the sockets are closed.
 func (g *Gossip) listen(ctx context.Context, id string) error {
 	logger := log.New(memberlistLog{g.incidents, g.config.Log}, "", 0)
-	t, err := newTransport(ctx, g.config, logger, g.paths.dialled)
+	t, err := newTransport(ctx, g, id, logger)
 	if err != nil {
 		return err
 	}
@@ -140,6 +146,7 @@ func (g *Gossip) memberlistConfig(id string, t *transport, logger *log.Logger) *
 	c.GossipToTheDeadTime = timing.Dead
 	c.PushPullInterval = timing.Sync
 	c.EnableCompression = false // messages are short: compressing them would cost more than all else
+	c.UDPBufferSize -= signedOverhead
 	c.TCPTimeout = timing.Connect
 	c.Delegate, c.Events, c.Alive, c.Merge, c.Ping = d, d, d, d, d
 	c.Logger = logger
@@ -217,8 +224,10 @@ func (g *Gossip) Unreached() error {
 // Refusals returns how often other nodes were refused, by reason.
 func (g *Gossip) Refusals() map[string]uint64 { return g.incidents.Refusals() }
 
-// Notes returns a note for the status if this node has recently refused another.
-func (g *Gossip) Notes() []diagnosis.Message { return g.incidents.Notes() }
+// Notes returns notes for the status: that this node has recently refused another, or admits the old release.
+func (g *Gossip) Notes() []diagnosis.Message {
+	return append(g.incidents.Notes(), g.oldReleaseNotes()...)
+}
 
 // A Namesake is another process with this node's name.
 type Namesake struct {

@@ -42,6 +42,9 @@ type Meta struct {
 	InheritedName bool // Name is from its data directory, and is not its hostname
 
 	Zone string // see CheckZone; "" if it has none
+
+	oldRelease    bool // it can't prove that it has the cluster secret
+	knowsOldNodes bool // see Gossip.announceOldNodes
 }
 
 // metaFormat is the first byte of encoded metadata. New fields are added at the end, where older nodes ignore them. Any
@@ -55,6 +58,8 @@ const (
 	flagWantsAside
 	flagZone // the zone follows the addresses
 	flagInheritedName
+	flagCanProve
+	flagKnowsOldNodes
 )
 
 // encode returns the metadata as it is sent, without Gossip. It returns an error that names the field if the name is not valid,
@@ -75,6 +80,12 @@ func (m Meta) encode() ([]byte, error) {
 	}
 	if m.InheritedName {
 		flags |= flagInheritedName
+	}
+	if !m.oldRelease {
+		flags |= flagCanProve
+	}
+	if m.knowsOldNodes {
+		flags |= flagKnowsOldNodes
 	}
 	texts := []string{m.Name, m.Peer, m.GRPC, m.Admin}
 	if m.Zone != "" {
@@ -118,6 +129,9 @@ func decodeMeta(b []byte) (Meta, error) {
 		WantsAside:  b[1]&flagWantsAside != 0,
 
 		InheritedName: b[1]&flagInheritedName != 0,
+
+		oldRelease:    b[1]&flagCanProve == 0,
+		knowsOldNodes: b[1]&flagKnowsOldNodes != 0,
 	}
 	texts := []*string{&m.Name, &m.Peer, &m.GRPC, &m.Admin}
 	if b[1]&flagZone != 0 {

@@ -33,8 +33,14 @@ func TestMetaSurvivesTheTrip(t *testing.T) {
 
 // The bits are part of the protocol. 0.3.0 sets and reads only the lowest.
 func TestMetaFlags(t *testing.T) {
-	for flags := range byte(8) {
-		m := Meta{Name: "a", Draining: flags&1 != 0, AllowsAside: flags&2 != 0, WantsAside: flags&4 != 0}
+	for flags := range byte(128) {
+		if flags&8 != 0 { // the zone's
+			continue
+		}
+		m := Meta{
+			Name: "a", Draining: flags&1 != 0, AllowsAside: flags&2 != 0, WantsAside: flags&4 != 0,
+			InheritedName: flags&16 != 0, oldRelease: flags&32 == 0, knowsOldNodes: flags&64 != 0,
+		}
 		b := encoded(t, m)
 		if b[1] != flags {
 			t.Errorf("%+v has the flags %03b, want %03b", m, b[1], flags)

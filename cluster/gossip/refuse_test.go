@@ -120,7 +120,7 @@ func TestConnectionWithoutDataIsNoRefusedNode(t *testing.T) {
 	if err := conn.Close(); err != nil {
 		t.Fatal(err)
 	}
-	testwait.Until(t, "the end of the connection is logged", func() bool { return len(log.Lines("label", "127.0.0.1")) > 0 })
+	testwait.Until(t, "the end of the connection is logged", func() bool { return len(log.Lines("closing a connection", "127.0.0.1")) > 0 })
 	if refused := g.Refusals(); refused["label"] != 0 || len(log.Lines("level=WARN", "rejected")) != 0 {
 		t.Errorf("refused %v: %q", refused, log.Lines())
 	}
@@ -193,10 +193,10 @@ func TestMemberlistHasTheTextsOfRefusals(t *testing.T) {
 			x, a := start(t, nw, ours), start(t, nw, theirs)
 			testwait.Until(t, "memberlist says "+r.text, func() bool {
 				if c.logged {
-					x.list.Ping("a", net.UDPAddrFromAddrPort(a.addr))
+					x.list.Ping(a.transport.id, net.UDPAddrFromAddrPort(a.addr))
 					return len(log.Lines("rejected", "host=127.0.0.1", r.reason, "cause="+r.label)) > 0
 				}
-				answered, err := x.transport.join(x.list, a.addr)
+				answered, err := x.transport.join(x.list, a.addr, false)
 				return answered && err != nil && refusalIn(err.Error()) != nil && *refusalIn(err.Error()) == r
 			})
 		}

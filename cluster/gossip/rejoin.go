@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cluster/diagnosis"
+	"github.com/overten/sluice/cluster/internal/proof"
+	"github.com/overten/sluice/cluster/internal/upgrade"
 )
 
 // Bounds of one round of attempts to reach missing members.
@@ -54,6 +56,9 @@ func (g *Gossip) rejoinSeeds(ctx context.Context) {
 		}
 		a.join(addrs)
 	})
+	a.joinOldCluster()
+	g.seedFailed.Store(len(a.errs) > 0)
+	g.triedSeeds.CompareAndSwap(nil, new(time.Now()))
 	if err := errors.Join(a.errs...); err != nil && a.reached == 0 && ctx.Err() == nil {
 		g.unreached.Store(&err)
 	} else {
@@ -102,6 +107,7 @@ type attempt struct {
 	tried   map[netip.AddrPort]bool
 	reached int
 	errs    []error
+	old     []netip.AddrPort // nodes of the old release that an undecided gate has kept out
 }
 
 func (g *Gossip) attempt() *attempt { return &attempt{g: g, tried: map[netip.AddrPort]bool{}} }
@@ -148,16 +154,54 @@ func (a *attempt) join(addrs []netip.AddrPort) {
 		return skip
 	})
 	a.mu.Unlock()
-	inParallel(addrs, func(addr netip.AddrPort) {
-		switch answered, err := a.g.transport.join(a.g.list, addr); {
-		case err == nil:
-			a.answered(addr)
-		case answered:
-			a.refused(addr, err)
-		default:
-			a.failed(err)
-		}
-	})
+	inParallel(addrs, func(addr netip.AddrPort) { a.joinAt(addr, false) })
+}
+
+func (a *attempt) joinAt(addr netip.AddrPort, allowOldRelease bool) {
+	switch answered, err := a.g.transport.join(a.g.list, addr, allowOldRelease); {
+	case err == nil:
+		a.answered(addr)
+	case errors.Is(err, errOldRelease):
+		a.metOldRelease(addr)
+	case errors.Is(err, proof.ErrOtherSecret):
+		a.rejected(addr, "key_file", err)
+	case answered:
+		a.refused(addr, err)
+	default:
+		a.failed(err)
+	}
+}
+
+// rejected records that the running node at addr has not proved the secret.
+func (a *attempt) rejected(addr netip.AddrPort, cause string, reason error) {
+	a.g.transport.reject(addr.String(), cause, reason)
+	err := fmt.Errorf("%s: %w", addr, reason)
+	a.g.refusal.Store(&refusal{err: err, addr: addr, at: time.Now()})
+	a.failed(err)
+}
+
+var errNotJoinedYet = errors.New("the node runs release " + upgrade.OldRelease + ", and will be joined when the other seeds have responded")
+
+// metOldRelease records that the node at addr runs the old release, and that the gate was not open.
+func (a *attempt) metOldRelease(addr netip.AddrPort) {
+	if !a.g.gate.MayOpen() && !a.g.gate.IsOpen() {
+		a.rejected(addr, "old_release", errOldRelease)
+		return
+	}
+	// This node must not start alone while it waits for the other seeds.
+	a.g.refusal.Store(&refusal{err: fmt.Errorf("%s: %w", addr, errNotJoinedYet), addr: addr, at: time.Now()})
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.old = append(a.old, addr)
+}
+
+// joinOldCluster joins at the seeds that run the old release. Call it when all seeds have responded or failed,
+// because any of them may say that the cluster no longer admits that release.
+func (a *attempt) joinOldCluster() {
+	inParallel(slices.Clone(a.old), func(addr netip.AddrPort) { a.joinAt(addr, a.g.gate.MayOpen()) })
+	if r := a.g.refusal.Load(); r != nil && errors.Is(r.err, errNotJoinedYet) {
+		a.g.refusal.CompareAndSwap(r, nil)
+	}
 }
 
 // report logs the errors of the attempt, whose joins must have returned: as a warning if it reached nobody and this node has

@@ -48,8 +48,7 @@ type life struct {
 
 type lost struct {
 	addr netip.AddrPort
-	grpc string
-	zone string
+	meta Meta
 	at   time.Time
 }
 
@@ -134,7 +133,7 @@ func (r *roster) goneLocked(id string, now time.Time) {
 	if l == nil || l.forgotten || l.meta.Name == r.name || r.aliveLocked(l.meta.Name) {
 		return
 	}
-	e := lost{addr: l.addr, grpc: l.meta.GRPC, zone: l.meta.Zone, at: now}
+	e := lost{addr: l.addr, meta: l.meta, at: now}
 	if l.meta.Draining {
 		remember(r.left, l.meta.Name, e)
 		return
@@ -173,12 +172,12 @@ func (r *roster) former(now time.Time) (all []Former) {
 	defer r.mu.Unlock()
 	for name, e := range r.lost {
 		if now.Sub(e.at) < lostFor {
-			all = append(all, Former{Name: name, GRPC: e.grpc, Gossip: e.addr.String(), At: e.at, Zone: e.zone})
+			all = append(all, Former{Name: name, GRPC: e.meta.GRPC, Gossip: e.addr.String(), At: e.at, Zone: e.meta.Zone})
 		}
 	}
 	for name, e := range r.left {
 		if _, vanished := r.lost[name]; !vanished && now.Sub(e.at) < leftFor {
-			all = append(all, Former{Name: name, GRPC: e.grpc, Gossip: e.addr.String(), At: e.at, Left: true, Zone: e.zone})
+			all = append(all, Former{Name: name, GRPC: e.meta.GRPC, Gossip: e.addr.String(), At: e.at, Left: true, Zone: e.meta.Zone})
 		}
 	}
 	return all
@@ -333,6 +332,12 @@ func (r *roster) others() map[string]life {
 		}
 	}
 	return all
+}
+
+func (r *roster) hasMet() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.met
 }
 
 func (r *roster) hasJoined() bool {

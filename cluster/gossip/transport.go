@@ -4,24 +4,25 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"crypto/tls"
 	"errors"
-	"io"
 	"log"
 	"net"
 	"net/netip"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/overten/sluice/cluster/internal/proof"
+	"github.com/overten/sluice/cluster/internal/upgrade"
 )
 
 // How often to try when the kernel picks the port: it may be free for TCP and taken for UDP.
 const bindTries = 10
 
 var (
-	errCut         = errors.New("cut off by a test")
-	errNothingSent = errors.New("the other side closed the connection without sending anything")
+	errCut = errors.New("cut off by a test")
 
 	// Of a node that was dialled. Those who read them have given its address by --join.
 	errNoGossip = errors.New("that address is not a gossip port: --join needs the other node's --gossip port (7946 by default)")
@@ -33,8 +34,9 @@ var (
 // an error.
 const firstOfAnswers = "\x02\x06\x09\x0a\x0d"
 
-// A transport is memberlist's own over TCP and UDP, with two differences. The connections that it dials end with a
-// context: so a silent peer does not delay a shutdown. Those that it accepts are of the type acceptedConn.
+// A transport is memberlist's own over TCP and UDP, but lets memberlist read only what comes from nodes with the
+// cluster secret: see packet.go and handshake.go. The connections that it dials end with a context, so a silent
+// peer doesn't delay a shutdown.
 type transport struct {
 	memberlist.NodeAwareTransport
 	port    int     // of both sockets
@@ -42,30 +44,44 @@ type transport struct {
 	ctx     context.Context
 	cut     func(network, addr string) bool // nil: never
 	dialled func(addr string, err error)    // is called after each attempt to connect
-	joining sync.Map                        // the *endingConn of each call of join, by the name that it has made up
+	joining sync.Map                        // the *joinAttempt of each call of join, by the name that it has made up
 
-	accepted   chan net.Conn // what StreamCh returns
+	id     string // memberlist's name for this process
+	gossip *Gossip
+	config *settled
+	gate   *upgrade.Gate
+	tls    *tls.Config
+
+	accepted   chan net.Conn           // what StreamCh returns
+	packets    chan *memberlist.Packet // what PacketCh returns
 	down       context.Context
-	setDown    context.CancelFunc // ends down, and so forwardAccepted
-	forwarding sync.WaitGroup     // forwardAccepted
+	setDown    context.CancelFunc // ends down
+	forwarding sync.WaitGroup     // the goroutines that end with down
 }
 
 var _ memberlist.NodeAwareTransport = (*transport)(nil)
 
-// newTransport opens the TCP and UDP sockets at s.bind, and returns their transport, which the caller must shut down. With port 0
-// the system picks one. The end of ctx closes the connections that the transport dials, but not the sockets. dialled is called
-// after each attempt to connect, with a nil error on success, and must not be nil.
-func newTransport(ctx context.Context, s settled, logger *log.Logger, dialled func(addr string, err error)) (*transport, error) {
+// newTransport opens the TCP and UDP sockets of g, and returns their transport, which the caller must shut down. With
+// port 0 the system picks one. The end of ctx closes the connections that the transport dials, but not the sockets. id
+// is memberlist's name for this process.
+func newTransport(ctx context.Context, g *Gossip, id string, logger *log.Logger) (*transport, error) {
+	s := g.config
+	secured, err := s.Key.TLSConfig()
+	if err != nil {
+		return nil, err
+	}
 	sockets, port, err := openSockets(s, logger)
 	if err != nil {
 		return nil, err
 	}
 	t := &transport{
-		NodeAwareTransport: sockets, port: port, network: s.Network,
-		ctx: ctx, cut: s.Cut, dialled: dialled, accepted: make(chan net.Conn),
+		NodeAwareTransport: sockets, port: port, network: s.Network, ctx: ctx, cut: s.Cut, dialled: g.paths.dialled,
+		id: id, gossip: g, config: &g.config, gate: g.gate, tls: secured,
+		accepted: make(chan net.Conn), packets: make(chan *memberlist.Packet),
 	}
 	t.down, t.setDown = context.WithCancel(context.Background())
-	t.forwarding.Go(t.forwardAccepted)
+	t.forwarding.Go(t.acceptConnections)
+	t.forwarding.Go(t.forwardPackets)
 	return t, nil
 }
 
@@ -94,57 +110,81 @@ func openSockets(s settled, logger *log.Logger) (sockets memberlist.NodeAwareTra
 // StreamCh returns the channel from which memberlist takes accepted connections.
 func (t *transport) StreamCh() <-chan net.Conn { return t.accepted }
 
-// forwardAccepted passes accepted connections on to memberlist until Shutdown has closed the sockets. It blocks: newTransport
-// runs it in one goroutine.
-func (t *transport) forwardAccepted() {
+// acceptConnections starts a handshake on each accepted connection, until Shutdown has closed the sockets.
+func (t *transport) acceptConnections() {
 	for {
 		select {
 		case conn := <-t.NodeAwareTransport.StreamCh():
-			select {
-			case t.accepted <- &acceptedConn{Conn: conn}:
-			case <-t.down.Done():
-				_ = conn.Close()
-			}
+			t.forwarding.Go(func() { t.forwardConnection(conn) })
 		case <-t.down.Done():
 			return
 		}
 	}
 }
 
+// forwardConnection passes conn on to memberlist if admit accepts it, and otherwise closes it.
+func (t *transport) forwardConnection(conn net.Conn) {
+	defer context.AfterFunc(t.down, func() { _ = conn.Close() })()
+	_ = conn.SetDeadline(time.Now().Add(t.config.Timing.Connect)) // memberlist sets its own afterwards
+	admitted, err := t.admit(conn)
+	if err != nil {
+		t.config.Log.Debug("gossip: closing a connection", "from", conn.RemoteAddr().String(), "error", err.Error())
+		_ = conn.Close()
+		return
+	}
+	select {
+	case t.accepted <- admitted:
+	case <-t.down.Done():
+		_ = conn.Close()
+	}
+}
+
 // Shutdown closes the sockets and ends all goroutines. It may be called several times.
 func (t *transport) Shutdown() error {
-	err := t.NodeAwareTransport.Shutdown() // may wait until a connection is taken, so forwardAccepted ends later
+	err := t.NodeAwareTransport.Shutdown() // may wait until a connection is taken, so acceptConnections ends later
 	t.setDown()
 	t.forwarding.Wait()
 	return err
 }
 
-func (t *transport) WriteToAddress(b []byte, a memberlist.Address) (time.Time, error) {
-	if t.cut != nil && t.cut("udp", a.Addr) {
-		return time.Now(), nil // lost, as a packet is
-	}
-	return t.NodeAwareTransport.WriteToAddress(b, a)
-}
-
-// DialAddressTimeout connects to a.Addr by TCP, for memberlist, and passes the result to t.dialled. timeout bounds only the
-// dialling. The caller must close the connection; the end of t.ctx closes it too. If a.Name is that of a running join, that join
-// sees what is read from it.
+// DialAddressTimeout returns a connection for memberlist on which the other node has proved the secret. If that node
+// runs the old release and is admitted, it dials again and skips the proof. timeout limits each step.
 func (t *transport) DialAddressTimeout(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
-	if t.cut != nil && t.cut("tcp", a.Addr) {
-		t.dialled(a.Addr, errCut)
-		return nil, errCut
+	attempt := new(joinAttempt)
+	if ofJoin, ok := t.joining.Load(a.Name); ok {
+		attempt = ofJoin.(*joinAttempt)
 	}
-	conn, err := t.dial(a.Addr, timeout)
-	t.dialled(a.Addr, err)
+	conn, err := t.connect(a.Addr, timeout)
 	if err != nil {
 		return nil, err
 	}
-	c := new(endingConn)
-	if ofJoin, ok := t.joining.Load(a.Name); ok {
-		c = ofJoin.(*endingConn)
+	_ = conn.SetDeadline(time.Now().Add(timeout)) // memberlist sets its own afterwards
+	secured, err := t.proveTo(conn)
+	if err != nil {
+		_ = conn.Close()
+		if !errors.Is(err, errOldRelease) || !t.gate.IsOpen() && !attempt.allowsOldRelease {
+			attempt.handshake = err
+			return nil, err
+		}
+		if secured, err = t.connect(a.Addr, timeout); err != nil {
+			return nil, err
+		}
 	}
-	c.Conn, c.forget = conn, context.AfterFunc(t.ctx, func() { _ = conn.Close() })
-	return c, nil
+	return &observedConn{secured, attempt}, nil
+}
+
+// connect dials addr, and passes the result to t.dialled. The end of t.ctx closes the connection.
+func (t *transport) connect(addr string, timeout time.Duration) (net.Conn, error) {
+	if t.cut != nil && t.cut("tcp", addr) {
+		t.dialled(addr, errCut)
+		return nil, errCut
+	}
+	conn, err := t.dial(addr, timeout)
+	t.dialled(addr, err)
+	if err != nil {
+		return nil, err
+	}
+	return &endingConn{conn, context.AfterFunc(t.ctx, func() { _ = conn.Close() })}, nil
 }
 
 func (t *transport) dial(addr string, timeout time.Duration) (net.Conn, error) {
@@ -155,61 +195,49 @@ func (t *transport) dial(addr string, timeout time.Duration) (net.Conn, error) {
 	return dialer.DialContext(t.ctx, "tcp", addr)
 }
 
-// join has list, which uses t, exchange its members with the node at addr, and blocks until that has ended. answered reports
-// whether gossip has answered there, and the connection held. Only a running node with this one's label does that, also if the
-// exchange fails. err is nil if the exchange succeeded.
-func (t *transport) join(list *memberlist.Memberlist, addr netip.AddrPort) (answered bool, err error) {
-	name, conn := rand.Text(), new(endingConn)
-	t.joining.Store(name, conn)
-	defer t.joining.Delete(name)
-	_, err = list.Join([]string{name + "/" + addr.String()})              // memberlist passes the name to DialAddressTimeout
-	return conn.received && !conn.broken, cmp.Or(errors.Unwrap(err), err) // a list of errors, here of one
+// A joinAttempt connects a call of join with the connection that memberlist dials for it.
+type joinAttempt struct {
+	allowsOldRelease bool // even if the gate isn't open yet
+
+	handshake error // memberlist would pass on only its text
+	received  bool  // gossip was read
+	broken    bool  // a Read has failed
 }
 
-// An endingConn is a connection that this node has dialled. It is closed when the context of its transport ends. If another program, or
-// another port of a node, answers there, Read returns errNoGossip: memberlist would take that for a message of another kind, or for a
-// node that does not encrypt.
+// join has list, which uses t, exchange its members with the node at addr, and blocks until that has ended. answered
+// reports whether gossip has responded there, and the connection held. Only a running node with this one's label does
+// that, also if the exchange fails. err is nil if the exchange succeeded.
+func (t *transport) join(list *memberlist.Memberlist, addr netip.AddrPort, allowOldRelease bool) (answered bool, err error) {
+	name, attempt := rand.Text(), &joinAttempt{allowsOldRelease: allowOldRelease}
+	t.joining.Store(name, attempt)
+	defer t.joining.Delete(name)
+	_, err = list.Join([]string{name + "/" + addr.String()}) // memberlist passes the name to DialAddressTimeout
+	if errors.Is(attempt.handshake, errOldRelease) || errors.Is(attempt.handshake, proof.ErrOtherSecret) {
+		return true, attempt.handshake
+	}
+	return attempt.received && !attempt.broken, cmp.Or(errors.Unwrap(err), err) // a list of errors, here of one
+}
+
+// An observedConn notes in a joinAttempt how its reads have ended.
+type observedConn struct {
+	net.Conn
+	attempt *joinAttempt
+}
+
+func (c *observedConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	c.attempt.received = c.attempt.received || n > 0
+	c.attempt.broken = c.attempt.broken || err != nil && n == 0 // TLS returns io.EOF with the last bytes
+	return n, err
+}
+
+// An endingConn is a connection that this node has dialled. It is closed when the context of its transport ends.
 type endingConn struct {
 	net.Conn
-	forget   func() bool
-	received bool // gossip was read
-	broken   bool // a Read has failed
-}
-
-// Read reads from the connection, and sets c.received and c.broken. Until gossip has been read, it returns errNoGossip if the
-// first byte is not that of an answer of memberlist's, and errNoAnswer in place of io.EOF.
-func (c *endingConn) Read(b []byte) (int, error) {
-	n, err := c.Conn.Read(b)
-	switch {
-	case c.received:
-	case n > 0 && strings.IndexByte(firstOfAnswers, b[0]) < 0:
-		return 0, errNoGossip
-	case n == 0 && errors.Is(err, io.EOF):
-		return 0, errNoAnswer
-	}
-	c.received, c.broken = c.received || n > 0, c.broken || err != nil
-	return n, err
+	forget func() bool
 }
 
 func (c *endingConn) Close() error {
 	c.forget()
 	return c.Conn.Close()
-}
-
-// An acceptedConn is a connection that another node or program has dialled. If that closes it without sending anything,
-// as a port scan does, Read returns errNothingSent: memberlist would take io.EOF for a stream without a label, and so
-// for a node of another cluster.
-type acceptedConn struct {
-	net.Conn
-	received bool // something was read
-}
-
-// Read reads from the connection. It returns errNothingSent in place of io.EOF if no byte has ever come.
-func (c *acceptedConn) Read(b []byte) (int, error) {
-	n, err := c.Conn.Read(b)
-	c.received = c.received || n > 0
-	if !c.received && errors.Is(err, io.EOF) {
-		err = errNothingSent
-	}
-	return n, err
 }

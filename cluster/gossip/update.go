@@ -12,9 +12,20 @@ import (
 // or Shutdown. m replaces all of the metadata, and its Gossip is ignored. Metadata that is too long is an error too. After an
 // error nothing has changed. It locks g.updating and g.mu, and repeats the message by itself.
 func (g *Gossip) Update(m Meta) error {
+	return g.change(func(own *Meta) {
+		m.Gossip, m.knowsOldNodes = "", own.knowsOldNodes
+		*own = m
+	})
+}
+
+// change is Update for the result of an edit of the current metadata.
+func (g *Gossip) change(edit func(*Meta)) error {
 	g.updating.Lock()
 	defer g.updating.Unlock()
-	m.Gossip = ""
+	g.mu.Lock()
+	m := g.meta
+	g.mu.Unlock()
+	edit(&m)
 	b, err := m.encode()
 	if err != nil {
 		return fmt.Errorf("gossip: %w", err)

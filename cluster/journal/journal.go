@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/overten/sluice/cluster/ownership"
@@ -61,6 +62,8 @@ type Journal struct {
 	fault    fault
 	status   Status
 	kept     keptFiles
+
+	demandsProof atomic.Bool
 
 	writer  writer
 	segment int64                  // the size at which a segment gets no more blocks

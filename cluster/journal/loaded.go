@@ -25,6 +25,9 @@ type Loaded struct {
 	// own files must reach at least as far.
 	Active map[string]time.Time
 
+	// DemandedProof is the last value that the previous process has passed to SetDemandsProof.
+	DemandedProof bool
+
 	// EarlierMembers are the members that the files name, if all were written with another cluster secret.
 	EarlierMembers []string
 	// SecretChanged says that the node was only just shut down with that secret, as the procedure for changing it asks.
@@ -46,6 +49,7 @@ func (j *Journal) noteFiles(numbers []uint64) {
 
 func (j *Journal) noteLoaded(c *contents) {
 	j.loaded.AsOf = c.clocks[c.life].wall
+	j.loaded.DemandedProof = hasProofMark(j.Dir, c.life)
 	j.loaded.Active = make(map[string]time.Time, len(c.active))
 	for name, at := range c.active {
 		if !at.IsZero() {

@@ -21,10 +21,11 @@ const (
 
 // A writer has what belongs to the goroutine that writes.
 type writer struct {
-	life    uint64    // the first segment of this process; 0: there is none yet
-	mark    uint64    // the segment that is marked as the newest; 0: none
-	sum     uint32    // of the last block
-	retryAt time.Time // nothing is written before
+	life         uint64    // the first segment of this process; 0: there is none yet
+	mark         uint64    // the segment that is marked as the newest; 0: none
+	demandsProof bool      // the directory says so for this process
+	sum          uint32    // of the last block
+	retryAt      time.Time // nothing is written before
 
 	changes, state []byte // memory for blocks
 }
@@ -69,6 +70,7 @@ func (j *Journal) write(states int) (ok bool) {
 	for ok = j.writePending(); ok && states > 0; {
 		p, wanted := j.nextWanted()
 		if !wanted {
+			j.storeProofMark()
 			return j.resume()
 		}
 		var n int

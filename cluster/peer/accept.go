@@ -74,6 +74,7 @@ func (t *Transport) acceptStream(ctx context.Context, kind streamKind, h *peerv1
 		t.logRefusal(h, err)
 		return nil, nil, err
 	}
+	t.callers.of(ctx).greeted.Store(true)
 	ours := t.newHello(h.GetName())
 	if err := send(ours); err != nil { // also to an outdated process, which learns of the later one by it
 		return nil, nil, err

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -137,6 +138,9 @@ func (d *dialer) connectOnce(ctx context.Context, addr string) (reached bool, er
 	defer conn.Close()
 	helloTimer := time.AfterFunc(helloTimeout, cancel)
 	defer helloTimer.Stop()
+	if err := d.node.transport.prove(ctx, conn, addr, cancel); err != nil {
+		return true, cmp.Or(raw.mismatch(), err)
+	}
 	onHello := func(h *peerv1.Hello) (boot uint64, silence *silenceTimer, err error) {
 		if !helloTimer.Stop() {
 			return 0, nil, context.DeadlineExceeded
@@ -162,10 +166,7 @@ func (d *dialer) connectOnce(ctx context.Context, addr string) (reached bool, er
 	default:
 		err = d.forwardCalls(ctx, conn, client, onHello)
 	}
-	if apart := raw.mismatch(); apart != nil {
-		return true, apart
-	}
-	return true, err
+	return true, cmp.Or(raw.mismatch(), err)
 }
 
 // startProbes sends probes on the connection for frames, if both nodes support them.

@@ -23,6 +23,11 @@
 // broke, and a gRPC server may lose the end of it. What a node sent just before it died is what the copies of its partitions
 // need.
 //
+// # Proof of the secret
+//
+// Each connection begins with a call in which both sides prove that they have the cluster secret: see prove.go. The port
+// serves nothing else on a connection before that: see callers.go. Later messages carry no proof, and cost nothing more.
+//
 // # Hello
 //
 // Each side begins a stream with a hello. It has the node's name, the number of its process (boot), its release, the version of the

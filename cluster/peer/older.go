@@ -70,6 +70,9 @@ func (t *Transport) failIfNewcomer(h *peerv1.Hello, err error) {
 // ErrOldRelease is the error of a node that meets one of a release that is too old.
 var ErrOldRelease = errors.New("a cluster is upgraded one release at a time, so upgrade all nodes to " + previousRelease + " first, or stop that node")
 
+// ErrOtherRelease is the error for a rollback to any release but the previous one.
+var ErrOtherRelease = errors.New("must be " + previousRelease + ", because a cluster can be rolled back only to the previous release")
+
 // ErrCannotForget is never returned.
 //
 // Deprecated: every release that can be a member can forget a former one.

@@ -32,7 +32,7 @@ func (t *Transport) logRefusal(h *peerv1.Hello, err error) {
 }
 
 // Refusals returns how many streams of other nodes this node has refused since it started, by reason: "protocol",
-// "key_file", "name_taken", "other_node" or, for an invalid hello, "hello". A refused node tries again and again, and
+// "key_file", "no_proof", "name_taken", "other_node" or, for an invalid hello, "hello". A refused node tries again and again, and
 // each attempt counts. The map belongs to the caller.
 func (t *Transport) Refusals() map[string]uint64 { return t.incidents.Refusals() }
 

@@ -17,6 +17,8 @@ import (
 	"google.golang.org/grpc/keepalive"
 
 	"github.com/overten/sluice/cluster/diagnosis"
+	"github.com/overten/sluice/cluster/internal/proof"
+	"github.com/overten/sluice/cluster/internal/upgrade"
 	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/limiter"
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
@@ -30,6 +32,12 @@ type Config struct {
 	Handler  Handler
 	Log      *slog.Logger
 	Clock    func() limiter.Instant // of this node; stamps and deadlines are by it
+
+	Key proof.Key // only nodes with the same key are served or called
+	// Address is where other nodes dial this one. A proof that was made for another address is rejected,
+	// so that whoever receives it there can't pass it on. "": any address.
+	Address string
+	Gate    *upgrade.Gate // makes the exception for nodes of the old release; nil: there is none
 
 	ServerOptions []grpc.ServerOption
 	DialOptions   []grpc.DialOption // connections are not encrypted if there are none
@@ -72,6 +80,7 @@ type Address struct {
 type Transport struct {
 	Config
 	server      *grpc.Server
+	callers     *callers
 	ctx         context.Context // ends when stopDialers is called
 	stopDialers context.CancelFunc
 	goroutines  sync.WaitGroup // all that Close waits for
@@ -108,6 +117,10 @@ func New(c Config) *Transport {
 	if t.Dial == nil {
 		t.Dial = dialTCP
 	}
+	if t.Gate == nil {
+		t.Gate = upgrade.NewGate(true, nil)
+	}
+	t.callers = &callers{Listener: c.Listener}
 	t.incidents = diagnosis.NewLog(c.Log)
 	t.ctx, t.stopDialers = context.WithCancel(context.Background())
 	options := []grpc.ServerOption{
@@ -119,11 +132,14 @@ func New(c Config) *Transport {
 		grpc.MaxHeaderListSize(maxHeaderList),
 		grpc.ConnectionTimeout(10 * time.Second),
 		grpc.WaitForHandlers(true),
+		grpc.ChainUnaryInterceptor(t.guardUnary),
+		grpc.ChainStreamInterceptor(t.guardStream),
 		// Those that were cut off without a word are given up after a while.
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 10 * time.Second, Timeout: 10 * time.Second}),
 	}
 	t.server = grpc.NewServer(append(options, c.ServerOptions...)...)
 	peerv1.RegisterPeerServiceServer(t.server, &service{transport: t})
+	peerv1.RegisterPeerProofServiceServer(t.server, &proofService{transport: t})
 	if c.Probes != nil {
 		peerv1.RegisterPeerProbeServiceServer(t.server, &probeService{transport: t})
 	}
@@ -135,7 +151,7 @@ func New(c Config) *Transport {
 	}
 	t.goroutines.Go(t.watchStreams)
 	t.goroutines.Go(func() {
-		if err := t.server.Serve(c.Listener); err != nil && !errors.Is(err, grpc.ErrServerStopped) {
+		if err := t.server.Serve(t.callers); err != nil && !errors.Is(err, grpc.ErrServerStopped) {
 			t.fail(fmt.Errorf("the peer port has stopped accepting connections: %w", err))
 		}
 	})

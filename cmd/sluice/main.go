@@ -87,7 +87,7 @@ turns that port off. An empty list of allowed names, such as SLUICE_GRPC_ALLOW, 
 	root.AddCommand(servecmd.NewServe(version), servecmd.NewGateway(version), servecmd.NewDemo(version), servecmd.NewReload())
 	root.AddCommand(callcmd.NewCheck(), callcmd.NewAcquire(), callcmd.NewRelease())
 	root.AddCommand(admincmd.NewStatus(), admincmd.NewReady(), admincmd.NewTop(), admincmd.NewInspect(), admincmd.NewLeases())
-	root.AddCommand(admincmd.NewReset(), admincmd.NewForget(), admincmd.NewUsage(), restorecmd.New())
+	root.AddCommand(admincmd.NewReset(), admincmd.NewForget(), admincmd.NewAdmit(), admincmd.NewUsage(), restorecmd.New())
 	root.AddCommand(policycmd.New(), newVersion())
 	root.SetVersionTemplate("{{.Version}}\n")
 	return cli.PrepareRoot(root)

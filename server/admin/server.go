@@ -60,6 +60,8 @@ type Config struct {
 	AwaitedDisks func(ctx context.Context) []string
 	// AcceptCounts is the method of cluster.Node. nil: there is no CountsAdminService.
 	AcceptCounts func(ctx context.Context) error
+	// AdmitRelease is the method of cluster.Node. nil: there is no UpgradeAdminService.
+	AdmitRelease func(release string, cancel bool) error
 	// Register adds further services. It may be nil.
 	Register func(grpc.ServiceRegistrar)
 }
@@ -94,6 +96,9 @@ func NewServer(c Config) *Server {
 	}
 	if c.AcceptCounts != nil {
 		adminv1.RegisterCountsAdminServiceServer(s.grpc, &countsService{admin: s.service, accept: c.AcceptCounts})
+	}
+	if c.AdmitRelease != nil {
+		adminv1.RegisterUpgradeAdminServiceServer(s.grpc, &upgradeService{admit: c.AdmitRelease})
 	}
 	if c.Register != nil {
 		c.Register(s.grpc)

@@ -22,6 +22,7 @@ const origin = 5000 * time.Hour // of the monotonic clocks
 
 var (
 	january = time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
+	secret  = []byte("the secret of the cluster")
 	monthly = limiter.Key{ID: limiter.IdentityOf(1, 2)}
 	hourly  = limiter.Key{ID: limiter.IdentityOf(3, 4)}
 )
@@ -39,7 +40,7 @@ func runToday(t *testing.T, dir string, at time.Duration, use func(*limiter.Tabl
 		defer time.Sleep(time.Minute) // memberlist leaves running probes to their timeouts
 		start := time.Now()
 		n := must(cluster.Start(cluster.Config{
-			Name: "a", Partitions: 1, Peer: "127.0.0.1:0", Gossip: "127.0.0.1:0", Secrets: 1, MaxKeys: 100, DataDir: dir,
+			Name: "a", Partitions: 1, Peer: "127.0.0.1:0", Gossip: "127.0.0.1:0", Secret: secret, MaxKeys: 100, DataDir: dir,
 			BootstrapAfter: time.Millisecond, Log: slog.New(slog.DiscardHandler), Network: new(gossiptest.Network),
 			Rules: cluster.Rules{Tier: func(string) *limiter.Tier { return nil }, Horizon: 31 * 24 * time.Hour, LargestLimit: 1000},
 			Clock: func() limiter.Instant { return limiter.Instant(origin + time.Since(start)) },
@@ -62,7 +63,7 @@ func runToday(t *testing.T, dir string, at time.Duration, use func(*limiter.Tabl
 func runReleased(t *testing.T, dir string, at time.Duration, use func(*oldlimiter.Table, oldlimiter.Instant)) {
 	start := time.Now()
 	n := must(oldcluster.Start(oldcluster.Config{
-		Name: "a", Partitions: 1, Peer: "127.0.0.1:0", Gossip: "127.0.0.1:0", Secrets: 1, MaxKeys: 100, DataDir: dir,
+		Name: "a", Partitions: 1, Peer: "127.0.0.1:0", Gossip: "127.0.0.1:0", Secrets: must(oldlimiter.NewSecrets(secret)).Fingerprint(), MaxKeys: 100, DataDir: dir,
 		BootstrapAfter: time.Millisecond, Log: slog.New(slog.DiscardHandler),
 		Rules: oldcluster.Rules{Tier: func(string) *oldlimiter.Tier { return nil }, Horizon: 31 * 24 * time.Hour, LargestLimit: 1000},
 		Clock: func() oldlimiter.Instant { return oldlimiter.Instant(origin + time.Since(start)) },

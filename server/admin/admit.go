@@ -1,0 +1,28 @@
+package admin
+
+import (
+	"context"
+	"errors"
+
+	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/internal/rpcerror"
+	"github.com/overten/sluice/limiter/contract"
+	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
+)
+
+// upgradeService implements UpgradeAdminService.
+type upgradeService struct {
+	adminv1.UnimplementedUpgradeAdminServiceServer
+	admit func(release string, cancel bool) error
+}
+
+// AdmitRelease lets nodes of the previous release join the cluster again.
+func (u *upgradeService) AdmitRelease(_ context.Context, req *adminv1.AdmitReleaseRequest) (*adminv1.AdmitReleaseResponse, error) {
+	switch err := u.admit(req.GetRelease(), req.GetCancel()); {
+	case errors.Is(err, peer.ErrOtherRelease):
+		return nil, rpcerror.BadRequest(contract.InvalidRequest, "release", "release", err.Error())
+	case err != nil:
+		return nil, rpcerror.Unavailable(err.Error() + ". Check sluice status, and then try again")
+	}
+	return new(adminv1.AdmitReleaseResponse), nil
+}
