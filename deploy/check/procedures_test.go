@@ -89,6 +89,15 @@ func TestUpgradeAndRollbackWithSystemd(t *testing.T) {
 		t.Errorf("the operator's files were\n%sand are now\n%s", before, after)
 	}
 
+	// Without the rollback's first step, the old release is a stranger. It says why, and doesn't count alone.
+	first.run(`timeout 2m sh -c 'while sluice status --output json | grep -q old_release_admitted; do sleep 0.2; done'`)
+	last.run("apt install --yes --allow-downgrades ./bin/dist/sluice_" + previous + "_*.deb && systemctl restart sluice")
+	last.run(`timeout 2m sh -c 'until grep -q "so it is waiting.*sluice admit" log; do sleep 0.2; done'`)
+	last.wantFailure("sluice ready", "sluice admit")
+	first.awaitHealthy(2)
+	first.run(commandsUnder(t, operationsPage, "### Admit the previous release")[0])
+	first.awaitHealthy(3)
+
 	all.run(rollback)
 	wantRelease(first, previous)
 	all.run("systemctl stop sluice")

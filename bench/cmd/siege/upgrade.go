@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -16,6 +17,9 @@ const (
 	allAtOnce = 3
 )
 
+// previousRelease is the release of the earlier build.
+const previousRelease = "0.6.0"
+
 // upgrade gives all nodes today's build, then the earlier one, and today's again, so many nodes at a time. Beside the load it
 // follows costs and meters unit by unit.
 func upgrade(atATime int) play {
@@ -23,7 +27,8 @@ func upgrade(atATime int) play {
 		u := &upgrader{stage: s, atATime: atATime}
 		for _, step := range []func(context.Context) error{
 			u.beginJobs, u.reserveMeters, u.switchTo(s.options.binary), u.settleMeters,
-			u.reserveMeters, u.switchTo(s.options.previous), u.switchTo(s.options.binary), u.settleMeters, u.settleJobs,
+			u.reserveMeters, u.awaitProof, u.admitPrevious, u.switchTo(s.options.previous),
+			u.switchTo(s.options.binary), u.awaitProof, u.settleMeters, u.settleJobs,
 		} {
 			if err := step(ctx); err != nil {
 				return err
@@ -85,6 +90,27 @@ func (u *upgrader) switchTo(binary string) func(context.Context) error {
 		}
 		return nil
 	}
+}
+
+// awaitProof waits until no node admits the earlier build any more.
+func (u *upgrader) awaitProof(ctx context.Context) error {
+	return poll(ctx, settleTimeout, func() error {
+		resp, err := u.fleet.Nodes[0].Admin().Members(ctx, &adminv1.MembersRequest{})
+		for _, m := range resp.GetMembers() {
+			for _, note := range m.GetNoteDetails() {
+				if note.GetCode() == "old_release_admitted" {
+					return fmt.Errorf("%s says: %s", m.GetName(), note.GetText())
+				}
+			}
+		}
+		return err
+	})
+}
+
+// admitPrevious takes the first step of a rollback.
+func (u *upgrader) admitPrevious(ctx context.Context) error {
+	u.say("an operator admits release %s", previousRelease)
+	return u.fleet.Nodes[0].Admit(ctx, previousRelease)
 }
 
 // beginJobs reserves units of each key: in turns with a slot, and without one as clients ask for that.

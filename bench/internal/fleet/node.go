@@ -105,6 +105,12 @@ func (n *Node) AcceptCounts(ctx context.Context) error {
 	return err
 }
 
+// Admit runs `sluice admit` against the node.
+func (n *Node) Admit(ctx context.Context, release string) error {
+	_, err := process.Output(exec.CommandContext(ctx, n.Binary, "admit", release, "--admin", n.place.admin))
+	return err
+}
+
 // QuickReconnect lets a connection find a node soon after that has started.
 var QuickReconnect = grpc.WithConnectParams(grpc.ConnectParams{
 	Backoff: backoff.Config{BaseDelay: 20 * time.Millisecond, Multiplier: 1.5, MaxDelay: 200 * time.Millisecond}, MinConnectTimeout: time.Second,
