@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/cluster/gossip"
 	"github.com/overten/sluice/cluster/internal/proof"
@@ -215,6 +217,9 @@ func (n *Node) Table() *limiter.Table { return n.table }
 // PeerAddr and GossipAddr return where other nodes reach this one.
 func (n *Node) PeerAddr() string   { return n.Peer }
 func (n *Node) GossipAddr() string { return n.gossip.Addr() }
+
+// PeerServices returns the services that the peer port serves.
+func (n *Node) PeerServices() map[string]grpc.ServiceInfo { return n.transport.Services() }
 
 // meta describes this node as a member.
 func (n *Node) meta() gossip.Meta {

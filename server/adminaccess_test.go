@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -170,6 +171,20 @@ func TestACertificateForCallingIsNoOperators(t *testing.T) {
 			}
 		})
 	}
+}
+
+// With one CA and a wide --peer-allow, a gateway gets through the peer port's handshake.
+func TestACertificateForCallingIsNoNodes(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		ca := pkitest.New(t, "ours")
+		own, gateway := ca.Issue("node.corp.test"), ca.Issue("edge.corp.test")
+		port := secure.Port{Cert: own.Cert, Key: own.Key, CA: ca.File, Allow: []string{"*.corp.test"}}
+		ports := startWithAllServices(t, func(c *server.Config) { c.Ports.GRPC, c.Ports.Peer = port, port })
+		responded, _ := visitor{t, otherMachine, credential{tls: ca.Client(&gateway)}}.tryAll(ports["--peer"])
+		if !slices.Equal(responded, documentedAsOpen(t)["--peer"]) {
+			t.Errorf("%v respond", responded)
+		}
+	})
 }
 
 // The node's files don't show that the operators' CA is above the gateways', so it starts.

@@ -15,8 +15,10 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/server"
 	"github.com/overten/sluice/server/httpauth"
@@ -86,8 +88,8 @@ func (v visitor) request(method, address, path string, headers ...string) int {
 	return resp.StatusCode
 }
 
-// tryAll calls everything on a port, and returns the gRPC services and HTTP paths by whether any of
-// their methods got past the port's authentication, and whether any did not.
+// tryAll calls every method of a port. It returns the gRPC services and HTTP paths that let a call
+// through, and those that rejected one.
 func (v visitor) tryAll(port server.Registration) (responded, rejected []string) {
 	note := func(name string, wasRejected bool) {
 		if wasRejected {
@@ -98,7 +100,8 @@ func (v visitor) tryAll(port server.Registration) (responded, rejected []string)
 	}
 	for service, info := range port.Services {
 		for _, method := range info.Methods {
-			note(service, shut(v.call(port.Address, "/"+service+"/"+method.Name)))
+			err := v.call(port.Address, "/"+service+"/"+method.Name)
+			note(service, shut(err) || status.Code(err) == codes.Unauthenticated) // the peer port gives no reason
 		}
 	}
 	for _, pattern := range port.Patterns {
@@ -111,8 +114,8 @@ func (v visitor) tryAll(port server.Registration) (responded, rejected []string)
 		}
 		path = strings.NewReplacer("{$}", "", "{", "", "}", "").Replace(path)
 		for _, method := range methods {
-			status := v.request(method, port.Address, path+"?deny_status=403", "X-Api-Key", "a-key")
-			note(path, status == http.StatusUnauthorized || status == http.StatusForbidden)
+			code := v.request(method, port.Address, path+"?deny_status=403", "X-Api-Key", "a-key")
+			note(path, code == http.StatusUnauthorized || code == http.StatusForbidden)
 		}
 	}
 	return slices.Compact(slices.Sorted(slices.Values(responded))), rejected

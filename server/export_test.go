@@ -38,5 +38,6 @@ func Registrations(n *Node) map[string]Registration {
 		"--grpc":  {n.Addr(), n.rpc.Services(), nil},
 		"--http":  {n.HTTPAddr(), nil, n.http.Patterns()},
 		"--admin": {n.AdminAddr(), n.admin.Services(), n.admin.Patterns()},
+		"--peer":  {n.cluster.PeerAddr(), n.cluster.PeerServices(), nil},
 	}
 }

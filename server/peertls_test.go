@@ -9,7 +9,6 @@ import (
 	"sync"
 	"testing"
 
-
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cluster/gossip"
 	"github.com/overten/sluice/internal/testlog"

@@ -19,7 +19,7 @@ func TestAStalledOperatorHoldsUpNoShutdown(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		if _, err := io.WriteString(conn, "POST /statusz HTTP/1.1\r\nHost: a\r\n"+
+		if _, err := io.WriteString(conn, "POST /statusz HTTP/1.1\r\nHost: localhost\r\n"+
 			"Content-Type: application/x-www-form-urlencoded\r\nContent-Length: 100\r\n\r\nkey="); err != nil {
 			t.Fatal(err)
 		}

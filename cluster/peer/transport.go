@@ -341,3 +341,6 @@ func (t *Transport) Close(ctx context.Context) error {
 
 // flushTimeout is how long Close lets accepted streams send what is queued.
 const flushTimeout = time.Second
+
+// Services returns the services that the peer port serves.
+func (t *Transport) Services() map[string]grpc.ServiceInfo { return t.server.GetServiceInfo() }
