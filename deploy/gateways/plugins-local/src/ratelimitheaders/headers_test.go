@@ -26,7 +26,7 @@ func TestTheClientGetsTheNodesHeaders(t *testing.T) {
 	r.Header.Set("Authorization", "Bearer secret")
 	w := httptest.NewRecorder()
 	handler.ServeHTTP(w, r)
-	if got, want := fmt.Sprint(w.Header()), `map[ratelimit:["60s";a=1;w=60] x-ratelimit-limit:[2]]`; w.Code != 404 || got != want {
+	if got, want := fmt.Sprint(w.Header()), `map[Cache-Control:[private] Vary:[Authorization, X-Api-Key] ratelimit:["60s";a=1;w=60] x-ratelimit-limit:[2]]`; w.Code != 404 || got != want {
 		t.Errorf("got %d %s, want %s", w.Code, got, want)
 	}
 }
