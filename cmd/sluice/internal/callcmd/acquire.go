@@ -98,7 +98,7 @@ child has exited. That includes background processes, but not daemons that start
 // prints the lease's id, and neither renews nor releases the lease. The error is an cli.ExitError after a denial, which run prints,
 // and after a command that failed.
 func (a *acquisition) run(cmd *cobra.Command, args []string) error {
-	if err := a.complete(cmd); err != nil {
+	if err := cmp.Or(a.complete(cmd), cli.CheckKeyFlag(a.req.Key)); err != nil {
 		return err
 	}
 	var granted atomic.Bool

@@ -67,6 +67,9 @@ To keep the key out of the process list, set SLUICE_KEY instead of --key.`,
 				requests = append(requests, client.CheckRequest{Key: key, Tier: tier, Cost: &cost.units, Meters: client.MetersOf(meters), Explain: explain || text})
 			}
 			for i, key := range keys {
+				if err := cli.CheckKeyFlag(key); err != nil {
+					return err
+				}
 				add(key, tiers[i])
 			}
 			if shared != "" {

@@ -29,7 +29,7 @@ func (f *KeyFlags) Add(cmd *cobra.Command) {
 // --name, --hash and --organization has a value. Variables count only if none of these is typed, and SLUICE_NAME never does: it
 // names a node. For "--key -" it reads the standard input to its end. The flags must be parsed, and CompleteFlags must have run.
 // Only a request for an organization has a Tier.
-func (f *KeyFlags) Read(cmd *cobra.Command) (req *adminv1.InspectRequest, err error) {
+func (f *KeyFlags) Read(cmd *cobra.Command) (*adminv1.InspectRequest, error) {
 	given, inherited := f.given(cmd)
 	if len(given) == 0 {
 		given = inherited
@@ -48,11 +48,24 @@ func (f *KeyFlags) Read(cmd *cobra.Command) (req *adminv1.InspectRequest, err er
 	case given[0] == "hash":
 		return &adminv1.InspectRequest{Hash: f.hash}, nil
 	}
-	req = &adminv1.InspectRequest{Key: f.key}
-	if f.key == "-" {
-		req.Key, err = ReadKey(cmd.InOrStdin())
+	key, err := KeyOfFlag(cmd, f.key)
+	return &adminv1.InspectRequest{Key: key}, err
+}
+
+// KeyOfFlag returns the API key for this value of --key. It reads the standard input if the value is "-".
+func KeyOfFlag(cmd *cobra.Command, value string) (string, error) {
+	if value == "-" {
+		return ReadKey(cmd.InOrStdin())
 	}
-	return req, err
+	return value, CheckKeyFlag(value)
+}
+
+// CheckKeyFlag returns an error if a value of --key is evidently more than an API key.
+func CheckKeyFlag(key string) error {
+	if err := textfile.CheckBareKey(key); err != nil {
+		return fmt.Errorf("--key: %w", err)
+	}
+	return nil
 }
 
 // Typed returns the name of one of the flags that is on the command line, or "" if none is.
@@ -91,7 +104,7 @@ func (v *TextsValue) String() string { return strings.Join(*v, ", ") }
 func (v *TextsValue) Type() string { return "string" }
 
 // ReadKey returns the API key that r has, without a byte-order mark and line breaks at the end. It returns an error
-// if there is more than the key, such as blanks, quotes or a second line: they would count as part of the key, and so
+// if there is more than the key, such as blanks, quotes, Bearer or a second line: they would count as part of the key, and so
 // name another key. An empty key, and one above limiter.MaxKeyLen bytes, are errors too. ReadKey blocks until r ends or has given
 // too much.
 func ReadKey(r io.Reader) (string, error) {
@@ -114,6 +127,9 @@ func ReadKey(r io.Reader) (string, error) {
 		if line.Value != key {
 			return "", errors.New("the key on standard input has spaces or quotes around it, or a comment after it: pass only the key")
 		}
+	}
+	if err := textfile.CheckBareKey(key); err != nil {
+		return "", fmt.Errorf("the key on standard input %w", err)
 	}
 	return key, nil
 }

@@ -75,11 +75,9 @@ configuration as --envoy-config.`,
 				}
 				return output.Print(cmd.OutOrStdout(), envoyConfigToJSON(c), func(w io.Writer) { printEnvoyConfig(w, c) })
 			}
-			if key == "-" {
-				var err error
-				if key, err = cli.ReadKey(cmd.InOrStdin()); err != nil {
-					return err
-				}
+			key, err := cli.KeyOfFlag(cmd, key)
+			if err != nil {
+				return err
 			}
 			if key == "" && cmd.Flags().Changed("key") {
 				return errors.New("--key: is empty: if you passed a shell variable, check that it is set")
@@ -145,7 +143,10 @@ func newPolicyHash() *cobra.Command {
 		Use:   "hash",
 		Short: "Print the SHA-256 of an API key from standard input, to list it in a policy",
 		Long: `Hash reads an API key from standard input and prints its SHA-256. Put the result in the sha256 field
-of an entry under keys in the policy.`,
+of an entry under keys in the policy.
+
+The input must be the key alone. Hash fails if the key is in quotes, follows a prefix such as
+"Bearer " or NAME=, or has an invisible character, because that hash would match no request.`,
 		Example: `  printf %s "$API_KEY" | sluice policy hash`,
 		Args:    cli.OnlyFlags,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
+	"github.com/overten/sluice/internal/textfile"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/server/lookup"
 )
@@ -60,6 +61,8 @@ func checkSubject(row *Row, usual string) (column string, err error) {
 		return column, fmt.Errorf("has %d bytes, must have at most %d", len(id), lookup.MaxOrganizationID)
 	case column == Key && len(id) > limiter.MaxKeyLen:
 		return column, fmt.Errorf("has %d bytes, must have at most %d", len(id), limiter.MaxKeyLen)
+	case column == Key:
+		return column, textfile.CheckBareKey(id)
 	case column == Hash && !hashDigits.MatchString(id):
 		return column, errors.New("must be a key's SHA-256 or identity, as 8 to 64 hex digits. For API keys, name the column key")
 	}

@@ -2,7 +2,6 @@ package config
 
 import (
 	"errors"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -10,9 +9,6 @@ import (
 	"github.com/overten/sluice/internal/httptext"
 	"github.com/overten/sluice/internal/textfile"
 )
-
-// assignment matches a line of a file of environment variables.
-var assignment = regexp.MustCompile(`^[A-Z][A-Z_]*=[^=]`)
 
 // parseUpstreamKey returns the key in data, the contents of a file. Beside comments and empty lines the file must have one
 // line, with the key alone, in ASCII without blanks. The error quotes nothing of the file.
@@ -22,7 +18,7 @@ func parseUpstreamKey(data []byte) (string, error) {
 		return "", errors.New("must contain exactly one line, with the key")
 	}
 	key := lines[0].Value
-	if key == "" || strings.ContainsFunc(key, httptext.Unprintable) || strings.Contains(key, " ") || assignment.MatchString(key) {
+	if key == "" || strings.ContainsFunc(key, httptext.Unprintable) || strings.Contains(key, " ") || textfile.CheckBareKey(key) != nil {
 		return "", errors.New("must contain only the key, in ASCII, without spaces and without a Bearer or NAME= prefix")
 	}
 	return key, nil
