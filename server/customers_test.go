@@ -134,14 +134,15 @@ func TestLookedUpKeysBehaveLikeListedOnes(t *testing.T) {
 	})
 }
 
-func TestThePolicyWinsOverTheLookup(t *testing.T) {
+func TestThePolicysLimitsWinOverTheLookup(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newCustomers(t, 1, "", "keys: [{sha256: '"+policy.HashKey("sk_listed")+"', tier: company}]")
-		c.app.Set("sk_listed", `{"status": "revoked"}`)
+		c.app.Set("sk_listed", `{"tier": "pro"}`)
+		c.app.Set("10.0.0.1", `{"status": "revoked"}`)
 		w := c.ways[0]
 		listed, address := w.check(keyRequest{key: "sk_listed", cost: 1}), w.check(keyRequest{key: "10.0.0.1", cost: 1})
-		if listed != (answer{200, 8, 7}) || address != (answer{200, 2, 1}) || c.app.Stats().Requests > 0 {
-			t.Errorf("listed %+v, address %+v, after %d lookups", listed, address, c.app.Stats().Requests)
+		if listed != (answer{200, 8, 7}) || address != (answer{200, 2, 1}) || c.app.Asked("10.0.0.1") > 0 {
+			t.Errorf("listed %+v, address %+v, after %d lookups", listed, address, c.app.Asked("10.0.0.1"))
 		}
 		if got := w.check(keyRequest{key: "sk_unknown", tier: "pro", cost: 1}); got.status != 401 {
 			t.Errorf("an unknown key without require_known_keys: %+v", got)

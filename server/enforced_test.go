@@ -149,15 +149,15 @@ func TestInspectOfAKeyBehindAGateway(t *testing.T) {
 					r.checkAsGateway("sk_anna", "pro")
 				}
 				r.app.Set("sk_anna", entry)
-				r.expect(anna(), "tier=pro KEY_STATUS_ACTIVE", "outdated=[] denied=false", "came through sluice gateway")
+				r.expect(anna(), "tier=pro KEY_STATUS_ACTIVE", "outdated=[a] denied=false", "Enforced on a: active")
 				time.Sleep(8 * time.Second)
-				r.expect(anna(), "database=KEY_STATUS_UNSPECIFIED", "denied=false", "can't see a gateway's cache")
+				r.expect(anna(), "database=KEY_STATUS_UNSPECIFIED", "denied=true", "can't see a gateway's cache")
 
-				// The node's only lookup comes after the change, which the gateway doesn't have yet.
+				// The node's lookup comes after the change, which the gateway doesn't have yet.
 				r.app.Set("sk_late", entry)
 				r.checkAsGateway("sk_late", "pro")
 				time.Sleep(time.Second)
-				r.expect(&adminv1.InspectRequest{Key: "sk_late"}, "denied=false")
+				r.expect(&adminv1.InspectRequest{Key: "sk_late"}, "found=false", "denied=true")
 			})
 		})
 	}

@@ -27,7 +27,7 @@ func lookupKind(kind lookup.ProblemKind, useDefaultTier bool) diagnosis.Kind {
 		return diagnosis.LookupsFailing
 	case kind == lookup.KeysUnverified && useDefaultTier:
 		return diagnosis.KeysUnverifiedOpen
-	case kind == lookup.KeysUnverified:
+	case kind == lookup.KeysUnverified, kind == lookup.UnknownStatus:
 		return diagnosis.KeysUnverified
 	case kind == lookup.RefreshesLate:
 		return diagnosis.RefreshesLate
@@ -49,7 +49,6 @@ func lookupNotes(s *lookup.Status) []diagnosis.Message {
 		note(diagnosis.InvalidEntry, lookup.Status{InvalidEntry: s.InvalidEntry}),
 		note(diagnosis.PartlyUsableEntry, lookup.Status{PartlyUsableEntry: s.PartlyUsableEntry}),
 		note(diagnosis.TierRemoved, lookup.Status{RemovedTiers: s.RemovedTiers, RemovedTiersInUse: s.RemovedTiersInUse}),
-		note(diagnosis.KeysOverridden, lookup.Status{Overrides: s.Overrides}),
 		note(diagnosis.LookupCacheFull, lookup.Status{Full: s.Full}),
 	)
 }

@@ -35,6 +35,7 @@ type shop struct {
 	*customers
 	t         *testing.T
 	file, url string
+	fields    string // further ones of key_lookup
 	admin     adminv1.AdminServiceClient
 }
 
@@ -57,7 +58,7 @@ func inShop(t *testing.T, text string, story func(s *shop)) {
 }
 
 func (s *shop) deploy(text string) {
-	write(s.t, s.file, text+"key_lookup: {url: '"+s.url+"', prefixes: [sk_], ttl: 1s, max_stale: 4s}")
+	write(s.t, s.file, text+"key_lookup: {url: '"+s.url+"', prefixes: [sk_], ttl: 1s, max_stale: 4s, "+s.fields+"}")
 	for _, m := range s.by {
 		m.ReloadPolicy()
 	}
@@ -127,7 +128,7 @@ func TestACanceledCustomerLosesAccess(t *testing.T) {
 		for i, step := range []struct {
 			status string
 			want   int
-		}{{"trialing", 200}, {"past_due", 200}, {"Canceled", 403}, {"active", 200}, {"grace", 200}, {"unpaid", 403}} {
+		}{{"trialing", 200}, {"past_due", 200}, {"Canceled", 403}, {"active", 200}, {"grace", 503}, {"unpaid", 403}} {
 			fresh := fmt.Sprint("sk_", i)
 			s.bill(`"id": "o", "tier": "unlimited", "quota": 7, "status": "`+step.status+`"`, "sk_old", fresh)
 			s.want("sk_old", step.want, 0)
@@ -175,29 +176,6 @@ func TestCustomersOutliveTheirTier(t *testing.T) {
 		s.wantNote(true, "tier_removed", "legacy, renamed")
 		s.deploy(planTiers + legacyTier)
 		s.wantNote(false, "tier_removed", "legacy")
-	})
-}
-
-func TestTheOperatorIsToldOfAListedKeyThatTheApplicationHas(t *testing.T) {
-	listing := func(key, fields string) string {
-		return planTiers + "keys: [{sha256: '" + policy.HashKey(key) + "', tier: unlimited" + fields + "}]\n"
-	}
-	inShop(t, listing("sk_a", ""), func(s *shop) {
-		time.Sleep(3 * time.Second)
-		s.wantNote(false, "keys_overridden", "")
-		s.bill(`"id": "o", "tier": "pro", "status": "revoked"`, "sk_a")
-		s.want("sk_a", 200, 600)
-		s.wantNote(true, "keys_overridden", policy.HashKey("sk_a")[:16]+" (revoked in the application)")
-		s.wantInspection("sk_a", "Your database has this key too, as revoked.")
-		if lines := s.log.Lines("WARN", "can't revoke them"); len(lines) != 3 {
-			s.t.Errorf("want a warning from each node, got %q", lines)
-		}
-		s.app.Override(lookuptest.Fail)
-		time.Sleep(3 * time.Second)
-		s.wantNote(true, "keys_overridden", "")
-		s.deploy(listing("sk_a", ", status: revoked")) // as in an emergency
-		time.Sleep(3 * time.Second)
-		s.wantNote(false, "keys_overridden", "")
 	})
 }
 
@@ -260,13 +238,13 @@ func TestAGatewaysTierThatANodeLacksIsNoError(t *testing.T) {
 	})
 }
 
-func TestInspectPromisesNoChangeForAnIgnoredStatus(t *testing.T) {
+func TestInspectPromisesNoChangeForAnUnknownStatus(t *testing.T) {
 	inShop(t, planTiers, func(s *shop) {
 		for _, status := range []string{"canceled", "grace"} {
 			s.bill(`"id": "o", "tier": "pro", "status": "`+status+`"`, "sk_a")
 			s.want("sk_a", 403, 0)
 		}
-		s.wantInspection("sk_a", "organization.status: grace is ignored")
+		s.wantInspection("sk_a", "organization.status: Sluice doesn't know grace")
 		if k, err := s.admin.Inspect(s.t.Context(), &adminv1.InspectRequest{Key: "sk_a"}); err != nil || k.GetDatabase() != nil {
 			s.t.Errorf("%v, %v", k, err)
 		}

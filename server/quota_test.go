@@ -151,6 +151,10 @@ func TestOnlyAGatewayCanSendAQuota(t *testing.T) {
 func TestMoreQuotaLiftsARememberedDenial(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newCustomersWith(t, 3, "", quotaTiers)
+		c.app.Set("sk_a", `{"tier": "month"}`)
+		for _, w := range c.ways {
+			w.check(keyRequest{key: "sk_a"}) // so that no call below waits for a lookup
+		}
 		gateway := metadata.AppendToOutgoingContext(t.Context(), lookedup.Metadata, "1")
 		for i, w := range c.ways {
 			req := &sluicev1.CheckRequest{Key: "sk_a", Tier: "month", Quota: map[string]uint32{"requests": uint32(i + 1)}}

@@ -69,7 +69,6 @@ const (
 
 	PartlyUsableEntry // Note: Your application returns an entry with a field that Sluice ignores or adjusts.
 	TierRemoved       // Note: The node keeps a removed tier for looked-up customers, but only until it restarts.
-	KeysOverridden    // Note: The policy lists keys that your application has too, so the application can't revoke them.
 
 	ZoneMissing       // Note: Only some members have a zone, so zones are not in effect. See docs/cluster.md#zones.
 	OneZone           // Note: All serving members are in the same zone.
@@ -173,7 +172,6 @@ var codes = [...]string{
 	NodeSetAside:        "node_set_aside",
 	PartlyUsableEntry:   "partly_usable_entry",
 	TierRemoved:         "tier_removed",
-	KeysOverridden:      "keys_overridden",
 	ZoneMissing:         "zone_missing",
 	OneZone:             "one_zone",
 	ReplicasInOneZone:   "replicas_in_one_zone",

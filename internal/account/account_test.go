@@ -154,3 +154,28 @@ func TestQuotaLimitsLeavesOutThoseWithoutAWindow(t *testing.T) {
 		t.Errorf("got %v", got)
 	}
 }
+
+func TestTheMostSevereStatusWins(t *testing.T) {
+	p := parse(t)
+	bySeverity := []policy.Status{policy.Active, policy.Unrecognized, policy.Suspended, policy.Revoked}
+	reasons := []limiter.Reason{limiter.ReasonNone, limiter.ReasonLookupPending, limiter.ReasonKeySuspended, limiter.ReasonKeyRevoked}
+	for i, own := range bySeverity {
+		listed := account.Plan{Tier: p.DefaultTier(), Status: own, Source: account.Policy}
+		for j, ofKey := range bySeverity {
+			for k, ofOrganization := range bySeverity {
+				other, err := account.OfEntry(p, &account.Entry{
+					Key: account.Terms{Tier: "key", Status: ofKey}, OrganizationID: "o", Organization: account.Terms{Tier: "app", Status: ofOrganization},
+				})
+				got := listed.RestrictedBy(other)
+				if err != nil || got.Refusal() != reasons[max(i, j, k)] || got.Tier != listed.Tier || got.Source != account.Policy {
+					t.Errorf("%v, %v, %v: got %+v, %v", own, ofKey, ofOrganization, got, err)
+				}
+			}
+		}
+		for _, silent := range []account.Plan{account.Unverified(), {Source: account.Application}} {
+			if got := listed.RestrictedBy(silent); got != listed {
+				t.Errorf("%v without an entry: got %+v", own, got)
+			}
+		}
+	}
+}

@@ -77,6 +77,27 @@ func (p Plan) In(o policy.Organization, shared bool) Plan {
 	return p
 }
 
+// RestrictedBy returns p with the more severe of its own status and that of other. p comes from the
+// policy, a gateway or the call, and keeps its limits. other is what the application or this
+// process's policy says about the same key or organization.
+//
+// If other has no result, p applies unchanged. So it does if the application doesn't have the key,
+// except that a gateway's plan is only a copy of the application's entry, and ends with it.
+func (p Plan) RestrictedBy(other Plan) Plan {
+	switch {
+	case p.Status == policy.Unknown: // the key is rejected already, and stays so
+	case other.Source == Application && other.Status == policy.Unknown:
+		if p.Source == Gateway && p.Status == policy.Active {
+			p.Status = policy.Unknown
+		}
+	case p.Status.Within(other.Status) != p.Status:
+		if p.Status = other.Status; other.Organization.Status == other.Status {
+			p.Organization = other.Organization // so that the denial names the right subject
+		}
+	}
+	return p
+}
+
 // OfItsOrganization returns the plan of the key's organization. If the key may not be used, the
 // application need not describe the organization, and the result then has the key's status.
 func (p Plan) OfItsOrganization(rules *policy.Policy) Plan {
@@ -98,7 +119,7 @@ func (p *Plan) Refusal() limiter.Reason {
 	switch {
 	case p.Status == policy.Active:
 		return limiter.ReasonNone
-	case p.Source == Nobody:
+	case p.Source == Nobody, p.Status == policy.Unrecognized:
 		return limiter.ReasonLookupPending
 	case p.Status == policy.Suspended:
 		return limiter.ReasonKeySuspended

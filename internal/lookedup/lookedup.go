@@ -1,6 +1,6 @@
 // Package lookedup has the convention by which the gateway tells nodes that it has looked up its
-// keys itself. A node then doesn't wait for a lookup of its own, so a request waits for one lookup
-// at most, and a node's restart or empty cache doesn't affect the gateway's customers.
+// keys itself. A node then takes the limits from the call, so the gateway's customers are served even
+// if the node's own lookup fails. The node still applies the most severe status that it knows.
 //
 // Only callers of the gRPC API can use it. Proxies don't pass their clients' headers on as metadata.
 package lookedup
@@ -14,7 +14,7 @@ import (
 )
 
 // Metadata is the name of gRPC metadata with any value. In a call that has it, the tier or limits
-// that an item names take the place of a lookup. The policy's list of keys still wins. A tier's
+// that an item names replace those of a lookup. The policy's list of keys still wins. A tier's
 // name may be followed by the key's renewal day, as in pro@17.
 const Metadata = "x-sluice-looked-up"
 
@@ -42,6 +42,13 @@ func UnverifiedKey(key string) string {
 	const kept = 200
 	hash := sha256.Sum256([]byte(key))
 	return key[:min(len(key), kept)] + " " + hex.EncodeToString(hash[:16]) + unverifiedSuffix
+}
+
+// APIKeyOf reverses UnverifiedKey. It returns false for any other key, and if the API key was too
+// long to be kept whole.
+func APIKeyOf(unverified string) (key string, ok bool) {
+	key, _, _ = strings.CutLast(strings.TrimSuffix(unverified, unverifiedSuffix), " ")
+	return key, UnverifiedKey(key) == unverified
 }
 
 // MaxUnverifiedWait is the longest wait that the default tier may announce to an unverified key. The
@@ -76,3 +83,6 @@ const AddressTier = "pro"
 // IsAddress reports whether a key in a call with Metadata is a client's address, which the
 // application is never asked about.
 func IsAddress(key string) bool { return strings.HasPrefix(key, AddressPrefix) }
+
+// IsAPIKey reports whether the application can know a key: it is no address, item or result of UnverifiedKey.
+func IsAPIKey(key string) bool { return !IsAddress(key) && !IsUnverifiedKey(key) && !IsItem(key) }

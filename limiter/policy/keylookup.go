@@ -22,7 +22,7 @@ const (
 	maxPrefixes      = 32
 )
 
-// A KeyLookup says how to ask the application about keys that the policy doesn't list.
+// A KeyLookup says how to ask the application about keys.
 type KeyLookup struct {
 	URL string
 	// ChangesURL is where the application serves its feed of changed keys. It may be empty.
@@ -37,7 +37,7 @@ type KeyLookup struct {
 	UseDefaultTier bool
 }
 
-// Covers reports whether key is one to look up, unless the policy lists it. l may be nil.
+// Covers reports whether key is one to look up. l may be nil.
 func (l *KeyLookup) Covers(key string) bool {
 	if l == nil {
 		return false

@@ -32,9 +32,12 @@ const (
 	Active                  // usable: listed as active, or not listed where that is not required
 	Suspended               // listed as suspended: may come back
 	Revoked                 // listed as revoked: gone for good
+	// Unrecognized is a status from the application that Sluice doesn't know. It is more severe than
+	// Active and less severe than Suspended. It comes last because fingerprints contain these numbers.
+	Unrecognized
 )
 
-// String returns the status as the policy file spells it, or "unknown", which a file cannot have.
+// String returns the status as the policy file spells it. A file cannot have "unknown" or "unrecognized".
 func (s Status) String() string {
 	switch s {
 	case Active:
@@ -43,13 +46,24 @@ func (s Status) String() string {
 		return "suspended"
 	case Revoked:
 		return "revoked"
+	case Unrecognized:
+		return "unrecognized"
 	}
 	return "unknown"
 }
 
 // Within returns the status that counts for a key with status s in an organization with the given
 // status: the more severe of the two.
-func (s Status) Within(organization Status) Status { return max(s, organization) }
+func (s Status) Within(organization Status) Status {
+	if organization.severity() > s.severity() {
+		return organization
+	}
+	return s
+}
+
+func (s Status) severity() uint8 {
+	return [...]uint8{Unknown: 0, Active: 1, Unrecognized: 2, Suspended: 3, Revoked: 4}[s]
+}
 
 // A Resolution is what a policy says about one key.
 type Resolution struct {

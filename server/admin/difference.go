@@ -60,6 +60,8 @@ func (p plan) String() string {
 	switch {
 	case p.status == policy.Unknown:
 		return "no such key"
+	case p.status == policy.Unrecognized:
+		return "a status that Sluice doesn't know"
 	case p.status != policy.Active:
 		return p.status.String()
 	case p.organizationOnly:
@@ -88,12 +90,7 @@ func (e *enforcement) addTo(resp *adminv1.InspectResponse) {
 		resp.Database, resp.OutdatedNodes = e.planOf(e.database).proto(), nodesOf(outdated)
 		notes = append(notes, fmt.Sprintf("The database differs from what is enforced. It now says: %v.", e.planOf(e.database)))
 	}
-	if e.viaGateway {
-		resp.OutdatedNodes = nil
-		notes = append(notes, fmt.Sprintf("Recent requests came through sluice gateway, which may still enforce: %v.", e.planOf(e.inForce[0])))
-	} else {
-		notes = append(notes, e.describe("Enforced on %s: %v.", outdated)...)
-	}
+	notes = append(notes, e.describe("Enforced on %s: %v.", outdated)...)
 	notes = append(notes, e.describe("An expired result on %s says: %v. It is used only if a new lookup fails.", expired)...)
 	for _, why := range e.unanswered {
 		notes = append(notes, "A node that may enforce an older result did not respond ("+why+").")

@@ -72,9 +72,6 @@ type enforcement struct {
 	inForce    []*cachedAnswer // used without a new lookup, the newest first
 	expired    []*cachedAnswer // used only if a new lookup fails
 	unanswered []string
-	// viaGateway says that requests still arrive although every node's answer has expired. Only a
-	// sluice gateway causes that, because nodes don't refresh the keys that it has looked up.
-	viaGateway bool
 
 	within  time.Duration // how long a change can take
 	hasFeed bool          // the feed works, so changeMargin is usual
@@ -95,10 +92,6 @@ func (s *service) enforcementOf(ctx context.Context, n *names, of subject) *enfo
 		} else {
 			e.expired = append(e.expired, c)
 		}
-	}
-	if len(e.inForce) == 0 && len(e.expired) > 0 && e.allows(e.expired[0]) && e.differs(e.expired[0], e.database) &&
-		s.hadRequest(ctx, n, of, e.within) {
-		e.inForce, e.expired, e.viaGateway = e.expired[:1], e.expired[1:], true
 	}
 	return e
 }

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/text/unicode/norm"
 
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/internal/account"
 	"github.com/overten/sluice/internal/editdistance"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
@@ -38,7 +39,10 @@ type subject struct {
 
 	unlisted bool // it is an organization that the policy neither lists nor looks up. SetUsage may have given it counts
 
-	lookedUp bool           // the application defines it
+	// own is the plan of a key that doesn't get its limits from the application, which can only block it.
+	own *account.Plan
+
+	lookedUp bool           // the application defines it, or blocks it
 	cached   *cachedAnswer  // the newest answer that a node has; nil: none was found
 	answers  *cachedAnswers // of all nodes; nil: they were not collected
 

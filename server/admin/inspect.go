@@ -126,8 +126,8 @@ func (in *inspection) describe(ctx context.Context) {
 		resp.DeniedEverywhere = in.deniedEverywhere(ctx, in.names, e)
 		if resolved.Status != policy.Active && in.names.listsKeysOf(of.organization) {
 			resp.DeniedEverywhere = false
-			resp.LookupNotes = append(resp.LookupNotes, "The keys that the policy lists for this organization don't wait for a lookup, "+
-				"so a node that hasn't seen this status yet allows their first requests.")
+			resp.LookupNotes = append(resp.LookupNotes, "If your database lacks a key that the policy lists for this organization, "+
+				"a node that hasn't seen this status yet allows that key's first requests.")
 		}
 	}
 	resp.LookupNotes = append(resp.LookupNotes, in.planNotes()...)
@@ -140,6 +140,7 @@ func (in *inspection) facts(now time.Time) *verdict.Facts {
 	return &verdict.Facts{
 		InspectResponse: in.resp, Now: now, Notes: append(in.notes, in.caveats()...),
 		StatusIsOrganizations:   o != nil && o.Status != policy.Active && o.Status == resolved.Status,
+		StatusUnrecognized:      resolved.Status == policy.Unrecognized,
 		Unverified:              resolved.unverified,
 		Unlisted:                in.subject.unlisted,
 		HasFallback:             in.names.hasFallback(),
@@ -178,6 +179,9 @@ func (s *service) standingOf(ctx context.Context, n *names, of *subject, req key
 		of.lookedUp = true
 		return standing{Resolution: r, assumed: true, noStatus: true, problem: "no node has a cached lookup for this key. " + fromLastUse}, err
 	}
+	if verified, ok := s.verifiedAs(ctx, n, r, req); ok && err == nil {
+		return s.verifiedStanding(ctx, n, of, verified), nil
+	}
 	return standing{Resolution: r, assumed: assumed, noStatus: req.GetKey() == "" && r.Tier == nil && !r.Known}, err
 }
 
@@ -190,6 +194,9 @@ func (in *inspection) caveats() []string {
 	case resp.GetLookedUp() && resp.GetCountsUnknown() && resp.GetStatus() == adminv1.KeyStatus_KEY_STATUS_UNKNOWN &&
 		len(p.KeyLookup().Prefixes) > 0 && !p.RequireKnownKeys():
 		return []string{"That applies only if the key begins with one of key_lookup.prefixes. Other keys can't be found by their SHA-256."}
+	case resp.GetLookedUp() && in.standing.Known && in.standing.Status != policy.Active &&
+		in.req.GetKey() == "" && len(p.KeyLookup().Prefixes) > 0:
+		return []string{"The status from your database applies only if the key begins with one of key_lookup.prefixes."}
 	}
 	return nil
 }

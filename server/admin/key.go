@@ -168,7 +168,7 @@ func resolveError(err error) error {
 	return field("tier").Invalid("no such tier")
 }
 
-// keyStatus returns s as the API's enum. Any status but active, suspended and revoked is KEY_STATUS_UNKNOWN.
+// keyStatus returns s as the API's enum. The enum has no value for an unrecognized status.
 func keyStatus(s policy.Status) adminv1.KeyStatus {
 	switch s {
 	case policy.Active:
@@ -177,6 +177,8 @@ func keyStatus(s policy.Status) adminv1.KeyStatus {
 		return adminv1.KeyStatus_KEY_STATUS_SUSPENDED
 	case policy.Revoked:
 		return adminv1.KeyStatus_KEY_STATUS_REVOKED
+	case policy.Unrecognized:
+		return adminv1.KeyStatus_KEY_STATUS_UNSPECIFIED
 	}
 	return adminv1.KeyStatus_KEY_STATUS_UNKNOWN
 }

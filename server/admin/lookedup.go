@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/internal/account"
+	"github.com/overten/sluice/internal/lookedup"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/admin/health"
@@ -33,7 +35,9 @@ type cachedAnswer struct {
 	age  time.Duration
 	node string // that has it; "": it doesn't matter, or the answer comes from the application
 
-	warnings []string // see lookup.Report; only an answer from the application has them
+	// Only an answer from the application has these: see lookup.Report.
+	warnings []string
+	invalid  error
 }
 
 func (n *names) cachedAnswerOf(k peer.FoundKey, node string) *cachedAnswer {
@@ -106,6 +110,9 @@ func (s subject) plan() account.Plan {
 	if s.organization != "" {
 		return account.OfOrganization(s.cached.Organization, account.Application)
 	}
+	if s.own != nil {
+		return s.own.RestrictedBy(s.cached.Plan())
+	}
 	return s.cached.Plan()
 }
 
@@ -137,7 +144,7 @@ func (s *service) lookedUpStanding(ctx context.Context, n *names, of *subject, r
 	if strings.Contains(req.GetKey(), "/") && of.cached == nil && of.organization == "" { // it may be KEY/SCOPE
 		if used := last(); used.Known {
 			*of = n.of(of.key, used.SHA256)
-			return standing{Resolution: used}, nil
+			return s.verifiedStanding(ctx, n, of, s.withCachedOrganization(ctx, n, used)), nil
 		} else if used.LookUp {
 			of.sha256, of.answers = used.SHA256, nil
 		}
@@ -169,6 +176,49 @@ func (s *service) listedOrganizationStanding(ctx context.Context, n *names, of *
 	}
 	of.lookedUp, of.cached = true, shown
 	return standing{Resolution: account.OfOrganization(n.updated(listed, shown), account.Policy).Resolution(), enforcement: e, problem: cachedProblem(e)}
+}
+
+// verifiedStanding returns the standing of a key that has the plan r from the policy or the call, and
+// that the application can block.
+func (s *service) verifiedStanding(ctx context.Context, n *names, of *subject, r policy.Resolution) standing {
+	key := *of
+	key.sha256, key.own, key.cached, key.answers = r.SHA256, new(account.OfKey(&r)), nil, nil
+	e := s.enforcementOf(ctx, n, key)
+	st := standing{Resolution: r}
+	if key.cached = e.shown(); key.cached == nil {
+		if r.Status == policy.Active {
+			of.lookedUp, st.problem = true, e.problem.Error()+". No node has a cached result, so the policy's entry applies."
+		}
+		return st
+	}
+	plan := key.plan()
+	if plan.Status == r.Status && !e.differs(key.cached, e.database) {
+		return st
+	}
+	if st.Status = plan.Status; plan.Organization.Status == plan.Status {
+		st.Organization = &plan.Organization
+	}
+	of.lookedUp, of.cached, st.enforcement, st.problem = true, key.cached, e, cachedProblem(e)
+	return st
+}
+
+// verifiedAs returns r with the hash under which checks verify the key that req names, and false if they don't.
+func (s *service) verifiedAs(ctx context.Context, n *names, r policy.Resolution, req keyRequest) (policy.Resolution, bool) {
+	text := req.GetKey()
+	switch {
+	case !n.looksUp() || r.Status == policy.Revoked || req.GetTier() == policy.OrganizationTier:
+		return r, false
+	case text != "" && (!n.policy.KeyLookup().Covers(text) || !lookedup.IsAPIKey(text)):
+		return r, false
+	case r.Known || text == "":
+		return r, r.Known
+	}
+	key := subject{sha256: sha256.Sum256([]byte(text))} // its tier has any_key
+	if s.cachedAbout(ctx, n, key).newest() == nil {
+		return r, false
+	}
+	r.SHA256 = key.sha256
+	return r, true
 }
 
 // withCachedOrganization returns r, which is about a listed key, with what the nodes have cached about its organization.
@@ -234,12 +284,12 @@ func (s *service) askAbout(ctx context.Context, of *subject) (*cachedAnswer, err
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("the lookup failed: %w", err)
-	case reports[0].Invalid != nil:
+	case reports[0].Invalid != nil && !reports[0].Answered:
 		return nil, fmt.Errorf("the application's entry is invalid: %w", reports[0].Invalid)
 	case of.organization != "" && reports[0].Organization.Name != of.organization:
 		return nil, errMemberLeft
 	}
-	return &cachedAnswer{Answer: reports[0].Answer, hash: hash, warnings: reports[0].Warnings}, nil
+	return &cachedAnswer{Answer: reports[0].Answer, hash: hash, warnings: reports[0].Warnings, invalid: reports[0].Invalid}, nil
 }
 
 // guessStanding returns the standing of a subject about which there is no answer at all, for the reason why.

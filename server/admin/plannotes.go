@@ -15,6 +15,9 @@ func (in *inspection) planNotes() (notes []string) {
 		for _, warning := range e.database.warnings {
 			notes = append(notes, "The entry in your database applies only in part: "+warning+".")
 		}
+		if err := e.database.invalid; err != nil {
+			notes = append(notes, "The entry in your database is invalid: "+err.Error()+".")
+		}
 	}
 	if in.standing.policyOnly {
 		notes = append(notes, "No node has cached a looked-up key of this organization, so a suspension or a quota in your database would not apply.")
@@ -22,11 +25,6 @@ func (in *inspection) planNotes() (notes []string) {
 	notes = append(notes, tierNotes(in.names.policy, in.standing.Tier)...)
 	if o := in.standing.Organization; o != nil && !in.standing.OrganizationOnly {
 		notes = append(notes, tierNotes(in.names.policy, o.Tier)...)
-	}
-	if in.lookups != nil && in.standing.Known {
-		if status, ok := in.lookups.Overridden(in.standing.SHA256); ok {
-			notes = append(notes, fmt.Sprintf("Your database has this key too, as %v. That has no effect, because the policy lists the key.", status))
-		}
 	}
 	return notes
 }

@@ -44,7 +44,7 @@ func organizationUsage(u *decide.OrganizationUsage) *sluicev1.OrganizationUsage 
 	m := &sluicev1.OrganizationUsage{
 		Source: u.Source, RenewsOn: uint32(u.RenewsOn), Name: u.Name, RunsInUse: u.Runs, Exactness: sluicev1.Exactness(u.Exactness),
 	}
-	if u.Status != policy.Unknown {
+	if u.Status != policy.Unknown && u.Status != policy.Unrecognized {
 		m.Status = u.Status.String()
 	}
 	if u.Tier == nil {

@@ -9,7 +9,6 @@ import (
 	"github.com/overten/sluice/internal/lookedup"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
-	"github.com/overten/sluice/server/lookup"
 )
 
 // This file finds the plans that take more than the policy's entry for a key: those of looked-up keys,
@@ -29,20 +28,15 @@ func (r *resolver) startWithoutTier(it *resolved, item *Item, cause error) error
 	switch _, err := r.rules.policy.OfLookup(item.Tier); {
 	case err == nil && (of.LookUp || of.Known):
 		return r.startCustomer(it, item, &of)
-	case of.LookUp && isAPIKey(item.Key): // the cache may have the customer's last tier, and reports the missing one
+	case of.LookUp && lookedup.IsAPIKey(item.Key): // the cache may have the customer's last tier, and reports the missing one
 		return r.startLookup(it, item)
 	}
 	return r.unknownTier(item, it.place, cause)
 }
 
-// isAPIKey reports whether the application can know a key that a gateway has sent.
-func isAPIKey(key string) bool {
-	return !lookedup.IsAddress(key) && !lookedup.IsUnverifiedKey(key) && !lookedup.IsItem(key)
-}
-
 // isCustomerOfGateway reports whether a gateway has sent the item for an API key that the application may know.
 func (r *resolver) isCustomerOfGateway(item *Item) bool {
-	return r.isFromGateway(item) && isAPIKey(item.Key) && r.rules.policy.KeyLookup().Covers(item.Key)
+	return r.isFromGateway(item) && lookedup.IsAPIKey(item.Key) && r.rules.policy.KeyLookup().Covers(item.Key)
 }
 
 // planOfAddress returns the plan of a client's address for which a gateway has named no tier.
@@ -63,31 +57,29 @@ func (r *resolver) unknownTier(item *Item, place int, cause error) error {
 	return unresolved(cause, r.field(place))
 }
 
-// startCustomer is the rest of start for a key that is looked up or has an organization. of is what the
-// policy says about it.
+// startCustomer is the rest of start for a key that the application may know, or that has an organization.
+// of is what the policy says about it.
 func (r *resolver) startCustomer(it *resolved, item *Item, of *policy.Resolution) error {
+	plan := account.OfKey(of)
 	switch fromGateway := r.isFromGateway(item); {
 	case of.LookUp && !fromGateway && lookedup.IsAddress(item.Key) && r.callerIsGateway():
-		return r.usePlanFor(it, item, planOfAddress(r.rules.policy))
+		plan = planOfAddress(r.rules.policy)
 	case of.LookUp && !fromGateway:
 		return r.startLookup(it, item)
 	case of.LookUp, fromGateway && item.Organization != "" && !of.Known && of.Status == policy.Active:
-		if err := r.usePlanFor(it, item, r.planOfGateway(item)); err != nil {
-			return err
-		}
-		if of.LookUp {
-			r.noteGatewayKey(it, item)
-		}
-		return nil
-	case of.Organization == nil:
-		return r.usePlanFor(it, item, account.OfKey(of))
-	default:
+		plan = r.planOfGateway(item)
+	case of.Organization != nil:
 		// A gateway may have got a changed policy first, in which the key has no tier of its own. It then
 		// doesn't name the organization in a second item, so nobody else would count that.
 		shared := of.OrganizationOnly || fromGateway && item.Organization == of.Organization.Name
-		o, _ := r.service.Lookups.Listed(r.rules.policy, of.Organization) // a listed key never waits for the application
-		return r.usePlanFor(it, item, account.OfKey(of).In(o, shared))
+		o, _ := r.service.Lookups.Listed(r.rules.policy, of.Organization) // a listed key waits only for its own lookup
+		plan = plan.In(o, shared)
 	}
+	if err := r.usePlanFor(it, item, plan); err != nil {
+		return err
+	}
+	r.verifyKey(it, item, of)
+	return nil
 }
 
 // usePlanFor is the end of start: it uses the plan, with the quota that a gateway has sent, and validates the units.
@@ -116,18 +108,6 @@ func (r *resolver) planOfGateway(item *Item) account.Plan {
 	plan, _ := account.OfEntry(r.rules.policy, &e)
 	plan.Source = account.Gateway
 	return plan
-}
-
-// noteGatewayKey tells the cache about a key that a gateway has looked up, so that operators can see
-// its name.
-func (r *resolver) noteGatewayKey(it *resolved, item *Item) {
-	if !isAPIKey(item.Key) {
-		return
-	}
-	r.service.Lookups.Note(r.rules.policy, item.Key, it.listed, func(cached lookup.Answer) bool {
-		return cached.Status == policy.Active && cached.Tier.Ref() == it.tier.Ref() && cached.Tier.RenewsOn() == it.tier.RenewsOn() &&
-			cached.Tier.Quota() == it.tier.Quota() && (item.Organization == "" || item.Organization == cached.Organization.Name)
-	})
 }
 
 // isOrganization reports whether an item names an organization, in the usual form or in a gateway's.
@@ -180,7 +160,12 @@ func (r *resolver) startOrganizationOfGateway(it *resolved, item *Item, keys []r
 	if it.named = r.service.Hasher.Organization(id); it.place > 0 && len(keys) > 0 {
 		it.listed = keys[0].listed // a gateway names the key first
 	}
-	return r.usePlanFor(it, item, account.OfOrganization(policy.Organization{Name: id, Tier: tier, Status: policy.Active}, account.Gateway))
+	o := policy.Organization{Name: id, Tier: tier, Status: policy.Active}
+	if err := r.usePlanFor(it, item, account.OfOrganization(o, account.Gateway)); err != nil {
+		return err
+	}
+	r.restrictByOrganization(it, id)
+	return nil
 }
 
 // memberOf returns one of the keys that belongs to the organization with this ID, or nil. It prefers a

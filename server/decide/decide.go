@@ -280,7 +280,7 @@ func (c *Call) record(it *resolved, item *Item, r *Result, by decidedBy) {
 		r.Subject, r.DeniedCalendar = it.subject, it.deniedCalendar(r)
 		r.delayEarlyRetry(settlingTime())
 	}
-	if by.overruled || c.followUp {
+	if by.overruled || c.followUp || it.asksAgain {
 		return
 	}
 	if r.Lease != nil {

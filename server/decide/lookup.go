@@ -57,6 +57,8 @@ func (c *Call) LimitLookupWait(d time.Duration) { c.resolver.lookups.longest = d
 type unfinished struct {
 	// plan returns the item's plan when the wait for lookups is over. It is nil if the item has its plan.
 	plan func() (account.Plan, error)
+	// verification is nil unless the item has its plan, and waits to learn whether the application blocks it.
+	verification *verification
 	// fallback is the key's fallback count. It is zero unless the item is a looked-up key, and the policy
 	// has on_failure: default_tier.
 	fallback limiter.Key
@@ -142,11 +144,13 @@ func planAfter(pending *lookup.Pending, p *policy.Policy) func() (account.Plan, 
 }
 
 // startListed gives an item the plan of an organization that the policy lists. The application can
-// suspend it or give it a quota. A gateway has applied those itself.
+// suspend it or give it a quota. A gateway sends the quota itself.
 func (r *resolver) startListed(it *resolved, listed *policy.Organization) {
 	p, cache := r.rules.policy, r.service.Lookups
 	if p.KeyLookup() == nil || r.callerIsGateway() {
-		r.use(it, account.OfOrganization(*listed, account.Policy))
+		if r.use(it, account.OfOrganization(*listed, account.Policy)); p.KeyLookup() != nil {
+			r.restrictByOrganization(it, listed.Name)
+		}
 		return
 	}
 	o, pending := cache.Listed(p, listed)
@@ -191,7 +195,7 @@ func hashOfOrganization(id string) lookup.Hash {
 	return sha256.Sum256([]byte(lookedup.OrganizationKey(id)))
 }
 
-// await has finish wait for a lookup, and then give the item the result of plan.
+// await has finish wait for a lookup, and then give the item the result of plan, unless that is nil.
 func (r *resolver) await(it *resolved, hash lookup.Hash, pending *lookup.Pending, plan func() (account.Plan, error)) {
 	if r.lookups.running == nil {
 		r.lookups.running = make(map[lookup.Hash]*lookup.Pending)
@@ -209,12 +213,15 @@ func (r *resolver) finish(it *resolved, began, deadline limiter.Instant) error {
 	if len(r.lookups.running) > 0 {
 		r.waitForLookups(began, deadline)
 	}
-	if it.unfinished.plan != nil {
-		plan, err := it.unfinished.plan()
-		if r.ctx.Err() != nil { // the caller has left, perhaps because another node has counted its request
-			r.use(it, account.Unverified())
-			return nil
-		}
+	switch u := it.unfinished; {
+	case u.plan == nil && u.verification == nil:
+	case r.ctx.Err() != nil: // the caller has left, perhaps because another node has counted its request
+		r.use(it, account.Unverified())
+		return nil
+	case u.verification != nil:
+		r.restrictByAnswer(it, new(u.verification.pending.Verified(r.rules.policy)), u.verification.organization)
+	default:
+		plan, err := u.plan()
 		if err != nil {
 			return err
 		}

@@ -47,6 +47,7 @@ type resolved struct {
 	ofRule         bool
 	expectsReport  bool
 	seeksLostLease bool
+	asksAgain      bool // the denial only makes the caller repeat the item in a call that waits
 }
 
 // A resolver validates the items of one call, and finds the plan and the count of each. It has two
@@ -105,11 +106,12 @@ func (r *resolver) start(it *resolved, item *Item, place int, keys []resolved) e
 	if err != nil {
 		return r.startWithoutTier(it, item, err)
 	}
-	if p := r.rules.policy; p.KeyLookup() != nil && !of.LookUp && !of.Known && r.isCustomerOfGateway(item) {
-		of, _ = p.Resolve(item.Key, "") // the customer's plan has any_key, so the lookup was skipped
+	looksUp := r.rules.policy.KeyLookup() != nil
+	if looksUp && !of.LookUp && !of.Known && r.isCustomerOfGateway(item) {
+		of, _ = r.rules.policy.Resolve(item.Key, "") // the customer's plan has any_key, so the lookup was skipped
 	}
 	r.identify(it, item, &of)
-	if of.LookUp || of.Organization != nil || item.Organization != "" {
+	if looksUp || of.Organization != nil || item.Organization != "" {
 		return r.startCustomer(it, item, &of)
 	}
 	r.use(it, account.OfKey(&of))

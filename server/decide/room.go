@@ -22,7 +22,7 @@ func (r *resolver) noteRoom(it *resolved, item *Item, of *policy.Resolution) {
 	default:
 		it.classIfUnknown = r.rules.coverage.UnknownKeyClass()
 	}
-	it.isMadeUp = of.LookUp && !isAPIKey(item.Key)
+	it.isMadeUp = of.LookUp && !lookedup.IsAPIKey(item.Key)
 	if item.Scope != "" {
 		it.scopeOf = r.service.Hasher.Key(item.Key).Sponsor()
 	}

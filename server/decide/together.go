@@ -93,7 +93,7 @@ func (r *resolver) checkOrganizationsDiffer(all []resolved) error {
 }
 
 // noteOrganizations makes a gateway's key the subject of its denials if the call names an organization.
-// The node doesn't use its own lookup of such a key.
+// The node takes only the status from its own lookup of such a key.
 func noteOrganizations(all []resolved) {
 	if !slices.ContainsFunc(all, func(it resolved) bool { return it.namesOrganization() }) {
 		return

@@ -138,7 +138,7 @@ func AnswerOf(p *policy.Policy, cached *peer.CachedAnswer) lookup.Answer {
 }
 
 func statusOf(name string) policy.Status {
-	for _, s := range []policy.Status{policy.Active, policy.Suspended, policy.Revoked} {
+	for _, s := range []policy.Status{policy.Active, policy.Suspended, policy.Revoked, policy.Unrecognized} {
 		if s.String() == name {
 			return s
 		}

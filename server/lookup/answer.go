@@ -81,6 +81,9 @@ func newRecord(e *account.Entry) record {
 
 func (r *record) exists() bool { return r.status != policy.Unknown }
 
+// isBare reports whether the record has only a status, as that of a listed key does which the application lacks.
+func (r *record) isBare() bool { return *r == record{status: r.status} }
+
 func (r *record) text(i int) string {
 	switch i {
 	case 0:

@@ -115,7 +115,7 @@ func (c *Cache) Get(p *policy.Policy, key string, hash Hash) (Answer, *Pending) 
 	if e != nil {
 		c.identifyLocked(e, key)
 		if last = e.answer(p, now); w.useLocked(s, e, now) && last.Answered {
-			return last, nil
+			return w.servedLocked(s, e, last, now), nil
 		}
 	}
 	if r := s.rejection(&hash, now); r != nil {
@@ -132,6 +132,16 @@ func (c *Cache) Get(p *policy.Policy, key string, hash Hash) (Answer, *Pending) 
 	return Answer{}, &Pending{worker: w, job: j, done: j.done, known: last.Answered}
 }
 
+// servedLocked returns a, the current answer about e, for a request. An unknown status is a mistake that
+// is fixed in the application's code, which no feed reports. So such a key doesn't wait for its next refresh.
+func (w *worker) servedLocked(s *shard, e *entry, a Answer, now instant) Answer {
+	if a.Status == policy.Unrecognized {
+		w.health.deniedForStatus(now)
+		w.refreshSoonLocked(s, e, now)
+	}
+	return a
+}
+
 func (w *worker) rejectedAnswer(r *reject, last *Answer, now instant) Answer {
 	if r.why == noSuchKey {
 		return unknownKey
@@ -146,35 +156,6 @@ func (c *Cache) identifyLocked(e *entry, key string) {
 	if e.identity == (limiter.Identity{}) && c.config.Identify != nil {
 		k := c.config.Identify(key)
 		e.identity, e.partition = k.ID, k.Partition
-	}
-}
-
-// Note is Get for a key that the caller has looked up itself, so that only operators need this
-// cache's answer. The key is looked up once, in the background, and is not refreshed. If agrees says
-// that the caller has a different answer, the key is looked up again, at most once in a TTL.
-func (c *Cache) Note(p *policy.Policy, key string, hash Hash, agrees func(Answer) bool) {
-	w := c.worker.Load()
-	if w == nil {
-		return
-	}
-	now := w.now()
-	s := w.table.lock(&hash)
-	defer s.mu.Unlock()
-	e, taken := s.find(&hash)
-	if taken || e == nil && s.rejection(&hash, now) != nil {
-		return
-	}
-	if e == nil {
-		e = &entry{hash: hash}
-	}
-	c.identifyLocked(e, key)
-	if !e.inUse {
-		e.used = now // so that it isn't the first to be evicted
-	}
-	if !w.isCurrent(e, now) {
-		if last := e.answer(p, now); !last.Answered || !agrees(last) {
-			w.refreshSoonLocked(s, e, now)
-		}
 	}
 }
 
@@ -271,6 +252,5 @@ func (c *Cache) Status() *Status {
 	}
 	s.Full = s.Keys >= c.config.MaxKeys
 	s.RemovedTiers, s.RemovedTiersInUse = removedNames(w.policy.Load()), w.removed.describe()
-	s.Overrides = w.overrides.current().text
 	return s
 }

@@ -254,7 +254,7 @@ func SameConnection(a, b *policy.KeyLookup) bool {
 
 // A Report is the application's response about one key, for operators.
 type Report struct {
-	Answer           // zero if the entry is Invalid
+	Answer           // zero if the entry is Invalid, unless its status is the cause
 	Invalid error    // what is wrong with the entry
 	Ignored []string // the entry's fields that Sluice doesn't know
 	// Warnings has the fields of a valid entry that don't apply as they are written, each with the reason.

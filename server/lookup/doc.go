@@ -12,8 +12,9 @@
 //
 // A key in use is answered from memory. An idle key waits like a new one, unless its answer is
 // younger than the TTL, and keeps its last answer in case the application is down. Keys from the
-// feed of changes and from [Cache.Note] start as idle. An invalid entry counts as a failure for that
-// key only, and so does a key that makes whole requests fail. entry.go says what is used of such an entry.
+// feed of changes start as idle. An invalid entry counts as a failure for that key only, and so does
+// a key that makes whole requests fail. entry.go says what is used of such an entry. verify.go has the
+// rules for keys that need only their status, such as those that the policy lists.
 //
 // # Parts
 //
@@ -25,7 +26,7 @@
 // # Invariants
 //
 //   - While the application keeps up, an answer in use is at most one TTL and one lookup old.
-//   - No answer is used after MaxStale, and an answer never replaces one that was asked for later.
+//   - No answer admits a key after MaxStale, and an answer never replaces one that was asked for later.
 //   - An idle key gets an answer older than the TTL only if lookups keep failing or hang, if its own
 //     entry is invalid, or if it would otherwise get the default tier.
 //   - The dispatcher runs at most maxInFlight lookups at a time, and starts them minGap apart on average.

@@ -1,6 +1,7 @@
 package lookup
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,7 +11,7 @@ import (
 )
 
 // This file has the rule for an entry that is partly unusable. Its other fields apply, and it always
-// suspends or revokes its key if it says so. An unusable field is reported, and treated by the kind of
+// blocks its key unless its status is active. An unusable field is reported, and treated by the kind of
 // its fault. docs/customers.md has a summary.
 
 type faultKind uint8
@@ -19,12 +20,11 @@ const (
 	adjusted      faultKind = iota // the nearest thing that Sluice can enforce applies
 	malformed                      // a name or a limit of a quota, which counts as absent
 	badRenewalDay                  // the key keeps its last billing day, or gets the 1st
-	unknownStatus                  // the key keeps its last status, or is active
+	unknownStatus                  // the key is policy.Unrecognized, unless its last status was more severe
 
 	// These have no safe default, so the entry is invalid for a key that isn't cached.
-	badStatus // not a word, such as false: the key keeps its last status
-	badTier   // the key keeps its last tier
-	badShape  // it isn't clear whose entry it is: the key keeps its last answer, until that is too old
+	badTier  // the key keeps its last tier
+	badShape // it isn't clear whose entry it is: the key keeps its last answer, until that is too old
 )
 
 type fault struct {
@@ -38,11 +38,14 @@ func (f *fields) has(kinds ...faultKind) bool {
 
 // An outcome is what a response says about one key. The zero outcome means that there is no such key.
 type outcome struct {
-	record   record   // doesn't exist if the entry is invalid
-	invalid  error    // why the entry is of no use without an earlier one
+	record   record   // doesn't exist if the entry is invalid, unless its status is the cause
+	invalid  error    // why the entry admits no request without an earlier one
 	warnings []string // the faults of a valid entry
 	partial  *partial // nil unless an earlier entry can fill in a field
 }
+
+// hasUnknownStatus reports whether the entry is invalid because of its status.
+func (o *outcome) hasUnknownStatus() bool { return o.invalid != nil && o.record.exists() }
 
 // A partial is an entry with the fields that should keep their last values.
 type partial struct {
@@ -53,12 +56,12 @@ type partial struct {
 type gaps struct{ status, tier, renewsOn bool }
 
 func (f *fields) gaps() gaps {
-	return gaps{f.has(unknownStatus, badStatus), f.has(badTier), f.has(badRenewalDay)}
+	return gaps{f.has(unknownStatus), f.has(badTier), f.has(badRenewalDay)}
 }
 
 func (g gaps) fill(t, last *account.Terms) {
 	if g.status {
-		t.Status = last.Status
+		t.Status = t.Status.Within(last.Status)
 	}
 	if g.tier {
 		t.Tier = last.Tier
@@ -78,7 +81,7 @@ func (o *outcome) after(last *record, p *policy.Policy) record {
 	if e.OrganizationID == before.OrganizationID {
 		o.partial.organization.fill(&e.Organization, &before.Organization)
 	} else if o.invalid != nil && o.partial.organization != (gaps{}) {
-		return record{} // nothing is known about the new organization
+		return o.record // nothing is known about the new organization
 	}
 	if _, err := account.OfEntry(p, &e); err != nil {
 		return o.record
@@ -110,7 +113,11 @@ func decodeEntry(v value, key Hash, p *policy.Policy) outcome {
 	} else if e.OrganizationID != "" {
 		shared.checkTier(&e.Organization, p)
 	}
-	return outcomeOf(&e, &own, &shared, p)
+	o := outcomeOf(&e, &own, &shared, p)
+	if !o.record.exists() && o.partial != nil && p.Listed(key).Known {
+		return outcome{record: withoutPlan(&o.partial.entry, p)}
+	}
+	return o
 }
 
 // checkTier notes a fault if the tier of t is unusable under p.
@@ -132,18 +139,15 @@ func (f *fields) checkTier(t *account.Terms, p *policy.Policy) {
 
 // outcomeOf applies the rule to e, which was read from the fields own and shared.
 func outcomeOf(e *account.Entry, own, shared *fields, p *policy.Policy) (o outcome) {
-	if e.Key.Status.Within(e.Organization.Status) != policy.Active { // nothing else matters, and the entry needs no tier
-		if shared.gaps() != (gaps{}) {
-			e.Organization.Tier = "" // so that calls about the organization don't rely on this entry
-		}
-		return outcome{record: newRecord(e)}
+	if e.Key.Status.Within(e.Organization.Status) != policy.Active {
+		return outcomeOfBlocked(e, own, shared)
 	}
 	r, key, organization := newRecord(e), own.gaps(), shared.gaps()
 	if (key != gaps{} || organization != gaps{}) && !own.has(badShape) && !shared.has(badShape) {
 		o.partial = &partial{r, key, organization}
 	}
 	for _, f := range slices.Concat(own.faults, shared.faults) {
-		if f.kind >= badStatus {
+		if f.kind >= badTier {
 			return outcome{invalid: f.err, partial: o.partial}
 		}
 		o.warnings = append(o.warnings, f.err.Error())
@@ -153,6 +157,26 @@ func outcomeOf(e *account.Entry, own, shared *fields, p *policy.Policy) (o outco
 	plan, _ := account.OfEntry(p, &kept)
 	for _, err := range kept.IgnoredQuotas(&plan) {
 		o.warnings = append(o.warnings, err.Error())
+	}
+	return o
+}
+
+// outcomeOfBlocked is outcomeOf for a key that may not be used. Only its statuses matter, and it needs no tier.
+func outcomeOfBlocked(e *account.Entry, own, shared *fields) outcome {
+	if shared.has(badTier, badRenewalDay) {
+		e.Organization.Tier = "" // so that calls about the organization don't rely on this entry
+	}
+	o := outcome{record: newRecord(e)}
+	for _, f := range slices.Concat(own.faults, shared.faults) {
+		if f.kind != unknownStatus {
+			continue
+		}
+		o.partial = &partial{o.record, gaps{status: own.has(unknownStatus)}, gaps{status: shared.has(unknownStatus)}}
+		if e.Key.Status.Within(e.Organization.Status) == policy.Unrecognized {
+			o.invalid = cmp.Or(o.invalid, f.err)
+		} else {
+			o.warnings = append(o.warnings, f.err.Error())
+		}
 	}
 	return o
 }

@@ -209,6 +209,9 @@ func (w *worker) applyChange(hash Hash, o *outcome, now instant) {
 	s := w.table.lock(&hash)
 	defer s.mu.Unlock()
 	e, taken := s.find(&hash)
+	if e != nil {
+		w.keepListedLocked(e, o)
+	}
 	if o.record.exists() {
 		s.forgetRejection(&hash) // also if there is no room for the key
 		if e == nil && !taken && w.table.makeRoomLocked(s, now, w.settings().TTL) {

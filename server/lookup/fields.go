@@ -123,25 +123,23 @@ var statuses = map[string]policy.Status{
 	"paused": policy.Suspended, "incomplete": policy.Suspended, "deleted": policy.Suspended, "banned": policy.Suspended, "blocked": policy.Suspended,
 }
 
-// readStatus returns the field status, or Active if that is absent or unusable.
+// readStatus returns the field status, or Active if that is absent.
 func (f *fields) readStatus() policy.Status {
 	if !f.hasStatus() {
 		return policy.Active
 	}
 	word := strings.ToLower(strings.TrimSpace(f.status.text()))
-	status, known := statuses[word]
-	switch {
-	case known:
+	if status, known := statuses[word]; known {
 		return status
-	case strings.ContainsFunc(word, unicode.IsLetter):
-		if !policy.Showable(f.status.text()) {
-			word = "this word"
-		}
-		f.fail(unknownStatus, "status", word+" is ignored, because Sluice doesn't know it: return active, suspended or revoked instead")
-	default:
-		f.fail(badStatus, "status", "must be active, suspended or revoked")
 	}
-	return policy.Active
+	switch {
+	case f.status == "true" || f.status == "false":
+		word = string(f.status)
+	case !policy.Showable(f.status.text()) || word == "":
+		word = "this value"
+	}
+	f.fail(unknownStatus, "status", "Sluice doesn't know "+word+" as a status: return active, suspended or revoked instead")
+	return policy.Unrecognized
 }
 
 // readTier returns the field tier or else the field limits, or "" if that is unusable.

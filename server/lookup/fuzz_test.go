@@ -29,7 +29,7 @@ func FuzzEntry(f *testing.F) {
 		}
 		a, resolveErr := r.resolve(p)
 		lacksTier := a.Tier == nil || a.Organization.Name != "" && a.Organization.Tier == nil
-		if err != nil && o.record.exists() || resolveErr != nil || a.Status == policy.Active && lacksTier || a.Name != policy.CleanName(a.Name) ||
+		if err != nil && o.record.exists() && a.Status == policy.Active || resolveErr != nil || a.Status == policy.Active && lacksTier || a.Name != policy.CleanName(a.Name) ||
 			strings.ContainsFunc(a.Name+a.Organization.Name+a.Organization.DisplayName, isControl) || len(r.packed) > math.MaxUint16 {
 			t.Errorf("%+v, %v, %v", a, err, resolveErr)
 		}

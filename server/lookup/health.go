@@ -49,6 +49,9 @@ type health struct {
 	invalid, partlyUsable  entryReport
 	unverifiedAt, missedAt instant
 	unknownShare           float64 // moving average of the keys that callers waited for
+
+	unknownStatus entryReport
+	deniedUntil   instant // until when the status reports a request that an unknown status has denied
 }
 
 // A condition is the application's health at one moment.
@@ -212,8 +215,13 @@ func (h *health) noteEntry(key Hash, o *outcome, now instant) {
 	} else if len(o.warnings) > 0 {
 		h.status.PartlyUsable++
 	}
+	ofStatus := ""
+	if o.hasUnknownStatus() {
+		invalid, ofStatus = "", invalid
+	}
 	h.invalid.note(h.log, "the application returned an invalid entry for a key: a known key keeps its plan, and a new key can't be verified",
 		key, invalid, now)
+	h.unknownStatus.note(h.log, "the application returned an unknown status for a key, so its requests are denied", key, ofStatus, now)
 	h.partlyUsable.note(h.log, "the application returned an entry that applies only in part", key, strings.Join(o.warnings, "; "), now)
 }
 
@@ -245,6 +253,13 @@ func (h *health) unverifiedAsInvalid(now instant) {
 	h.status.Unverified, h.unverifiedAt = "the application returns an invalid entry for "+cmp.Or(h.invalid.text, "a key"), now
 }
 
+// deniedForStatus notes that a request was denied because its key has an unknown status.
+func (h *health) deniedForStatus(now instant) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.deniedUntil = now + unverifiedFor
+}
+
 func (h *health) snapshot(now instant, ttl time.Duration) *Status {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -258,7 +273,10 @@ func (h *health) snapshot(now instant, ttl time.Duration) *Status {
 	case missed && h.failures == 0 && now >= c.hangsAt:
 		s.Failure, s.FailingFor = "the application is not responding", now-since
 	}
-	s.InvalidEntry, s.PartlyUsableEntry = h.invalid.recent(now, ttl), h.partlyUsable.recent(now, ttl)
+	s.InvalidEntry = cmp.Or(h.unknownStatus.recent(now, ttl), h.invalid.recent(now, ttl))
+	if s.PartlyUsableEntry = h.partlyUsable.recent(now, ttl); now < h.deniedUntil {
+		s.UnknownStatus = h.unknownStatus.text
+	}
 	if now-h.unverifiedAt > unverifiedFor {
 		s.Unverified = ""
 	}

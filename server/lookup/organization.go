@@ -38,7 +38,7 @@ type search struct {
 
 // An organizationState is what the cache has about an organization at one moment.
 type organizationState struct {
-	last      Answer // zero if it is too old, or invalid under the policy
+	last      Answer // zero if it is active, and too old or invalid under the policy
 	hasMember bool
 	current   bool // last may be used without a lookup
 }
@@ -85,7 +85,7 @@ func (w *worker) useOrganization(p *policy.Policy, organization *Hash, now insta
 func (w *worker) organizationState(e *entry, p *policy.Policy, now instant) organizationState {
 	state, age := organizationState{hasMember: true}, now-e.asked
 	o, err := account.Organization(p, e.record.text(organizationText), e.record.organizationTerms())
-	if age <= p.KeyLookup().MaxStale && (err == nil || o.Status != policy.Active) {
+	if o.Status != policy.Active || err == nil && age <= p.KeyLookup().MaxStale { // as in entry.answer
 		state.last = Answer{Answered: true, Status: o.Status, Tier: o.Tier, Organization: o, OrganizationOnly: true}
 		state.current = w.isCurrent(e, now)
 	}

@@ -1,6 +1,7 @@
 package lookup
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -14,7 +15,8 @@ type Pending struct {
 	job    *job    // nil for an organization
 	search *search // nil for a key
 	done   chan struct{}
-	known  bool // there is a last answer to fall back on
+	known  bool    // there is a last answer to fall back on
+	until  instant // when it is no longer worth waiting for; 0: only the caller limits the wait
 }
 
 // maxFutileWaiters is how many calls may wait for new keys while most of them wait in vain. Gateways
@@ -38,7 +40,11 @@ func Wait(ctx context.Context, timeout time.Duration, all ...*Pending) {
 	if w.settings().UseDefaultTier && c.down && !needsOtherCaches {
 		return // each request would be slow for the length of the outage, only to pass anyway
 	}
-	timer := time.NewTimer(timeout)
+	var until instant
+	for _, pending := range all {
+		until = max(until, cmp.Or(pending.until, never))
+	}
+	timer := time.NewTimer(min(timeout, until-w.now()))
 	defer timer.Stop()
 	for _, pending := range all {
 		select {

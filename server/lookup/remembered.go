@@ -13,8 +13,6 @@ import (
 	"os"
 	"slices"
 	"time"
-
-	"github.com/overten/sluice/limiter/policy"
 )
 
 // The application can only be asked about keys. To learn after a restart that an organization of the
@@ -60,8 +58,8 @@ func loadRememberedKeys(w *worker) *rememberedKeys {
 // lookUp asks the application about the keys from the file, until a request fails.
 func (r *rememberedKeys) lookUp(w *worker) {
 	for len(r.pending) > 0 {
-		some := r.pending[:min(len(r.pending), overridesAtOnce)]
-		if _, ok := w.askAboutListed(w.policy.Load(), some); !ok {
+		some := r.pending[:min(len(r.pending), listedAtOnce)]
+		if !w.askAboutListed(some) {
 			return
 		}
 		r.pending = r.pending[len(some):]
@@ -147,18 +145,4 @@ func replaceFile(path string, text []byte) error {
 		return err
 	}
 	return os.Rename(f.Name(), path)
-}
-
-// keepAsMember caches a key if the policy lists its organization, which is then known through it.
-func (w *worker) keepAsMember(p *policy.Policy, key Hash, answer *Answer, asked instant) {
-	id := answer.Organization.Name
-	if _, listed := p.Organization(id); !listed {
-		return
-	}
-	if own := p.Listed(key); own.Known && (own.Organization == nil || own.Organization.Name != id) {
-		return // the policy has moved the key out of that organization
-	}
-	if r, ok := recordOf(p, answer); ok {
-		w.keepCopy(&KnownKey{Hash: key}, r, asked, asked-idleTTLs*p.KeyLookup().TTL)
-	}
 }

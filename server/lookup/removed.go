@@ -72,7 +72,7 @@ func (r *removedTiers) finishRound(w *worker, p *policy.Policy, inUse map[string
 // confirmUser returns a key among entries that still has the tier. It looks up idle keys again, because
 // nothing else would notice that their customers have been moved to another tier.
 func (w *worker) confirmUser(tier string, entries []*entry) (key Hash, ok bool) {
-	for some := range slices.Chunk(entries, overridesAtOnce) {
+	for some := range slices.Chunk(entries, listedAtOnce) {
 		if !w.health.condition(w.now()).seemsDown {
 			w.lookUpAgain(w.ctx, some)
 		}
@@ -81,7 +81,7 @@ func (w *worker) confirmUser(tier string, entries []*entry) (key Hash, ok bool) 
 				return e.hash, true
 			}
 		}
-		if !w.sleep(overridesGap) {
+		if !w.sleep(listedGap) {
 			break
 		}
 	}

@@ -76,9 +76,11 @@ func tallyOf(jobs []*job, outcomes map[Hash]outcome) tally {
 		}
 	}
 	for _, j := range jobs {
-		if o := outcomes[j.entry.hash]; o.record.exists() {
+		switch o := outcomes[j.entry.hash]; {
+		case o.invalid != nil:
+		case o.record.exists():
 			t.found++
-		} else if o.invalid == nil {
+		default:
 			t.unknown++
 		}
 	}
@@ -92,9 +94,12 @@ func (w *worker) complete(j *job, o outcome, asked instant, ifInvalid rejectReas
 	w.health.noteEntry(e.hash, &o, now)
 	s := w.table.lock(&e.hash)
 	defer s.mu.Unlock()
+	superseded := e.removed || e.record.exists() && asked <= e.asked // the feed or a later request was quicker
+	if !superseded {
+		w.keepListedLocked(e, &o)
+	}
 	switch {
-	case e.removed:
-	case e.record.exists() && asked <= e.asked: // the feed or a later request was quicker
+	case superseded:
 	case o.invalid != nil:
 		w.storeLocked(s, e, &o, asked)
 		w.rejectLocked(s, e, ifInvalid, now)
@@ -127,6 +132,8 @@ func (w *worker) storeLocked(s *shard, e *entry, o *outcome, asked instant) {
 // reportUnverified notes in the status if a caller of j was a customer, and got no answer.
 func (w *worker) reportUnverified(j *job, o *outcome, now instant) {
 	switch {
+	case o.hasUnknownStatus():
+		w.health.deniedForStatus(now)
 	case o.invalid != nil && (j.missed || !j.entry.record.exists()):
 		w.health.unverifiedAsInvalid(now)
 	case o.record.exists() && j.missed:

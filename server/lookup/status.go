@@ -29,7 +29,7 @@ type Status struct {
 	PartlyUsableEntry string // which fields of a recent entry don't apply as they are written; "" if there was none
 	RemovedTiers      string // their names, separated by commas: see policy.Policy.KeepingTiersOf
 	RemovedTiersInUse string // those that cached keys have, each with such a key; "" if there are none
-	Overrides         string // which keys of the application the policy overrides; "" if it overrides none
+	UnknownStatus     string // a key with an unknown status, if such a key was denied in the last few seconds
 
 	Feed *FeedStatus // nil if the policy has no changes_url
 }
@@ -55,6 +55,8 @@ const (
 	FeedStopped
 	// RemovedTierInUse means that a restart would lock out the customers whose tier the policy no longer has.
 	RemovedTierInUse
+	// UnknownStatus means that customers are denied because of their status, also with on_failure: default_tier.
+	UnknownStatus
 )
 
 // A Problem is something that an operator should fix.
@@ -74,6 +76,9 @@ func (s *Status) Diagnose() (all []Problem) {
 			"key lookups are failing, so new keys can't be verified and changes to known keys are not picked up: " + s.Failure})
 	case s.Unverified != "":
 		all = append(all, Problem{KeysUnverified, "some customers' keys can't be verified: " + s.Unverified})
+	}
+	if s.UnknownStatus != "" {
+		all = append(all, Problem{UnknownStatus, "some customers are denied, because the application returns an unknown status for " + s.UnknownStatus})
 	}
 	if s.Failure == "" && s.RefreshLag > maxDelay {
 		all = append(all, Problem{RefreshesLate, fmt.Sprintf(
@@ -121,9 +126,6 @@ func (s *Status) Notes() (notes []string) {
 	if s.RemovedTiers != "" && s.RemovedTiersInUse == "" {
 		notes = append(notes, "the policy no longer has some tiers. No cached key has them, but check your database for idle customers, "+
 			"who would get 503 after a restart: "+s.RemovedTiers)
-	}
-	if s.Overrides != "" {
-		notes = append(notes, s.Overrides)
 	}
 	if s.Full {
 		notes = append(notes, "the cache of key lookups is full, so the least recently used keys are evicted and have to wait for a new lookup: "+

@@ -1,14 +1,12 @@
 package lookup_test
 
 import (
-	"crypto/sha256"
 	"fmt"
 	"net/http"
 	"testing"
 	"time"
 
 	"github.com/overten/sluice/internal/shorttest"
-	"github.com/overten/sluice/server/lookup"
 	"github.com/overten/sluice/server/lookup/lookuptest"
 )
 
@@ -113,43 +111,17 @@ func TestANewTTLAppliesAtOnce(t *testing.T) {
 	})
 }
 
-func TestAGatewaysKeyIsLookedUpOnceUnlessItsTierChanges(t *testing.T) {
-	inRig(t, 0, func(r *rig) {
-		hash := sha256.Sum256([]byte("a"))
-		serve := func(tier string, ttls int) {
-			for range 30 * ttls {
-				r.Note(r.policy, "a", hash, func(a lookup.Answer) bool { return describe(a) == tier })
-				pass(ttl / 30)
-			}
-		}
-		r.app.Set("a", free)
-		if serve("free", 20); r.app.Asked("a") != 1 || describe(r.Peek(hash)) != "free" {
-			t.Errorf("%d lookups gave %q", r.app.Asked("a"), describe(r.Peek(hash)))
-		}
-		r.app.Set("a", pro)
-		if serve("pro", 20); r.app.Asked("a") != 2 || describe(r.Peek(hash)) != "pro" {
-			t.Errorf("%d lookups gave %q", r.app.Asked("a"), describe(r.Peek(hash)))
-		}
-		r.app.Set("a", revoked)
-		r.wants("a", "revoked", true) // a call that doesn't come through the gateway
-		pass(20 * ttl)
-		before := r.app.Asked("a")
-		if serve("pro", 5); r.app.Asked("a") != before+5 {
-			t.Errorf("%d lookups in 5 TTLs while the gateway disagrees", r.app.Asked("a")-before)
-		}
-	})
-}
-
 // The sweep skips a key that isn't in use, so its first request must make up for that.
 func TestAKeyThatComesIntoUseIsFreshWithinTheTTL(t *testing.T) {
 	inRig(t, 0, func(r *rig) {
 		const keys = 500
+		r.useFeed(tiers)
+		pass(time.Second)
 		for i := range keys {
-			key := fmt.Sprint(i)
-			r.app.Set(key, pro)
-			r.Note(r.policy, key, sha256.Sum256([]byte(key)), nil)
+			r.app.Set(fmt.Sprint(i), pro)
 		}
 		pass(time.Second)
+		r.use(tiers, "") // the feed has left the keys in the cache as idle ones
 		for i := range keys {
 			r.app.Set(fmt.Sprint(i), revoked)
 		}

@@ -59,12 +59,16 @@ type entry struct {
 	unknown    bool // it was removed because the application doesn't have it
 }
 
-// answer returns the entry's last answer, or the zero Answer if that is no longer valid under p.
+// answer returns the entry's last answer, or the zero Answer if that is no longer valid under p. An
+// answer that blocks the key doesn't expire, or a long outage would lift a revocation.
 func (e *entry) answer(p *policy.Policy, now instant) Answer {
-	if !e.record.exists() || now-e.asked > p.KeyLookup().MaxStale {
+	if !e.record.exists() || e.record == noObjection {
 		return Answer{}
 	}
 	a, _ := e.record.resolve(p) // after an error the key is looked up again, which reports it
+	if a.Status == policy.Active && now-e.asked > p.KeyLookup().MaxStale {
+		return Answer{}
+	}
 	return a
 }
 
@@ -251,7 +255,7 @@ func (s *shard) knownKey(except []Hash) (Hash, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, e := range s.entries { // in random order
-		if e.record.exists() && !s.isSuspect(&e.hash) && !slices.Contains(except, e.hash) {
+		if e.record.exists() && !e.record.isBare() && !s.isSuspect(&e.hash) && !slices.Contains(except, e.hash) {
 			return e.hash, true
 		}
 	}

@@ -1,14 +1,20 @@
 package lookup
 
 import (
+	"context"
 	"slices"
 	"time"
 
 	"github.com/overten/sluice/limiter/policy"
 )
 
-// watchDelay comes before each round of watchPolicy. A node that starts has more urgent lookups.
-const watchDelay = time.Second
+const (
+	// watchDelay comes before each round of watchPolicy. A node that starts has more urgent lookups.
+	watchDelay = time.Second
+
+	listedAtOnce = 100                    // keys in a request that goes past the queue
+	listedGap    = 100 * time.Millisecond // between two such requests
+)
 
 // watchPolicy finds out what the application says about the policy's organizations and keys, until w stops.
 // It makes a round after each change of the policy, and otherwise in each TTL or minute. A large policy gets
@@ -17,12 +23,14 @@ func (w *worker) watchPolicy() {
 	remembered := loadRememberedKeys(w)
 	defer remembered.save(w)
 	remembered.lookUp(w)
-	w.askAboutListedMembers()
+	// So that the first requests after a start are denied even if they can't wait for a lookup.
+	members, others := activeListedKeys(w.policy.Load())
+	w.askAboutListedKeys(append(members, others[:min(len(others), MaxBatch)]...))
 	for w.sleep(watchDelay) {
 		began := w.now()
 		remembered.lookUp(w)
 		w.refreshListed()
-		w.overrides.update(w)
+		w.askAboutListedKeys(slices.Concat(activeListedKeys(w.policy.Load())))
 		remembered.save(w)
 		if len(remembered.pending) > 0 {
 			continue
@@ -35,21 +43,54 @@ func (w *worker) watchPolicy() {
 	}
 }
 
-// askAboutListedMembers asks about the listed keys that belong to an organization, so that its
-// suspension applies to their first requests after a start.
-func (w *worker) askAboutListedMembers() {
-	p := w.policy.Load()
-	var members []Hash
+// activeListedKeys returns the keys that p lists and doesn't block: those with an organization, and the others.
+func activeListedKeys(p *policy.Policy) (members, others []Hash) {
 	for hash := range p.AllKeys() {
-		if r := p.Listed(hash); r.Organization != nil && r.Status == policy.Active {
+		switch r := p.Listed(hash); {
+		case r.Status != policy.Active:
+		case r.Organization != nil:
 			members = append(members, hash)
+		default:
+			others = append(others, hash)
 		}
 	}
-	for some := range slices.Chunk(members, overridesAtOnce) {
-		if _, ok := w.askAboutListed(p, some); !ok || len(members) > overridesAtOnce && !w.sleep(overridesGap) {
+	return members, others
+}
+
+// askAboutListedKeys asks about the keys at a slow pace, until a request fails.
+func (w *worker) askAboutListedKeys(hashes []Hash) {
+	for some := range slices.Chunk(hashes, listedAtOnce) {
+		if w.health.condition(w.now()).seemsDown || !w.askAboutListed(some) || len(hashes) > listedAtOnce && !w.sleep(listedGap) {
 			return
 		}
 	}
+}
+
+// askAboutListed sends one request past the queue, and reports whether it has succeeded. It keeps the
+// answers that matter to the policy's keys and organizations, as idle keys.
+func (w *worker) askAboutListed(hashes []Hash) bool {
+	c, err := w.openClient()
+	if err != nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(w.ctx, requestTimeout)
+	defer cancel()
+	p, asked := w.policy.Load(), w.now()
+	reports, err := c.report(ctx, p, hashes, w.table.lastRecord)
+	for i := range reports {
+		if r, ok := recordOf(p, &reports[i].Answer); ok && w.mattersToPolicy(p, hashes[i], &reports[i].Answer) {
+			w.keepCopy(&KnownKey{Hash: hashes[i]}, r, asked, asked-idleTTLs*p.KeyLookup().TTL)
+		}
+	}
+	return err == nil
+}
+
+// mattersToPolicy reports whether an answer describes a listed organization, blocks a listed key, or
+// replaces an earlier answer, which may have blocked it.
+func (w *worker) mattersToPolicy(p *policy.Policy, key Hash, a *Answer) bool {
+	_, isMember := p.Organization(a.Organization.Name)
+	last := w.table.lastRecord(&key)
+	return isMember || last.exists() || a.Status != policy.Active && p.Listed(key).Known
 }
 
 // refreshListed keeps a looked-up key of each listed organization in the cache, if any cache has one. A

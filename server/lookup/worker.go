@@ -24,7 +24,6 @@ type worker struct {
 	lateSince   atomic.Int64         // the instant from which the next refresh counts as late
 
 	removed       removedTiers
-	overrides     overrides
 	policyChanged chan struct{} // wakes watchPolicy; nil if that doesn't run
 
 	listed sync.Map // by ID, a *listedOrganization for each of the policy's organizations that a call has named

@@ -165,9 +165,6 @@ func noteFindings(answered []*adminv1.Member) (all findings) {
 	if anyNote(answered, diagnosis.TierRemoved) {
 		all.add(maybeAffected, "A removed tier is kept only until the nodes restart")
 	}
-	if anyNote(answered, diagnosis.KeysOverridden) {
-		all.add(maybeAffected, "The policy overrides some of the application's keys")
-	}
 	if anyNote(answered, diagnosis.CallersLockedOut) {
 		all.add(maybeAffected, "A caller keeps being rejected")
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
+	"github.com/overten/sluice/internal/account"
 	"github.com/overten/sluice/internal/admit"
 	"github.com/overten/sluice/internal/admit/grpcreply"
 	"github.com/overten/sluice/internal/admit/reply"
@@ -130,8 +131,8 @@ func (x *exchange) classify() (denial *client.Decision) {
 	x.setRoute(route)
 	if x.caller.IsLookedUp() {
 		x.lookUp()
-	} else if x.caller.Organization.Name != "" {
-		x.updateOrganization()
+	} else if x.caller.Source == account.Policy && !x.caller.address {
+		x.verifyListed()
 	}
 	x.caller.restrictUnknownKey(x.rules, route)
 	if x.static = x.staticRefusal(route, plain); x.static == nil && (len(route.Also) > 0 || x.caller.visitor) {

@@ -7,12 +7,13 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/internal/account"
 	"github.com/overten/sluice/internal/failopen"
+	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/lookup"
 )
 
 // The gateway looks up keys itself, because it needs a key's tier before it calls a node: for the
 // route's tiers, max_body and the organization. It then names the tier in the call, and the nodes
-// accept that without waiting for a lookup of their own. See package lookedup.
+// take only the status from their own lookup. See package lookedup.
 
 // LookupStatus returns how key lookups are going, or nil if the policy has no key_lookup.
 func (g *Gateway) LookupStatus() *lookup.Status { return g.lookups.Status() }
@@ -37,15 +38,29 @@ func (x *exchange) lookUp() {
 	x.lookedUpName = answer.Name
 }
 
-// updateOrganization gives a listed key the quota and the status that the application has for its
-// organization, as far as they are cached. It never blocks.
-func (x *exchange) updateOrganization() {
-	c, p := &x.caller, x.rules.Policy
-	listed, _ := p.Organization(c.Organization.Name)
-	o, _ := x.gateway.lookups.Listed(p, listed)
-	plan := c.In(o, c.sharesLimits())
-	if plan.Status != c.Status { // the nodes may not know that, and would count the rejected request
-		plan.Source = account.Application
+// verifyListed gives a listed key the status that the application has for it, and the quota and the
+// status that are cached for its organization. It blocks only as [lookup.Cache.Verify] says, for
+// LookupTimeout at most.
+func (x *exchange) verifyListed() {
+	c, p, cache := &x.caller, x.rules.Policy, x.gateway.lookups
+	if p.KeyLookup() == nil {
+		return
+	}
+	var answer lookup.Answer
+	if c.Status != policy.Revoked && p.KeyLookup().Covers(c.key) {
+		var pending *lookup.Pending
+		if answer, pending = cache.Verify(p, c.key, c.hash, lookup.Patience); pending != nil {
+			lookup.Wait(x.request.Context(), x.rules.LookupTimeout, pending)
+			answer = pending.Verified(p)
+		}
+	}
+	plan := c.Plan
+	if listed, ok := p.Organization(c.Organization.Name); ok {
+		o, _ := cache.Listed(p, listed)
+		plan = plan.In(o, c.sharesLimits())
+	}
+	if plan = plan.RestrictedBy(answer.Plan()); plan.Status != c.Status {
+		plan.Source = account.Application // the nodes may not know that, and would count the rejected request
 	}
 	c.usePlan(p, plan)
 }

@@ -25,6 +25,9 @@ import (
 	"github.com/overten/sluice/server/lookup/lookuptest"
 )
 
+// nodesPatience is how long a key's first request waits for the node's own lookup, which hangs in a lookupRig.
+const nodesPatience = 250 * time.Millisecond
+
 func TestNewKeyWaitsForOneLookup(t *testing.T) {
 	for _, request := range []string{"GET /", "POST /run"} {
 		runInBubble(t, request, func(t *testing.T) {
@@ -36,8 +39,9 @@ func TestNewKeyWaitsForOneLookup(t *testing.T) {
 			r.request(t, method, path, customer, nil).wantPassed(t, 60, 59)
 			r.request(t, method, path, customer, nil).wantPassed(t, 60, 58)
 			r.request(t, method, path, free, nil).wantPassed(t, 10, 9)
-			wantElapsed(t, start, 300*time.Millisecond)
-			if got := r.app.Stats().Hashes; got != 1 || r.gateway.LookupStatus().Keys != 1 {
+			r.request(t, method, path, free, nil).wantPassed(t, 10, 8)
+			wantElapsed(t, start, 2*(300*time.Millisecond+nodesPatience))
+			if got := r.app.Stats().Hashes; got != 2 || r.gateway.LookupStatus().Keys != 2 {
 				t.Errorf("%d keys were looked up, and the status is %+v", got, r.gateway.LookupStatus())
 			}
 		})
@@ -145,6 +149,39 @@ func TestTheNodesLearnOfAListedOrganizationsSuspension(t *testing.T) {
 	})
 }
 
+func TestTheApplicationBlocksAListedKeyOnEveryRoute(t *testing.T) {
+	for entry, want := range map[string]contract.Code{
+		`{"status": "revoked"}`:                                contract.InvalidAPIKey,
+		`{"organization": {"id": "o", "status": "suspended"}}`: contract.Forbidden,
+		`{"tier": "pro", "status": "terminated"}`:              contract.ServiceUnavailable,
+	} {
+		for _, key := range []string{free, customer} {
+			synctest.Test(t, func(t *testing.T) {
+				r := newLookupRig(t, setup{}, "on_failure: default_tier", "default_tier: free")
+				r.app.Set(key, entry)
+				for _, path := range []string{"/unlimited", "/", "/run"} {
+					r.post(t, path, key, "").wantError(t, want)
+				}
+			})
+		}
+	}
+}
+
+func TestANodeThatKnowsBetterDeniesTheGatewaysCustomer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newLookupRig(t, setup{}, "", "")
+		r.nodeApp.Override(nil)
+		r.app.Set(customer, `{"tier": "pro"}`)
+		r.nodeApp.Set(customer, `{"tier": "pro"}`)
+		r.post(t, "/", customer, "").wantPassed(t, 60, 59)
+		r.app.Override(lookuptest.Fail)
+		r.nodeApp.Set(customer, `{"status": "revoked"}`)
+		time.Sleep(32 * time.Second)
+		r.post(t, "/", customer, "").wantError(t, contract.InvalidAPIKey)
+		r.post(t, "/", free, "").wantPassed(t, 10, 9)
+	})
+}
+
 func TestSlowLookupDeniesAndFinishesInTheBackground(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newLookupRig(t, setup{}, "", "")
@@ -158,7 +195,7 @@ func TestSlowLookupDeniesAndFinishesInTheBackground(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		r.post(t, "/", customer, "").wantPassed(t, 60, 59)
-		wantElapsed(t, start, 2*time.Second)
+		wantElapsed(t, start, 2*time.Second+nodesPatience)
 		r.wantMetric(t, `sluice_gateway_requests_total{code="lookup_pending",outcome="refused"} 1`)
 	})
 }

@@ -24,6 +24,7 @@ const (
 var reportedKinds = map[lookup.ProblemKind]gatewayv1.ProblemKind{
 	lookup.Failing:          gatewayv1.ProblemKind_PROBLEM_KIND_LOOKUPS_FAILING,
 	lookup.KeysUnverified:   gatewayv1.ProblemKind_PROBLEM_KIND_KEYS_UNVERIFIED,
+	lookup.UnknownStatus:    gatewayv1.ProblemKind_PROBLEM_KIND_KEYS_UNVERIFIED,
 	lookup.RefreshesLate:    gatewayv1.ProblemKind_PROBLEM_KIND_REFRESHES_LATE,
 	lookup.FeedStopped:      gatewayv1.ProblemKind_PROBLEM_KIND_FEED_STOPPED,
 	lookup.RemovedTierInUse: gatewayv1.ProblemKind_PROBLEM_KIND_REMOVED_TIER_IN_USE,
@@ -71,7 +72,7 @@ func (r *Reporter) Run(ctx context.Context, g *Gateway) {
 		for _, p := range g.LookupStatus().Diagnose() {
 			r.send(ctx, &gatewayv1.ReportProblemRequest{
 				Gateway: r.Name, Kind: reportedKinds[p.Kind], Text: strings.ToValidUTF8(p.Text, "?"),
-				UseDefaultTier: settings != nil && settings.UseDefaultTier,
+				UseDefaultTier: settings != nil && settings.UseDefaultTier && p.Kind != lookup.UnknownStatus,
 			})
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/internal/account"
+	"github.com/overten/sluice/internal/lookedup"
 	"github.com/overten/sluice/internal/timezone"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
@@ -47,9 +48,16 @@ type checkedKey struct {
 	policy.Resolution
 	name   string
 	lookup *keyLookupResult // nil: the policy has no key_lookup
+
+	blockedByApplication bool // the key is listed, and the application has a more severe status
 }
 
-// checkKey returns what p says of a raw key, and asks the application if p leaves the key to it.
+// isUnverified reports whether the key has no status. A listed key keeps its own if its lookup fails.
+func (k *checkedKey) isUnverified() bool {
+	return k.Status == policy.Unrecognized || k.lookup.failed() && !k.Known
+}
+
+// checkKey returns what p says of a raw key, and asks the application if checks do.
 // A failed lookup is part of the result, and no error.
 func checkKey(ctx context.Context, p *policy.Policy, key string) (checkedKey, error) {
 	r, err := resolveKey(p, key)
@@ -58,8 +66,10 @@ func checkKey(ctx context.Context, p *policy.Policy, key string) (checkedKey, er
 	case err != nil || l == nil:
 	case r.LookUp:
 		k.ask(ctx, p)
-	case r.Known:
+	case r.Known && (r.Status == policy.Revoked || !lookedup.IsAPIKey(key)):
 		k.lookup = &keyLookupResult{Outcome: lookupListed}
+	case r.Known && l.Covers(key):
+		k.ask(ctx, p)
 	default:
 		k.lookup = &keyLookupResult{Outcome: lookupNotCovered}
 	}
@@ -91,7 +101,7 @@ func resolveKey(p *policy.Policy, key string) (policy.Resolution, error) {
 
 // policyKeyToJSON returns r as `policy check -o json` prints it.
 func policyKeyToJSON(r checkedKey) *policyKeyJSON {
-	out := &policyKeyJSON{Listed: r.Known, Status: cli.TextUnless(r.lookup.failed(), r.Status.String()), OwnLimits: r.OwnLimits(), Name: r.name, Lookup: r.lookup}
+	out := &policyKeyJSON{Listed: r.Known, Status: cli.TextUnless(r.isUnverified(), r.Status.String()), OwnLimits: r.OwnLimits(), Name: r.name, Lookup: r.lookup}
 	out.OrganizationOnly = r.OrganizationOnly
 	if r.Tier != nil {
 		out.Tier, out.RenewsOn = new(tierToJSON(r.Tier)), health.RenewalDay(r.Tier)
@@ -138,11 +148,13 @@ func printPolicyKey(w io.Writer, r checkedKey) {
 // statusText says who knows the key, and whether it may be used.
 func (k *checkedKey) statusText() string {
 	denied := ": all its requests are denied"
-	if k.LookUp {
+	if k.LookUp || k.blockedByApplication {
 		denied = ": nodes and gateways deny it once their caches have this result"
 	}
 	switch o := k.Organization; {
-	case k.lookup.failed():
+	case k.Status == policy.Unrecognized:
+		return "has a status that Sluice doesn't know" + denied
+	case k.isUnverified():
 		return "not verified"
 	case k.LookUp && k.Status == policy.Unknown:
 		return "unknown to the application" + denied
@@ -152,6 +164,8 @@ func (k *checkedKey) statusText() string {
 		return fmt.Sprintf("%v with its organization %s%s", k.Status, o.Name, denied)
 	case k.Known && k.Status == policy.Active:
 		return "listed"
+	case k.blockedByApplication:
+		return "listed, but " + k.Status.String() + " in the application" + denied
 	case k.Known || k.LookUp:
 		return k.Status.String() + denied
 	case k.Status == policy.Unknown:

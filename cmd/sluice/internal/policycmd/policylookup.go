@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
+	"github.com/overten/sluice/internal/account"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/lookup"
@@ -80,7 +81,7 @@ func keyLookupWarnings(l *policy.KeyLookup) []string {
 
 // The outcomes of a keyLookupResult.
 const (
-	lookupListed     = "listed"      // not asked: the policy wins
+	lookupListed     = "listed"      // not asked: the policy revokes the key, or it is an address
 	lookupNotCovered = "not_covered" // not asked: the key has none of the prefixes
 	lookupFound      = "found"
 	lookupUnknown    = "unknown"
@@ -125,15 +126,28 @@ func (k *checkedKey) ask(ctx context.Context, p *policy.Policy) {
 		return
 	}
 	r := reports[0]
-	k.Tier, k.Status, k.name, k.lookup.Ignored = r.Tier, r.Status, r.Name, r.Ignored
-	k.lookup.Warnings = r.Warnings
-	switch {
-	case r.Invalid != nil:
+	k.lookup.Ignored, k.lookup.Warnings = r.Ignored, r.Warnings
+	if r.Invalid != nil {
 		k.lookup.Outcome, k.lookup.Error = lookupInvalid, r.Invalid.Error()
-	case r.Status == policy.Unknown:
+	} else if r.Status == policy.Unknown {
 		k.lookup.Outcome = lookupUnknown
-	case r.Organization.Name != "":
+	}
+	if k.Known {
+		k.restrictBy(r.Plan())
+		return
+	}
+	k.Tier, k.Status, k.name = r.Tier, r.Status, r.Name
+	if r.Organization.Name != "" {
 		k.Organization, k.OrganizationOnly = &r.Organization, r.OrganizationOnly
+	}
+}
+
+// restrictBy gives a listed key the status that the application has for it, if that is more severe.
+func (k *checkedKey) restrictBy(application account.Plan) {
+	plan := account.OfKey(&k.Resolution).RestrictedBy(application)
+	k.Status, k.blockedByApplication = plan.Status, plan.Status != k.Status
+	if k.blockedByApplication && plan.Organization.Status == plan.Status {
+		k.Organization = &plan.Organization
 	}
 }
 
@@ -149,7 +163,7 @@ func (r *keyLookupResult) print(w io.Writer) {
 		return
 	}
 	fmt.Fprintf(w, "lookup  %s\n", map[string]string{
-		lookupListed:     "skipped: the policy lists this key, and the policy takes precedence",
+		lookupListed:     "skipped: the application can't change the status that the policy gives this key",
 		lookupNotCovered: "skipped: the key doesn't start with any of key_lookup.prefixes",
 		lookupFound:      "the response has an entry for " + r.SHA256,
 		lookupUnknown:    "the response has no entry for " + r.SHA256,

@@ -46,9 +46,16 @@ func TestPolicyCheckShowsWhatTheApplicationAnswers(t *testing.T) {
 		{"sk_secret", `{"tier": "pro", "staus": "revoked"}`, lookupFound, 0, "ignored staus:"},
 		{"sk_secret", `{"tier": "gold"}`, lookupInvalid, cli.ExitFailed, "invalid: tier: the policy has no tier gold"},
 		{"sk_secret", "", lookupUnknown, 0, "unknown to the application"},
-		{"sk_secret_listed", `{"tier": "pro"}`, lookupListed, 0, "tier    free\n"},
+		{"sk_secret", `{"tier": "pro", "status": "terminated"}`, lookupInvalid, cli.ExitFailed, "invalid: status: Sluice doesn't know terminated"},
+		{"sk_secret_listed", `{"tier": "pro"}`, lookupFound, 0, "key     listed\ntier    free\n"},
+		{"sk_secret_listed", `{"status": "active"}`, lookupFound, 0, "key     listed\n"},
+		{"sk_secret_listed", "", lookupUnknown, 0, "key     listed\n"},
+		{"sk_secret_listed", `{"status": "revoked"}`, lookupFound, 0, "key     listed, but revoked in the application"},
+		{"sk_secret_listed", `{"organization": {"id": "late"}}`, lookupFound, 0, "key     suspended with its organization late"},
+		{"sk_secret_listed", `{"status": 0}`, lookupInvalid, cli.ExitFailed, "key     has a status that Sluice doesn't know"},
 		{"secret", `{"tier": "pro"}`, lookupNotCovered, 0, "doesn't start with any of key_lookup.prefixes"},
 		{"sk_secret", "", lookupFailed, cli.ExitFailed, "the request failed: the application responded with status 500"},
+		{"sk_secret_listed", "", lookupFailed, cli.ExitFailed, "key     listed\n"},
 	} {
 		if app.Set(c.key, c.entry); c.outcome == lookupFailed {
 			app.Override(lookuptest.Fail)

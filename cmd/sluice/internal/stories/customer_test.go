@@ -29,6 +29,7 @@ const (
 	lookedUp           source = "looked up"
 	listedOrganization source = "looked up in a listed organization"
 	customLimits       source = "looked up with custom limits"
+	inBoth             source = "listed, with its status in the database"
 	announced          source = "cached from the feed before its first request"
 )
 
@@ -43,6 +44,9 @@ func (w *world) sources(s shape, plan *limiter.Tier) []source {
 	}
 	if w.story.needsDatabase {
 		all = slices.DeleteFunc(all, func(s source) bool { return s == listed })
+	}
+	if w.story.changesStatus {
+		all = append(all, inBoth)
 	}
 	if s != alone {
 		all = append(all, listedOrganization)
@@ -79,6 +83,7 @@ type account struct {
 	plan, keyTier         string // as in story
 	signedUp              bool   // until then the application has none of its keys
 	keySuspended          bool   // only the first key
+	statusUnknown         bool   // only of the first key
 	keyDeleted            bool   // only the first key
 	organizationSuspended bool
 	quota                 map[string]int // next to the plan, in the application's database
@@ -182,15 +187,18 @@ func statusName(suspended bool) string {
 func (c *customer) distinctKeys() []string { return slices.Compact(slices.Clone(c.keys[:])) }
 
 func (c *customer) keyStatus(key string) string {
+	if c.statusUnknown && key == c.keys[first] {
+		return "terminated"
+	}
 	return statusName(c.keySuspended && key == c.keys[first])
 }
 
 // policyOrganization returns the policy file's line for the customer's organization, or "".
 func (c *customer) policyOrganization() string {
-	if c.shape == alone || c.source != listed && c.source != listedOrganization {
+	if c.shape == alone || c.source != listed && c.source != inBoth && c.source != listedOrganization {
 		return ""
 	}
-	return fmt.Sprintf("  %s: {tier: %s, status: %s}\n", c.organization, c.plan, statusName(c.organizationSuspended))
+	return fmt.Sprintf("  %s: {tier: %s, status: %s}\n", c.organization, c.plan, statusName(c.organizationSuspended && c.source != inBoth))
 }
 
 // policyKey returns the policy file's line for one of the customer's keys.
@@ -199,7 +207,10 @@ func (c *customer) policyKey(key string) string {
 	if c.shape != alone {
 		fields += ", organization: " + c.organization
 	}
-	return fmt.Sprintf("  - {sha256: %q, status: %s, %s}\n", policy.HashKey(key), c.keyStatus(key), fields)
+	if c.source == listed {
+		fields += ", status: " + c.keyStatus(key)
+	}
+	return fmt.Sprintf("  - {sha256: %q, %s}\n", policy.HashKey(key), fields)
 }
 
 // ownTier returns the tier of the customer's keys, or "" if they have none.

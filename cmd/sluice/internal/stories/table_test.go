@@ -51,6 +51,7 @@ type story struct {
 	steps    []step
 
 	needsDatabase bool // it can't happen to keys that the policy lists
+	changesStatus bool // it also happens to listed keys whose status is in the database
 	needsFeed     bool // it runs only with the feed of changes
 	beforeSignUp  bool // at first the application has none of the customer's keys
 }
@@ -222,11 +223,19 @@ var stories = []story{
 		counts{plan: used{requests: 7, tokens: 72}, key: used{requests: 2, tokens: 10}},
 	}},
 
-	{name: "have a key suspended", plan: "basic", steps: []step{
+	{name: "have a key suspended", plan: "basic", changesStatus: true, steps: []step{
 		send{want: passes{limit: 3, left: 2, reset: second(60)}},
 		change(func(a *account) { a.keySuspended = true }),
 		send{want: denied{by: theKey, why: suspension}},
 		change(func(a *account) { a.keySuspended = false }),
+		send{want: passes{limit: 3, left: 1, reset: second(60)}},
+		counts{plan: used{requests: 2}, key: used{requests: 2}},
+	}},
+	{name: "get a status that Sluice doesn't know", plan: "basic", needsDatabase: true, changesStatus: true, steps: []step{
+		send{want: passes{limit: 3, left: 2, reset: second(60)}},
+		change(func(a *account) { a.statusUnknown = true }),
+		send{want: denied{why: unverifiedKey, retryAfter: 1}},
+		change(func(a *account) { a.statusUnknown = false }),
 		send{want: passes{limit: 3, left: 1, reset: second(60)}},
 		counts{plan: used{requests: 2}, key: used{requests: 2}},
 	}},
@@ -236,7 +245,7 @@ var stories = []story{
 		send{by: sibling, want: passes{limit: 3, left: 2, reset: second(63)}},
 		counts{plan: used{requests: 1}},
 	}},
-	{name: "have the organization suspended", plan: "basic", shapes: []shape{member, organizationOnly}, steps: []step{
+	{name: "have the organization suspended", plan: "basic", changesStatus: true, shapes: []shape{member, organizationOnly}, steps: []step{
 		send{want: passes{limit: 3, left: 2, reset: second(60)}},
 		change(func(a *account) { a.organizationSuspended = true }),
 		send{want: denied{by: thePlan, why: suspension}},

@@ -148,9 +148,13 @@ func (w *world) publish() {
 	for _, c := range w.customers {
 		organizations.WriteString(c.policyOrganization())
 		for _, key := range c.distinctKeys() {
-			if c.source == listed {
+			if c.source == listed || c.source == inBoth {
 				keys.WriteString(c.policyKey(key))
-			} else if entry := c.entry(key, w.policy); entry != w.entries[key] { // the feed must report only real changes
+			}
+			if c.source == listed {
+				continue
+			}
+			if entry := c.entry(key, w.policy); entry != w.entries[key] { // the feed must report only real changes
 				w.entries[key] = entry
 				w.app.Set(key, entry)
 			}

@@ -64,7 +64,7 @@ func (f *Facts) statusCause() *adminv1.Cause {
 		c.Kind = adminv1.CauseKind_CAUSE_KIND_REVOKED
 	case status == adminv1.KeyStatus_KEY_STATUS_UNKNOWN:
 		c.Kind = adminv1.CauseKind_CAUSE_KIND_UNKNOWN_KEY
-	case f.Unverified && !f.HasFallback:
+	case f.StatusUnrecognized, f.Unverified && !f.HasFallback:
 		c.Kind, c.HttpStatus = adminv1.CauseKind_CAUSE_KIND_LOOKUP_FAILS, http.StatusServiceUnavailable
 	default:
 		return nil

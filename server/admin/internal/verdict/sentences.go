@@ -121,6 +121,9 @@ func (f *Facts) reason(c *adminv1.Cause) string {
 		}
 		return "the policy doesn't list this key"
 	default:
+		if f.StatusUnrecognized {
+			return "your application returns a status for " + owner + " that Sluice doesn't know"
+		}
 		return "the key's lookup fails, and no node has a cached result"
 	}
 }

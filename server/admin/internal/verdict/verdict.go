@@ -17,6 +17,8 @@ type Facts struct {
 
 	// StatusIsOrganizations says that a key is suspended or revoked because its organization is.
 	StatusIsOrganizations bool
+	// StatusUnrecognized says that the application has returned a status that Sluice doesn't know.
+	StatusUnrecognized bool
 	// Unverified says that the key's lookup fails, and that no node has a cached result.
 	Unverified bool
 	// HasFallback says that the policy gives an unverified key the default tier.
@@ -74,7 +76,7 @@ func (f *Facts) isOrganization() bool { return f.GetOrganization() != "" }
 
 // isRejected reports whether the status alone denies every request.
 func (f *Facts) isRejected() bool {
-	return f.GetStatus() != adminv1.KeyStatus_KEY_STATUS_ACTIVE && f.GetStatus() != adminv1.KeyStatus_KEY_STATUS_UNSPECIFIED
+	return f.StatusUnrecognized || f.GetStatus() != adminv1.KeyStatus_KEY_STATUS_ACTIVE && f.GetStatus() != adminv1.KeyStatus_KEY_STATUS_UNSPECIFIED
 }
 
 // gap returns what is missing for a complete verdict, as the end of a sentence, or "".
