@@ -57,7 +57,8 @@ func New(c Config) (_ *Fleet, err error) {
 	if policy == "" {
 		policy = fmt.Sprintf("tiers:\n  chaos: {windows: [{limit: %d, per: %s}], concurrent: %d}\ndefault_tier: chaos\n", c.Limit, c.Window, c.Concurrent)
 	}
-	for name, content := range map[string]string{policyFile: policy, keyFile: rand.Text() + "\n"} { // a key of its own, so that no other fleet's node can join
+	secret := rand.Text() // of its own, so that no other fleet's node can join
+	for name, content := range map[string]string{policyFile: policy, keyFile: secret + "\n", adminTokenFile: adminToken + "\n"} {
 		if err := os.WriteFile(filepath.Join(c.Dir, name), []byte(content), 0o600); err != nil {
 			return f, err
 		}

@@ -32,6 +32,7 @@ func readPage(ctx context.Context, process, url string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	req.Header.Set("Authorization", "Bearer "+adminToken)
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", process, err)

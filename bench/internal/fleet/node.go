@@ -21,6 +21,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/overten/sluice/bench/internal/process"
+	"github.com/overten/sluice/client"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
@@ -100,14 +101,13 @@ func (n *Node) Start(ctx context.Context) error {
 }
 
 // AcceptCounts runs `sluice usage accept` against the node.
-func (n *Node) AcceptCounts(ctx context.Context) error {
-	_, err := process.Output(exec.CommandContext(ctx, n.Binary, "usage", "accept", "--admin", n.place.admin))
-	return err
-}
+func (n *Node) AcceptCounts(ctx context.Context) error { return n.operate(ctx, "usage", "accept") }
 
 // Admit runs `sluice admit` against the node.
-func (n *Node) Admit(ctx context.Context, release string) error {
-	_, err := process.Output(exec.CommandContext(ctx, n.Binary, "admit", release, "--admin", n.place.admin))
+func (n *Node) Admit(ctx context.Context, release string) error { return n.operate(ctx, "admit", release) }
+
+func (n *Node) operate(ctx context.Context, command ...string) error {
+	_, err := process.Output(exec.CommandContext(ctx, n.Binary, append(command, "--admin", n.place.admin, n.adminTokenFlag())...))
 	return err
 }
 
@@ -119,6 +119,7 @@ var QuickReconnect = grpc.WithConnectParams(grpc.ConnectParams{
 // dialAdmin returns a connection to a node's port for operators. It does not wait for the node, which may start later.
 func dialAdmin(address string) (*grpc.ClientConn, error) {
 	return grpc.NewClient("passthrough:///"+address, grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithPerRPCCredentials(client.Token(func() string { return adminToken })),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(64<<20)), QuickReconnect)
 }
 
@@ -161,6 +162,9 @@ func (n *Node) args() []string {
 		"--policy", filepath.Join(n.policyDir(), policyFile), "--key-file", filepath.Join(c.Dir, keyFile), "--log-format", "json",
 	}
 	args = append(args, n.joinArgs()...)
+	if c.Network != nil {
+		args = append(args, n.adminTokenFlag())
+	}
 	if c.Kept {
 		args = append(args, "--data-dir", n.DataDir())
 	}

@@ -13,6 +13,17 @@ const TokenFile = "lookup.token"
 // serves key lookups can tell them apart.
 func Token(name string) string { return "token-for-key-lookups-of-" + name }
 
+// Nodes in a Network need a token on their admin port, because the test calls it from another
+// namespace. Other nodes ignore the token.
+const (
+	adminTokenFile = "admin.tokens"
+	adminToken     = "the-token-of-a-fleet-operator"
+)
+
+func (n *Node) adminTokenFlag() string {
+	return "--admin-token-file=" + filepath.Join(n.fleet.config.Dir, adminTokenFile)
+}
+
 func (n *Node) policyDir() string {
 	if n.fleet.config.Tokens {
 		return filepath.Join(n.fleet.config.Dir, n.Name)
