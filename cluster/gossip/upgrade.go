@@ -76,6 +76,7 @@ func (g *Gossip) review(state upgrade.State, age, idle time.Duration) {
 	case state.Phase == upgrade.Closed || idle < closeAfter:
 	case g.Joined():
 		g.gate.Close(state)
+		_ = g.ShareGate() // a member that misses this learns it with the next exchange
 	case state.Phase == upgrade.Mixed:
 		g.gate.CloseAlone(state)
 	case g.gate.MayOpen() && !g.roster.hasMet() && !g.awaitsOldCluster() && !g.seedFailed.Load(): // it is a single node
