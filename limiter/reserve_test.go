@@ -42,11 +42,11 @@ type naiveRecord struct {
 
 // naiveRoom is the reference implementation of the room in a table. It counts its records for each key.
 type naiveRoom struct {
-	maxKeys      int
-	sawSecondary bool
-	records      map[Key]naiveRecord
-	replicas     int
-	replicasEnd  Instant
+	maxKeys     int
+	saw         [classCount]bool
+	records     map[Key]naiveRecord
+	replicas    int
+	replicasEnd Instant
 }
 
 func (o *naiveRoom) admit(k Key, class Class, sponsor Sponsor, expiry Instant) bool {
@@ -67,12 +67,14 @@ func (o *naiveRoom) admit(k Key, class Class, sponsor Sponsor, expiry Instant) b
 		}
 	}
 	m := o.maxKeys
-	o.sawSecondary = o.sawSecondary || class == ClassItem || class == ClassSecondary
+	o.saw[class] = true
 	room := m
-	switch {
+	switch items, secondary := o.saw[ClassItem], o.saw[ClassSecondary]; {
 	case class == ClassItem:
 		room = m * 3 / 4
-	case class != ClassSecondary && o.sawSecondary:
+	case class != ClassSecondary && items && secondary:
+		room = m * 7 / 4
+	case items, class != ClassSecondary && secondary:
 		room = m * 3 / 2
 	}
 	r := naiveRecord{partition: k.Partition, expiry: expiry, customer: class == ClassCustomer, sponsor: sponsor}

@@ -8,11 +8,11 @@ import (
 // Anyone can invent API keys and addresses, and a customer can invent items. This file decides which
 // of them get a record, so that no flood takes the room that customers need. With M for Config.MaxKeys:
 //
-//	class      gets a record while the table holds fewer than     or else, while
-//	item       3/4 M                                              its sponsor has a share left
-//	secondary  M                                                  its sponsor has a share left
-//	unlisted   M, or 3/2 M once an item or secondary key was new  its sponsor has a share left
-//	customer   the same                                           customers have fewer than 3/4 M records
+//	class      gets a record while the table holds fewer than  or else, while
+//	item       3/4 M                                           its sponsor has a share left
+//	secondary  M, or 3/2 M once an item has asked              its sponsor has a share left
+//	unlisted   [Table.Capacity]                                its sponsor has a share left
+//	customer   the same                                        customers have fewer than 3/4 M records
 //
 // The first column counts all records, because replicas and files don't say what a record is. It can't
 // protect customers by itself: a failover, a restore or an older node can fill the table beyond any
@@ -108,10 +108,14 @@ func (t *Table) isCustomer(tier *Tier) bool {
 	return tier.class == ClassCustomer && t.hasCustomers()
 }
 
-// Capacity returns up to how many keys the table takes new API keys. That is Config.MaxKeys until an
-// item or a secondary key has asked for room. Customers and sponsored keys may exceed it.
+// Capacity returns up to how many keys the table takes new API keys. That is Config.MaxKeys at first. It
+// grows by half once an item or a secondary key has asked for room, and by three quarters once both
+// have, so that it stays above their room. Customers and sponsored keys may exceed it.
 func (t *Table) Capacity() int {
-	if t.hasSecondary.Load() {
+	switch items, secondary := t.hasItems.Load(), t.hasSecondary.Load(); {
+	case items && secondary:
+		return int(2*t.maxKeys - t.maxKeys/4)
+	case items || secondary:
 		return int(t.maxKeys + t.maxKeys/2)
 	}
 	return int(t.maxKeys)
@@ -119,16 +123,24 @@ func (t *Table) Capacity() int {
 
 // roomFor returns how many keys the table may hold after it has added one of this class.
 func (t *Table) roomFor(class Class) int64 {
-	if class == ClassUnlisted || class == ClassCustomer {
-		return int64(t.Capacity())
-	}
-	if !t.hasSecondary.Load() {
-		t.hasSecondary.Store(true)
-	}
-	if class == ClassItem {
+	switch class {
+	case ClassItem:
+		setOnce(&t.hasItems)
 		return t.maxKeys - t.maxKeys/4
+	case ClassSecondary:
+		if setOnce(&t.hasSecondary); t.hasItems.Load() {
+			return t.maxKeys + t.maxKeys/2
+		}
+		return t.maxKeys
 	}
-	return t.maxKeys
+	return int64(t.Capacity())
+}
+
+// setOnce sets a flag without writing to its cache line again.
+func setOnce(flag *atomic.Bool) {
+	if !flag.Load() {
+		flag.Store(true)
+	}
 }
 
 // isFull reports whether the table is at its Capacity.

@@ -30,7 +30,8 @@ type Table struct {
 	reports     ExpectedReports
 	repeats     *repeatMemory
 
-	hasSecondary atomic.Bool   // an item or a secondary key has asked for room: see secondary.go
+	hasSecondary atomic.Bool   // a secondary key has asked for room: see secondary.go
+	hasItems     atomic.Bool   // an item has
 	coverage     atomic.Uint32 // a Coverage
 	reserve      roomReserve
 	lastShortage [shortageCount]atomic.Int64 // Instant; 0: never

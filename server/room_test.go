@@ -67,10 +67,10 @@ func (c *crowd) name(prefix string) string {
 
 func (c *crowd) item() string { return lookedup.NewItem("item").Value(c.name("")).Key() }
 
-// flood checks three times as many new keys as a table holds, and returns how many were counted.
+// flood checks four times as many new keys as a table holds, and returns how many were counted.
 func (c *crowd) flood(ctx context.Context, tier string, newKey func() string) (counted int) {
 	req := new(sluicev1.CheckBatchRequest)
-	for range 3 * roomKeys {
+	for range 4 * roomKeys {
 		req.Checks = append(req.Checks, &sluicev1.CheckRequest{Key: newKey(), Tier: tier})
 	}
 	resp, err := c.ways[0].rpc.CheckBatch(ctx, req)
@@ -133,10 +133,10 @@ func (c *crowd) wantRoom(w *ways, newCustomer func() string) {
 		return &commonv3.RateLimitDescriptor{Entries: []*commonv3.RateLimitDescriptor_Entry{{Key: "api_key", Value: key}}}
 	}
 	resp, err := w.limits.ShouldRateLimit(t.Context(), &ratelimitv3.RateLimitRequest{
-		Domain: "api", Descriptors: []*commonv3.RateLimitDescriptor{descriptor(c.name("ip:10.1.0.")), descriptor(newCustomer())},
+		Domain: "api", Descriptors: []*commonv3.RateLimitDescriptor{descriptor(c.name("project-")), descriptor(newCustomer())},
 	})
 	if resp.GetOverallCode() != ratelimitv3.RateLimitResponse_OK || resp.GetStatuses()[0].GetLimitRemaining() != 5 {
-		t.Errorf("Envoy with an address: %v, %v", resp, err)
+		t.Errorf("Envoy with a second key: %v, %v", resp, err)
 	}
 }
 

@@ -17,10 +17,10 @@ import (
 
 var fromPanic = fault{code: codes.Internal, reason: "INTERNAL_ERROR"}
 
-// TestPanic has a server without a table, so that every decision panics.
+// TestPanic has a server whose table has no partitions, so that every decision panics.
 func TestPanic(t *testing.T) {
 	c, r := newConfig(t, small, limiter.Config{MaxKeys: 1})
-	c.Table, c.Recent = nil, new(diagnosis.Recent)
+	c.Table, c.Recent = new(limiter.Table), new(diagnosis.Recent)
 	r.serve(t, c)
 	check := func(ctx grpc.CallOption) error {
 		_, err := r.Check(t.Context(), &sluicev1.CheckRequest{Key: "the-key"}, ctx)
@@ -55,10 +55,10 @@ func TestPanic(t *testing.T) {
 				t.Fatalf("request ids %q", ids)
 			}
 			message := status.Convert(err).Message()
-			if !strings.Contains(message, ids[0]) || regexp.MustCompile(`goroutine|\.go|nil pointer`).MatchString(message) {
+			if !strings.Contains(message, ids[0]) || regexp.MustCompile(`goroutine|\.go|out of range`).MatchString(message) {
 				t.Errorf("message %q", message)
 			}
-			logged := regexp.MustCompile(`msg=panic method=` + method + ` request_id=` + ids[0] + ` .*nil pointer.*stack=.*goroutine.*decide\.\(\*Call\)\.(Start|Finish)Each`)
+			logged := regexp.MustCompile(`msg=panic method=` + method + ` request_id=` + ids[0] + ` .*out of range.*stack=.*goroutine.*decide\.\(\*Call\)\.(Start|Finish)Each`)
 			if log := r.log.String(); !logged.MatchString(log) || strings.Contains(log, "the-key") {
 				t.Errorf("the log is %s", log)
 			}
