@@ -27,104 +27,105 @@ tests:
         - series: process_open_fds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
           values: 32x160
         - series: process_open_fds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
-          values: 32x160
+          values: 33 32 32 32 32 33 32 32 32 32 33 32 32 32 32 33 32 32 32 32 33 32
+            32 32 32 33 32 32 32 32 33 32 32 32 32 33 32 32 32 32 33 32 32 32 32 33
+            32 32 32 32 33 32 32 32 32 33 32 32 32 32 33 32 32 32 32 33 32 32 32 32
+            33 32 32 32 32 33 32 32 32 32 33 32 32 32 32 33 32 32 32 32 33 32 32 32
+            32 33 32 32 32 32 33 32 32 32 32 33 32 32 32 32 33 32 32 32 32 33 32 32
+            32 32 33 32 32 32 32 33 32 32 32 32 33 32 32 32 32 33 32 32 32 32 33 32
+            32 32 32 33 32 32 32 32 33 32 32 32 32 33 32 32 32 32
         - series: process_open_fds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
           values: 32x160
         - series: process_resident_memory_bytes{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
-          values: 5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
-            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
-            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
-            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
-            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
-            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
-            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
-            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
-            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
-            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
-            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
-            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
-            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
-            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
-            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
-            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
-            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
-            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
-            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
-            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
-            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
-            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
-            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
-            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
-            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
-            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
-            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
-            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
-            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
-            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
-            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
-            5.5427072e+07 6.0801024e+07 6.2242816e+07 6.6043904e+07 7.0238208e+07
+          values: 5.9785216e+07 6.529024e+07 6.7125248e+07 7.184384e+07 7.5644928e+07
+            5.9785216e+07 6.529024e+07 6.7125248e+07 7.184384e+07 7.5644928e+07 5.9785216e+07
+            6.529024e+07 6.7125248e+07 7.184384e+07 7.5644928e+07 5.9785216e+07 6.529024e+07
+            6.7125248e+07 7.184384e+07 7.5644928e+07 5.9785216e+07 6.529024e+07 6.7125248e+07
+            7.184384e+07 7.5644928e+07 5.9785216e+07 6.529024e+07 6.7125248e+07 7.184384e+07
+            7.5644928e+07 5.9785216e+07 6.529024e+07 6.7125248e+07 7.184384e+07 7.5644928e+07
+            5.9785216e+07 6.529024e+07 6.7125248e+07 7.184384e+07 7.5644928e+07 5.9785216e+07
+            6.529024e+07 6.7125248e+07 7.184384e+07 7.5644928e+07 5.9785216e+07 6.529024e+07
+            6.7125248e+07 7.184384e+07 7.5644928e+07 5.9785216e+07 6.529024e+07 6.7125248e+07
+            7.184384e+07 7.5644928e+07 5.9785216e+07 6.529024e+07 6.7125248e+07 7.184384e+07
+            7.5644928e+07 5.9785216e+07 6.529024e+07 6.7125248e+07 7.184384e+07 7.5644928e+07
+            5.9785216e+07 6.529024e+07 6.7125248e+07 7.184384e+07 7.5644928e+07 5.9785216e+07
+            6.529024e+07 6.7125248e+07 7.184384e+07 7.5644928e+07 5.9785216e+07 6.529024e+07
+            6.7125248e+07 7.184384e+07 7.5644928e+07 5.9785216e+07 6.529024e+07 6.7125248e+07
+            7.184384e+07 7.5644928e+07 5.9785216e+07 6.529024e+07 6.7125248e+07 7.184384e+07
+            7.5644928e+07 5.9785216e+07 6.529024e+07 6.7125248e+07 7.184384e+07 7.5644928e+07
+            5.9785216e+07 6.529024e+07 6.7125248e+07 7.184384e+07 7.5644928e+07 5.9785216e+07
+            6.529024e+07 6.7125248e+07 7.184384e+07 7.5644928e+07 5.9785216e+07 6.529024e+07
+            6.7125248e+07 7.184384e+07 7.5644928e+07 5.9785216e+07 6.529024e+07 6.7125248e+07
+            7.184384e+07 7.5644928e+07 5.9785216e+07 6.529024e+07 6.7125248e+07 7.184384e+07
+            7.5644928e+07 5.9785216e+07 6.529024e+07 6.7125248e+07 7.184384e+07 7.5644928e+07
+            5.9785216e+07 6.529024e+07 6.7125248e+07 7.184384e+07 7.5644928e+07 5.9785216e+07
+            6.529024e+07 6.7125248e+07 7.184384e+07 7.5644928e+07 5.9785216e+07 6.529024e+07
+            6.7125248e+07 7.184384e+07 7.5644928e+07 5.9785216e+07 6.529024e+07 6.7125248e+07
+            7.184384e+07 7.5644928e+07 5.9785216e+07 6.529024e+07 6.7125248e+07 7.184384e+07
+            7.5644928e+07 5.9785216e+07 6.529024e+07 6.7125248e+07 7.184384e+07 7.5644928e+07
+            5.9785216e+07 6.529024e+07 6.7125248e+07 7.184384e+07 7.5644928e+07
         - series: process_resident_memory_bytes{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
-          values: 5.5017472e+07 6.039552e+07 6.5769472e+07 6.957056e+07 7.1405568e+07
-            5.5017472e+07 6.039552e+07 6.5769472e+07 6.957056e+07 7.1405568e+07 5.5017472e+07
-            6.039552e+07 6.5769472e+07 6.957056e+07 7.1405568e+07 5.5017472e+07 6.039552e+07
-            6.5769472e+07 6.957056e+07 7.1405568e+07 5.5017472e+07 6.039552e+07 6.5769472e+07
-            6.957056e+07 7.1405568e+07 5.5017472e+07 6.039552e+07 6.5769472e+07 6.957056e+07
-            7.1405568e+07 5.5017472e+07 6.039552e+07 6.5769472e+07 6.957056e+07 7.1405568e+07
-            5.5017472e+07 6.039552e+07 6.5769472e+07 6.957056e+07 7.1405568e+07 5.5017472e+07
-            6.039552e+07 6.5769472e+07 6.957056e+07 7.1405568e+07 5.5017472e+07 6.039552e+07
-            6.5769472e+07 6.957056e+07 7.1405568e+07 5.5017472e+07 6.039552e+07 6.5769472e+07
-            6.957056e+07 7.1405568e+07 5.5017472e+07 6.039552e+07 6.5769472e+07 6.957056e+07
-            7.1405568e+07 5.5017472e+07 6.039552e+07 6.5769472e+07 6.957056e+07 7.1405568e+07
-            5.5017472e+07 6.039552e+07 6.5769472e+07 6.957056e+07 7.1405568e+07 5.5017472e+07
-            6.039552e+07 6.5769472e+07 6.957056e+07 7.1405568e+07 5.5017472e+07 6.039552e+07
-            6.5769472e+07 6.957056e+07 7.1405568e+07 5.5017472e+07 6.039552e+07 6.5769472e+07
-            6.957056e+07 7.1405568e+07 5.5017472e+07 6.039552e+07 6.5769472e+07 6.957056e+07
-            7.1405568e+07 5.5017472e+07 6.039552e+07 6.5769472e+07 6.957056e+07 7.1405568e+07
-            5.5017472e+07 6.039552e+07 6.5769472e+07 6.957056e+07 7.1405568e+07 5.5017472e+07
-            6.039552e+07 6.5769472e+07 6.957056e+07 7.1405568e+07 5.5017472e+07 6.039552e+07
-            6.5769472e+07 6.957056e+07 7.1405568e+07 5.5017472e+07 6.039552e+07 6.5769472e+07
-            6.957056e+07 7.1405568e+07 5.5017472e+07 6.039552e+07 6.5769472e+07 6.957056e+07
-            7.1405568e+07 5.5017472e+07 6.039552e+07 6.5769472e+07 6.957056e+07 7.1405568e+07
-            5.5017472e+07 6.039552e+07 6.5769472e+07 6.957056e+07 7.1405568e+07 5.5017472e+07
-            6.039552e+07 6.5769472e+07 6.957056e+07 7.1405568e+07 5.5017472e+07 6.039552e+07
-            6.5769472e+07 6.957056e+07 7.1405568e+07 5.5017472e+07 6.039552e+07 6.5769472e+07
-            6.957056e+07 7.1405568e+07 5.5017472e+07 6.039552e+07 6.5769472e+07 6.957056e+07
-            7.1405568e+07 5.5017472e+07 6.039552e+07 6.5769472e+07 6.957056e+07 7.1405568e+07
-            5.5017472e+07 6.039552e+07 6.5769472e+07 6.957056e+07 7.1405568e+07
+          values: 5.9936768e+07 6.4917504e+07 6.8194304e+07 7.1733248e+07 7.579648e+07
+            5.9936768e+07 6.4917504e+07 6.8194304e+07 7.1733248e+07 7.579648e+07 5.9936768e+07
+            6.4917504e+07 6.8194304e+07 7.1733248e+07 7.579648e+07 5.9936768e+07 6.4917504e+07
+            6.8194304e+07 7.1733248e+07 7.579648e+07 5.9936768e+07 6.4917504e+07 6.8194304e+07
+            7.1733248e+07 7.579648e+07 5.9936768e+07 6.4917504e+07 6.8194304e+07 7.1733248e+07
+            7.579648e+07 5.9936768e+07 6.4917504e+07 6.8194304e+07 7.1733248e+07 7.579648e+07
+            5.9936768e+07 6.4917504e+07 6.8194304e+07 7.1733248e+07 7.579648e+07 5.9936768e+07
+            6.4917504e+07 6.8194304e+07 7.1733248e+07 7.579648e+07 5.9936768e+07 6.4917504e+07
+            6.8194304e+07 7.1733248e+07 7.579648e+07 5.9936768e+07 6.4917504e+07 6.8194304e+07
+            7.1733248e+07 7.579648e+07 5.9936768e+07 6.4917504e+07 6.8194304e+07 7.1733248e+07
+            7.579648e+07 5.9936768e+07 6.4917504e+07 6.8194304e+07 7.1733248e+07 7.579648e+07
+            5.9936768e+07 6.4917504e+07 6.8194304e+07 7.1733248e+07 7.579648e+07 5.9936768e+07
+            6.4917504e+07 6.8194304e+07 7.1733248e+07 7.579648e+07 5.9936768e+07 6.4917504e+07
+            6.8194304e+07 7.1733248e+07 7.579648e+07 5.9936768e+07 6.4917504e+07 6.8194304e+07
+            7.1733248e+07 7.579648e+07 5.9936768e+07 6.4917504e+07 6.8194304e+07 7.1733248e+07
+            7.579648e+07 5.9936768e+07 6.4917504e+07 6.8194304e+07 7.1733248e+07 7.579648e+07
+            5.9936768e+07 6.4917504e+07 6.8194304e+07 7.1733248e+07 7.579648e+07 5.9936768e+07
+            6.4917504e+07 6.8194304e+07 7.1733248e+07 7.579648e+07 5.9936768e+07 6.4917504e+07
+            6.8194304e+07 7.1733248e+07 7.579648e+07 5.9936768e+07 6.4917504e+07 6.8194304e+07
+            7.1733248e+07 7.579648e+07 5.9936768e+07 6.4917504e+07 6.8194304e+07 7.1733248e+07
+            7.579648e+07 5.9936768e+07 6.4917504e+07 6.8194304e+07 7.1733248e+07 7.579648e+07
+            5.9936768e+07 6.4917504e+07 6.8194304e+07 7.1733248e+07 7.579648e+07 5.9936768e+07
+            6.4917504e+07 6.8194304e+07 7.1733248e+07 7.579648e+07 5.9936768e+07 6.4917504e+07
+            6.8194304e+07 7.1733248e+07 7.579648e+07 5.9936768e+07 6.4917504e+07 6.8194304e+07
+            7.1733248e+07 7.579648e+07 5.9936768e+07 6.4917504e+07 6.8194304e+07 7.1733248e+07
+            7.579648e+07 5.9936768e+07 6.4917504e+07 6.8194304e+07 7.1733248e+07 7.579648e+07
+            5.9936768e+07 6.4917504e+07 6.8194304e+07 7.1733248e+07 7.579648e+07
         - series: process_resident_memory_bytes{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
-          values: 5.57056e+07 6.0817408e+07 6.5142784e+07 7.0385664e+07 7.143424e+07
-            5.57056e+07 6.0817408e+07 6.5142784e+07 7.0385664e+07 7.143424e+07 5.57056e+07
-            6.0817408e+07 6.5142784e+07 7.0385664e+07 7.143424e+07 5.57056e+07 6.0817408e+07
-            6.5142784e+07 7.0385664e+07 7.143424e+07 5.57056e+07 6.0817408e+07 6.5142784e+07
-            7.0385664e+07 7.143424e+07 5.57056e+07 6.0817408e+07 6.5142784e+07 7.0385664e+07
-            7.143424e+07 5.57056e+07 6.0817408e+07 6.5142784e+07 7.0385664e+07 7.143424e+07
-            5.57056e+07 6.0817408e+07 6.5142784e+07 7.0385664e+07 7.143424e+07 5.57056e+07
-            6.0817408e+07 6.5142784e+07 7.0385664e+07 7.143424e+07 5.57056e+07 6.0817408e+07
-            6.5142784e+07 7.0385664e+07 7.143424e+07 5.57056e+07 6.0817408e+07 6.5142784e+07
-            7.0385664e+07 7.143424e+07 5.57056e+07 6.0817408e+07 6.5142784e+07 7.0385664e+07
-            7.143424e+07 5.57056e+07 6.0817408e+07 6.5142784e+07 7.0385664e+07 7.143424e+07
-            5.57056e+07 6.0817408e+07 6.5142784e+07 7.0385664e+07 7.143424e+07 5.57056e+07
-            6.0817408e+07 6.5142784e+07 7.0385664e+07 7.143424e+07 5.57056e+07 6.0817408e+07
-            6.5142784e+07 7.0385664e+07 7.143424e+07 5.57056e+07 6.0817408e+07 6.5142784e+07
-            7.0385664e+07 7.143424e+07 5.57056e+07 6.0817408e+07 6.5142784e+07 7.0385664e+07
-            7.143424e+07 5.57056e+07 6.0817408e+07 6.5142784e+07 7.0385664e+07 7.143424e+07
-            5.57056e+07 6.0817408e+07 6.5142784e+07 7.0385664e+07 7.143424e+07 5.57056e+07
-            6.0817408e+07 6.5142784e+07 7.0385664e+07 7.143424e+07 5.57056e+07 6.0817408e+07
-            6.5142784e+07 7.0385664e+07 7.143424e+07 5.57056e+07 6.0817408e+07 6.5142784e+07
-            7.0385664e+07 7.143424e+07 5.57056e+07 6.0817408e+07 6.5142784e+07 7.0385664e+07
-            7.143424e+07 5.57056e+07 6.0817408e+07 6.5142784e+07 7.0385664e+07 7.143424e+07
-            5.57056e+07 6.0817408e+07 6.5142784e+07 7.0385664e+07 7.143424e+07 5.57056e+07
-            6.0817408e+07 6.5142784e+07 7.0385664e+07 7.143424e+07 5.57056e+07 6.0817408e+07
-            6.5142784e+07 7.0385664e+07 7.143424e+07 5.57056e+07 6.0817408e+07 6.5142784e+07
-            7.0385664e+07 7.143424e+07 5.57056e+07 6.0817408e+07 6.5142784e+07 7.0385664e+07
-            7.143424e+07 5.57056e+07 6.0817408e+07 6.5142784e+07 7.0385664e+07 7.143424e+07
-            5.57056e+07 6.0817408e+07 6.5142784e+07 7.0385664e+07 7.143424e+07
+          values: 6.0510208e+07 6.588416e+07 6.7588096e+07 7.243776e+07 7.6107776e+07
+            6.0510208e+07 6.588416e+07 6.7588096e+07 7.243776e+07 7.6107776e+07 6.0510208e+07
+            6.588416e+07 6.7588096e+07 7.243776e+07 7.6107776e+07 6.0510208e+07 6.588416e+07
+            6.7588096e+07 7.243776e+07 7.6107776e+07 6.0510208e+07 6.588416e+07 6.7588096e+07
+            7.243776e+07 7.6107776e+07 6.0510208e+07 6.588416e+07 6.7588096e+07 7.243776e+07
+            7.6107776e+07 6.0510208e+07 6.588416e+07 6.7588096e+07 7.243776e+07 7.6107776e+07
+            6.0510208e+07 6.588416e+07 6.7588096e+07 7.243776e+07 7.6107776e+07 6.0510208e+07
+            6.588416e+07 6.7588096e+07 7.243776e+07 7.6107776e+07 6.0510208e+07 6.588416e+07
+            6.7588096e+07 7.243776e+07 7.6107776e+07 6.0510208e+07 6.588416e+07 6.7588096e+07
+            7.243776e+07 7.6107776e+07 6.0510208e+07 6.588416e+07 6.7588096e+07 7.243776e+07
+            7.6107776e+07 6.0510208e+07 6.588416e+07 6.7588096e+07 7.243776e+07 7.6107776e+07
+            6.0510208e+07 6.588416e+07 6.7588096e+07 7.243776e+07 7.6107776e+07 6.0510208e+07
+            6.588416e+07 6.7588096e+07 7.243776e+07 7.6107776e+07 6.0510208e+07 6.588416e+07
+            6.7588096e+07 7.243776e+07 7.6107776e+07 6.0510208e+07 6.588416e+07 6.7588096e+07
+            7.243776e+07 7.6107776e+07 6.0510208e+07 6.588416e+07 6.7588096e+07 7.243776e+07
+            7.6107776e+07 6.0510208e+07 6.588416e+07 6.7588096e+07 7.243776e+07 7.6107776e+07
+            6.0510208e+07 6.588416e+07 6.7588096e+07 7.243776e+07 7.6107776e+07 6.0510208e+07
+            6.588416e+07 6.7588096e+07 7.243776e+07 7.6107776e+07 6.0510208e+07 6.588416e+07
+            6.7588096e+07 7.243776e+07 7.6107776e+07 6.0510208e+07 6.588416e+07 6.7588096e+07
+            7.243776e+07 7.6107776e+07 6.0510208e+07 6.588416e+07 6.7588096e+07 7.243776e+07
+            7.6107776e+07 6.0510208e+07 6.588416e+07 6.7588096e+07 7.243776e+07 7.6107776e+07
+            6.0510208e+07 6.588416e+07 6.7588096e+07 7.243776e+07 7.6107776e+07 6.0510208e+07
+            6.588416e+07 6.7588096e+07 7.243776e+07 7.6107776e+07 6.0510208e+07 6.588416e+07
+            6.7588096e+07 7.243776e+07 7.6107776e+07 6.0510208e+07 6.588416e+07 6.7588096e+07
+            7.243776e+07 7.6107776e+07 6.0510208e+07 6.588416e+07 6.7588096e+07 7.243776e+07
+            7.6107776e+07 6.0510208e+07 6.588416e+07 6.7588096e+07 7.243776e+07 7.6107776e+07
+            6.0510208e+07 6.588416e+07 6.7588096e+07 7.243776e+07 7.6107776e+07
         - series: process_start_time_seconds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
-          values: 1.79891938755e+09x160
+          values: 1.79942859895e+09x160
         - series: process_start_time_seconds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
-          values: 1.79891938755e+09x160
+          values: 1.79942859895e+09x160
         - series: process_start_time_seconds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
-          values: 1.79891938755e+09x160
+          values: 1.79942859895e+09x160
         - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="degraded",reason="allowed",tier="pro"}
           values: 10+7.5x160
         - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="degraded",reason="concurrency_limited",tier="(call)"}
@@ -638,13 +639,13 @@ tests:
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",le="+Inf"}
           values: 100+100.25x160
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",le="0.000131072"}
-          values: 100+100x160
+          values: 100+99.5x160
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",le="0.000262144"}
-          values: 100+100.25x160
+          values: 100+100x160
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",le="0.000524288"}
-          values: 100+100.25x160
+          values: 100+100x160
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",le="0.001048576"}
-          values: 100+100.25x160
+          values: 100+100x160
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",le="0.002097152"}
           values: 100+100.25x160
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",le="0.004194304"}
@@ -666,25 +667,25 @@ tests:
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",le="1.073741824"}
           values: 100+100.25x160
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",le="1.6384e-05"}
-          values: 51+44.5x160
+          values: 13+11.5x160
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",le="2.147483648"}
           values: 100+100.25x160
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",le="3.2768e-05"}
-          values: 88+94.25x160
+          values: 84+89.5x160
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",le="4.294967296"}
           values: 100+100.25x160
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",le="6.5536e-05"}
-          values: 99+99.5x160
+          values: 98+97.25x160
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",le="8.589934592"}
           values: 100+100.25x160
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",le="+Inf"}
           values: 100+100.25x160
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",le="0.000131072"}
-          values: 100+100x160
+          values: 100+98.5x160
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",le="0.000262144"}
-          values: 100+100.25x160
+          values: 100+99.75x160
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",le="0.000524288"}
-          values: 100+100.25x160
+          values: 100+100x160
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",le="0.001048576"}
           values: 100+100.25x160
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",le="0.002097152"}
@@ -708,25 +709,25 @@ tests:
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",le="1.073741824"}
           values: 100+100.25x160
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",le="1.6384e-05"}
-          values: 57+38x160
+          values: 14+10.75x160
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",le="2.147483648"}
           values: 100+100.25x160
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",le="3.2768e-05"}
-          values: 92+91x160
+          values: 83+89.5x160
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",le="4.294967296"}
           values: 100+100.25x160
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",le="6.5536e-05"}
-          values: 100+99.25x160
+          values: 99+97x160
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",le="8.589934592"}
           values: 100+100.25x160
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",le="+Inf"}
           values: 100+100.25x160
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",le="0.000131072"}
-          values: 100+100.25x160
+          values: 98+98.75x160
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",le="0.000262144"}
-          values: 100+100.25x160
+          values: 99+99.75x160
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",le="0.000524288"}
-          values: 100+100.25x160
+          values: 100+100x160
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",le="0.001048576"}
           values: 100+100.25x160
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",le="0.002097152"}
@@ -750,15 +751,15 @@ tests:
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",le="1.073741824"}
           values: 100+100.25x160
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",le="1.6384e-05"}
-          values: 62+41x160
+          values: 22+13.5x160
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",le="2.147483648"}
           values: 100+100.25x160
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",le="3.2768e-05"}
-          values: 94+92x160
+          values: 85+87.5x160
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",le="4.294967296"}
           values: 100+100.25x160
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",le="6.5536e-05"}
-          values: 100+99.75x160
+          values: 96+96.75x160
         - series: sluice_admission_wait_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",le="8.589934592"}
           values: 100+100.25x160
         - series: sluice_admission_wait_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
@@ -768,27 +769,27 @@ tests:
         - series: sluice_admission_wait_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
           values: 100+100.25x160
         - series: sluice_admission_wait_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
-          values: 0.002033289+0.0019422357499999997x160
+          values: 0.002473824+0.00272659025x160
         - series: sluice_admission_wait_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
-          values: 0.001831488+0.0020520139999999996x160
+          values: 0.002394711+0.0027471575x160
         - series: sluice_admission_wait_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
-          values: 0.00178506+0.00201087925x160
-        - series: sluice_build_info{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",go_version="go1.26.8",version="0.5.0+86fc276c119a-dirty"}
+          values: 0.002801495+0.0027938617499999995x160
+        - series: sluice_build_info{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",go_version="go1.27.5",version="0.7.0"}
           values: 1x160
-        - series: sluice_build_info{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",go_version="go1.26.8",version="0.5.0+86fc276c119a-dirty"}
+        - series: sluice_build_info{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",go_version="go1.27.5",version="0.7.0"}
           values: 1x160
-        - series: sluice_build_info{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",go_version="go1.26.8",version="0.5.0+86fc276c119a-dirty"}
+        - series: sluice_build_info{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",go_version="go1.27.5",version="0.7.0"}
           values: 1x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="+Inf"}
           values: 10+10.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="0.000524288"}
-          values: 1+1.75x160
+          values: 1+0.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="0.001048576"}
-          values: 8+9.5x160
+          values: 7+6.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="0.002097152"}
-          values: 10+10x160
+          values: 9+9.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="0.004194304"}
-          values: 10+10.25x160
+          values: 10+10x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="0.008388608"}
           values: 10+10.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="0.016777216"}
@@ -814,19 +815,19 @@ tests:
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="+Inf"}
           values: 90+90x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.000131072"}
-          values: 0+5.75x160
+          values: 0+5.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.000262144"}
           values: 0+5.75x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.000524288"}
-          values: 17+35x160
+          values: 9+24x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.001048576"}
-          values: 78+82.5x160
+          values: 73+64.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.002097152"}
-          values: 83+86x160
+          values: 89+87x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.004194304"}
-          values: 89+89x160
-        - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.008388608"}
           values: 90+89.75x160
+        - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.008388608"}
+          values: 90+90x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.016777216"}
           values: 90+90x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.033554432"}
@@ -846,17 +847,17 @@ tests:
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="4.294967296"}
           values: 90+90x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="6.5536e-05"}
-          values: 0+3.25x160
+          values: 0+1.75x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="8.589934592"}
           values: 90+90x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Acquire",le="+Inf"}
           values: 10+10x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Acquire",le="0.000524288"}
-          values: 2+1.75x160
+          values: 1+0.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Acquire",le="0.001048576"}
-          values: 8+10x160
+          values: 9+4.75x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Acquire",le="0.002097152"}
-          values: 10+10x160
+          values: 10+8.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Acquire",le="0.004194304"}
           values: 10+10x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Acquire",le="0.008388608"}
@@ -884,17 +885,17 @@ tests:
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="+Inf"}
           values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.000131072"}
-          values: 0+7.75x160
+          values: 0+7.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.000262144"}
-          values: 0+7.75x160
+          values: 0+7.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.000524288"}
-          values: 24+41x160
+          values: 20+24.75x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.001048576"}
-          values: 80+85x160
+          values: 79+66.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.002097152"}
-          values: 82+87x160
+          values: 88+85.75x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.004194304"}
-          values: 89+90.25x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.008388608"}
           values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.016777216"}
@@ -916,15 +917,15 @@ tests:
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="4.294967296"}
           values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="6.5536e-05"}
-          values: 0+4x160
+          values: 0+3.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="8.589934592"}
           values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Acquire",le="+Inf"}
           values: 10+10x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Acquire",le="0.000524288"}
-          values: 3+2x160
+          values: 0+2x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Acquire",le="0.001048576"}
-          values: 7+9x160
+          values: 7+7x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Acquire",le="0.002097152"}
           values: 9+9.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Acquire",le="0.004194304"}
@@ -954,17 +955,17 @@ tests:
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="+Inf"}
           values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.000131072"}
-          values: 0+9.5x160
+          values: 0+9x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.000262144"}
-          values: 0+9.5x160
+          values: 0+9.75x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.000524288"}
-          values: 32+39.75x160
+          values: 21+28.75x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.001048576"}
-          values: 82+84x160
+          values: 74+72.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.002097152"}
-          values: 84+86.5x160
+          values: 87+88.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.004194304"}
-          values: 88+89.25x160
+          values: 90+90x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.008388608"}
           values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.016777216"}
@@ -986,7 +987,7 @@ tests:
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="4.294967296"}
           values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="6.5536e-05"}
-          values: 0+4.25x160
+          values: 0+5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="8.589934592"}
           values: 90+90.25x160
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire"}
@@ -1044,11 +1045,11 @@ tests:
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Usage"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire"}
-          values: 0.009069907+0.007743047999999999x160
+          values: 0.009961359+0.012381399750000001x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="AcquireAll"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check"}
-          values: 0.079033769+0.06587265449999999x160
+          values: 0.075990386+0.08023938375x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="CheckAll"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="CheckBatch"}
@@ -1062,11 +1063,11 @@ tests:
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Usage"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Acquire"}
-          values: 0.008062923+0.00703347625x160
+          values: 0.007767041+0.01207044125x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="AcquireAll"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check"}
-          values: 0.079784741+0.05834473175x160
+          values: 0.070927453+0.079370629x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="CheckAll"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="CheckBatch"}
@@ -1080,11 +1081,11 @@ tests:
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Usage"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Acquire"}
-          values: 0.009629784+0.00792751875x160
+          values: 0.009685161+0.00958612525x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="AcquireAll"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check"}
-          values: 0.073482426+0.06119160825x160
+          values: 0.073563532+0.071497557x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="CheckAll"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="CheckBatch"}
@@ -1187,6 +1188,12 @@ tests:
           values: 0+0x160
         - series: sluice_credential_reloads_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",port="peer",result="refused"}
           values: 0+0x160
+        - series: sluice_customers_lack_room{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
+          values: "0x160"
+        - series: sluice_customers_lack_room{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
+          values: "0x160"
+        - series: sluice_customers_lack_room{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
+          values: "0x160"
         - series: sluice_data_dir_bytes{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
           values: "0x160"
         - series: sluice_data_dir_bytes{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
@@ -1228,13 +1235,13 @@ tests:
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="degraded",reason="rate_limited",tier="pro"}
           values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="exact",reason="allowed",tier="free"}
-          values: 0+14.5x160
+          values: 0+14.25x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="exact",reason="rate_limited",tier="(call)"}
           values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="exact",reason="rate_limited",tier="enterprise"}
           values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="exact",reason="rate_limited",tier="free"}
-          values: 0+8.25x160
+          values: 0+8.5x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="exact",reason="rate_limited",tier="pro"}
           values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="recovering",reason="rate_limited",tier="(call)"}
@@ -1256,13 +1263,13 @@ tests:
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="degraded",reason="rate_limited",tier="pro"}
           values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="exact",reason="allowed",tier="free"}
-          values: 0+14.75x160
+          values: 0+15.75x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="exact",reason="rate_limited",tier="(call)"}
           values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="exact",reason="rate_limited",tier="enterprise"}
           values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="exact",reason="rate_limited",tier="free"}
-          values: 0+8.25x160
+          values: 0+7.25x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="exact",reason="rate_limited",tier="pro"}
           values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="recovering",reason="rate_limited",tier="(call)"}
@@ -1280,17 +1287,17 @@ tests:
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="degraded",reason="rate_limited",tier="enterprise"}
           values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="degraded",reason="rate_limited",tier="free"}
-          values: 0+14.75x160
+          values: 0+14.5x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="degraded",reason="rate_limited",tier="pro"}
           values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="exact",reason="allowed",tier="free"}
-          values: 0+16.25x160
+          values: 0+15.75x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="exact",reason="rate_limited",tier="(call)"}
           values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="exact",reason="rate_limited",tier="enterprise"}
           values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="exact",reason="rate_limited",tier="free"}
-          values: 0+6.75x160
+          values: 0+7.5x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="exact",reason="rate_limited",tier="pro"}
           values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="recovering",reason="rate_limited",tier="(call)"}
@@ -1312,7 +1319,7 @@ tests:
         - series: sluice_forwards_received_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
           values: 66+66x160
         - series: sluice_forwards_received_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
-          values: 86+86.75x160
+          values: 86+86.5x160
         - series: sluice_forwards_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",result="decided"}
           values: 76+76.25x160
         - series: sluice_forwards_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",result="failed"}
@@ -1374,31 +1381,31 @@ tests:
             71 70 71 70 71 71 70 71 70 71 71 70 71 70 71 71 70 71 70 71 71 70 71 70
             71 71 70 71 70 71 71 70 71 70 71 71 70 71 70 71 71 70
         - series: sluice_lease_bytes{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
-          values: 2562 2324 2086 2091 2569 2562 2324 2086 2091 2569 2562 2324 2086
-            2091 2569 2562 2324 2086 2091 2569 2562 2324 2086 2091 2569 2562 2324
-            2086 2091 2569 2562 2324 2086 2091 2569 2562 2324 2086 2091 2569 2562
-            2324 2086 2091 2569 2562 2324 2086 2091 2569 2562 2324 2086 2091 2569
-            2562 2324 2086 2091 2569 2562 2324 2086 2091 2569 2562 2324 2086 2091
-            2569 2562 2324 2086 2091 2569 2562 2324 2086 2091 2569 2562 2324 2086
-            2091 2569 2562 2324 2086 2091 2569 2562 2324 2086 2091 2569 2562 2324
-            2086 2091 2569 2562 2324 2086 2091 2569 2562 2324 2086 2091 2569 2562
-            2324 2086 2091 2569 2562 2324 2086 2091 2569 2562 2324 2086 2091 2569
-            2562 2324 2086 2091 2569 2562 2324 2086 2091 2569 2562 2324 2086 2091
-            2569 2562 2324 2086 2091 2569 2562 2324 2086 2091 2569 2562 2324 2086
-            2091 2569 2562 2324 2086 2091 2569
+          values: 2562 2324 2324 2091 2569 2562 2324 2324 2091 2569 2562 2324 2324
+            2091 2569 2562 2324 2324 2091 2569 2562 2324 2324 2091 2569 2562 2324
+            2324 2091 2569 2562 2324 2324 2091 2569 2562 2324 2324 2091 2569 2562
+            2324 2324 2091 2569 2562 2324 2324 2091 2569 2562 2324 2324 2091 2569
+            2562 2324 2324 2091 2569 2562 2324 2324 2091 2569 2562 2324 2324 2091
+            2569 2562 2324 2324 2091 2569 2562 2324 2324 2091 2569 2562 2324 2324
+            2091 2569 2562 2324 2324 2091 2569 2562 2324 2324 2091 2569 2562 2324
+            2324 2091 2569 2562 2324 2324 2091 2569 2562 2324 2324 2091 2569 2562
+            2324 2324 2091 2569 2562 2324 2324 2091 2569 2562 2324 2324 2091 2569
+            2562 2324 2324 2091 2569 2562 2324 2324 2091 2569 2562 2324 2324 2091
+            2569 2562 2324 2324 2091 2569 2562 2324 2324 2091 2569 2562 2324 2324
+            2091 2569 2562 2324 2324 2091 2569
         - series: sluice_lease_bytes{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
-          values: 3248 3024 2786 2793 3256 3248 3024 2786 2793 3256 3248 3024 2786
-            2793 3256 3248 3024 2786 2793 3256 3248 3024 2786 2793 3256 3248 3024
-            2786 2793 3256 3248 3024 2786 2793 3256 3248 3024 2786 2793 3256 3248
-            3024 2786 2793 3256 3248 3024 2786 2793 3256 3248 3024 2786 2793 3256
-            3248 3024 2786 2793 3256 3248 3024 2786 2793 3256 3248 3024 2786 2793
-            3256 3248 3024 2786 2793 3256 3248 3024 2786 2793 3256 3248 3024 2786
-            2793 3256 3248 3024 2786 2793 3256 3248 3024 2786 2793 3256 3248 3024
-            2786 2793 3256 3248 3024 2786 2793 3256 3248 3024 2786 2793 3256 3248
-            3024 2786 2793 3256 3248 3024 2786 2793 3256 3248 3024 2786 2793 3256
-            3248 3024 2786 2793 3256 3248 3024 2786 2793 3256 3248 3024 2786 2793
-            3256 3248 3024 2786 2793 3256 3248 3024 2786 2793 3256 3248 3024 2786
-            2793 3256 3248 3024 2786 2793 3256
+          values: 3010 3024 2786 2793 3256 3010 3024 2786 2793 3256 3010 3024 2786
+            2793 3256 3010 3024 2786 2793 3256 3010 3024 2786 2793 3256 3010 3024
+            2786 2793 3256 3010 3024 2786 2793 3256 3010 3024 2786 2793 3256 3010
+            3024 2786 2793 3256 3010 3024 2786 2793 3256 3010 3024 2786 2793 3256
+            3010 3024 2786 2793 3256 3010 3024 2786 2793 3256 3010 3024 2786 2793
+            3256 3010 3024 2786 2793 3256 3010 3024 2786 2793 3256 3010 3024 2786
+            2793 3256 3010 3024 2786 2793 3256 3010 3024 2786 2793 3256 3010 3024
+            2786 2793 3256 3010 3024 2786 2793 3256 3010 3024 2786 2793 3256 3010
+            3024 2786 2793 3256 3010 3024 2786 2793 3256 3010 3024 2786 2793 3256
+            3010 3024 2786 2793 3256 3010 3024 2786 2793 3256 3010 3024 2786 2793
+            3256 3010 3024 2786 2793 3256 3010 3024 2786 2793 3256 3010 3024 2786
+            2793 3256 3010 3024 2786 2793 3256
         - series: sluice_lease_bytes{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
           values: 4158 3934 4158 4167 3943 4158 3934 4158 4167 3943 4158 3934 4158
             4167 3943 4158 3934 4158 4167 3943 4158 3934 4158 4167 3943 4158 3934
@@ -1425,63 +1432,11 @@ tests:
         - series: sluice_leases_in_use{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
           values: 4x160
         - series: sluice_longest_lock_seconds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
-          values: 0.006762541x160
+          values: 0.004952396x160
         - series: sluice_longest_lock_seconds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
-          values: 0.004489572 0.009219241 0.009219241 0.009219241 0.009219241 0.004489572
-            0.009219241 0.009219241 0.009219241 0.009219241 0.004489572 0.009219241
-            0.009219241 0.009219241 0.009219241 0.004489572 0.009219241 0.009219241
-            0.009219241 0.009219241 0.004489572 0.009219241 0.009219241 0.009219241
-            0.009219241 0.004489572 0.009219241 0.009219241 0.009219241 0.009219241
-            0.004489572 0.009219241 0.009219241 0.009219241 0.009219241 0.004489572
-            0.009219241 0.009219241 0.009219241 0.009219241 0.004489572 0.009219241
-            0.009219241 0.009219241 0.009219241 0.004489572 0.009219241 0.009219241
-            0.009219241 0.009219241 0.004489572 0.009219241 0.009219241 0.009219241
-            0.009219241 0.004489572 0.009219241 0.009219241 0.009219241 0.009219241
-            0.004489572 0.009219241 0.009219241 0.009219241 0.009219241 0.004489572
-            0.009219241 0.009219241 0.009219241 0.009219241 0.004489572 0.009219241
-            0.009219241 0.009219241 0.009219241 0.004489572 0.009219241 0.009219241
-            0.009219241 0.009219241 0.004489572 0.009219241 0.009219241 0.009219241
-            0.009219241 0.004489572 0.009219241 0.009219241 0.009219241 0.009219241
-            0.004489572 0.009219241 0.009219241 0.009219241 0.009219241 0.004489572
-            0.009219241 0.009219241 0.009219241 0.009219241 0.004489572 0.009219241
-            0.009219241 0.009219241 0.009219241 0.004489572 0.009219241 0.009219241
-            0.009219241 0.009219241 0.004489572 0.009219241 0.009219241 0.009219241
-            0.009219241 0.004489572 0.009219241 0.009219241 0.009219241 0.009219241
-            0.004489572 0.009219241 0.009219241 0.009219241 0.009219241 0.004489572
-            0.009219241 0.009219241 0.009219241 0.009219241 0.004489572 0.009219241
-            0.009219241 0.009219241 0.009219241 0.004489572 0.009219241 0.009219241
-            0.009219241 0.009219241 0.004489572 0.009219241 0.009219241 0.009219241
-            0.009219241 0.004489572 0.009219241 0.009219241 0.009219241 0.009219241
-            0.004489572 0.009219241 0.009219241 0.009219241 0.009219241 0.004489572
-            0.009219241 0.009219241 0.009219241 0.009219241
+          values: 0.004329729x160
         - series: sluice_longest_lock_seconds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
-          values: 0.003017015 0.003017015 0.005672798 0.005672798 0.005672798 0.003017015
-            0.003017015 0.005672798 0.005672798 0.005672798 0.003017015 0.003017015
-            0.005672798 0.005672798 0.005672798 0.003017015 0.003017015 0.005672798
-            0.005672798 0.005672798 0.003017015 0.003017015 0.005672798 0.005672798
-            0.005672798 0.003017015 0.003017015 0.005672798 0.005672798 0.005672798
-            0.003017015 0.003017015 0.005672798 0.005672798 0.005672798 0.003017015
-            0.003017015 0.005672798 0.005672798 0.005672798 0.003017015 0.003017015
-            0.005672798 0.005672798 0.005672798 0.003017015 0.003017015 0.005672798
-            0.005672798 0.005672798 0.003017015 0.003017015 0.005672798 0.005672798
-            0.005672798 0.003017015 0.003017015 0.005672798 0.005672798 0.005672798
-            0.003017015 0.003017015 0.005672798 0.005672798 0.005672798 0.003017015
-            0.003017015 0.005672798 0.005672798 0.005672798 0.003017015 0.003017015
-            0.005672798 0.005672798 0.005672798 0.003017015 0.003017015 0.005672798
-            0.005672798 0.005672798 0.003017015 0.003017015 0.005672798 0.005672798
-            0.005672798 0.003017015 0.003017015 0.005672798 0.005672798 0.005672798
-            0.003017015 0.003017015 0.005672798 0.005672798 0.005672798 0.003017015
-            0.003017015 0.005672798 0.005672798 0.005672798 0.003017015 0.003017015
-            0.005672798 0.005672798 0.005672798 0.003017015 0.003017015 0.005672798
-            0.005672798 0.005672798 0.003017015 0.003017015 0.005672798 0.005672798
-            0.005672798 0.003017015 0.003017015 0.005672798 0.005672798 0.005672798
-            0.003017015 0.003017015 0.005672798 0.005672798 0.005672798 0.003017015
-            0.003017015 0.005672798 0.005672798 0.005672798 0.003017015 0.003017015
-            0.005672798 0.005672798 0.005672798 0.003017015 0.003017015 0.005672798
-            0.005672798 0.005672798 0.003017015 0.003017015 0.005672798 0.005672798
-            0.005672798 0.003017015 0.003017015 0.005672798 0.005672798 0.005672798
-            0.003017015 0.003017015 0.005672798 0.005672798 0.005672798 0.003017015
-            0.003017015 0.005672798 0.005672798 0.005672798
+          values: 0.007701111x160
         - series: sluice_lost_partitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
           values: 0+0x160
         - series: sluice_lost_partitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
@@ -1705,7 +1660,7 @@ tests:
         - series: sluice_requests_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",code="OK",request="check"}
           values: 90+90.25x160
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",purpose="begin",result="withdrawn"}
-          values: 1140+0x160
+          values: 1028+0x160
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",purpose="begin",result="won"}
           values: 335+0x160
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",purpose="drop",result="withdrawn"}
@@ -1717,7 +1672,7 @@ tests:
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",purpose="promote",result="won"}
           values: 0+0x160
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",purpose="begin",result="withdrawn"}
-          values: 1703+0x160
+          values: 1509+0x160
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",purpose="begin",result="won"}
           values: 358+0x160
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",purpose="drop",result="withdrawn"}
@@ -1729,7 +1684,7 @@ tests:
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",purpose="promote",result="won"}
           values: 0+0x160
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",purpose="begin",result="withdrawn"}
-          values: 1389+0x160
+          values: 1121+0x160
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",purpose="begin",result="won"}
           values: 328+0x160
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",purpose="drop",result="withdrawn"}
@@ -1851,7 +1806,7 @@ tests:
         - series: sluice_view_changes_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
           values: 2+0x160
         - series: sluice_view_changes_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
-          values: 1+0x160
+          values: 2+0x160
         - series: sluice_view_changes_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
           values: 2+0x160
       alert_rule_test:
@@ -1892,6 +1847,9 @@ tests:
           alertname: SluiceTableFull
           exp_alerts: []
         - eval_time: 2m
+          alertname: SluiceTableFlooded
+          exp_alerts: []
+        - eval_time: 2m
           alertname: SluiceKeyLookupFailing
           exp_alerts: []
         - eval_time: 2m
@@ -2018,6 +1976,9 @@ tests:
           alertname: SluiceTableFull
           exp_alerts: []
         - eval_time: 5m
+          alertname: SluiceTableFlooded
+          exp_alerts: []
+        - eval_time: 5m
           alertname: SluiceKeyLookupFailing
           exp_alerts: []
         - eval_time: 5m
@@ -2144,6 +2105,9 @@ tests:
           alertname: SluiceTableFull
           exp_alerts: []
         - eval_time: 20m
+          alertname: SluiceTableFlooded
+          exp_alerts: []
+        - eval_time: 20m
           alertname: SluiceKeyLookupFailing
           exp_alerts: []
         - eval_time: 20m
@@ -2268,6 +2232,9 @@ tests:
           exp_alerts: []
         - eval_time: 39m
           alertname: SluiceTableFull
+          exp_alerts: []
+        - eval_time: 39m
+          alertname: SluiceTableFlooded
           exp_alerts: []
         - eval_time: 39m
           alertname: SluiceKeyLookupFailing
