@@ -1,11 +1,14 @@
 package main
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/overten/sluice/limiter/policy"
 )
 
 func TestVersionFlag(t *testing.T) {
@@ -88,5 +91,27 @@ func TestAKeyInAWrongPlaceIsNotRepeated(t *testing.T) {
 				t.Errorf("%s: %d %s%s", line, code, out, stderr)
 			}
 		}
+	}
+}
+
+func TestEveryCommandRejectsAPastedKey(t *testing.T) {
+	const key = "sk_live_secret"
+	for _, line := range []string{
+		"policy hash", "policy check policy.yaml --key", "inspect --key", "reset --key", "usage set --used 0 --key",
+		"check --key", "acquire --key", "inspect --key -", "policy check policy.yaml --key -",
+	} {
+		for _, pasted := range []string{"Bearer " + key, "API_KEY=" + key, "X-Api-Key: " + key, key + "\u200b"} {
+			args := strings.Fields(line)
+			if strings.HasSuffix(line, "--key") {
+				args = append(args, pasted)
+			}
+			code, out, stderr := command(t, pasted+"\n", args...)
+			if code == 0 || out != "" || strings.Contains(stderr, "secret") || !regexp.MustCompile(`only the whole key|U\+200B`).MatchString(stderr) {
+				t.Errorf("%s with %q: %d %s%s", line, pasted, code, out, stderr)
+			}
+		}
+	}
+	if _, out, stderr := command(t, key+"\r\n \r\n", "policy", "hash"); out != policy.HashKey(key)+"\n" {
+		t.Errorf("with a blank line after the key: %s%s", out, stderr)
 	}
 }

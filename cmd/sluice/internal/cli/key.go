@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -103,7 +104,9 @@ func (v *TextsValue) String() string { return strings.Join(*v, ", ") }
 // Type is that of a flag with one text, which scripts may have known it as.
 func (v *TextsValue) Type() string { return "string" }
 
-// ReadKey returns the API key that r has, without a byte-order mark and line breaks at the end. It returns an error
+var blankLinesAtEnd = regexp.MustCompile(`[\r\n]\s*$`)
+
+// ReadKey returns the API key that r has, without a byte-order mark and blank lines at the end. It returns an error
 // if there is more than the key, such as blanks, quotes, Bearer or a second line: they would count as part of the key, and so
 // name another key. An empty key, and one above limiter.MaxKeyLen bytes, are errors too. ReadKey blocks until r ends or has given
 // too much.
@@ -113,7 +116,7 @@ func ReadKey(r io.Reader) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	key := strings.TrimRight(string(textfile.Decode(b)), "\r\n")
+	key := blankLinesAtEnd.ReplaceAllString(string(textfile.Decode(b)), "")
 	if strings.TrimSpace(key) == "" || len(key) > limiter.MaxKeyLen {
 		return "", fmt.Errorf("the key on standard input must have 1 to %d bytes", limiter.MaxKeyLen)
 	}
