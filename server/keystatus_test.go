@@ -87,7 +87,7 @@ func TestAnUnknownStatusGetsNoFallback(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		s.want("sk_cached", 503, 0)
 		s.want("sk_new", 503, 0)
-		s.wantVerdict(&adminv1.InspectRequest{Key: "sk_new"}, 503, "that Sluice doesn't know")
+		s.wantVerdict(&adminv1.InspectRequest{Key: "sk_new"}, 503, "your application has returned a status that Sluice doesn't know")
 		s.wantNote(true, `"keys_unverified"`, "Sluice doesn't know terminated")
 		s.app.Override(lookuptest.Fail)
 		time.Sleep(10 * time.Second) // longer than max_stale

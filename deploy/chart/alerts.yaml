@@ -195,6 +195,7 @@ groups:
             Only the keys with invalid entries are affected. A cached key keeps its previous entry, and a new
             key can't be verified. Find the key's hash and the invalid field in the log. A common cause is a
             tier that is missing from the policy.
+            A key with an unknown status gets 503 even if it is cached.
       - alert: SluiceDegraded
         expr: |
           sum by (job, namespace, service) (rate(sluice_decisions_total{exactness="degraded"}[2m])) > 0

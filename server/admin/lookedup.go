@@ -241,12 +241,15 @@ func (n *names) updated(listed *policy.Organization, c *cachedAnswer) policy.Org
 	return o
 }
 
-// cachedProblem says why a cached answer is shown, or returns "" if the application has responded.
+// cachedProblem says why the answer that is shown is no current and valid one, or returns "".
 func cachedProblem(e *enforcement) string {
-	if e.problem == nil {
-		return ""
+	switch {
+	case e.problem != nil:
+		return fmt.Sprintf("%v. Showing the cached result from %s ago.", e.problem, health.Ago(floorMillis64(e.shown().age)))
+	case e.planOf(e.shown()).status == policy.Unrecognized:
+		return "your application has returned a status that Sluice doesn't know."
 	}
-	return fmt.Sprintf("%v. Showing the cached result from %s ago.", e.problem, health.Ago(floorMillis64(e.shown().age)))
+	return ""
 }
 
 // listsKeysOf reports whether the policy lists a key of the organization with this ID.

@@ -856,6 +856,7 @@ tests:
                 Only the keys with invalid entries are affected. A cached key keeps its previous entry, and a
                 new key can't be verified. Find the key's hash and the invalid field in the log. A common
                 cause is a tier that is missing from the policy.
+                A key with an unknown status gets 503 even if it is cached.
           - exp_labels: {severity: ticket, job: gateway}
             exp_annotations:
               summary: "Your application returned invalid entries for key lookups"
