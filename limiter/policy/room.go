@@ -6,11 +6,27 @@ import "github.com/overten/sluice/limiter"
 // exceptions, whose real customers aren't listed.
 const fewCustomers = 100
 
-// Coverage returns how many customers p knows. It goes through all listed keys.
-func (p *Policy) Coverage() limiter.Coverage {
-	active := len(p.organizations)
+// ActiveKeys returns how many listed keys are not blocked, by their own status or by their
+// organization's. It goes through all listed keys.
+func (p *Policy) ActiveKeys() (n int) {
 	for _, e := range p.keys {
-		if e.status == Active {
+		if o := p.organizationOf(e); e.status == Active && (o == nil || o.Status == Active) {
+			n++
+		}
+	}
+	return n
+}
+
+// HasCustomers reports whether any key can be an active customer's. A policy whose entries only block
+// keys, addresses or organizations has none.
+func (p *Policy) HasCustomers() bool { return p.keyLookup != nil || p.ActiveKeys() > 0 }
+
+// Coverage returns how many customers p knows. Active organizations count too, because a call can name
+// one without any key. It goes through all listed keys.
+func (p *Policy) Coverage() limiter.Coverage {
+	active := p.ActiveKeys()
+	for _, o := range p.organizations {
+		if o.Status == Active {
 			active++
 		}
 	}

@@ -59,7 +59,7 @@ func (g *Gateway) newRules(cfg config.Config, old *rules) (*rules, error) {
 	if r.wrongKeys, err = old.wrongKeys.withTier(rateLimits); err != nil {
 		return nil, err
 	}
-	r.keyHeaders, r.hasCustomers, r.nodesCountAddresses = cfg.KeyFrom.Vary(), cfg.HasCustomers(), cfg.NodesCountAddresses()
+	r.keyHeaders, r.hasCustomers, r.nodesCountAddresses = cfg.KeyFrom.Vary(), cfg.Policy.HasCustomers(), cfg.NodesCountAddresses()
 	r.limits, r.known = shownLimits(cfg.Policy, r.anonymous), old.known
 	if r.known == nil || !maps.Equal(r.limits, old.limits) {
 		r.known = admit.NewLastKnown(admit.LastKnownKeys)

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/overten/sluice/internal/admit/keysource"
-	"github.com/overten/sluice/limiter/policy"
 )
 
 // looksUpAllKeys reports whether every API key that the gateway accepts is listed or looked up.
@@ -28,20 +27,6 @@ func (c *Config) looksUpAnyKeys() bool {
 		return l.Covers(own) || slices.ContainsFunc(l.Prefixes, func(prefix string) bool { return strings.HasPrefix(prefix, own) })
 	}
 	return l != nil && (len(c.KeyPrefixes) == 0 || c.KeyFrom.Has(keysource.TrustedHeader) || slices.ContainsFunc(c.KeyPrefixes, overlaps))
-}
-
-// HasCustomers reports whether any key can be an active customer's. A policy that lists keys and
-// addresses only to block them has none.
-func (c *Config) HasCustomers() bool {
-	if c.looksUpAnyKeys() {
-		return true
-	}
-	for hash := range c.Policy.AllKeys() {
-		if c.Policy.Listed(hash).Status == policy.Active {
-			return true
-		}
-	}
-	return false
 }
 
 // lookupMistakes returns the probable mistakes in how c and its policy's key_lookup fit together.

@@ -71,7 +71,7 @@ func (c *Config) keyHeaderProblems() []problem {
 func (c *Config) customerProblems(isReload bool) []problem {
 	text := "only customers get this key, and "
 	switch p := c.Policy; {
-	case c.UpstreamKey == "" || !c.clientsSendKeys() || c.HasCustomers():
+	case c.UpstreamKey == "" || !c.clientsSendKeys() || c.looksUpAnyKeys() || p.ActiveKeys() > 0:
 		return nil
 	case p.BuiltIn():
 		text += `without the nodes' policy file the gateway knows none: add the line "policy: policy.yaml", ` +
