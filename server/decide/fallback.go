@@ -17,6 +17,7 @@ import (
 //	unverified  request that fits in a minute denied by the default tier, unless a quota is the cause
 //	unverified  any other request             LOOKUP_PENDING, as with on_failure: deny
 //	unverified  peek                          LOOKUP_PENDING
+//	unverified  gateway's peek for a request  decided by the fallback count
 //	verified    request or peek               decided by the key's own count
 //	either      renewal or release            the lease ID says which count has the lease
 //	either      acquisition of a running run  see rejoin.go
@@ -24,7 +25,11 @@ import (
 // fallBackIfUnverified lets an unfinished item use the fallback count if its key is unverified. A search
 // for a lost lease stays denied for now, because that lease may be in the key's own count.
 func (r *resolver) fallBackIfUnverified(it *resolved) {
-	if it.plan.Source == account.Nobody && it.unfinished.fallback != (limiter.Key{}) && !r.isPeek(it) && !it.seeksLostLease {
+	if it.plan.Source != account.Nobody || it.unfinished.fallback == (limiter.Key{}) || it.seeksLostLease {
+		return
+	}
+	// Unless a gateway reads usage, it peeks to learn whether it may serve a request.
+	if !r.isPeek(it) || !it.explain && r.callerIsGateway() {
 		r.use(it, it.plan.Fallback(r.rules.policy))
 		it.explainIfNeeded()
 	}
