@@ -33,6 +33,7 @@ func (g AllGrant) Tightest() Grant {
 	tightest.Decision.Meters, tightest.WouldDeny = nil, nil
 	for i := range g.Each {
 		tightest.WouldDeny = cmp.Or(tightest.WouldDeny, g.Each[i].WouldDeny)
+		tightest.Decision.MaxBody = smallerMaxBody(tightest.Decision.MaxBody, g.Each[i].Decision.MaxBody)
 		tightest.Decision.Meters = addTighter(tightest.Decision.Meters, g.Each[i].Decision.Meters)
 	}
 	if tightest.Decision.Decided() {

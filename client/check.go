@@ -33,6 +33,9 @@ type CheckRequest struct {
 	// Quota is only for sluice gateway, and nodes ignore it from other callers. It has the monthly limits that
 	// the gateway's key lookup has returned, as in "requests=150000,tokens=9000000".
 	Quota string `json:",omitzero"`
+	// CustomersOnly is only for sluice gateway too. If the nodes' policy has customers and Key is no
+	// customer's, the request is denied with [Decision].NotACustomer. Nodes of 0.6.0 ignore it.
+	CustomersOnly bool `json:",omitzero"`
 }
 
 // Cost returns a pointer to n units, for fields where nil has a meaning of its own.
@@ -77,7 +80,7 @@ func (r *CheckRequest) countsNothing() bool {
 func (r *CheckRequest) proto(id idempotencyKey) *sluicev1.CheckRequest {
 	return &sluicev1.CheckRequest{
 		Key: r.Key, Tier: r.tier(), Cost: copyOf(r.Cost), Meters: r.Meters.proto(), Explain: r.Explain, Organization: r.Organization,
-		Quota: quotaProto(r.Quota), IdempotencyKey: id.proto(),
+		Quota: quotaProto(r.Quota), IdempotencyKey: id.proto(), CustomersOnly: r.CustomersOnly,
 	}
 }
 

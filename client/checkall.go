@@ -28,17 +28,21 @@ func (d AllDecision) Decided() bool { return slices.ContainsFunc(d.Each, Decisio
 // Tightest returns the decision that the client of an API should see, as in the headers of a response. If the requests
 // were denied, that is the one of the key that refuses for longest. Otherwise it is the one of the key that has the
 // fewest units left, and of several such keys the one that takes longest to have more. Each of its Meters is chosen in the
-// same way, by itself, among all keys. WouldDeny is that of the first key that has one. Without any decision,
-// as after an error, it returns the zero Decision.
+// same way, by itself, among all keys. WouldDeny is that of the first key that has one, and MaxBody is the smallest.
+// Without any decision, as after an error, it returns the zero Decision.
 func (d AllDecision) Tightest() Decision {
 	tightest := tightestOf(d.Each)
 	tightest.Meters, tightest.WouldDeny = nil, nil
 	for i := range d.Each {
 		tightest.WouldDeny = cmp.Or(tightest.WouldDeny, d.Each[i].WouldDeny)
+		tightest.MaxBody = smallerMaxBody(tightest.MaxBody, d.Each[i].MaxBody)
 		tightest.Meters = addTighter(tightest.Meters, d.Each[i].Meters)
 	}
 	return tightest
 }
+
+// smallerMaxBody returns the stricter of two values of MaxBody, where 0 means no limit.
+func smallerMaxBody(a, b int64) int64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 
 // tightestOf returns the decision or grant that refuses for longest or, if all allow, has the fewest units left, and of those the
 // latest reset. Of equal ones it returns the first, and the zero value if there are none.

@@ -66,6 +66,8 @@ type Decision struct {
 	// meters if the request only reads usage. Nodes send both only to sluice gateway, and only since 0.4.0.
 	MaxBody    int64    `json:",omitzero"`
 	TierMeters []string `json:",omitzero"`
+	// NotACustomer says that only CheckRequest.CustomersOnly denies the request.
+	NotACustomer bool `json:",omitzero"`
 }
 
 // Decided reports whether the limiter decided this. If not, Allowed is what the fail policy says, and all else is zero.
@@ -170,6 +172,7 @@ func decisionFields(d *sluicev1.Decision) Decision {
 		Shadow:         d.GetShadow(),
 		MaxBody:        d.GetMaxBody(),
 		TierMeters:     d.GetTierMeters().GetNames(),
+		NotACustomer:   d.GetNotACustomer(),
 
 		EarlyRetryAfter: millis(d.GetEarlyRetryAfterMs()),
 	}

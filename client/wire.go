@@ -77,6 +77,9 @@ func (r *streamCheck) size() (n int) {
 	if r.Explain {
 		n += 2
 	}
+	if r.CustomersOnly {
+		n += 2
+	}
 	if r.requestID != "" {
 		n += 1 + protowire.SizeBytes(len(r.requestID))
 	}
@@ -129,6 +132,9 @@ func (r *streamCheck) append(b []byte) []byte {
 	}
 	if !r.idempotencyKey.isNone() {
 		b = protowire.AppendBytes(append(b, 9<<3|byte(protowire.BytesType)), r.idempotencyKey[:])
+	}
+	if r.CustomersOnly {
+		b = append(b, 10<<3, 1)
 	}
 	return b
 }
@@ -280,6 +286,8 @@ func (r *streamResult) parseDecision(b []byte) bool {
 			d.EarlyRetryAfter = millis(v)
 		case 22:
 			end.hasOffset, end.offset = true, sint32(v)
+		case 23:
+			d.NotACustomer = f.varint != 0
 		}
 	}
 	d.ResetAt = end.time()

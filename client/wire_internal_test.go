@@ -24,6 +24,7 @@ func TestStreamRequestIsProtobuf(t *testing.T) {
 		for range rapid.IntRange(0, 50).Draw(t, "checks") {
 			r := CheckRequest{Key: rapid.String().Draw(t, "key"), Tier: rapid.String().Draw(t, "tier"), Explain: rapid.Bool().Draw(t, "explain")}
 			r.Quota = rapid.SampledFrom([]string{"", "requests=1", "requests=150000,tokens=1000000000"}).Draw(t, "quota")
+			r.CustomersOnly = rapid.Bool().Draw(t, "customers only")
 			if rapid.Bool().Draw(t, "costed") {
 				r.Cost = new(rapid.Uint32().Draw(t, "cost"))
 			}

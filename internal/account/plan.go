@@ -114,6 +114,9 @@ func (p Plan) OfItsOrganization(rules *policy.Policy) Plan {
 // IsLookedUp reports whether the plan comes from the application, or would if that had responded.
 func (p *Plan) IsLookedUp() bool { return p.Source >= Application }
 
+// IsKnown reports whether the policy or the application knows the key, which makes it a customer's.
+func (p *Plan) IsKnown() bool { return p.Source != Caller && p.Source != Nobody }
+
 // Refusal returns why the plan allows no request, or ReasonNone.
 func (p *Plan) Refusal() limiter.Reason {
 	switch {

@@ -128,7 +128,7 @@ func acquireAll(ctx context.Context, l Limiter, req *Request, amounts []ask, id 
 	for i, c := range checks {
 		runs[i] = client.AcquireRequest{
 			Key: c.Key, Tier: c.Tier, Limits: c.Limits, Organization: c.Organization, Quota: c.Quota, RunID: id, NoJoin: true, TTL: req.TTL,
-			RequestCost: c.Cost, Meters: req.Lockout.watch(c.Meters), Estimates: new(req.estimates(i)),
+			RequestCost: c.Cost, Meters: req.Lockout.watch(c.Meters), Estimates: new(req.estimates(i)), CustomersOnly: c.CustomersOnly,
 			WithoutSlot: !req.Run || slices.Contains(req.WithoutSlot, i-1),
 			// A worker's settlement counts for both leases of a pair, so both must have the same units.
 			PairLease: i > 0 && req.Also[i-1].Cost == nil && req.hasRequestMeters(i),

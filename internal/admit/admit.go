@@ -35,8 +35,9 @@ var errOneKey = errors.New("the limiter can't decide about several keys together
 type Request struct {
 	Key, Tier string
 	// Organization is set if the key has only the limits of this organization, as in client.CheckRequest.
-	Organization string
-	Quota        string // as in client.CheckRequest
+	Organization  string
+	Quota         string // as in client.CheckRequest
+	CustomersOnly bool   // as in client.CheckRequest
 
 	Cost   uint32
 	Meters client.Meters
@@ -109,6 +110,7 @@ func hasEnded(ctx context.Context) bool {
 func (r *Request) own() client.CheckRequest {
 	return client.CheckRequest{
 		Key: r.Key, Tier: r.Tier, Organization: r.Organization, Quota: r.Quota, Cost: new(min(r.Cost, MaxCost)), Meters: r.Meters,
+		CustomersOnly: r.CustomersOnly,
 	}
 }
 

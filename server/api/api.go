@@ -21,6 +21,7 @@ func CheckItem(req *sluicev1.CheckRequest) decide.Item {
 	return decide.Item{
 		Key: req.GetKey(), Tier: req.GetTier(), Cost: req.GetCost(), HasCost: req != nil && req.Cost != nil, Explain: req.GetExplain(),
 		RequestID: req.GetRequestId(), Meters: Meters(req.GetMeters()), Organization: req.GetOrganization(), Quota: req.GetQuota(),
+		CustomersOnly:  req.GetCustomersOnly(),
 		IdempotencyKey: req.GetIdempotencyKey(),
 	}
 }
@@ -37,6 +38,9 @@ func Decision(r *decide.Result) *sluicev1.Decision {
 	}
 	if len(r.TierMeters) > 0 {
 		d.TierMeters = &sluicev1.MeterNames{Names: r.TierMeters}
+	}
+	if r.NotACustomer {
+		d.NotACustomer = new(true)
 	}
 	if r.MaxBody > 0 {
 		d.MaxBody = new(r.MaxBody)
@@ -142,7 +146,7 @@ func CheckAll(c *decide.Call, req *sluicev1.CheckAllRequest) (*sluicev1.CheckAll
 func RunItem(req *sluicev1.AcquireRequest) decide.Item {
 	return decide.Item{
 		Key: req.GetKey(), Tier: req.GetTier(), Cost: req.GetRequestCost(), HasCost: req != nil && req.RequestCost != nil, Meters: runMeters(req),
-		Organization: req.GetOrganization(), Quota: req.GetQuota(),
+		Organization: req.GetOrganization(), Quota: req.GetQuota(), CustomersOnly: req.GetCustomersOnly(),
 		Run: &decide.Run{
 			ID: req.GetRunId(), TaskID: req.GetTaskId(), TTL: duration(req.GetTtlMs()),
 			Attempt: req.GetAttempt(), MayOverlap: req.GetAttempt() != 0, WithoutSlot: req.GetWithoutSlot(),

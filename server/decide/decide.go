@@ -181,6 +181,7 @@ func (it *resolved) refuse(r *Result) {
 	if it.refused == limiter.ReasonLookupPending {
 		wait = contract.LookupRetryAfter
 	}
+	r.NotACustomer = it.notACustomer
 	if r.Meters = it.meters; it.lease == nil || it.lease.HasCost || len(it.meters) > 0 {
 		r.Decision = limiter.Decision{Reason: it.refused, Exactness: limiter.Exact, Limit: limitOf(it.tier), Reset: wait, RetryAfter: wait, Permit: math.MaxInt64}
 	}
@@ -280,7 +281,7 @@ func (c *Call) record(it *resolved, item *Item, r *Result, by decidedBy) {
 		r.Subject, r.DeniedCalendar = it.subject, it.deniedCalendar(r)
 		r.delayEarlyRetry(settlingTime())
 	}
-	if by.overruled || c.followUp || it.asksAgain {
+	if by.overruled || c.followUp || it.asksAgain || it.notACustomer {
 		return
 	}
 	if r.Lease != nil {

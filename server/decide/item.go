@@ -34,6 +34,9 @@ type Item struct {
 	// MayBeReport says that the cost may be that of a request that has already run. An overloaded node
 	// still counts it.
 	MayBeReport bool
+	// CustomersOnly asks not to count a key that is no customer's: see [Result.NotACustomer]. Only a
+	// gateway may set it.
+	CustomersOnly bool
 	// Meters has the Name and the Cost of each meter that the item takes, each name once. The call uses this memory for Result.Meters. A
 	// port may leave out all beyond contract.MaxMeters but one.
 	Meters limiter.Meters
@@ -97,6 +100,7 @@ type Result struct {
 	Subject        contract.Subject  // whose limit or status denied the request
 	Shadow         bool              // the item's tier is a shadow
 	Explained      bool              // the item has asked for Windows
+	NotACustomer   bool              // only Item.CustomersOnly denies the item, and the gateway will ask again
 
 	// MaxBody and TierMeters describe the item's tier to sluice gateway, which may not have the policy.
 	// They are zero for other callers. TierMeters is set only if the item reads usage.

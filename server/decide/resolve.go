@@ -29,6 +29,7 @@ type resolved struct {
 	subject            contract.Subject // of a denial
 	listedOrganization bool             // key is that of an organization in the policy
 	skipsOrganization  bool             // the API key has an organization, which the call doesn't count
+	notACustomer       bool             // it is refused only because of customersOnly
 
 	// See room.go.
 	classIfUnknown limiter.Class
@@ -47,6 +48,7 @@ type resolved struct {
 	ofRule         bool
 	expectsReport  bool
 	seeksLostLease bool
+	customersOnly  bool // the item has CustomersOnly, and the policy has customers
 	asksAgain      bool // the denial only makes the caller repeat the item in a call that waits
 }
 
@@ -102,6 +104,7 @@ func (r *resolver) start(it *resolved, item *Item, place int, keys []resolved) e
 	if r.isOrganization(item) {
 		return r.startOrganization(it, item, keys)
 	}
+	it.customersOnly = item.CustomersOnly && r.rules.hasCustomers && r.callerIsGateway()
 	of, err := r.rules.policy.Resolve(item.Key, item.Tier)
 	if err != nil {
 		return r.startWithoutTier(it, item, err)
@@ -127,6 +130,9 @@ func (r *resolver) identify(it *resolved, item *Item, of *policy.Resolution) {
 
 // use gives an item a plan, and with it the count that it takes from.
 func (r *resolver) use(it *resolved, plan account.Plan) {
+	if it.notACustomer = it.customersOnly && plan.Status == policy.Active && !plan.IsKnown(); it.notACustomer {
+		plan = account.Plan{}
+	}
 	it.plan, it.key, it.tier, it.refused, it.subject = plan, it.named, plan.Tier, plan.Refusal(), plan.Subject()
 	it.listedOrganization, it.skipsOrganization, it.sponsor = false, false, 0
 	if it.refused != limiter.ReasonNone {

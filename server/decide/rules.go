@@ -18,6 +18,7 @@ type rules struct {
 
 	limitsNameMeters bool // limits may have meters that the policy doesn't know
 	hasFallback      bool // the policy has on_failure: default_tier
+	hasCustomers     bool
 	coverage         limiter.Coverage
 }
 
@@ -35,7 +36,7 @@ func newRules(p *policy.Policy, names *keynames.Names, sealer *limiter.Sealer, c
 	_, hasCallLimits := p.CallLimits()
 	r.limitsNameMeters = hasCallLimits && p.MeterBounds() == nil
 	r.hasFallback = p.KeyLookup() != nil && p.KeyLookup().UseDefaultTier
-	r.coverage = p.Coverage()
+	r.hasCustomers, r.coverage = p.HasCustomers(), p.Coverage()
 	kept := make(map[string]*denialLines)
 	if old != nil {
 		for _, of := range old.tiers {

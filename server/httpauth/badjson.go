@@ -65,6 +65,9 @@ func fieldsOf(m protoreflect.MessageDescriptor) string {
 	for i := range m.Fields().Len() {
 		f := m.Fields().Get(i)
 		name := string(f.Name())
+		if name == "customers_only" { // it has an effect only over gRPC
+			continue
+		}
 		if f.Message() != nil && !f.IsMap() {
 			name += " (each with " + fieldsOf(f.Message()) + ")"
 		}

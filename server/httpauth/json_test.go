@@ -239,7 +239,7 @@ func TestOpenAPIDescribesWhatIsServed(t *testing.T) {
 			continue
 		}
 		var fields []string
-		onlyOverGRPC := []string{"partition", "max_body", "tier_meters"}
+		onlyOverGRPC := []string{"partition", "max_body", "tier_meters", "customers_only", "not_a_customer"}
 		for i := range of.Fields().Len() {
 			if field := string(of.Fields().Get(i).Name()); !slices.Contains(onlyOverGRPC, field) {
 				fields = append(fields, field)

@@ -120,6 +120,7 @@ func parseCheck(c *decide.Item, b []byte, room *limiter.Meters) bool {
 			c.Cost, c.HasCost = uint32(f.varint), true
 		}
 		f.bool(4, &c.Explain)
+		f.bool(10, &c.CustomersOnly)
 		b = b[n:]
 	}
 	return true
@@ -230,6 +231,9 @@ func appendDecision(b []byte, r *decide.Result) []byte {
 	}
 	if r.HasRoute {
 		b = appendVarint(protowire.AppendTag(b, 18, protowire.VarintType), uint64(r.Route))
+	}
+	if r.NotACustomer {
+		b = append(protowire.AppendTag(b, 23, protowire.VarintType), 1)
 	}
 	if r.MaxBody > 0 {
 		b = appendVarint(protowire.AppendTag(b, 19, protowire.VarintType), uint64(r.MaxBody))

@@ -13,7 +13,7 @@ from sluice.v1 import rate_limiter_pb2 as pb
 DECISIONS = json.loads((Path(__file__).parents[2] / "every-field.json").read_text())
 
 # The client routes calls by the first. Nodes send the others only to sluice gateway.
-NOT_FOR_CALLERS = {"partition", "maxBody", "tierMeters"}
+NOT_FOR_CALLERS = {"partition", "maxBody", "tierMeters", "notACustomer"}
 
 
 def without_each_field(value, path=""):

@@ -17,7 +17,7 @@ const { packResult, unpackResults } = load<{
 const responseType = typeOf<{ results: { decision: object }[] }>('sluice.v1.CheckStreamResponse')
 
 /** The client routes calls by the first. Nodes send the others only to sluice gateway. */
-const notForCallers = ['partition', 'maxBody', 'tierMeters']
+const notForCallers = ['partition', 'maxBody', 'tierMeters', 'notACustomer']
 
 /** Yields the path of each field, while that field is removed from value. */
 function* withoutEachField(value: Fields, path = ''): Generator<string> {

@@ -335,8 +335,11 @@ type CheckRequest struct {
 	// `tier`, `organization`, `cost` and `meters` is allowed and counts nothing. See
 	// docs/counting.md.
 	IdempotencyKey string `protobuf:"bytes,9,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Only for `sluice gateway`, and ignored from other callers. If the policy has customers and the
+	// key is no customer's, the node counts nothing and sets `Decision.not_a_customer`.
+	CustomersOnly bool `protobuf:"varint,10,opt,name=customers_only,json=customersOnly,proto3" json:"customers_only,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CheckRequest) Reset() {
@@ -430,6 +433,13 @@ func (x *CheckRequest) GetIdempotencyKey() string {
 		return x.IdempotencyKey
 	}
 	return ""
+}
+
+func (x *CheckRequest) GetCustomersOnly() bool {
+	if x != nil {
+		return x.CustomersOnly
+	}
+	return false
 }
 
 // The response of `Check`.
@@ -564,7 +574,10 @@ type Decision struct {
 	// Set if `reset_unix` is exactly the end of a period of a fixed window, or of a calendar window in
 	// a tier with a `time_zone`. The value is how many seconds that zone is then ahead of UTC, such as
 	// -28800 for 00:00 -08:00. It is 0 for a fixed window.
-	ResetOffset   *int32 `protobuf:"zigzag32,22,opt,name=reset_offset,json=resetOffset,proto3,oneof" json:"reset_offset,omitempty"`
+	ResetOffset *int32 `protobuf:"zigzag32,22,opt,name=reset_offset,json=resetOffset,proto3,oneof" json:"reset_offset,omitempty"`
+	// True if only the request's `customers_only` denies it, and otherwise not set. The reason is then
+	// `REASON_KEY_UNKNOWN`. Such a denial appears in no metric or log.
+	NotACustomer  *bool `protobuf:"varint,23,opt,name=not_a_customer,json=notACustomer,proto3,oneof" json:"not_a_customer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -751,6 +764,13 @@ func (x *Decision) GetResetOffset() int32 {
 		return *x.ResetOffset
 	}
 	return 0
+}
+
+func (x *Decision) GetNotACustomer() bool {
+	if x != nil && x.NotACustomer != nil {
+		return *x.NotACustomer
+	}
+	return false
 }
 
 // A list of meters.
@@ -2024,7 +2044,9 @@ type AcquireRequest struct {
 	// If the field is not set, all meters are estimates. With `without_slot`, `request_cost` is an
 	// estimate too, unless it is 1 and the request has `meters`. This default also applies after the
 	// key has moved to another node.
-	Estimates     *MeterNames `protobuf:"bytes,14,opt,name=estimates,proto3,oneof" json:"estimates,omitempty"`
+	Estimates *MeterNames `protobuf:"bytes,14,opt,name=estimates,proto3,oneof" json:"estimates,omitempty"`
+	// Only for `sluice gateway`. See `CheckRequest.customers_only`.
+	CustomersOnly bool `protobuf:"varint,15,opt,name=customers_only,json=customersOnly,proto3" json:"customers_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2155,6 +2177,13 @@ func (x *AcquireRequest) GetEstimates() *MeterNames {
 		return x.Estimates
 	}
 	return nil
+}
+
+func (x *AcquireRequest) GetCustomersOnly() bool {
+	if x != nil {
+		return x.CustomersOnly
+	}
+	return false
 }
 
 // The result of one acquisition. It is the response of `Acquire`, and an item in the response of
@@ -2968,7 +2997,7 @@ var File_sluice_v1_rate_limiter_proto protoreflect.FileDescriptor
 
 const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\n" +
-	"\x1csluice/v1/rate_limiter.proto\x12\tsluice.v1\x1a\x17google/rpc/status.proto\"\xc8\x03\n" +
+	"\x1csluice/v1/rate_limiter.proto\x12\tsluice.v1\x1a\x17google/rpc/status.proto\"\xef\x03\n" +
 	"\fCheckRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\tR\x04tier\x12\x17\n" +
@@ -2979,7 +3008,9 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\x06meters\x18\x06 \x03(\v2#.sluice.v1.CheckRequest.MetersEntryR\x06meters\x12\"\n" +
 	"\forganization\x18\a \x01(\tR\forganization\x128\n" +
 	"\x05quota\x18\b \x03(\v2\".sluice.v1.CheckRequest.QuotaEntryR\x05quota\x12'\n" +
-	"\x0fidempotency_key\x18\t \x01(\tR\x0eidempotencyKey\x1a9\n" +
+	"\x0fidempotency_key\x18\t \x01(\tR\x0eidempotencyKey\x12%\n" +
+	"\x0ecustomers_only\x18\n" +
+	" \x01(\bR\rcustomersOnly\x1a9\n" +
 	"\vMetersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a8\n" +
@@ -2989,7 +3020,7 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01B\a\n" +
 	"\x05_cost\"@\n" +
 	"\rCheckResponse\x12/\n" +
-	"\bdecision\x18\x01 \x01(\v2\x13.sluice.v1.DecisionR\bdecision\"\x97\t\n" +
+	"\bdecision\x18\x01 \x01(\v2\x13.sluice.v1.DecisionR\bdecision\"\xd5\t\n" +
 	"\bDecision\x12\x18\n" +
 	"\aallowed\x18\x01 \x01(\bR\aallowed\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x1c\n" +
@@ -3016,7 +3047,8 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\vtier_meters\x18\x14 \x01(\v2\x15.sluice.v1.MeterNamesH\x06R\n" +
 	"tierMeters\x88\x01\x01\x124\n" +
 	"\x14early_retry_after_ms\x18\x15 \x01(\rH\aR\x11earlyRetryAfterMs\x88\x01\x01\x12&\n" +
-	"\freset_offset\x18\x16 \x01(\x11H\bR\vresetOffset\x88\x01\x01\x1aP\n" +
+	"\freset_offset\x18\x16 \x01(\x11H\bR\vresetOffset\x88\x01\x01\x12)\n" +
+	"\x0enot_a_customer\x18\x17 \x01(\bH\tR\fnotACustomer\x88\x01\x01\x1aP\n" +
 	"\vMetersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12+\n" +
 	"\x05value\x18\x02 \x01(\v2\x15.sluice.v1.MeterStateR\x05value:\x028\x01B\x11\n" +
@@ -3029,7 +3061,8 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\t_max_bodyB\x0e\n" +
 	"\f_tier_metersB\x17\n" +
 	"\x15_early_retry_after_msB\x0f\n" +
-	"\r_reset_offset\"\"\n" +
+	"\r_reset_offsetB\x11\n" +
+	"\x0f_not_a_customer\"\"\n" +
 	"\n" +
 	"MeterNames\x12\x14\n" +
 	"\x05names\x18\x01 \x03(\tR\x05names\"\xf0\x01\n" +
@@ -3129,7 +3162,7 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\vacquire_all\x18\x06 \x01(\v2\x1d.sluice.v1.AcquireAllResponseH\x00R\n" +
 	"acquireAll\x126\n" +
 	"\arelease\x18\a \x01(\v2\x1a.sluice.v1.ReleaseResponseH\x00R\areleaseB\b\n" +
-	"\x06result\"\xfe\x05\n" +
+	"\x06result\"\xa5\x06\n" +
 	"\x0eAcquireRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\tR\x04tier\x12\x15\n" +
@@ -3146,7 +3179,8 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\x0fseek_lost_lease\x18\f \x01(\bR\rseekLostLease\x12G\n" +
 	"\n" +
 	"min_meters\x18\r \x03(\v2(.sluice.v1.AcquireRequest.MinMetersEntryR\tminMeters\x128\n" +
-	"\testimates\x18\x0e \x01(\v2\x15.sluice.v1.MeterNamesH\x01R\testimates\x88\x01\x01\x1a9\n" +
+	"\testimates\x18\x0e \x01(\v2\x15.sluice.v1.MeterNamesH\x01R\testimates\x88\x01\x01\x12%\n" +
+	"\x0ecustomers_only\x18\x0f \x01(\bR\rcustomersOnly\x1a9\n" +
 	"\vMetersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a8\n" +

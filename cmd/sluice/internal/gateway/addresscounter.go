@@ -73,9 +73,18 @@ func (c *addressCounter) using(tier *limiter.Tier) *addressCounter {
 // usually a result of addressKeyOf, and now a recent result of time.Now. A denied request is not counted. check is safe for
 // concurrent use.
 func (c *addressCounter) check(key string, now time.Time) client.Decision {
-	d := c.checkIn(c.table, key, now)
+	return c.decide(key, 1, now)
+}
+
+// peek is check, but counts nothing.
+func (c *addressCounter) peek(key string, now time.Time) client.Decision {
+	return c.decide(key, 0, now)
+}
+
+func (c *addressCounter) decide(key string, cost limiter.Cost, now time.Time) client.Decision {
+	d := c.checkIn(c.table, key, cost, now)
 	if d.Reason == limiter.ReasonTableFull {
-		d = c.checkIn(c.shared, strconv.FormatUint(maphash.String(c.seed, key)%sharedCounts, 10), now)
+		d = c.checkIn(c.shared, strconv.FormatUint(maphash.String(c.seed, key)%sharedCounts, 10), cost, now)
 	}
 	why := c.tier.Shade(&d)
 	out := client.Decision{
@@ -92,13 +101,13 @@ func (c *addressCounter) check(key string, now time.Time) client.Decision {
 	return out
 }
 
-func (c *addressCounter) checkIn(table *limiter.Table, key string, now time.Time) limiter.Decision {
+func (c *addressCounter) checkIn(table *limiter.Table, key string, cost limiter.Cost, now time.Time) limiter.Decision {
 	at := limiter.Instant(now.Sub(c.origin))
 	if c.tier.HasCalendarWindows() || c.tier.Kind().Fixed {
 		table.SetWallClock(at, now)
 	}
 	table.Sweep(at, sweptPerCheck)
-	return table.Check(c.hasher.Key(key), c.tier, 1, at)
+	return table.Check(c.hasher.Key(key), c.tier, cost, at)
 }
 
 // deniedCalendar returns the period of the quota that has denied a request. If the tier has both a daily

@@ -24,7 +24,7 @@ import (
 // the route's also, or that of the client's address.
 type item struct {
 	key  string
-	tier *limiter.Tier
+	tier *limiter.Tier // nil for an address if the gateway has no policy file
 }
 
 // addTo makes req count for the item too. req must have its final cost.
@@ -55,8 +55,7 @@ func (x *exchange) findItems() (items []item, _ *contract.Error) {
 		reader.listed = r.entryOfAddress(reader.address)
 	}
 	if reader.listed.Known && reader.listed.Status != policy.Active {
-		c.judgedByAddress = true
-		return nil, &contract.Error{Code: contract.Forbidden, Message: "Requests from this IP address are blocked."}
+		return nil, c.blockAddress()
 	}
 	if x.unlimited() {
 		return nil, nil
@@ -74,6 +73,12 @@ func (x *exchange) findItems() (items []item, _ *contract.Error) {
 		}
 	}
 	return items, nil
+}
+
+// blockAddress returns the error for a request with a key whose address is suspended or revoked.
+func (c *caller) blockAddress() *contract.Error {
+	c.judgedByAddress = true
+	return &contract.Error{Code: contract.Forbidden, Message: "Requests from this IP address are blocked."}
 }
 
 // An itemReader reads the parts of a request that make up the keys of its items.

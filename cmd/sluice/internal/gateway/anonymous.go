@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"errors"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -28,16 +29,15 @@ func (r *rules) addressTierName() string {
 	return r.anonymous.Named
 }
 
-// correctTierGuess gives the caller the nodes' default tier and returns true, if err says that they
-// lack the tier which the gateway has guessed for an address.
-func (x *exchange) correctTierGuess(err error) bool {
-	if err == nil || !x.caller.address || x.caller.named == "" || !x.rules.guessesAnonymousTier() {
+// correctTierGuess returns true if err says that the nodes lack the tier which the gateway has guessed
+// for an address. The caller then asks again without a tier, as later requests do for a while.
+func (r *rules) correctTierGuess(guessed string, err error) bool {
+	if err == nil || guessed == "" || !r.guessesAnonymousTier() {
 		return false
 	}
-	if e, ok := errors.AsType[*client.Error](err); !ok || e.Field != "/tier" {
+	if e, ok := errors.AsType[*client.Error](err); !ok || !strings.HasSuffix(e.Field, "/tier") {
 		return false
 	}
-	x.rules.guess.wrongUntil.Store(time.Now().Add(guessAgainAfter).UnixNano())
-	x.caller.named = ""
+	r.guess.wrongUntil.Store(time.Now().Add(guessAgainAfter).UnixNano())
 	return true
 }

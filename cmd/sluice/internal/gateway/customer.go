@@ -13,12 +13,13 @@ import (
 
 // Anyone can make up a key, so only a customer gets the upstream's key, and only a customer is free of
 // its address's limit on public routes. The gateway decides that from its own policy and lookups. It
-// therefore holds whatever the nodes say, and also when they aren't asked.
+// therefore holds whatever the nodes say, and also when they aren't asked. A gateway without a policy
+// file has no upstream key for clients' keys, and asks the nodes on public routes: see visitor.go.
 
 // isCustomer reports whether the policy or the application knows the caller's key, or a trusted proxy
 // has named the caller. A key whose lookup has failed is no customer's yet.
 func (c *caller) isCustomer() bool {
-	return c.Source == account.Policy || c.Source == account.Application || c.isID && !c.isUnverified()
+	return c.IsKnown() || c.isID && !c.isUnverified()
 }
 
 // restrictUnknownKey keeps a key that is accepted, but is no customer's, from a customer's privileges

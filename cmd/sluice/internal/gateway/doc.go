@@ -35,7 +35,7 @@
 //	connections      serve.go, connection.go, unparsed.go
 //	/readyz          readiness.go
 //	key_from         keyfrom.go
-//	unknown keys     customer.go for what only customers get, and wrongkey.go for keys that get 401
+//	unknown keys     customer.go for what only customers get, visitor.go for public routes, wrongkey.go for 401
 //	also, charge     also.go, charge.go. Package admit has on_denial.
 //	routes           cors.go, and usageroute.go for a route that shows usage
 //	tier's settings  anonymous.go for requests without a key, and bodylimit.go for max_body

@@ -101,8 +101,12 @@ func (x *exchange) limiterRequest() admit.Request {
 	} else if !req.NeedsLease() && x.gateway.upstreamFails.Load() { // a plain check can't be refunded
 		req.Reserve, x.precaution = true, true
 	}
-	for _, it := range x.items {
-		it.addTo(&req)
+	for i, it := range x.items {
+		if i == 0 && x.caller.visitor { // the address pays what it would pay for a request without a key
+			req.Also = append(req.Also, client.CheckRequest{Key: it.key, Tier: it.tier.Name()})
+		} else {
+			it.addTo(&req)
+		}
 	}
 	return req
 }
@@ -130,6 +134,8 @@ func (x *exchange) admit(earlyDenial *client.Decision) admit.Verdict {
 		return admit.Local(&req, x.rules.preflights.check(req.Key, asked))
 	case earlyDenial != nil:
 		verdict = admit.Local(&req, *earlyDenial)
+	case x.mayBeVisitor():
+		verdict = x.askAboutPossibleVisitor(req)
 	case !x.caller.countedHere:
 		verdict = x.askNodes(req)
 	}
@@ -162,8 +168,8 @@ func (x *exchange) askNodes(req admit.Request) (verdict admit.Verdict) {
 		ctx = failopen.WithRejected(ctx)
 	}
 	verdict, x.ticket = admit.Admit(ctx, x.gateway.limiter, req)
-	if x.correctTierGuess(verdict.Err) {
-		req.Tier = x.caller.named
+	if x.caller.address && x.rules.correctTierGuess(x.caller.named, verdict.Err) {
+		req.Tier, x.caller.named = "", ""
 		verdict, x.ticket = admit.Admit(ctx, x.gateway.limiter, req)
 	}
 	if x.precaution && verdict.Reason == client.TableFull { // the memory for leases may be full
@@ -240,16 +246,27 @@ func (x *exchange) nodesCannotCount(reason client.Reason, err error) bool {
 	if !x.caller.address || len(x.items) > 0 || err == nil && reason != client.KeyUnknown && reason != client.LookupPending {
 		return false
 	}
-	if e := (*client.Error)(nil); err != nil && !(errors.As(err, &e) && e.Code == contract.InvalidRequest) {
+	if err != nil && !isInvalidRequest(err) {
 		return false
 	}
-	expected := err == nil && x.rules.Policy.RequireKnownKeys()
-	if !expected && x.gateway.warnedAddress.Due(time.Now(), time.Minute) {
-		x.gateway.log.Warn("the nodes' policy does not allow counting by IP address, so this gateway is counting addresses locally: "+
-			"give the gateway and the nodes the same policy file, and include the tier named in anonymous.tier",
-			"tier", x.caller.named, "request_id", x.id, "reason", reason.String(), "error", x.errorText(err))
+	if expected := err == nil && x.rules.Policy.RequireKnownKeys(); !expected {
+		x.warnOfLocalCount(x.caller.named, reason, err)
 	}
 	return true
+}
+
+func isInvalidRequest(err error) bool {
+	e, ok := errors.AsType[*client.Error](err)
+	return ok && e.Code == contract.InvalidRequest
+}
+
+// warnOfLocalCount logs that the nodes have refused to count an address in tier.
+func (x *exchange) warnOfLocalCount(tier string, reason client.Reason, err error) {
+	if x.gateway.warnedAddress.Due(time.Now(), time.Minute) {
+		x.gateway.log.Warn("the nodes' policy does not allow counting by IP address, so this gateway is counting addresses locally: "+
+			"give the gateway and the nodes the same policy file, and include the tier named in anonymous.tier",
+			"tier", tier, "request_id", x.id, "reason", reason.String(), "error", x.errorText(err))
+	}
 }
 
 // comparePolicies logs a warning if the node made decision d by a limit that the caller's tier does not have here.
@@ -261,7 +278,7 @@ func (x *exchange) nodesCannotCount(reason client.Reason, err error) bool {
 // slightly different times. comparePolicies itself does not wait. It warns once a minute at most.
 func (x *exchange) comparePolicies(d client.Decision, now time.Time) {
 	t, g, rules := x.caller.Tier, x.gateway, x.rules
-	if t == nil || x.caller.countedHere || !d.Decided() || d.Limit == 0 || now.Before(rules.settled) {
+	if t == nil || x.caller.countedHere || x.caller.visitor || !d.Decided() || d.Limit == 0 || now.Before(rules.settled) {
 		return
 	}
 	if x.caller.shared.tier != nil || len(x.items) > 0 {
@@ -295,8 +312,8 @@ func (x *exchange) comparePolicies(d client.Decision, now time.Time) {
 // warnOfMissingPolicy says what a gateway without the nodes' policy file can't enforce.
 func (x *exchange) warnOfMissingPolicy(now time.Time) {
 	if x.gateway.warnedPolicy.Due(now, time.Hour) {
-		x.gateway.log.Warn("the nodes have a policy file and this gateway has none, so it does not limit CORS preflights, count unknown keys against their "+
-			"address on public routes, or enforce the organization's limit for keys with limits of their own, and it enforces max_body only when a node of 0.4.0 or later decides a request: "+
+		x.gateway.log.Warn("the nodes have a policy file and this gateway has none, so it does not limit CORS preflights "+
+			"or enforce the organization's limit for keys with limits of their own, and it enforces max_body only when a node of 0.4.0 or later decides a request: "+
 			"set policy in the gateway's --config file to the nodes' policy file", "request_id", x.id)
 	}
 }

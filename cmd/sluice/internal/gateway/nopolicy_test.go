@@ -184,3 +184,17 @@ func TestTiersOfARouteNeedAPolicy(t *testing.T) {
 		t.Errorf("the mistakes are %s", got)
 	}
 }
+
+func TestUncountedRequestsFallBackToTheDefaultTier(t *testing.T) {
+	for path, more := range map[string]string{"/jobs": "", "/": "limiting: off"} {
+		runInBubble(t, path+more, func(t *testing.T) {
+			app := new(lookuptest.App)
+			app.Set(colleague, `{"tier": "plan", "status": "revoked"}`)
+			r := lookingUpNodes(t, app, visitorRoutes+more)
+			r.wantStatus(t, 401, path, colleague)
+			app.Override(lookuptest.Hang)
+			r.wantStatus(t, 200, path, customer)
+			r.wantStatus(t, 401, path, colleague)
+		})
+	}
+}

@@ -59,7 +59,7 @@ EXACTNESS_RECOVERING: Exactness
 EXACTNESS_DEGRADED: Exactness
 
 class CheckRequest(_message.Message):
-    __slots__ = ("key", "tier", "cost", "explain", "request_id", "meters", "organization", "quota", "idempotency_key")
+    __slots__ = ("key", "tier", "cost", "explain", "request_id", "meters", "organization", "quota", "idempotency_key", "customers_only")
     class MetersEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -83,6 +83,7 @@ class CheckRequest(_message.Message):
     ORGANIZATION_FIELD_NUMBER: _ClassVar[int]
     QUOTA_FIELD_NUMBER: _ClassVar[int]
     IDEMPOTENCY_KEY_FIELD_NUMBER: _ClassVar[int]
+    CUSTOMERS_ONLY_FIELD_NUMBER: _ClassVar[int]
     key: str
     tier: str
     cost: int
@@ -92,7 +93,8 @@ class CheckRequest(_message.Message):
     organization: str
     quota: _containers.ScalarMap[str, int]
     idempotency_key: str
-    def __init__(self, key: _Optional[str] = ..., tier: _Optional[str] = ..., cost: _Optional[int] = ..., explain: _Optional[bool] = ..., request_id: _Optional[str] = ..., meters: _Optional[_Mapping[str, int]] = ..., organization: _Optional[str] = ..., quota: _Optional[_Mapping[str, int]] = ..., idempotency_key: _Optional[str] = ...) -> None: ...
+    customers_only: bool
+    def __init__(self, key: _Optional[str] = ..., tier: _Optional[str] = ..., cost: _Optional[int] = ..., explain: _Optional[bool] = ..., request_id: _Optional[str] = ..., meters: _Optional[_Mapping[str, int]] = ..., organization: _Optional[str] = ..., quota: _Optional[_Mapping[str, int]] = ..., idempotency_key: _Optional[str] = ..., customers_only: _Optional[bool] = ...) -> None: ...
 
 class CheckResponse(_message.Message):
     __slots__ = ("decision",)
@@ -101,7 +103,7 @@ class CheckResponse(_message.Message):
     def __init__(self, decision: _Optional[_Union[Decision, _Mapping]] = ...) -> None: ...
 
 class Decision(_message.Message):
-    __slots__ = ("allowed", "limit", "remaining", "reset_unix", "reset_after_ms", "retry_after_ms", "reason", "exactness", "windows", "meters", "denied_by", "calendar_reset", "subject", "full_retry_after_ms", "denied_calendar", "would_deny", "shadow", "partition", "max_body", "tier_meters", "early_retry_after_ms", "reset_offset")
+    __slots__ = ("allowed", "limit", "remaining", "reset_unix", "reset_after_ms", "retry_after_ms", "reason", "exactness", "windows", "meters", "denied_by", "calendar_reset", "subject", "full_retry_after_ms", "denied_calendar", "would_deny", "shadow", "partition", "max_body", "tier_meters", "early_retry_after_ms", "reset_offset", "not_a_customer")
     class MetersEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -131,6 +133,7 @@ class Decision(_message.Message):
     TIER_METERS_FIELD_NUMBER: _ClassVar[int]
     EARLY_RETRY_AFTER_MS_FIELD_NUMBER: _ClassVar[int]
     RESET_OFFSET_FIELD_NUMBER: _ClassVar[int]
+    NOT_A_CUSTOMER_FIELD_NUMBER: _ClassVar[int]
     allowed: bool
     limit: int
     remaining: int
@@ -153,7 +156,8 @@ class Decision(_message.Message):
     tier_meters: MeterNames
     early_retry_after_ms: int
     reset_offset: int
-    def __init__(self, allowed: _Optional[bool] = ..., limit: _Optional[int] = ..., remaining: _Optional[int] = ..., reset_unix: _Optional[int] = ..., reset_after_ms: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., reason: _Optional[_Union[Reason, str]] = ..., exactness: _Optional[_Union[Exactness, str]] = ..., windows: _Optional[_Iterable[_Union[WindowState, _Mapping]]] = ..., meters: _Optional[_Mapping[str, MeterState]] = ..., denied_by: _Optional[str] = ..., calendar_reset: _Optional[bool] = ..., subject: _Optional[_Union[Subject, str]] = ..., full_retry_after_ms: _Optional[int] = ..., denied_calendar: _Optional[_Union[Calendar, str]] = ..., would_deny: _Optional[_Union[WouldDeny, _Mapping]] = ..., shadow: _Optional[bool] = ..., partition: _Optional[int] = ..., max_body: _Optional[int] = ..., tier_meters: _Optional[_Union[MeterNames, _Mapping]] = ..., early_retry_after_ms: _Optional[int] = ..., reset_offset: _Optional[int] = ...) -> None: ...
+    not_a_customer: bool
+    def __init__(self, allowed: _Optional[bool] = ..., limit: _Optional[int] = ..., remaining: _Optional[int] = ..., reset_unix: _Optional[int] = ..., reset_after_ms: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., reason: _Optional[_Union[Reason, str]] = ..., exactness: _Optional[_Union[Exactness, str]] = ..., windows: _Optional[_Iterable[_Union[WindowState, _Mapping]]] = ..., meters: _Optional[_Mapping[str, MeterState]] = ..., denied_by: _Optional[str] = ..., calendar_reset: _Optional[bool] = ..., subject: _Optional[_Union[Subject, str]] = ..., full_retry_after_ms: _Optional[int] = ..., denied_calendar: _Optional[_Union[Calendar, str]] = ..., would_deny: _Optional[_Union[WouldDeny, _Mapping]] = ..., shadow: _Optional[bool] = ..., partition: _Optional[int] = ..., max_body: _Optional[int] = ..., tier_meters: _Optional[_Union[MeterNames, _Mapping]] = ..., early_retry_after_ms: _Optional[int] = ..., reset_offset: _Optional[int] = ..., not_a_customer: _Optional[bool] = ...) -> None: ...
 
 class MeterNames(_message.Message):
     __slots__ = ("names",)
@@ -333,7 +337,7 @@ class StreamCallResult(_message.Message):
     def __init__(self, id: _Optional[int] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., check_all: _Optional[_Union[CheckAllResponse, _Mapping]] = ..., acquire: _Optional[_Union[AcquireResponse, _Mapping]] = ..., acquire_all: _Optional[_Union[AcquireAllResponse, _Mapping]] = ..., release: _Optional[_Union[ReleaseResponse, _Mapping]] = ...) -> None: ...
 
 class AcquireRequest(_message.Message):
-    __slots__ = ("key", "tier", "run_id", "task_id", "ttl_ms", "request_cost", "attempt", "without_slot", "meters", "organization", "quota", "seek_lost_lease", "min_meters", "estimates")
+    __slots__ = ("key", "tier", "run_id", "task_id", "ttl_ms", "request_cost", "attempt", "without_slot", "meters", "organization", "quota", "seek_lost_lease", "min_meters", "estimates", "customers_only")
     class MetersEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -369,6 +373,7 @@ class AcquireRequest(_message.Message):
     SEEK_LOST_LEASE_FIELD_NUMBER: _ClassVar[int]
     MIN_METERS_FIELD_NUMBER: _ClassVar[int]
     ESTIMATES_FIELD_NUMBER: _ClassVar[int]
+    CUSTOMERS_ONLY_FIELD_NUMBER: _ClassVar[int]
     key: str
     tier: str
     run_id: str
@@ -383,7 +388,8 @@ class AcquireRequest(_message.Message):
     seek_lost_lease: bool
     min_meters: _containers.ScalarMap[str, int]
     estimates: MeterNames
-    def __init__(self, key: _Optional[str] = ..., tier: _Optional[str] = ..., run_id: _Optional[str] = ..., task_id: _Optional[str] = ..., ttl_ms: _Optional[int] = ..., request_cost: _Optional[int] = ..., attempt: _Optional[int] = ..., without_slot: _Optional[bool] = ..., meters: _Optional[_Mapping[str, int]] = ..., organization: _Optional[str] = ..., quota: _Optional[_Mapping[str, int]] = ..., seek_lost_lease: _Optional[bool] = ..., min_meters: _Optional[_Mapping[str, int]] = ..., estimates: _Optional[_Union[MeterNames, _Mapping]] = ...) -> None: ...
+    customers_only: bool
+    def __init__(self, key: _Optional[str] = ..., tier: _Optional[str] = ..., run_id: _Optional[str] = ..., task_id: _Optional[str] = ..., ttl_ms: _Optional[int] = ..., request_cost: _Optional[int] = ..., attempt: _Optional[int] = ..., without_slot: _Optional[bool] = ..., meters: _Optional[_Mapping[str, int]] = ..., organization: _Optional[str] = ..., quota: _Optional[_Mapping[str, int]] = ..., seek_lost_lease: _Optional[bool] = ..., min_meters: _Optional[_Mapping[str, int]] = ..., estimates: _Optional[_Union[MeterNames, _Mapping]] = ..., customers_only: _Optional[bool] = ...) -> None: ...
 
 class AcquireResponse(_message.Message):
     __slots__ = ("granted", "lease_id", "expires_in_ms", "in_use", "limit", "retry_after_ms", "reason", "exactness", "decision", "joined", "subject", "paired_lease_id", "would_deny", "partition")
