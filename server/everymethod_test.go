@@ -104,7 +104,11 @@ func (v visitor) tryAll(port server.Registration) (responded, rejected []string)
 			note(service, shut(err) || status.Code(err) == codes.Unauthenticated) // the peer port gives no reason
 		}
 	}
-	for _, pattern := range port.Patterns {
+	for _, pattern := range slices.Sorted(slices.Values(port.Patterns)) {
+		isTimed := strings.HasSuffix(pattern, "/pprof/profile") || strings.HasSuffix(pattern, "/pprof/trace")
+		if isTimed && slices.Contains(responded, "/debug/pprof/") {
+			continue // it would start, and stop the bubble's clock for good
+		}
 		methods, path := []string{http.MethodGet, http.MethodPost, http.MethodDelete}, pattern
 		if method, rest, ok := strings.Cut(pattern, " "); ok {
 			methods, path = []string{method}, rest
@@ -166,15 +170,11 @@ func TestOnlyTheDocumentedMethodsRespondWithoutCredentials(t *testing.T) {
 		}
 
 		// The rejections above are for want of credentials, and not for the empty requests.
-		admin := ports["--admin"]
-		admin.Patterns = slices.DeleteFunc(slices.Clone(admin.Patterns), func(pattern string) bool {
-			return strings.HasSuffix(pattern, "/profile") || strings.HasSuffix(pattern, "/trace") // they would stop the bubble's clock
-		})
 		withToken := visitor{t, otherMachine, credential{token: oldToken}}
 		for _, allowed := range []struct {
 			visitor
 			port server.Registration
-		}{{withToken, ports["--grpc"]}, {withToken, ports["--http"]}, {visitor{t: t, from: "127.0.0.1"}, admin}} {
+		}{{withToken, ports["--grpc"]}, {withToken, ports["--http"]}, {visitor{t: t, from: "127.0.0.1"}, ports["--admin"]}} {
 			if _, rejected := allowed.tryAll(allowed.port); len(rejected) > 0 {
 				t.Errorf("a caller that belongs is rejected by %v", rejected)
 			}
