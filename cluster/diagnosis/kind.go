@@ -81,7 +81,7 @@ const (
 	CallersRejected     // Note: A port has rejected callers in the last minute. See docs/troubleshooting.md#a-caller-is-rejected.
 	CallersLockedOut    // Note: A client port keeps rejecting the same caller, which may be a gateway.
 
-	OldReleaseAdmitted // Note: The cluster admits nodes of 0.6.0, which can't prove the cluster secret. See docs/security.md#the-cluster-secret.
+	OldReleaseAdmitted // Note: The cluster admits nodes of the previous release, which can't prove the cluster secret. See docs/security.md#the-cluster-secret.
 
 	SecretChanged // Note: The node's stored counts belong to the previous cluster secret.
 	ConfigWarning // Note: A setting is valid, but is ignored or is probably a mistake.

@@ -95,7 +95,7 @@ func TestUpgradeAndRollbackWithSystemd(t *testing.T) {
 	last.run(`timeout 2m sh -c 'until grep -q "so it is waiting.*sluice admit" log; do sleep 0.2; done'`)
 	last.wantFailure("sluice ready", "sluice admit")
 	first.awaitHealthy(2)
-	first.run(commandsUnder(t, operationsPage, "### Admit the previous release")[0])
+	first.run(withVersion(t, "### Admit the previous release", previous))
 	first.awaitHealthy(3)
 
 	all.run(rollback)

@@ -20,7 +20,8 @@ func NewAdmit() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "admit RELEASE",
 		Short: "Prepare a rollback by letting nodes of the previous release join",
-		Long: `Admit lets nodes of release 0.6.0 join the cluster again. Run it before you roll the nodes back.
+		Long: `Admit lets nodes of the previous release join the cluster again. Run it before you roll the nodes
+back. RELEASE is that release's number, which is in the changelog.
 
 Those nodes can't prove that they have the cluster secret, so an upgraded cluster rejects them.
 While they are admitted, any machine that reaches the peer and gossip ports can pose as one.
@@ -29,8 +30,8 @@ If no such node joins within an hour, the cluster demands the proof again. Other
 when the last of them has been upgraded. The command is safe to repeat.
 
 The exit code is 0 if all members have been told, and otherwise 2.`,
-		Example: `  sluice admit 0.6.0
-  sluice admit 0.6.0 --cancel`,
+		Example: `  sluice admit "$previous"
+  sluice admit "$previous" --cancel`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
 				return errors.New("admit needs the release that you are rolling back to. For example: sluice admit 0.6.0")

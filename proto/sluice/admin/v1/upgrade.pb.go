@@ -26,7 +26,7 @@ const (
 // The request of `AdmitRelease`.
 type AdmitReleaseRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The release to admit, which must be `0.6.0`.
+	// The release to admit, such as `1.2.0`. It must be the one before the cluster's.
 	Release string `protobuf:"bytes,1,opt,name=release,proto3" json:"release,omitempty"`
 	// Calls off an earlier call. Members that already run the release stay.
 	Cancel        bool `protobuf:"varint,2,opt,name=cancel,proto3" json:"cancel,omitempty"`
