@@ -45,12 +45,13 @@ func decodeReports(body []byte, p *policy.Policy, hashes []Hash, last func(*Hash
 	for i, hash := range hashes {
 		o := decodeEntry(entries[hash], hash, p)
 		reports[i] = Report{Invalid: o.invalid, Warnings: o.warnings, Ignored: ignoredFields(entries[hash])}
-		if o.record == noObjection {
+		switch {
+		case o.record == noObjection:
 			reports[i].Answer = Answer{Answered: true, Status: policy.Active}
-		} else if o.record.exists() {
+		case o.record.exists():
 			r := o.after(new(last(&hash)), p)
 			reports[i].Answer, _ = r.resolve(p) // it has been tried
-		} else if o.invalid == nil {
+		case o.invalid == nil:
 			reports[i].Answer = unknownKey
 		}
 	}
