@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -81,6 +82,9 @@ func TestAnOperatorAdmitsThePreviousRelease(t *testing.T) {
 		} {
 			if _, err := admin.AdmitRelease(t.Context(), step.req); status.Code(err) != step.code || step.admits && !admitsOldRelease(b) {
 				t.Fatalf("%v: b admits it: %v, and the error is %v", step.req, admitsOldRelease(b), err)
+			}
+			if line := a.healthReport(t).Headline; step.admits && !strings.HasPrefix(line, "healthy: customers are not affected") {
+				t.Errorf("the status begins with %q", line)
 			}
 			synctest.Sleep(5 * time.Second)
 			if c := all.start("c"); admitsOldRelease(a) != step.admits || admitsOldRelease(b) != step.admits || admitsOldRelease(c) != step.admits {

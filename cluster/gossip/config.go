@@ -45,7 +45,7 @@ type Timing struct {
 	Gossip       time.Duration // between messages that spread changes (100 ms)
 	Sync         time.Duration // between full exchanges with one other member (10 s)
 	Reconcile    time.Duration // between comparisons of the roster with memberlist's members (5 s)
-	Rejoin       time.Duration // between attempts to reach missing members, ±25 % (3 s; a quarter of it before the first success)
+	Rejoin       time.Duration // between attempts to reach missing members, ±25 % (3 s; a quarter of it before the first success, and for a missing seed)
 	Connect      time.Duration // bound of one connection (2 s)
 	Lookup       time.Duration // bound of looking up a name (8 s, as DNS clients retry after 5 s)
 	Dead         time.Duration // for how long a dead member still gets messages, so that it can object (30 s)

@@ -45,8 +45,9 @@ type Gossip struct {
 	addr      netip.AddrPort
 
 	gate       *upgrade.Gate
-	triedSeeds atomic.Pointer[time.Time] // when the first round ended; nil: it hasn't
-	seedFailed atomic.Bool               // in the last round
+	triedSeeds atomic.Pointer[time.Time]        // when the first round ended; nil: it hasn't
+	seedAddrs  atomic.Pointer[[]netip.AddrPort] // that the last round has resolved
+	seedFailed atomic.Bool                      // in the last round
 
 	stop  context.CancelFunc // ends the loops and every connection attempt
 	loops sync.WaitGroup
@@ -86,8 +87,8 @@ func Start(c Config) (*Gossip, error) {
 		stop()
 		return nil, fmt.Errorf("--gossip: %w", address.ExplainListen(err))
 	}
-	g.loops.Go(func() { g.rejoinLoop(ctx, g.rejoinSeeds) })
-	g.loops.Go(func() { g.rejoinLoop(ctx, g.rejoinMissing) })
+	g.loops.Go(func() { g.rejoinLoop(ctx, g.rejoinSeeds, g.expectsSeed) })
+	g.loops.Go(func() { g.rejoinLoop(ctx, g.rejoinMissing, func() bool { return false }) })
 	g.loops.Go(func() { g.reconcileLoop(ctx) })
 	g.loops.Go(func() { g.repeatLoop(ctx) })
 	g.loops.Go(func() { g.reviewLoop(ctx) })

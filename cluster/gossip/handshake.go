@@ -140,7 +140,7 @@ func (t *transport) verifyDialer(conn net.Conn) (net.Conn, error) {
 // node has just left for its upgrade. The only evidence that such a member can give is the gossip key,
 // which memberlist checks, or else the secret's fingerprint in its list of members.
 func (t *transport) isFromOwnOldCluster(in *bufio.Reader) bool {
-	if !t.gossip.awaitsOldCluster() {
+	if t.gossip.isLookingAround() || !t.gossip.awaitsOldCluster() {
 		return false
 	}
 	message, _ := in.Peek(in.Buffered())

@@ -23,28 +23,40 @@ const (
 	maxMissing  = 16 // last known addresses in a round, chosen at random
 )
 
-// rejoinLoop calls round at once, and again after each pause of about Timing.Rejoin, or a quarter of it until this node has
-// joined. It blocks until ctx ends. Memberlist never tries again to reach a member that it took for dead: without this loop two
-// halves of a cluster would stay apart after a split.
-func (g *Gossip) rejoinLoop(ctx context.Context, round func(context.Context)) {
+// rejoinLoop calls round at once, and again after each pause, until ctx ends. Memberlist never tries again to reach a
+// member that it took for dead: without this loop two halves of a cluster would stay apart after a split.
+//
+// The pause is about Timing.Rejoin. It is a quarter of that until this node has joined, and while expectsRestart
+// returns true. A seed that has no seeds of its own can't find its cluster after a restart, and counts
+// alone until it is called.
+func (g *Gossip) rejoinLoop(ctx context.Context, round func(context.Context), expectsRestart func() bool) {
 	for {
 		round(ctx)
-		pause := g.config.Timing.Rejoin
-		if !g.Joined() {
-			pause /= 4
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(pause*3/4 + rand.N(pause/2+1)):
+		for range 4 {
+			pause := g.config.Timing.Rejoin / 4
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(pause*3/4 + rand.N(pause/2+1)):
+			}
+			if !g.Joined() || expectsRestart() {
+				break
+			}
 		}
 	}
+}
+
+// expectsSeed reports whether a seed's address has no living member. Call it after rejoinSeeds.
+func (g *Gossip) expectsSeed() bool {
+	living, _ := g.roster.addresses()
+	return slices.ContainsFunc(*g.seedAddrs.Load(), func(addr netip.AddrPort) bool { return !living[addr] })
 }
 
 // rejoinSeeds tries once to join at all seeds that are not living members, each as soon as its name is resolved. It blocks until
 // all have answered or failed, logs the failures, and sets what Unreached returns.
 func (g *Gossip) rejoinSeeds(ctx context.Context) {
 	a := g.attempt()
+	a.ofSeeds = true
 	inParallel(g.config.seeds, func(s seed) {
 		ips, err := g.lookUp(ctx, s.host)
 		if err != nil {
@@ -57,6 +69,7 @@ func (g *Gossip) rejoinSeeds(ctx context.Context) {
 		a.join(addrs)
 	})
 	a.joinOldCluster()
+	g.seedAddrs.Store(new(slices.Collect(maps.Keys(a.tried))))
 	g.seedFailed.Store(len(a.errs) > 0)
 	g.triedSeeds.CompareAndSwap(nil, new(time.Now()))
 	if err := errors.Join(a.errs...); err != nil && a.reached == 0 && ctx.Err() == nil {
@@ -100,8 +113,9 @@ func (g *Gossip) rejoinMissing(ctx context.Context) {
 
 // An attempt is one round of joining.
 type attempt struct {
-	g     *Gossip
-	again bool // living members are tried too
+	g       *Gossip
+	again   bool // living members are tried too
+	ofSeeds bool
 
 	mu      sync.Mutex // guards what follows
 	tried   map[netip.AddrPort]bool
@@ -176,7 +190,8 @@ func (a *attempt) joinAt(addr netip.AddrPort, allowOldRelease bool) {
 func (a *attempt) rejected(addr netip.AddrPort, cause string, reason error) {
 	a.g.transport.reject(addr.String(), cause, reason)
 	err := fmt.Errorf("%s: %w", addr, reason)
-	a.g.refusal.Store(&refusal{err: err, addr: addr, at: time.Now()})
+	// A seed of the old release may have no seeds of its own, and then counts alone. The status must say so.
+	a.g.refusal.Store(&refusal{err: err, addr: addr, unread: a.ofSeeds && errors.Is(err, errOldRelease), at: time.Now()})
 	a.failed(err)
 }
 

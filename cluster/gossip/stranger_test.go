@@ -1,8 +1,8 @@
 package gossip
 
 import (
+	"errors"
 	"io"
-	"log/slog"
 	"net"
 	"net/netip"
 	"slices"
@@ -133,6 +133,28 @@ func TestAnOldSeedDoesNotOpenAClosedCluster(t *testing.T) {
 		if names(c) != "a b c" || stranger.NumMembers() != 1 {
 			t.Errorf("the members are %s, and the stranger knows %d", names(c), stranger.NumMembers())
 		}
+		if err := c.Unread(); err == nil || !strings.Contains(err.Error(), stranger.addr+": the node runs release 0.6.0") {
+			t.Errorf("the status doesn't report the seed, which may be counting alone: %v", err)
+		}
+	})
+}
+
+// The first node has neither seeds nor a disk, and the stranger keeps calling it while it restarts.
+func TestAStrangerLosesTheRaceForARestartingSeed(t *testing.T) {
+	inEachSetup(t, func(t *testing.T, nw Network, with func(Config) Config) {
+		nodes := startAll(t, nw, 2, func(_ int, c *Config) { *c = with(*c) })
+		a, b, stranger := nodes[0], nodes[1], startOld(t, nw, with(configOf("x")))
+		for boot, down := range []time.Duration{0, 100 * time.Millisecond, time.Second, 7 * time.Second, 5 * time.Minute} {
+			awaitClosed(t, a, b)
+			if err := errors.Join(a.Leave(t.Context()), a.Shutdown()); err != nil {
+				t.Fatal(err)
+			}
+			synctest.Sleep(down)
+			c := with(configOf("a"))
+			c.Bind, c.Meta.Boot = a.Addr(), uint64(boot+2)
+			a = start(t, nw, c)
+			during(t, oldClusterCallsWithin, "the stranger stays out", func() bool { return stranger.join(a.Addr()) != nil })
+		}
 	})
 }
 
@@ -161,11 +183,8 @@ func TestOnlyIntactPacketsForThisProcessAreRead(t *testing.T) {
 // A node that has just started and is alone believes an old node only if that knows the fingerprint.
 func TestALoneNodeTellsNobodyTheFingerprint(t *testing.T) {
 	inBubble(t, func(t *testing.T, nw Network) {
-		var log testlog.Log
-		c := configOf("a")
-		c.Log = log.Logger(slog.LevelInfo)
-		a := start(t, nw, c)
-		synctest.Wait()
+		a := start(t, nw, configOf("a"))
+		synctest.Sleep(upgradedClusterCallsWithin)
 		guess := configOf("x")
 		guess.Meta.Keys++
 		stranger := startOld(t, nw, guess)

@@ -20,6 +20,9 @@ const (
 	// closeAfter is how long nothing must keep the gate open before it closes. News of a member takes
 	// less time than that to reach every node.
 	closeAfter = 2 * time.Second
+	// upgradedClusterCallsWithin is how long a node that has found no other believes no caller of the old
+	// release. If it is a seed of an upgraded cluster, a member of that calls first: see rejoinLoop.
+	upgradedClusterCallsWithin = 2 * time.Second
 	// oldClusterCallsWithin is how long a node that has found no other waits for members of the old
 	// release, which look for it every few seconds.
 	oldClusterCallsWithin = 10 * time.Second
@@ -29,8 +32,12 @@ const (
 	oldNodeReturnsWithin = 2 * time.Minute
 )
 
-// isLookingAround reports whether this node has just started, and its seeds may yet open the gate.
-func (g *Gossip) isLookingAround() bool { return g.triedSeeds.Load() == nil && g.gate.MayOpen() }
+// isLookingAround reports whether this node has only just started, and may yet hear from an upgraded
+// member or an old seed. Callers of the old release must try again later.
+func (g *Gossip) isLookingAround() bool {
+	tried := g.triedSeeds.Load()
+	return g.gate.MayOpen() && (tried == nil || time.Since(*tried) < upgradedClusterCallsWithin && !g.roster.hasMet())
+}
 
 // awaitsOldCluster reports whether this node has just started and found no other, as the first node of
 // a cluster does. If its cluster still runs the old release, the other members are about to call.
@@ -149,12 +156,11 @@ func (g *Gossip) oldReleaseNotes() []diagnosis.Message {
 		return []diagnosis.Message{diagnosis.OldReleaseAdmitted.Message(note +
 			"An operator has prepared a rollback. To call it off, run: sluice admit " + upgrade.OldRelease + " --cancel")}
 	case upgrade.Mixed:
-		awaited := "all such nodes"
+		end := "This ends a few seconds after the last such node has been upgraded"
 		if old, _ := g.roster.oldNodes(time.Now()); len(old) > 0 {
-			awaited = strings.Join(old, ", ")
+			end = "To end this, upgrade " + strings.Join(old, ", ") + ". If one is gone for good, run sluice forget with its name"
 		}
-		return []diagnosis.Message{diagnosis.OldReleaseAdmitted.Message(note +
-			"To end this, upgrade " + awaited + ". If one is gone for good, run sluice forget with its name")}
+		return []diagnosis.Message{diagnosis.OldReleaseAdmitted.Message(note + end)}
 	default:
 		return nil
 	}

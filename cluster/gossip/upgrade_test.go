@@ -127,7 +127,7 @@ func TestAClosedGateWinsOverAnOpenOne(t *testing.T) {
 		nodes := startAll(t, nw, 2, nil)
 		awaitClosed(t, nodes...)
 		c := start(t, nw, configOf("c"))
-		synctest.Wait()
+		synctest.Sleep(upgradedClusterCallsWithin)
 		mustJoin(t, startOld(t, nw, configOf("x")), c.Addr())
 		staysOpen(t, time.Second, "c x", c)
 		if _, err := nodes[0].transport.join(nodes[0].list, c.addr, false); err != nil {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 
+	"google.golang.org/grpc/codes"
+
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter/contract"
@@ -20,7 +22,7 @@ type upgradeService struct {
 func (u *upgradeService) AdmitRelease(_ context.Context, req *adminv1.AdmitReleaseRequest) (*adminv1.AdmitReleaseResponse, error) {
 	switch err := u.admit(req.GetRelease(), req.GetCancel()); {
 	case errors.Is(err, peer.ErrOtherRelease):
-		return nil, rpcerror.BadRequest(contract.InvalidRequest, "release", "release", err.Error())
+		return nil, rpcerror.New(codes.InvalidArgument, contract.InvalidRequest, "the release "+err.Error())
 	case err != nil:
 		return nil, rpcerror.Unavailable(err.Error() + ". Check sluice status, and then try again")
 	}

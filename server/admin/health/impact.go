@@ -326,7 +326,7 @@ func hasUnclassifiedNote(m *adminv1.Member) bool {
 		diagnosis.PlainText, diagnosis.CountsAlone, diagnosis.LookupCacheFull,
 		diagnosis.ReplicasInOneZone, diagnosis.ZoneHasQuorum,
 		diagnosis.CertificateExpiring, diagnosis.CallersRejected,
-		diagnosis.ConfigWarning, diagnosis.OrganizationUncounted, diagnosis.CallerMistake, diagnosis.NodeRejected,
+		diagnosis.ConfigWarning, diagnosis.OrganizationUncounted, diagnosis.CallerMistake, diagnosis.NodeRejected, diagnosis.OldReleaseAdmitted,
 		diagnosis.NodePaused, diagnosis.TracesDropped, diagnosis.LogDropped,
 		diagnosis.CountsRecovering, diagnosis.CountsDegraded)
 	return len(slices.DeleteFunc(notesOf(m), harmless)) > 0
