@@ -88,11 +88,11 @@ func TestHelmStopsAnUpgradeThatCouldCutCallersOff(t *testing.T) {
 
 func TestUpgradeCheckListsSettingsThatCouldCutCallersOff(t *testing.T) {
 	for settings, want := range map[string][]string{
-		"":                                       nil,
-		"#SLUICE_HTTP_TOKEN_FILE=/t":             nil,
-		"SLUICE_HTTP_TOKEN_FILE=/t":              {"--http-token-file"},
-		`SLUICE_HTTP_TOKEN_FILE=""`:              nil,
-		"SLUICE_HTTP_TOKEN_FILE=/t SLUICE_HTTP=": nil,
+		"serve":                                                                nil,
+		"#SLUICE_HTTP_TOKEN_FILE=/t":                                           nil,
+		"SLUICE_HTTP_TOKEN_FILE=/t":                                            {"--http-token-file"},
+		`SLUICE_HTTP_TOKEN_FILE=""`:                                            nil,
+		"SLUICE_HTTP_TOKEN_FILE=/t SLUICE_HTTP=":                               nil,
 		"serve --http :7080 --http-token-file /t SLUICE_HTTP=":                 {"--http-token-file"},
 		"serve --http  --http-token-file /t":                                   nil,
 		`SLUICE_ADMIN="127.0.0.2:7090"`:                                        nil,
@@ -114,6 +114,13 @@ func TestUpgradeCheckListsSettingsThatCouldCutCallersOff(t *testing.T) {
 		if !slices.Equal(changesIn(string(out)), want) || (err != nil) != (want != nil) {
 			t.Errorf("%s: want %v, got %v\n%s", settings, want, err, out)
 		}
+	}
+}
+
+// A wrong process ID gives no input, which must not look like a node that needs no change.
+func TestTheUpgradeCheckNeedsInput(t *testing.T) {
+	if out, err := exec.Command("../upgrade-check").CombinedOutput(); err == nil || !strings.Contains(string(out), "no settings") {
+		t.Errorf("got %v: %s", err, out)
 	}
 }
 
