@@ -36,7 +36,7 @@ func (n *Node) roomProblems() (all []diagnosis.Message) {
 	if lacksRoom(limiter.NoRoomForItems) {
 		all = append(all, diagnosis.NoRoomForItems.Message(
 			"there is no room for new items or scopes of at least one customer ("+usage+
-				"): look for a customer that invents IDs with sluice top --by requests, or raise the limit"))
+				"): the table is full, and that customer has used up its share. Block the sender of a flood, or raise the limit"))
 	}
 	if effect := n.leaseMemoryEffect(); effect != "" {
 		all = append(all, diagnosis.LeaseMemoryFull.Message(diagnosis.LeaseMemoryUsedUp+effect+" ("+leases+")"))
