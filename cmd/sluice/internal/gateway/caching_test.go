@@ -131,3 +131,20 @@ func TestPublicResponseIsSharedOnlyWithoutLimitHeaders(t *testing.T) {
 		r.wantStatus(t, 200, "/public", "").wantHeader(t, "X-RateLimit-Limit-Search", "50")
 	})
 }
+
+func TestResponseToAnythingInThePlaceOfAKeyIsPrivate(t *testing.T) {
+	const shared = "?Cache-Control=public,max-age=60"
+	synctest.Test(t, func(t *testing.T) {
+		r := cachingRig(t, "")
+		for _, h := range []header{{"Authorization", "Bearer sk_test_a"}, {"Authorization", "Token a"}, {"X-Api-Key", "sk_live_!"}, basic("ann:secret")} {
+			for _, path := range []string{"/public", "/health"} {
+				res := r.wantStatus(t, 200, path+shared, "", h)
+				res.wantHeader(t, "Cache-Control", "private, max-age=60")
+				res.wantHeader(t, "Vary", keyHeaders)
+			}
+		}
+	})
+	synctest.Test(t, func(t *testing.T) {
+		cachingRig(t, allSources).wantStatus(t, 200, "/public"+shared+"&api_key=other", "").wantHeader(t, "Cache-Control", "private, max-age=60")
+	})
+}

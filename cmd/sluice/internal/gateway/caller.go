@@ -9,6 +9,7 @@ import (
 	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
 	"github.com/overten/sluice/internal/account"
 	"github.com/overten/sluice/internal/admit"
+	"github.com/overten/sluice/internal/admit/keysource"
 	"github.com/overten/sluice/internal/httptext"
 	"github.com/overten/sluice/internal/lookedup"
 	"github.com/overten/sluice/limiter"
@@ -33,6 +34,7 @@ type caller struct {
 	nodesMaxBody int64 // see applyNodesMaxBody
 	countedHere  bool  // it is an address that the nodes can't count
 
+	hidesKey        bool  // it is an address, but the upstream might read a key: see findHiddenKeys
 	visitor         bool  // the key is no customer's and the route is public, so its address's limits apply too
 	visitorsMaxBody int64 // the max_body of that address; 0: none
 	judgedByAddress bool  // the verdict is about its address's status or wrong keys, not about its own count
@@ -127,9 +129,8 @@ func (c *caller) tierOwner() string {
 func (r *rules) callerOf(req *http.Request) caller {
 	p := r.Policy
 	found := r.keyOf(req)
-	key := found.Text
-	if key == "" {
-		key = r.addressKeyOf(req)
+	if found.Text == "" {
+		key := r.addressKeyOf(req)
 		c := caller{
 			key: key, address: true, named: r.addressTierName(), standIn: p.BuiltIn(),
 			Tier: r.anonymous.Local, Status: policy.Active,
@@ -142,6 +143,12 @@ func (r *rules) callerOf(req *http.Request) caller {
 		}
 		return c
 	}
+	return r.callerWithKey(found)
+}
+
+// callerWithKey is callerOf for a request with an API key.
+func (r *rules) callerWithKey(found keysource.Key) caller {
+	p, key := r.Policy, found.Text
 	res, _ := p.Resolve(key, "") // no error: without a default tier, an unlisted key is rejected or looked up
 	c := caller{key: key, isID: found.IsID, hash: res.SHA256, standIn: p.BuiltIn(), Plan: account.Unverified()}
 	if !res.LookUp {
@@ -160,7 +167,7 @@ func (x *exchange) staticRefusal(route *config.Route, plain bool) *contract.Erro
 	case c.lookupDenial() != client.NotDenied:
 		e, _ := admit.Denial(c.lookupDenial(), 0)
 		return &e
-	case c.address && !(route.Public && plain):
+	case c.address && !(route.Public && plain), c.hidesKey:
 		return &contract.Error{Code: contract.InvalidAPIKey}
 	case c.Status != policy.Active:
 		return &contract.Error{Code: contract.InvalidAPIKey}

@@ -123,7 +123,8 @@ func (x *exchange) classify() (denial *client.Decision) {
 	}
 	keepEscapes(x.request.URL)
 	route, plain := x.rules.routes.Match(x.request)
-	if x.preflight = x.caller.address && x.rules.preflight(x.request); x.preflight {
+	x.findHiddenKeys(route.Public && plain)
+	if x.preflight = x.caller.address && !x.caller.hidesKey && x.rules.preflight(x.request); x.preflight {
 		x.setRoute(x.rules.preflightRoute(x.request))
 		x.static = x.staticRefusal(&config.Route{Public: true}, plain)
 		return nil
@@ -160,7 +161,8 @@ func (x *exchange) beginResponse(verdict *admit.Verdict) {
 	x.writer.GuardUpload(&x.gateway.shutdowns)
 	h, now := x.out.Header(), time.Now()
 	h.Set(contract.HeaderRequestID, x.id)
-	x.out.public, x.out.keyed, x.out.keyHeaders = x.route.Public || x.preflight, !x.caller.address, x.rules.keyHeaders
+	x.out.public, x.out.keyHeaders = x.route.Public || x.preflight, x.rules.keyHeaders
+	x.out.keyed = !x.caller.address || x.rules.hasCredentials(x.request)
 	limits := x.limits(verdict, now)
 	x.writer.KeepHeaders(limits.Set(h, now))
 	if x.asked {

@@ -13,6 +13,11 @@ import (
 
 // keyOf returns the API key of req.
 func (r *rules) keyOf(req *http.Request) keysource.Key {
+	return r.KeyFrom.Find(r.keyPlacesOf(req), r.KeyPrefixes)
+}
+
+// keyPlacesOf returns the parts of req in which its key may be.
+func (r *rules) keyPlacesOf(req *http.Request) keysource.Request {
 	from := keysource.Request{Header: req.Header}
 	if len(r.KeyFrom) > 0 {
 		from.Trusted = r.trusts(req)
@@ -21,7 +26,23 @@ func (r *rules) keyOf(req *http.Request) keysource.Key {
 			from.RawQuery = req.URL.RawQuery
 		}
 	}
-	return r.KeyFrom.Find(from, r.KeyPrefixes)
+	return from
+}
+
+// findHiddenKeys keeps a request from passing as one without a key if the upstream might read a key
+// from it. Otherwise any second value would get a revoked key past a public route. If there is one
+// such key and the route is public, the request counts for that key. Any other is rejected.
+func (x *exchange) findHiddenKeys(public bool) {
+	r := x.rules
+	if !x.caller.address || !r.hasCredentials(x.request) {
+		return
+	}
+	keys := r.KeyFrom.Candidates(r.keyPlacesOf(x.request), r.KeyPrefixes)
+	if len(keys) == 1 && public {
+		x.caller = r.callerWithKey(keys[0])
+	} else {
+		x.caller.hidesKey = len(keys) > 0
+	}
 }
 
 // secretsOf returns what req has in the places of key_from.

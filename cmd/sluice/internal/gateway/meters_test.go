@@ -62,7 +62,7 @@ func TestTheUpstreamGetsItsOwnKey(t *testing.T) {
 		for want, res := range map[string]result{
 			"Bearer " + providerKey + "||a=1&b": r.request(t, "GET", "/x?a=1&key=sk%5Flive_test_free&b", free, nil, header{"Cookie", "k=" + free}, header{"Api-Key", free}),
 			"|" + providerKey + "|":             r.request(t, "GET", "/x", "", nil, header{"X-Api-Key", free}, header{"Authorization", "Bearer other"}),
-			"||public":                          r.request(t, "GET", "/public?public", pro, nil, header{"X-Api-Key", free}),
+			"||public":                          r.request(t, "GET", "/public?public", "", nil, header{"Authorization", "Bearer other"}, header{"X-Api-Key", "sk_live_!"}),
 			"||trace":                           r.request(t, "TRACE", "/x?trace", free, nil),
 		} {
 			if string(res.body) != want {

@@ -32,7 +32,7 @@ type response struct {
 
 	// For keepFromOthers.
 	public     bool   // the request needs no key
-	keyed      bool   // it has one
+	keyed      bool   // it has one, or anything else in the place of one
 	keyHeaders string // see rules.keyHeaders
 	private    caching.Private
 

@@ -122,3 +122,42 @@ func TestWrongKeysAtAGatewayWithoutPolicy(t *testing.T) {
 		})
 	}
 }
+
+func TestSecondValueGetsNoRevokedKeyPastAPublicRoute(t *testing.T) {
+	bearer := func(key string) header { return header{"Authorization", "Bearer " + key} }
+	for name, c := range map[string]struct {
+		more, query string
+		headers     []header
+	}{
+		"two keys":                  {headers: []header{bearer(revoked), {"X-Api-Key", unlisted}}},
+		"a customer's key":          {headers: []header{bearer(pro), {"X_Api_Key", revoked}}},
+		"two Authorization headers": {headers: []header{{"Authorization", "Other x"}, bearer(revoked)}},
+		"an unrelated token":        {headers: []header{bearer(revoked), {"X-Api-Key", "x"}}},
+		"a malformed key":           {headers: []header{bearer(revoked), {"X-Api-Key", "sk_live_!"}}},
+		"joined headers":            {headers: []header{{"X-Api-Key", "x, " + revoked}}},
+		"a second word":             {headers: []header{bearer(revoked + " x")}},
+		"no prefixes":               {more: "key_prefixes: []", headers: []header{bearer(revoked), {"X-Api-Key", "a:b"}}},
+		"limiting off":              {more: "limiting: off", headers: []header{bearer(revoked), {"X-Api-Key", unlisted}}},
+		"a malformed parameter":     {more: "key_from: [{query: k}]", query: "?k=%zz&k=" + revoked},
+		"a revoked ID": {
+			more: "key_from: [bearer, {trusted_header: X-Id}]", headers: []header{bearer(pro), {"X-Id", revoked}},
+		},
+	} {
+		runInBubble(t, name, func(t *testing.T) {
+			r := newRig(t, files(t, closedPolicy("windows: [{limit: 5}]"), wrongKeyRoutes+c.more))
+			r.wantStatus(t, 401, "/public"+c.query, "", c.headers...)
+		})
+	}
+}
+
+func TestPublicRouteWithSeveralValues(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, files(t, closedPolicy("windows: [{limit: 2}]"), wrongKeyRoutes))
+		malformed, second := header{"Authorization", "Bearer sk_live_!"}, header{"Authorization", "Bearer " + unlisted}
+		r.wantStatus(t, 200, "/public", "", malformed).wantPassed(t, 2, 1)
+		r.wantStatus(t, 200, "/public", "", malformed, header{"X-Api-Key", pro}).wantPassed(t, 10, 9)
+		r.wantStatus(t, 401, "/", "", malformed, header{"X-Api-Key", pro}, at("192.0.2.1"))
+		r.wantStatus(t, 401, "/public", "", second, header{"X-Api-Key", pro})
+		r.wantStatus(t, 429, "/public", "", second, header{"X-Api-Key", pro})
+	})
+}
