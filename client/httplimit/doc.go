@@ -22,7 +22,8 @@
 // A gRPC or gRPC-Web call gets the error as a gRPC status, such as RESOURCE_EXHAUSTED.
 //
 // The handler's response gets Cache-Control: private and a Vary with the key's headers, so that no shared cache
-// serves it to anybody else. The exception is a request whose keys all begin with "ip:".
+// serves it to anybody else. The exception is a request whose keys all begin with "ip:", and that has
+// neither Authorization nor X-Api-Key.
 //
 // Wrap the whole http.ServeMux, so that its 404 and 405 have the headers too. Only what http.Server answers by itself
 // has none: a request that it cannot read, and OPTIONS * unless DisableGeneralOptionsHandler is set. Paths that need no

@@ -158,7 +158,7 @@ func (m *middleware) admit(ctx context.Context, w *reply.Writer, r *http.Request
 		next = m.reporting(verdict.WouldDeny, next)
 	}
 	e, wait, refused := verdict.Refusal()
-	if !refused && !req.countsOnlyAddresses() {
+	if !refused && (!req.countsOnlyAddresses() || len(contract.Credentials(r.Header)) > 0) {
 		w.KeepPrivate(m.vary)
 	}
 	switch {

@@ -19,13 +19,15 @@ func TestSharedCaching(t *testing.T) {
 		if len(c.Keys) > 1 {
 			cfg.Also = func(*http.Request) []client.CheckRequest { return []client.CheckRequest{{Key: c.Keys[1]}} }
 		}
+		r := request("GET")
+		r.Header.Del("Authorization")
 		got := serve(limited(t, limiter, cfg, func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Del("Vary")
 			for _, header := range c.Sent {
 				w.Header().Add(header[0], header[1])
 			}
 			w.WriteHeader(c.Status)
-		}), request("GET")).Result().Header
+		}), r).Result().Header
 		for name, want := range c.Headers {
 			if !isShared(got.Values(name), want) {
 				t.Errorf("%s: %s is %q", c.Name, name, got.Values(name))
@@ -81,6 +83,18 @@ func TestNoKeyEscapesAnAddressLimit(t *testing.T) {
 		r.Header.Set("Authorization", "Bearer "+c.key)
 		if got := serve(h, r).Code; got != c.status {
 			t.Errorf("the key %q got %d, want %d", c.key, got, c.status)
+		}
+	}
+}
+
+func TestResponseToCredentialsIsPrivateUnderAnAddressLimit(t *testing.T) {
+	cfg := httplimit.Config{Key: func(*http.Request) (string, string, error) { return "ip:192.0.2.1", "", nil }}
+	h := limited(t, clienttest.New(t).Client(), cfg, func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Cache-Control", "public") })
+	for name, want := range map[string]string{"Authorization": "private", "X-Api-Key": "private", "Accept": "public"} {
+		r := request("GET")
+		r.Header = http.Header{name: {"anything"}}
+		if got := serve(h, r).Result().Header.Get("Cache-Control"); got != want {
+			t.Errorf("with %s, Cache-Control is %q, want %q", name, got, want)
 		}
 	}
 }

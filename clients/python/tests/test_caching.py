@@ -20,33 +20,42 @@ def response_of(case):
     return response
 
 
-def in_asgi(case, key):
-    return get(SluiceMiddleware(response_of(case), limiter=FakeSluice(), key=key))[1]
+def in_asgi(case, key, sent):
+    return get(SluiceMiddleware(response_of(case), limiter=FakeSluice(), key=key), sent)[1]
 
 
-def in_fastapi(case, key):
+def in_fastapi(case, key, sent):
     app = FastAPI(dependencies=[Depends(RateLimit(FakeSluice(), key=key))])
     app.get("/")(lambda: response_of(case))
-    return get(app)[1]
+    return get(app, sent)[1]
 
 
-def in_wsgi(case, key):
+def in_wsgi(case, key, sent):
     def app(environ, start_response):
         start_response(f"{case['status']} Status", [tuple(header) for header in case["sent"]])
         return []
 
-    sent = []
-    SluiceWSGI(app, limiter=FakeSyncSluice(), key=key)({"REQUEST_METHOD": "GET"}, lambda _, h: sent.extend(h))
-    return Headers(sent)
+    got = []
+    environ = RequestFactory().get("/", headers=sent).environ
+    SluiceWSGI(app, limiter=FakeSyncSluice(), key=key)(environ, lambda _, h: got.extend(h))
+    return Headers(got)
 
 
-def in_django(case, key):
+def in_django(case, key, sent):
     response = HttpResponse(status=case["status"], headers=Headers(case["sent"]))
-    return sluice.django.RateLimit(FakeSyncSluice(), key=key)(lambda _: response)(RequestFactory().get("/")).headers
+    request = RequestFactory().get("/", headers=sent)
+    return sluice.django.RateLimit(FakeSyncSluice(), key=key)(lambda _: response)(request).headers
 
 
 @pytest.mark.parametrize("serve", [in_asgi, in_fastapi, in_wsgi, in_django])
 @pytest.mark.parametrize("case", CASES["caching"], ids=lambda c: c["name"])
 def test_caching(serve, case):
-    headers = serve(case, lambda request: case["keys"])
+    headers = serve(case, lambda request: case["keys"], {})
     assert {name: headers.get(name.lower()) for name in case["headers"]} == case["headers"]
+
+
+@pytest.mark.parametrize("serve", [in_asgi, in_fastapi, in_wsgi, in_django])
+@pytest.mark.parametrize("name", ["Authorization", "X-Api-Key"])
+def test_credentials_under_an_address_limit(serve, name):
+    case = {"status": 200, "sent": [("Cache-Control", "public")]}
+    assert serve(case, lambda request: "ip:192.0.2.1", {name: "anything"}).get("cache-control") == "private"

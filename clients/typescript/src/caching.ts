@@ -1,13 +1,13 @@
 // Keeps one caller's response from reaching another caller through an HTTP cache.
-import type { OutgoingHttpHeader, OutgoingHttpHeaders, ServerResponse } from 'node:http'
+import type { IncomingHttpHeaders, OutgoingHttpHeader, OutgoingHttpHeaders, ServerResponse } from 'node:http'
 
 type GivenHeaders = OutgoingHttpHeaders | OutgoingHttpHeader[]
 
 const keyHeaders = ['Authorization', 'X-Api-Key']
 
-/** Reports whether a request is counted by anything but its address. */
-export function needsPrivacy(keys: string[]): boolean {
-  return !keys.every(key => key.startsWith('ip:'))
+/** Reports whether a request is counted by anything but its address, or has anything in the place of a key. */
+export function needsPrivacy(keys: string[], received: IncomingHttpHeaders): boolean {
+  return !keys.every(key => key.startsWith('ip:')) || Boolean(received.authorization) || Boolean(received['x-api-key'])
 }
 
 /** Makes the response private when it begins, which is when the route can no longer change its headers. */

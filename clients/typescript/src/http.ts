@@ -54,7 +54,7 @@ export async function decide<Request, Response>(
     const decision = await limiter.check(key, { ...rest, also, explain: options.ietf, requestId: headers['X-Request-Id'] })
     if (options.ietf) Object.assign(headers, ietfHeadersOf(decision))
     if (!decision.allowed) return refusedBy(refusalOfDenial(decision), headers)
-    return { headers: { ...headers, ...decision.headers }, isPrivate: needsPrivacy(keys.map(k => k.key)) }
+    return { headers: { ...headers, ...decision.headers }, isPrivate: needsPrivacy(keys.map(k => k.key), received) }
   } catch (error) {
     if (!(error instanceof Undecided)) limiter.log.warn(`sluice: the limiter rejected a call: ${String(error)} [request ${headers['X-Request-Id']}]`)
     return refusedBy(refusalOfError(error), headers)

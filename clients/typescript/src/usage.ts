@@ -64,7 +64,7 @@ export async function limitUsage<T>(
   if (signal.aborted) charge.close(true)
   return charge.watch(() => {
     signal.throwIfAborted()
-    if (!response.headersSent) setHeaders(response, { headers: lease.decision!.headers, isPrivate: needsPrivacy([key]) })
+    if (!response.headersSent) setHeaders(response, { headers: lease.decision!.headers, isPrivate: needsPrivacy([key], response.req.headers) })
     return ask(signal)
   }) as Promise<Counted<T>>
 }

@@ -55,3 +55,12 @@ test('private responses of Fastify', async t => {
   await expectCases(await app.listen({ host: '127.0.0.1', port: 0 }))
   assert.equal((await app.inject({ url: '/', headers: { 'X-Case': '0' } })).headers['cache-control'], 'private')
 })
+
+test('a response to credentials is private under an address limit', async t => {
+  const app = express().use(rateLimit(new FakeSluice({ limit: 1000 }), { key: () => 'ip:192.0.2.1' }))
+  app.get('/', (_request, response) => void response.set('Cache-Control', 'public').end())
+  const url = await listen(t, app)
+  for (const name of ['Authorization', 'X-Api-Key']) {
+    assert.equal((await fetch(url, { headers: { [name]: 'anything' } })).headers.get('Cache-Control'), 'private')
+  }
+})

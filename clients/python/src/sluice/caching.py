@@ -1,7 +1,8 @@
 """Keeps one caller's response from reaching another caller through an HTTP cache."""
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
+from typing import Any
 
 type HeaderList = list[tuple[str, str]]
 
@@ -11,9 +12,16 @@ _ELEMENT = re.compile(r'(?:[^,"]|"(?:[^"\\]|\\.)*+"?)++')
 _SHARING = ("public", "s-maxage", "private")  # with a list of headers, private would let caches share the others
 
 
-def needs_privacy(keys: Iterable[str]) -> bool:
-    """Reports whether a request is counted by anything but its address."""
-    return not all(key.startswith("ip:") for key in keys)
+def needs_privacy(keys: Iterable[str], scope: Mapping[str, Any]) -> bool:
+    """Reports whether a request is counted by anything but its address, or has anything in the place of a key."""
+    return not all(key.startswith("ip:") for key in keys) or _has_credentials(scope)
+
+
+def _has_credentials(scope: Mapping[str, Any]) -> bool:
+    """Looks in an ASGI scope or a WSGI environ."""
+    if scope.get("HTTP_AUTHORIZATION") or scope.get("HTTP_X_API_KEY"):
+        return True
+    return any(value and name.lower() in (b"authorization", b"x-api-key") for name, value in scope.get("headers", ()))
 
 
 def private(status: int, headers: HeaderList) -> HeaderList:

@@ -109,7 +109,7 @@ def add_headers(scope: MutableMapping[str, Any], headers: Mapping[str, str], key
 
     added = added_headers(scope)
     added.update({n: value for n, value in headers.items() if n not in added or room(headers, n) < room(added, n)})
-    added.is_private |= needs_privacy(key.key for key in keys)
+    added.is_private |= needs_privacy((key.key for key in keys), scope)
     return added
 
 
