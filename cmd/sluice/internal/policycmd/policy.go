@@ -82,6 +82,9 @@ configuration as --envoy-config.`,
 			if key == "" && cmd.Flags().Changed("key") {
 				return errors.New("--key: is empty: if you passed a shell variable, check that it is set")
 			}
+			if err := checkListable(key); err != nil {
+				return fmt.Errorf("--key: %w", err)
+			}
 			return Check(cmd.Context(), cmd.OutOrStdout(), output, args[0], envoyConfig, key)
 		},
 	}
@@ -146,7 +149,10 @@ func newPolicyHash() *cobra.Command {
 of an entry under keys in the policy.
 
 The input must be the key alone. Hash fails if the key is in quotes, follows a prefix such as
-"Bearer " or NAME=, or has an invisible character, because that hash would match no request.`,
+"Bearer " or NAME=, or has an invisible character, because that hash would match no request.
+
+Write an address as gateways and proxies count it: ip:203.0.113.7 for IPv4, or ip:2001:db8::/64 for
+IPv6. Hash rejects other forms and ranges. If your own code sends such a key, use sha256sum.`,
 		Example: `  printf %s "$API_KEY" | sluice policy hash`,
 		Args:    cli.OnlyFlags,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -154,10 +160,21 @@ The input must be the key alone. Hash fails if the key is in quotes, follows a p
 			if err != nil {
 				return err
 			}
+			if err := checkListable(key); err != nil {
+				return err
+			}
 			_, err = fmt.Fprintln(cmd.OutOrStdout(), policy.HashKey(key))
 			return err
 		},
 	}
+}
+
+// checkListable returns an error for an address whose entry in a policy would match no gateway's request.
+func checkListable(key string) error {
+	if err := cli.CheckAddressKey(key); err != nil {
+		return fmt.Errorf(`%w. If your own code really sends the key in this form, hash it with: printf %%s "$KEY" | sha256sum`, err)
+	}
+	return nil
 }
 
 // policyJSON is a policy as `policy check -o json` prints it.

@@ -78,3 +78,27 @@ tiers:
 	_, out, _ = checkText(t, text, "-o", "json")
 	clitest.WantAll(t, out, `"limit": 40, "per_ms": 20000, "refill_units": 2, "refill_per_ms": 1000`, `"fixed": true`, `"time_zone": "EST"`)
 }
+
+func TestAddressMustHaveTheFormThatIsCounted(t *testing.T) {
+	const v4, v6, noRange = "as ip:10.0.0.1,", "as ip:2001:db9::/64,", "a range can't be listed"
+	for key, want := range map[string]string{
+		"ip:2001:db9::1": v6, "ip:2001:DB9::/64": v6, "ip:2001:0db9:0::/64": v6, "ip:2001:db9::1/64": v6,
+		"ip:2001:db9::1/128": v6, "ip:[2001:db9::1]": v6, "ip:2001:db9::1%eth0": v6,
+		"IP:10.0.0.1": v4, "ip:010.000.0.01": v4, "ip:::ffff:10.0.0.1": v4, "ip:10.0.0.1/32": v4, "ip:10.0.0.1:443": v4,
+		"ip:10.0.0.0/8": noRange, "ip:2001:db9::/48": noRange, "ip:::ffff:10.0.0.0/104": noRange,
+	} {
+		code, out, stderr := command(t, key, "policy", "hash")
+		if code != cli.ExitFailed || out != "" || !strings.Contains(stderr, want) || !strings.Contains(stderr, "sha256sum") {
+			t.Errorf("hash of %s: %d %q %q, want %q", key, code, out, stderr, want)
+		}
+		code, _, stderr = checkText(t, "tiers: {free: {windows: [{limit: 1}]}}\n", "--key", key)
+		if code != cli.ExitFailed || !strings.Contains(stderr, want) {
+			t.Errorf("check of %s: %d %q, want %q", key, code, stderr, want)
+		}
+	}
+	for _, key := range []string{"ip:10.0.0.1", "ip:100.0.200.0", "ip:2001:db9::/64", "ip:::/64", "ip:unknown", "ip:10.0.0.1:login", "2001:db9::1"} {
+		if _, out, stderr := command(t, key, "policy", "hash"); out != policy.HashKey(key)+"\n" {
+			t.Errorf("%s: %q %s", key, out, stderr)
+		}
+	}
+}
