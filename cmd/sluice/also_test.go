@@ -79,3 +79,31 @@ routes:
 	send("/", "")
 	c.says(0, `\ntier +place\n`, "inspect", "--key", "ip:127.0.0.1")
 }
+
+func TestInspectItemsOfListedAddressesAndBlockedCustomers(t *testing.T) {
+	c := startTwoNodesWith(t, `
+tiers:
+  plan: {windows: [{limit: 3, per: 1h}]}
+  item: {any_key: true, windows: [{limit: 1, per: 1h}]}
+default_tier: plan
+organizations: {acme: {tier: plan, status: suspended}}
+keys:
+  - {sha256: `+policy.HashKey("sk_live_revoked")+`, status: revoked}
+  - {sha256: `+policy.HashKey("ip:203.0.113.9")+`, status: suspended}
+  - {sha256: `+policy.HashKey("ip:2001:db8::/64")+`, status: revoked}
+  - {sha256: `+policy.HashKey("ip:203.0.113.20")+`, tier: plan}
+`)
+	item := func(more ...string) []string { return append([]string{"inspect", "--also", "item", "--by"}, more...) }
+	const suspended = `^Denied \(403\): the address ip:203.0.113.9 is suspended`
+	c.says(0, suspended, item("address=203.0.113.9")...)
+	c.says(0, suspended, item("address=203.0.113.9", "--by", "path=1")...)
+	c.says(0, suspended, item("customer", "--key", "ip:203.0.113.9")...)
+	c.says(0, `"outcome": "denied"`, item("address=203.0.113.9", "-o", "json")...)
+	c.says(0, `^Denied \(403\).* is revoked.*\n.*without an API key get 401`, item("address=2001:db8::5")...)
+	c.says(0, `^Denied \(401\): the key is revoked`, item("key", "--key", "sk_live_revoked")...)
+	c.says(0, `^Denied \(403\): organization acme is suspended`, item("customer", "--organization", "acme")...)
+	c.says(0, `^Allowed(.|\n)*\ntier +item\n`, item("address=203.0.113.1")...)
+	c.says(0, `^Allowed(.|\n)*\ntier +item\n`, item("address=203.0.113.20", "--by", "path=1")...)
+	c.says(0, `^Allowed.*\n.*other limits(.|\n)*\ntier +plan\n`, item("address=203.0.113.20", "--by", "route=/a")...)
+	c.says(0, `^(Probably a|A)llowed(.|\n)*as\s+ip:2001:db9::/64`, "inspect", "--key", "ip:2001:db9::1")
+}

@@ -22,7 +22,8 @@ import (
 const alsoHelp = `To select a count of a gateway route's "also", pass the entry's tier as --also. Then pass one --by
 for each part of the entry's "by", in the same order:
   - customer or key, which is the one that --key, --name, --hash or --organization names
-  - address=IP, also in place of customer or key for a request without an API key
+    (for a request without an API key, pass its address, as in --key ip:203.0.113.7)
+  - address=IP
   - route=PATTERN
   - path=VALUE, query=VALUE or header=VALUE. If the request had no value, pass customer instead.
     With normalize, pass the value in lowercase and a number without leading zeros.`
@@ -34,6 +35,8 @@ const alsoHint = "Check that --also and --by match the route's entry, and that t
 type alsoFlags struct {
 	tier string
 	by   cli.TextsValue
+
+	owners alsoOwners // set by read
 }
 
 func (f *alsoFlags) add(cmd *cobra.Command) {
@@ -43,7 +46,8 @@ func (f *alsoFlags) add(cmd *cobra.Command) {
 
 func (f *alsoFlags) isSet() bool { return f.tier != "" || len(f.by) > 0 }
 
-// read returns a request for the count. It calls a node to find out who the customer is.
+// read returns a request for the count. It calls a node to find out who the customer is, and what
+// the policy says about the address.
 func (f *alsoFlags) read(cmd *cobra.Command, subject *cli.KeyFlags, admin adminv1.AdminServiceClient) (*adminv1.InspectRequest, error) {
 	if f.tier == "" {
 		return nil, errors.New("--by: needs --also, with the tier of the route's entry")
@@ -63,7 +67,10 @@ func (f *alsoFlags) read(cmd *cobra.Command, subject *cli.KeyFlags, admin adminv
 			return nil, fmt.Errorf("--by: %w", err)
 		}
 	}
-	return &adminv1.InspectRequest{Key: item.Key(), Tier: f.tier, WithRecentDenials: true}, nil
+	if f.owners, err = f.findOwners(cmd.Context(), admin, who); err != nil {
+		return nil, f.explain(err)
+	}
+	return &adminv1.InspectRequest{Key: cmp.Or(f.owners.countedAs, item.Key()), Tier: f.tier, WithRecentDenials: true}, nil
 }
 
 // explain makes a node's error about the tier name the flag.
@@ -78,12 +85,19 @@ func (f *alsoFlags) explain(err error) error {
 type customer struct {
 	organization string
 	key          []byte // the SHA-256; empty for an organization itself
+	address      string // the address's key, for a request without an API key
+
+	verdict *adminv1.Verdict // about the key itself; nil if there is none
 }
 
 func findCustomer(cmd *cobra.Command, subject *cli.KeyFlags, admin adminv1.AdminServiceClient) (customer, error) {
 	req, err := subject.Read(cmd)
 	if err != nil || req.GetTier() == policy.OrganizationTier {
 		return customer{organization: req.GetKey()}, err
+	}
+	if lookedup.IsAddress(req.GetKey()) {
+		address, err := addressKeyOf(req.GetKey())
+		return customer{address: address}, err
 	}
 	var who customer
 	if req.GetKey() != "" {
@@ -98,7 +112,7 @@ func findCustomer(cmd *cobra.Command, subject *cli.KeyFlags, admin adminv1.Admin
 	if err != nil && (who.key == nil || cli.InvalidField(err, "hash") == nil) {
 		return who, cli.ExplainSubject(req.GetTier(), err)
 	}
-	who.organization = cmp.Or(resp.GetMemberOf(), resp.GetOrganization())
+	who.organization, who.verdict = cmp.Or(resp.GetMemberOf(), resp.GetOrganization()), resp.GetVerdict()
 	if who.key == nil {
 		who.key, _ = hex.DecodeString(resp.GetSha256()) // empty if the nodes don't know it
 	}
@@ -108,6 +122,8 @@ func findCustomer(cmd *cobra.Command, subject *cli.KeyFlags, admin adminv1.Admin
 // addPart adds what one --by says to item. The error doesn't repeat the part, which may be a key by mistake.
 func addPart(item lookedup.Item, part string, who customer) (lookedup.Item, error) {
 	switch kind, value, _ := strings.Cut(part, "="); {
+	case (part == "customer" || part == "key") && who.address != "":
+		return item.Address(who.address), nil
 	case part == "customer" && who.organization != "":
 		return item.Organization(who.organization), nil
 	case (part == "customer" || part == "key") && len(who.key) == sha256.Size:
@@ -115,15 +131,21 @@ func addPart(item lookedup.Item, part string, who customer) (lookedup.Item, erro
 	case part == "customer" || part == "key":
 		return item, errors.New("this count belongs to one API key: pass that key as --key")
 	case kind == "address":
-		address, err := netip.ParseAddr(strings.TrimSuffix(strings.TrimPrefix(value, lookedup.AddressPrefix), "/64"))
-		if err != nil {
-			return item, errors.New("address needs an IP address, as in address=203.0.113.7")
-		}
-		return item.Address(lookedup.AddressKey(address.Unmap().WithZone(""))), nil
+		address, err := addressKeyOf(value)
+		return item.Address(address), err
 	case kind == "route" && value != "":
 		return item.Route(value), nil
 	case (kind == "path" || kind == "query" || kind == "header") && value != "":
 		return item.Value(value), nil
 	}
 	return item, errors.New("must be customer, key, address=IP, route=PATTERN, path=VALUE, query=VALUE or header=VALUE")
+}
+
+// addressKeyOf returns the key under which gateways count an address, which may be written as a key already.
+func addressKeyOf(value string) (string, error) {
+	address, err := netip.ParseAddr(strings.TrimSuffix(strings.TrimPrefix(value, lookedup.AddressPrefix), "/64"))
+	if err != nil {
+		return "", errors.New("the address must be an IP address, as in --by address=203.0.113.7 or --key ip:203.0.113.7")
+	}
+	return lookedup.AddressKey(address.Unmap().WithZone("")), nil
 }

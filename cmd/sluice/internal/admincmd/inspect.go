@@ -86,11 +86,12 @@ func NewInspect() *cobra.Command {
 			if resp.GetVerdict() == nil && (req.GetOrganizationTier() != "" || req.GetRenewsOn() > 0) {
 				return errors.New("--organization: the node is too old to accept a plan: upgrade it, or remove --tier, --limit and --renews-on")
 			}
-			out := keyOf(resp)
-			if v := out.Verdict; v != nil && query.also.isSet() && !out.Found {
-				v.Sentences = append(v.Sentences, "Nothing is counted for this item. "+alsoHint+".",
-					"A new item gets 503 if sluice status reports that there is no room for items.")
+			if query.also.isSet() {
+				resp.Verdict = query.also.owners.correct(resp)
+			} else if err, v := cli.CheckAddressKey(req.GetKey()), resp.GetVerdict(); err != nil && v != nil {
+				v.Sentences = append(v.Sentences, "Unless your own code sends this key, it has no requests: "+err.Error()+".")
 			}
+			out := keyOf(resp)
 			if reset {
 				r, err := admin.Reset(cmd.Context(), resetRequest(req))
 				if err != nil {

@@ -1,0 +1,115 @@
+package admincmd
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/overten/sluice/cmd/sluice/internal/cli"
+	"github.com/overten/sluice/limiter/policy"
+	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
+)
+
+// alsoOwners is what the customer and the address of an item mean for its requests. A node can't
+// tell, because an item's key is a hash. These are the rules of the gateway's findItems.
+type alsoOwners struct {
+	blocked   *adminv1.Verdict // nil unless one of them is suspended or revoked
+	countedAs string           // the address's key, if its limits in the policy replace the item's
+}
+
+func (f *alsoFlags) findOwners(ctx context.Context, admin adminv1.AdminServiceClient, who customer) (owners alsoOwners, err error) {
+	if owners.blocked, err = blockedCustomer(ctx, admin, who); err != nil {
+		return owners, err
+	}
+	address, onlyAddress := f.address()
+	if address == "" {
+		address, onlyAddress = who.address, false
+	}
+	if address == "" {
+		return owners, nil
+	}
+	entry, err := admin.Inspect(ctx, &adminv1.InspectRequest{Key: address, Tier: f.tier})
+	if err != nil || entry.GetSha256() == "" || entry.GetLookedUp() { // the policy doesn't list it
+		return owners, err
+	}
+	if owners.blocked == nil {
+		owners.blocked = blockedAddress(address, entry, who.address != "")
+	}
+	if onlyAddress && entry.GetStatus() == adminv1.KeyStatus_KEY_STATUS_ACTIVE && (entry.GetTier() != f.tier || entry.GetOwnLimits()) {
+		owners.countedAs = address
+	}
+	return owners, nil
+}
+
+// address returns the key of the part address, or "". only says that the other parts are routes.
+func (f *alsoFlags) address() (key string, only bool) {
+	only = true
+	for _, part := range f.by {
+		if kind, value, _ := strings.Cut(part, "="); kind == "address" {
+			key, _ = addressKeyOf(value) // addPart has checked it
+		} else if kind != "route" {
+			only = false
+		}
+	}
+	return key, only
+}
+
+// blockingCause returns the cause in v that is a suspension or a revocation, or nil.
+func blockingCause(v *adminv1.Verdict) *adminv1.Cause {
+	i := slices.IndexFunc(v.GetCauses(), func(c *adminv1.Cause) bool {
+		return c.GetKind() == adminv1.CauseKind_CAUSE_KIND_SUSPENDED || c.GetKind() == adminv1.CauseKind_CAUSE_KIND_REVOKED
+	})
+	if i < 0 {
+		return nil
+	}
+	return v.GetCauses()[i]
+}
+
+// blockedCustomer returns the customer's own verdict if it is suspended or revoked, and otherwise nil.
+func blockedCustomer(ctx context.Context, admin adminv1.AdminServiceClient, who customer) (*adminv1.Verdict, error) {
+	v := who.verdict
+	if v == nil && who.organization != "" {
+		resp, err := admin.Inspect(ctx, &adminv1.InspectRequest{Key: who.organization, Tier: policy.OrganizationTier})
+		if err != nil && cli.InvalidField(err, "key") == nil { // the nodes need not know the organization
+			return nil, err
+		}
+		v = resp.GetVerdict()
+	}
+	if blockingCause(v) == nil {
+		return nil, nil
+	}
+	return v, nil
+}
+
+// blockedAddress returns the verdict for an address that its entry blocks, and otherwise nil.
+func blockedAddress(address string, entry *adminv1.InspectResponse, withoutKey bool) *adminv1.Verdict {
+	cause := blockingCause(entry.GetVerdict())
+	if cause == nil {
+		return nil
+	}
+	var remarks []string
+	if !withoutKey && cause.GetHttpStatus() != http.StatusForbidden {
+		remarks = append(remarks, fmt.Sprintf("Its requests without an API key get %d.", cause.GetHttpStatus()))
+		cause.HttpStatus = http.StatusForbidden
+	}
+	main := fmt.Sprintf("Denied (%d): the address %s is %s in the policy.", cause.GetHttpStatus(), address, cli.EnumName(cause.GetKind(), "CAUSE_KIND_"))
+	return &adminv1.Verdict{Outcome: adminv1.Outcome_OUTCOME_DENIED, Causes: []*adminv1.Cause{cause}, Sentences: append([]string{main}, remarks...)}
+}
+
+// correct returns what the gateway does with a request, given the node's response about its count.
+func (o alsoOwners) correct(resp *adminv1.InspectResponse) *adminv1.Verdict {
+	v := resp.GetVerdict()
+	switch {
+	case o.blocked != nil:
+		return o.blocked
+	case v == nil:
+	case o.countedAs != "":
+		v.Sentences = append(v.Sentences, "The policy gives "+o.countedAs+" other limits, so this is the address's own count, which replaces the entry's.")
+	case !resp.GetFound():
+		v.Sentences = append(v.Sentences, "Nothing is counted for this item. "+alsoHint+".",
+			"A new item gets 503 if sluice status reports that there is no room for items.")
+	}
+	return v
+}
