@@ -94,7 +94,7 @@ func TestUpgradeAndRollbackWithSystemd(t *testing.T) {
 	last.run("apt install --yes --allow-downgrades ./bin/dist/sluice_" + previous + "_*.deb && systemctl restart sluice")
 	last.run(`timeout 2m sh -c 'until grep -q "so it is waiting.*sluice admit" log; do sleep 0.2; done'`)
 	last.wantFailure("sluice ready", "sluice admit")
-	first.awaitHealthy(2)
+	first.wantFailure("sluice status", "no longer admits")
 	first.run(withVersion(t, "### Admit the previous release", previous))
 	first.awaitHealthy(3)
 
