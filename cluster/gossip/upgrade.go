@@ -115,25 +115,25 @@ func (g *Gossip) announceOldNodes(knows bool) {
 func (r *roster) oldNodes(now time.Time) (names []string, awaitedByOthers bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	add := func(m *Meta) {
+	add := func(m *Meta, gone time.Duration) {
 		if m.Name != r.name && m.oldRelease {
 			names = append(names, m.Name)
 		}
-		awaitedByOthers = awaitedByOthers || m.Name != r.name && m.knowsOldNodes
+		awaitedByOthers = awaitedByOthers || m.Name != r.name && m.knowsOldNodes && gone < oldNodeReturnsWithin
 	}
 	for _, l := range r.lives {
 		if l.alive {
-			add(&l.meta)
+			add(&l.meta, 0)
 		}
 	}
 	for _, e := range r.lost {
 		if now.Sub(e.at) < lostFor {
-			add(&e.meta)
+			add(&e.meta, now.Sub(e.at))
 		}
 	}
 	for _, e := range r.left {
 		if now.Sub(e.at) < oldNodeReturnsWithin {
-			add(&e.meta)
+			add(&e.meta, now.Sub(e.at))
 		}
 	}
 	slices.Sort(names)

@@ -163,6 +163,23 @@ func TestTheGateWaitsForAnOldNodeThatHasVanished(t *testing.T) {
 	})
 }
 
+// What a said before it vanished is never corrected.
+func TestAnUpgradedNodeThatHasVanishedDoesNotKeepTheGateOpen(t *testing.T) {
+	inBubble(t, func(t *testing.T, nw Network) {
+		old := startOld(t, nw, configOf("c"))
+		a, b := start(t, nw, configOf("a", old.addr)), start(t, nw, configOf("b", old.addr))
+		staysOpen(t, 5*time.Second, "a b c", a, b)
+		if err := a.Shutdown(); err != nil {
+			t.Fatal(err)
+		}
+		staysOpen(t, 5*time.Second, "b c", b)
+		old.leave(t)
+		c := start(t, nw, configOf("c", b.Addr()))
+		synctest.Sleep(oldNodeReturnsWithin)
+		awaitClosed(t, b, c)
+	})
+}
+
 func TestTheGateWaitsBrieflyForAnOldNodeThatHasLeft(t *testing.T) {
 	inBubble(t, func(t *testing.T, nw Network) {
 		old := startOld(t, nw, configOf("b"))
