@@ -157,6 +157,25 @@ func TestAGatewaysMetadataLiftsNoStatus(t *testing.T) {
 	})
 }
 
+// The node has just started, and the application is slow.
+func TestAColdNodeServesAGatewaysCustomerAtOnce(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCustomersWith(t, 1, "", customerTiers)
+		c.app.SetLatency(time.Second / 2)
+		c.app.Set("sk_a", revokedEntry)
+		ctx := metadata.AppendToOutgoingContext(t.Context(), lookedup.Metadata, "1")
+		for _, want := range []sluicev1.Reason{sluicev1.Reason_REASON_UNSPECIFIED, sluicev1.Reason_REASON_KEY_REVOKED} {
+			got, err := c.ways[0].rpc.CheckBatch(ctx, &sluicev1.CheckBatchRequest{
+				SkipLookupWait: true, Checks: []*sluicev1.CheckRequest{{Key: "sk_a", Tier: "pro"}},
+			})
+			if err != nil || got.GetResults()[0].GetDecision().GetReason() != want {
+				t.Fatalf("got %v and %v, want %v", got, err, want)
+			}
+			time.Sleep(time.Second) // the node's own lookup ends
+		}
+	})
+}
+
 // reasons returns the reasons that a check and a run get, by method.
 func (w *ways) reasons(ctx context.Context, req *sluicev1.CheckRequest) map[string]sluicev1.Reason {
 	w.t.Helper()

@@ -31,6 +31,10 @@ func (r *resolver) verifyKey(it *resolved, item *Item, of *policy.Resolution) {
 	switch {
 	case pending == nil || r.lookups.wait == SkipLookups:
 		r.restrictByAnswer(it, &answer, organization)
+	case r.lookups.wait == DeferLookups && it.plan.Source == account.Gateway:
+		// The gateway has verified the key. If it had to repeat the call for each key that a restarted
+		// node lacks, a slow application would deny customers.
+		r.restrictByAnswer(it, &answer, organization)
 	case r.lookups.wait == DeferLookups:
 		r.use(it, account.Unverified())
 		it.asksAgain = true

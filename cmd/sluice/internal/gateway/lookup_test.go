@@ -29,7 +29,8 @@ import (
 const nodesPatience = 250 * time.Millisecond
 
 func TestNewKeyWaitsForOneLookup(t *testing.T) {
-	for _, request := range []string{"GET /", "POST /run"} {
+	// A plain check of a key that the gateway has looked up doesn't wait for the node's lookup.
+	for request, atTheNode := range map[string]time.Duration{"GET /": 0, "POST /run": nodesPatience} {
 		runInBubble(t, request, func(t *testing.T) {
 			r := newLookupRig(t, setup{}, "", "")
 			r.app.Set(customer, `{"tier": "pro"}`)
@@ -38,9 +39,11 @@ func TestNewKeyWaitsForOneLookup(t *testing.T) {
 			start := time.Now()
 			r.request(t, method, path, customer, nil).wantPassed(t, 60, 59)
 			r.request(t, method, path, customer, nil).wantPassed(t, 60, 58)
+			wantElapsed(t, start, 300*time.Millisecond+atTheNode)
+			start = time.Now()
 			r.request(t, method, path, free, nil).wantPassed(t, 10, 9)
 			r.request(t, method, path, free, nil).wantPassed(t, 10, 8)
-			wantElapsed(t, start, 2*(300*time.Millisecond+nodesPatience))
+			wantElapsed(t, start, 300*time.Millisecond+nodesPatience)
 			if got := r.app.Stats().Hashes; got != 2 || r.gateway.LookupStatus().Keys != 2 {
 				t.Errorf("%d keys were looked up, and the status is %+v", got, r.gateway.LookupStatus())
 			}
@@ -195,7 +198,7 @@ func TestSlowLookupDeniesAndFinishesInTheBackground(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		r.post(t, "/", customer, "").wantPassed(t, 60, 59)
-		wantElapsed(t, start, 2*time.Second+nodesPatience)
+		wantElapsed(t, start, 2*time.Second)
 		r.wantMetric(t, `sluice_gateway_requests_total{code="lookup_pending",outcome="refused"} 1`)
 	})
 }
