@@ -24,6 +24,7 @@ case "$*" in
 *"apply -f -"* | *--stdin* | tee*) cat > /dev/null ;;
 *jsonpath=*spec.replicas*) echo 5 ;;
 *rev-parse*) echo 0123456789ab ;;
+"inspect --format"*) echo serve ;;
 esac
 `
 
