@@ -25,7 +25,7 @@ const (
 	inReserve // it is sponsored, and listed in reserve.sponsors
 )
 
-// minShare is how many places a sponsor may hold as long as any is free.
+// minShare is how many reserved places each customer gets for its items, unless all places are taken.
 const minShare = 16
 
 // A roomReserve is the room that customers and their sponsored keys have however full the table is. It

@@ -14,9 +14,10 @@ import (
 //	unlisted   [Table.Capacity]                                its sponsor has a share left
 //	customer   the same                                        customers have fewer than 3/4 M records
 //
-// The first column counts all records, because replicas and files don't say what a record is. It can't
-// protect customers by itself: a failover, a restore or an older node can fill the table beyond any
-// mark. The second column counts only what this table has admitted, and is in reserve.go.
+// A key's sponsor is the customer whose request it belongs to. The middle column counts all records,
+// because replicas and files don't store a record's class. That alone can't protect customers: a
+// failover, a restore or an older node can fill the table past any of those limits. The last column
+// counts only the records that this table has admitted itself, and reserve.go implements it.
 //
 // Invariants, while the table has customers and the system has memory:
 //   - A customer is denied a record only if the table holds 3/4 M records of customers.
@@ -24,7 +25,7 @@ import (
 //     together hold M/4 places. Keys without a sponsor take no such place.
 //   - Displace removes only records that this table has made for a key that is neither a customer nor
 //     sponsored, and that no customer has counted in since.
-//   - Whether there are customers makes no difference to the room of any class in the first column.
+//   - Whether there are customers makes no difference to the room of any class in the middle column.
 //   - A key that has a record never needs room for it, whatever its class.
 
 // A Class says how much room in the table a key is entitled to. Only nodes need it.

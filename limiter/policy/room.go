@@ -17,8 +17,8 @@ func (p *Policy) ActiveKeys() (n int) {
 	return n
 }
 
-// HasCustomers reports whether any key can be an active customer's. A policy whose entries only block
-// keys, addresses or organizations has none.
+// HasCustomers reports whether the policy looks keys up, or lists at least one active key. Entries that
+// only block a key, an address or an organization don't count.
 func (p *Policy) HasCustomers() bool { return p.keyLookup != nil || p.ActiveKeys() > 0 }
 
 // Coverage returns how many customers p knows. Active organizations count too, because a call can name

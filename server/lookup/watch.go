@@ -66,8 +66,8 @@ func (w *worker) askAboutListedKeys(hashes []Hash) {
 	}
 }
 
-// askAboutListed sends one request past the queue, and reports whether it has succeeded. It keeps the
-// answers that matter to the policy's keys and organizations, as idle keys.
+// askAboutListed looks the hashes up in one request that bypasses the queue, and reports whether it
+// succeeded. Results that affect the policy's keys or organizations are cached as idle keys.
 func (w *worker) askAboutListed(hashes []Hash) bool {
 	c, err := w.openClient()
 	if err != nil {

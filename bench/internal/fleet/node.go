@@ -104,7 +104,9 @@ func (n *Node) Start(ctx context.Context) error {
 func (n *Node) AcceptCounts(ctx context.Context) error { return n.operate(ctx, "usage", "accept") }
 
 // Admit runs `sluice admit` against the node.
-func (n *Node) Admit(ctx context.Context, release string) error { return n.operate(ctx, "admit", release) }
+func (n *Node) Admit(ctx context.Context, release string) error {
+	return n.operate(ctx, "admit", release)
+}
 
 func (n *Node) operate(ctx context.Context, command ...string) error {
 	_, err := process.Output(exec.CommandContext(ctx, n.Binary, append(command, "--admin", n.place.admin, n.adminTokenFlag())...))

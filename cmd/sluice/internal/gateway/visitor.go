@@ -8,7 +8,8 @@ import (
 	"github.com/overten/sluice/internal/admit"
 )
 
-// A visitor is a key that is no customer's, on a public route. It counts against its address too.
+// A visitor is a caller that sends an unknown key to a public route. Its requests count against both
+// the key and the caller's IP address.
 //
 // Without a policy file, only the nodes can tell a visitor from a customer. The gateway makes its usual
 // call with CustomersOnly. That is the only call for a customer, for a policy without customers, for
