@@ -57,6 +57,9 @@ func (g *Gossip) expectsSeed() bool {
 func (g *Gossip) rejoinSeeds(ctx context.Context) {
 	a := g.attempt()
 	a.ofSeeds = true
+	allTried := make(chan struct{})
+	var early sync.WaitGroup
+	early.Go(func() { a.joinOldClusterEarly(allTried) })
 	inParallel(g.config.seeds, func(s seed) {
 		ips, err := g.lookUp(ctx, s.host)
 		if err != nil {
@@ -68,6 +71,8 @@ func (g *Gossip) rejoinSeeds(ctx context.Context) {
 		}
 		a.join(addrs)
 	})
+	close(allTried)
+	early.Wait()
 	a.joinOldCluster()
 	g.seedAddrs.Store(new(slices.Collect(maps.Keys(a.tried))))
 	g.seedFailed.Store(len(a.errs) > 0)
@@ -116,6 +121,7 @@ type attempt struct {
 	g       *Gossip
 	again   bool // living members are tried too
 	ofSeeds bool
+	metOld  chan struct{} // gets a value when old is no longer empty
 
 	mu      sync.Mutex // guards what follows
 	tried   map[netip.AddrPort]bool
@@ -124,7 +130,9 @@ type attempt struct {
 	old     []netip.AddrPort // nodes of the old release that an undecided gate has kept out
 }
 
-func (g *Gossip) attempt() *attempt { return &attempt{g: g, tried: map[netip.AddrPort]bool{}} }
+func (g *Gossip) attempt() *attempt {
+	return &attempt{g: g, tried: map[netip.AddrPort]bool{}, metOld: make(chan struct{}, 1)}
+}
 
 func (a *attempt) failed(err error) {
 	a.mu.Lock()
@@ -208,12 +216,35 @@ func (a *attempt) metOldRelease(addr netip.AddrPort) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.old = append(a.old, addr)
+	select {
+	case a.metOld <- struct{}{}:
+	default:
+	}
 }
 
-// joinOldCluster joins at the seeds that run the old release. Call it when all seeds have responded or failed,
+// joinOldClusterEarly calls joinOldCluster shortly after an old seed has responded, unless allTried is closed
+// first. A seed that is gone takes seconds to time out, and calls to this node would wait that long.
+func (a *attempt) joinOldClusterEarly(allTried <-chan struct{}) {
+	select {
+	case <-a.metOld:
+	case <-allTried:
+		return
+	}
+	select {
+	case <-time.After(a.g.config.Timing.Gossip / 2):
+		a.joinOldCluster()
+	case <-allTried:
+	}
+}
+
+// joinOldCluster joins at the seeds that run the old release. Let the other seeds respond first,
 // because any of them may say that the cluster no longer admits that release.
 func (a *attempt) joinOldCluster() {
-	inParallel(slices.Clone(a.old), func(addr netip.AddrPort) { a.joinAt(addr, a.g.gate.MayOpen()) })
+	a.mu.Lock()
+	old := a.old
+	a.old = nil
+	a.mu.Unlock()
+	inParallel(old, func(addr netip.AddrPort) { a.joinAt(addr, a.g.gate.MayOpen()) })
 	if r := a.g.refusal.Load(); r != nil && errors.Is(r.err, errNotJoinedYet) {
 		a.g.refusal.CompareAndSwap(r, nil)
 	}

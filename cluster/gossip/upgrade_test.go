@@ -1,7 +1,9 @@
 package gossip
 
 import (
+	"context"
 	"log/slog"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -87,6 +89,20 @@ func TestAnUpgradeAndARollback(t *testing.T) {
 
 		oldD.leave(t)
 		awaitClosed(t, a, b, c, upgraded("d", a.Addr()))
+	})
+}
+
+func TestASlowSeedDoesNotDelayTheFirstUpgradedNode(t *testing.T) {
+	inBubble(t, func(t *testing.T, nw Network) {
+		c := configOf("a", startOld(t, nw, configOf("b")).addr, "slow.test:7946")
+		c.Resolve = func(ctx context.Context, _ string) ([]netip.Addr, error) {
+			<-ctx.Done()
+			return nil, ctx.Err()
+		}
+		a := start(t, nw, c)
+		if synctest.Sleep(defaults.Gossip); !a.Joined() || names(a) != "a b" {
+			t.Errorf("joined is %v, with the members %s", a.Joined(), names(a))
+		}
 	})
 }
 
