@@ -29,7 +29,8 @@ type Config struct {
 	// MaxLeaseMemory limits [Table.LeaseMemory], in bytes; 0 means no limit. At the limit, runs that
 	// need a new lease are denied with ReasonTableFull, whatever WhenFull says. A key with many leases is
 	// denied from three quarters of the limit. Runs of a shadow tier are never denied, but get no lease
-	// above half of it. Customers may exceed the limit by a quarter. Leases and tombstones from other nodes or from a disk are still accepted.
+	// above half of it. Customers may exceed the limit by a quarter. Leases and tombstones from
+	// other nodes or from a disk are still accepted.
 	MaxLeaseMemory int64
 	// LargestLimit is the largest limit of all tiers that will be asked for: histories keep so many units.
 	// If a tier with a larger limit is asked for later, longer histories are kept from then on only.

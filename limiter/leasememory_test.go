@@ -141,7 +141,7 @@ func TestAtTheLimitOfLeaseMemoryOnlyNewRunsAreDenied(t *testing.T) {
 				t.Errorf("a run of %s: %+v", key, g)
 			}
 		}
-		_, keysWereFull := b.table.LastFull()
+		_, keysWereFull := b.table.LastShortage(NoRoomForCustomers)
 		if at, _ := b.table.LastLeaseMemoryFull(); at != b.now || keysWereFull {
 			t.Errorf("the limit was reached at %v, and that of keys: %t", at, keysWereFull)
 		}

@@ -6,9 +6,6 @@ import "unsafe"
 // removed yet.
 func (t *Table) Keys() int { return int(t.keys.Load()) }
 
-// LastFull is [Table.LastShortage] for NoRoomForCustomers.
-func (t *Table) LastFull() (at Instant, ever bool) { return t.LastShortage(NoRoomForCustomers) }
-
 // Memory returns how many bytes the table has taken from the system for keys and their histories, and how many of
 // them are in pages that partitions use. [Table.LeaseMemory] has the leases. It locks no partition.
 func (t *Table) Memory() (taken, used int64) {

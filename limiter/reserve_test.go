@@ -218,7 +218,7 @@ func TestCustomersAndTheirItemsAreCountedInAFloodedTable(t *testing.T) {
 					if at, _ := table.LastShortage(NoRoomForItems); at != roomNow || table.reserve.placesOf(1) > minShare {
 						t.Errorf("the customer that invents items holds %d places", table.reserve.placesOf(1))
 					}
-					if _, ever := table.LastFull(); ever || !table.HasRoomForCustomers() {
+					if _, ever := table.LastShortage(NoRoomForCustomers); ever || !table.HasRoomForCustomers() {
 						t.Error("the table says that customers lack room")
 					}
 				})

@@ -28,9 +28,6 @@ func (s *Server) requireToken(next http.Handler) http.Handler {
 
 func (s *Server) acceptsToken(token string) bool { return s.Tokens == nil || s.Tokens.Knows(token) }
 
-// trusted reports whether a request that requireToken has passed on may set the tier and the cost.
-func (s *Server) trusted(*http.Request) bool { return s.Tokens != nil }
-
 // refuseToken counts, logs and responds to a caller that lacks a valid token.
 func (s *Server) refuseToken(w http.ResponseWriter, r *http.Request) {
 	cause, reason := secure.NoToken, "the caller sent no "+TokenHeader
