@@ -331,7 +331,7 @@ func (n *Node) serve(c *Config, secrets limiter.Secrets) {
 	n.stop = stop
 	n.watchCredentials(ctx)
 	n.workers.Go(func() { n.sweep(ctx, c.MaxKeys) })
-	n.workers.Go(func() { n.reportFailure(n.rpc.Serve(n.grpcLis)) })
+	n.workers.Go(func() { n.serveGRPC(ctx) })
 	n.warnCallerPort("gRPC", n.guards.grpc, n.grpcLis.Addr())
 	if n.httpLis != nil {
 		n.serveHTTP(c)
@@ -349,6 +349,18 @@ func (n *Node) serve(c *Config, secrets limiter.Secrets) {
 	if n.xds != nil {
 		n.followXDS(ctx)
 	}
+}
+
+// maxAcceptDelay is how long a node that is joining its cluster leaves gRPC connections unaccepted.
+const maxAcceptDelay = 250 * time.Millisecond
+
+// serveGRPC serves the gRPC port until Shutdown. It first gives the node a moment to join, because a
+// call would wait for that and might time out, whereas a client without a connection calls another node.
+func (n *Node) serveGRPC(ctx context.Context) {
+	if n.cluster != nil {
+		n.settlesWithin(ctx, maxAcceptDelay)
+	}
+	n.reportFailure(n.rpc.Serve(n.grpcLis))
 }
 
 // serveHTTP starts the server for gateways that ask over HTTP. It sets n.http and does not block. The server runs until Shutdown,

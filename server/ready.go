@@ -154,7 +154,7 @@ func (n *Node) notes() []diagnosis.Message {
 // It then waits for rules by xDS, if it needs any, and logs "ready". It returns early if ctx ends. If the node waits for others,
 // it logs that once. The node must have a cluster.
 func (n *Node) awaitReady(ctx context.Context, c *Config) {
-	for ctx.Err() == nil && !n.settlesSoon(ctx) {
+	for ctx.Err() == nil && !n.settlesWithin(ctx, time.Second) { // joining a running cluster takes less
 		if why := n.cluster.WhyWaiting(); why != "" {
 			n.log.Info("this node is not making decisions yet", "cause", why)
 			break
@@ -168,9 +168,9 @@ func (n *Node) awaitReady(ctx context.Context, c *Config) {
 	}
 }
 
-// settlesSoon reports whether it is settled who decides within the time that joining a running cluster takes.
-func (n *Node) settlesSoon(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
+// settlesWithin waits until every partition has a leader, and reports whether that took less than timeout.
+func (n *Node) settlesWithin(ctx context.Context, timeout time.Duration) bool {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	return n.cluster.AwaitSettled(ctx) == nil
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/connectivity"
 	healthgrpc "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
@@ -181,6 +182,23 @@ func TestASettledNodeIsReady(t *testing.T) {
 		testwait.Until(t, "the node has settled", m.Cluster().Settled)
 		if status, why := m.page("/readyz"); status != http.StatusOK {
 			t.Errorf("%d %s", status, why)
+		}
+	})
+}
+
+// A client that connects while a node joins a running cluster stays with its other nodes until calls
+// to the new one no longer have to wait.
+func TestAJoiningNodeAcceptsConnectionsOnceItHasSettled(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newNodes(t)
+		c.start("a")
+		b := c.launch("b")
+		b.conn.Connect()
+		for state := b.conn.GetState(); state != connectivity.Ready; state = b.conn.GetState() {
+			b.conn.WaitForStateChange(t.Context(), state)
+		}
+		if !b.Cluster().Settled() {
+			t.Error("the connection is ready, but a call would wait")
 		}
 	})
 }
