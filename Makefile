@@ -164,7 +164,7 @@ bench-report:
 .PHONY: proto
 proto: ## Generate Go code from the protos
 	$(TOOL) buf generate
-	$(GO) run ./internal/reasons
+	$(GO) run ./proto/internal/reasons
 
 # Generate the code of the protos for the clients of clients/.
 .PHONY: proto-clients
@@ -309,7 +309,7 @@ captures:
 # Run the Python of the docs and tests (needs python3).
 .PHONY: test-python
 test-python:
-	$(GO) test -tags python -run Python ./internal/manual ./limiter/contract ./client/httplimit ./cmd/sluice/internal/gateway
+	$(GO) test -tags python -run Python ./docs/check ./limiter/contract ./client/httplimit ./gateway
 
 # Test the examples of deploy/lookup with SQLite and with PostgreSQL and PgBouncer, which it installs.
 .PHONY: install-postgresql test-databases
@@ -338,7 +338,7 @@ test-clients: test-client-python test-client-typescript test-client-java ## Lint
 # Run deploy/clients/Limiter.java. This needs Java 25.
 .PHONY: test-client-java
 test-client-java:
-	$(GO) test -count 1 -tags java -run Java ./internal/manual
+	$(GO) test -count 1 -tags java -run Java ./docs/check
 
 .PHONY: test-client-python
 test-client-python: bin/clients/sluice

@@ -8,10 +8,10 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/overten/sluice/client/internal/tierfield"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
-	"github.com/overten/sluice/limiter/policy"
 )
 
 // The client refuses the limits that nodes cannot read, with the same code, and no others.

@@ -4,7 +4,7 @@ import (
 	"hash/maphash"
 
 	"github.com/overten/sluice/client/internal/tierfield"
-	"github.com/overten/sluice/internal/lookedup"
+	"github.com/overten/sluice/limiter/keyname"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -25,7 +25,7 @@ func countedKeyOf(key, tier, organization string) countedKey {
 	if organization != "" {
 		return countedKey{organization, true}
 	}
-	name, isOrganization := lookedup.OrganizationID(key)
+	name, isOrganization := keyname.OrganizationID(key)
 	return countedKey{name, isOrganization}
 }
 

@@ -14,8 +14,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/internal/address"
-	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/proto/rpcerror"
 )
 
 var (

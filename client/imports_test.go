@@ -16,12 +16,12 @@ var may = []string{
 	module + "proto/sluice/v1",
 	module + "limiter/contract",
 	module + "internal/address",
-	module + "internal/admit",
-	module + "internal/failopen",
+	module + "client/admit",
+	module + "client/admit/failopen",
 	module + "internal/httptext",
-	module + "internal/lookedup",
-	module + "internal/modelapi",
-	module + "internal/rpcerror",
+	module + "limiter/keyname",
+	module + "client/admit/modelapi",
+	module + "proto/rpcerror",
 	module + "internal/throttle",
 	module + "internal/tlsprobe",
 	"google.golang.org/grpc",
@@ -35,7 +35,7 @@ var may = []string{
 
 // never are packages, by prefix, that must not come in, and why.
 var never = []struct{ path, reason string }{
-	{module + "limiter/policy", "a gateway gets decisions; only nodes read the policy file"},
+	{module + "customer/policy", "a gateway gets decisions; only nodes read the policy file"},
 	{module + "server", "a program that asks a node must not have to build one"},
 	{module + "cluster", "membership and handoff are the nodes' business"},
 	{module + "cmd", "a library does not import a program"},

@@ -10,8 +10,8 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter/contract"
-	"github.com/overten/sluice/limiter/policy"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
-	"github.com/overten/sluice/internal/lookedup"
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/customer/policy"
+	"github.com/overten/sluice/limiter/keyname"
 )
 
 func TestCallsGoToTheHolderOfTheOrganization(t *testing.T) {
@@ -20,7 +20,7 @@ func TestCallsGoToTheHolderOfTheOrganization(t *testing.T) {
 		for i := range 9 {
 			id := fmt.Sprint("org-", i)
 			for _, req := range []client.CheckRequest{
-				{Key: "k", Organization: id}, {Key: id, Tier: policy.OrganizationTier}, {Key: lookedup.OrganizationKey(id), Tier: "pro"},
+				{Key: "k", Organization: id}, {Key: id, Tier: policy.OrganizationTier}, {Key: keyname.OrganizationKey(id), Tier: "pro"},
 			} {
 				_, err1 := c.Check(ctx, req)
 				_, err2 := c.CheckBatch(ctx, []client.CheckRequest{req})

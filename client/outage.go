@@ -11,7 +11,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 
-	"github.com/overten/sluice/internal/failopen"
+	"github.com/overten/sluice/client/admit/failopen"
 	"github.com/overten/sluice/internal/throttle"
 	"github.com/overten/sluice/limiter/contract"
 )

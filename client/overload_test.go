@@ -18,7 +18,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
-	"github.com/overten/sluice/internal/rpcerror"
+	"github.com/overten/sluice/proto/rpcerror"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 

@@ -16,8 +16,8 @@ import (
 	"go.yaml.in/yaml/v4"
 	"google.golang.org/grpc/codes"
 
+	"github.com/overten/sluice/customer/lookup"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/server/lookup"
 	"github.com/overten/sluice/server/metrics"
 )
 

@@ -9,12 +9,12 @@ import (
 	commonv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/common/ratelimit/v3"
 	ratelimitv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
 
+	"github.com/overten/sluice/customer/lookup/lookuptest"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
-	"github.com/overten/sluice/server/lookup/lookuptest"
 )
 
 // describeWindow returns a window as "7/100 calendar_month 2000-01-17".

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/customer/policy"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/overten/sluice/cluster/diagnosis"
-	"github.com/overten/sluice/server/lookup"
+	"github.com/overten/sluice/customer/lookup"
 	"github.com/overten/sluice/server/secure"
 )
 

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cluster/diagnosis"
-	"github.com/overten/sluice/internal/gatewayv1"
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/customer/policy"
+	"github.com/overten/sluice/proto/sluice/gateway/v1"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
 	"github.com/overten/sluice/server/secure"

@@ -18,15 +18,15 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"github.com/overten/sluice/internal/lookedup"
+	"github.com/overten/sluice/customer/lookup/lookuptest"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testlog"
 	"github.com/overten/sluice/internal/testrand"
 	"github.com/overten/sluice/internal/testwait"
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/limiter/keyname"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
-	"github.com/overten/sluice/server/lookup/lookuptest"
 )
 
 const customerTiers = `
@@ -444,8 +444,8 @@ func TestCallersCanNameALookedUpOrganization(t *testing.T) {
 		}
 
 		c.app.Override(lookuptest.Hang)
-		gateway := metadata.AppendToOutgoingContext(t.Context(), lookedup.Metadata, "1")
-		checks := []*sluicev1.CheckRequest{{Key: "sk_a", Tier: "pro"}, {Key: lookedup.OrganizationKey("acme"), Tier: "company"}}
+		gateway := metadata.AppendToOutgoingContext(t.Context(), keyname.Metadata, "1")
+		checks := []*sluicev1.CheckRequest{{Key: "sk_a", Tier: "pro"}, {Key: keyname.OrganizationKey("acme"), Tier: "company"}}
 		if n, err := left(gateway, 2, checks...); n != 5 {
 			t.Errorf("from the gateway, at a node with an empty cache: %d left, %v", n, err)
 		}

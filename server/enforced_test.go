@@ -10,11 +10,11 @@ import (
 
 	"google.golang.org/grpc/metadata"
 
-	"github.com/overten/sluice/internal/lookedup"
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/customer/lookup/lookuptest"
+	"github.com/overten/sluice/customer/policy"
+	"github.com/overten/sluice/limiter/keyname"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
-	"github.com/overten/sluice/server/lookup/lookuptest"
 )
 
 const (
@@ -34,7 +34,7 @@ func (r *operatorRig) checkAt(node, key string) {
 // checkAsGateway sends a request as a sluice gateway does that has the key's tier in its own cache.
 func (r *operatorRig) checkAsGateway(key, tier string) {
 	r.t.Helper()
-	ctx := metadata.AppendToOutgoingContext(r.t.Context(), lookedup.Metadata, "1")
+	ctx := metadata.AppendToOutgoingContext(r.t.Context(), keyname.Metadata, "1")
 	if _, err := r.nodes.by["a"].rpc.Check(ctx, &sluicev1.CheckRequest{Key: key, Tier: tier}); err != nil {
 		r.t.Fatal(err)
 	}

@@ -9,11 +9,11 @@ import (
 
 	"google.golang.org/grpc/metadata"
 
-	"github.com/overten/sluice/internal/lookedup"
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/customer/lookup/lookuptest"
+	"github.com/overten/sluice/customer/policy"
+	"github.com/overten/sluice/limiter/keyname"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
-	"github.com/overten/sluice/server/lookup/lookuptest"
 )
 
 const fallbackPolicy = `
@@ -204,15 +204,15 @@ func TestAGatewaySharesTheFallbackCount(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newFallback(t, 1)
 		w, key := c.ways[0], "sk_"+strings.Repeat("a", 253)
-		ctx := metadata.AppendToOutgoingContext(t.Context(), lookedup.Metadata, "1")
-		if _, err := w.rpc.Check(ctx, &sluicev1.CheckRequest{Key: lookedup.UnverifiedKey(key), Tier: "free"}); err != nil {
+		ctx := metadata.AppendToOutgoingContext(t.Context(), keyname.Metadata, "1")
+		if _, err := w.rpc.Check(ctx, &sluicev1.CheckRequest{Key: keyname.UnverifiedKey(key), Tier: "free"}); err != nil {
 			t.Fatal(err)
 		}
 		if got := w.check(keyRequest{key: key, cost: 1}); got != (answer{200, 2, 0}) {
 			t.Errorf("got %+v", got)
 		}
-		if c.recover(); c.app.Asked(lookedup.UnverifiedKey(key)) > 0 {
-			t.Errorf("the node looked up %s", policy.HashKey(lookedup.UnverifiedKey(key)))
+		if c.recover(); c.app.Asked(keyname.UnverifiedKey(key)) > 0 {
+			t.Errorf("the node looked up %s", policy.HashKey(keyname.UnverifiedKey(key)))
 		}
 	})
 }

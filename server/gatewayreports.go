@@ -12,9 +12,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/cluster/diagnosis"
-	"github.com/overten/sluice/internal/gatewayv1"
+	"github.com/overten/sluice/customer/lookup"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/server/lookup"
+	"github.com/overten/sluice/proto/sluice/gateway/v1"
 	"github.com/overten/sluice/server/rpc"
 )
 

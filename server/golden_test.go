@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
 	"github.com/overten/sluice/server/rpc"

@@ -11,11 +11,11 @@ import (
 
 	"google.golang.org/grpc/metadata"
 
-	"github.com/overten/sluice/internal/lookedup"
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/customer/lookup/lookuptest"
+	"github.com/overten/sluice/customer/policy"
+	"github.com/overten/sluice/limiter/keyname"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
-	"github.com/overten/sluice/server/lookup/lookuptest"
 )
 
 func listedKey(key, fields string) string {
@@ -115,7 +115,7 @@ func TestAGatewaysMetadataLiftsNoStatus(t *testing.T) {
 		} {
 			c.app.Set(key, entry)
 		}
-		ctx := metadata.AppendToOutgoingContext(t.Context(), lookedup.Metadata, "1")
+		ctx := metadata.AppendToOutgoingContext(t.Context(), keyname.Metadata, "1")
 		for _, call := range []struct {
 			key, tier, organization string
 			want                    sluicev1.Reason
@@ -133,13 +133,13 @@ func TestAGatewaysMetadataLiftsNoStatus(t *testing.T) {
 			{"sk_active", "company", "late", suspended},
 			{"sk_active", "company", "off", suspended},
 			{"no prefix", "company", "acme", suspended},
-			{lookedup.OrganizationKey("acme"), "company", "", suspended},
-			{lookedup.OrganizationKey("off"), "company", "", suspended},
-			{lookedup.OrganizationKey("another"), "company", "", allowed},
+			{keyname.OrganizationKey("acme"), "company", "", suspended},
+			{keyname.OrganizationKey("off"), "company", "", suspended},
+			{keyname.OrganizationKey("another"), "company", "", allowed},
 			{"late", policy.OrganizationTier, "", suspended},
-			{lookedup.UnverifiedKey("sk_1"), "free", "", revoked},
-			{lookedup.UnverifiedKey("sk_off"), "free", "", revoked},
-			{lookedup.UnverifiedKey("sk_new"), "free", "", allowed},
+			{keyname.UnverifiedKey("sk_1"), "free", "", revoked},
+			{keyname.UnverifiedKey("sk_off"), "free", "", revoked},
+			{keyname.UnverifiedKey("sk_new"), "free", "", allowed},
 		} {
 			got := c.ways[0].reasons(ctx, &sluicev1.CheckRequest{Key: call.key, Tier: call.tier, Organization: call.organization})
 			for way, reason := range got {
@@ -163,7 +163,7 @@ func TestAColdNodeServesAGatewaysCustomerAtOnce(t *testing.T) {
 		c := newCustomersWith(t, 1, "", customerTiers)
 		c.app.SetLatency(time.Second / 2)
 		c.app.Set("sk_a", revokedEntry)
-		ctx := metadata.AppendToOutgoingContext(t.Context(), lookedup.Metadata, "1")
+		ctx := metadata.AppendToOutgoingContext(t.Context(), keyname.Metadata, "1")
 		for _, want := range []sluicev1.Reason{sluicev1.Reason_REASON_UNSPECIFIED, sluicev1.Reason_REASON_KEY_REVOKED} {
 			got, err := c.ways[0].rpc.CheckBatch(ctx, &sluicev1.CheckBatchRequest{
 				SkipLookupWait: true, Checks: []*sluicev1.CheckRequest{{Key: "sk_a", Tier: "pro"}},

@@ -7,12 +7,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/customer/lookup/lookuptest"
+	"github.com/overten/sluice/customer/policy"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
 	"github.com/overten/sluice/server/admin/health"
-	"github.com/overten/sluice/server/lookup/lookuptest"
 )
 
 // An operatorRig is three nodes that look up keys. Only node a gets requests, so only it has a cache.

@@ -11,10 +11,10 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/overten/sluice/client"
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/customer/lookup/lookuptest"
+	"github.com/overten/sluice/customer/policy"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
-	"github.com/overten/sluice/server/lookup/lookuptest"
 )
 
 // clientCalls has each way in which the Go client takes one unit of a key, and returns the decision.

@@ -5,10 +5,10 @@ import (
 	"path/filepath"
 
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/customer/lookup"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/keynames"
-	"github.com/overten/sluice/server/lookup"
 )
 
 // newLookups returns the node's cache of key lookups. It starts when the decider gives it a policy

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/overten/sluice/cluster/diagnosis"
-	"github.com/overten/sluice/limiter/policy"
-	"github.com/overten/sluice/server/lookup"
+	"github.com/overten/sluice/customer/lookup"
+	"github.com/overten/sluice/customer/policy"
 )
 
 // lookupProblems returns the problems in s with their codes. Both arguments are nil without a key_lookup.

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cluster/diagnosis"
-	"github.com/overten/sluice/limiter/policy"
-	"github.com/overten/sluice/server/lookup"
+	"github.com/overten/sluice/customer/lookup"
+	"github.com/overten/sluice/customer/policy"
 )
 
 func TestLookupProblemsHaveCodes(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/testlog"
-	"github.com/overten/sluice/limiter/policy"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
 )

@@ -15,10 +15,10 @@ import (
 
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
 	"github.com/overten/sluice/server/rpc"

@@ -26,9 +26,9 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/testlog"
 	"github.com/overten/sluice/internal/testrand"
-	"github.com/overten/sluice/limiter/policy"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
 	"github.com/overten/sluice/server/secure/pkitest"

@@ -20,9 +20,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/cluster/diagnosis"
-	"github.com/overten/sluice/internal/rpcerror"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/shorttest"
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/proto/rpcerror"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
 	"github.com/overten/sluice/server/httpauth"

@@ -16,7 +16,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/overten/sluice/internal/rpcerror"
+	"github.com/overten/sluice/proto/rpcerror"
 	"github.com/overten/sluice/server"
 	"github.com/overten/sluice/server/httpauth"
 	"github.com/overten/sluice/server/secure"

@@ -10,12 +10,12 @@ import (
 
 	"google.golang.org/grpc/metadata"
 
-	"github.com/overten/sluice/internal/lookedup"
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/customer/lookup/lookuptest"
+	"github.com/overten/sluice/customer/policy"
+	"github.com/overten/sluice/limiter/keyname"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
-	"github.com/overten/sluice/server/lookup/lookuptest"
 )
 
 const (
@@ -220,14 +220,14 @@ func TestTheSuspensionOfAListedOrganizationSurvivesARollingRestart(t *testing.T)
 // The gateway has kept a removed tier and the node has restarted, or the gateway has got a new tier first.
 func TestAGatewaysTierThatANodeLacksIsNoError(t *testing.T) {
 	inShop(t, planTiers, func(s *shop) {
-		gateway := metadata.AppendToOutgoingContext(s.t.Context(), lookedup.Metadata, "1")
+		gateway := metadata.AppendToOutgoingContext(s.t.Context(), keyname.Metadata, "1")
 		s.bill(`"id": "o", "tier": "pro"`, "sk_cached")
 		s.want("sk_cached", 200, 200)
 		s.bill(`"id": "o", "tier": "legacy"`, "sk_cached", "sk_new")
 		for key, want := range map[string]sluicev1.Reason{
-			"sk_cached":                   sluicev1.Reason_REASON_UNSPECIFIED,
-			"sk_new":                      sluicev1.Reason_REASON_LOOKUP_PENDING,
-			lookedup.OrganizationKey("o"): sluicev1.Reason_REASON_LOOKUP_PENDING,
+			"sk_cached":                  sluicev1.Reason_REASON_UNSPECIFIED,
+			"sk_new":                     sluicev1.Reason_REASON_LOOKUP_PENDING,
+			keyname.OrganizationKey("o"): sluicev1.Reason_REASON_LOOKUP_PENDING,
 		} {
 			resp, err := s.ways[0].rpc.Check(gateway, &sluicev1.CheckRequest{Key: key, Tier: "legacy", Organization: "o"})
 			if err != nil || resp.GetDecision().GetReason() != want {

@@ -13,10 +13,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/internal/testlog"
 	"github.com/overten/sluice/internal/testwait"
-	"github.com/overten/sluice/limiter/policy"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
 )

@@ -1,6 +1,6 @@
 package server
 
-import "github.com/overten/sluice/limiter/policy"
+import "github.com/overten/sluice/customer/policy"
 
 // Ratelimit has the settings of a node that takes the place of envoyproxy/ratelimit. As in that service only rules limit Envoy's
 // requests: those of other domains pass, even if they have an API key.

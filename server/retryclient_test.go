@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/overten/sluice/client"
-	"github.com/overten/sluice/server/lookup/lookuptest"
+	"github.com/overten/sluice/customer/lookup/lookuptest"
 )
 
 // A deafConn drops all that it receives once it has been the first connection to send trigger.

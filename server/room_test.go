@@ -12,9 +12,9 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/overten/sluice/cluster/diagnosis"
-	"github.com/overten/sluice/internal/lookedup"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/limiter/keyname"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
 )
@@ -65,7 +65,7 @@ func (c *crowd) name(prefix string) string {
 	return fmt.Sprint(prefix, c.used)
 }
 
-func (c *crowd) item() string { return lookedup.NewItem("item").Value(c.name("")).Key() }
+func (c *crowd) item() string { return keyname.NewItem("item").Value(c.name("")).Key() }
 
 // flood checks four times as many new keys as a table holds, and returns how many were counted.
 func (c *crowd) flood(ctx context.Context, tier string, newKey func() string) (counted int) {
@@ -94,7 +94,7 @@ func (c *crowd) floodWithKeys() int {
 
 // floodWithAddresses calls as a gateway does, which names a tier for addresses.
 func (c *crowd) floodWithAddresses() int {
-	ctx := metadata.AppendToOutgoingContext(c.t.Context(), lookedup.Metadata, "1")
+	ctx := metadata.AppendToOutgoingContext(c.t.Context(), keyname.Metadata, "1")
 	return c.flood(ctx, "free", func() string { return c.name("ip:10.0.0.") })
 }
 

@@ -11,10 +11,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/customer/lookup/lookuptest"
+	"github.com/overten/sluice/customer/policy"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
-	"github.com/overten/sluice/server/lookup/lookuptest"
 )
 
 const sharingEntry = `{"name": "Acme CI", "organization": {"id": "org 17", "name": "Acme", "tier": "company"}}`

@@ -14,11 +14,11 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/customer/lookup/lookuptest"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
-	"github.com/overten/sluice/server/lookup/lookuptest"
 )
 
 // A usageRig is three nodes with data directories that look up keys. In a bubble the date is 1 January 2000.

@@ -23,7 +23,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/bench/internal/fleet"
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/customer/policy"
 )
 
 // shown is the key that the form is asked for, refused one that the directory has suspended.

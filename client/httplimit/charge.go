@@ -7,8 +7,8 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/overten/sluice/internal/admit"
-	"github.com/overten/sluice/internal/admit/grpcreply"
+	"github.com/overten/sluice/client/admit"
+	"github.com/overten/sluice/client/admit/grpcreply"
 	"github.com/overten/sluice/limiter/contract"
 )
 

@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/overten/sluice/internal/admit/keysource"
+	"github.com/overten/sluice/client/admit/keysource"
 	"github.com/overten/sluice/limiter/contract"
 )
 

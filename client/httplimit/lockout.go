@@ -6,7 +6,7 @@ import (
 	"maps"
 
 	"github.com/overten/sluice/client"
-	"github.com/overten/sluice/internal/admit"
+	"github.com/overten/sluice/client/admit"
 	"github.com/overten/sluice/limiter/contract"
 )
 

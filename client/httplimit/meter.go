@@ -6,7 +6,7 @@ import (
 	"net/http"
 
 	"github.com/overten/sluice/client"
-	"github.com/overten/sluice/internal/admit"
+	"github.com/overten/sluice/client/admit"
 )
 
 // SetMeter says how many units of a meter a request has really used. ctx is that of the request. For each meter the last

@@ -12,12 +12,12 @@ import (
 	"unicode/utf8"
 
 	"github.com/overten/sluice/client"
-	"github.com/overten/sluice/internal/admit"
-	"github.com/overten/sluice/internal/admit/reply"
-	"github.com/overten/sluice/internal/lookedup"
-	"github.com/overten/sluice/internal/modelapi"
+	"github.com/overten/sluice/client/admit"
+	"github.com/overten/sluice/client/admit/modelapi"
+	"github.com/overten/sluice/client/admit/reply"
 	"github.com/overten/sluice/internal/throttle"
 	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/limiter/keyname"
 )
 
 // A Limiter decides about requests and runs. *client.Client is one.
@@ -112,8 +112,8 @@ type request struct {
 
 // countsOnlyAddresses reports whether the request needs no API key, so that its response may be for everyone.
 func (r *request) countsOnlyAddresses() bool {
-	isOther := func(c client.CheckRequest) bool { return !lookedup.IsAddress(c.Key) }
-	return lookedup.IsAddress(r.Key) && !slices.ContainsFunc(r.Also, isOther)
+	isOther := func(c client.CheckRequest) bool { return !keyname.IsAddress(c.Key) }
+	return keyname.IsAddress(r.Key) && !slices.ContainsFunc(r.Also, isOther)
 }
 
 // classify calls the functions of Config. It copies their strings, because the limiter's client may

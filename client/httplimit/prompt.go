@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/overten/sluice/internal/modelapi"
+	"github.com/overten/sluice/client/admit/modelapi"
 )
 
 // A prompt is read before the limiter is asked, so no key's limit covers its memory. Beyond their

@@ -5,8 +5,8 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/overten/sluice/internal/admit/grpcreply"
-	"github.com/overten/sluice/internal/admit/reply"
+	"github.com/overten/sluice/client/admit/grpcreply"
+	"github.com/overten/sluice/client/admit/reply"
 	"github.com/overten/sluice/limiter/contract"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/overten/sluice/client"
-	"github.com/overten/sluice/internal/admit"
+	"github.com/overten/sluice/client/admit"
 	"github.com/overten/sluice/limiter/contract"
 )
 

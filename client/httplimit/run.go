@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/overten/sluice/client"
-	"github.com/overten/sluice/internal/admit"
+	"github.com/overten/sluice/client/admit"
 )
 
 type leaseContextKey struct{}

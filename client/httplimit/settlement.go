@@ -7,8 +7,8 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/overten/sluice/internal/admit"
-	"github.com/overten/sluice/internal/admit/reply"
+	"github.com/overten/sluice/client/admit"
+	"github.com/overten/sluice/client/admit/reply"
 )
 
 // A settlement is a request that holds a slot or a reservation, as its handler finds it in the context.

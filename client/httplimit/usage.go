@@ -7,8 +7,8 @@ import (
 	"net/http"
 	"sync"
 
-	"github.com/overten/sluice/internal/admit"
-	"github.com/overten/sluice/internal/modelapi"
+	"github.com/overten/sluice/client/admit"
+	"github.com/overten/sluice/client/admit/modelapi"
 )
 
 // SettleUsage counts the tokens of res, the response of a model with OpenAI's or Anthropic's API.

@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/testwait"
-	"github.com/overten/sluice/limiter/policy"
 )
 
 func TestInspectAndResetItemsAndLockouts(t *testing.T) {

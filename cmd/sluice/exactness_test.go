@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server"
 )
 

@@ -16,9 +16,9 @@ import (
 
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/cmd/sluice/internal/clitest"
+	"github.com/overten/sluice/customer/lookup/lookuptest"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/server"
-	"github.com/overten/sluice/server/lookup/lookuptest"
 	"github.com/overten/sluice/server/secure"
 	"github.com/overten/sluice/server/secure/pkitest"
 )

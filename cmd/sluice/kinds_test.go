@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/customer/policy"
 )
 
 // A period may end while this runs, so it looks at counts only in the bucket.

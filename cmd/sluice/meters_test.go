@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/customer/policy"
 )
 
 var metered = `

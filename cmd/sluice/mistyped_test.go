@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/customer/policy"
 )
 
 func TestVersionFlag(t *testing.T) {

@@ -22,9 +22,9 @@ import (
 	"github.com/overten/sluice/cmd/sluice/internal/admincmd"
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/cmd/sluice/internal/clitest"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/testlog"
 	"github.com/overten/sluice/internal/testwait"
-	"github.com/overten/sluice/limiter/policy"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
 )

@@ -18,9 +18,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/internal/testwait"
-	"github.com/overten/sluice/limiter/policy"
 )
 
 // load is clients that send one request after the other.

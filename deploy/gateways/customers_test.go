@@ -6,10 +6,10 @@ import (
 	"net/http"
 	"testing"
 
+	"github.com/overten/sluice/customer/lookup/lookuptest"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/testwait"
-	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server"
-	"github.com/overten/sluice/server/lookup/lookuptest"
 )
 
 const organizationLimited = `{"success":false,"error":"rate_limit_exceeded",` +

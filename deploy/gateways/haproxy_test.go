@@ -18,8 +18,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/testwait"
-	"github.com/overten/sluice/limiter/policy"
 )
 
 var haproxy = &program{

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/overten/sluice/internal/rpcerror"
+	"github.com/overten/sluice/proto/rpcerror"
 	"github.com/overten/sluice/server/httpauth"
 )
 

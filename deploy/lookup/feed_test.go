@@ -13,9 +13,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/overten/sluice/customer/lookup"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/testwait"
-	"github.com/overten/sluice/limiter/policy"
-	"github.com/overten/sluice/server/lookup"
 )
 
 // An example is an application with an empty database. This file has the tests that all must pass.

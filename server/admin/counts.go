@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/overten/sluice/cluster/peer"
-	"github.com/overten/sluice/internal/account"
+	"github.com/overten/sluice/customer/account"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	"github.com/overten/sluice/server/admin/health"
 )

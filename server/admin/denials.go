@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/customer/lookup"
 	"github.com/overten/sluice/limiter"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
-	"github.com/overten/sluice/server/lookup"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	"github.com/overten/sluice/server/admin/health"
 )

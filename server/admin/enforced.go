@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/customer/lookup"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
-	"github.com/overten/sluice/server/lookup"
 )
 
 // A change in the application's database reaches each node's cache at another time, and nodes can't see

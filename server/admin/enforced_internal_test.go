@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/customer/policy"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 

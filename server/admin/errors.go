@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/overten/sluice/internal/rpcerror"
+	"github.com/overten/sluice/proto/rpcerror"
 )
 
 // field returns the field of a request that has this name, for errors.

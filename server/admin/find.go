@@ -14,10 +14,10 @@ import (
 	"golang.org/x/text/unicode/norm"
 
 	"github.com/overten/sluice/cluster/peer"
-	"github.com/overten/sluice/internal/account"
+	"github.com/overten/sluice/customer/account"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/editdistance"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/keynames"
 )
 

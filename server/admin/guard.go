@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/proto/rpcerror"
 )
 
 const requestIDKey = "x-request-id"

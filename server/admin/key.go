@@ -7,9 +7,9 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/overten/sluice/internal/lookedup"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/limiter/keyname"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
@@ -66,7 +66,7 @@ func (s *service) findSubject(ctx context.Context, n *names, req keyRequest) (su
 		return subject{key: key, organization: raw, unlisted: true}, nil
 	}
 	r, _ := n.policy.Resolve(raw, "") // an error is about the tier of a key that is not listed
-	if r.LookUp && !lookedup.IsItem(raw) && !n.policy.AcceptsAnyKey(req.GetTier()) {
+	if r.LookUp && !keyname.IsItem(raw) && !n.policy.AcceptsAnyKey(req.GetTier()) {
 		return s.lookedUp(ctx, n, subject{key: key, sha256: r.SHA256}), nil
 	}
 	return n.of(key, r.SHA256), nil

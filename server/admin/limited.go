@@ -9,8 +9,8 @@ import (
 	"sync"
 
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 

@@ -10,13 +10,13 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cluster/peer"
-	"github.com/overten/sluice/internal/account"
-	"github.com/overten/sluice/internal/lookedup"
+	"github.com/overten/sluice/customer/account"
+	"github.com/overten/sluice/customer/lookup"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/limiter/keyname"
 	"github.com/overten/sluice/server/admin/health"
 	"github.com/overten/sluice/server/keynames"
-	"github.com/overten/sluice/server/lookup"
 )
 
 // Each node has its own cache. So operators' calls ask all nodes, which makes the result the same at
@@ -208,7 +208,7 @@ func (s *service) verifiedAs(ctx context.Context, n *names, r policy.Resolution,
 	switch {
 	case !n.looksUp() || r.Status == policy.Revoked || req.GetTier() == policy.OrganizationTier:
 		return r, false
-	case text != "" && (!n.policy.KeyLookup().Covers(text) || !lookedup.IsAPIKey(text)):
+	case text != "" && (!n.policy.KeyLookup().Covers(text) || !keyname.IsAPIKey(text)):
 		return r, false
 	case r.Known || text == "":
 		return r, r.Known

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/overten/sluice/internal/account"
+	"github.com/overten/sluice/customer/account"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
 )
 
 // planNotes returns a sentence for each reason why the subject's plan may not be what an operator expects.

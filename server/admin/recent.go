@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/customer/lookup"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
-	"github.com/overten/sluice/server/lookup"
 )
 
 // A key's counts don't record its tier, because each request can name another one. But every node lists the keys of the

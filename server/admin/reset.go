@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/proto/rpcerror"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 

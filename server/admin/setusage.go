@@ -10,9 +10,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/cluster/peer"
-	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/proto/rpcerror"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 

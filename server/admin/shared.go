@@ -5,8 +5,8 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
 )
 
 // A key that has no limits of its own has no counts or leases either. Its organization has them.

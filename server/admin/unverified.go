@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/overten/sluice/internal/lookedup"
 	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/keyname"
 )
 
 // With key_lookup.on_failure: default_tier, a key has a separate count while its lookup fails.
@@ -20,7 +20,7 @@ func (n *names) unverifiedKeyOf(of subject, req keyRequest) (key limiter.Key, ok
 	if !n.hasFallback() || !of.lookedUp || of.organization != "" || req.GetKey() == "" {
 		return limiter.Key{}, false
 	}
-	return n.hasher.Key(lookedup.UnverifiedKey(req.GetKey())), true
+	return n.hasher.Key(keyname.UnverifiedKey(req.GetKey())), true
 }
 
 // addUnverifiedUsage adds the separate count if it has usage, or decides the key's requests now.

@@ -8,13 +8,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/overten/sluice/internal/rpcerror"
+	"github.com/overten/sluice/customer/lookup"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/proto/rpcerror"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	"github.com/overten/sluice/server/admin/health"
-	"github.com/overten/sluice/server/lookup"
 )
 
 // This file works out which count each entry of a SetUsage call means. Any field of an entry may be

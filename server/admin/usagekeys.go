@@ -8,11 +8,11 @@ import (
 	"sync"
 
 	"github.com/overten/sluice/cluster/peer"
-	"github.com/overten/sluice/internal/rpcerror"
+	"github.com/overten/sluice/customer/lookup"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/proto/rpcerror"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
-	"github.com/overten/sluice/server/lookup"
 )
 
 // This file finds the keys of a SetUsage call and their tiers. Unlike subjectOf, it calls the

@@ -5,8 +5,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
 )
 
 // Any text is valid as a key that is neither listed nor looked up. So an organization's ID, a name or

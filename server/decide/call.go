@@ -13,9 +13,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/proto/rpcerror"
 	"github.com/overten/sluice/server/internal/admission"
 	"github.com/overten/sluice/server/metrics"
 	"github.com/overten/sluice/server/topkeys"

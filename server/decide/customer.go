@@ -5,10 +5,10 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/overten/sluice/internal/account"
-	"github.com/overten/sluice/internal/lookedup"
+	"github.com/overten/sluice/customer/account"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/limiter/keyname"
 )
 
 // This file finds the plans that take more than the policy's entry for a key: those of looked-up keys,
@@ -28,7 +28,7 @@ func (r *resolver) startWithoutTier(it *resolved, item *Item, cause error) error
 	switch _, err := r.rules.policy.OfLookup(item.Tier); {
 	case err == nil && (of.LookUp || of.Known):
 		return r.startCustomer(it, item, &of)
-	case of.LookUp && lookedup.IsAPIKey(item.Key): // the cache may have the customer's last tier, and reports the missing one
+	case of.LookUp && keyname.IsAPIKey(item.Key): // the cache may have the customer's last tier, and reports the missing one
 		return r.startLookup(it, item)
 	}
 	return r.unknownTier(item, it.place, cause)
@@ -36,7 +36,7 @@ func (r *resolver) startWithoutTier(it *resolved, item *Item, cause error) error
 
 // isCustomerOfGateway reports whether a gateway has sent the item for an API key that the application may know.
 func (r *resolver) isCustomerOfGateway(item *Item) bool {
-	return r.isFromGateway(item) && lookedup.IsAPIKey(item.Key) && r.rules.policy.KeyLookup().Covers(item.Key)
+	return r.isFromGateway(item) && keyname.IsAPIKey(item.Key) && r.rules.policy.KeyLookup().Covers(item.Key)
 }
 
 // planOfAddress returns the plan of a client's address for which a gateway has named no tier.
@@ -50,7 +50,7 @@ func planOfAddress(p *policy.Policy) account.Plan {
 // unknownTier returns the error of an item that has no tier. It counts and logs that, unless a gateway is
 // finding out which tier there is for addresses, in which case no request fails.
 func (r *resolver) unknownTier(item *Item, place int, cause error) error {
-	isGuess := (item.Tier == "" || item.Tier == lookedup.AddressTier) && lookedup.IsAddress(item.Key) && r.callerIsGateway()
+	isGuess := (item.Tier == "" || item.Tier == keyname.AddressTier) && keyname.IsAddress(item.Key) && r.callerIsGateway()
 	if !isGuess {
 		r.recordUnknownTier(item.Tier)
 	}
@@ -62,7 +62,7 @@ func (r *resolver) unknownTier(item *Item, place int, cause error) error {
 func (r *resolver) startCustomer(it *resolved, item *Item, of *policy.Resolution) error {
 	plan := account.OfKey(of)
 	switch fromGateway := r.isFromGateway(item); {
-	case of.LookUp && !fromGateway && lookedup.IsAddress(item.Key) && r.callerIsGateway():
+	case of.LookUp && !fromGateway && keyname.IsAddress(item.Key) && r.callerIsGateway():
 		plan = planOfAddress(r.rules.policy)
 	case of.LookUp && !fromGateway:
 		return r.startLookup(it, item)
@@ -112,7 +112,7 @@ func (r *resolver) planOfGateway(item *Item) account.Plan {
 
 // isOrganization reports whether an item names an organization, in the usual form or in a gateway's.
 func (r *resolver) isOrganization(item *Item) bool {
-	id, ok := lookedup.OrganizationID(item.Key)
+	id, ok := keyname.OrganizationID(item.Key)
 	return item.namesOrganization() || ok && id != "" && r.isFromGateway(item)
 }
 
@@ -148,7 +148,7 @@ func (r *resolver) startOrganization(it *resolved, item *Item, keys []resolved) 
 
 // startOrganizationOfGateway is for an organization that the policy doesn't list, and whose tier a gateway names.
 func (r *resolver) startOrganizationOfGateway(it *resolved, item *Item, keys []resolved) error {
-	id, _ := lookedup.OrganizationID(item.Key)
+	id, _ := keyname.OrganizationID(item.Key)
 	tier, err := r.rules.policy.OfLookup(item.Tier)
 	if errors.Is(err, policy.ErrUnknownTier) && r.rules.policy.KeyLookup() != nil { // as for an entry with this tier
 		r.recordUnknownTier(item.Tier)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/cluster/peer"
-	"github.com/overten/sluice/internal/account"
+	"github.com/overten/sluice/customer/account"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"

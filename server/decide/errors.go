@@ -7,10 +7,10 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/overten/sluice/cluster/peer"
-	"github.com/overten/sluice/internal/rpcerror"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/proto/rpcerror"
 	"github.com/overten/sluice/server/internal/admission"
 )
 

@@ -1,7 +1,7 @@
 package decide
 
 import (
-	"github.com/overten/sluice/internal/account"
+	"github.com/overten/sluice/customer/account"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"

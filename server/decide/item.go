@@ -4,10 +4,10 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cluster/peer"
-	"github.com/overten/sluice/internal/rpcerror"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/proto/rpcerror"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server/metrics"
 )

@@ -11,9 +11,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/cluster/peer"
-	"github.com/overten/sluice/internal/account"
-	"github.com/overten/sluice/internal/rpcerror"
+	"github.com/overten/sluice/customer/account"
 	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/proto/rpcerror"
 )
 
 // resolveRun validates item.Run, and sets it.cost and it.lease. The lease gets its key and tier when the

@@ -10,12 +10,12 @@ import (
 
 	"google.golang.org/grpc/metadata"
 
-	"github.com/overten/sluice/internal/account"
-	"github.com/overten/sluice/internal/lookedup"
-	"github.com/overten/sluice/internal/rpcerror"
+	"github.com/overten/sluice/customer/account"
+	"github.com/overten/sluice/customer/lookup"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
-	"github.com/overten/sluice/server/lookup"
+	"github.com/overten/sluice/limiter/keyname"
+	"github.com/overten/sluice/proto/rpcerror"
 )
 
 // This file has what the resolver does about plans that only the application knows.
@@ -66,11 +66,11 @@ type unfinished struct {
 	mayRejoin bool
 }
 
-// callerIsGateway reports whether the caller has looked up its keys itself: see package lookedup.
+// callerIsGateway reports whether the caller has looked up its keys itself: see package keyname.
 func (r *resolver) callerIsGateway() bool {
 	l := &r.lookups
 	if !l.callerKnown {
-		l.callerKnown, l.callerIsGateway = true, len(metadata.ValueFromIncomingContext(r.ctx, lookedup.Metadata)) > 0
+		l.callerKnown, l.callerIsGateway = true, len(metadata.ValueFromIncomingContext(r.ctx, keyname.Metadata)) > 0
 	}
 	return l.callerIsGateway
 }
@@ -122,7 +122,7 @@ func (r *resolver) prepareFinish(it *resolved, item *Item, pending *lookup.Pendi
 	}
 	it.unfinished = &unfinished{mayRejoin: mayRejoin}
 	if r.rules.hasFallback {
-		it.unfinished.fallback = r.service.Hasher.Key(lookedup.UnverifiedKey(item.countedKey()))
+		it.unfinished.fallback = r.service.Hasher.Key(keyname.UnverifiedKey(item.countedKey()))
 	}
 	if pending != nil {
 		r.await(it, it.listed, pending, planAfter(pending, r.rules.policy))
@@ -192,7 +192,7 @@ func planOfSearch(a lookup.Answer, at rpcerror.Field) (account.Plan, error) {
 }
 
 func hashOfOrganization(id string) lookup.Hash {
-	return sha256.Sum256([]byte(lookedup.OrganizationKey(id)))
+	return sha256.Sum256([]byte(keyname.OrganizationKey(id)))
 }
 
 // await has finish wait for a lookup, and then give the item the result of plan, unless that is nil.

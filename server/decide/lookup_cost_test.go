@@ -7,12 +7,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/overten/sluice/customer/lookup"
+	"github.com/overten/sluice/customer/lookup/lookuptest"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/memnet"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
-	"github.com/overten/sluice/server/lookup"
-	"github.com/overten/sluice/server/lookup/lookuptest"
 	"github.com/overten/sluice/server/metrics"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/proto/rpcerror"
 )
 
 // Several items of one call have the same count if they name keys that have no limits of their own:

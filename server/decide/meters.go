@@ -4,10 +4,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/overten/sluice/internal/rpcerror"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/proto/rpcerror"
 )
 
 // resolveMeters validates the meters of an item, and sets it.meters to the same slice, which it sorts in place. it.place and

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/overten/sluice/cluster/diagnosis"
-	"github.com/overten/sluice/internal/account"
+	"github.com/overten/sluice/customer/account"
 )
 
 // WithOrganization is One for a proxy's request, which also counts for the key's organization: both

@@ -10,7 +10,7 @@ import (
 	grpcpeer "google.golang.org/grpc/peer"
 
 	"github.com/overten/sluice/cluster/peer"
-	"github.com/overten/sluice/internal/rpcerror"
+	"github.com/overten/sluice/proto/rpcerror"
 	"github.com/overten/sluice/server/internal/admission"
 	"github.com/overten/sluice/server/metrics"
 )

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/overten/sluice/cluster/peer"
-	"github.com/overten/sluice/internal/account"
+	"github.com/overten/sluice/customer/account"
 	"github.com/overten/sluice/limiter"
 )
 

@@ -11,10 +11,10 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/cluster/diagnosis"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/throttle"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
-	"github.com/overten/sluice/limiter/policy"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server/metrics"
 	"github.com/overten/sluice/server/topkeys"

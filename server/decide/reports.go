@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
 )
 
 // A Claim is the result of [Service.ClaimReports] for one item.

@@ -6,12 +6,12 @@ import (
 	"slices"
 
 	"github.com/overten/sluice/cluster/peer"
-	"github.com/overten/sluice/internal/account"
-	"github.com/overten/sluice/internal/rpcerror"
+	"github.com/overten/sluice/customer/account"
+	"github.com/overten/sluice/customer/lookup"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
-	"github.com/overten/sluice/limiter/policy"
-	"github.com/overten/sluice/server/lookup"
+	"github.com/overten/sluice/proto/rpcerror"
 	"github.com/overten/sluice/server/metrics"
 )
 

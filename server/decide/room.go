@@ -1,10 +1,10 @@
 package decide
 
 import (
-	"github.com/overten/sluice/internal/account"
-	"github.com/overten/sluice/internal/lookedup"
+	"github.com/overten/sluice/customer/account"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/limiter/keyname"
 )
 
 // This file tells the key table how much room each count is entitled to: see limiter/secondary.go.
@@ -15,14 +15,14 @@ import (
 // noteRoom sets what classify needs to know about the item's key. of is what the policy says about it.
 func (r *resolver) noteRoom(it *resolved, item *Item, of *policy.Resolution) {
 	switch {
-	case lookedup.IsItem(item.Key):
+	case keyname.IsItem(item.Key):
 		it.classIfUnknown = limiter.ClassItem
-	case lookedup.IsAddress(item.Key):
+	case keyname.IsAddress(item.Key):
 		it.classIfUnknown = limiter.ClassSecondary
 	default:
 		it.classIfUnknown = r.rules.coverage.UnknownKeyClass()
 	}
-	it.isMadeUp = of.LookUp && !lookedup.IsAPIKey(item.Key)
+	it.isMadeUp = of.LookUp && !keyname.IsAPIKey(item.Key)
 	if item.Scope != "" {
 		it.scopeOf = r.service.Hasher.Key(item.Key).Sponsor()
 	}

@@ -1,8 +1,8 @@
 package decide
 
 import (
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/keynames"
 	"github.com/overten/sluice/server/metrics"
 )

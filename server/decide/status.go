@@ -5,14 +5,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/overten/sluice/internal/account"
-	"github.com/overten/sluice/internal/lookedup"
-	"github.com/overten/sluice/limiter/policy"
-	"github.com/overten/sluice/server/lookup"
+	"github.com/overten/sluice/customer/account"
+	"github.com/overten/sluice/customer/lookup"
+	"github.com/overten/sluice/customer/policy"
+	"github.com/overten/sluice/limiter/keyname"
 )
 
 // This file applies the most severe status to an item whose limits don't come from this node's own
-// lookup, but from the policy, a gateway or the call. server/lookup/verify.go says when it waits.
+// lookup, but from the policy, a gateway or the call. customer/lookup/verify.go says when it waits.
 
 // gatewayPatience replaces lookup.Patience for a gateway's call, which has waited for a lookup already.
 const gatewayPatience = 250 * time.Millisecond
@@ -54,14 +54,14 @@ type verification struct {
 func (r *resolver) askForStatus(it *resolved, item *Item, of *policy.Resolution) (lookup.Answer, *lookup.Pending, lookup.Hash) {
 	p, key, hash, verify := r.rules.policy, item.Key, of.SHA256, r.service.Lookups.Verify
 	switch {
-	case lookedup.IsUnverifiedKey(key) && p.KeyLookup() != nil: // a gateway's lookup has just failed, so a new key may be a made-up one
+	case keyname.IsUnverifiedKey(key) && p.KeyLookup() != nil: // a gateway's lookup has just failed, so a new key may be a made-up one
 		var ok bool
-		if key, ok = lookedup.APIKeyOf(key); !ok {
+		if key, ok = keyname.APIKeyOf(key); !ok {
 			return lookup.Answer{}, nil, hash
 		}
 		hash, verify = sha256.Sum256([]byte(key)), r.service.Lookups.VerifyCached
 		r.restrict(it, account.OfKey(new(p.Listed(hash))))
-	case !lookedup.IsAPIKey(key) || !p.KeyLookup().Covers(key):
+	case !keyname.IsAPIKey(key) || !p.KeyLookup().Covers(key):
 		return lookup.Answer{}, nil, hash
 	case !of.Known && !of.LookUp: // the call's tier has any_key, so the key may be anything, such as a login
 		hash, verify = sha256.Sum256([]byte(key)), r.service.Lookups.VerifyCached

@@ -8,14 +8,14 @@ import (
 
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/cluster/peer"
-	"github.com/overten/sluice/internal/account"
-	"github.com/overten/sluice/internal/rpcerror"
+	"github.com/overten/sluice/customer/account"
+	"github.com/overten/sluice/customer/lookup"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/proto/rpcerror"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server/internal/admission"
-	"github.com/overten/sluice/server/lookup"
 )
 
 // A UsageReader reads the usage of keys at their holders. cluster.Node and cluster.Alone implement it.

@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/overten/sluice/internal/lookedup"
 	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/limiter/keyname"
 	envoyv1 "github.com/overten/sluice/proto/sluice/envoy/v1"
 	"github.com/overten/sluice/server/answer"
 	"github.com/overten/sluice/server/api"
@@ -68,7 +68,7 @@ func (s *authz) check(ctx context.Context, req *envoyv1.Attributes) (*envoyv1.Ch
 		id, changed = rand.Text(), true
 	}
 	r := unknownKey
-	if key != "" && !lookedup.IsAddress(key) { // a client must not use up an address's limit
+	if key != "" && !keyname.IsAddress(key) { // a client must not use up an address's limit
 		item := rt.item(key, request.GetId(), s.Fields)
 		if isIdempotent(ctx) {
 			item.IdempotencyKey = text(request.GetId())

@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
 	envoyv1 "github.com/overten/sluice/proto/sluice/envoy/v1"
 	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/metrics"

@@ -12,8 +12,8 @@ import (
 
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
 	envoyv1 "github.com/overten/sluice/proto/sluice/envoy/v1"
 	"github.com/overten/sluice/server/decide"
 )

@@ -9,8 +9,8 @@ import (
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
 
-	"github.com/overten/sluice/internal/lookedup"
 	"github.com/overten/sluice/internal/testlog"
+	"github.com/overten/sluice/limiter/keyname"
 	"github.com/overten/sluice/server"
 )
 
@@ -42,7 +42,7 @@ func TestUnderscoresMakeNoOtherHeader(t *testing.T) {
 
 func TestNoClientCanChooseAnInternalKey(t *testing.T) {
 	r := start(t, nil)
-	for _, key := range []string{"ip:203.0.113.7", "ip:2001:db8::/64", lookedup.OrganizationKey("org_17"), lookedup.NewItem("free").Key()} {
+	for _, key := range []string{"ip:203.0.113.7", "ip:2001:db8::/64", keyname.OrganizationKey("org_17"), keyname.NewItem("free").Key()} {
 		for _, headers := range [][]string{{"x-api-key", key}, {"authorization", "Bearer " + key}} {
 			if got := r.authorize(t, nil, headers...).GetDeniedResponse().GetStatus().GetCode(); got != 401 {
 				t.Errorf("external authorization with %v: %v, want 401", headers, got)

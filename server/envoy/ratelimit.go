@@ -10,9 +10,9 @@ import (
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc/status"
 
-	"github.com/overten/sluice/internal/lookedup"
-	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/limiter/keyname"
+	"github.com/overten/sluice/proto/rpcerror"
 	envoyv1 "github.com/overten/sluice/proto/sluice/envoy/v1"
 	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/metrics"
@@ -112,7 +112,7 @@ func (s *rateLimit) byKeys(ctx context.Context, c *rateLimitCall, req *envoyv1.R
 			return nil, s.reportInvalid(ctx, err)
 		case !hasKey:
 			keyless++
-		case !contract.ValidAPIKey(item.Key), lookedup.IsAddress(item.Key): // a client must not use up an address's limit
+		case !contract.ValidAPIKey(item.Key), keyname.IsAddress(item.Key): // a client must not use up an address's limit
 			all[i] = &unknownKey
 		default:
 			item.ExpectsReport, item.MayBeReport = item.Cost <= 1, item.Cost > 1

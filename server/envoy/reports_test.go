@@ -9,8 +9,8 @@ import (
 	commonv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/common/ratelimit/v3"
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/testlog"
-	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server"
 )
 

@@ -9,8 +9,8 @@ import (
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 	"google.golang.org/protobuf/types/known/structpb"
 
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
 	envoyv1 "github.com/overten/sluice/proto/sluice/envoy/v1"
 	"github.com/overten/sluice/server/envoy/rules"
 	"github.com/overten/sluice/server/metrics"

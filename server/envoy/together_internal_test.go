@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/envoy/rules"
 )

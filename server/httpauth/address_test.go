@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/overten/sluice/internal/lookedup"
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/customer/policy"
+	"github.com/overten/sluice/limiter/keyname"
 	"github.com/overten/sluice/server"
 	"github.com/overten/sluice/server/httpauth"
 )
@@ -14,7 +14,7 @@ func TestNoClientCanChooseAnInternalKey(t *testing.T) {
 	r := start(t, nil)
 	const address = "ip:203.0.113.7"
 	for _, internal := range []string{
-		address, "ip:2001:db8::/64", lookedup.OrganizationKey("org_17"), lookedup.NewItem("free").Key(), lookedup.UnverifiedKey(key),
+		address, "ip:2001:db8::/64", keyname.OrganizationKey("org_17"), keyname.NewItem("free").Key(), keyname.UnverifiedKey(key),
 	} {
 		for _, path := range []string{"/v1/auth", "/v1/auth?lease=1", "/v1/idempotent-auth", "/v1/auth?address=0"} {
 			r.do("GET", path, "", "X-Api-Key", internal).wants(t, 401, noSuchKey)

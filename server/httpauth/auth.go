@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/overten/sluice/internal/lookedup"
 	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/limiter/keyname"
 	"github.com/overten/sluice/server/answer"
 	"github.com/overten/sluice/server/api"
 	"github.com/overten/sluice/server/decide"
@@ -147,7 +147,7 @@ func (s *Server) readRequest(r *http.Request, key string) (*authRequest, error) 
 	if query.Get("scoped") == "1" {
 		a.item.Key, a.item.Scope = cutScope(key, valueOf(r.Header, ScopeHeader))
 	}
-	if lookedup.IsAddress(key) {
+	if keyname.IsAddress(key) {
 		a.item.Key = keyOfAddress(a.item.Key, query.Get("address") == "1")
 	}
 	if s.Tokens == nil { // only a caller that has shown a token may set the tier and the cost

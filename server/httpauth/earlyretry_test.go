@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/server"
 )
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cluster"
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/server"
 	"github.com/overten/sluice/server/decide"
 )

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/overten/sluice/internal/rpcerror"
+	"github.com/overten/sluice/proto/rpcerror"
 	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/httpbody"
 	"github.com/overten/sluice/server/metrics"

@@ -19,8 +19,8 @@ import (
 	"sync/atomic"
 
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
 )
 
 // Seen has the listed keys for which this node had a call since it started: no more than the policy lists. The zero Seen

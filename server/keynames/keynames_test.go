@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/keynames"
 )
 

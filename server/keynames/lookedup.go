@@ -6,9 +6,9 @@ import (
 	"golang.org/x/text/unicode/norm"
 
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/customer/lookup"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
-	"github.com/overten/sluice/server/lookup"
 )
 
 // FindLookedUp returns the keys in cache that match q, and the organizations of cached keys that do.

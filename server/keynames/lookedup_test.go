@@ -6,12 +6,12 @@ import (
 	"testing"
 
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/customer/lookup"
+	"github.com/overten/sluice/customer/lookup/lookuptest"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/keynames"
-	"github.com/overten/sluice/server/lookup"
-	"github.com/overten/sluice/server/lookup/lookuptest"
 )
 
 // filledCache returns a cache with so many keys, all named Müller, each in an organization of its own.

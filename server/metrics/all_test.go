@@ -9,8 +9,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"google.golang.org/grpc/codes"
 
+	"github.com/overten/sluice/customer/lookup"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/server/lookup"
 )
 
 // everything returns the registry of a node with at least one value for each metric.

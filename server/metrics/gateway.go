@@ -7,7 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/overten/sluice/server/lookup"
+	"github.com/overten/sluice/customer/lookup"
 )
 
 // An Outcome is the result of a request to a gateway.

@@ -3,7 +3,7 @@ package metrics
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/overten/sluice/server/lookup"
+	"github.com/overten/sluice/customer/lookup"
 )
 
 var (

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/server/lookup"
+	"github.com/overten/sluice/customer/lookup"
 )
 
 func TestFeedLagIsExportedOnlyWithAFeed(t *testing.T) {

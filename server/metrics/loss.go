@@ -7,7 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/customer/policy"
 )
 
 // ReportLosses counts and logs what the previous policy had and the new one lacks. That may be a file that was cut off

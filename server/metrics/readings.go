@@ -5,8 +5,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/overten/sluice/customer/lookup"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/server/lookup"
 )
 
 // Readings are values that the node keeps anyway. They are read when Prometheus collects.

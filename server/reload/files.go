@@ -5,11 +5,11 @@ import (
 	"errors"
 	"sync/atomic"
 
+	"github.com/overten/sluice/customer/lookup"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/filewatch"
 	"github.com/overten/sluice/internal/tick"
-	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/envoy/rules"
-	"github.com/overten/sluice/server/lookup"
 )
 
 // A source is the policy file, or the file or folder with the rules for Envoy.

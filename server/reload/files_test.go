@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/server/metrics"
 )
 

@@ -10,9 +10,9 @@ import (
 	"sync/atomic"
 
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/chanlock"
 	"github.com/overten/sluice/internal/filewatch"
-	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/envoy"
 	"github.com/overten/sluice/server/envoy/rules"
 	"github.com/overten/sluice/server/metrics"

@@ -2,7 +2,7 @@ package reload
 
 import (
 	"github.com/overten/sluice/cluster/peer"
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/server/envoy/rules"
 )
 

@@ -2,8 +2,8 @@ package reload
 
 import (
 	"github.com/overten/sluice/cluster"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/envoy"
 	"github.com/overten/sluice/server/envoy/rules"
 )

@@ -8,9 +8,9 @@ import (
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
-	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/internal/testfill"
 	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/proto/rpcerror"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server/api"
 	"github.com/overten/sluice/server/decide"

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/overten/sluice/internal/rpcerror"
+	"github.com/overten/sluice/proto/rpcerror"
 )
 
 // A long answer stays in memory until its client reads it, which HTTP/2 lets a client put off for as long as it likes while

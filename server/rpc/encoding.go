@@ -8,8 +8,8 @@ import (
 	"google.golang.org/grpc/encoding"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/proto/rpcerror"
 	"github.com/overten/sluice/server/secure"
 	"github.com/overten/sluice/server/secure/securerpc"
 )

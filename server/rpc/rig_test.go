@@ -18,11 +18,11 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/memnet"
 	"github.com/overten/sluice/internal/testlog"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/internal/admission/admissiontest"

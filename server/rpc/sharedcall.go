@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/proto/rpcerror"
 	"github.com/overten/sluice/server/api"
 	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/internal/admission"

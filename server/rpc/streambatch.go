@@ -3,7 +3,7 @@ package rpc
 import (
 	"google.golang.org/grpc/mem"
 
-	"github.com/overten/sluice/internal/rpcerror"
+	"github.com/overten/sluice/proto/rpcerror"
 	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/internal/admission"
 	"github.com/overten/sluice/server/metrics"

@@ -19,8 +19,8 @@ import (
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/internal/memnet"
-	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/proto/rpcerror"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server/metrics"
 )

@@ -16,8 +16,8 @@ import (
 
 	"github.com/overten/sluice/bench/internal/audit"
 	"github.com/overten/sluice/internal/memnet"
-	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/proto/rpcerror"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 

@@ -16,8 +16,8 @@ import (
 	"github.com/overten/sluice/bench/internal/gateway"
 	"github.com/overten/sluice/bench/internal/verdict"
 	nodes "github.com/overten/sluice/cluster"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/testwait"
-	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server"
 )
 

@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/tap"
 
-	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/proto/rpcerror"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 

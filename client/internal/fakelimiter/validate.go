@@ -4,8 +4,8 @@ import (
 	"cmp"
 
 	"github.com/overten/sluice/client/internal/tierfield"
-	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/proto/rpcerror"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 

@@ -13,7 +13,7 @@ type edit struct{ file, old, new string }
 
 // edits break each thing once that users rely on, and add some that they don't have yet.
 var edits = []edit{
-	{"limiter/policy/policy.go", "func Default() *Policy", "func Default(...int) *Policy"},
+	{"customer/policy/policy.go", "func Default() *Policy", "func Default(...int) *Policy"},
 	{"limiter/contract/task.go", "func ParseFailedTask(", "func parseFailedTask("},
 	{"proto/sluice/v1/rate_limiter.proto", "string run_id = 3;", ""},
 	{"client/client.go", "\nfunc New(", "\nfunc Added() {}\n\nfunc New("},
@@ -21,9 +21,9 @@ var edits = []edit{
 	{"cmd/sluice/serve.go", `"label", ""`, `"tag", ""`},
 	{"cmd/sluice/serve.go", `"envoy-ratelimit", true`, `"envoy-ratelimit", false`},
 	{"cmd/sluice/version.go", `StringVarP(&output, "output", "o"`, `StringVarP(&output, "output", ""`},
-	{"limiter/policy/schema.go", `"max_body"`, `"largest_body"`},
-	{"limiter/policy/schema.go", `"keys", "require_known_keys", `, `"keys", "require_known_keys", "added", `},
-	{"cmd/sluice/internal/gateway/load.go", `"sync_ceiling"`, `"ceiling"`},
+	{"customer/policy/schema.go", `"max_body"`, `"largest_body"`},
+	{"customer/policy/schema.go", `"keys", "require_known_keys", `, `"keys", "require_known_keys", "added", `},
+	{"gateway/load.go", `"sync_ceiling"`, `"ceiling"`},
 	{"server/admin/probes/probes.go", `"/livez"`, `"/alive"`},
 	{"server/metrics/readings.go", `"sluice_members"`, `"sluice_nodes"`},
 	{"server/metrics/collect.go", `[]string{"method", "code"}`, `[]string{"call", "code"}`},
@@ -33,7 +33,7 @@ var edits = []edit{
 // reported is the report about the edits.
 const reported = `
 package limiter/contract: ParseFailedTask: removed
-package limiter/policy: Default: changed from func() *Policy to func(...int) *Policy
+package customer/policy: Default: changed from func() *Policy to func(...int) *Policy
 package server/admin/probes: Live: value changed from "/livez" to "/alive"
 proto/sluice/v1/rate_limiter.proto: Field "4" with name "explain" on message "CheckRequest" changed type from "bool" to "string".
 proto/sluice/v1/rate_limiter.proto: Previously present field "3" with name "run_id" on message "AcquireRequest" was deleted.

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cluster/peer"
+	limits "github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
-	limits "github.com/overten/sluice/limiter/policy"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 

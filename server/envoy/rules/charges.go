@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/customer/policy"
 )
 
 // maxNamed is how many rules or domains an error names.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/customer/policy"
 )
 
 // Wherever somebody has pasted an API key, no error and no warning repeats it.

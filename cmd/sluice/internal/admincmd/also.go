@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
-	"github.com/overten/sluice/internal/lookedup"
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/customer/policy"
+	"github.com/overten/sluice/limiter/keyname"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
@@ -61,7 +61,7 @@ func (f *alsoFlags) read(cmd *cobra.Command, subject *cli.KeyFlags, admin adminv
 	} else if name := subject.Typed(cmd); name != "" {
 		return nil, fmt.Errorf("--%s: has no effect here: add --by customer or --by key if the entry has that part, or remove --%[1]s", name)
 	}
-	item := lookedup.NewItem(f.tier)
+	item := keyname.NewItem(f.tier)
 	for _, part := range f.by {
 		if item, err = addPart(item, part, who); err != nil {
 			return nil, fmt.Errorf("--by: %w", err)
@@ -95,7 +95,7 @@ func findCustomer(cmd *cobra.Command, subject *cli.KeyFlags, admin adminv1.Admin
 	if err != nil || req.GetTier() == policy.OrganizationTier {
 		return customer{organization: req.GetKey()}, err
 	}
-	if lookedup.IsAddress(req.GetKey()) {
+	if keyname.IsAddress(req.GetKey()) {
 		address, err := addressKeyOf(req.GetKey())
 		return customer{address: address}, err
 	}
@@ -120,7 +120,7 @@ func findCustomer(cmd *cobra.Command, subject *cli.KeyFlags, admin adminv1.Admin
 }
 
 // addPart adds what one --by says to item. The error doesn't repeat the part, which may be a key by mistake.
-func addPart(item lookedup.Item, part string, who customer) (lookedup.Item, error) {
+func addPart(item keyname.Item, part string, who customer) (keyname.Item, error) {
 	switch kind, value, _ := strings.Cut(part, "="); {
 	case (part == "customer" || part == "key") && who.address != "":
 		return item.Address(who.address), nil
@@ -143,9 +143,9 @@ func addPart(item lookedup.Item, part string, who customer) (lookedup.Item, erro
 
 // addressKeyOf returns the key under which gateways count an address, which may be written as a key already.
 func addressKeyOf(value string) (string, error) {
-	address, err := netip.ParseAddr(strings.TrimSuffix(strings.TrimPrefix(value, lookedup.AddressPrefix), "/64"))
+	address, err := netip.ParseAddr(strings.TrimSuffix(strings.TrimPrefix(value, keyname.AddressPrefix), "/64"))
 	if err != nil {
 		return "", errors.New("the address must be an IP address, as in --by address=203.0.113.7 or --key ip:203.0.113.7")
 	}
-	return lookedup.AddressKey(address.Unmap().WithZone("")), nil
+	return keyname.AddressKey(address.Unmap().WithZone("")), nil
 }

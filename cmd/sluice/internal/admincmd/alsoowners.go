@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/customer/policy"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 

@@ -10,9 +10,9 @@ import (
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/cmd/sluice/internal/clitest"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 

@@ -13,9 +13,9 @@ import (
 
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/cmd/sluice/internal/usagecsv"
-	"github.com/overten/sluice/internal/rpcerror"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/proto/rpcerror"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 

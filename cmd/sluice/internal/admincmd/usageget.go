@@ -17,11 +17,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
+	"github.com/overten/sluice/customer/lookup"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/textfile"
-	"github.com/overten/sluice/limiter/policy"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
-	"github.com/overten/sluice/server/lookup"
 )
 
 const (

@@ -13,8 +13,8 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/admin/health"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/server/admin/health"
 )
 

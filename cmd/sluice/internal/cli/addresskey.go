@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/overten/sluice/internal/lookedup"
+	"github.com/overten/sluice/limiter/keyname"
 )
 
 var errRange = errors.New("gateways and proxies count each IPv4 address and each IPv6 /64 network by itself, " +
@@ -17,7 +17,7 @@ var errRange = errors.New("gateways and proxies count each IPv4 address and each
 // that gateways and proxies count. The error names that form.
 func CheckAddressKey(key string) error {
 	prefix, text, _ := strings.Cut(key, ":")
-	if !strings.EqualFold(prefix+":", lookedup.AddressPrefix) {
+	if !strings.EqualFold(prefix+":", keyname.AddressPrefix) {
 		return nil
 	}
 	network, ok := parseNetwork(text)
@@ -28,7 +28,7 @@ func CheckAddressKey(key string) error {
 	if hostBits > 64 || address.Is4() && hostBits > 0 {
 		return errRange
 	}
-	if counted := lookedup.AddressKey(address); counted != key {
+	if counted := keyname.AddressKey(address); counted != key {
 		return fmt.Errorf("gateways and proxies count this address as %s, so use that key", counted)
 	}
 	return nil

@@ -12,9 +12,9 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/internal/address"
-	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/internal/tlsprobe"
 	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/proto/rpcerror"
 )
 
 // errOverloaded says "a node", because the rejection may come from the key's holder.

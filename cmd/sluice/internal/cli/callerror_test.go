@@ -7,7 +7,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/client"
-	"github.com/overten/sluice/internal/rpcerror"
+	"github.com/overten/sluice/proto/rpcerror"
 )
 
 func TestOverloadIsExplained(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter/contract"
-	"github.com/overten/sluice/limiter/policy"
 )
 
 // A FieldError says that a field of a request is invalid. Its text names the flag that sets the field.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/customer/policy"
+	"github.com/overten/sluice/gateway/config"
 )
 
 // The API keys of the demo. They are public.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/client"
-	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/gateway"
 	"github.com/overten/sluice/limiter/contract"
 )
 

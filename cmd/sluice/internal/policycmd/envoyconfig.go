@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/textfile"
-	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/envoy/rules"
 )
 

@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/timezone"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/admin/health"
 	"github.com/overten/sluice/server/envoy/rules"
 )

@@ -9,13 +9,13 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
-	"github.com/overten/sluice/internal/account"
-	"github.com/overten/sluice/internal/lookedup"
+	"github.com/overten/sluice/customer/account"
+	"github.com/overten/sluice/customer/lookup"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/timezone"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/limiter/keyname"
 	"github.com/overten/sluice/server/admin/health"
-	"github.com/overten/sluice/server/lookup"
 )
 
 // policyKeyJSON is what a policy says of one key, as `policy check --key -o json` prints it.
@@ -66,7 +66,7 @@ func checkKey(ctx context.Context, p *policy.Policy, key string) (checkedKey, er
 	case err != nil || l == nil:
 	case r.LookUp:
 		k.ask(ctx, p)
-	case r.Known && (r.Status == policy.Revoked || !lookedup.IsAPIKey(key)):
+	case r.Known && (r.Status == policy.Revoked || !keyname.IsAPIKey(key)):
 		k.lookup = &keyLookupResult{Outcome: lookupListed}
 	case r.Known && l.Covers(key):
 		k.ask(ctx, p)

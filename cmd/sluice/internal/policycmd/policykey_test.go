@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/customer/policy"
 )
 
 // checkText returns what `sluice policy check` answers for a file with this text.

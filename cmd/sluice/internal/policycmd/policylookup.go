@@ -9,10 +9,10 @@ import (
 	"strings"
 
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
-	"github.com/overten/sluice/internal/account"
+	"github.com/overten/sluice/customer/account"
+	"github.com/overten/sluice/customer/lookup"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
-	"github.com/overten/sluice/server/lookup"
 )
 
 // keyLookupJSON is a policy's key_lookup, as `policy check -o json` prints it.

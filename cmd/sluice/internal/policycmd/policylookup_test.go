@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
-	"github.com/overten/sluice/limiter/policy"
-	"github.com/overten/sluice/server/lookup/lookuptest"
+	"github.com/overten/sluice/customer/lookup/lookuptest"
+	"github.com/overten/sluice/customer/policy"
 )
 
 // lookupPolicy returns an application and a policy that asks it. All secrets contain "secret".

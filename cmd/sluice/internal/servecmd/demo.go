@@ -20,7 +20,7 @@ import (
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/cmd/sluice/internal/demo"
-	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/gateway"
 	"github.com/overten/sluice/internal/address"
 	"github.com/overten/sluice/server"
 	"github.com/overten/sluice/server/secure"

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
-	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
+	"github.com/overten/sluice/gateway/config"
 	"github.com/overten/sluice/limiter"
 )
 

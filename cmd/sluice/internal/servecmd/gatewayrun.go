@@ -17,8 +17,8 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
-	"github.com/overten/sluice/cmd/sluice/internal/gateway"
-	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
+	"github.com/overten/sluice/gateway"
+	"github.com/overten/sluice/gateway/config"
 	"github.com/overten/sluice/internal/address"
 	"github.com/overten/sluice/server/admin/probes"
 	"github.com/overten/sluice/server/metrics"

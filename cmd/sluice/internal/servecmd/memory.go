@@ -7,7 +7,7 @@ import (
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
-	"github.com/overten/sluice/server/lookup"
+	"github.com/overten/sluice/customer/lookup"
 )
 
 // Estimates from which fitMemory computes --max-keys.

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/testlog"
-	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server"
 	"github.com/overten/sluice/server/secure/pkitest"
 )

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/internal/lookedup"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/shorttest"
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/limiter/keyname"
 )
 
 const callers = 64
@@ -95,8 +95,8 @@ routes:
 				want("acme", "acme", policy.OrganizationTier, "", 300)
 				for i := range 10 {
 					item, key, address := fmt.Sprint(i), fmt.Sprint("sk_live_", i%4), fmt.Sprint("192.0.2.", i%3)
-					want(item, lookedup.NewItem("item").Organization("acme").Value(item).Key(), "item", "", 40)
-					want(address, lookedup.NewItem("address").Address("ip:"+address).Key(), "address", "", 120)
+					want(item, keyname.NewItem("item").Organization("acme").Value(item).Key(), "item", "", 40)
+					want(address, keyname.NewItem("address").Address("ip:"+address).Key(), "address", "", 120)
 					want(key, key, "", "", 90)
 					want(key, key, "", "calls", 90)
 				}

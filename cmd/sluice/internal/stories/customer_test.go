@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
 )
 
 // A shape says where a customer's limits are.

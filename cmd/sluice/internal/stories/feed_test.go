@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/overten/sluice/server/lookup/lookuptest"
+	"github.com/overten/sluice/customer/lookup/lookuptest"
 )
 
 // This file has what differs when a story runs with the feed of changes.

@@ -18,10 +18,10 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/httplimit"
-	"github.com/overten/sluice/cmd/sluice/internal/gateway"
-	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
+	"github.com/overten/sluice/customer/policy"
+	"github.com/overten/sluice/gateway"
+	"github.com/overten/sluice/gateway/config"
 	"github.com/overten/sluice/limiter/contract"
-	"github.com/overten/sluice/limiter/policy"
 )
 
 // This file has the ways that are built on the Go client. Both are in front of a real API.

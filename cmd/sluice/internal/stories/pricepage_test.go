@@ -10,7 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/overten/sluice/cmd/sluice/internal/gateway/config"
+	"github.com/overten/sluice/gateway/config"
 )
 
 const pricePage = "../../../../docs/price-page.md"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/customer/policy"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 

@@ -17,9 +17,9 @@ import (
 	"time"
 
 	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testwait"
-	"github.com/overten/sluice/limiter/policy"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cluster/gossip/gossiptest"
+	"github.com/overten/sluice/customer/lookup/lookuptest"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/shorttest"
 	"github.com/overten/sluice/internal/testhook"
-	"github.com/overten/sluice/server/lookup/lookuptest"
 )
 
 func TestMain(m *testing.M) {

@@ -16,12 +16,12 @@ import (
 
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/customer/lookup/lookuptest"
+	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/testlog"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server"
-	"github.com/overten/sluice/server/lookup/lookuptest"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/customer/policy"
 )
 
 // The names of the known columns.

@@ -10,9 +10,9 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
+	"github.com/overten/sluice/customer/lookup"
 	"github.com/overten/sluice/internal/textfile"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/server/lookup"
 )
 
 const exportAsText = "export the data again, and format this column as text before a spreadsheet reads it"

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/overten/sluice/internal/lookedup"
 	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/keyname"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	"github.com/overten/sluice/server/admin/health"
 )
@@ -132,7 +132,7 @@ func hideLongWait(c *adminv1.Cause) {
 	isRateLimit := slices.Contains([]adminv1.CauseKind{
 		adminv1.CauseKind_CAUSE_KIND_WINDOW, adminv1.CauseKind_CAUSE_KIND_TOKEN_BUCKET, adminv1.CauseKind_CAUSE_KIND_FIXED_WINDOW,
 	}, c.GetKind())
-	short := isRateLimit && c.GetWaitMs() <= uint64(lookedup.MaxUnverifiedWait.Milliseconds())
+	short := isRateLimit && c.GetWaitMs() <= uint64(keyname.MaxUnverifiedWait.Milliseconds())
 	if !short && c.GetKind() != adminv1.CauseKind_CAUSE_KIND_SLOTS_FULL {
 		c.HttpStatus = http.StatusServiceUnavailable
 	}

@@ -1,0 +1,98 @@
+package account
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/overten/sluice/customer/policy"
+	"github.com/overten/sluice/limiter"
+)
+
+// An Entry is what the application says about an API key. It names its tiers, so it stays valid when
+// the policy changes.
+type Entry struct {
+	Key            Terms
+	OrganizationID string // empty if the key has no organization
+	Organization   Terms
+}
+
+// Terms are the fields that an entry has for a key or for an organization.
+type Terms struct {
+	Tier     string // a tier's name, or limits
+	Name     string
+	Quota    limiter.Quota
+	Status   policy.Status // Unknown if there is none
+	RenewsOn uint8         // 0 if there is none
+}
+
+// TermsOf returns the terms that result in this tier, which may be nil, and status.
+func TermsOf(tier *limiter.Tier, status policy.Status, name string) Terms {
+	t := Terms{Status: status, Name: name}
+	if tier != nil {
+		t.Tier, t.Quota = policy.NameWithRenewalDay(tier), tier.Quota()
+	}
+	return t
+}
+
+// SharesLimits reports whether the key has only the limits of its organization.
+func (e *Entry) SharesLimits() bool {
+	return e.OrganizationID != "" && (e.Key.Tier == "" || e.Key.Tier == policy.OrganizationTier)
+}
+
+// OfEntry returns the plan of a looked-up key. It fails if the key is active, and it or its organization
+// needs a tier that p lacks or doesn't allow. It allocates only for an error, or for a quota or limits that
+// were not used recently.
+func OfEntry(p *policy.Policy, e *Entry) (Plan, error) {
+	plan := Plan{Status: e.Key.Status, Source: Application}
+	var err error
+	if !e.SharesLimits() {
+		plan.Tier, err = e.Key.Resolve(p)
+	}
+	if e.OrganizationID != "" {
+		o, organizationErr := Organization(p, e.OrganizationID, e.Organization)
+		plan = plan.In(o, e.SharesLimits())
+		if err == nil && organizationErr != nil && plan.Status == policy.Active {
+			err = fmt.Errorf("organization: %w", organizationErr)
+		}
+	}
+	if err != nil && plan.Status == policy.Active {
+		return Plan{}, err
+	}
+	return plan, nil
+}
+
+// Organization returns the organization that has these terms in the application. If p lists it, the
+// policy's tier, name and billing day win. The application's quota still applies, and either side can
+// suspend it. With an error, the result has everything but a tier.
+func Organization(p *policy.Policy, id string, t Terms) (policy.Organization, error) {
+	if listed, ok := p.Organization(id); ok {
+		o := *listed
+		o.Status, o.Tier = o.Status.Within(t.Status), o.Tier.WithQuota(t.Quota)
+		return o, nil
+	}
+	tier, err := t.Resolve(p)
+	return policy.Organization{Name: id, DisplayName: t.Name, Status: t.Status, Tier: tier}, err
+}
+
+var errNoTier = errors.New("has neither tier nor limits: return one of the two")
+
+// Resolve returns the tier of t, with its billing day and its quota. Limits of the quota for which the
+// tier has no monthly window have no effect. The error begins with the name of the field.
+func (t *Terms) Resolve(p *policy.Policy) (*limiter.Tier, error) {
+	if t.Tier == "" {
+		return nil, errNoTier
+	}
+	if t.Tier == policy.OrganizationTier {
+		return nil, errors.New("tier: " + t.Tier + " is only valid for a key that has an organization")
+	}
+	tier, err := p.OfLookup(t.Tier)
+	switch {
+	case err == nil:
+		return tier.RenewingOn(int(t.RenewsOn)).WithQuota(t.Quota), nil
+	case policy.IsCallLimits(t.Tier):
+		return nil, fmt.Errorf("limits: %w", err)
+	case policy.Showable(t.Tier):
+		return nil, fmt.Errorf("tier: the policy has no tier %s: add the tier, or fix the application", t.Tier)
+	}
+	return nil, errors.New("tier: the policy has no tier with this name: add the tier, or fix the application")
+}

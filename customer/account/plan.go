@@ -1,0 +1,161 @@
+// Package account works out a customer's plan from the policy and from what the application says.
+//
+// It is the only place with that rule. Checks, usage reports, the admin API and the gateway get their
+// entries in different ways, and all pass them to the functions here, which are pure.
+package account
+
+import (
+	"github.com/overten/sluice/customer/policy"
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/contract"
+)
+
+// A Plan has the limits and the status of an API key or an organization. It is a value, and no method
+// changes it. The zero Plan is that of an unknown key.
+type Plan struct {
+	// Tier has the customer's quota and billing day. It may be nil unless the Status is Active.
+	Tier *limiter.Tier
+	// Status is the more severe of the key's and its organization's.
+	Status policy.Status
+	Source Source
+	Counts Counts
+	// Organization is the key's organization, or the one that the plan belongs to. It is zero if there is none.
+	Organization policy.Organization
+}
+
+// A Source says who has chosen a plan.
+type Source uint8
+
+// The sources.
+const (
+	Caller      Source = iota // nobody knows the key, so it has the tier that the call names, or the default tier
+	Policy                    // the policy lists the key or the organization
+	Application               // a key lookup has returned it
+	Gateway                   // sluice gateway has looked up the key, and sent its plan
+	Nobody                    // the key has to be looked up, and there is no result
+)
+
+// Counts says which counts a request takes from.
+type Counts uint8
+
+// The counts.
+const (
+	OwnCount          Counts = iota // the key's, because it has no organization
+	SharedCount                     // only the organization's, because the key has no limits of its own
+	BothCounts                      // the key's and its organization's
+	OrganizationCount               // that of the organization that the plan belongs to
+	FallbackCount                   // the one that a key uses while it can't be verified: see [Plan.Fallback]
+)
+
+// OfKey returns the plan of a key that is not looked up.
+func OfKey(r *policy.Resolution) Plan {
+	plan := Plan{Tier: r.Tier, Status: r.Status}
+	if r.Known {
+		plan.Source = Policy
+	}
+	if r.Organization != nil {
+		plan = plan.In(*r.Organization, r.OrganizationOnly)
+	}
+	return plan
+}
+
+// OfOrganization returns the plan of an organization itself.
+func OfOrganization(o policy.Organization, source Source) Plan {
+	return Plan{Tier: o.Tier, Status: o.Status, Source: source, Counts: OrganizationCount, Organization: o}
+}
+
+// Unverified returns the plan of a key or an organization about which the application has said nothing.
+// It allows no request.
+func Unverified() Plan { return Plan{Source: Nobody} }
+
+// In returns the plan of the key as a member of o. shared says that the key has no limits of its own.
+func (p Plan) In(o policy.Organization, shared bool) Plan {
+	p.Organization, p.Status, p.Counts = o, p.Status.Within(o.Status), BothCounts
+	if shared {
+		p.Tier, p.Counts = o.Tier, SharedCount
+	}
+	return p
+}
+
+// RestrictedBy returns p with the more severe of its own status and that of other. p comes from the
+// policy, a gateway or the call, and keeps its limits. other is what the application or this
+// process's policy says about the same key or organization.
+//
+// If other has no result, p applies unchanged. So it does if the application doesn't have the key,
+// except that a gateway's plan is only a copy of the application's entry, and ends with it.
+func (p Plan) RestrictedBy(other Plan) Plan {
+	switch {
+	case p.Status == policy.Unknown: // the key is rejected already, and stays so
+	case other.Source == Application && other.Status == policy.Unknown:
+		if p.Source == Gateway && p.Status == policy.Active {
+			p.Status = policy.Unknown
+		}
+	case p.Status.Within(other.Status) != p.Status:
+		if p.Status = other.Status; other.Organization.Status == other.Status {
+			p.Organization = other.Organization // so that the denial names the right subject
+		}
+	}
+	return p
+}
+
+// OfItsOrganization returns the plan of the key's organization. If the key may not be used, the
+// application need not describe the organization, and the result then has the key's status.
+func (p Plan) OfItsOrganization(rules *policy.Policy) Plan {
+	o := p.Organization
+	if o.Tier == nil {
+		return Plan{Status: p.Status, Source: p.Source, Organization: o}
+	}
+	if _, listed := rules.Organization(o.Name); listed {
+		return OfOrganization(o, Policy)
+	}
+	return OfOrganization(o, p.Source)
+}
+
+// IsLookedUp reports whether the plan comes from the application, or would if that had responded.
+func (p *Plan) IsLookedUp() bool { return p.Source >= Application }
+
+// IsKnown reports whether the policy or the application knows the key, which makes it a customer's.
+func (p *Plan) IsKnown() bool { return p.Source != Caller && p.Source != Nobody }
+
+// Refusal returns why the plan allows no request, or ReasonNone.
+func (p *Plan) Refusal() limiter.Reason {
+	switch {
+	case p.Status == policy.Active:
+		return limiter.ReasonNone
+	case p.Source == Nobody, p.Status == policy.Unrecognized:
+		return limiter.ReasonLookupPending
+	case p.Status == policy.Suspended:
+		return limiter.ReasonKeySuspended
+	case p.Status == policy.Revoked:
+		return limiter.ReasonKeyRevoked
+	}
+	return limiter.ReasonKeyUnknown
+}
+
+// Subject returns who is suspended or, if the plan is active, whose limits its Tier has. It is
+// NoSubject where there is no organization to tell the key from.
+func (p *Plan) Subject() contract.Subject {
+	switch {
+	case p.Counts == OrganizationCount:
+		return contract.OrganizationSubject
+	case p.Status == policy.Suspended && p.Organization.Status == policy.Suspended:
+		return contract.OrganizationSubject
+	case p.Status == policy.Suspended:
+		return contract.KeySubject
+	case p.Status != policy.Active:
+	case p.Counts == SharedCount:
+		return contract.OrganizationSubject
+	case p.Counts == BothCounts:
+		return contract.KeySubject
+	}
+	return contract.NoSubject
+}
+
+// Resolution returns the plan in the form that the policy has for listed keys.
+func (p Plan) Resolution() policy.Resolution {
+	r := policy.Resolution{Tier: p.Tier, Status: p.Status, OrganizationOnly: p.Counts == SharedCount}
+	if p.Counts == SharedCount || p.Counts == BothCounts {
+		r.Organization = &p.Organization
+	}
+	return r
+}

@@ -1,0 +1,70 @@
+package gateway
+
+import (
+	"crypto/sha256"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/overten/sluice/customer/policy"
+	"github.com/overten/sluice/limiter/keyname"
+)
+
+// clientAddress returns the IP address of the client that sent r, or the zero Addr if it is not known. That is the
+// address of the peer, unless the peer is a trusted proxy. Then it is the right-most address in X-Forwarded-For that
+// is not a trusted proxy, because the client itself may have written what is left of that. If an entry is not an
+// address, clientAddress returns the proxy that wrote the entry.
+func clientAddress(r *http.Request, trusted []netip.Prefix) netip.Addr {
+	addr := parseHop(r.RemoteAddr)
+	if !contains(trusted, addr) {
+		return addr
+	}
+	hops := strings.Split(strings.Join(r.Header.Values("X-Forwarded-For"), ","), ",")
+	for _, text := range slices.Backward(hops) {
+		hop := parseHop(strings.TrimSpace(text))
+		if !hop.IsValid() {
+			return addr
+		}
+		if addr = hop; !contains(trusted, addr) {
+			return addr
+		}
+	}
+	return addr
+}
+
+// parseHop returns the IP address in s, which may have a port or brackets. It returns the zero Addr if there is none.
+func parseHop(s string) netip.Addr {
+	if a, err := netip.ParseAddrPort(s); err == nil {
+		return plain(a.Addr())
+	}
+	if inner, ok := strings.CutPrefix(s, "["); ok {
+		s = strings.TrimSuffix(inner, "]")
+	}
+	a, err := netip.ParseAddr(s)
+	if err != nil {
+		return netip.Addr{}
+	}
+	return plain(a)
+}
+
+// plain returns the one form in which addresses are compared: IPv4 also for an IPv4 address in IPv6 notation, and no
+// zone.
+func plain(a netip.Addr) netip.Addr { return a.Unmap().WithZone("") }
+
+func contains(networks []netip.Prefix, a netip.Addr) bool {
+	return slices.ContainsFunc(networks, func(p netip.Prefix) bool { return p.Contains(a) })
+}
+
+// addressKeyOf returns the key under which the client that sent req is counted by its address.
+func (r *rules) addressKeyOf(req *http.Request) string {
+	return keyname.AddressKey(clientAddress(req, r.TrustedProxies))
+}
+
+// entryOfAddress returns the policy's entry for a result of addressKeyOf. It is zero if there is none.
+func (r *rules) entryOfAddress(key string) policy.Resolution {
+	if r.Policy.Keys() == 0 {
+		return policy.Resolution{}
+	}
+	return r.Policy.Listed(sha256.Sum256([]byte(key)))
+}

@@ -1,0 +1,109 @@
+package config
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"go.yaml.in/yaml/v4"
+
+	"github.com/overten/sluice/client/admit/keysource"
+	"github.com/overten/sluice/internal/httptext"
+	"github.com/overten/sluice/internal/yamlfile"
+)
+
+// keyFrom returns the sources in the list f, or nil if f is absent.
+func (d *decoder) keyFrom(f field) (sources keysource.List) {
+	if !d.Is(f, yaml.SequenceNode, "a list such as [bearer, {query: api_key}]") {
+		return nil
+	}
+	items, _ := d.Items(f)
+	if len(items) == 0 || len(items) > keysource.MaxSources {
+		d.Report(f, "must list 1 to %d places, such as [bearer, {query: api_key}]: omit the field to use bearer and X-Api-Key", keysource.MaxSources)
+		return nil
+	}
+	for _, item := range items {
+		sources = append(sources, d.keySource(item))
+	}
+	return sources
+}
+
+func (d *decoder) keySource(f field) keysource.Source {
+	const forms = "bearer, basic, {basic: password}, {scheme: NAME}, {header: NAME}, {query: NAME} or {trusted_header: NAME}"
+	switch {
+	case f.Value.Value == "bearer":
+		return keysource.Bearer()
+	case f.Value.Value == "basic":
+		return keysource.Source{Kind: keysource.BasicUser}
+	case f.Value.Kind != yaml.MappingNode:
+		d.Report(f, "must be %s", forms)
+		return keysource.Source{}
+	}
+	m, _ := d.Mapping(f, "basic", "scheme", "header", "query", "trusted_header")
+	if len(f.Value.Content) != 2 {
+		d.Report(f, "must have exactly one field: give each place its own entry, as in [{header: X-Auth-Token}, {query: api_key}]")
+	}
+	s := keysource.Source{Kind: keysource.BasicUser}
+	switch {
+	case d.choice(m.Get("basic"), "user", "password"):
+		s.Kind = keysource.BasicPassword
+	case d.text(m.Get("scheme"), &s.Name):
+		s.Kind = keysource.Scheme
+	case d.text(m.Get("header"), &s.Name):
+		s.Kind = keysource.Header
+	case d.text(m.Get("query"), &s.Name):
+		s.Kind = keysource.Query
+	case d.text(m.Get("trusted_header"), &s.Name):
+		s.Kind = keysource.TrustedHeader
+	}
+	return s
+}
+
+func (c *Config) keyFromProblems() (found []problem) {
+	for i, s := range c.KeyFrom {
+		report := func(text string) {
+			found = append(found, problem{Field: yamlfile.Index("key_from", i), Text: text})
+		}
+		isOpenToo := func(other keysource.Source) bool {
+			return other.Kind == keysource.Header && httptext.SameName(other.Name, s.Name)
+		}
+		switch err := s.Check(); {
+		case err != nil:
+			report(err.Error())
+		case s.Kind == keysource.TrustedHeader && len(c.TrustedProxies) == 0:
+			report("a trusted_header counts only from a trusted proxy: add the proxy's address to trusted_proxies")
+		case s.Kind == keysource.TrustedHeader && slices.ContainsFunc(c.KeyFrom, isOpenToo):
+			report("this header is also listed as a header that any client may send: remove one of the two entries")
+		case s.Kind == keysource.TrustedHeader && len(c.KeyPrefixes) == 0 && c.clientsSendKeys():
+			report("a client could send a customer's ID as its API key, and be taken for that customer: " +
+				"set key_prefixes to a prefix that no ID has, or keep only trusted_header in key_from")
+		}
+	}
+	if i := slices.IndexFunc(c.KeyFrom, isUnusualSource); i >= 0 && c.UpstreamKey != "" && c.UpstreamKeyHeader == "" {
+		found = append(found, problem{Field: "upstream_key_file", Text: fmt.Sprintf(
+			"with %v in key_from, the gateway can't tell where the upstream expects its key: add upstream_key_header, such as Authorization",
+			c.KeyFrom[i])})
+	}
+	return found
+}
+
+// isUnusualSource reports whether s is none of the two that the gateway has without key_from.
+func isUnusualSource(s keysource.Source) bool {
+	return s != keysource.Bearer() && (s.Kind != keysource.Header || !httptext.SameName(s.Name, "X-Api-Key"))
+}
+
+// clientsSendKeys reports whether a key can come from anyone but a trusted proxy.
+func (c *Config) clientsSendKeys() bool {
+	return len(c.KeyFrom) == 0 || slices.ContainsFunc(c.KeyFrom, func(s keysource.Source) bool { return s.Kind != keysource.TrustedHeader })
+}
+
+func (c *Config) keyFromMistakes() (all []Mistake) {
+	if !c.KeyFrom.Has(keysource.TrustedHeader) {
+		return nil
+	}
+	if slices.ContainsFunc(c.TrustedProxies, func(p netip.Prefix) bool { return p.Bits() == 0 }) {
+		all = append(all, Mistake{Text: "anyone can name any customer in the trusted_header, because trusted_proxies has all addresses: " +
+			"list only your proxies"})
+	}
+	return all
+}

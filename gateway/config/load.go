@@ -1,0 +1,278 @@
+package config
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"go.yaml.in/yaml/v4"
+
+	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/customer/policy"
+	"github.com/overten/sluice/internal/textfile"
+	"github.com/overten/sluice/internal/yamlfile"
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/contract"
+)
+
+// namedFiles read the files that a configuration names, by their paths as it has them.
+type namedFiles struct {
+	policy      func(string) (*policy.Policy, error)
+	upstreamKey func(string) (string, error)
+
+	hadUpstreamKey bool // the configuration that is in use has one
+}
+
+// parseConfig returns the configuration in data, and its problems in the order of their lines. If there are problems,
+// only LimitingOff of the Config may be used. open reads the files that it names. It sets the defaults, validates the result, and masks API keys
+// in the problems.
+func parseConfig(data []byte, open namedFiles) (Config, []problem) {
+	d := newDecoder()
+	c := Default()
+	if root := d.document(data); root != nil {
+		d.config(&c, yamlfile.Root(root), open)
+	}
+	if len(d.Problems) == 0 {
+		for _, p := range append(c.problems(), c.customerProblems(open.hadUpstreamKey)...) {
+			p.Line = d.line(p.Field)
+			d.Problems = append(d.Problems, p)
+		}
+	}
+	if kind, line := textfile.Kind(data); len(d.Problems) > 0 && kind != "" && kind != textfile.GatewayConfig {
+		text := "this seems to be " + kind + ". See docs/sluice-gateway.md for the format of --config"
+		if kind == textfile.Policy {
+			text = "this seems to be a policy: pass the gateway's configuration to --config, and set its policy field to this file"
+		}
+		return c, []problem{{Line: line, Text: text}}
+	}
+	c.redact(d.Problems)
+	slices.SortStableFunc(d.Problems, func(a, b problem) int { return cmp.Compare(a.Line, b.Line) })
+	return c, d.Problems
+}
+
+// topFields are the fields at the top level of the file.
+var topFields = []string{
+	"limiter", "target_only", "fail", "allowance", "timeout", "lookup_timeout", "limiting", "policy", "key_prefixes", "key_from",
+	"anonymous", "trusted_proxies", "cors", "refusals", "errors", "sync_ceiling", "memory", "upstream_key_file",
+	"upstream_key_header", "upstream_proxy", "on_denial", "charge", "models", "routes",
+}
+
+// flagsNotFields are flags of the gateway that people look for in its file.
+var flagsNotFields = []string{"upstream", "listen", "admin"}
+
+// config stores the fields of root, which is the whole file, in c. c must have the defaults. It reports what it cannot read as
+// problems of d, but does not validate c as a whole. open reads the policy and the upstream's key, if root names their files.
+func (d *decoder) config(c *Config, root field, open namedFiles) {
+	m, _ := d.Mapping(root, topFields...)
+	for i, p := range d.Problems {
+		if slices.Contains(flagsNotFields, p.Field) {
+			d.Problems[i].Text = "is a flag of sluice gateway, not a field of this file: use --" + p.Field
+		}
+	}
+	d.addresses(m.Get("limiter"), &c.Limiter)
+	c.TargetOnly = d.Bool(m.Get("target_only"))
+	d.failPolicy(m.Get("fail"), &c.Fail)
+	c.Allowance = d.allowance(m.Get("allowance"))
+	d.duration(m.Get("timeout"), &c.Timeout)
+	c.HasTimeout = m.Get("timeout").Given()
+	d.duration(m.Get("lookup_timeout"), &c.LookupTimeout)
+	c.LimitingOff = d.choice(m.Get("limiting"), "on", "off")
+	d.duration(m.Get("sync_ceiling"), &c.SyncCeiling)
+	d.memory(m.Get("memory"), &c.Memory)
+	var file string
+	if f := m.Get("policy"); d.text(f, &file) {
+		if p, err := open.policy(file); err != nil {
+			d.Report(f, "%v", err)
+		} else {
+			c.Policy = p
+		}
+	}
+	if f := m.Get("upstream_key_file"); d.text(f, &file) {
+		var err error
+		if c.UpstreamKey, err = open.upstreamKey(file); err != nil {
+			d.Report(f, "%v", err)
+		}
+	}
+	d.text(m.Get("upstream_key_header"), &c.UpstreamKeyHeader)
+	d.text(m.Get("upstream_proxy"), &c.UpstreamProxy)
+	anonymous, _ := d.Mapping(m.Get("anonymous"), "tier")
+	d.text(anonymous.Get("tier"), &c.Anonymous.Tier)
+	if f := m.Get("key_prefixes"); f.Given() {
+		c.KeyPrefixes = d.texts(f, "")
+	}
+	c.KeyFrom = d.keyFrom(m.Get("key_from"))
+	c.OnDenial = d.lockout(m.Get("on_denial"))
+	c.Charge = d.charge(m.Get("charge"))
+	d.cors(m.Get("cors"), &c.CORS)
+	d.refusals(m.Get("refusals"), c)
+	c.PassErrors = d.choice(m.Get("errors"), "replace", "pass")
+	proxies, _ := d.Items(m.Get("trusted_proxies"))
+	for _, f := range proxies {
+		c.TrustedProxies = append(c.TrustedProxies, d.network(f))
+	}
+	c.Models = d.models(m.Get("models"))
+	routes, _ := d.Items(m.Get("routes"))
+	for _, f := range routes {
+		c.Routes = append(c.Routes, d.route(f))
+	}
+}
+
+// allowance returns the rates in the mapping f, with defaults for those that it lacks, or nil if f is absent.
+func (d *decoder) allowance(f field) *client.Allowance {
+	if !f.Given() {
+		return nil
+	}
+	m, _ := d.Mapping(f, "per_key", "total")
+	var perKey, total uint32 = client.DefaultAllowancePerKey, client.DefaultAllowanceTotal
+	d.number(m.Get("per_key"), maxAllowance, &perKey)
+	d.number(m.Get("total"), maxAllowance, &total)
+	return &client.Allowance{PerKey: int(perKey), Total: int(total)}
+}
+
+// addresses stores a text or a list of texts in *to, separated by commas. If f is absent, *to stays. An empty list, and an item
+// that is empty or no text, are reported as problems of d. It does not check that the texts are addresses.
+func (d *decoder) addresses(f field, to *string) {
+	if !f.Given() || f.Value.Kind != yaml.SequenceNode {
+		d.text(f, to)
+	} else if all := d.texts(f, "must name at least one node"); len(all) > 0 {
+		*to = strings.Join(all, ",")
+	}
+}
+
+// route returns the route that the mapping f describes. It reports wrong fields, and a missing pattern, as problems of d; the
+// route must not be used then. It checks neither the pattern's syntax nor whether the fields fit together.
+func (d *decoder) route(f field) Route {
+	var r Route
+	m, ok := d.Mapping(f, "pattern", "run", "tiers", "public", "unlimited", "cost", "cost_header", "meters", "also",
+		"api", "usage", "plain_usage", "max_answer_reservation", "show", "errors", "host")
+	if ok && !m.Get("pattern").Given() {
+		d.Report(f, "pattern is required")
+	}
+	d.text(m.Get("pattern"), &r.Pattern)
+	r.Run, r.Public, r.Unlimited = d.Bool(m.Get("run")), d.Bool(m.Get("public")), d.Bool(m.Get("unlimited"))
+	r.Meters = d.meters(m.Get("meters"))
+	r.Also = d.also(m.Get("also"), r.Pattern)
+	d.text(m.Get("api"), (*string)(&r.API))
+	d.text(m.Get("usage"), &r.Usage)
+	d.text(m.Get("plain_usage"), &r.PlainUsage)
+	d.number(m.Get("max_answer_reservation"), int64(limiter.MaxCost), &r.MaxAnswerReservation)
+	var show string
+	if f := m.Get("show"); d.text(f, &show) && show != "usage" {
+		d.Report(f, "must be usage, is %q", show)
+	}
+	r.ShowUsage = show != ""
+	r.PassErrors, r.KeepHost = d.choice(m.Get("errors"), "replace", "pass"), d.choice(m.Get("host"), "upstream", "keep")
+	r.ReplaceErrors = m.Get("errors").Given() && !r.PassErrors
+	if cost := m.Get("cost"); cost.Given() && cost.Value.Value == "0" && len(r.meterNames()) > 0 {
+		r.MetersOnly = true
+	} else {
+		d.number(cost, int64(limiter.MaxCost), &r.Cost)
+	}
+	d.text(m.Get("cost_header"), &r.CostHeader)
+	r.Tiers = d.texts(m.Get("tiers"), "must list at least one tier: omit the field to allow all tiers")
+	return r
+}
+
+// choice returns true if f is the word other, and false if f is the word usual or absent. Any other value is reported as a
+// problem of d, and gives false.
+func (d *decoder) choice(f field, usual, other string) bool {
+	word := usual
+	if f.Given() && f.Value.Tag == "!!bool" {
+		d.Report(f, "must be %s or %s, is %s", other, usual, f.Value.Value)
+		return false
+	}
+	if d.text(f, &word); word != usual && word != other {
+		d.Report(f, "must be %s or %s, is %q", other, usual, word)
+	}
+	return word == other
+}
+
+// cors sets c.Origins from the mapping f; to nil if f is absent. A missing or empty list of origins, and wrong types, are
+// reported as problems of d. It does not check the form of the origins.
+func (d *decoder) cors(f field, c *CORS) {
+	m, ok := d.Mapping(f, "origins")
+	if ok && !m.Get("origins").Given() {
+		d.Report(f, `origins is required: list the origins that may call the API, or use ["*"]`)
+	}
+	c.Origins = d.texts(m.Get("origins"), `must list at least one origin, or "*" for all origins`)
+}
+
+// refusals stores the entries of the mapping f in c.Refusals, which it makes if needed. The names in f are the codes of the
+// contract's errors. f may be absent. Unknown names and wrong types are reported as problems of d.
+func (d *decoder) refusals(f field, c *Config) {
+	var codes []string
+	for _, entry := range contract.Catalogue() {
+		codes = append(codes, string(entry.Code))
+	}
+	byCode, _ := d.Mapping(f, codes...)
+	for _, code := range codes {
+		m, ok := d.Mapping(byCode.Get(code), "message", "body", "type")
+		if !ok {
+			continue
+		}
+		var own Refusal
+		d.text(m.Get("message"), &own.Message)
+		d.text(m.Get("body"), &own.Body)
+		d.text(m.Get("type"), &own.Type)
+		if c.Refusals == nil {
+			c.Refusals = map[contract.Code]Refusal{}
+		}
+		c.Refusals[contract.Code(code)] = own
+	}
+}
+
+// failPolicy stores client.FailOpen or client.FailClosed in *p, for the word open or closed in f. If f is absent, *p stays. It
+// also stays if f has any other value, which is reported as a problem.
+func (d *decoder) failPolicy(f field, p *client.Policy) {
+	var name string
+	if !d.text(f, &name) {
+		return
+	}
+	switch name {
+	case client.FailOpen.String():
+		*p = client.FailOpen
+	case client.FailClosed.String():
+		*p = client.FailClosed
+	default:
+		d.Report(f, "must be open or closed, is %q", name)
+	}
+}
+
+// duration stores a duration, such as 50ms, in *to. If f is absent, *to stays. It also stays if f is no duration, which is
+// reported as a problem. The range is not checked.
+func (d *decoder) duration(f field, to *time.Duration) {
+	if !f.Given() {
+		return
+	}
+	v, ok := policy.ParsePeriod(f.Value.Value)
+	if f.Value.Kind != yaml.ScalarNode || !ok {
+		d.Report(f, "must be a duration with a unit, such as 50ms or 300s")
+		return
+	}
+	*to = v
+}
+
+// network returns the network that the text f names: a CIDR such as 10.0.0.0/8, or a single address. Bits beyond the prefix are
+// cleared. Any other value is reported as a problem of d, and the result must not be used then.
+func (d *decoder) network(f field) netip.Prefix {
+	var s string
+	if !d.text(f, &s) {
+		return netip.Prefix{}
+	}
+	p, err := netip.ParsePrefix(s)
+	if err != nil && !strings.Contains(s, "/") {
+		var a netip.Addr
+		if a, err = netip.ParseAddr(s); err == nil {
+			p, err = a.Prefix(a.BitLen())
+		}
+	}
+	switch {
+	case err != nil:
+		d.Report(f, "must be an IP address or a network such as 10.0.0.0/8, is %q", s)
+	case p.Addr().Is4In6():
+		d.Report(f, "must be written as an IPv4 network, is %q", s)
+	}
+	return p.Masked()
+}

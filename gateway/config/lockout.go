@@ -1,0 +1,54 @@
+package config
+
+import (
+	"slices"
+
+	"go.yaml.in/yaml/v4"
+
+	"github.com/overten/sluice/client/admit"
+	"github.com/overten/sluice/internal/yamlfile"
+)
+
+// lockout reads on_denial. The result is zero if f is absent.
+func (d *decoder) lockout(f field) (l admit.Lockout) {
+	const form = "one meter and the units that a denial takes of it, such as {lockout: 1}"
+	if !d.Is(f, yaml.MappingNode, form) {
+		return l
+	}
+	meters := d.meters(f)
+	for name, units := range meters {
+		l = admit.Lockout{Meter: name, Units: units}
+	}
+	if len(meters) != 1 || l.Meter == "" {
+		d.Report(f, "must be %s", form)
+	}
+	return l
+}
+
+func (c *Config) lockoutProblems() []problem {
+	name := c.OnDenial.Meter
+	at := yamlfile.Join("on_denial", name)
+	if slices.Contains(c.RouteMeters(), name) {
+		return []problem{{Field: at, Text: "a route or a model uses this meter too: give the lockout a meter of its own"}}
+	}
+	return c.unknownMeter(at, name)
+}
+
+func (c *Config) lockoutMistakes() []Mistake {
+	name := c.OnDenial.Meter
+	if name == "" {
+		return nil
+	}
+	all := c.unverifiedMeters("on_denial", name)
+	for _, t := range c.Policy.Tiers() {
+		if m := t.Meter(name); m != nil && m.Limit() < c.OnDenial.Units {
+			all = append(all, Mistake{"on_denial takes more units than its meter has. The number is not a duration: write 1, " +
+				"and set the length of the lock as the meter's per", []any{"meter", name, "tier", t.Name()}})
+		}
+	}
+	if anonymous, _ := c.AnonymousTier(); c.Anonymous.Tier != "" && anonymous.Local.Meter(name) != nil && !c.NodesCountAddresses() {
+		all = append(all, Mistake{"requests without a key are never locked out, because the nodes reject their addresses as unknown keys: " +
+			"add any_key: true to the tier", []any{"tier", anonymous.Named}})
+	}
+	return all
+}

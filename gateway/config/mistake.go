@@ -1,0 +1,81 @@
+package config
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/gateway/internal/apikey"
+)
+
+// A Mistake is a setting of a Config that is valid but probably wrong.
+type Mistake struct {
+	Text    string
+	Details []any // names and values in turn, as for slog.Logger.Warn
+}
+
+// Mistakes returns the probable mistakes in c, or nil. Among them are a route whose method no client uses, a route that costs
+// more than a tier's limit or names a meter that the policy lacks, and a short upstream key. c must be valid.
+func (c *Config) Mistakes() (all []Mistake) {
+	warn := func(text string, details ...any) { all = append(all, Mistake{text, details}) }
+	if c.LimitingOff {
+		warn(LimitingOffWarning)
+	}
+	if c.Allowance != nil && c.Fail == client.FailClosed {
+		warn("allowance has no effect, because the gateway fails closed: set fail: open, or remove allowance")
+	}
+	if a := c.Allowance; a != nil && a.PerKey >= a.Total {
+		warn("a single key can use up the whole fail-open allowance: make allowance.total larger than allowance.per_key",
+			"per_key", a.PerKey, "total", a.Total)
+	}
+	for _, route := range c.Routes {
+		if method := unusualMethod(route.Pattern); method != "" {
+			warn("a route has an unusual HTTP method: check the spelling, because a misspelled method matches no requests",
+				"pattern", route.Pattern, "method", method)
+		}
+		if len(route.Tiers) > 0 && c.Policy.BuiltIn() {
+			warn("tiers does not restrict a route, because the gateway doesn't know the tier of any key: set policy to the nodes' policy file",
+				"pattern", route.Pattern)
+		}
+		all = append(all, c.meterMistakes(&route)...)
+		all = append(all, c.alsoMistakes(&route)...)
+		if tiers := c.tiersBelowCost(&route); len(tiers) > 0 {
+			warn("a route costs more than a tier's smallest limit, so that tier's requests to the route always get 422: lower the cost, "+
+				"raise the limit, or restrict the route with tiers",
+				"pattern", route.Pattern, "cost", route.Cost, "tiers", strings.Join(tiers, ", "))
+		}
+	}
+	switch {
+	case c.UpstreamKey == "" || len(c.UpstreamKey) >= apikey.LongSecret:
+	case c.UpstreamSecret() == "":
+		warn("the key in upstream_key_file looks like a short placeholder, so the gateway does not keep it secret. " +
+			"Put the upstream's real key in the file. If the upstream needs no key, remove upstream_key_file, and the upstream will get the clients' keys")
+	default:
+		warn("the key in upstream_key_file is short, and the gateway hides every upstream error or header that contains the key as a word: "+
+			"use a longer key, or remove upstream_key_file if the upstream needs no key", "recommended_length", apikey.LongSecret)
+	}
+	return slices.Concat(all, c.lookupMistakes(), c.misspelledMeters(), c.usageMistakes(), c.modelMistakes(),
+		c.keyFromMistakes(), c.lockoutMistakes(), c.chargeMistakes())
+}
+
+// tiersBelowCost returns the names of the tiers whose limit is below the cost of r, so that their requests can never pass. It
+// looks at the tiers of keys that may use the route, and on a public route at that of addresses. c must be valid. It leaves
+// out shadow tiers, which deny nothing.
+func (c *Config) tiersBelowCost(r *Route) (names []string) {
+	if r.Unlimited || r.Cost <= 1 || c.Policy.BuiltIn() {
+		return nil
+	}
+	tiers := c.Policy.KeyTiers()
+	if addresses, err := c.AnonymousTier(); err == nil && r.Public && !slices.Contains(tiers, addresses.Local) {
+		tiers = append(tiers, addresses.Local)
+	}
+	for _, t := range tiers {
+		if t.Limit() < r.Cost && !t.Shadow() && r.isFor(t) {
+			names = append(names, t.Name())
+		}
+	}
+	return names
+}
+
+// LimitingOffWarning is logged while limiting is switched off.
+const LimitingOffWarning = `limiting is off, so no requests are counted or limited: to turn it back on, remove "limiting: off" from the configuration`

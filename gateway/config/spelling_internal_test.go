@@ -1,0 +1,250 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/overten/sluice/client/admit/modelapi"
+)
+
+func TestRulesOfRespelledPaths(t *testing.T) {
+	pro := []string{"pro"}
+	table, problems := NewRouteTable([]Route{
+		{Pattern: "/admin/", Tiers: pro}, {Pattern: "GET /admin/status"},
+		{Pattern: "GET /reports", Cost: 5}, {Pattern: "/reports/", Cost: 2}, {Pattern: "GET /reports.pdf", Cost: 3},
+		{Pattern: "GET /health", Public: true, Unlimited: true}, {Pattern: "/docs/", Public: true},
+		{Pattern: "/a", Cost: 2}, {Pattern: "/A", Cost: 7}, {Pattern: "/b", Cost: 7}, {Pattern: "/b/{$}", Cost: 2},
+		{Pattern: "/files/{id}", Public: true}, {Pattern: "/files/secret", Tiers: pro},
+		{Pattern: "/café/v1.0", Cost: 4, Public: true},
+		{Pattern: "/search", MetersOnly: true, Meters: map[string]uint32{"search": 1}},
+		{Pattern: "GET /usage", ShowUsage: true, Tiers: pro},
+	})
+	if len(problems) > 0 {
+		t.Fatal(problems)
+	}
+	for want, paths := range map[*Route][]string{
+		{}:                              {"/Admin/status", "/administrator", "/reportsx", "/admin.json/users", "/.json"},
+		{Tiers: pro}:                    {"/admin", "/Admin/users", "/ADMIN", "//host/admin/users", "/admin.json", "/admin/Status", "/admin/status/"},
+		{Cost: 5}:                       {"/reports", "/REPORTS", "/reports/", "//reports//", "/%72eports", "/report%C5%BF", "/reports%20", "/reports.a.b"},
+		{Cost: 3}:                       {"/reports.pdf", "/Reports.PDF"},
+		{Cost: 2}:                       {"/a", "/a/", "/b/", "/reports/7"},
+		{Cost: 7}:                       {"/A", "/b", "/B"},
+		{Public: true, Unlimited: true}: {"/health"},
+		{}:                              {"/Health", "/health/", "//health", "/%68ealth", "/health.json", "/Docs/x", "/docs", "/Files/x"},
+		{Public: true}:                  {"/docs/", "/docs//X.html", "/files/AbC", "/files/%41.json"},
+		{Tiers: pro}:                    {"/files/Secret", "/files/secret.json", "/files/s%65cret", "/Usage", "/usage.csv"},
+		{Cost: 4, Public: true}:         {"/caf%C3%A9/v1.0", "/caf%c3%a9/v1.0"},
+		{Cost: 4}:                       {"/CAF%C3%89/v1.0", "/caf%C3%A9/v1.0.json"},
+		{ShowUsage: true, Tiers: pro}:   {"/usage", "/usage/"},
+
+		{Meters: map[string]uint32{"search": 1}}: {"/Search"},
+	} {
+		for _, path := range paths {
+			route, plain := match(t, table, "GET "+path)
+			got := *route
+			got.Pattern = ""
+			if !plain || !reflect.DeepEqual(&got, want) {
+				t.Errorf("%s: %+v, %v; want %+v", path, got, plain, *want)
+			}
+		}
+	}
+}
+
+func TestRootOfAnUnlimitedSubtreeKeepsItsTiers(t *testing.T) {
+	table, _ := NewRouteTable([]Route{{Pattern: "/admin/"}, {Pattern: "GET /admin/", Unlimited: true, Tiers: []string{"pro"}}})
+	if route, plain := match(t, table, "GET /admin"); !plain || route.Unlimited || len(route.Tiers) != 1 {
+		t.Errorf("%+v, %v", route, plain)
+	}
+}
+
+func TestContradictoryRoutesRejectOnlyRespelledPaths(t *testing.T) {
+	for name, routes := range map[string][2]Route{
+		"tiers":        {{Tiers: []string{"free"}}, {Tiers: []string{"pro"}}},
+		"usage":        {{API: modelapi.OpenAI, Usage: "tokens"}, {API: modelapi.OpenAI, Usage: "credits"}},
+		"cost headers": {{CostHeader: "X-Cost"}, {CostHeader: "X-Price"}},
+		"a fixed cost": {{CostHeader: "X-Cost"}, {Cost: 5}},
+		"a fixed use":  {{Meters: map[string]uint32{"tokens": 9}}, {API: modelapi.OpenAI, Usage: "tokens"}},
+	} {
+		routes[0].Pattern, routes[1].Pattern = "/", "/a"
+		table, _ := NewRouteTable(routes[:])
+		for path, want := range map[string]bool{"/a": true, "/b/": true, "/A": false, "/a/": false} {
+			if _, plain := match(t, table, "POST "+path); plain != want {
+				t.Errorf("%s: %s is accepted: %v, want %v", name, path, plain, want)
+			}
+		}
+	}
+}
+
+// An api is a generated table of routes, with an http.ServeMux as the oracle for paths as they are written.
+type api struct {
+	table  *RouteTable
+	mux    *http.ServeMux
+	routes map[string]*Route // by pattern
+}
+
+// drawAPI generates routes whose patterns are made of words, and have one of these endings.
+func drawAPI(t *rapid.T, words, endings []string) *api {
+	a := &api{mux: http.NewServeMux(), routes: map[string]*Route{}}
+	var routes []Route
+	for range rapid.IntRange(0, 10).Draw(t, "routes") {
+		route := drawRules(t)
+		route.Pattern = rapid.SampledFrom([]string{"", "", "GET ", "HEAD ", "POST "}).Draw(t, "method")
+		for i, word := range rapid.SliceOfN(rapid.SampledFrom(append(words, "*")), 0, 3).Draw(t, "pattern") {
+			route.Pattern += "/" + strings.Replace(word, "*", fmt.Sprintf("{id%d}", i), 1)
+		}
+		route.Pattern += rapid.SampledFrom(endings).Draw(t, "ending")
+		if registers(a.mux, route.Pattern) {
+			routes, a.routes[route.Pattern] = append(routes, route), &route
+		}
+	}
+	var problems []problem
+	if a.table, problems = NewRouteTable(routes); len(problems) > 0 {
+		t.Fatal(problems)
+	}
+	return a
+}
+
+func drawRules(t *rapid.T) Route {
+	units := rapid.Uint32Range(1, 9)
+	r := Route{Public: rapid.Bool().Draw(t, "public")}
+	if !r.Public {
+		r.Tiers = rapid.SampledFrom([][]string{nil, nil, {"pro"}, {"pro", "free"}, {"free"}}).Draw(t, "tiers")
+	}
+	if r.Unlimited = rapid.IntRange(0, 3).Draw(t, "unlimited") == 0; r.Unlimited {
+		return r
+	}
+	r.Run = !r.Public && rapid.Bool().Draw(t, "run")
+	r.Meters = rapid.MapOfN(rapid.SampledFrom([]string{"search", "export"}), units, 0, 2).Draw(t, "meters")
+	if r.MetersOnly = len(r.Meters) > 0 && rapid.Bool().Draw(t, "meters only"); !r.MetersOnly {
+		r.Cost = units.Draw(t, "cost")
+	}
+	r.CostHeader = rapid.SampledFrom([]string{"", "", "", "X-Cost"}).Draw(t, "cost header")
+	if r.Usage = rapid.SampledFrom([]string{"", "", "tokens", "tokens", "credits"}).Draw(t, "usage"); r.Usage != "" {
+		r.API, r.MaxAnswerReservation = modelapi.OpenAI, rapid.Uint32Range(0, 2).Draw(t, "cap")
+	}
+	return r
+}
+
+// routeOf returns the route that http.ServeMux has for a request.
+func (a *api) routeOf(method, path string) *Route {
+	_, pattern := a.mux.Handler(httptest.NewRequest(method, path, nil))
+	return cmp.Or(a.routes[pattern], DefaultRoute)
+}
+
+// exempts reports whether a public or unlimited pattern matches a request without a redirect.
+func (a *api) exempts(method, path string) bool {
+	for pattern, route := range a.routes {
+		mux, w := http.NewServeMux(), httptest.NewRecorder()
+		mux.HandleFunc(pattern, func(http.ResponseWriter, *http.Request) {})
+		mux.ServeHTTP(w, httptest.NewRequest(method, path, nil))
+		if w.Code == http.StatusOK && (route.Public || route.Unlimited) {
+			return true
+		}
+	}
+	return false
+}
+
+// milder returns a rule in which got is milder than want, or "".
+func milder(got, want *Route) string {
+	allows := func(r *Route, tier string) bool { return len(r.Tiers) == 0 || slices.Contains(r.Tiers, tier) }
+	cost := func(r *Route) uint32 {
+		if r.Unlimited || r.MetersOnly {
+			return 0
+		}
+		return max(r.Cost, 1)
+	}
+	reserved := func(r *Route) uint32 { return cmp.Or(r.MaxAnswerReservation, modelapi.MaxTokens) }
+	for rule, isMilder := range map[string]bool{
+		"public":      got.Public && !want.Public,
+		"unlimited":   got.Unlimited && !want.Unlimited,
+		"run":         want.Run && !got.Run,
+		"tiers":       slices.ContainsFunc([]string{"free", "pro", "other"}, func(tier string) bool { return allows(got, tier) && !allows(want, tier) }),
+		"cost":        cost(got) < cost(want),
+		"cost_header": got.CostHeader != want.CostHeader && (want.CostHeader != "" || cost(want) > 1),
+		"meters":      got.Meters["search"] < want.Meters["search"] || got.Meters["export"] < want.Meters["export"],
+		"usage":       want.Usage != "" && (got.Usage != want.Usage || reserved(got) < reserved(want)),
+	} {
+		if isMilder {
+			return rule
+		}
+	}
+	return ""
+}
+
+var methods = rapid.SampledFrom([]string{"GET", "HEAD", "POST"})
+
+// respell returns a path for segments that some upstream takes for the same endpoint. If literally is
+// true, it makes only changes that http.ServeMux doesn't undo.
+func respell(t *rapid.T, segments []string, literally bool) (path string) {
+	if !literally {
+		path = rapid.SampledFrom([]string{"", "", "", "//host", "//admin"}).Draw(t, "host")
+	}
+	for _, s := range segments {
+		spellings := []string{s, s, strings.ToUpper(s), strings.ToUpper(s[:1]) + s[1:], s + "%20"}
+		if !literally {
+			spellings = append(spellings, "/"+s, fmt.Sprintf("%%%x%s", s[0], s[1:]), s+";v=1", "./"+s, "x/%2e%2e/"+s)
+		}
+		path += "/" + rapid.SampledFrom(spellings).Draw(t, "spelling")
+	}
+	return path + rapid.SampledFrom([]string{"", "", "/", ".json", ".JSON/", ".tar.gz"}).Draw(t, "end")
+}
+
+func TestNoSpellingGetsMilderRules(t *testing.T) {
+	words := []string{"admin", "users"}
+	rapid.Check(t, func(t *rapid.T) {
+		a := drawAPI(t, words, []string{"", "", "/", "/{rest...}"})
+		for range 30 {
+			method, literally := methods.Draw(t, "method"), rapid.Bool().Draw(t, "literally")
+			segments := rapid.SliceOfN(rapid.SampledFrom(append(words, "x7")), 1, 4).Draw(t, "path")
+			path, respelled := "/"+strings.Join(segments, "/"), respell(t, segments, literally)
+			got, plain := match(t, a.table, method+" "+respelled)
+			if rule := milder(got, a.routeOf(method, path)); plain && rule != "" {
+				t.Fatalf("%s %s has a milder %s than %s: %+v", method, respelled, rule, path, got)
+			}
+			if (got.Public || got.Unlimited) && plain && literally && !a.exempts(method, respelled) {
+				t.Fatalf("%s %s has gained an exemption: %+v", method, respelled, got)
+			}
+			if rule := milder(got, a.routeOf(method, respelled)); plain && literally && rule != "" {
+				t.Fatalf("%s %s has a milder %s than its route as written: %+v", method, respelled, rule, got)
+			}
+		}
+	})
+}
+
+// A request for a listed endpoint gets exactly its route, whatever other spellings are listed and
+// however its IDs are spelled.
+func TestListedSpellingsKeepTheirRoutes(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		words := []string{"a", "A", "a.json"}
+		a := drawAPI(t, words, []string{"", "/{$}"})
+		id := rapid.SampledFrom([]string{"x7", "AbC", "%41b", "b.json"}).Draw(t, "id")
+		ids := strings.NewReplacer("{id0}", id, "{id1}", id, "{id2}", id, "{$}", "")
+		method := methods.Draw(t, "method")
+		for pattern := range a.routes {
+			path := ids.Replace(strings.TrimLeftFunc(pattern, func(c rune) bool { return c != '/' }))
+			want := a.routeOf(method, path)
+			if want.Pattern != pattern {
+				continue
+			}
+			if got, plain := match(t, a.table, method+" "+path); !plain || !reflect.DeepEqual(got, want) {
+				t.Fatalf("%s %s has the route %+v, want %+v", method, path, got, want)
+			}
+		}
+	})
+}
+
+func TestMatchingAPlainPathAllocatesNothing(t *testing.T) {
+	table, _ := NewRouteTable([]Route{{Pattern: "/"}, {Pattern: "/files/"}, {Pattern: "GET /files/{id}"}})
+	r := httptest.NewRequest("GET", "/files/AbC.json", nil)
+	if allocations := testing.AllocsPerRun(100, func() { table.Match(r) }); allocations > 0 {
+		t.Errorf("%v allocations", allocations)
+	}
+}

@@ -1,0 +1,60 @@
+package gateway
+
+import (
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/client/admit"
+	"github.com/overten/sluice/limiter/contract"
+)
+
+// Some routes extend how a request is handled, through the two interfaces in this file. Both are nil
+// on a plain route, so you can skip every branch that tests x.api or x.inspector when you follow a
+// plain request.
+
+// A foreignAPI presents errors and limits as the clients of another vendor's API expect them, instead
+// of in the contract's format. foreignAPIOf returns one for a request on a route with API.
+type foreignAPI interface {
+	// setLimits sets the API's rate-limit headers in h. windows are those of the decision behind limits.
+	setLimits(h http.Header, limits admit.Limits, windows []client.WindowState, now time.Time)
+	// explainLimit returns the message and the wait for a request that the window s has denied.
+	explainLimit(s admit.Shortage) (message string, wait time.Duration)
+	// retryAfter returns the time for Retry-After where a plain route would send wait. 0 means none.
+	retryAfter(code contract.Code, wait time.Duration) time.Duration
+	// writeError writes e to w, usually with status, and returns the status that it has written.
+	writeError(w http.ResponseWriter, e contract.Error, status int) int
+	// isError reports whether body is an error in the API's format.
+	isError(body []byte) bool
+}
+
+// An inspector reads the bodies of a request and its response to find out what the request uses,
+// where that isn't a fixed cost. exchange.inspect gives one to a POST on a route with Usage.
+//
+// If the request is rejected, only count, describe and close are sure to be called.
+type inspector interface {
+	// reserve returns req with the estimated usage added.
+	reserve(req admit.Request) admit.Request
+	// checkReservation returns an error if req must not pass even while the gateway fails open.
+	checkReservation(req admit.Request) *contract.Error
+
+	// rewind returns the request's whole body, of which rest is the part that is still unread.
+	rewind(rest io.ReadCloser) io.ReadCloser
+	// send sends r through transport, with any body that the inspector has buffered.
+	send(transport http.RoundTripper, r *http.Request) (*http.Response, error)
+	// evicted reports whether sending failed because the buffered body was evicted from memory.
+	evicted() bool
+
+	// watch wraps the body of a successful response.
+	watch(res *http.Response)
+	// complete reports whether the usage is final, even if the response has not ended yet.
+	complete() bool
+
+	// count notes the real usage in the exchange's ticket, just before that is settled.
+	count()
+	// describe returns the inspector's fields of the access log.
+	describe() inspection
+	// close frees the buffered body. count and describe still work afterwards.
+	close()
+}

@@ -1,0 +1,63 @@
+package gateway
+
+import (
+	"time"
+
+	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/client/admit"
+	"github.com/overten/sluice/customer/account"
+	"github.com/overten/sluice/customer/policy"
+	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/limiter/keyname"
+)
+
+// With key_lookup.on_failure: default_tier, a key that can't be verified gets the default tier, but in
+// a count of its own. The customer's real usage and billing day stay as they are, and the client caches
+// the default tier's denials under another key than the customer's. Whatever the default tier won't
+// allow within a minute is rejected as with on_failure: deny, because the customer's real plan may allow it.
+//
+// Nodes do the same in server/decide/fallback.go. They need not know that a gateway's key is unverified.
+
+// countedKey returns the key that the caller's requests have in calls to the limiter.
+func (c *caller) countedKey() string {
+	if c.Counts == account.FallbackCount {
+		return keyname.UnverifiedKey(c.key)
+	}
+	return c.key
+}
+
+// fallbackVerdict returns the verdict for an unverified key, from the default tier's verdict v.
+func (x *exchange) fallbackVerdict(req *admit.Request, v admit.Verdict) admit.Verdict {
+	d := &v.Decision
+	switch v.Reason {
+	case client.RateLimited, client.ConcurrencyLimited, client.CostExceedsLimit:
+		if account.HidesDenial(v.RetryAfter, d.FullRetryAfter, d.DeniedCalendar != client.Sliding) {
+			x.caller.endFallback()
+			return admit.Local(req, client.Decision{Reason: client.LookupPending, Exactness: client.Exact})
+		}
+	}
+	if account.HidesReset(d.Remaining, d.Reset) {
+		d.Reset, d.ResetAt = contract.LookupRetryAfter, time.Time{}
+	}
+	for name, m := range d.Meters {
+		if account.HidesReset(m.Remaining, m.Reset) {
+			m.Reset, m.ResetAt = contract.LookupRetryAfter, time.Time{}
+			d.Meters[name] = m
+		}
+	}
+	return v
+}
+
+// fallbackRefusal returns the error and the wait that an unverified key gets in place of e and wait.
+// It replaces the errors that depend on the tier: for its routes, models, body size and token limit.
+func (x *exchange) fallbackRefusal(e contract.Error, wait time.Duration) (contract.Error, time.Duration) {
+	switch e.Code {
+	case contract.Forbidden, contract.PayloadTooLarge, contract.ValidationError:
+		x.caller.endFallback()
+		return admit.Denial(client.LookupPending, 0)
+	}
+	return e, wait
+}
+
+// endFallback makes an unverified caller one that is rejected until its key has been looked up.
+func (c *caller) endFallback() { c.Status, c.Counts = policy.Unknown, account.OwnCount }

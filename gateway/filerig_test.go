@@ -1,0 +1,70 @@
+package gateway_test
+
+import (
+	"cmp"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strconv"
+	"testing"
+
+	"github.com/overten/sluice/customer/policy"
+	"github.com/overten/sluice/gateway/config"
+)
+
+// files returns a setup with a policy and a gateway file. Its upstream responds with the status in
+// the query parameter status, or 200.
+func files(t *testing.T, policyText, gatewayText string) setup {
+	t.Helper()
+	dir := t.TempDir()
+	for name, text := range map[string]string{
+		"policy.yaml": policyText, "gateway.yaml": "policy: policy.yaml\n" + gatewayText, "upstream.key": "the-key-of-the-upstream",
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	loaded, err := config.Open(filepath.Join(dir, "gateway.yaml")).Load()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return setup{
+		config: func(c *config.Config) { *c = loaded },
+		upstream: func(w http.ResponseWriter, r *http.Request) {
+			status, _ := strconv.Atoi(r.URL.Query().Get("status"))
+			w.WriteHeader(cmp.Or(status, http.StatusOK))
+		},
+	}
+}
+
+// listing returns an entry of the policy's keys.
+func listing(key, fields string) string {
+	return "  - {sha256: " + policy.HashKey(key) + ", " + fields + "}\n"
+}
+
+// recording makes the upstream of s keep its latest request.
+func recording(s *setup) *http.Request {
+	last, next := new(http.Request), s.upstream
+	s.upstream = func(w http.ResponseWriter, r *http.Request) {
+		*last = *r
+		next(w, r)
+	}
+	return last
+}
+
+// wantStatus sends a GET and requires its status.
+func (r *rig) wantStatus(t *testing.T, status int, path, key string, headers ...header) result {
+	t.Helper()
+	res := r.request(t, http.MethodGet, path, key, nil, headers...)
+	if res.status != status {
+		t.Fatalf("%s %v: status %d, want %d: %s", path, headers, res.status, status, res.body)
+	}
+	return res
+}
+
+func (r *rig) wantUsed(t *testing.T, key, meter string, want uint32) {
+	t.Helper()
+	if got := r.used(t, key, "", meter); got != want {
+		t.Errorf("%s has used %d %s, want %d", key, got, meter, want)
+	}
+}

@@ -1,0 +1,100 @@
+package gateway
+
+import (
+	"net/http"
+	"net/http/httputil"
+	"slices"
+
+	"github.com/overten/sluice/client/admit/keysource"
+	"github.com/overten/sluice/gateway/internal/apikey"
+	"github.com/overten/sluice/internal/httptext"
+	"github.com/overten/sluice/limiter/contract"
+)
+
+// keyOf returns the API key of req.
+func (r *rules) keyOf(req *http.Request) keysource.Key {
+	return r.KeyFrom.Find(r.keyPlacesOf(req), r.KeyPrefixes)
+}
+
+// keyPlacesOf returns the parts of req in which its key may be.
+func (r *rules) keyPlacesOf(req *http.Request) keysource.Request {
+	from := keysource.Request{Header: req.Header}
+	if len(r.KeyFrom) > 0 {
+		from.Trusted = r.trusts(req)
+		// A browser's preflight has the query of the real request, and must not cost the key a second unit.
+		if !r.preflight(req) {
+			from.RawQuery = req.URL.RawQuery
+		}
+	}
+	return from
+}
+
+// findHiddenKeys keeps a request from passing as one without a key if the upstream might read a key
+// from it. Otherwise any second value would get a revoked key past a public route. If there is one
+// such key and the route is public, the request counts for that key. Any other is rejected.
+func (x *exchange) findHiddenKeys(public bool) {
+	r := x.rules
+	if !x.caller.address || !r.hasCredentials(x.request) {
+		return
+	}
+	keys := r.KeyFrom.Candidates(r.keyPlacesOf(x.request), r.KeyPrefixes)
+	if len(keys) == 1 && public {
+		x.caller = r.callerWithKey(keys[0])
+	} else {
+		x.caller.hidesKey = len(keys) > 0
+	}
+}
+
+// secretsOf returns what req has in the places of key_from.
+func (r *rules) secretsOf(req *http.Request) []string {
+	return r.KeyFrom.Secrets(keysource.Request{Header: req.Header, RawQuery: req.URL.RawQuery})
+}
+
+// revealsKey reports whether the request ID that c has chosen for req contains a key. IDs are logged.
+func (r *rules) revealsKey(id string, req *http.Request, c *caller) bool {
+	tells := func(secret string) bool { return contract.TellsKey(id, secret) }
+	isSecret := !c.address && !c.isID
+	return r.keys.InID(id) || isSecret && apikey.Reveals(id, c.key) || tells(c.key) || slices.ContainsFunc(r.secretsOf(req), tells)
+}
+
+// awaitsChallenge reports whether the request may be the first half of basic authentication, in which
+// a client sends its key only after a 401. Such a request isn't counted: with a 429 for its address,
+// the client would never send the key.
+func (x *exchange) awaitsChallenge() bool {
+	return x.caller.address && x.static != nil && x.static.Code == contract.InvalidAPIKey &&
+		x.rules.KeyFrom.Has(keysource.BasicUser, keysource.BasicPassword) && x.request.Header.Get("Authorization") == ""
+}
+
+// restoreKeyHeaders gives the upstream the key that was counted, even if the header Connection names its
+// header. It also removes trusted headers that a client has forged.
+func (r *rules) restoreKeyHeaders(pr *httputil.ProxyRequest) {
+	in, out := pr.In.Header, pr.Out.Header
+	for _, name := range []string{"Authorization", "X-Api-Key"} {
+		if v := in[name]; v != nil {
+			out[name] = v
+		}
+	}
+	if len(r.KeyFrom) == 0 {
+		return
+	}
+	for _, s := range r.KeyFrom {
+		if s.Kind == keysource.Header || s.Kind == keysource.TrustedHeader {
+			httptext.CopyHeader(out, in, s.Name)
+		}
+	}
+	r.KeyFrom.RemoveForged(out, r.trusts(pr.In))
+	r.KeyFrom.RemoveForged(pr.Out.Trailer, false)
+}
+
+// removeKeySources removes the headers and parameters of key_from from a request for an upstream that
+// has a key of its own. Trusted headers stay, because they have no secret.
+func (r *rules) removeKeySources(out *http.Request) {
+	for _, s := range r.KeyFrom {
+		if s.Kind == keysource.Header {
+			httptext.DeleteHeader(out.Header, s.Name)
+		}
+		if s.Kind == keysource.Query {
+			removeParameters(out.URL, func(pair string) bool { return len(slices.Collect(httptext.QueryValues(pair, s.Name))) > 0 })
+		}
+	}
+}

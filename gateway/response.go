@@ -1,0 +1,163 @@
+package gateway
+
+import (
+	"bufio"
+	"context"
+	"maps"
+	"net"
+	"net/http"
+	"slices"
+
+	"github.com/overten/sluice/client/admit/caching"
+	"github.com/overten/sluice/client/admit/grpcreply"
+	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/internal/httptext"
+	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/server/httpbody"
+	"github.com/overten/sluice/server/secure"
+)
+
+// A response writes to the client. It adds the headers about CORS and limits, and removes
+// from informational responses what is not for clients.
+type response struct {
+	http.ResponseWriter
+	limits http.Header     // see limitHeaders
+	cors   config.CORS     // which pages may read the errors that the gateway writes
+	origin string          // of the page that sent the request, or empty
+	own    bool            // the gateway wrote the body
+	upload *upload         // the body of a forwarded request; nil: there is none
+	ctx    context.Context // of the call of the upstream, once the request is forwarded
+
+	hideAccount func(http.Header) // see exchange.hideAccount; set once the request is forwarded
+
+	// For keepFromOthers.
+	public     bool   // the request needs no key
+	keyed      bool   // it has one, or anything else in the place of one
+	keyHeaders string // see rules.keyHeaders
+	private    caching.Private
+
+	costHeader string // in which the upstream says the real cost, or empty
+	last       bool   // the connection is closed after this response
+	http10     bool   // the client speaks HTTP/1.0, which has no informational responses
+	http2      bool
+	statusOnly bool // the response is a gRPC status in a single frame of HTTP/2, so it must not be flushed
+}
+
+// Unwrap returns the client's writer, for http.ResponseController.
+func (w *response) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+// WriteHeader begins the response, or sends an informational one (1xx) before it. If the upload was not read to its
+// end, the connection is closed after the response. The exchange's writer calls it before any Write or Flush.
+func (w *response) WriteHeader(status int) {
+	switch {
+	case status < 200 && w.http10:
+		return
+	case status < 200:
+		h := w.Header()
+		removeOwnHeaders(h)
+		maps.DeleteFunc(h, func(name string, _ []string) bool { return w.limits[name] != nil })
+		removeConnectionHeaders(h, h["Connection"])
+		h.Del(w.costHeader)
+		if w.hideAccount != nil {
+			w.hideAccount(h)
+		}
+	default:
+		w.setPromisedHeaders(status)
+		if w.statusOnly = w.http2 && grpcreply.HasStatus(w.Header()); w.statusOnly {
+			w.Header()["Content-Length"] = nil // else net/http adds one
+		}
+		if w.last {
+			w.Header().Set("Connection", "close")
+		}
+		if w.upload != nil && !w.upload.complete.Load() {
+			w.upload.askClient()
+			httpbody.Abandon(w, w.upload.exchange.request) // the rest of the upload must not be read as a request
+		}
+	}
+	w.ResponseWriter.WriteHeader(status)
+}
+
+// FlushError sends what was written so far. http.ResponseController calls it.
+func (w *response) FlushError() error {
+	if w.statusOnly {
+		return nil
+	}
+	return http.NewResponseController(w.ResponseWriter).Flush()
+}
+
+// Hijack returns the client's connection, for a protocol that the request upgrades to. The connection is closed when
+// the call of the upstream ends, even if the client has stopped reading. w.ctx must be set, as forward does. Hijack completes the
+// response's header, but the caller must write it.
+func (w *response) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+	conn, rw, err := http.NewResponseController(w.ResponseWriter).Hijack()
+	if c, ok := conn.(*clientConn); ok {
+		conn = httpbody.Below(c.Conn) // which copies faster
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	w.setPromisedHeaders(http.StatusSwitchingProtocols) // this response does not go through WriteHeader
+	context.AfterFunc(w.ctx, func() { _ = conn.Close() })
+	if n := rw.Reader.Buffered(); n > 0 { // they came with the request, and httputil.ReverseProxy reads only from the connection
+		early, _ := rw.Peek(n)
+		conn = &secure.Prefixed{Conn: conn, First: early}
+	}
+	return conn, rw, nil
+}
+
+// setPromisedHeaders adds w.limits and the headers for CORS and caches to the response's header, gives the contract's headers their exact
+// spelling, and keeps net/http from guessing a Content-Type. Call it once, just before the final header is written.
+func (w *response) setPromisedHeaders(status int) {
+	h := w.Header()
+	if h.Get("Content-Type") == "" {
+		h["Content-Type"] = nil // else net/http guesses one
+	}
+	maps.Copy(h, w.limits)
+	switch {
+	case w.own:
+		allowPage(w.cors, h, w.origin)
+	case h.Get(headerAllowOrigin) != "":
+		exposeHeaders(h)
+	}
+	if h.Get(headerAllowOrigin) != "" && len(w.limits) > 0 {
+		exposeHeaders(h, slices.Sorted(maps.Keys(w.limits))...)
+	}
+	if h.Get(headerAllowOrigin) != "" && w.own && grpcreply.HasStatus(h) {
+		exposeHeaders(h, grpcreply.HeaderStatus, grpcreply.HeaderMessage, grpcreply.HeaderDetails)
+	}
+	w.keepFromOthers(status, h)
+	contract.Spell(h)
+}
+
+// keepFromOthers keeps shared caches from giving one caller's response or limits to another. Only a
+// response to a request without a key can be for everyone, if the upstream says so. It then has no
+// limit headers.
+func (w *response) keepFromOthers(status int, h http.Header) {
+	if w.keyed && !w.own { // no cache stores the gateway's own responses
+		w.private.Vary = w.keyHeaders
+	}
+	forEveryone := w.public && !w.keyed && caching.IsShared(h)
+	if !forEveryone && w.private.Apply(status, h) || !w.public {
+		return
+	}
+	for _, name := range []string{contract.HeaderLimit, contract.HeaderRemaining, contract.HeaderReset} {
+		h.Del(name)
+	}
+	for name := range w.limits {
+		delete(h, name)
+	}
+}
+
+// removeOwnHeaders removes from h the headers about the limit, the request and the lease, which only the gateway may
+// set. Retry-After stays, because errors of the upstream may have their own.
+func removeOwnHeaders(h http.Header) {
+	for name := range h {
+		if !httptext.BeginsWithX(name) {
+			continue
+		}
+		switch httptext.PlainName(name) {
+		case "x-ratelimit-lease", "x-ratelimit-limit", "x-ratelimit-remaining", "x-ratelimit-reset", "x-request-id":
+			delete(h, name)
+		}
+	}
+}

@@ -1,0 +1,91 @@
+package gateway
+
+import (
+	"maps"
+	"net/http"
+	"time"
+
+	"github.com/overten/sluice/client/admit"
+	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/internal/apikey"
+	"github.com/overten/sluice/gateway/internal/tokens"
+	"github.com/overten/sluice/limiter"
+)
+
+// rules are a valid Config and what is computed from it. They never change. A request keeps the rules that it began
+// with.
+type rules struct {
+	config.Config
+	keys       *apikey.Form
+	routes     *config.RouteTable
+	prices     *tokens.PriceList // nil: the configuration has no models
+	anonymous  config.AnonymousTier
+	guess      *tierGuess
+	addresses  *addressCounter   // counts addresses if the node cannot
+	preflights *addressCounter   // counts preflights, of which each request of a page may need one; nil: they have no limit
+	usageReads *addressCounter   // counts reads of usage by key; nil: no route shows usage
+	wrongKeys  *addressCounter   // counts wrong keys if the nodes can't: see wrongkey.go
+	limits     map[string]uint32 // see shownLimits
+	known      *admit.LastKnown  // the last numbers of each key, for responses without a decision
+	settled    time.Time         // when all nodes should have read the same policy
+
+	keyHeaders          string // that may have a key, as a list for Vary
+	hasCustomers        bool
+	nodesCountAddresses bool
+}
+
+// newRules returns the rules for cfg, or an error with the problems of cfg. It does not put them in force. old are the present
+// rules, or &rules{} at the start; never nil. The new rules share the counts of addresses with old. Unless the limits of tiers
+// have changed, they also share the last known numbers of each key.
+func (g *Gateway) newRules(cfg config.Config, old *rules) (*rules, error) {
+	if err := cfg.Validate(); err != nil {
+		return nil, err
+	}
+	if old.Policy != nil {
+		cfg.Policy = cfg.Policy.KeepingTiersOf(old.Policy)
+	}
+	r := &rules{Config: cfg, keys: apikey.NewForm(cfg.KeyPrefixes), prices: tokens.NewPriceList(cfg.Models)}
+	r.routes, _ = config.NewRouteTable(cfg.Routes) // validate found no problems
+	r.anonymous, _ = cfg.AnonymousTier()           // validate found it
+	r.guess = new(tierGuess)
+	var err error
+	if r.addresses, err = old.addresses.withTier(r.anonymous.Local); err != nil {
+		return nil, err
+	}
+	rateLimits, err := rateLimitsOf(r.anonymous.Local)
+	if err != nil {
+		return nil, err
+	}
+	if r.wrongKeys, err = old.wrongKeys.withTier(rateLimits); err != nil {
+		return nil, err
+	}
+	r.keyHeaders, r.hasCustomers, r.nodesCountAddresses = cfg.KeyFrom.Vary(), cfg.Policy.HasCustomers(), cfg.NodesCountAddresses()
+	r.limits, r.known = shownLimits(cfg.Policy, r.anonymous), old.known
+	if r.known == nil || !maps.Equal(r.limits, old.limits) {
+		r.known = admit.NewLastKnown(admit.LastKnownKeys)
+	}
+	if r.usageReads, err = newUsageReads(cfg.Routes, old.usageReads); err != nil {
+		return nil, err
+	}
+	if len(cfg.CORS.Origins) > 0 && !cfg.Policy.BuiltIn() {
+		r.preflights, err = old.preflights.withTier(highestTier(cfg.Policy.Tiers()))
+	}
+	return r, err
+}
+
+// highestTier returns the tier with the highest Limit, whatever its period; of equal ones the first. There must be at least one
+// tier.
+func highestTier(tiers []*limiter.Tier) *limiter.Tier {
+	most := tiers[0]
+	for _, t := range tiers {
+		if t.Limit() > most.Limit() {
+			most = t
+		}
+	}
+	return most
+}
+
+// trusts reports whether the peer that sent req is a trusted proxy.
+func (r *rules) trusts(req *http.Request) bool {
+	return contains(r.TrustedProxies, parseHop(req.RemoteAddr))
+}

@@ -1,0 +1,150 @@
+package gateway
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"syscall"
+	"time"
+
+	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/internal/apikey"
+	"github.com/overten/sluice/gateway/internal/decompress"
+	"github.com/overten/sluice/limiter/contract"
+)
+
+// keepsStatus reports whether a client needs this status of an error although the contract has no code for it: HTTP
+// clients act on these by themselves. A 412 answers If-Match and its like, a 416 Range, and a 417 Expect.
+func keepsStatus(status int) bool {
+	return status == http.StatusPreconditionFailed || status == http.StatusRequestedRangeNotSatisfiable ||
+		status == http.StatusExpectationFailed
+}
+
+// fits reports whether an error with this code may have this status.
+func fits(code contract.Code, status int) bool {
+	return contract.Error{Code: code}.Status() == status || keepsStatus(status) && code == contract.ForStatus(status)
+}
+
+// checkError changes res, a response of the upstream with a status from 400 on, in place. If mayPass refuses it, checkError
+// replaces it by the gateway's own error for that status, and sets x.refusal. It adds the headers that the contract promises
+// with the status, such as Retry-After, except to an error that passes on a route with PassErrors or API. It returns an error
+// only if the body cannot be read for another reason than a reset.
+func (x *exchange) checkError(res *http.Response) error {
+	if res.StatusCode == http.StatusUnauthorized && x.rules.UpstreamKey != "" && x.caller.isCustomer() {
+		x.gateway.warn("the upstream returned 401: check the key in upstream_key_file, "+
+			"and check that upstream_key_header is the header that the upstream expects", "request_id", x.id)
+	}
+	own, err := x.mayPass(res)
+	if errors.Is(err, syscall.ECONNRESET) {
+		// A server that rejects an upload without reading it resets the connection. That may cut the body
+		// off, but the status still tells the client what is wrong.
+		own, err = false, nil
+	}
+	if err != nil || own && (x.rules.PassesErrors(x.route) || x.api != nil) {
+		return err
+	}
+	if !own {
+		if res.StatusCode >= 500 {
+			x.gateway.warn("replaced an upstream error response that was not in Sluice's error format",
+				"request_id", x.id, "status", res.StatusCode)
+		}
+		x.refusal = contract.ForStatus(res.StatusCode)
+		x.replace(res, upstreamError(x.refusal))
+	}
+	if res.StatusCode == http.StatusUnauthorized {
+		x.rules.KeyFrom.SetChallenge(res.Header)
+	}
+	limited := res.StatusCode == http.StatusTooManyRequests || res.StatusCode == http.StatusServiceUnavailable
+	if limited && res.Header.Get(contract.HeaderRetryAfter) == "" {
+		contract.SetRetryAfter(res.Header, x.unavailableWait())
+	}
+	return nil
+}
+
+// upstreamError returns what replaces an error of the upstream.
+func upstreamError(code contract.Code) contract.Error {
+	if code == contract.PayloadTooLarge { // the usual message blames the customer's tier
+		return contract.Error{Code: code, Message: "The upload is larger than this API accepts."}
+	}
+	return contract.Error{Code: code}
+}
+
+// unavailableWait returns the time for a Retry-After that the upstream has left out.
+func (x *exchange) unavailableWait() time.Duration {
+	if x.api != nil {
+		return x.api.retryAfter(contract.ServiceUnavailable, 0)
+	}
+	return contract.UnavailableRetryAfter(rand.Float64())
+}
+
+// mayPass reports whether the error res has the form of the route's API, or else the contract's with a code that fits the
+// status. With PassErrors any form will do. It must not have the upstream's key. mayPass reads the beginning of the body,
+// which can be read again afterwards. A response to HEAD has no body, so only its status counts. A body that cannot be
+// decoded, or is longer than config.MaxErrorBody, passes only with PassErrors and without an upstream's key. The error is that of
+// reading the body.
+func (x *exchange) mayPass(res *http.Response) (bool, error) {
+	anyFormat := x.rules.PassesErrors(x.route)
+	if res.Request.Method == http.MethodHead {
+		return anyFormat || fits(contract.ForStatus(res.StatusCode), res.StatusCode), nil
+	}
+	raw, err := io.ReadAll(io.LimitReader(res.Body, config.MaxErrorBody+1))
+	if err != nil {
+		return false, err
+	}
+	res.Body = readCloser{io.MultiReader(bytes.NewReader(raw), res.Body), res.Body}
+	// Without decompressing it, the gateway would either lose the API's message or pass on a stack trace.
+	text, ok := decompress.Body(raw, res.Header["Content-Encoding"], config.MaxErrorBody)
+	switch key := x.rules.UpstreamSecret(); {
+	case !ok || len(raw) > config.MaxErrorBody:
+		return anyFormat && key == "", nil
+	case apikey.Reveals(string(text), key):
+		return false, nil
+	case anyFormat:
+		return true, nil
+	case x.api != nil:
+		return x.api.isError(text), nil
+	}
+	body, ok := contract.ParseBody(text)
+	return ok && fits(body.Error, res.StatusCode), nil
+}
+
+// replace turns res into the gateway's response for e. Headers that do not describe the body stay, such as Retry-After and
+// those of CORS. If the upstream has set none of CORS, the pages that the configuration lists may read the response, but no
+// others: even the status may be private. It closes the old body and drops the trailer. The status becomes that of e, except
+// on a route with API and for 412, 416 and 417.
+func (x *exchange) replace(res *http.Response, e contract.Error) {
+	w := replacement{header: res.Header}
+	size := res.Header["Content-Range"] // of a 416: how long the whole is
+	x.writeError(&w, e, res.StatusCode)
+	if keepsStatus(res.StatusCode) {
+		w.status = res.StatusCode
+		if size != nil && w.status == http.StatusRequestedRangeNotSatisfiable {
+			w.header["Content-Range"] = size
+		}
+	}
+	x.out.own = res.Header.Get(headerAllowOrigin) == "" && len(x.rules.CORS.Origins) > 0
+	_ = res.Body.Close() // the rest of it is of no interest
+	res.StatusCode = w.status
+	res.Body = io.NopCloser(&w.body)
+	res.ContentLength = int64(w.body.Len())
+	res.Trailer = nil
+}
+
+// A readCloser reads from one source and closes another.
+type readCloser struct {
+	io.Reader
+	io.Closer
+}
+
+// A replacement is an http.ResponseWriter that keeps the response in memory.
+type replacement struct {
+	header http.Header
+	status int
+	body   bytes.Buffer
+}
+
+func (w *replacement) Header() http.Header         { return w.header }
+func (w *replacement) WriteHeader(status int)      { w.status = status }
+func (w *replacement) Write(b []byte) (int, error) { return w.body.Write(b) }

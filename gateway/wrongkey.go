@@ -1,0 +1,107 @@
+package gateway
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/client/admit"
+	"github.com/overten/sluice/client/admit/failopen"
+	"github.com/overten/sluice/client/admit/keysource"
+	"github.com/overten/sluice/customer/policy"
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/contract"
+)
+
+// A request that gets 401 for its key counts against its address's rate limit, and gets 429 instead
+// once that is reached. It never counts against a quota.
+//
+// The nodes count a request in all windows of a tier or in none. They therefore count wrong keys only
+// for an address that has nothing but rate limits. For other addresses, each gateway keeps a separate
+// count with just the rate limits.
+//
+// The key is judged first, so a customer at the same address is never affected. For the same reason,
+// an address over its limit still causes lookups: only the application can tell a wrong key from that
+// of a customer who isn't cached. Package lookup caps that load.
+
+// longestRate is the longest period of a rate limit. A window with a longer one is a quota.
+const longestRate = time.Minute
+
+// usualWrongKeyLimit applies to an address that has only quotas.
+var usualWrongKeyLimit = limiter.Window{Limit: 60, Per: time.Minute}
+
+// rateLimitsOf returns a tier with the rate limits of tier, which is tier itself if that has no quota.
+func rateLimitsOf(tier *limiter.Tier) (*limiter.Tier, error) {
+	kind := tier.Kind()
+	isQuota := func(w limiter.Window) bool {
+		if tier.KindOf(w).IsBucket() {
+			return kind.Refill.Per > longestRate
+		}
+		return w.IsCalendar() || w.Per > longestRate
+	}
+	if !slices.ContainsFunc(tier.Windows(), isQuota) {
+		return tier, nil
+	}
+	windows := slices.DeleteFunc(slices.Clone(tier.Windows()), isQuota)
+	if len(windows) == 0 {
+		windows, kind = []limiter.Window{usualWrongKeyLimit}, limiter.Kind{}
+	}
+	return limiter.NewTier(limiter.TierSpec{Name: "wrong-keys", Windows: windows, Kind: kind, Shadow: tier.Shadow()})
+}
+
+// countWrongKey counts one wrong key from the address with this key. The decision is zero if the
+// nodes should have made it and haven't.
+func (r *rules) countWrongKey(ctx context.Context, nodes Limiter, address string) client.Decision {
+	counter, tier := r.wrongKeys, r.anonymous.Local
+	onNodes := r.nodesCountAddresses && !r.Policy.BuiltIn() // without the policy, any tier may have a quota
+	if entry := r.entryOfAddress(address); entry.Known {
+		if limits, err := rateLimitsOf(entry.Tier); err == nil {
+			counter, tier = counter.using(limits), entry.Tier
+		}
+		onNodes = r.anonymous.Named != "" && entry.Status == policy.Active && entry.Organization == nil
+	}
+	if !onNodes || counter.tier != tier {
+		return counter.check(address, time.Now())
+	}
+	d, err := nodes.Check(failopen.WithRejected(ctx), client.CheckRequest{Key: address, Tier: r.anonymous.Named})
+	if err != nil || !d.Allowed && d.Reason != client.RateLimited {
+		return client.Decision{}
+	}
+	return d
+}
+
+// hasCredentials reports whether req has anything in the place of a key.
+func (r *rules) hasCredentials(req *http.Request) bool {
+	hasID := func(s keysource.Source) bool {
+		return s.Kind == keysource.TrustedHeader && req.Header.Get(s.Name) != ""
+	}
+	return len(contract.Credentials(req.Header)) > 0 || len(r.secretsOf(req)) > 0 || slices.ContainsFunc(r.KeyFrom, hasID)
+}
+
+// hasWrongKey reports whether classify has rejected what the request sent as its key.
+func (x *exchange) hasWrongKey() bool {
+	return x.static != nil && x.static.Code == contract.InvalidAPIKey &&
+		(!x.caller.address || x.rules.hasCredentials(x.request) && !x.awaitsChallenge())
+}
+
+// isWrongKey reports whether v rejects the request's own key with 401.
+func isWrongKey(v *admit.Verdict) bool {
+	return v.Err == nil && v.Culprit == 0 && (v.Reason == client.KeyUnknown || v.Reason == client.KeyRevoked)
+}
+
+// limitWrongKey counts a request with a wrong key. It returns rejection, the verdict about that key,
+// unless the address is over its limit.
+func (x *exchange) limitWrongKey(rejection admit.Verdict) admit.Verdict {
+	if x.rules.LimitingOff {
+		return rejection
+	}
+	d := x.rules.countWrongKey(x.request.Context(), x.gateway.limiter, x.rules.addressKeyOf(x.request))
+	// A malformed key has no limit of its own, so its 401 shows that of the address too.
+	if d.Reason != client.RateLimited && !(x.caller.address && d.Allowed) {
+		return rejection
+	}
+	x.caller.judgedByAddress, x.asked = true, false
+	return admit.Local(&admit.Request{}, d)
+}

@@ -1,0 +1,88 @@
+// Package keyname has the convention by which the gateway tells nodes that it has looked up its
+// keys itself. A node then takes the limits from the call, so the gateway's customers are served even
+// if the node's own lookup fails. The node still applies the most severe status that it knows.
+//
+// Only callers of the gRPC API can use it. Proxies don't pass their clients' headers on as metadata.
+package keyname
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"net/netip"
+	"strings"
+	"time"
+)
+
+// Metadata is the name of gRPC metadata with any value. In a call that has it, the tier or limits
+// that an item names replace those of a lookup. The policy's list of keys still wins. A tier's
+// name may be followed by the key's renewal day, as in pro@17.
+const Metadata = "x-sluice-looked-up"
+
+// organizationPrefix has a space, so no valid API key begins with it.
+const organizationPrefix = "@organization "
+
+// OrganizationKey returns the key by which a call with Metadata names an organization that the
+// policy doesn't list. The item's tier is then the organization's tier or limits.
+func OrganizationKey(id string) string { return organizationPrefix + id }
+
+// OrganizationID reverses OrganizationKey. It returns false for any other key.
+func OrganizationID(key string) (id string, ok bool) {
+	return strings.CutPrefix(key, organizationPrefix)
+}
+
+// unverifiedSuffix has a space, so no valid API key ends with it.
+const unverifiedSuffix = " unverified"
+
+// UnverifiedKey returns the key under which on_failure: default_tier counts the requests of a key
+// that the application has said nothing about. Gateways and nodes use the same one.
+//
+// It begins like the API key, so key_lookup.prefixes cover it, and nodes of 0.2.0 accept it even with
+// require_known_keys. It is as secret as the API key, and has at most 256 bytes.
+func UnverifiedKey(key string) string {
+	const kept = 200
+	hash := sha256.Sum256([]byte(key))
+	return key[:min(len(key), kept)] + " " + hex.EncodeToString(hash[:16]) + unverifiedSuffix
+}
+
+// APIKeyOf reverses UnverifiedKey. It returns false for any other key, and if the API key was too
+// long to be kept whole.
+func APIKeyOf(unverified string) (key string, ok bool) {
+	key, _, _ = strings.CutLast(strings.TrimSuffix(unverified, unverifiedSuffix), " ")
+	return key, UnverifiedKey(key) == unverified
+}
+
+// MaxUnverifiedWait is the longest wait that the default tier may announce to an unverified key. The
+// key gets its own limits as soon as it is verified, so a longer wait would mislead a paying customer.
+const MaxUnverifiedWait = time.Minute
+
+// IsUnverifiedKey reports whether a key in a call with Metadata is a result of UnverifiedKey, which
+// the application is never asked about.
+func IsUnverifiedKey(key string) bool { return strings.HasSuffix(key, unverifiedSuffix) }
+
+// AddressPrefix begins the key of a client's address. It has a colon, so no key that the gateway
+// accepts from a client begins with it.
+const AddressPrefix = "ip:"
+
+// AddressKey returns the key under which requests from a are counted: AddressPrefix and the address. All
+// IPv6 addresses of a /64 network share a key, because a single client usually has the whole network. An
+// IPv4 address must not be in IPv6 notation.
+func AddressKey(a netip.Addr) string {
+	switch {
+	case !a.IsValid():
+		return AddressPrefix + "unknown" // as for a peer on a Unix socket
+	case a.Is4():
+		return AddressPrefix + a.String()
+	}
+	return AddressPrefix + netip.PrefixFrom(a, 64).Masked().String()
+}
+
+// AddressTier is the tier that a gateway tries for addresses unless it is told another. A policy
+// doesn't need it: the gateway then names no tier, or counts addresses by itself.
+const AddressTier = "pro"
+
+// IsAddress reports whether a key in a call with Metadata is a client's address, which the
+// application is never asked about.
+func IsAddress(key string) bool { return strings.HasPrefix(key, AddressPrefix) }
+
+// IsAPIKey reports whether the application can know a key: it is no address, item or result of UnverifiedKey.
+func IsAPIKey(key string) bool { return !IsAddress(key) && !IsUnverifiedKey(key) && !IsItem(key) }
