@@ -8,7 +8,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
-	"github.com/overten/sluice/internal/testrand"
+	"github.com/overten/sluice/internal/testkit/testrand"
 )
 
 func TestAllowanceOfAKey(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/overten/sluice/client/internal/tierfield"
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/testkit/racetest"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 )

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/keepalive"
 
 	"github.com/overten/sluice/client/internal/routes"
-	"github.com/overten/sluice/internal/address"
+	"github.com/overten/sluice/internal/socket/address"
 )
 
 // A Client asks the nodes of a limiter for decisions. Make one for each process, with [New], and share it: its methods

@@ -6,7 +6,7 @@ import (
 
 	"time"
 
-	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/testkit/racetest"
 )
 
 // Each probe must take its byte out of the pipe again, or the pipe would fill up and block.

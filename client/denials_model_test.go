@@ -9,8 +9,8 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
-	"github.com/overten/sluice/internal/racetest"
-	"github.com/overten/sluice/internal/shorttest"
+	"github.com/overten/sluice/internal/testkit/racetest"
+	"github.com/overten/sluice/internal/testkit/shorttest"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 

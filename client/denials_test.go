@@ -10,7 +10,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
-	"github.com/overten/sluice/internal/shorttest"
+	"github.com/overten/sluice/internal/testkit/shorttest"
 	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )

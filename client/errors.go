@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"github.com/overten/sluice/internal/address"
+	"github.com/overten/sluice/internal/socket/address"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/proto/rpcerror"
 )

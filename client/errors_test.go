@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/overten/sluice/client"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 // The error of a wrong port, or of missing TLS, says what to change.

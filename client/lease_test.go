@@ -15,7 +15,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 const sampledTrace = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/overten/sluice/client/admit/failopen"
-	"github.com/overten/sluice/internal/throttle"
+	"github.com/overten/sluice/internal/logging/throttle"
 	"github.com/overten/sluice/limiter/contract"
 )
 

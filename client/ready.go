@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 
-	"github.com/overten/sluice/internal/address"
-	"github.com/overten/sluice/internal/tlsprobe"
+	"github.com/overten/sluice/internal/socket/address"
+	"github.com/overten/sluice/internal/socket/tlsprobe"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 

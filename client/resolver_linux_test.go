@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/overten/sluice/client"
-	"github.com/overten/sluice/internal/shorttest"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/shorttest"
+	"github.com/overten/sluice/internal/testkit/testwait"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 
-	"github.com/overten/sluice/internal/address"
+	"github.com/overten/sluice/internal/socket/address"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 

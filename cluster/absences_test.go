@@ -10,7 +10,7 @@ import (
 	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/cluster/gossip"
 	"github.com/overten/sluice/cluster/peer"
-	"github.com/overten/sluice/internal/testlog"
+	"github.com/overten/sluice/internal/testkit/testlog"
 )
 
 // Operators learn that a node which vanished may run on the other side of a split, unless its process has ended, it left, or it is heard.

@@ -5,7 +5,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 // Other nodes take a refused connection as proof that a process has ended, so a node whose port fails must end.

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/internal/testrand"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testrand"
+	"github.com/overten/sluice/internal/testkit/testwait"
 	"github.com/overten/sluice/limiter"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"github.com/overten/sluice/cluster/gossip"
 	"github.com/overten/sluice/cluster/ownership"
-	"github.com/overten/sluice/internal/testlog"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testlog"
+	"github.com/overten/sluice/internal/testkit/testwait"
 	"github.com/overten/sluice/limiter"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"github.com/overten/sluice/cluster/gossip"
 	"github.com/overten/sluice/cluster/peer"
-	"github.com/overten/sluice/internal/testlog"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testlog"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 // nodeIn starts a node with the data directory dir. Without a name, it inherits the directory's.

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cluster/internal/sickness"
-	"github.com/overten/sluice/internal/cpu"
+	"github.com/overten/sluice/internal/process/cpu"
 	"github.com/overten/sluice/limiter"
 )
 

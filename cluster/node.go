@@ -19,7 +19,7 @@ import (
 	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/cluster/ring"
-	"github.com/overten/sluice/internal/chanlock"
+	"github.com/overten/sluice/internal/process/chanlock"
 	"github.com/overten/sluice/limiter"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/overten/sluice/cluster/gossip"
 	"github.com/overten/sluice/cluster/peer"
-	"github.com/overten/sluice/internal/testrand"
+	"github.com/overten/sluice/internal/testkit/testrand"
 	"github.com/overten/sluice/limiter"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"github.com/overten/sluice/cluster/gossip"
 	"github.com/overten/sluice/cluster/gossip/gossiptest"
-	"github.com/overten/sluice/internal/testlog"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testlog"
+	"github.com/overten/sluice/internal/testkit/testwait"
 	"github.com/overten/sluice/limiter"
 )
 

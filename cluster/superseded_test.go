@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cluster/gossip"
-	"github.com/overten/sluice/internal/testlog"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testlog"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 // Of two nodes with one name the younger one stays. The older one is superseded, and logs it once, as all others would refuse it for

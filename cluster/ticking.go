@@ -7,7 +7,7 @@ import (
 
 	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/cluster/ownership"
-	"github.com/overten/sluice/internal/tick"
+	"github.com/overten/sluice/internal/process/tick"
 	"github.com/overten/sluice/limiter"
 )
 

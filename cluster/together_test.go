@@ -6,7 +6,7 @@ import (
 
 	"github.com/overten/sluice/cluster/gossip"
 	"github.com/overten/sluice/cluster/peer"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 	"github.com/overten/sluice/limiter"
 )
 

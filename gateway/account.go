@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/overten/sluice/client/admit/modelapi"
-	"github.com/overten/sluice/internal/httptext"
+	"github.com/overten/sluice/internal/web/httptext"
 )
 
 // With an upstream key, the account at the provider is the operator's. Customers may neither

@@ -14,7 +14,7 @@ import (
 	"github.com/overten/sluice/client/admit"
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/gateway/config"
-	"github.com/overten/sluice/internal/httptext"
+	"github.com/overten/sluice/internal/web/httptext"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/keyname"

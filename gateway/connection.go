@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/overten/sluice/gateway/internal/budget"
+	"github.com/overten/sluice/internal/secure"
+	"github.com/overten/sluice/internal/web/httpbody"
 	"github.com/overten/sluice/limiter/keyname"
-	"github.com/overten/sluice/server/httpbody"
-	"github.com/overten/sluice/server/secure"
 )
 
 // Estimates of the memory that net/http and the gateway hold, in bytes.

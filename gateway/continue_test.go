@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/testkit/racetest"
 )
 
 // postExpecting sends the header of a request whose client waits for 100 Continue.

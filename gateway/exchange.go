@@ -15,8 +15,8 @@ import (
 	"github.com/overten/sluice/client/admit/reply"
 	"github.com/overten/sluice/customer/account"
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/internal/web/httpbody"
 	"github.com/overten/sluice/limiter/contract"
-	"github.com/overten/sluice/server/httpbody"
 )
 
 // An exchange is the handling of one request, from its arrival to the end of its response. Only the

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/overten/sluice/internal/httptext"
+	"github.com/overten/sluice/internal/web/httptext"
 )
 
 // Proxies send these request headers to tell an upstream who the client is and what it asked for. From a client

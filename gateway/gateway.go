@@ -18,9 +18,9 @@ import (
 	"github.com/overten/sluice/gateway/config"
 	"github.com/overten/sluice/gateway/internal/budget"
 	"github.com/overten/sluice/gateway/internal/upstream"
-	"github.com/overten/sluice/internal/address"
 	"github.com/overten/sluice/internal/logging/accesslog"
-	"github.com/overten/sluice/internal/throttle"
+	"github.com/overten/sluice/internal/logging/throttle"
+	"github.com/overten/sluice/internal/socket/address"
 	"github.com/overten/sluice/server/metrics"
 )
 

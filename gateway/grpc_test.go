@@ -25,9 +25,9 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/gateway"
 	"github.com/overten/sluice/gateway/config"
-	"github.com/overten/sluice/internal/shorttest"
+	"github.com/overten/sluice/internal/testkit/pkitest"
+	"github.com/overten/sluice/internal/testkit/shorttest"
 	"github.com/overten/sluice/limiter/contract"
-	"github.com/overten/sluice/server/secure/pkitest"
 )
 
 // shop is a gRPC API whose methods all do what their messages say. Any other message is echoed.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/overten/sluice/client/admit/keysource"
 	"github.com/overten/sluice/gateway/internal/apikey"
-	"github.com/overten/sluice/internal/httptext"
+	"github.com/overten/sluice/internal/web/httptext"
 	"github.com/overten/sluice/limiter/contract"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/overten/sluice/customer/lookup/lookuptest"
 	"github.com/overten/sluice/gateway"
 	"github.com/overten/sluice/gateway/config"
-	"github.com/overten/sluice/internal/filewatch"
+	"github.com/overten/sluice/internal/configfile/filewatch"
 	"github.com/overten/sluice/limiter/contract"
 )
 

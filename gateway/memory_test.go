@@ -22,7 +22,7 @@ import (
 
 	"github.com/overten/sluice/gateway"
 	"github.com/overten/sluice/gateway/config"
-	"github.com/overten/sluice/internal/shorttest"
+	"github.com/overten/sluice/internal/testkit/shorttest"
 	"github.com/overten/sluice/limiter/contract"
 )
 

@@ -15,8 +15,8 @@ import (
 	"github.com/overten/sluice/gateway/internal/apikey"
 	"github.com/overten/sluice/gateway/internal/budget"
 	"github.com/overten/sluice/gateway/internal/tokens"
+	"github.com/overten/sluice/internal/web/httpbody"
 	"github.com/overten/sluice/limiter/contract"
-	"github.com/overten/sluice/server/httpbody"
 	"github.com/overten/sluice/server/metrics"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/overten/sluice/customer/lookup"
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/internal/memnet"
+	"github.com/overten/sluice/internal/testkit/memnet"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/server"
 	"github.com/overten/sluice/server/decide"

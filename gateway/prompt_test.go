@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 
 	"github.com/overten/sluice/client/admit/modelapi"
-	"github.com/overten/sluice/internal/shorttest"
+	"github.com/overten/sluice/internal/testkit/shorttest"
 )
 
 func TestThePromptsOfAKeyHaveBoundedMemory(t *testing.T) {

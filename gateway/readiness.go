@@ -16,8 +16,8 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/gateway/config"
-	"github.com/overten/sluice/internal/address"
-	"github.com/overten/sluice/internal/throttle"
+	"github.com/overten/sluice/internal/logging/throttle"
+	"github.com/overten/sluice/internal/socket/address"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 

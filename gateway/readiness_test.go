@@ -19,12 +19,12 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/gateway"
 	"github.com/overten/sluice/gateway/config"
-	"github.com/overten/sluice/internal/memnet"
-	"github.com/overten/sluice/internal/testlog"
+	"github.com/overten/sluice/internal/secure"
+	"github.com/overten/sluice/internal/secure/securerpc"
+	"github.com/overten/sluice/internal/testkit/memnet"
+	"github.com/overten/sluice/internal/testkit/pkitest"
+	"github.com/overten/sluice/internal/testkit/testlog"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
-	"github.com/overten/sluice/server/secure"
-	"github.com/overten/sluice/server/secure/pkitest"
-	"github.com/overten/sluice/server/secure/securerpc"
 )
 
 // The first address is that of a node that is down.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/gateway/config"
-	"github.com/overten/sluice/internal/filewatch"
+	"github.com/overten/sluice/internal/configfile/filewatch"
 	"github.com/overten/sluice/server/metrics"
 )
 

@@ -10,9 +10,9 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/customer/lookup"
+	"github.com/overten/sluice/internal/secure"
 	"github.com/overten/sluice/proto/sluice/gateway/v1"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
-	"github.com/overten/sluice/server/secure"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/customer/lookup/lookuptest"
 	"github.com/overten/sluice/gateway"
-	"github.com/overten/sluice/internal/memnet"
+	"github.com/overten/sluice/internal/testkit/memnet"
 	"github.com/overten/sluice/proto/sluice/gateway/v1"
 )
 

@@ -11,10 +11,10 @@ import (
 	"github.com/overten/sluice/client/admit/caching"
 	"github.com/overten/sluice/client/admit/grpcreply"
 	"github.com/overten/sluice/gateway/config"
-	"github.com/overten/sluice/internal/httptext"
+	"github.com/overten/sluice/internal/secure"
+	"github.com/overten/sluice/internal/web/httpbody"
+	"github.com/overten/sluice/internal/web/httptext"
 	"github.com/overten/sluice/limiter/contract"
-	"github.com/overten/sluice/server/httpbody"
-	"github.com/overten/sluice/server/secure"
 )
 
 // A response writes to the client. It adds the headers about CORS and limits, and removes

@@ -14,7 +14,7 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/clienttest"
 	"github.com/overten/sluice/gateway"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 	"github.com/overten/sluice/limiter/contract"
 )
 

@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/internal/secure/securehttp"
+	"github.com/overten/sluice/internal/web/httpbody"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
-	"github.com/overten/sluice/server/httpbody"
-	"github.com/overten/sluice/server/secure/securehttp"
 )
 
 // DefaultDrainTimeout is how long requests under way may take after the context of Serve has ended.

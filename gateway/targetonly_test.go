@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/overten/sluice/client"
-	"github.com/overten/sluice/internal/memnet"
+	"github.com/overten/sluice/internal/testkit/memnet"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 

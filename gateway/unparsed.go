@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/internal/secure"
+	"github.com/overten/sluice/internal/web/httpbody"
 	"github.com/overten/sluice/limiter/contract"
-	"github.com/overten/sluice/server/httpbody"
-	"github.com/overten/sluice/server/secure"
 )
 
 // A clientConn is the connection of a client over HTTP/1.1, or over HTTP/2 without TLS, which it leaves alone.

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/gateway/config"
-	"github.com/overten/sluice/internal/shorttest"
+	"github.com/overten/sluice/internal/testkit/shorttest"
 	"github.com/overten/sluice/limiter/contract"
 )
 

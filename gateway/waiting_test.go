@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/client"
-	"github.com/overten/sluice/internal/memnet"
+	"github.com/overten/sluice/internal/testkit/memnet"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 

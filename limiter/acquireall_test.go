@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/internal/shorttest"
+	"github.com/overten/sluice/internal/testkit/shorttest"
 )
 
 // leaseModel does naively what a table does for acquisitions of several keys.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/internal/shorttest"
+	"github.com/overten/sluice/internal/testkit/shorttest"
 )
 
 var calendarSteps = flags.Int("calendar-steps", 100_000, "the number of steps of the calendar's oracle")

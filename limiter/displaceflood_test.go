@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/internal/shorttest"
+	"github.com/overten/sluice/internal/testkit/shorttest"
 )
 
 // deniedInFlood fills a node's table with customers and then with a flood of keys that each send one request.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/internal/shorttest"
+	"github.com/overten/sluice/internal/testkit/shorttest"
 )
 
 // A naiveLease is what the naive list knows of a lease that the table has granted.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/internal/shorttest"
+	"github.com/overten/sluice/internal/testkit/shorttest"
 )
 
 // The fast path decides and counts like the general path, for histories that grow, slide and expire, in the

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/internal/shorttest"
-	"github.com/overten/sluice/internal/testrand"
+	"github.com/overten/sluice/internal/testkit/shorttest"
+	"github.com/overten/sluice/internal/testkit/testrand"
 )
 
 // checkLeaseMemory compares the table's count with the sum over all keys.

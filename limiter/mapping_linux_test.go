@@ -13,7 +13,7 @@ import (
 	"time"
 	"unsafe"
 
-	"github.com/overten/sluice/internal/shorttest"
+	"github.com/overten/sluice/internal/testkit/shorttest"
 )
 
 // A mapping returns aligned memory of zeros that nobody else has, and releases all of it.

@@ -8,7 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/overten/sluice/internal/testrand"
+	"github.com/overten/sluice/internal/testkit/testrand"
 )
 
 func TestHigherOfHasTheLargerCountSinceEachTick(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/internal/testrand"
+	"github.com/overten/sluice/internal/testkit/testrand"
 )
 
 // A storedWorld has a holder of one partition, its copy, and a clock.

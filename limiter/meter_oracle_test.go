@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/internal/shorttest"
+	"github.com/overten/sluice/internal/testkit/shorttest"
 )
 
 var meterSteps = flags.Int("meter-steps", 8000, "the number of steps in each scenario of the meters' oracle")

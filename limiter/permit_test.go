@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 // Without a permit, or while changes wait for too long, nothing is decided and nothing changes.

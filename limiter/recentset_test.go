@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/internal/testrand"
+	"github.com/overten/sluice/internal/testkit/testrand"
 )
 
 // randomEntry returns an entry of shard 0.

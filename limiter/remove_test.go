@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/internal/shorttest"
+	"github.com/overten/sluice/internal/testkit/shorttest"
 )
 
 // without is history.remove done naively: it returns the entries of p without the oldest units that were admitted in

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/internal/shorttest"
+	"github.com/overten/sluice/internal/testkit/shorttest"
 )
 
 // An oracleLease is a run or a reservation, as a naive list has it.

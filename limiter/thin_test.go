@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/internal/shorttest"
+	"github.com/overten/sluice/internal/testkit/shorttest"
 )
 
 // quotaWindows are windows from a second to 30 days. Their limits let thousands of hits in.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/internal/shorttest"
+	"github.com/overten/sluice/internal/testkit/shorttest"
 )
 
 // steadyTimeline returns a timeline with one unit in each of so many milliseconds, up to last.

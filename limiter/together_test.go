@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/internal/shorttest"
+	"github.com/overten/sluice/internal/testkit/shorttest"
 )
 
 // shadowTiers are stepTiers that deny nothing.

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/internal/shorttest"
-	"github.com/overten/sluice/internal/testrand"
+	"github.com/overten/sluice/internal/testkit/shorttest"
+	"github.com/overten/sluice/internal/testkit/testrand"
 )
 
 // A quotaWorld is a storedWorld whose keys have a sliding window, a day and a month, and a meter with a

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/internal/testrand"
+	"github.com/overten/sluice/internal/testkit/testrand"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 

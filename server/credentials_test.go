@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/server/secure"
-	"github.com/overten/sluice/server/secure/pkitest"
+	"github.com/overten/sluice/internal/secure"
+	"github.com/overten/sluice/internal/testkit/pkitest"
 )
 
 // An identity is one kind of certificate, such as those of gateways. It has an old and a new authority, the file with

@@ -6,7 +6,7 @@ import (
 
 	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/customer/lookup"
-	"github.com/overten/sluice/server/secure"
+	"github.com/overten/sluice/internal/secure"
 )
 
 // credentialConditions returns the state of every credential file that the node follows.

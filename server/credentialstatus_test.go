@@ -11,11 +11,11 @@ import (
 
 	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/customer/policy"
+	"github.com/overten/sluice/internal/secure"
+	"github.com/overten/sluice/internal/testkit/pkitest"
 	"github.com/overten/sluice/proto/sluice/gateway/v1"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
-	"github.com/overten/sluice/server/secure"
-	"github.com/overten/sluice/server/secure/pkitest"
 )
 
 const healthyHeadline = "healthy: customers are not affected. 1 node is serving."

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/internal/testlog"
+	"github.com/overten/sluice/internal/testkit/testlog"
 	"github.com/overten/sluice/server"
 )
 

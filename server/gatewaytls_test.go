@@ -18,11 +18,11 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cluster/diagnosis"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/secure"
+	"github.com/overten/sluice/internal/testkit/pkitest"
+	"github.com/overten/sluice/internal/testkit/testwait"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
-	"github.com/overten/sluice/server/secure"
-	"github.com/overten/sluice/server/secure/pkitest"
 )
 
 // forGateways returns a change that gives a node a certificate for gateways, and the mode; without a mode it gets neither. The

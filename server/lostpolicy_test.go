@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/internal/testlog"
+	"github.com/overten/sluice/internal/testkit/testlog"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
 )

@@ -17,8 +17,8 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cluster/gossip/gossiptest"
-	"github.com/overten/sluice/internal/racetest"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/racetest"
+	"github.com/overten/sluice/internal/testkit/testwait"
 	"github.com/overten/sluice/server"
 )
 

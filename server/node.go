@@ -20,7 +20,8 @@ import (
 	"github.com/overten/sluice/cluster/gossip"
 	"github.com/overten/sluice/customer/lookup"
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/internal/testhook"
+	"github.com/overten/sluice/internal/secure"
+	"github.com/overten/sluice/internal/testkit/testhook"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/proto/sluice/gateway/v1"
 	"github.com/overten/sluice/server/admin"
@@ -32,7 +33,6 @@ import (
 	"github.com/overten/sluice/server/metrics"
 	"github.com/overten/sluice/server/reload"
 	"github.com/overten/sluice/server/rpc"
-	"github.com/overten/sluice/server/secure"
 	"github.com/overten/sluice/server/topkeys"
 	"github.com/overten/sluice/server/trace"
 )

@@ -27,11 +27,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/internal/testlog"
-	"github.com/overten/sluice/internal/testrand"
+	"github.com/overten/sluice/internal/testkit/pkitest"
+	"github.com/overten/sluice/internal/testkit/testlog"
+	"github.com/overten/sluice/internal/testkit/testrand"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
-	"github.com/overten/sluice/server/secure/pkitest"
 )
 
 const withoutDirectory = `

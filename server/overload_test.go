@@ -21,7 +21,7 @@ import (
 
 	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/internal/shorttest"
+	"github.com/overten/sluice/internal/testkit/shorttest"
 	"github.com/overten/sluice/proto/rpcerror"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"

@@ -16,11 +16,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/overten/sluice/internal/secure"
+	"github.com/overten/sluice/internal/testkit/pkitest"
 	"github.com/overten/sluice/proto/rpcerror"
 	"github.com/overten/sluice/server"
 	"github.com/overten/sluice/server/httpauth"
-	"github.com/overten/sluice/server/secure"
-	"github.com/overten/sluice/server/secure/pkitest"
 )
 
 // A rawClient is one HTTP/1 connection.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 // The status page shows all members, and this node's rates after two samples.

@@ -11,13 +11,13 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cluster/gossip"
-	"github.com/overten/sluice/internal/testlog"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/secure"
+	"github.com/overten/sluice/internal/testkit/pkitest"
+	"github.com/overten/sluice/internal/testkit/testlog"
+	"github.com/overten/sluice/internal/testkit/testwait"
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
-	"github.com/overten/sluice/server/secure"
-	"github.com/overten/sluice/server/secure/pkitest"
 )
 
 // speaking returns a change that gives a node a certificate for other nodes, and the mode; without a mode it gets neither.

@@ -13,13 +13,13 @@ import (
 
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/cluster/diagnosis"
-	"github.com/overten/sluice/internal/address"
-	"github.com/overten/sluice/internal/rawconn"
-	"github.com/overten/sluice/internal/retransmit"
+	"github.com/overten/sluice/internal/secure"
+	"github.com/overten/sluice/internal/secure/securerpc"
+	"github.com/overten/sluice/internal/socket/address"
+	"github.com/overten/sluice/internal/socket/rawconn"
+	"github.com/overten/sluice/internal/socket/retransmit"
 	"github.com/overten/sluice/server/internal/triage"
 	"github.com/overten/sluice/server/metrics"
-	"github.com/overten/sluice/server/secure"
-	"github.com/overten/sluice/server/secure/securerpc"
 )
 
 // Ports says how a node's ports are encrypted and whom they accept. With the zero value,

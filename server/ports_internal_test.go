@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cluster/diagnosis"
-	"github.com/overten/sluice/server/secure"
+	"github.com/overten/sluice/internal/secure"
 )
 
 type withoutDescriptors struct{ net.Listener }

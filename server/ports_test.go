@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/overten/sluice/internal/secure"
+	"github.com/overten/sluice/internal/testkit/pkitest"
 	"github.com/overten/sluice/server"
-	"github.com/overten/sluice/server/secure"
-	"github.com/overten/sluice/server/secure/pkitest"
 )
 
 // Nodes and gateways must have different authorities. Otherwise a gateway's certificate would be accepted from a node.

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"net"
 
-	"github.com/overten/sluice/internal/address"
-	"github.com/overten/sluice/server/admin/probes"
-	"github.com/overten/sluice/server/secure"
-	"github.com/overten/sluice/server/secure/securehttp"
+	"github.com/overten/sluice/internal/secure"
+	"github.com/overten/sluice/internal/secure/securehttp"
+	"github.com/overten/sluice/internal/socket/address"
+	"github.com/overten/sluice/internal/web/probes"
 )
 
 // probePorts are the ports of Config.Healthcheck and Config.Metrics. With them the port for operators can stay closed to other machines.

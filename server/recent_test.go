@@ -17,7 +17,7 @@ import (
 	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/customer/lookup/lookuptest"
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 	"github.com/overten/sluice/limiter/keyname"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"

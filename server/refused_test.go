@@ -11,11 +11,11 @@ import (
 
 	healthgrpc "google.golang.org/grpc/health/grpc_health_v1"
 
-	"github.com/overten/sluice/internal/testlog"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/secure"
+	"github.com/overten/sluice/internal/testkit/pkitest"
+	"github.com/overten/sluice/internal/testkit/testlog"
+	"github.com/overten/sluice/internal/testkit/testwait"
 	"github.com/overten/sluice/server"
-	"github.com/overten/sluice/server/secure"
-	"github.com/overten/sluice/server/secure/pkitest"
 )
 
 // If a gateway's certificate is not allowed, its clients must not see an answer that blames their key. The node denies

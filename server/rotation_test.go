@@ -21,16 +21,16 @@ import (
 	"google.golang.org/grpc/peer"
 
 	"github.com/overten/sluice/client"
-	"github.com/overten/sluice/internal/racetest"
-	"github.com/overten/sluice/internal/testlog"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/secure"
+	"github.com/overten/sluice/internal/secure/securerpc"
+	"github.com/overten/sluice/internal/testkit/pkitest"
+	"github.com/overten/sluice/internal/testkit/racetest"
+	"github.com/overten/sluice/internal/testkit/testlog"
+	"github.com/overten/sluice/internal/testkit/testwait"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
 	"github.com/overten/sluice/server/httpauth"
-	"github.com/overten/sluice/server/secure"
-	"github.com/overten/sluice/server/secure/pkitest"
-	"github.com/overten/sluice/server/secure/securerpc"
 )
 
 const oldToken, newToken = "the old token, long enough", "the new token, long enough"

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/overten/sluice/internal/textfile"
+	"github.com/overten/sluice/internal/configfile/textfile"
 	"github.com/overten/sluice/limiter"
 )
 

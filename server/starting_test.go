@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/backoff"
 
 	"github.com/overten/sluice/cluster/peer"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 	"github.com/overten/sluice/limiter"
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 	"github.com/overten/sluice/server"

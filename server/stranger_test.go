@@ -22,15 +22,15 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cluster"
-	"github.com/overten/sluice/internal/shorttest"
-	"github.com/overten/sluice/internal/testlog"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/secure"
+	"github.com/overten/sluice/internal/testkit/pkitest"
+	"github.com/overten/sluice/internal/testkit/shorttest"
+	"github.com/overten/sluice/internal/testkit/testlog"
+	"github.com/overten/sluice/internal/testkit/testwait"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
-	"github.com/overten/sluice/server/secure"
-	"github.com/overten/sluice/server/secure/pkitest"
 )
 
 const (

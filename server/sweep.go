@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/overten/sluice/internal/tick"
+	"github.com/overten/sluice/internal/process/tick"
 	"github.com/overten/sluice/limiter"
 )
 

@@ -10,10 +10,10 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/overten/sluice/internal/address"
+	"github.com/overten/sluice/internal/secure"
+	"github.com/overten/sluice/internal/secure/securerpc"
+	"github.com/overten/sluice/internal/socket/address"
 	"github.com/overten/sluice/server/envoy/xds"
-	"github.com/overten/sluice/server/secure"
-	"github.com/overten/sluice/server/secure/securerpc"
 )
 
 // DefaultXDSNodeID is the node id for which Envoy Gateway serves the rules.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/cluster/peer"
-	"github.com/overten/sluice/internal/chanlock"
+	"github.com/overten/sluice/internal/process/chanlock"
 	"github.com/overten/sluice/server/envoy/rules"
 	"github.com/overten/sluice/server/envoy/xds"
 	"github.com/overten/sluice/server/metrics"

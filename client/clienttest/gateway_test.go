@@ -8,7 +8,7 @@ import (
 
 	"github.com/overten/sluice/client/clienttest"
 	"github.com/overten/sluice/client/httplimit"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 // What follows is how programs test what they do at their limits.

@@ -15,7 +15,7 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/clienttest"
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/server"
 	"github.com/overten/sluice/server/rpc"

@@ -15,7 +15,7 @@ import (
 	"github.com/overten/sluice/client/admit"
 	"github.com/overten/sluice/client/admit/modelapi"
 	"github.com/overten/sluice/client/admit/reply"
-	"github.com/overten/sluice/internal/throttle"
+	"github.com/overten/sluice/internal/logging/throttle"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/keyname"
 )

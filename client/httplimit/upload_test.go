@@ -18,8 +18,8 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/clienttest"
-	"github.com/overten/sluice/internal/memnet"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/memnet"
+	"github.com/overten/sluice/internal/testkit/testwait"
 	"github.com/overten/sluice/limiter/contract"
 )
 

@@ -16,7 +16,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/overten/sluice/internal/throttle"
+	"github.com/overten/sluice/internal/logging/throttle"
 )
 
 // every is the least time between two lines about one incident and subject.

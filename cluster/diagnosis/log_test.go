@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/overten/sluice/internal/testlog"
+	"github.com/overten/sluice/internal/testkit/testlog"
 )
 
 func TestAnIncidentHasOneLineAMinuteForEachSubject(t *testing.T) {

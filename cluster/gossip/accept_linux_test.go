@@ -6,8 +6,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/overten/sluice/internal/testlog"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testlog"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 // Only a line of memberlist's log says that the port can accept no connection. The test takes all files from its process, so it runs alone.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/overten/sluice/cluster/internal/proof"
 	"github.com/overten/sluice/cluster/internal/upgrade"
-	"github.com/overten/sluice/internal/address"
+	"github.com/overten/sluice/internal/socket/address"
 )
 
 // A Config configures a node's gossip.

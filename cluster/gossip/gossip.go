@@ -18,9 +18,9 @@ import (
 
 	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/cluster/internal/upgrade"
-	"github.com/overten/sluice/internal/address"
-	"github.com/overten/sluice/internal/chanlock"
-	"github.com/overten/sluice/internal/tick"
+	"github.com/overten/sluice/internal/process/chanlock"
+	"github.com/overten/sluice/internal/process/tick"
+	"github.com/overten/sluice/internal/socket/address"
 )
 
 const maxLabel = memberlist.LabelMaxSize

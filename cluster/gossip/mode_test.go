@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/overten/sluice/internal/testlog"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testlog"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 // modes are those of Mode's table, in its order: "" stands for a node without keys.

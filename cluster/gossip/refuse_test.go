@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/overten/sluice/cluster/diagnosis"
-	"github.com/overten/sluice/internal/testlog"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testlog"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 var (

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cluster/gossip/gossiptest"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 func TestMain(m *testing.M) { gossiptest.VerifyTestMain(m) }

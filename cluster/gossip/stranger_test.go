@@ -14,8 +14,8 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/overten/sluice/cluster/internal/proof"
-	"github.com/overten/sluice/internal/testlog"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testlog"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 // An oldNode is plain memberlist with the metadata of release 0.6.0. It has no key, so it is also what

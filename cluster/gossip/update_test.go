@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 // All members have news at the same time, again and again, and each hears that of all others by

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cluster/internal/upgrade"
-	"github.com/overten/sluice/internal/testlog"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testlog"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 func isClosed(g *Gossip) bool {

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/overten/sluice/cluster/ownership"
-	"github.com/overten/sluice/internal/racetest"
-	"github.com/overten/sluice/internal/shorttest"
+	"github.com/overten/sluice/internal/testkit/racetest"
+	"github.com/overten/sluice/internal/testkit/shorttest"
 	"github.com/overten/sluice/limiter"
 )
 

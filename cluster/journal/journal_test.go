@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cluster/ownership"
-	"github.com/overten/sluice/internal/shorttest"
+	"github.com/overten/sluice/internal/testkit/shorttest"
 	"github.com/overten/sluice/limiter"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/internal/shorttest"
+	"github.com/overten/sluice/internal/testkit/shorttest"
 )
 
 // With LostClosed nobody decides for a partition whose counts were lost until they would have expired. That

@@ -14,8 +14,8 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
-	"github.com/overten/sluice/internal/rawconn"
-	"github.com/overten/sluice/internal/retransmit"
+	"github.com/overten/sluice/internal/socket/rawconn"
+	"github.com/overten/sluice/internal/socket/retransmit"
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 )
 

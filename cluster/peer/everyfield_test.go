@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/overten/sluice/cluster/peer"
-	"github.com/overten/sluice/internal/testfill"
+	"github.com/overten/sluice/internal/testkit/testfill"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cluster/ownership"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 	"github.com/overten/sluice/limiter"
 )
 

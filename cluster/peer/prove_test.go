@@ -16,7 +16,7 @@ import (
 
 	"github.com/overten/sluice/cluster/internal/proof"
 	"github.com/overten/sluice/cluster/internal/upgrade"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 	"github.com/overten/sluice/limiter"
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 )

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cluster/ownership"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 // A node is unreachable when its connections have ended, and also when they stay open and nothing comes.

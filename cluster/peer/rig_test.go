@@ -17,9 +17,9 @@ import (
 	"google.golang.org/grpc/stats"
 
 	"github.com/overten/sluice/cluster/ownership"
-	"github.com/overten/sluice/internal/memnet"
-	"github.com/overten/sluice/internal/testlog"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/memnet"
+	"github.com/overten/sluice/internal/testkit/testlog"
+	"github.com/overten/sluice/internal/testkit/testwait"
 	"github.com/overten/sluice/limiter"
 )
 

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/overten/sluice/internal/tick"
+	"github.com/overten/sluice/internal/process/tick"
 )
 
 // silenceStep is how often the Transport looks after all its streams. One tick serves them all, and the

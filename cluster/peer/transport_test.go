@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cluster/ownership"
-	"github.com/overten/sluice/internal/testrand"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testrand"
+	"github.com/overten/sluice/internal/testkit/testwait"
 	"github.com/overten/sluice/limiter"
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 )

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/overten/sluice/internal/racetest"
-	"github.com/overten/sluice/internal/shorttest"
+	"github.com/overten/sluice/internal/testkit/racetest"
+	"github.com/overten/sluice/internal/testkit/shorttest"
 )
 
 // FuzzBuild builds views of any members and any number of partitions. Build must not panic. Every partition must have

@@ -10,8 +10,8 @@ import (
 
 	"github.com/dchest/siphash"
 
-	"github.com/overten/sluice/internal/racetest"
-	"github.com/overten/sluice/internal/shorttest"
+	"github.com/overten/sluice/internal/testkit/racetest"
+	"github.com/overten/sluice/internal/testkit/shorttest"
 )
 
 const production = 1021

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/overten/sluice/internal/racetest"
-	"github.com/overten/sluice/internal/shorttest"
+	"github.com/overten/sluice/internal/testkit/racetest"
+	"github.com/overten/sluice/internal/testkit/shorttest"
 )
 
 // inZones returns a cluster with one member for each letter, which is its zone. A blank means none.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 func TestInspectAndResetItemsAndLockouts(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 func TestClusterDemoLeavesNoOrphansWhenKilled(t *testing.T) {

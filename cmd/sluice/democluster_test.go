@@ -21,9 +21,9 @@ import (
 	"github.com/overten/sluice/cmd/sluice/internal/clitest"
 	"github.com/overten/sluice/cmd/sluice/internal/demo"
 	"github.com/overten/sluice/cmd/sluice/internal/democluster"
-	"github.com/overten/sluice/internal/shorttest"
-	"github.com/overten/sluice/internal/testlog"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/shorttest"
+	"github.com/overten/sluice/internal/testkit/testlog"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 // clusterDemo is `sluice demo --cluster` as a process on free ports.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cmd/sluice/internal/clitest"
-	"github.com/overten/sluice/server/secure/pkitest"
+	"github.com/overten/sluice/internal/testkit/pkitest"
 )
 
 // A deployment has replicas that join each other.

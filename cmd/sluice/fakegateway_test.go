@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"github.com/overten/sluice/cmd/sluice/internal/clitest"
-	"github.com/overten/sluice/server/secure/pkitest"
+	"github.com/overten/sluice/internal/testkit/pkitest"
 )
 
 // The domain of the fakeGateway's rules, and the node for which it has them.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/overten/sluice/cmd/sluice/internal/clitest"
-	"github.com/overten/sluice/internal/textfile"
+	"github.com/overten/sluice/internal/configfile/textfile"
 )
 
 // Each command checks the files of all its flags for certificates, keys and tokens before it opens a port or connects.

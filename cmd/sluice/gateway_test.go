@@ -19,8 +19,8 @@ import (
 
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/cmd/sluice/internal/clitest"
-	"github.com/overten/sluice/internal/testwait"
-	"github.com/overten/sluice/server/secure/pkitest"
+	"github.com/overten/sluice/internal/testkit/pkitest"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 // gatewayAddresses starts `sluice gateway` as a process, and returns where it listens for clients and operators.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/cmd/sluice/internal/clitest"
-	"github.com/overten/sluice/internal/testwait"
-	"github.com/overten/sluice/server/secure/pkitest"
+	"github.com/overten/sluice/internal/testkit/pkitest"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 func TestStatusShowsAGatewayWithBadCredentials(t *testing.T) {

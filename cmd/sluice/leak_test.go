@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/overten/sluice/cluster/gossip/gossiptest"
-	"github.com/overten/sluice/internal/testhook"
+	"github.com/overten/sluice/internal/testkit/testhook"
 )
 
 // asSluice is the variable by which the test binary is the program itself: see process.

@@ -18,7 +18,7 @@ import (
 	"github.com/overten/sluice/cmd/sluice/internal/policycmd"
 	"github.com/overten/sluice/cmd/sluice/internal/restorecmd"
 	"github.com/overten/sluice/cmd/sluice/internal/servecmd"
-	"github.com/overten/sluice/server/slack"
+	"github.com/overten/sluice/internal/process/slack"
 )
 
 // main runs the command line, and exits with its code after the logs of libraries were written. For a node it

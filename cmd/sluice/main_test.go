@@ -24,8 +24,8 @@ import (
 	"github.com/overten/sluice/cmd/sluice/internal/callcmd"
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/cmd/sluice/internal/clitest"
-	"github.com/overten/sluice/internal/address"
-	"github.com/overten/sluice/internal/memnet"
+	"github.com/overten/sluice/internal/socket/address"
+	"github.com/overten/sluice/internal/testkit/memnet"
 )
 
 // command runs the program in this process and returns its exit code and output.

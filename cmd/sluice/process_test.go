@@ -21,8 +21,8 @@ import (
 	"github.com/overten/sluice/cmd/sluice/internal/admincmd"
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/cmd/sluice/internal/clitest"
-	"github.com/overten/sluice/internal/shorttest"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/shorttest"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 // process returns the program as a process of its own, which ends with the test at the latest.

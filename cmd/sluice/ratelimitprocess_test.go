@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/overten/sluice/server/secure/pkitest"
+	"github.com/overten/sluice/internal/testkit/pkitest"
 )
 
 // One replica with the environment of Envoy Gateway, from a start without rules to SIGTERM.

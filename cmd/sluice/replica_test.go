@@ -21,9 +21,9 @@ import (
 
 	"github.com/overten/sluice/cmd/sluice/internal/clitest"
 	"github.com/overten/sluice/cmd/sluice/internal/servecmd"
-	"github.com/overten/sluice/internal/shorttest"
-	"github.com/overten/sluice/internal/testlog"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/shorttest"
+	"github.com/overten/sluice/internal/testkit/testlog"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 // A replica is the program as a process by the name ratelimit.

@@ -19,8 +19,8 @@ import (
 	"time"
 
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/internal/shorttest"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/shorttest"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 // load is clients that send one request after the other.

@@ -16,8 +16,8 @@ import (
 
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/cmd/sluice/internal/servecmd"
-	"github.com/overten/sluice/internal/testwait"
-	"github.com/overten/sluice/server/secure/pkitest"
+	"github.com/overten/sluice/internal/testkit/pkitest"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"github.com/overten/sluice/cmd/sluice/internal/callcmd"
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 	"github.com/overten/sluice/server"
 )
 

@@ -13,8 +13,8 @@ import (
 
 	"github.com/overten/sluice/customer/lookup"
 	"github.com/overten/sluice/customer/lookup/lookuptest"
-	"github.com/overten/sluice/internal/racetest"
-	"github.com/overten/sluice/internal/testrand"
+	"github.com/overten/sluice/internal/testkit/racetest"
+	"github.com/overten/sluice/internal/testkit/testrand"
 )
 
 const pro, free = `{"tier": "pro"}`, `{"tier": "free"}`

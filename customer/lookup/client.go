@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/server/secure"
+	"github.com/overten/sluice/internal/secure"
 )
 
 // Limits of one request to the application.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/internal/throttle"
+	"github.com/overten/sluice/internal/logging/throttle"
 )
 
 // The feed reports every change after its first cursor. Three rules make sure that none is lost:

@@ -13,8 +13,8 @@ import (
 	"github.com/overten/sluice/customer/lookup"
 	"github.com/overten/sluice/customer/lookup/lookuptest"
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/internal/shorttest"
-	"github.com/overten/sluice/internal/testrand"
+	"github.com/overten/sluice/internal/testkit/shorttest"
+	"github.com/overten/sluice/internal/testkit/testrand"
 	"github.com/overten/sluice/limiter"
 )
 

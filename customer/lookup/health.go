@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/overten/sluice/internal/throttle"
+	"github.com/overten/sluice/internal/logging/throttle"
 )
 
 const (

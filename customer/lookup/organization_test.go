@@ -13,8 +13,8 @@ import (
 	"github.com/overten/sluice/customer/lookup"
 	"github.com/overten/sluice/customer/lookup/lookuptest"
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/internal/shorttest"
-	"github.com/overten/sluice/internal/testrand"
+	"github.com/overten/sluice/internal/testkit/shorttest"
+	"github.com/overten/sluice/internal/testkit/testrand"
 )
 
 // memberOf returns the entry of a key that has no limits of its own.

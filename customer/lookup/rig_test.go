@@ -16,8 +16,8 @@ import (
 	"github.com/overten/sluice/customer/lookup"
 	"github.com/overten/sluice/customer/lookup/lookuptest"
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/internal/memnet"
-	"github.com/overten/sluice/internal/testlog"
+	"github.com/overten/sluice/internal/testkit/memnet"
+	"github.com/overten/sluice/internal/testkit/testlog"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/customer/lookup/lookuptest"
-	"github.com/overten/sluice/internal/shorttest"
+	"github.com/overten/sluice/internal/testkit/shorttest"
 )
 
 func TestRefreshesAreSpreadEvenly(t *testing.T) {

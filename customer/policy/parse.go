@@ -8,8 +8,8 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/overten/sluice/internal/textfile"
-	"github.com/overten/sluice/internal/yamlfile"
+	"github.com/overten/sluice/internal/configfile/textfile"
+	"github.com/overten/sluice/internal/configfile/yamlfile"
 )
 
 // MaxFileSize is the largest policy file, in bytes.

@@ -13,8 +13,8 @@ import (
 	"time"
 	"unicode/utf16"
 
-	"github.com/overten/sluice/internal/racetest"
-	"github.com/overten/sluice/internal/shorttest"
+	"github.com/overten/sluice/internal/testkit/racetest"
+	"github.com/overten/sluice/internal/testkit/shorttest"
 	"github.com/overten/sluice/limiter"
 )
 

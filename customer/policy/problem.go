@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/overten/sluice/internal/yamlfile"
+	"github.com/overten/sluice/internal/configfile/yamlfile"
 )
 
 // maxProblems is how many problems of a file are listed. Those beyond are only counted.

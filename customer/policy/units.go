@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/overten/sluice/internal/yamlfile"
+	"github.com/overten/sluice/internal/configfile/yamlfile"
 )
 
 // defaultPer is the period of a window that gives none.

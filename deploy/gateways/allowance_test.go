@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 // An allowance limits the requests that pass without a decision.

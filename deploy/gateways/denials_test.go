@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 	"github.com/overten/sluice/limiter/contract"
 )
 

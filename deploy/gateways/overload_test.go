@@ -20,7 +20,7 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/protobuf/types/known/emptypb"
 
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/proto/rpcerror"
 	"github.com/overten/sluice/server/httpauth"

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 // A process is a node in a process of its own, that can be killed and frozen.

@@ -33,9 +33,9 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/pkitest"
+	"github.com/overten/sluice/internal/testkit/testwait"
 	"github.com/overten/sluice/server"
-	"github.com/overten/sluice/server/secure/pkitest"
 )
 
 var programs = []*program{nginx, caddy, haproxy, envoy, traefik}

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 // forOneNode has the edits of docs/gateway.md for a gateway that can call only one node.

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 const exportPolicy = `

@@ -15,7 +15,7 @@ import (
 
 	"github.com/overten/sluice/customer/lookup"
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 // An example is an application with an empty database. This file has the tests that all must pass.

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 // A guide runs the code blocks of docs/plans.md in a temporary folder, on free ports.

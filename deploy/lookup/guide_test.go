@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 // firstTTL replaces nginx's 60 s, because the test waits for a lease to expire. A job has this long

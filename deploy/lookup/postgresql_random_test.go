@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/overten/sluice/internal/testrand"
+	"github.com/overten/sluice/internal/testkit/testrand"
 )
 
 var randomSteps = flag.Int("steps", 3000, "how many steps the test of random PostgreSQL transactions takes")

@@ -20,7 +20,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 // A cluster is a PostgreSQL server that listens only on a Unix socket in its temporary directory.

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 // This file tests the sample with replicas, moves to another server and a connection pooler.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/gateway/internal/pathmatch"
-	"github.com/overten/sluice/internal/httptext"
-	"github.com/overten/sluice/internal/yamlfile"
+	"github.com/overten/sluice/internal/configfile/yamlfile"
+	"github.com/overten/sluice/internal/web/httptext"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/keyname"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/overten/sluice/client/admit"
-	"github.com/overten/sluice/internal/yamlfile"
+	"github.com/overten/sluice/internal/configfile/yamlfile"
 	"github.com/overten/sluice/limiter/contract"
 )
 

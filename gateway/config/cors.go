@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/overten/sluice/internal/httptext"
-	"github.com/overten/sluice/internal/yamlfile"
+	"github.com/overten/sluice/internal/configfile/yamlfile"
+	"github.com/overten/sluice/internal/web/httptext"
 )
 
 // CORS says which pages may call the API from a browser.

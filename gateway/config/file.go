@@ -9,8 +9,8 @@ import (
 
 	"github.com/overten/sluice/customer/lookup"
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/internal/filewatch"
-	"github.com/overten/sluice/internal/textfile"
+	"github.com/overten/sluice/internal/configfile/filewatch"
+	"github.com/overten/sluice/internal/configfile/textfile"
 )
 
 // maxFileSize is the largest configuration file, in bytes.

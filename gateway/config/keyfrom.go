@@ -8,8 +8,8 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/overten/sluice/client/admit/keysource"
-	"github.com/overten/sluice/internal/httptext"
-	"github.com/overten/sluice/internal/yamlfile"
+	"github.com/overten/sluice/internal/configfile/yamlfile"
+	"github.com/overten/sluice/internal/web/httptext"
 )
 
 // keyFrom returns the sources in the list f, or nil if f is absent.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/internal/textfile"
-	"github.com/overten/sluice/internal/yamlfile"
+	"github.com/overten/sluice/internal/configfile/textfile"
+	"github.com/overten/sluice/internal/configfile/yamlfile"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 )

@@ -14,7 +14,7 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/gateway/config"
-	"github.com/overten/sluice/internal/address"
+	"github.com/overten/sluice/internal/socket/address"
 	"github.com/overten/sluice/limiter/contract"
 )
 

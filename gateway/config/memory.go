@@ -2,7 +2,7 @@ package config
 
 import (
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/internal/yamlfile"
+	"github.com/overten/sluice/internal/configfile/yamlfile"
 )
 
 // Memory limits what all clients together can make the gateway hold, in bytes. 0 means the default.

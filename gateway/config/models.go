@@ -9,7 +9,7 @@ import (
 
 	"github.com/overten/sluice/client/admit/modelapi"
 	"github.com/overten/sluice/gateway/internal/tokens"
-	"github.com/overten/sluice/internal/yamlfile"
+	"github.com/overten/sluice/internal/configfile/yamlfile"
 )
 
 const maxModels = 1000

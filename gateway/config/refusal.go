@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"mime"
 
-	"github.com/overten/sluice/internal/yamlfile"
+	"github.com/overten/sluice/internal/configfile/yamlfile"
 	"github.com/overten/sluice/limiter/contract"
 )
 

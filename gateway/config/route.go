@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/overten/sluice/gateway/internal/pathmatch"
-	"github.com/overten/sluice/internal/httptext"
-	"github.com/overten/sluice/internal/yamlfile"
+	"github.com/overten/sluice/internal/configfile/yamlfile"
+	"github.com/overten/sluice/internal/web/httptext"
 )
 
 // A RouteTable finds the rules for a request. It is safe for concurrent use.

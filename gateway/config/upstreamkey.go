@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/overten/sluice/gateway/internal/apikey"
-	"github.com/overten/sluice/internal/httptext"
-	"github.com/overten/sluice/internal/textfile"
+	"github.com/overten/sluice/internal/configfile/textfile"
+	"github.com/overten/sluice/internal/web/httptext"
 )
 
 // parseUpstreamKey returns the key in data, the contents of a file. Beside comments and empty lines the file must have one

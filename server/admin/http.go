@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/overten/sluice/server/admin/probes"
+	"github.com/overten/sluice/internal/web/probes"
 	"github.com/overten/sluice/server/admin/statusz"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/overten/sluice/internal/secure"
 	"github.com/overten/sluice/server/admin"
-	"github.com/overten/sluice/server/secure"
 )
 
 func TestABrowserLoginOpensOnlyTheStatusPage(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/overten/sluice/cluster/peer"
-	"github.com/overten/sluice/internal/memnet"
+	"github.com/overten/sluice/internal/testkit/memnet"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 

@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/internal/secure"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/server/admin"
 	"github.com/overten/sluice/server/admin/statusz"
-	"github.com/overten/sluice/server/secure"
 )
 
 // withPage enables the status page, of a cluster with a single partition held by c.

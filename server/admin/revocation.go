@@ -7,8 +7,8 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/overten/sluice/server/secure/securehttp"
-	"github.com/overten/sluice/server/secure/securerpc"
+	"github.com/overten/sluice/internal/secure/securehttp"
+	"github.com/overten/sluice/internal/secure/securerpc"
 )
 
 // The port checks a token when a request's header arrives. This file deals with requests that are

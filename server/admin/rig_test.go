@@ -21,9 +21,9 @@ import (
 
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/internal/memnet"
-	"github.com/overten/sluice/internal/testlog"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/memnet"
+	"github.com/overten/sluice/internal/testkit/testlog"
+	"github.com/overten/sluice/internal/testkit/testwait"
 	"github.com/overten/sluice/limiter"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	"github.com/overten/sluice/server/admin"

@@ -15,17 +15,17 @@ import (
 
 	"github.com/overten/sluice/customer/lookup"
 	"github.com/overten/sluice/customer/policy"
+	"github.com/overten/sluice/internal/secure"
+	"github.com/overten/sluice/internal/secure/securehttp"
+	"github.com/overten/sluice/internal/secure/securerpc"
+	"github.com/overten/sluice/internal/web/httpbody"
+	"github.com/overten/sluice/internal/web/probes"
+	"github.com/overten/sluice/internal/web/routes"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/proto/rpcerror"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
-	"github.com/overten/sluice/server/admin/probes"
 	"github.com/overten/sluice/server/admin/statusz"
-	"github.com/overten/sluice/server/httpbody"
-	"github.com/overten/sluice/server/internal/routes"
 	"github.com/overten/sluice/server/keynames"
-	"github.com/overten/sluice/server/secure"
-	"github.com/overten/sluice/server/secure/securehttp"
-	"github.com/overten/sluice/server/secure/securerpc"
 )
 
 // Limits of what one client can make the node keep in memory.

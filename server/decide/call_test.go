@@ -19,7 +19,7 @@ import (
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/internal/testlog"
+	"github.com/overten/sluice/internal/testkit/testlog"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/server/metrics"
 )

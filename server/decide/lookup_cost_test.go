@@ -10,8 +10,8 @@ import (
 	"github.com/overten/sluice/customer/lookup"
 	"github.com/overten/sluice/customer/lookup/lookuptest"
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/internal/memnet"
-	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/testkit/memnet"
+	"github.com/overten/sluice/internal/testkit/racetest"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/server/metrics"
 )

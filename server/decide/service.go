@@ -13,7 +13,7 @@ import (
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/customer/lookup"
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/internal/throttle"
+	"github.com/overten/sluice/internal/logging/throttle"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/server/internal/admission"
 	"github.com/overten/sluice/server/keynames"

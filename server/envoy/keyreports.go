@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/overten/sluice/internal/throttle"
+	"github.com/overten/sluice/internal/logging/throttle"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/server/decide"
 )

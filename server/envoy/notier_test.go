@@ -9,7 +9,7 @@ import (
 	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
 	ratelimitv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
 
-	"github.com/overten/sluice/internal/testlog"
+	"github.com/overten/sluice/internal/testkit/testlog"
 	"github.com/overten/sluice/server"
 )
 

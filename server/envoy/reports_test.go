@@ -10,7 +10,7 @@ import (
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/internal/testlog"
+	"github.com/overten/sluice/internal/testkit/testlog"
 	"github.com/overten/sluice/server"
 )
 

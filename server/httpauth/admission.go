@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/overten/sluice/server/httpbody"
+	"github.com/overten/sluice/internal/web/httpbody"
 	"github.com/overten/sluice/server/internal/admission"
 )
 

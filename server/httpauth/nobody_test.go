@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cluster"
-	"github.com/overten/sluice/internal/memnet"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/secure"
+	"github.com/overten/sluice/internal/testkit/memnet"
+	"github.com/overten/sluice/internal/testkit/testwait"
 	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/httpauth"
-	"github.com/overten/sluice/server/secure"
 )
 
 // serveInMemory runs s until the test ends, and returns a function that connects to it.

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/internal/testwait"
-	"github.com/overten/sluice/server/httpbody"
+	"github.com/overten/sluice/internal/testkit/testwait"
+	"github.com/overten/sluice/internal/web/httpbody"
 	"github.com/overten/sluice/server/internal/admission"
 )
 

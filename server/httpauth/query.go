@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/overten/sluice/internal/throttle"
+	"github.com/overten/sluice/internal/logging/throttle"
 )
 
 // parseQuery returns the parameters in the query that can be parsed, unknown ones included. For unknown or malformed parts, as in

@@ -9,10 +9,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/overten/sluice/internal/web/httpbody"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/proto/rpcerror"
 	"github.com/overten/sluice/server/decide"
-	"github.com/overten/sluice/server/httpbody"
 	"github.com/overten/sluice/server/metrics"
 )
 

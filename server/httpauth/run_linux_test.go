@@ -5,7 +5,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 // A node that stood still finds the request and the end of its connection together.

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/overten/sluice/internal/web/httpbody"
 	"github.com/overten/sluice/proto/rpcerror"
 	"github.com/overten/sluice/server/decide"
-	"github.com/overten/sluice/server/httpbody"
 	"github.com/overten/sluice/server/metrics"
 )
 

@@ -8,11 +8,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/overten/sluice/server/httpbody"
+	"github.com/overten/sluice/internal/secure"
+	"github.com/overten/sluice/internal/web/httpbody"
 	"github.com/overten/sluice/server/internal/admission"
 	"github.com/overten/sluice/server/internal/triage"
 	"github.com/overten/sluice/server/metrics"
-	"github.com/overten/sluice/server/secure"
 )
 
 // Where net/http is in the bytes of a sheddingConn.

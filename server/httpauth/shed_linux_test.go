@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/overten/sluice/cluster"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/internal/admission/admissiontest"
 )

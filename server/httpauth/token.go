@@ -5,10 +5,10 @@ import (
 	mathrand "math/rand/v2"
 	"net/http"
 
+	"github.com/overten/sluice/internal/secure"
+	"github.com/overten/sluice/internal/secure/securehttp"
+	"github.com/overten/sluice/internal/web/probes"
 	"github.com/overten/sluice/limiter/contract"
-	"github.com/overten/sluice/server/admin/probes"
-	"github.com/overten/sluice/server/secure"
-	"github.com/overten/sluice/server/secure/securehttp"
 )
 
 // TokenHeader is the header with the port's token. Authorization can't carry it, because on /v1/auth

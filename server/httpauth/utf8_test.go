@@ -9,10 +9,10 @@ import (
 	"testing"
 
 	"github.com/overten/sluice/cluster"
-	"github.com/overten/sluice/internal/testlog"
+	"github.com/overten/sluice/internal/secure"
+	"github.com/overten/sluice/internal/testkit/testlog"
 	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/httpauth"
-	"github.com/overten/sluice/server/secure"
 )
 
 // Text that is not UTF-8 was once refused without being counted or logged, as it is over gRPC.

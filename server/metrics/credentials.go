@@ -3,7 +3,7 @@ package metrics
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/overten/sluice/server/secure"
+	"github.com/overten/sluice/internal/secure"
 )
 
 // CredentialFiles says whether a certificate, key, CA or token file of a port is currently rejected.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/overten/sluice/customer/lookup"
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/internal/filewatch"
-	"github.com/overten/sluice/internal/tick"
+	"github.com/overten/sluice/internal/configfile/filewatch"
+	"github.com/overten/sluice/internal/process/tick"
 	"github.com/overten/sluice/server/envoy/rules"
 )
 

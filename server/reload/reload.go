@@ -11,8 +11,8 @@ import (
 
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/internal/chanlock"
-	"github.com/overten/sluice/internal/filewatch"
+	"github.com/overten/sluice/internal/configfile/filewatch"
+	"github.com/overten/sluice/internal/process/chanlock"
 	"github.com/overten/sluice/server/envoy"
 	"github.com/overten/sluice/server/envoy/rules"
 	"github.com/overten/sluice/server/metrics"

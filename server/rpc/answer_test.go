@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
-	"github.com/overten/sluice/internal/testfill"
+	"github.com/overten/sluice/internal/testkit/testfill"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/proto/rpcerror"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"

@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/overten/sluice/internal/secure/securerpc"
 	"github.com/overten/sluice/server/decide"
-	"github.com/overten/sluice/server/secure/securerpc"
 )
 
 var _ securerpc.TLSWrapper = (*fairConn)(nil)

@@ -8,10 +8,10 @@ import (
 	"google.golang.org/grpc/encoding"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/overten/sluice/internal/secure"
+	"github.com/overten/sluice/internal/secure/securerpc"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/proto/rpcerror"
-	"github.com/overten/sluice/server/secure"
-	"github.com/overten/sluice/server/secure/securerpc"
 )
 
 // registrar adds services to a server, and has them refuse compressed requests. Otherwise 8 KB could make a node hold 8 MiB, for each of

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc/health"
 	healthgrpc "google.golang.org/grpc/health/grpc_health_v1"
 
-	"github.com/overten/sluice/internal/tick"
-	"github.com/overten/sluice/server/secure/securerpc"
+	"github.com/overten/sluice/internal/process/tick"
+	"github.com/overten/sluice/internal/secure/securerpc"
 )
 
 // healthNames returns the names by which health checks ask for a service.

@@ -14,11 +14,11 @@ import (
 	"google.golang.org/grpc/reflection"
 
 	"github.com/overten/sluice/cluster"
+	"github.com/overten/sluice/internal/secure"
+	"github.com/overten/sluice/internal/secure/securerpc"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/internal/admission"
-	"github.com/overten/sluice/server/secure"
-	"github.com/overten/sluice/server/secure/securerpc"
 	"github.com/overten/sluice/server/turns"
 )
 

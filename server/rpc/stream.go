@@ -11,11 +11,11 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/status"
 
+	"github.com/overten/sluice/internal/secure/securerpc"
 	"github.com/overten/sluice/proto/rpcerror"
 	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/internal/admission"
 	"github.com/overten/sluice/server/metrics"
-	"github.com/overten/sluice/server/secure/securerpc"
 )
 
 // No further batch of a stream is received while more than maxWaiting checks of it are not answered: they wait for the

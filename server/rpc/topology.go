@@ -11,8 +11,8 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/overten/sluice/internal/secure/securerpc"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
-	"github.com/overten/sluice/server/secure/securerpc"
 )
 
 // apiRevision is WatchResponse.api_revision. Raise it when clients must be able to tell that a node

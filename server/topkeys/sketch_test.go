@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/testkit/racetest"
 	"github.com/overten/sluice/limiter"
 )
 

@@ -9,7 +9,7 @@ import (
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracegrpc"
 	"google.golang.org/grpc/resolver"
 
-	"github.com/overten/sluice/internal/address"
+	"github.com/overten/sluice/internal/socket/address"
 )
 
 // CheckEndpoint returns an error that says what is wrong with s as [Config].Endpoint, and what to write instead. It

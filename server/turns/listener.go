@@ -5,7 +5,7 @@ import (
 	"net"
 	"syscall"
 
-	"github.com/overten/sluice/server/secure"
+	"github.com/overten/sluice/internal/secure"
 )
 
 // Listen returns a listener for a server that buffers its connections itself, as net/http does.

@@ -23,7 +23,7 @@ import (
 	"runtime"
 	"sync/atomic"
 
-	"github.com/overten/sluice/internal/chanlock"
+	"github.com/overten/sluice/internal/process/chanlock"
 )
 
 // Turns and credit are counted in calls of Reader.Read and not in bytes. A request with long headers

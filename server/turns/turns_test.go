@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/overten/sluice/internal/chanlock"
+	"github.com/overten/sluice/internal/process/chanlock"
 )
 
 const (

@@ -17,7 +17,7 @@ import (
 	"github.com/overten/sluice/bench/internal/verdict"
 	nodes "github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 	"github.com/overten/sluice/server"
 )
 

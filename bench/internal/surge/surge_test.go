@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/bench/internal/wire"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 

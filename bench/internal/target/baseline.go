@@ -19,9 +19,9 @@ import (
 	_ "google.golang.org/grpc/encoding/proto" // registers grpc-go's own codec
 
 	"github.com/overten/sluice/bench/internal/ask"
+	"github.com/overten/sluice/internal/process/slack"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server/rpc"
-	"github.com/overten/sluice/server/slack"
 )
 
 // ServeCommand is the first argument with which the running program must call Serve.

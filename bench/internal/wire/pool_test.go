@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 type connCounts struct{ opened, closed atomic.Int32 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/overten/sluice/internal/httptext"
+	"github.com/overten/sluice/internal/web/httptext"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/keyname"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/overten/sluice/internal/httptext"
+	"github.com/overten/sluice/internal/web/httptext"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/keyname"
 )

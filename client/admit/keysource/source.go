@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/overten/sluice/internal/httptext"
+	"github.com/overten/sluice/internal/web/httptext"
 )
 
 // A Source is one place where a request may have its API key.

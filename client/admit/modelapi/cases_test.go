@@ -13,7 +13,7 @@ import (
 	"testing"
 	"testing/iotest"
 
-	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/testkit/racetest"
 )
 
 // sharedCases are those of clients/usage-cases.json, which explains them.

@@ -11,7 +11,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 // VerifyTestMain runs the tests of a package and fails if a goroutine outlives them. It is for TestMain, and does not return: it

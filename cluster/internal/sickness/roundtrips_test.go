@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/internal/testrand"
+	"github.com/overten/sluice/internal/testkit/testrand"
 	"github.com/overten/sluice/limiter"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/cluster/gossip/gossiptest"
 	"github.com/overten/sluice/cluster/ownership"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 	"github.com/overten/sluice/limiter"
 )
 

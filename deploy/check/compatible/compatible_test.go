@@ -24,7 +24,7 @@ var edits = []edit{
 	{"customer/policy/schema.go", `"max_body"`, `"largest_body"`},
 	{"customer/policy/schema.go", `"keys", "require_known_keys", `, `"keys", "require_known_keys", "added", `},
 	{"gateway/load.go", `"sync_ceiling"`, `"ceiling"`},
-	{"server/admin/probes/probes.go", `"/livez"`, `"/alive"`},
+	{"internal/web/probes/probes.go", `"/livez"`, `"/alive"`},
 	{"server/metrics/readings.go", `"sluice_members"`, `"sluice_nodes"`},
 	{"server/metrics/collect.go", `[]string{"method", "code"}`, `[]string{"call", "code"}`},
 	{"server/readings.go", `"uncopied"`, `"alone"`},
@@ -34,7 +34,7 @@ var edits = []edit{
 const reported = `
 package limiter/contract: ParseFailedTask: removed
 package customer/policy: Default: changed from func() *Policy to func(...int) *Policy
-package server/admin/probes: Live: value changed from "/livez" to "/alive"
+package internal/web/probes: Live: value changed from "/livez" to "/alive"
 proto/sluice/v1/rate_limiter.proto: Field "4" with name "explain" on message "CheckRequest" changed type from "bool" to "string".
 proto/sluice/v1/rate_limiter.proto: Previously present field "3" with name "run_id" on message "AcquireRequest" was deleted.
 proto/sluice/v1/rate_limiter.proto: Field "4" with name "explain" on message "CheckRequest" changed type from "bool" to "string". See https://developers.google.com/protocol-buffers/docs/proto3#updating for wire compatibility rules.

@@ -7,7 +7,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/overten/sluice/internal/textfile"
+	"github.com/overten/sluice/internal/configfile/textfile"
 )
 
 // Parse returns what the files say. A domain may be in several files only if mergeDomains is set: then it has the descriptors of all

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/overten/sluice/internal/filewatch"
-	"github.com/overten/sluice/internal/textfile"
+	"github.com/overten/sluice/internal/configfile/filewatch"
+	"github.com/overten/sluice/internal/configfile/textfile"
 )
 
 // maxSize bounds the files together, in bytes.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/overten/sluice/internal/shorttest"
+	"github.com/overten/sluice/internal/testkit/shorttest"
 )
 
 // In these, L stands for a good limit.

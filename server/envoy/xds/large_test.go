@@ -8,7 +8,7 @@ import (
 
 	rlsv3 "github.com/envoyproxy/go-control-plane/ratelimit/config/ratelimit/v3"
 
-	"github.com/overten/sluice/internal/shorttest"
+	"github.com/overten/sluice/internal/testkit/shorttest"
 	"github.com/overten/sluice/server/envoy/rules"
 )
 

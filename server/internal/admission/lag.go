@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/overten/sluice/internal/tick"
+	"github.com/overten/sluice/internal/process/tick"
 )
 
 const (

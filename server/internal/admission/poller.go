@@ -5,7 +5,7 @@ import (
 	"runtime"
 	"syscall"
 
-	"github.com/overten/sluice/internal/cpu"
+	"github.com/overten/sluice/internal/process/cpu"
 )
 
 // A Poller tells a [Controller] when a round ends.

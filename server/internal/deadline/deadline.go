@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/overten/sluice/server/secure"
+	"github.com/overten/sluice/internal/secure"
 )
 
 // Listen returns a listener whose connections set their deadlines lazily. Use it below TLS, which

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/overten/sluice/internal/testrand"
+	"github.com/overten/sluice/internal/testkit/testrand"
 )
 
 // play has a connection read or write while its deadline moves and its peer acts at random. It returns

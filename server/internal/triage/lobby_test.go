@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/internal/testrand"
+	"github.com/overten/sluice/internal/testkit/testrand"
 )
 
 type fakeConn struct {

@@ -20,8 +20,8 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/clienttest"
 	"github.com/overten/sluice/client/httplimit"
-	"github.com/overten/sluice/internal/testlog"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testlog"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 // A rig is a handler behind the middleware in one router.

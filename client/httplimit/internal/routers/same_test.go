@@ -15,7 +15,7 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/clienttest"
 	"github.com/overten/sluice/client/httplimit"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"github.com/overten/sluice/cluster/gossip/gossiptest"
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/cmd/sluice/internal/clitest"
-	"github.com/overten/sluice/internal/memnet"
+	"github.com/overten/sluice/internal/testkit/memnet"
 )
 
 // newRoot returns the command `sluice` with only this package's subcommands.

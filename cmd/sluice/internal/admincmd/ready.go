@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
-	"github.com/overten/sluice/server/admin/probes"
+	"github.com/overten/sluice/internal/web/probes"
 )
 
 // NewReady returns the command `sluice ready`.

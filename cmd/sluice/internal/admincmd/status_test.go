@@ -16,7 +16,7 @@ import (
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/cmd/sluice/internal/clitest"
-	"github.com/overten/sluice/internal/memnet"
+	"github.com/overten/sluice/internal/testkit/memnet"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 

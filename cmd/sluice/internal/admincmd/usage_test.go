@@ -17,7 +17,7 @@ import (
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/cmd/sluice/internal/clitest"
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/internal/memnet"
+	"github.com/overten/sluice/internal/testkit/memnet"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/server/admin"
 )

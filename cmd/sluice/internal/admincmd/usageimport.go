@@ -17,7 +17,7 @@ import (
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/cmd/sluice/internal/usagecsv"
-	"github.com/overten/sluice/internal/textfile"
+	"github.com/overten/sluice/internal/configfile/textfile"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 

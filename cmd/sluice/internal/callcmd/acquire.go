@@ -19,7 +19,7 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/cmd/sluice/internal/job"
-	"github.com/overten/sluice/cmd/sluice/internal/logwriter"
+	"github.com/overten/sluice/internal/logging/logwriter"
 	"github.com/overten/sluice/server/admin/health"
 )
 

@@ -11,8 +11,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/client"
-	"github.com/overten/sluice/internal/address"
-	"github.com/overten/sluice/internal/tlsprobe"
+	"github.com/overten/sluice/internal/socket/address"
+	"github.com/overten/sluice/internal/socket/tlsprobe"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/proto/rpcerror"
 )

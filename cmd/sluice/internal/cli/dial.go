@@ -10,9 +10,9 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/overten/sluice/client"
-	"github.com/overten/sluice/internal/address"
-	"github.com/overten/sluice/server/secure"
-	"github.com/overten/sluice/server/secure/securerpc"
+	"github.com/overten/sluice/internal/secure"
+	"github.com/overten/sluice/internal/secure/securerpc"
+	"github.com/overten/sluice/internal/socket/address"
 )
 
 // Target returns the options to check the address of a node with. The address needs no port if these flags turn on

@@ -10,8 +10,8 @@ import (
 	"os"
 	"strings"
 
-	"github.com/overten/sluice/internal/textfile"
-	"github.com/overten/sluice/server/secure"
+	"github.com/overten/sluice/internal/configfile/textfile"
+	"github.com/overten/sluice/internal/secure"
 )
 
 // A FlagFile is a file that a flag names.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/cmd/sluice/internal/clitest"
-	"github.com/overten/sluice/internal/textfile"
+	"github.com/overten/sluice/internal/configfile/textfile"
 )
 
 // Whoever gives a flag another flag's file reads which flag it is, what the file seems to be, and what to give instead.

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/client"
-	"github.com/overten/sluice/internal/address"
+	"github.com/overten/sluice/internal/socket/address"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 

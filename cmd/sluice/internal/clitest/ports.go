@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
-	"github.com/overten/sluice/internal/memnet"
+	"github.com/overten/sluice/internal/testkit/memnet"
 )
 
 // TakenAddress returns an address on which the test listens, and never answers.

@@ -9,7 +9,7 @@ import (
 	"syscall"
 
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
-	"github.com/overten/sluice/internal/address"
+	"github.com/overten/sluice/internal/socket/address"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/overten/sluice/internal/tick"
+	"github.com/overten/sluice/internal/process/tick"
 )
 
 // By default Go collects garbage when the heap has doubled. The keys of a node are outside the heap, so

@@ -21,9 +21,9 @@ import (
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/cmd/sluice/internal/demo"
 	"github.com/overten/sluice/gateway"
-	"github.com/overten/sluice/internal/address"
+	"github.com/overten/sluice/internal/secure"
+	"github.com/overten/sluice/internal/socket/address"
 	"github.com/overten/sluice/server"
-	"github.com/overten/sluice/server/secure"
 )
 
 // demoPorts are the addresses that the flags of `sluice demo` give.

@@ -19,8 +19,8 @@ import (
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/gateway"
 	"github.com/overten/sluice/gateway/config"
-	"github.com/overten/sluice/internal/address"
-	"github.com/overten/sluice/server/secure"
+	"github.com/overten/sluice/internal/secure"
+	"github.com/overten/sluice/internal/socket/address"
 )
 
 // gatewayFlags are the flags of `sluice gateway`.

@@ -19,10 +19,10 @@ import (
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/gateway"
 	"github.com/overten/sluice/gateway/config"
-	"github.com/overten/sluice/internal/address"
-	"github.com/overten/sluice/server/admin/probes"
+	"github.com/overten/sluice/internal/secure"
+	"github.com/overten/sluice/internal/socket/address"
+	"github.com/overten/sluice/internal/web/probes"
 	"github.com/overten/sluice/server/metrics"
-	"github.com/overten/sluice/server/secure"
 )
 
 // A gatewayRun has what a gateway needs to run, after its flags and files were read.

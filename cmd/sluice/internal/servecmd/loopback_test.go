@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/overten/sluice/internal/testlog"
+	"github.com/overten/sluice/internal/testkit/testlog"
 )
 
 func TestPortsLeftOnLoopbackAreLogged(t *testing.T) {

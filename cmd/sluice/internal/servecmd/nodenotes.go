@@ -11,7 +11,7 @@ import (
 
 	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
-	"github.com/overten/sluice/cmd/sluice/internal/logwriter"
+	"github.com/overten/sluice/internal/logging/logwriter"
 )
 
 // warnInStatus logs a warning about the node's settings, and keeps it for sluice status. The status has

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cluster/diagnosis"
-	"github.com/overten/sluice/cmd/sluice/internal/logwriter"
+	"github.com/overten/sluice/internal/logging/logwriter"
 )
 
 func TestTheStatusNotesWarningsAboutSettings(t *testing.T) {

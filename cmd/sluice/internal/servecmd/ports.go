@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
+	"github.com/overten/sluice/internal/secure"
 	"github.com/overten/sluice/server"
-	"github.com/overten/sluice/server/secure"
 )
 
 // portFlags say who may connect to the ports of a node, and with which certificates the node answers.

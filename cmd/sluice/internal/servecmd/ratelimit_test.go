@@ -9,9 +9,9 @@ import (
 
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/internal/testlog"
+	"github.com/overten/sluice/internal/testkit/pkitest"
+	"github.com/overten/sluice/internal/testkit/testlog"
 	"github.com/overten/sluice/server"
-	"github.com/overten/sluice/server/secure/pkitest"
 )
 
 // setenv sets variables, which are written as NAME=value and separated by blanks. It empties all others, as a machine may have HOST or PORT.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/overten/sluice/internal/textfile"
+	"github.com/overten/sluice/internal/configfile/textfile"
 )
 
 // probableMistake returns what a cluster's secret probably contains by mistake, such as "quotes or a comment", or "". secret is

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/overten/sluice/cmd/sluice/internal/clitest"
-	"github.com/overten/sluice/internal/textfile"
+	"github.com/overten/sluice/internal/configfile/textfile"
 )
 
 func TestProbableMistake(t *testing.T) {

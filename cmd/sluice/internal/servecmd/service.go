@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/grpclog"
 
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
-	"github.com/overten/sluice/cmd/sluice/internal/logwriter"
+	"github.com/overten/sluice/internal/logging/logwriter"
 	"github.com/overten/sluice/server/admin/health"
 )
 

@@ -6,8 +6,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
+	"github.com/overten/sluice/internal/secure"
 	"github.com/overten/sluice/server"
-	"github.com/overten/sluice/server/secure"
 )
 
 // xdsFlags say from which xDS server a node gets its rules for Envoy.

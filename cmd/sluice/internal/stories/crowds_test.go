@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/internal/shorttest"
+	"github.com/overten/sluice/internal/testkit/shorttest"
 	"github.com/overten/sluice/limiter/keyname"
 )
 

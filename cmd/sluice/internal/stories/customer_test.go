@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/testkit/racetest"
 	"github.com/overten/sluice/limiter"
 )
 

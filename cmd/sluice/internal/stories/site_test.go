@@ -18,8 +18,8 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/internal/racetest"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/racetest"
+	"github.com/overten/sluice/internal/testkit/testwait"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 

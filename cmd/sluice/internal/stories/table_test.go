@@ -7,9 +7,9 @@ import (
 
 	"github.com/overten/sluice/cluster/gossip/gossiptest"
 	"github.com/overten/sluice/customer/lookup/lookuptest"
-	"github.com/overten/sluice/internal/racetest"
-	"github.com/overten/sluice/internal/shorttest"
-	"github.com/overten/sluice/internal/testhook"
+	"github.com/overten/sluice/internal/testkit/racetest"
+	"github.com/overten/sluice/internal/testkit/shorttest"
+	"github.com/overten/sluice/internal/testkit/testhook"
 )
 
 func TestMain(m *testing.M) {

@@ -18,8 +18,8 @@ import (
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/customer/lookup/lookuptest"
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/internal/testlog"
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testlog"
+	"github.com/overten/sluice/internal/testkit/testwait"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/server"
 )

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/text/encoding/charmap"
 
-	"github.com/overten/sluice/internal/textfile"
+	"github.com/overten/sluice/internal/configfile/textfile"
 )
 
 // maxLine is the length of the longest line, in bytes. Each cell of a line takes 40 bytes of memory.

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
 var blockedInTurn = regexp.MustCompile(`\[chan send.*\n.*\.serveInTurn\(`)
