@@ -31,7 +31,7 @@ import (
 	"github.com/overten/sluice/limiter"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	"github.com/overten/sluice/server"
-	"github.com/overten/sluice/server/rpc"
+	"github.com/overten/sluice/server/internal/port/rpc"
 )
 
 const (

@@ -16,7 +16,7 @@ import (
 // the default tier's denials under another key than the customer's. Whatever the default tier won't
 // allow within a minute is rejected as with on_failure: deny, because the customer's real plan may allow it.
 //
-// Nodes do the same in server/decide/fallback.go. They need not know that a gateway's key is unverified.
+// Nodes do the same in server/internal/decide/fallback.go. They need not know that a gateway's key is unverified.
 
 // countedKey returns the key that the caller's requests have in calls to the limiter.
 func (c *caller) countedKey() string {

@@ -17,8 +17,8 @@ import (
 	"github.com/overten/sluice/internal/testkit/memnet"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/server"
-	"github.com/overten/sluice/server/decide"
-	"github.com/overten/sluice/server/rpc"
+	"github.com/overten/sluice/server/internal/decide"
+	"github.com/overten/sluice/server/internal/port/rpc"
 )
 
 // A network connects the parts of a rig. It is a *memnet.Network in a bubble, and loopback outside.

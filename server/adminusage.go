@@ -6,8 +6,8 @@ import (
 	"google.golang.org/grpc"
 
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
-	"github.com/overten/sluice/server/api"
-	"github.com/overten/sluice/server/decide"
+	"github.com/overten/sluice/server/internal/decide"
+	"github.com/overten/sluice/server/internal/port/api"
 	"github.com/overten/sluice/server/metrics"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/overten/sluice/cluster/diagnosis"
-	"github.com/overten/sluice/server/reload"
+	"github.com/overten/sluice/server/internal/reload"
 )
 
 const chargesWithoutRules = "the policy's envoy.charges have no effect without --envoy-config or --xds-server"

@@ -3,7 +3,7 @@ package server
 import (
 	"errors"
 
-	"github.com/overten/sluice/server/envoy"
+	"github.com/overten/sluice/server/internal/port/envoy"
 )
 
 // envoyServices returns the configuration of Envoy's services, which the caller passes to envoy.Register. n.decider must be set.

@@ -23,7 +23,7 @@ import (
 	"github.com/overten/sluice/internal/secure"
 	"github.com/overten/sluice/internal/testkit/pkitest"
 	"github.com/overten/sluice/server"
-	"github.com/overten/sluice/server/httpauth"
+	"github.com/overten/sluice/server/internal/port/httpauth"
 )
 
 // A visitor calls a node on the network in memory, from an address of its own.

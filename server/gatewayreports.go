@@ -15,7 +15,7 @@ import (
 	"github.com/overten/sluice/customer/lookup"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/proto/sluice/gateway/v1"
-	"github.com/overten/sluice/server/rpc"
+	"github.com/overten/sluice/server/internal/port/rpc"
 )
 
 // Any caller of the gRPC port can send reports, so a node limits what it keeps.

@@ -3,14 +3,14 @@ package server
 import (
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/server/keynames"
-	"github.com/overten/sluice/server/topkeys"
+	"github.com/overten/sluice/server/internal/nameindex"
+	"github.com/overten/sluice/server/internal/topkeys"
 )
 
 // finder returns the function with which operators' calls search this node's listed and looked-up keys.
 func (n *Node) finder(hasher limiter.Hasher) func(peer.Query) []peer.FoundKey {
 	return func(q peer.Query) []peer.FoundKey {
-		return append(n.seen.Find(q), keynames.FindLookedUp(n.lookups, hasher, q)...)
+		return append(n.seen.Find(q), nameindex.FindLookedUp(n.lookups, hasher, q)...)
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/overten/sluice/customer/lookup"
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/server/keynames"
+	"github.com/overten/sluice/server/internal/nameindex"
 )
 
 // newLookups returns the node's cache of key lookups. It starts when the decider gives it a policy
@@ -71,7 +71,7 @@ func (n *Node) cachedAtPeers(ctx context.Context, p *policy.Policy, q peer.Query
 	for _, found := range byNode {
 		for _, k := range found {
 			if k.Answer != nil {
-				keys = append(keys, lookup.KnownKey{Hash: k.SHA256, Key: k.Key, Age: k.Answer.Age, Answer: keynames.AnswerOf(p, k.Answer)})
+				keys = append(keys, lookup.KnownKey{Hash: k.SHA256, Key: k.Key, Age: k.Answer.Age, Answer: nameindex.AnswerOf(p, k.Answer)})
 			}
 		}
 	}

@@ -25,15 +25,15 @@ import (
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/proto/sluice/gateway/v1"
 	"github.com/overten/sluice/server/admin"
-	"github.com/overten/sluice/server/decide"
-	"github.com/overten/sluice/server/envoy"
-	"github.com/overten/sluice/server/httpauth"
 	"github.com/overten/sluice/server/internal/admission"
-	"github.com/overten/sluice/server/keynames"
+	"github.com/overten/sluice/server/internal/decide"
+	"github.com/overten/sluice/server/internal/nameindex"
+	"github.com/overten/sluice/server/internal/port/envoy"
+	"github.com/overten/sluice/server/internal/port/httpauth"
+	"github.com/overten/sluice/server/internal/port/rpc"
+	"github.com/overten/sluice/server/internal/reload"
+	"github.com/overten/sluice/server/internal/topkeys"
 	"github.com/overten/sluice/server/metrics"
-	"github.com/overten/sluice/server/reload"
-	"github.com/overten/sluice/server/rpc"
-	"github.com/overten/sluice/server/topkeys"
 	"github.com/overten/sluice/server/trace"
 )
 
@@ -126,7 +126,7 @@ type Node struct {
 	gateways     gatewayReports
 	recent       diagnosis.Recent
 	programNotes func() []diagnosis.Message // Config.Notes
-	seen         keynames.Seen
+	seen         nameindex.Seen
 	reloader     *reload.Reloader // owns the policy and the rules for Envoy; see currentPolicy
 	xds          *xdsRules        // nil: the node gets no rules by xDS
 

@@ -21,7 +21,7 @@ import (
 	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
-	"github.com/overten/sluice/server/rpc"
+	"github.com/overten/sluice/server/internal/port/rpc"
 )
 
 const clusterPolicy = `

@@ -25,8 +25,8 @@ import (
 	"github.com/overten/sluice/proto/rpcerror"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
-	"github.com/overten/sluice/server/httpauth"
 	"github.com/overten/sluice/server/internal/admission/admissiontest"
+	"github.com/overten/sluice/server/internal/port/httpauth"
 )
 
 // A slowNode is one of two nodes in virtual time. It starts at most 800 calls a second.

@@ -20,7 +20,7 @@ import (
 	"github.com/overten/sluice/internal/testkit/pkitest"
 	"github.com/overten/sluice/proto/rpcerror"
 	"github.com/overten/sluice/server"
-	"github.com/overten/sluice/server/httpauth"
+	"github.com/overten/sluice/server/internal/port/httpauth"
 )
 
 // A rawClient is one HTTP/1 connection.

@@ -3,7 +3,7 @@ package server
 import (
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/server/reload"
+	"github.com/overten/sluice/server/internal/reload"
 )
 
 // initPolicy sets n.reloader, and sets c.Policy to the policy with which the node starts: the one in

@@ -18,7 +18,7 @@ import (
 	"github.com/overten/sluice/internal/socket/address"
 	"github.com/overten/sluice/internal/socket/rawconn"
 	"github.com/overten/sluice/internal/socket/retransmit"
-	"github.com/overten/sluice/server/internal/triage"
+	"github.com/overten/sluice/server/internal/admission/triage"
 	"github.com/overten/sluice/server/metrics"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cluster/diagnosis"
-	"github.com/overten/sluice/server/internal/healthcheck"
+	"github.com/overten/sluice/server/internal/port/healthcheck"
 )
 
 // The phases of a node.

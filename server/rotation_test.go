@@ -30,7 +30,7 @@ import (
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
-	"github.com/overten/sluice/server/httpauth"
+	"github.com/overten/sluice/server/internal/port/httpauth"
 )
 
 const oldToken, newToken = "the old token, long enough", "the new token, long enough"

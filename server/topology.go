@@ -2,7 +2,7 @@ package server
 
 import (
 	"github.com/overten/sluice/cluster"
-	"github.com/overten/sluice/server/rpc"
+	"github.com/overten/sluice/server/internal/port/rpc"
 )
 
 // topology implements rpc's interface for the nodes of the cluster and the partitions that they hold.

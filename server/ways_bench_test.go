@@ -16,7 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/server/envoy"
+	"github.com/overten/sluice/server/internal/port/envoy"
 )
 
 // BenchmarkGateways measures a decision in each of the forms in which gateways ask, on its whole way through a node but for grpc and net/http.

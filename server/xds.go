@@ -13,7 +13,7 @@ import (
 	"github.com/overten/sluice/internal/secure"
 	"github.com/overten/sluice/internal/secure/securerpc"
 	"github.com/overten/sluice/internal/socket/address"
-	"github.com/overten/sluice/server/envoy/xds"
+	"github.com/overten/sluice/server/internal/port/envoy/xds"
 )
 
 // DefaultXDSNodeID is the node id for which Envoy Gateway serves the rules.

@@ -13,8 +13,8 @@ import (
 	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/internal/process/chanlock"
-	"github.com/overten/sluice/server/envoy/rules"
-	"github.com/overten/sluice/server/envoy/xds"
+	"github.com/overten/sluice/server/envoyrules"
+	"github.com/overten/sluice/server/internal/port/envoy/xds"
 	"github.com/overten/sluice/server/metrics"
 )
 
@@ -130,7 +130,7 @@ func (x *xdsRules) took(r *xds.Response, member, fingerprint string, err error) 
 	}
 	before := x.mistakes
 	x.response, x.member, x.version, x.fingerprint, x.mistakes, x.wrong = r, member, r.Version(), fingerprint, "", 0
-	if wrong, ok := errors.AsType[*rules.Error](err); ok {
+	if wrong, ok := errors.AsType[*envoyrules.Error](err); ok {
 		x.mistakes, x.wrong = err.Error(), len(wrong.Problems)+wrong.Omitted
 		if x.mistakes != before {
 			x.log.Error("some rules from the xDS server are invalid: each invalid rule keeps its previous version or is skipped, and the valid rules apply", "error", x.mistakes)

@@ -18,7 +18,7 @@ import (
 	"github.com/overten/sluice/internal/testkit/testwait"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/server"
-	"github.com/overten/sluice/server/rpc"
+	"github.com/overten/sluice/server/internal/port/rpc"
 )
 
 // startNode returns a client of a real node with the contract's tiers, and a directory with a suspended and a revoked

@@ -18,8 +18,8 @@ import (
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
-	"github.com/overten/sluice/server/api"
-	"github.com/overten/sluice/server/decide"
+	"github.com/overten/sluice/server/internal/decide"
+	"github.com/overten/sluice/server/internal/port/api"
 )
 
 // everyFieldFile has decisions that together use every field of the API. The tests of the Go, Python and

@@ -23,7 +23,7 @@ import (
 	"github.com/overten/sluice/internal/testkit/testwait"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/proto/rpcerror"
-	"github.com/overten/sluice/server/httpauth"
+	"github.com/overten/sluice/server/internal/port/httpauth"
 )
 
 func TestOverload(t *testing.T) {

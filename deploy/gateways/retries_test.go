@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/overten/sluice/proto/rpcerror"
-	"github.com/overten/sluice/server/httpauth"
+	"github.com/overten/sluice/server/internal/port/httpauth"
 )
 
 // beforeIdempotencyKeys is the commit of 0.3.0.

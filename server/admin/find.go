@@ -18,7 +18,7 @@ import (
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/editdistance"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/server/keynames"
+	"github.com/overten/sluice/server/internal/nameindex"
 )
 
 // Lengths of the beginning of a hash, in hex digits. With fewer, the hash of a key that is gone would too often fit another.
@@ -174,7 +174,7 @@ func (s *service) hashed(ctx context.Context, n *names, prefix string) (fit []su
 			if _, twice := found[c.key.ID]; !twice && strings.HasPrefix(c.key.ID.String(), prefix) {
 				fit = append(fit, c)
 			}
-		case keynames.HasPrefix(c.sha256, prefix) && !slices.ContainsFunc(fit, func(f subject) bool { return f.sha256 == c.sha256 }):
+		case nameindex.HasPrefix(c.sha256, prefix) && !slices.ContainsFunc(fit, func(f subject) bool { return f.sha256 == c.sha256 }):
 			fit = append(fit, c)
 		}
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/keyname"
 	"github.com/overten/sluice/server/admin/health"
-	"github.com/overten/sluice/server/keynames"
+	"github.com/overten/sluice/server/internal/nameindex"
 )
 
 // Each node has its own cache. So operators' calls ask all nodes, which makes the result the same at
@@ -41,7 +41,7 @@ type cachedAnswer struct {
 }
 
 func (n *names) cachedAnswerOf(k peer.FoundKey, node string) *cachedAnswer {
-	return &cachedAnswer{Answer: keynames.AnswerOf(n.policy, k.Answer), hash: k.SHA256, age: k.Answer.Age, node: node}
+	return &cachedAnswer{Answer: nameindex.AnswerOf(n.policy, k.Answer), hash: k.SHA256, age: k.Answer.Age, node: node}
 }
 
 func (n *names) looksUp() bool { return n.policy.KeyLookup() != nil }

@@ -25,7 +25,7 @@ import (
 	"github.com/overten/sluice/proto/rpcerror"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	"github.com/overten/sluice/server/admin/statusz"
-	"github.com/overten/sluice/server/keynames"
+	"github.com/overten/sluice/server/internal/nameindex"
 )
 
 // Limits of what one client can make the node keep in memory.
@@ -142,7 +142,7 @@ func (s *Server) Patterns() []string { return s.mux.Patterns }
 
 // SetPolicy replaces the policy by which later requests resolve tiers.
 func (s *Server) SetPolicy(p *policy.Policy) {
-	s.service.names.Store(&names{p, s.service.hasher, keynames.Organizations(p, s.service.hasher)})
+	s.service.names.Store(&names{p, s.service.hasher, nameindex.Organizations(p, s.service.hasher)})
 }
 
 // Serve accepts connections on lis until Shutdown is called, and then returns nil. It closes lis.

@@ -11,7 +11,7 @@ import (
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/server/decide"
+	"github.com/overten/sluice/server/internal/decide"
 )
 
 // Cluster returns the tracer for calls between nodes.

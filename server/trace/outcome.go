@@ -10,7 +10,7 @@ import (
 
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/server/decide"
+	"github.com/overten/sluice/server/internal/decide"
 	"github.com/overten/sluice/server/metrics"
 )
 

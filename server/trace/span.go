@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/overten/sluice/cluster/peer"
-	"github.com/overten/sluice/server/decide"
+	"github.com/overten/sluice/server/internal/decide"
 )
 
 // The names of the W3C trace context in gRPC metadata.

@@ -19,7 +19,7 @@ import (
 	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/server/decide"
+	"github.com/overten/sluice/server/internal/decide"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -21,7 +21,7 @@ import (
 	"github.com/overten/sluice/bench/internal/ask"
 	"github.com/overten/sluice/internal/process/slack"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
-	"github.com/overten/sluice/server/rpc"
+	"github.com/overten/sluice/server/internal/port/rpc"
 )
 
 // ServeCommand is the first argument with which the running program must call Serve.

@@ -15,7 +15,7 @@ import (
 
 const (
 	protoFile = "proto/sluice/v1/rate_limiter.proto"
-	openAPI   = "server/httpauth/openapi.yaml"
+	openAPI   = "server/internal/port/httpauth/openapi.yaml"
 )
 
 // A reason is a value of the enum. Its number is its index in the list.

@@ -6,7 +6,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/overten/sluice/server/turns"
+	"github.com/overten/sluice/server/internal/admission/turns"
 )
 
 // A Conn reads a gRPC connection, and submits its calls as one flow. Only one goroutine at a time may

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/overten/sluice/server/turns"
+	"github.com/overten/sluice/server/internal/admission/turns"
 )
 
 // A flooder is a socket that always has more calls, of one byte each.

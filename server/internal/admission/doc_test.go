@@ -24,7 +24,7 @@ func read(t *testing.T, pattern string) string {
 
 func TestThePackageCommentNamesTestsThatExist(t *testing.T) {
 	var tests string
-	for _, dir := range []string{".", "../triage", "../../turns", "../..", "../../../cluster"} {
+	for _, dir := range []string{".", "triage", "turns", "../..", "../../../cluster"} {
 		tests += read(t, dir+"/*_test.go")
 	}
 	for _, name := range regexp.MustCompile(`Test[A-Z]\w+`).FindAllString(read(t, "doc.go"), -1) {

@@ -9,7 +9,7 @@ import (
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/configfile/textfile"
-	"github.com/overten/sluice/server/envoy/rules"
+	"github.com/overten/sluice/server/envoyrules"
 )
 
 // isEnvoyConfig reports whether path is any folder, or a regular file whose content looks like rules of envoyproxy/ratelimit. It
@@ -28,7 +28,7 @@ func isEnvoyConfig(path string) bool {
 }
 
 // printEnvoyConfig writes a table of the rules of c to w, and warnings below it.
-func printEnvoyConfig(w io.Writer, c *rules.Config) {
+func printEnvoyConfig(w io.Writer, c *envoyrules.Config) {
 	rows := [][]string{{"domain", "rule", "limit", "mode"}}
 	for _, r := range c.Rules() {
 		rows = append(rows, []string{r.Domain, r.Path, limitText(r), strings.Join(modes(r), ", ")})
@@ -41,7 +41,7 @@ func printEnvoyConfig(w io.Writer, c *rules.Config) {
 }
 
 // limitText returns the limit of a rule as people write it.
-func limitText(r *rules.Rule) string {
+func limitText(r *envoyrules.Rule) string {
 	if r.Unlimited {
 		return "none"
 	}
@@ -50,7 +50,7 @@ func limitText(r *rules.Rule) string {
 
 // modes returns a short text for each way in which r differs from a plain rule that refuses what is above its limit, such as
 // "shadow" or "quota". It returns nil for a plain rule.
-func modes(r *rules.Rule) (all []string) {
+func modes(r *envoyrules.Rule) (all []string) {
 	if r.Unit.Shortened() {
 		all = append(all, "sliding 30 days")
 	}
@@ -89,7 +89,7 @@ type envoyRuleJSON struct {
 
 // envoyConfigToJSON returns c as `policy check -o json` prints it. It leaves WithPolicy empty, for a caller that has a policy
 // too.
-func envoyConfigToJSON(c *rules.Config) envoyConfigJSON {
+func envoyConfigToJSON(c *envoyrules.Config) envoyConfigJSON {
 	out := envoyConfigJSON{Fingerprint: c.Fingerprint(), Domains: len(c.Domains()), Rules: []envoyRuleJSON{}}
 	for _, r := range c.Rules() {
 		rule := envoyRuleJSON{Domain: r.Domain, Rule: r.Path, Limit: r.Limit, Shadow: r.Shadow, Quota: r.Quota, Replaces: r.Replaces}

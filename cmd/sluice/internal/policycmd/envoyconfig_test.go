@@ -10,7 +10,7 @@ import (
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 )
 
-const shopRules = "../../../../server/envoy/rules/testdata"
+const shopRules = "../../../../server/envoyrules/testdata"
 
 func TestPolicyCheckKnowsEnvoyConfigurations(t *testing.T) {
 	for _, path := range []string{shopRules, shopRules + "/shop.yaml"} {

@@ -16,7 +16,7 @@ import (
 	"github.com/overten/sluice/internal/timezone"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/server/admin/health"
-	"github.com/overten/sluice/server/envoy/rules"
+	"github.com/overten/sluice/server/envoyrules"
 )
 
 // New returns the command `sluice policy`, which only has subcommands.
@@ -69,7 +69,7 @@ configuration as --envoy-config.`,
 				if f := cmd.Flags().Lookup("key"); f.Changed && f.Annotations[cli.SetByVariable] == nil {
 					cmd.PrintErrln("sluice: --key is ignored, because it only works with a policy file, not with envoyproxy/ratelimit rules")
 				}
-				c, err := rules.Load(args[0], false)
+				c, err := envoyrules.Load(args[0], false)
 				if err != nil {
 					return err
 				}
@@ -111,9 +111,9 @@ func Check(ctx context.Context, w io.Writer, output cli.OutputFlag, path, envoyC
 		}
 		out.Key = policyKeyToJSON(ofKey)
 	}
-	var c *rules.Config
+	var c *envoyrules.Config
 	if envoyConfig != "" {
-		if c, err = rules.Load(envoyConfig, p.Envoy().MergeDomains); err != nil {
+		if c, err = envoyrules.Load(envoyConfig, p.Envoy().MergeDomains); err != nil {
 			return err
 		}
 		if err := c.CheckCharges(p.Envoy().Charges, path); err != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/cmd/sluice/internal/policycmd"
 	"github.com/overten/sluice/gateway/config"
-	"github.com/overten/sluice/server/envoy/rules"
+	"github.com/overten/sluice/server/envoyrules"
 )
 
 // reloadTimeout is how long `sluice reload` waits for the node. A policy with millions of keys takes many seconds to load.
@@ -98,7 +98,7 @@ func reloadBySignal(pid int) error {
 	case policyFile != "":
 		err = policycmd.Check(context.Background(), io.Discard, cli.OutputFlag{}, policyFile, envoyConfig, "")
 	case envoyConfig != "":
-		_, err = rules.Load(envoyConfig, false)
+		_, err = envoyrules.Load(envoyConfig, false)
 	}
 	return err
 }

@@ -1,0 +1,67 @@
+package api
+
+import (
+	"time"
+
+	"github.com/overten/sluice/limiter"
+	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
+	"github.com/overten/sluice/server/internal/decide"
+)
+
+// windows returns states, which belong to r, as messages in their order; nil if there are none.
+func windows(r *decide.Result, states []limiter.WindowState) (all []*sluicev1.WindowState) {
+	for _, w := range states {
+		m := &sluicev1.WindowState{
+			Limit: w.Limit, PerMs: millis(w.Per), Used: w.Used, Remaining: w.Remaining, ResetAfterMs: millis(w.Reset), RetryAfterMs: wait(w.RetryAfter),
+			Calendar: Calendar(w.Per), EndsUnix: EndsUnix(r, &w), WarmUpMs: wait(w.WarmUp), Refill: refill(w.Kind), Fixed: fixed(w.Kind),
+		}
+		if !w.EndAt.IsZero() {
+			m.PeriodEnd = &sluicev1.PeriodEnd{Unix: int64(w.EndAt.Unix), Offset: w.EndAt.Offset}
+		}
+		all = append(all, m)
+	}
+	return all
+}
+
+// EndsUnix returns the field ends_unix for a window of r. Clients up to 0.5.0 make a denial's message from
+// the window that denies, and always call its end 00:00 UTC. So they don't get any other time there, unless
+// they have asked for the windows, which they do only to show usage.
+func EndsUnix(r *decide.Result, w *limiter.WindowState) int64 {
+	if w.End == 0 || w.EndAt.Offset != 0 && w.RetryAfter > 0 && !r.Explained {
+		return 0
+	}
+	return w.EndTime().Unix()
+}
+
+// Calendar returns the kind of the window with this period.
+func Calendar(per time.Duration) sluicev1.Calendar {
+	switch per {
+	case limiter.CalendarDay:
+		return sluicev1.Calendar_CALENDAR_DAY
+	case limiter.CalendarMonth:
+		return sluicev1.Calendar_CALENDAR_MONTH
+	}
+	return sluicev1.Calendar_CALENDAR_UNSPECIFIED
+}
+
+// offset returns the field reset_offset for a reset at b, which may be zero.
+func offset(b limiter.Boundary) *int32 {
+	if b.IsZero() {
+		return nil
+	}
+	return new(b.Offset)
+}
+
+func refill(k limiter.Kind) *sluicev1.Refill {
+	if !k.IsBucket() {
+		return nil
+	}
+	return &sluicev1.Refill{Units: k.Refill.Units, PerMs: millis(k.Refill.Per)}
+}
+
+func fixed(k limiter.Kind) *bool {
+	if !k.Fixed {
+		return nil
+	}
+	return new(true)
+}

@@ -1,0 +1,233 @@
+package httpauth
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/limiter/keyname"
+	"github.com/overten/sluice/server/internal/admission"
+	"github.com/overten/sluice/server/internal/decide"
+	"github.com/overten/sluice/server/internal/port/answer"
+	"github.com/overten/sluice/server/internal/port/api"
+	"github.com/overten/sluice/server/metrics"
+)
+
+// Headers of /v1/auth that are not part of the API contract.
+const (
+	TierHeader   = "X-Sluice-Tier"      // request of a trusted caller: the key's tier
+	CostHeader   = "X-Sluice-Cost"      // request of a trusted caller: units that the request costs, as 1 or 1;tokens=2000
+	ScopeHeader  = "X-Sluice-Scope"     // request with the query scoped=1: the scope that the gateway appended to the key
+	LeaseHeader  = "X-RateLimit-Lease"  // answer: id of the run's lease
+	BodyHeader   = "X-RateLimit-Body"   // answer with deny_status: the denial's real body, on one line
+	StatusHeader = "X-RateLimit-Status" // answer with deny_status: the denial's real status
+)
+
+// OverloadedHeader has the value 1 in a 503 response if the node rejected the request because of
+// overload. The request was not counted.
+const OverloadedHeader = "X-Sluice-Overloaded"
+
+// WouldDenyHeader is in a 200 response if the request passes only because of a shadow tier. It is for
+// the proxy's access log, and not for its client. See [answer.WouldDeny] for the value.
+const WouldDenyHeader = "X-Sluice-Would-Deny"
+
+// defaultTTL is how long a lease lives if the query has no ttl.
+const defaultTTL = 30 * time.Second
+
+// minWait is the shortest time for a decision that the query may set. decideTime is the longest, and the default.
+const minWait = 10 * time.Millisecond
+
+// An authRequest has the parameters of a request for /v1/auth.
+type authRequest struct {
+	item       decide.Item   // without its run
+	lease      bool          // the request is a run, and needs a lease
+	ttl        time.Duration // of the lease
+	wait       time.Duration // how long the decision may take
+	denyStatus int           // HTTP status of all denials; 0: each has its own
+
+	// The contexts of the decision. They are here to save two allocations.
+	arrival admission.Request
+	timed   timeout
+}
+
+// auth serves /v1/auth. It decides a request of the gateway's client by the headers that the gateway passes on. w must be the
+// *exchange that wrap makes. It blocks for the decision, and always writes the answer: 200 lets the request pass.
+func (s *Server) auth(w http.ResponseWriter, r *http.Request) {
+	ctx := noteParsed(r)
+	a, err := s.readRequest(r, w.(*exchange).key)
+	if err != nil {
+		s.setDefaults(w)
+		a.writeError(w, contract.Error{Code: contract.InvalidRequest, Message: err.Error()})
+		return
+	}
+	if a.item.Key == "" {
+		s.setDefaults(w)
+		a.writeError(w, contract.Error{Code: contract.InvalidAPIKey})
+		return
+	}
+	if a.item.Scope != "" {
+		identify(w, r, a.item.Key) // the request id may hold the key without its scope
+	}
+	var result decide.Result
+	if ctx == nil {
+		a.arrival = s.arrival(r, a.item.Key, a.wait)
+		ctx = &a.arrival
+	} else {
+		ctx.Context = withTrace(r)
+	}
+	deadline, _ := ctx.Deadline()
+	if a.lease {
+		result, err = s.admitRun(ctx, deadline, w, a)
+	} else {
+		a.timed = timeout{Context: ctx, deadline: deadline}
+		defer a.timed.cancel()
+		result, err = s.decideItem(&a.timed, valueOf(w.Header(), contract.HeaderRequestID), a.item)
+	}
+	s.holdBack(r, ctx)
+	if err != nil {
+		s.writeFailure(w, a, err)
+		return
+	}
+	w.Header()["Date"] = s.date.at(s.Decider.Now())
+	headers, denial := s.headers.ForClient(make([]answer.Header, 0, 8), &result)
+	if answer.Set(w.Header(), headers); denial.Code != "" {
+		a.writeError(w, denial)
+		return
+	}
+	if result.Lease != nil {
+		w.Header().Set(LeaseHeader, result.Lease.ID)
+	}
+	if result.WouldDeny != nil {
+		w.Header().Set(WouldDenyHeader, answer.WouldDeny(result.WouldDeny))
+	}
+	w.WriteHeader(http.StatusOK)
+}
+
+// setDefaults sets the rate limit headers of an answer without a decision.
+func (s *Server) setDefaults(w http.ResponseWriter) {
+	answer.Set(w.Header(), s.headers.AppendDefaults(nil))
+}
+
+// decideItem decides a check, or with item.Run an acquisition, for the key and its organization. It blocks until about the
+// deadline of ctx at most. A denial is a result. Errors are those of package rpcerror.
+func (s *Server) decideItem(ctx context.Context, requestID string, item decide.Item) (_ decide.Result, err error) {
+	method := metrics.Check
+	if item.Run != nil {
+		method = metrics.Acquire
+	}
+	c := s.Decider.Begin(ctx, method, requestID)
+	defer c.End(&err)
+	if err := checkUTF8(item.Tier); err != nil {
+		return decide.Result{}, err
+	}
+	return c.WithOrganization(item)
+}
+
+// readRequest returns the parameters in the headers and the query. key is the API key. The error is one line for the caller. Even
+// then the result is not nil, and has the parameters that were valid. Tier and cost are read only if the caller has a valid
+// token; else the cost is 1.
+func (s *Server) readRequest(r *http.Request, key string) (*authRequest, error) {
+	a := &authRequest{item: decide.Item{Key: key, Cost: 1, HasCost: true, Explain: s.Fields}, ttl: defaultTTL}
+	a.item.IdempotencyKey = idempotencyKeyOf(r)
+	var query url.Values
+	if r.URL.RawQuery != "" {
+		query = s.parseQuery(r)
+	}
+	a.wait = s.readWait(r, query.Get("wait"))
+	if err := a.readQuery(query); err != nil {
+		return a, err
+	}
+	if query.Get("scoped") == "1" {
+		a.item.Key, a.item.Scope = cutScope(key, valueOf(r.Header, ScopeHeader))
+	}
+	if keyname.IsAddress(key) {
+		a.item.Key = keyOfAddress(a.item.Key, query.Get("address") == "1")
+	}
+	if s.Tokens == nil { // only a caller that has shown a token may set the tier and the cost
+		s.ignoreHeaders(r)
+		return a, nil
+	}
+	a.item.Tier = r.Header.Get(TierHeader)
+	if cost := r.Header.Get(CostHeader); cost != "" {
+		units, meters, err := contract.ParseCost(cost)
+		if err != nil {
+			return a, fmt.Errorf("%s: %w", CostHeader, err)
+		}
+		a.item.Cost, a.item.Meters = units, api.Meters(meters)
+	}
+	return a, nil
+}
+
+// cutScope splits a key of the form KEY/SCOPE, and returns any other key as it is, with no scope.
+// Gateways send that form so that nodes that know no scopes use the same count. Only the query may
+// turn this on: some gateways pass on all headers, and their clients could choose a new count for
+// every request.
+func cutScope(whole, named string) (key, scope string) {
+	if key, ok := strings.CutSuffix(whole, "/"+named); ok && key != "" && named != "" {
+		return key, named
+	}
+	return whole, ""
+}
+
+// apiKeyOf returns the API key in a request's headers, or "" if there is no valid one. It reads
+// Authorization: Bearer and X-Api-Key. The latter may have underscores: see isNamed.
+func apiKeyOf(h http.Header) string {
+	var apiKey []string
+	for _, name := range [...]string{"X-Api-Key", "X-Api_key", "X_api-Key", "X_api_key"} { // as net/http spells them
+		apiKey = both(apiKey, h[name])
+	}
+	return contract.APIKey(strings.Join(h["Authorization"], ","), strings.Join(apiKey, ",")) // two keys in one request are no valid key
+}
+
+// both returns the values of a and b, and changes neither.
+func both(a, b []string) []string {
+	if a == nil {
+		return b
+	}
+	return append(slices.Clip(a), b...)
+}
+
+// isNamed reports whether a header has a name, but for case. Underscores count as hyphens: a CGI application behind the gateway sees no
+// difference between them, and might take the key that was not counted.
+func isNamed(header, name string) bool {
+	return len(header) == len(name) && strings.EqualFold(strings.ReplaceAll(header, "_", "-"), name)
+}
+
+// writeFailure answers a request for which the limiter returned err, which must not be nil. It writes the whole answer, the
+// default rate limit headers included where they apply. a is the result of readRequest. If there was no decision, the answer
+// keeps its own status even with deny_status: then the gateway's own policy for failures applies.
+func (s *Server) writeFailure(w http.ResponseWriter, a *authRequest, err error) {
+	e := s.contractError(w, err)
+	decided := e.Code != contract.ServiceUnavailable && e.Code != contract.InternalError
+	if decided || a.denyStatus == 0 { // with deny_status nginx may let the request pass, and add these headers as if it had been counted
+		s.setDefaults(w)
+	}
+	if !decided {
+		contract.WriteError(w, e)
+		return
+	}
+	a.writeError(w, e)
+}
+
+// writeError answers with e. With deny_status it uses that status, and puts the real status and body into headers. Gateways
+// such as nginx can pass on only certain statuses. The answer is complete afterwards, so the caller sets other headers before.
+func (a *authRequest) writeError(w http.ResponseWriter, e contract.Error) {
+	if a.denyStatus == 0 {
+		contract.WriteError(w, e)
+		return
+	}
+	if e.Status() == http.StatusUnauthorized || a.denyStatus == http.StatusUnauthorized {
+		contract.SetChallenge(w.Header())
+	}
+	w.Header().Set(BodyHeader, string(bytes.TrimSpace(e.Body().Encode())))
+	w.Header().Set(StatusHeader, strconv.Itoa(e.Status()))
+	w.Header().Set("Content-Length", "0")
+	w.WriteHeader(a.denyStatus)
+}

@@ -1,0 +1,32 @@
+package rpc
+
+import (
+	"context"
+
+	healthgrpc "google.golang.org/grpc/health/grpc_health_v1"
+
+	"github.com/overten/sluice/server/internal/port/healthcheck"
+)
+
+// portHealth is the health service of the gRPC port. It tells load balancers to avoid a node that
+// is set aside, and tells other senders only whether the node is ready.
+type portHealth struct {
+	healthgrpc.UnimplementedHealthServer
+	names              healthcheck.Names
+	readiness, routing healthgrpc.HealthServer
+}
+
+func (h portHealth) Check(ctx context.Context, req *healthgrpc.HealthCheckRequest) (*healthgrpc.HealthCheckResponse, error) {
+	if !h.names.ChoosesOverGRPC(ctx) {
+		return h.readiness.Check(ctx, req)
+	}
+	return h.routing.Check(ctx, req)
+}
+
+func (h portHealth) List(ctx context.Context, req *healthgrpc.HealthListRequest) (*healthgrpc.HealthListResponse, error) {
+	return h.routing.List(ctx, req)
+}
+
+func (h portHealth) Watch(req *healthgrpc.HealthCheckRequest, stream healthgrpc.Health_WatchServer) error {
+	return h.routing.Watch(req, stream)
+}
