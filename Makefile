@@ -188,7 +188,7 @@ stale: proto proto-clients reference manifests nginx-conf
 	cd deploy/check && $(GO) mod tidy -diff
 	cd deploy/image && $(GO) mod tidy -diff
 	cd $(ROUTERS) && $(GO) mod tidy -diff
-	@git diff --exit-code -- proto internal limiter client clients server && test -z "$$(git ls-files --others --exclude-standard proto internal clients)" || \
+	@git diff --exit-code -- proto limiter client clients server && test -z "$$(git ls-files --others --exclude-standard proto clients)" || \
 		{ echo 'generated code is stale: run make proto proto-clients and commit'; exit 1; }
 	@git diff --exit-code -- docs/reference && test -z "$$(git ls-files --others --exclude-standard docs/reference)" || \
 		{ echo 'docs/reference is stale: run make reference and commit'; exit 1; }

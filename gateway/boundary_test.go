@@ -31,7 +31,7 @@ import (
 	"github.com/overten/sluice/limiter"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	"github.com/overten/sluice/server"
-	"github.com/overten/sluice/server/internal/port/rpc"
+	"github.com/overten/sluice/server/servertest"
 )
 
 const (
@@ -112,7 +112,7 @@ type monthlyCluster struct {
 }
 
 func startMonthlyCluster(t *testing.T, p *policy.Policy) *monthlyCluster {
-	c, clock := new(monthlyCluster), rpc.NewClock()
+	c, clock := new(monthlyCluster), servertest.NewClock()
 	var nodes []*server.Node
 	var seeds []string
 	for i := range 3 {

@@ -13,7 +13,7 @@ import (
 
 // The gateway looks up keys itself, because it needs a key's tier before it calls a node: for the
 // route's tiers, max_body and the organization. It then names the tier in the call, and the nodes
-// take only the status from their own lookup. See package lookedup.
+// take only the status from their own lookup. See gatewayv1.LookedUp.
 
 // LookupStatus returns how key lookups are going, or nil if the policy has no key_lookup.
 func (g *Gateway) LookupStatus() *lookup.Status { return g.lookups.Status() }

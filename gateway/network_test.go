@@ -15,10 +15,8 @@ import (
 	"github.com/overten/sluice/customer/lookup"
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/testkit/memnet"
-	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/server"
-	"github.com/overten/sluice/server/internal/decide"
-	"github.com/overten/sluice/server/internal/port/rpc"
+	"github.com/overten/sluice/server/servertest"
 )
 
 // A network connects the parts of a rig. It is a *memnet.Network in a bubble, and loopback outside.
@@ -82,42 +80,16 @@ func listen(t testing.TB, n network) net.Listener {
 // a node in memory is just the engine and the gRPC port.
 func startNode(t testing.TB, n network, p *policy.Policy, log *slog.Logger) string {
 	t.Helper()
-	const maxKeys, partitions = 10_000, 7
 	if n == (loopback{}) {
-		node, err := server.Start(server.Config{GRPC: "127.0.0.1:0", Policy: p, MaxKeys: maxKeys, Log: log})
+		node, err := server.Start(server.Config{GRPC: "127.0.0.1:0", Policy: p, MaxKeys: 10_000, Log: log})
 		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = node.Shutdown(context.Background()) })
 		return node.Addr()
 	}
-	secrets, err := limiter.NewSecrets([]byte("the secret of the test's node"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	var decider *decide.Service
-	table, err := limiter.NewTable(limiter.Config{
-		Partitions: partitions, MaxKeys: maxKeys, LargestLimit: p.LargestLimit(),
-		Tier: func(ref string) *limiter.Tier { return decider.Tier(ref) },
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	clock := rpc.NewClock()
-	table.SetWallClock(clock())
-	lookups := lookup.New(lookup.Config{Log: log, Dial: n.(*memnet.Network).Dial})
-	t.Cleanup(lookups.Close)
-	decider = decide.New(decide.Config{
-		Table: table, Hasher: limiter.NewHasher(secrets, partitions), Sealer: limiter.NewSealer(secrets, partitions),
-		Policy: p, Clock: clock, Log: log, Lookups: lookups,
-	})
-	port, l := rpc.NewServer(rpc.Config{Decider: decider}), listen(t, n)
-	served := make(chan error, 1)
-	go func() { served <- port.Serve(l) }()
-	t.Cleanup(func() {
-		_ = port.Shutdown(context.Background())
-		<-served
-	})
+	l := listen(t, n)
+	servertest.ServeGRPC(t, l, p, lookup.Config{Log: log, Dial: n.(*memnet.Network).Dial}, log)
 	return l.Addr().String()
 }
 

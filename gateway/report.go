@@ -11,7 +11,7 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/customer/lookup"
 	"github.com/overten/sluice/internal/secure"
-	"github.com/overten/sluice/proto/sluice/gateway/v1"
+	gatewayv1 "github.com/overten/sluice/proto/sluice/gateway/v1"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/overten/sluice/customer/lookup/lookuptest"
 	"github.com/overten/sluice/gateway"
 	"github.com/overten/sluice/internal/testkit/memnet"
-	"github.com/overten/sluice/proto/sluice/gateway/v1"
+	gatewayv1 "github.com/overten/sluice/proto/sluice/gateway/v1"
 )
 
 // watchReports starts a reporter for r's gateway, and returns the reports that it sends. Like a node

@@ -13,7 +13,7 @@ import (
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/secure"
 	"github.com/overten/sluice/internal/testkit/pkitest"
-	"github.com/overten/sluice/proto/sluice/gateway/v1"
+	gatewayv1 "github.com/overten/sluice/proto/sluice/gateway/v1"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
 )

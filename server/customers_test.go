@@ -25,6 +25,7 @@ import (
 	"github.com/overten/sluice/internal/testkit/testrand"
 	"github.com/overten/sluice/internal/testkit/testwait"
 	"github.com/overten/sluice/limiter/keyname"
+	gatewayv1 "github.com/overten/sluice/proto/sluice/gateway/v1"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
 )
@@ -444,7 +445,7 @@ func TestCallersCanNameALookedUpOrganization(t *testing.T) {
 		}
 
 		c.app.Override(lookuptest.Hang)
-		gateway := metadata.AppendToOutgoingContext(t.Context(), keyname.Metadata, "1")
+		gateway := metadata.AppendToOutgoingContext(t.Context(), gatewayv1.LookedUp, "1")
 		checks := []*sluicev1.CheckRequest{{Key: "sk_a", Tier: "pro"}, {Key: keyname.OrganizationKey("acme"), Tier: "company"}}
 		if n, err := left(gateway, 2, checks...); n != 5 {
 			t.Errorf("from the gateway, at a node with an empty cache: %d left, %v", n, err)

@@ -12,8 +12,8 @@ import (
 
 	"github.com/overten/sluice/customer/lookup/lookuptest"
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/limiter/keyname"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
+	gatewayv1 "github.com/overten/sluice/proto/sluice/gateway/v1"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -34,7 +34,7 @@ func (r *operatorRig) checkAt(node, key string) {
 // checkAsGateway sends a request as a sluice gateway does that has the key's tier in its own cache.
 func (r *operatorRig) checkAsGateway(key, tier string) {
 	r.t.Helper()
-	ctx := metadata.AppendToOutgoingContext(r.t.Context(), keyname.Metadata, "1")
+	ctx := metadata.AppendToOutgoingContext(r.t.Context(), gatewayv1.LookedUp, "1")
 	if _, err := r.nodes.by["a"].rpc.Check(ctx, &sluicev1.CheckRequest{Key: key, Tier: tier}); err != nil {
 		r.t.Fatal(err)
 	}

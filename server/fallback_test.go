@@ -12,6 +12,7 @@ import (
 	"github.com/overten/sluice/customer/lookup/lookuptest"
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter/keyname"
+	gatewayv1 "github.com/overten/sluice/proto/sluice/gateway/v1"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
 )
@@ -204,7 +205,7 @@ func TestAGatewaySharesTheFallbackCount(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newFallback(t, 1)
 		w, key := c.ways[0], "sk_"+strings.Repeat("a", 253)
-		ctx := metadata.AppendToOutgoingContext(t.Context(), keyname.Metadata, "1")
+		ctx := metadata.AppendToOutgoingContext(t.Context(), gatewayv1.LookedUp, "1")
 		if _, err := w.rpc.Check(ctx, &sluicev1.CheckRequest{Key: keyname.UnverifiedKey(key), Tier: "free"}); err != nil {
 			t.Fatal(err)
 		}

@@ -14,7 +14,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cluster/diagnosis"
-	"github.com/overten/sluice/proto/sluice/gateway/v1"
+	gatewayv1 "github.com/overten/sluice/proto/sluice/gateway/v1"
 	"github.com/overten/sluice/server"
 )
 

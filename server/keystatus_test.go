@@ -15,6 +15,7 @@ import (
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter/keyname"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
+	gatewayv1 "github.com/overten/sluice/proto/sluice/gateway/v1"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -115,7 +116,7 @@ func TestAGatewaysMetadataLiftsNoStatus(t *testing.T) {
 		} {
 			c.app.Set(key, entry)
 		}
-		ctx := metadata.AppendToOutgoingContext(t.Context(), keyname.Metadata, "1")
+		ctx := metadata.AppendToOutgoingContext(t.Context(), gatewayv1.LookedUp, "1")
 		for _, call := range []struct {
 			key, tier, organization string
 			want                    sluicev1.Reason
@@ -163,7 +164,7 @@ func TestAColdNodeServesAGatewaysCustomerAtOnce(t *testing.T) {
 		c := newCustomersWith(t, 1, "", customerTiers)
 		c.app.SetLatency(time.Second / 2)
 		c.app.Set("sk_a", revokedEntry)
-		ctx := metadata.AppendToOutgoingContext(t.Context(), keyname.Metadata, "1")
+		ctx := metadata.AppendToOutgoingContext(t.Context(), gatewayv1.LookedUp, "1")
 		for _, want := range []sluicev1.Reason{sluicev1.Reason_REASON_UNSPECIFIED, sluicev1.Reason_REASON_KEY_REVOKED} {
 			got, err := c.ways[0].rpc.CheckBatch(ctx, &sluicev1.CheckBatchRequest{
 				SkipLookupWait: true, Checks: []*sluicev1.CheckRequest{{Key: "sk_a", Tier: "pro"}},

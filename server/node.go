@@ -23,7 +23,7 @@ import (
 	"github.com/overten/sluice/internal/secure"
 	"github.com/overten/sluice/internal/testkit/testhook"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/proto/sluice/gateway/v1"
+	gatewayv1 "github.com/overten/sluice/proto/sluice/gateway/v1"
 	"github.com/overten/sluice/server/admin"
 	"github.com/overten/sluice/server/internal/admission"
 	"github.com/overten/sluice/server/internal/decide"

@@ -16,7 +16,7 @@ import (
 
 	"github.com/overten/sluice/customer/lookup/lookuptest"
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/limiter/keyname"
+	gatewayv1 "github.com/overten/sluice/proto/sluice/gateway/v1"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -290,7 +290,7 @@ func TestOnlyAGatewayCanNameTheOrganizationOfAKey(t *testing.T) {
 		check(t.Context(), "stranger")
 		c.expectAcme(t, 1, 0)
 		c.app.Override(lookuptest.Hang)
-		check(metadata.AppendToOutgoingContext(t.Context(), keyname.Metadata, "1"), "sk_new")
+		check(metadata.AppendToOutgoingContext(t.Context(), gatewayv1.LookedUp, "1"), "sk_new")
 		c.expectAcme(t, 2, 0)
 	})
 }
@@ -301,7 +301,7 @@ func TestAnOrganizationIsCountedWhileAGatewayIsAheadOfTheNodes(t *testing.T) {
 		c := newCustomers(t, 1, "", fmt.Sprintf("organizations: {acme: {tier: company}, other: {tier: company}}\n"+
 			"keys: [{sha256: '%s', tier: pro, organization: acme}, {sha256: '%s', tier: pro, organization: other}, {sha256: '%s', organization: acme, status: revoked}]",
 			policy.HashKey("moved"), policy.HashKey("elsewhere"), policy.HashKey("revoked")))
-		gateway := metadata.AppendToOutgoingContext(t.Context(), keyname.Metadata, "1")
+		gateway := metadata.AppendToOutgoingContext(t.Context(), gatewayv1.LookedUp, "1")
 		for key, want := range map[string]bool{"moved": true, "elsewhere": true, "revoked": false} {
 			resp, err := c.ways[0].rpc.Check(gateway, &sluicev1.CheckRequest{Key: key, Tier: "company", Organization: "acme"})
 			if err != nil || resp.GetDecision().GetAllowed() != want {

@@ -14,6 +14,7 @@ import (
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter/keyname"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
+	gatewayv1 "github.com/overten/sluice/proto/sluice/gateway/v1"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
 )
@@ -220,7 +221,7 @@ func TestTheSuspensionOfAListedOrganizationSurvivesARollingRestart(t *testing.T)
 // The gateway has kept a removed tier and the node has restarted, or the gateway has got a new tier first.
 func TestAGatewaysTierThatANodeLacksIsNoError(t *testing.T) {
 	inShop(t, planTiers, func(s *shop) {
-		gateway := metadata.AppendToOutgoingContext(s.t.Context(), keyname.Metadata, "1")
+		gateway := metadata.AppendToOutgoingContext(s.t.Context(), gatewayv1.LookedUp, "1")
 		s.bill(`"id": "o", "tier": "pro"`, "sk_cached")
 		s.want("sk_cached", 200, 200)
 		s.bill(`"id": "o", "tier": "legacy"`, "sk_cached", "sk_new")

@@ -13,8 +13,8 @@ import (
 
 	"github.com/overten/sluice/customer/lookup/lookuptest"
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/limiter/keyname"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
+	gatewayv1 "github.com/overten/sluice/proto/sluice/gateway/v1"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
 	"github.com/overten/sluice/server/admin/health"
@@ -127,7 +127,7 @@ func TestOnlyAGatewayCanSendAQuota(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newCustomersWith(t, 3, "", quotaTiers+"keys: [{sha256: '"+policy.HashKey("in-file")+"', tier: month}]")
 		c.app.Set("sk_a", `{"tier": "month"}`)
-		gateway := metadata.AppendToOutgoingContext(t.Context(), keyname.Metadata, "1")
+		gateway := metadata.AppendToOutgoingContext(t.Context(), gatewayv1.LookedUp, "1")
 		for _, w := range c.ways {
 			req := &sluicev1.CheckRequest{Key: "sk_a", Tier: "month", Quota: map[string]uint32{"requests": 40, "no-window": 1}}
 			if resp, err := w.rpc.Check(t.Context(), req); resp.GetDecision().GetLimit() != 2 {
@@ -155,7 +155,7 @@ func TestMoreQuotaLiftsARememberedDenial(t *testing.T) {
 		for _, w := range c.ways {
 			w.check(keyRequest{key: "sk_a"}) // so that no call below waits for a lookup
 		}
-		gateway := metadata.AppendToOutgoingContext(t.Context(), keyname.Metadata, "1")
+		gateway := metadata.AppendToOutgoingContext(t.Context(), gatewayv1.LookedUp, "1")
 		for i, w := range c.ways {
 			req := &sluicev1.CheckRequest{Key: "sk_a", Tier: "month", Quota: map[string]uint32{"requests": uint32(i + 1)}}
 			for _, want := range []bool{true, false, false} {

@@ -18,7 +18,7 @@ import (
 	"github.com/overten/sluice/customer/lookup/lookuptest"
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/testkit/testwait"
-	"github.com/overten/sluice/limiter/keyname"
+	gatewayv1 "github.com/overten/sluice/proto/sluice/gateway/v1"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
 )
@@ -64,13 +64,13 @@ func authorizing(query, key string) func(*member) {
 
 var mistakes = []mistake{
 	{diagnosis.CallsFailing, `their tier is not in the policy`, mayAffect, checking(&sluicev1.CheckRequest{Key: "k", Tier: "gold"})},
-	{diagnosis.CallsFailing, `"gold"`, mayAffect, checking(&sluicev1.CheckRequest{Key: "ip:192.0.2.1", Tier: "gold"}, keyname.Metadata, "1")},
+	{diagnosis.CallsFailing, `"gold"`, mayAffect, checking(&sluicev1.CheckRequest{Key: "ip:192.0.2.1", Tier: "gold"}, gatewayv1.LookedUp, "1")},
 	{diagnosis.CallsFailing, `"pro"`, mayAffect, checking(&sluicev1.CheckRequest{Key: "ip:192.0.2.1", Tier: "pro"})},
 	{diagnosis.CallsFailing, `per-request limits`, mayAffect, checking(&sluicev1.CheckRequest{Key: "k", Tier: "=5/1m"})},
 	{diagnosis.CallsFailing, `does not define`, mayAffect, checking(&sluicev1.CheckRequest{Key: "k", Meters: map[string]uint32{"pages": 1}})},
 	{diagnosis.OrganizationUncounted, "but not the key's organization", unaffected, checking(&sluicev1.CheckRequest{Key: "listed"})},
 	{diagnosis.OrganizationUncounted, "set count_organizations", unaffected, authorizing("", "listed")},
-	{diagnosis.UsageUncounted, "gateway is not looking up keys", mayAffect, checking(&sluicev1.CheckRequest{Key: "sk_a"}, keyname.Metadata, "1")},
+	{diagnosis.UsageUncounted, "gateway is not looking up keys", mayAffect, checking(&sluicev1.CheckRequest{Key: "sk_a"}, gatewayv1.LookedUp, "1")},
 	{diagnosis.UsageUncounted, "api_key_budgets", mayAffect, func(m *member) {
 		for range 3 {
 			m.passes(m.t, "keys", "api_key", []string{"k"}, 1)
@@ -127,7 +127,7 @@ func TestAGatewaysGuessOfTheTierForAddressesIsNoMistake(t *testing.T) {
 			c.Policy = parsed(t, "tiers: {a: {windows: [{limit: 1}]}, b: {windows: [{limit: 2}]}}")
 		})
 		for _, tier := range []string{"pro", ""} {
-			ctx := metadata.AppendToOutgoingContext(t.Context(), keyname.Metadata, "1")
+			ctx := metadata.AppendToOutgoingContext(t.Context(), gatewayv1.LookedUp, "1")
 			if _, err := a.rpc.Check(ctx, &sluicev1.CheckRequest{Key: "ip:192.0.2.1", Tier: tier}); err == nil {
 				t.Errorf("the tier %q is accepted", tier)
 			}

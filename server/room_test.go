@@ -15,6 +15,7 @@ import (
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/keyname"
+	gatewayv1 "github.com/overten/sluice/proto/sluice/gateway/v1"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
 )
@@ -94,7 +95,7 @@ func (c *crowd) floodWithKeys() int {
 
 // floodWithAddresses calls as a gateway does, which names a tier for addresses.
 func (c *crowd) floodWithAddresses() int {
-	ctx := metadata.AppendToOutgoingContext(c.t.Context(), keyname.Metadata, "1")
+	ctx := metadata.AppendToOutgoingContext(c.t.Context(), gatewayv1.LookedUp, "1")
 	return c.flood(ctx, "free", func() string { return c.name("ip:10.0.0.") })
 }
 

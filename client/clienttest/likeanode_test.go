@@ -18,7 +18,7 @@ import (
 	"github.com/overten/sluice/internal/testkit/testwait"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/server"
-	"github.com/overten/sluice/server/internal/port/rpc"
+	"github.com/overten/sluice/server/servertest"
 )
 
 // startNode returns a client of a real node with the contract's tiers, and a directory with a suspended and a revoked
@@ -47,7 +47,7 @@ keys:
 	}
 	log := slog.New(slog.DiscardHandler)
 	var ahead atomic.Int64
-	clock := rpc.NewClock()
+	clock := servertest.NewClock()
 	node, err := server.Start(server.Config{GRPC: "127.0.0.1:0", Policy: p, MaxKeys: 1000, Log: log, Clock: func() (limiter.Instant, time.Time) {
 		now, wall := clock()
 		return now.Add(time.Duration(ahead.Load())), wall

@@ -23,7 +23,6 @@ import (
 	"github.com/overten/sluice/internal/testkit/testwait"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/proto/rpcerror"
-	"github.com/overten/sluice/server/internal/port/httpauth"
 )
 
 func TestOverload(t *testing.T) {
@@ -157,7 +156,7 @@ func startsRunsDuringOverload(t *testing.T, g *gateway, nodes *mockNodes) {
 			run = g.send(t, "POST", "/api/runs/", large, "")
 			return run.fromAPI() && counted(run.header)
 		})
-		lease := run.received(t).Header.Get(httpauth.LeaseHeader)
+		lease := run.received(t).Header.Get("X-RateLimit-Lease")
 		a, err := do(t, "DELETE", "http://"+address+"/v1/leases/"+lease, "", "")
 		if err != nil {
 			t.Fatal(err)
@@ -303,7 +302,7 @@ func (m *mockNodes) serveHTTP(t *testing.T, node int, target string) (address st
 		}
 		w.Header().Set("Retry-After", "45")
 		if rpcerror.IsOverloaded(err) {
-			w.Header().Set(httpauth.OverloadedHeader, "1")
+			w.Header().Set("X-Sluice-Overloaded", "1")
 		}
 		contract.WriteError(w, contract.Error{Code: contract.ServiceUnavailable})
 	})

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/overten/sluice/proto/rpcerror"
-	"github.com/overten/sluice/server/internal/port/httpauth"
 )
 
 // beforeIdempotencyKeys is the commit of 0.3.0.
@@ -18,8 +17,8 @@ var forwardAuthPrograms = []*program{nginx, caddy, haproxy, traefik}
 
 // A client may try to choose the idempotency key, or to have a proxy drop the gateway's.
 var (
-	choosesKey = []string{"X-Request-Id", "same", httpauth.IdempotencyKeyHeader, "same", "X_Sluice_Idempotency_Key", "same"}
-	dropsKey   = append([]string{"Connection", httpauth.IdempotencyKeyHeader}, choosesKey...)
+	choosesKey = []string{"X-Request-Id", "same", "X-Sluice-Idempotency-Key", "same", "X_Sluice_Idempotency_Key", "same"}
+	dropsKey   = append([]string{"Connection", "X-Sluice-Idempotency-Key"}, choosesKey...)
 )
 
 func failFirstCall(fault error) behavior {

@@ -23,7 +23,7 @@ import (
 	"github.com/overten/sluice/internal/web/httptext"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
-	"github.com/overten/sluice/limiter/keyname"
+	gatewayv1 "github.com/overten/sluice/proto/sluice/gateway/v1"
 )
 
 // Bounds of a Config.
@@ -163,7 +163,7 @@ func Default() Config {
 func (c *Config) ClientOptions() []client.Option {
 	options := []client.Option{
 		client.WithPolicy(c.Fail),
-		client.WithDialOptions(grpc.WithPerRPCCredentials(lookedUpMetadata{keyname.Metadata: "1"})),
+		client.WithDialOptions(grpc.WithPerRPCCredentials(lookedUpMetadata{gatewayv1.LookedUp: "1"})),
 	}
 	if c.TargetOnly {
 		options = append(options, client.WithTargetOnly())

@@ -38,7 +38,7 @@ func (c *Config) lookupMistakes() []Mistake {
 		"add the policy's prefixes to key_prefixes"}}
 }
 
-// lookedUpMetadata adds lookedup.Metadata to every call and stream of a connection. It is sent even
+// lookedUpMetadata adds gatewayv1.LookedUp to every call and stream of a connection. It is sent even
 // without a key_lookup, because a reload can add one while streams are open.
 type lookedUpMetadata map[string]string
 

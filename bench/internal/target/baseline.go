@@ -21,7 +21,7 @@ import (
 	"github.com/overten/sluice/bench/internal/ask"
 	"github.com/overten/sluice/internal/process/slack"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
-	"github.com/overten/sluice/server/internal/port/rpc"
+	"github.com/overten/sluice/server/servertest"
 )
 
 // ServeCommand is the first argument with which the running program must call Serve.
@@ -88,7 +88,7 @@ func Serve(args []string) error {
 	switch args[0] {
 	case "echo":
 		_ = slack.Take() // as a node does
-		return newEcho().Serve(rpc.Listen(lis))
+		return newEcho().Serve(servertest.Listen(lis))
 	case "echo-plain":
 		const defaultReadBuffer = 32 << 10
 		return newEcho(grpc.ForceServerCodecV2(encoding.GetCodecV2("proto")), grpc.ReadBufferSize(defaultReadBuffer)).Serve(lis)
@@ -115,7 +115,7 @@ var answerHeaders = [][2]string{
 // newEcho returns a gRPC server with a node's options and then these. It answers Check, and Envoy's external authorization, with a
 // fixed message of the size of a node's.
 func newEcho(options ...grpc.ServerOption) *grpc.Server {
-	s := grpc.NewServer(append(rpc.Options(), options...)...)
+	s := servertest.NewGRPCServer(options...)
 	sluicev1.RegisterRateLimiterServiceServer(s, echo{answer: &sluicev1.CheckResponse{Decision: &sluicev1.Decision{
 		Allowed: true, Limit: ask.Limit, Remaining: ask.Limit - 10, ResetUnix: time.Now().Unix(), ResetAfterMs: 45_000,
 		Exactness: sluicev1.Exactness_EXACTNESS_EXACT,

@@ -16,6 +16,7 @@ import (
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/keyname"
 	"github.com/overten/sluice/proto/rpcerror"
+	gatewayv1 "github.com/overten/sluice/proto/sluice/gateway/v1"
 )
 
 // This file has what the resolver does about plans that only the application knows.
@@ -70,7 +71,7 @@ type unfinished struct {
 func (r *resolver) callerIsGateway() bool {
 	l := &r.lookups
 	if !l.callerKnown {
-		l.callerKnown, l.callerIsGateway = true, len(metadata.ValueFromIncomingContext(r.ctx, keyname.Metadata)) > 0
+		l.callerKnown, l.callerIsGateway = true, len(metadata.ValueFromIncomingContext(r.ctx, gatewayv1.LookedUp)) > 0
 	}
 	return l.callerIsGateway
 }

@@ -388,7 +388,7 @@ const file_sluice_gateway_v1_gateway_proto_rawDesc = "" +
 	" PROBLEM_KIND_REMOVED_TIER_IN_USE\x10\x052\xe4\x01\n" +
 	"\x0eGatewayService\x12b\n" +
 	"\rReportProblem\x12'.sluice.gateway.v1.ReportProblemRequest\x1a(.sluice.gateway.v1.ReportProblemResponse\x12n\n" +
-	"\x11ReportCredentials\x12+.sluice.gateway.v1.ReportCredentialsRequest\x1a,.sluice.gateway.v1.ReportCredentialsResponseB.Z,github.com/overten/sluice/internal/gatewayv1b\x06proto3"
+	"\x11ReportCredentials\x12+.sluice.gateway.v1.ReportCredentialsRequest\x1a,.sluice.gateway.v1.ReportCredentialsResponseB=Z;github.com/overten/sluice/proto/sluice/gateway/v1;gatewayv1b\x06proto3"
 
 var (
 	file_sluice_gateway_v1_gateway_proto_rawDescOnce sync.Once

@@ -11,7 +11,7 @@ import (
 
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/keyname"
+	gatewayv1 "github.com/overten/sluice/proto/sluice/gateway/v1"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server/internal/decide"
 	"github.com/overten/sluice/server/metrics"
@@ -81,7 +81,7 @@ func TestARepeatMustMatchTheFirstTry(t *testing.T) {
 		service := decide.New(config)
 		for try, item := range []decide.Item{pair[0], pair[1], pair[1]} {
 			item.IdempotencyKey += "a"
-			c := service.Begin(metadata.NewIncomingContext(t.Context(), metadata.Pairs(keyname.Metadata, "1")), metrics.Check, "")
+			c := service.Begin(metadata.NewIncomingContext(t.Context(), metadata.Pairs(gatewayv1.LookedUp, "1")), metrics.Check, "")
 			got, err := c.One(item)
 			if c.End(&err); err != nil || !got.Allowed || got.Repeat != (try == 2) {
 				t.Errorf("%s differs: check %d got %+v, %v", name, try+1, got.Decision, err)

@@ -1,8 +1,5 @@
-// Package keyname has the convention by which the gateway tells nodes that it has looked up its
-// keys itself. A node then takes the limits from the call, so the gateway's customers are served even
-// if the node's own lookup fails. The node still applies the most severe status that it knows.
-//
-// Only callers of the gRPC API can use it. Proxies don't pass their clients' headers on as metadata.
+// Package keyname builds the keys under which organizations, addresses, items and unverified API keys
+// are counted. The counts are stored under these keys, so their bytes must never change.
 package keyname
 
 import (
@@ -13,15 +10,10 @@ import (
 	"time"
 )
 
-// Metadata is the name of gRPC metadata with any value. In a call that has it, the tier or limits
-// that an item names replace those of a lookup. The policy's list of keys still wins. A tier's
-// name may be followed by the key's renewal day, as in pro@17.
-const Metadata = "x-sluice-looked-up"
-
 // organizationPrefix has a space, so no valid API key begins with it.
 const organizationPrefix = "@organization "
 
-// OrganizationKey returns the key by which a call with Metadata names an organization that the
+// OrganizationKey returns the key by which the gateway names an organization that the
 // policy doesn't list. The item's tier is then the organization's tier or limits.
 func OrganizationKey(id string) string { return organizationPrefix + id }
 
@@ -36,8 +28,8 @@ const unverifiedSuffix = " unverified"
 // UnverifiedKey returns the key under which on_failure: default_tier counts the requests of a key
 // that the application has said nothing about. Gateways and nodes use the same one.
 //
-// It begins like the API key, so key_lookup.prefixes cover it, and nodes of 0.2.0 accept it even with
-// require_known_keys. It is as secret as the API key, and has at most 256 bytes.
+// It begins like the API key, so key_lookup.prefixes cover it. It is as secret as the API key, and has
+// at most 256 bytes.
 func UnverifiedKey(key string) string {
 	const kept = 200
 	hash := sha256.Sum256([]byte(key))
@@ -55,7 +47,7 @@ func APIKeyOf(unverified string) (key string, ok bool) {
 // key gets its own limits as soon as it is verified, so a longer wait would mislead a paying customer.
 const MaxUnverifiedWait = time.Minute
 
-// IsUnverifiedKey reports whether a key in a call with Metadata is a result of UnverifiedKey, which
+// IsUnverifiedKey reports whether a key from the gateway is a result of UnverifiedKey, which
 // the application is never asked about.
 func IsUnverifiedKey(key string) bool { return strings.HasSuffix(key, unverifiedSuffix) }
 
@@ -80,7 +72,7 @@ func AddressKey(a netip.Addr) string {
 // doesn't need it: the gateway then names no tier, or counts addresses by itself.
 const AddressTier = "pro"
 
-// IsAddress reports whether a key in a call with Metadata is a client's address, which the
+// IsAddress reports whether a key from the gateway is a client's address, which the
 // application is never asked about.
 func IsAddress(key string) bool { return strings.HasPrefix(key, AddressPrefix) }
 
