@@ -1,0 +1,78 @@
+##@ Test the Go code
+
+# The packages that take longest start first. The tests of cmd/sluice often wait, so they run next to the simulations, which use
+# any idle processor.
+PACKAGES ?= ./cmd/sluice ./cluster/sim ./cluster/internal/sickness ./server ./cmd/sluice/internal/stories ./...
+.PHONY: test
+test: ## Run all tests (ARGS=-short leaves out the slow ones, and ARGS=-count=1 ignores cached results)
+	$(GO) test $(PACKAGES) $(ARGS)
+
+# Fill the build cache for all test suites, so that no compiler runs next to the tests. Also check that make build can read the
+# compiler's profile.
+.PHONY: compile
+compile: bin/clients/sluice ## Compile all test suites without running them
+	$(GO) list -test -export ./... >/dev/null
+	@$(GO) list -race -test -export $(RACE_PACKAGES) >/dev/null
+	$(GO) list -test -export -tags gateways,promtool,python,java,databases ./... >/dev/null
+	set -e; for module in bench deploy/check deploy/image $(ROUTERS); do $(GO) list -C $$module -test -export ./... >/dev/null; done
+	$(GO) list -C bench/peers/ratelimit -export github.com/envoyproxy/ratelimit/src/client_cmd >/dev/null
+	$(GO) tool preprofile -i cmd/sluice/default.pgo -o bin/default.preprofile
+
+.PHONY: check
+check: lint race stale test-bench test-routers test-python ## Run the linters, the race detector, the generated-code check, and the bench, router and Python tests
+
+# Each of these needs a long build or a large download of its own.
+.PHONY: check-release
+check-release: vuln build test-all-hosts test-deploy test-docker test-browser compare-ratelimit ## Run the pre-release checks that CI doesn't run
+
+.PHONY: lint
+lint: ## Lint the Go code and the protos
+	$(TOOL) golangci-lint run --build-tags gateways,databases,docker ./...
+	cd $(ROUTERS) && $$($(GO) -C $(CURDIR) tool -modfile=tools.mod -n golangci-lint) run ./...
+	cd bench && $(GO) vet ./...
+	$(TOOL) buf lint
+
+# The detector finds nothing in what one goroutine does alone: the machine of cluster/ownership, and each simulation of
+# cluster/sim. Tests of other packages run the same code in many goroutines.
+RACE_PACKAGES = $(or $(filter-out %/cluster/ownership %/cluster/sim,$(shell $(GO) list -e $(PACKAGES))),$(error no packages to test))
+
+# Only two tests run at a time, each in its own process. With less CPU time, the slowed nodes would take each other for dead.
+# By default the detector sleeps for a second at the end of each process, also of each that a test starts. Vet is for make test
+# and make lint.
+.PHONY: race
+race: ## Run the tests under the race detector
+	@GORACE=atexit_sleep_ms=0 $(GO) test -race -vet=off -p 2 -parallel 1 -timeout 20m $(RACE_PACKAGES) $(ARGS)
+
+.PHONY: fuzz
+fuzz: ## Run each fuzz target for FUZZ (default 30s)
+	@set -e; $(GO) list ./... | while read -r package; do \
+		for target in $$($(GO) test -list '^Fuzz' $$package | grep '^Fuzz' || true); do \
+			echo "== $$package $$target"; \
+			$(GO) test -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZ) $$package; \
+		done; \
+	done
+
+.PHONY: test-bench
+test-bench: ## Test the bench module
+	cd bench && $(GO) test ./...
+
+.PHONY: test-routers
+test-routers: ## Test the Go middleware in net/http, chi, Gin, Echo and Fiber
+	cd $(ROUTERS) && $(GO) test ./... $(ARGS)
+
+.PHONY: test-python
+test-python: ## Run the Python code of the docs and the Go tests
+	$(GO) test -tags python -run Python ./docs/check ./limiter/contract ./client/httplimit ./gateway
+
+.PHONY: platforms
+platforms: ## Type-check for 32-bit Linux, arm, macOS and Windows
+	cd deploy/check && $(GO) run ./platforms
+
+.PHONY: vuln
+vuln: ## Look for known vulnerabilities in the libraries and in Go (needs the network)
+	$(TOOL) govulncheck ./...
+
+.PHONY: test-browser
+test-browser: ## Open a node's status page in Chromium
+	$(CHROMIUM)
+	cd bench && $(GO) test -count 1 -tags browser ./browser
