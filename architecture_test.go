@@ -66,7 +66,7 @@ var rules = []struct {
 	{"cluster/internal/sickness", "", "sync", "the detector knows no goroutine"},
 	{"", "cluster/ring", "github.com/buraksezer/consistent", "one package knows how the ring is made"},
 	{"", "cluster/gossip", "github.com/hashicorp/memberlist", "one package knows how members are found"},
-	{"", "server/metrics", "github.com/prometheus/", "one package exports metrics"},
+	{"", "server/metrics gateway/metrics customer/policymetrics internal/exporter", "github.com/prometheus/", "only these packages export metrics"},
 	{"internal/secure", "", module + "cluster", "it knows files, certificates and tokens, and not what they protect"},
 	{"internal/secure", "", module + "proto", "it knows files, certificates and tokens, and not what they protect"},
 	{"customer/lookup", "", module + "cluster", "nodes and the gateway share it, so it knows no cluster"},

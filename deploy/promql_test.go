@@ -17,6 +17,9 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/overten/sluice/customer/lookup"
+	gatewaymetrics "github.com/overten/sluice/gateway/metrics"
+	"github.com/overten/sluice/internal/exporter"
+	"github.com/overten/sluice/internal/secure"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/server/metrics"
 )
@@ -35,13 +38,13 @@ func exported(t *testing.T) map[string][]string {
 	m.Called(0, metrics.Check, codes.OK, time.Millisecond)
 	m.SetReader(func() metrics.Readings {
 		return metrics.Readings{
-			Partitions: []metrics.State{{}}, Rounds: []metrics.Rounds{{}}, Forwards: []metrics.Result{{}}, Expiry: []metrics.Expiry{{}},
-			CredentialFiles: []metrics.CredentialFiles{{}},
-			Refusals:        []metrics.Refusals{{}}, XDS: new(metrics.XDS), Lookups: &lookup.Status{Feed: new(lookup.FeedStatus)},
+			Partitions: []metrics.State{{}}, Rounds: []metrics.Rounds{{}}, Forwards: []metrics.Result{{}},
+			Credentials: exporter.Credentials{Conditions: []secure.Condition{{Expiry: secure.Expiry{At: time.Now()}}}, Refusals: []exporter.Refusals{{}}},
+			XDS:         new(metrics.XDS), Lookups: &lookup.Status{Feed: new(lookup.FeedStatus)},
 		}
 	})
-	gateway := metrics.NewGateway()
-	gateway.Ended(metrics.Passed, "")
+	gateway := gatewaymetrics.NewGateway()
+	gateway.Ended(gatewaymetrics.Passed, "")
 	w := httptest.NewRecorder()
 	for _, h := range []http.Handler{m.Handler("v1"), gateway.Handler("v1")} {
 		h.ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))

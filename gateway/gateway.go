@@ -18,10 +18,10 @@ import (
 	"github.com/overten/sluice/gateway/config"
 	"github.com/overten/sluice/gateway/internal/budget"
 	"github.com/overten/sluice/gateway/internal/upstream"
+	"github.com/overten/sluice/gateway/metrics"
 	"github.com/overten/sluice/internal/logging/accesslog"
 	"github.com/overten/sluice/internal/logging/throttle"
 	"github.com/overten/sluice/internal/socket/address"
-	"github.com/overten/sluice/server/metrics"
 )
 
 // A Limiter decides about requests and runs. *client.Client is one; it must have been made with [Config.ClientOptions],

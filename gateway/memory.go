@@ -5,7 +5,7 @@ import (
 
 	"github.com/overten/sluice/gateway/config"
 	"github.com/overten/sluice/gateway/internal/budget"
-	"github.com/overten/sluice/server/metrics"
+	"github.com/overten/sluice/gateway/metrics"
 )
 
 // newBudget returns a budget whose evictions are counted, and logged with warning.

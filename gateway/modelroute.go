@@ -15,9 +15,9 @@ import (
 	"github.com/overten/sluice/gateway/internal/apikey"
 	"github.com/overten/sluice/gateway/internal/budget"
 	"github.com/overten/sluice/gateway/internal/tokens"
+	"github.com/overten/sluice/gateway/metrics"
 	"github.com/overten/sluice/internal/web/httpbody"
 	"github.com/overten/sluice/limiter/contract"
-	"github.com/overten/sluice/server/metrics"
 )
 
 // This file adapts package tokens to the inspector interface. It takes from the exchange what token

@@ -6,8 +6,8 @@ import (
 	"net/http"
 
 	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/gateway/metrics"
 	"github.com/overten/sluice/limiter/contract"
-	"github.com/overten/sluice/server/metrics"
 )
 
 // Metrics returns the gateway's counts.

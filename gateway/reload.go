@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/overten/sluice/customer/policymetrics"
 	"github.com/overten/sluice/gateway/config"
 	"github.com/overten/sluice/internal/configfile/filewatch"
-	"github.com/overten/sluice/server/metrics"
 )
 
 // policyGrace is how long a node and a gateway may take to read the same new policy.
@@ -97,7 +97,7 @@ func (g *Gateway) apply(cfg config.Config, err error) error {
 	if err == nil {
 		kept = cfg.KeepFixed(&old.Config)
 		if cfg.Same(&old.Config) {
-			g.metrics.Reloaded(metrics.Unchanged)
+			g.metrics.Reloaded(policymetrics.Unchanged)
 			g.log.Info("configuration unchanged", "policy", cfg.Policy.Fingerprint())
 			g.warnKept(kept)
 			return nil
@@ -106,7 +106,7 @@ func (g *Gateway) apply(cfg config.Config, err error) error {
 		if next, err = g.newRules(cfg, old); err == nil {
 			next.settled = time.Now().Add(policyGrace)
 			g.setRules(next)
-			g.metrics.Reloaded(metrics.Applied)
+			g.metrics.Reloaded(policymetrics.Applied)
 			g.log.Info("configuration reloaded", "routes", len(cfg.Routes),
 				"policy", cfg.Policy.Fingerprint(), "before", old.Policy.Fingerprint(), "known_keys", cfg.Policy.Keys())
 			if !old.Policy.BuiltIn() { // without a policy file, the gateway had no tiers to lose
@@ -120,7 +120,7 @@ func (g *Gateway) apply(cfg config.Config, err error) error {
 			return nil
 		}
 	}
-	g.metrics.Reloaded(metrics.Refused)
+	g.metrics.Reloaded(policymetrics.Refused)
 	g.log.Error("rejected the new configuration, keeping the previous configuration", "policy", old.Policy.Fingerprint(), "error", err.Error())
 	if cfg.LimitingOff && !old.LimitingOff {
 		// The switch must work when a broken policy file is the cause of the emergency.

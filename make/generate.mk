@@ -16,7 +16,7 @@ proto-client-python:
 .PHONY: reference
 reference: ## Generate docs/reference from the protos, the commands' help, the metrics and the problem codes
 	$(TOOL) buf generate --template buf.gen.reference.yaml
-	$(GO) test -vet=off ./cmd/sluice ./server/metrics ./cluster/diagnosis -run '^Test(Command|Metric|Problem)Reference$$' -update-reference
+	$(GO) test -vet=off ./cmd/sluice ./docs/check ./cluster/diagnosis -run '^Test(Command|Metric|Problem)Reference$$' -update-reference
 
 # Who applies them has no Helm, which their labels must not name.
 .PHONY: manifests

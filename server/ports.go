@@ -19,7 +19,6 @@ import (
 	"github.com/overten/sluice/internal/socket/rawconn"
 	"github.com/overten/sluice/internal/socket/retransmit"
 	"github.com/overten/sluice/server/internal/admission/triage"
-	"github.com/overten/sluice/server/metrics"
 )
 
 // Ports says how a node's ports are encrypted and whom they accept. With the zero value,
@@ -114,25 +113,6 @@ func (g *guards) all() []*secure.Guard {
 	all := []*secure.Guard{g.grpc, g.http, g.peer, g.admin}
 	if g.tokens != nil {
 		all = append(all, g.tokens)
-	}
-	return all
-}
-
-// reloads returns for each port how often changed files were applied and refused.
-func (g *guards) reloads() (all []metrics.Reloads) {
-	for _, guard := range g.all() {
-		applied, refused := guard.Reloads()
-		all = append(all, metrics.Reloads{Port: guard.Name, Applied: applied, Refused: refused})
-	}
-	return all
-}
-
-// refusals returns how many connections and callers each port has refused, by reason.
-func (g *guards) refusals() (all []metrics.Refusals) {
-	for _, guard := range g.all() {
-		for cause, n := range guard.Refusals() {
-			all = append(all, metrics.Refusals{Port: guard.Name, Reason: string(cause), Count: n})
-		}
 	}
 	return all
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cluster/ownership"
+	"github.com/overten/sluice/internal/exporter"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/server/metrics"
 )
@@ -11,8 +12,7 @@ import (
 // readings returns the values that metrics read at each collection. It asks no other node, and is safe for concurrent use once
 // n.table is set.
 func (n *Node) readings() metrics.Readings {
-	r := metrics.Readings{Keys: n.table.Keys(), Reloads: n.guards.reloads(), Refusals: n.guards.refusals()}
-	r.Expiry, r.CredentialFiles = metrics.OfCredentials(n.credentialConditions())
+	r := metrics.Readings{Keys: n.table.Keys(), Credentials: exporter.ReadCredentials(n.credentialConditions(), n.guards.all()...)}
 	r.TableTaken, r.TableUsed = n.table.Memory()
 	r.LeaseMemory, r.MaxLeaseMemory = n.table.LeaseMemory(), n.table.MaxLeaseMemory()
 	now, _ := n.clock()
@@ -38,7 +38,7 @@ func (n *Node) readings() metrics.Readings {
 	r.Partitions = partitionStates(s.Owned, s.Held, s.Waiting, s.Copies, s.Uncopied)
 	for port, refused := range map[string]map[string]uint64{"peer": c.RefusedPeers, "gossip": c.RefusedGossip} {
 		for why, times := range refused {
-			r.Refusals = append(r.Refusals, metrics.Refusals{Port: port, Reason: why, Count: times})
+			r.Credentials.Refusals = append(r.Credentials.Refusals, exporter.Refusals{Port: port, Reason: why, Count: times})
 		}
 	}
 	r.Views, r.Lost, r.Waits, r.Received, r.Shed, r.Lock = c.Views, c.Lost, c.Waited, c.Received, c.Refused, c.LongestLock

@@ -6,19 +6,20 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/overten/sluice/internal/exporter"
 	"github.com/overten/sluice/server/internal/admission"
 )
 
 var (
-	rejectionsDesc = desc("sluice_admission_rejections_total",
+	rejectionsDesc = exporter.Desc("sluice_admission_rejections_total",
 		"Calls from gateways and clients that this node received and rejected, because it or the key's leader had no time "+
 			"for them. A batch counts as one call. The causes `long_queue`, `read_late`, `in_flight`, `queue_timeout`, "+
 			"`canceled` and `deadline` mean that this node needs more CPU. With `leader`, the key's leader does. With "+
 			"`renewals`, a connection's backlog would have let leases expire: keep it below 384 concurrent calls, or use a "+
 			"longer TTL. With `memory`, too many batches were queued. With `paused`, the process was stopped for a moment.", "method", "cause")
-	waitDesc = desc("sluice_admission_wait_duration_seconds", "Time from the arrival of a call in its socket until the node started to work on it. "+
+	waitDesc = exporter.Desc("sluice_admission_wait_duration_seconds", "Time from the arrival of a call in its socket until the node started to work on it. "+
 		"Calls that never started are left out.")
-	queuedDesc = desc("sluice_admission_queued_calls", "Calls that are waiting for the node to start them. A batch counts as one call.")
+	queuedDesc = exporter.Desc("sluice_admission_queued_calls", "Calls that are waiting for the node to start them. A batch counts as one call.")
 )
 
 type admissionCounts struct {
@@ -42,7 +43,7 @@ func (a *admissionCounts) collect(to chan<- prometheus.Metric) {
 			continue
 		}
 		for cause := admission.Admitted + 1; cause < admission.Outcomes; cause++ {
-			to <- counter(rejectionsDesc, a.rejections[method][cause].Load(), method.String(), cause.String())
+			to <- exporter.Counter(rejectionsDesc, a.rejections[method][cause].Load(), method.String(), cause.String())
 		}
 	}
 }

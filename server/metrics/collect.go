@@ -2,40 +2,23 @@ package metrics
 
 import (
 	"net/http"
-	"runtime"
 	"slices"
 	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/collectors"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 	rpccode "google.golang.org/genproto/googleapis/rpc/code"
 	"google.golang.org/grpc/codes"
 
+	"github.com/overten/sluice/customer/policymetrics"
+	"github.com/overten/sluice/internal/exporter"
 	"github.com/overten/sluice/limiter"
 )
 
 // Handler returns the handler of /metrics: these counts, and the usual metrics of the process and the Go runtime.
 // version is that of the program.
-func (m *Metrics) Handler(version string) http.Handler { return handler(registryOf(m, version)) }
+func (m *Metrics) Handler(version string) http.Handler { return exporter.Handler(m, version) }
 
-func handler(registry *prometheus.Registry) http.Handler {
-	return promhttp.HandlerFor(registry, promhttp.HandlerOpts{Registry: registry})
-}
-
-// registryOf returns a registry with counts, the build, the process and the Go runtime. version is that of the program.
-func registryOf(counts prometheus.Collector, version string) *prometheus.Registry {
-	info := prometheus.NewGauge(prometheus.GaugeOpts{
-		Name: "sluice_build_info", Help: "Always 1. The labels show the Sluice version and the Go version.",
-		ConstLabels: prometheus.Labels{"version": version, "go_version": runtime.Version()},
-	})
-	info.Set(1)
-	registry := prometheus.NewRegistry()
-	registry.MustRegister(counts, info, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	return registry
-}
-
-// The metrics that Metrics counts itself. Others are in policy.go, loss.go, rule.go and readings.go.
+// The metrics that Metrics counts itself. Others are next to their counters.
 var (
 	decisionLabels = []string{"tier", "reason", "exactness"}
 	checksDesc     = prometheus.NewDesc("sluice_decisions_total",
@@ -46,6 +29,8 @@ var (
 	acquisitionsDesc = prometheus.NewDesc("sluice_acquisitions_total",
 		"Requests to start a run that this node received and that got a decision. The labels are the same as for "+
 			"sluice_decisions_total.", decisionLabels, nil)
+	shadowedDesc = prometheus.NewDesc("sluice_shadow_denials_total",
+		"Calls that exceeded a limit, but were allowed because their tier is in dry-run mode (`shadow: true`).", []string{"tier", "call", "reason"}, nil)
 	callsDesc = prometheus.NewDesc("sluice_calls_total",
 		"Completed calls from gateways and clients. A batch counts as one call, and gets the code of its first failed check. "+
 			"A call to /v1/auth counts as `Check`, or as `Acquire` if it asks for a lease.",
@@ -65,10 +50,10 @@ var (
 func descs() []*prometheus.Desc {
 	counts := []*prometheus.Desc{
 		checksDesc, acquisitionsDesc, shadowedDesc, callsDesc, requestsDesc, refusedDesc, durationDesc, tierErrorsDesc,
-		policyDesc, reloadsDesc, reloadedDesc, lossesDesc, ruleHitsDesc, nearLimitDesc, uncountedDesc, meterUnitsDesc, meterDenialsDesc,
+		ruleHitsDesc, nearLimitDesc, uncountedDesc, meterUnitsDesc, meterDenialsDesc,
 		rejectionsDesc, waitDesc,
 	}
-	return slices.Concat(counts, readingDescs, lookupDescs)
+	return slices.Concat(counts, readingDescs, policymetrics.Descs, exporter.CredentialDescs)
 }
 
 // Describe implements prometheus.Collector.
@@ -89,7 +74,7 @@ func (m *Metrics) Collect(to chan<- prometheus.Metric) {
 	}
 	m.collectRequests(to)
 	m.admission.collect(to)
-	m.policy.collect(to)
+	m.Policy.Collect(to)
 	m.envoy.collect(to)
 	m.collectTierErrors(to)
 	if read := m.read.Load(); read != nil {
@@ -106,7 +91,7 @@ func (t *Tier) collect(to chan<- prometheus.Metric, name string) {
 	for call := range shadowedCalls {
 		for r := range limiter.Reason(reasons) {
 			if n := sumStripes(func(s Stripe) *atomic.Uint64 { return t.Shadowed(s, call, r) }); n > 0 {
-				to <- counter(shadowedDesc, n, name, shadowedNames[call], r.String())
+				to <- exporter.Counter(shadowedDesc, n, name, shadowedNames[call], r.String())
 			}
 		}
 	}
@@ -117,11 +102,11 @@ func (t *Tier) collect(to chan<- prometheus.Metric, name string) {
 			possible := name != "" && d.Exactness != limiter.Undecided // keys without a tier have no limits
 			n := sumStripes(func(s Stripe) *atomic.Uint64 { return t.Checks(s, d) })
 			if n > 0 || possible && d.Reason == limiter.ReasonRateLimited {
-				to <- counter(checksDesc, n, labels...)
+				to <- exporter.Counter(checksDesc, n, labels...)
 			}
 			n = sumStripes(func(s Stripe) *atomic.Uint64 { return t.Acquisitions(s, d.Reason, d.Exactness) })
 			if n > 0 || possible && d.Reason == limiter.ReasonConcurrencyLimited {
-				to <- counter(acquisitionsDesc, n, labels...)
+				to <- exporter.Counter(acquisitionsDesc, n, labels...)
 			}
 		}
 	}
@@ -132,7 +117,7 @@ func (m *Metrics) collectRequests(to chan<- prometheus.Metric) {
 	for kind, name := range map[Method]string{Check: "check", Acquire: "acquire", Renew: "renew", Release: "release"} {
 		for code := range codes.Code(codeCount) {
 			if n := m.requests(kind, code); n > 0 {
-				to <- counter(requestsDesc, n, name, rpccode.Code(code).String())
+				to <- exporter.Counter(requestsDesc, n, name, rpccode.Code(code).String())
 			}
 		}
 	}
@@ -140,17 +125,13 @@ func (m *Metrics) collectRequests(to chan<- prometheus.Metric) {
 
 // collectCalls sends the refusals, the calls by code, and the histogram of durations of one method.
 func (m *Metrics) collectCalls(to chan<- prometheus.Metric, method Method) {
-	to <- counter(refusedDesc, m.Refusals(method), method.String())
+	to <- exporter.Counter(refusedDesc, m.Refusals(method), method.String())
 	for code := range codeCount {
 		if n := sumStripes(func(s Stripe) *atomic.Uint64 { return &m.calls[s][method].codes[code] }); n > 0 {
-			to <- counter(callsDesc, n, method.String(), rpccode.Code(code).String())
+			to <- exporter.Counter(callsDesc, n, method.String(), rpccode.Code(code).String())
 		}
 	}
 	to <- sumHistograms(durationDesc, func(s Stripe) *histogram { return &m.calls[s][method].took }, method.String())
-}
-
-func counter(d *prometheus.Desc, n uint64, labels ...string) prometheus.Metric {
-	return prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(n), labels...)
 }
 
 // ExactnessName returns a degree of exactness as it is in a label.

@@ -1,4 +1,4 @@
-// Package metrics counts what a node or a gateway does, and serves the counts to Prometheus.
+// Package metrics counts what a node does, and serves the counts to Prometheus.
 //
 // [Metrics] belongs to one node, so several nodes in one process have separate counts. Every decision is counted, so
 // this must be cheap. Each count is spread over several counters, see [Stripe], so that processors rarely write to the
@@ -8,6 +8,4 @@
 // never a label.
 //
 // The help texts are the only description of the metrics: make reference generates docs/reference/metrics.md from them.
-//
-// This package belongs to the implementation and may change without notice.
 package metrics

@@ -5,6 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/overten/sluice/internal/exporter"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -78,8 +79,8 @@ var (
 func (t *Tier) collectMeters(to chan<- prometheus.Metric, tier string) {
 	for m := t.meters.Load(); m != nil; m = m.next {
 		for kind, name := range unitKindNames {
-			to <- counter(meterUnitsDesc, sumStripes(func(s Stripe) *atomic.Uint64 { return &m.each[s].units[kind] }), tier, m.name, name)
+			to <- exporter.Counter(meterUnitsDesc, sumStripes(func(s Stripe) *atomic.Uint64 { return &m.each[s].units[kind] }), tier, m.name, name)
 		}
-		to <- counter(meterDenialsDesc, sumStripes(func(s Stripe) *atomic.Uint64 { return &m.each[s].denials }), tier, m.name)
+		to <- exporter.Counter(meterDenialsDesc, sumStripes(func(s Stripe) *atomic.Uint64 { return &m.each[s].denials }), tier, m.name)
 	}
 }

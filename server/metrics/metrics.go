@@ -4,6 +4,8 @@ import (
 	"maps"
 	"sync"
 	"sync/atomic"
+
+	"github.com/overten/sluice/customer/policymetrics"
 )
 
 // stripes is how many counters each count is spread over. They are on different cache lines.
@@ -29,11 +31,12 @@ func AnyStripe() Stripe {
 
 // Metrics has the metrics of one node. It is safe for concurrent use.
 type Metrics struct {
+	policymetrics.Policy
+
 	calls      [stripes]callCounts
 	refused    [methods]atomic.Uint64
 	admission  admissionCounts
 	tierErrors [tierErrorCount]atomic.Uint64
-	policy     policyState
 	envoy      envoyCounts
 	read       atomic.Pointer[func() Readings] // nil until SetReader is called
 

@@ -12,6 +12,9 @@ import (
 
 	"google.golang.org/grpc/codes"
 
+	"github.com/overten/sluice/customer/policymetrics"
+	"github.com/overten/sluice/internal/exporter"
+	"github.com/overten/sluice/internal/secure"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -109,12 +112,9 @@ func TestPolicyMetrics(t *testing.T) {
 	m := New()
 	m.SetPolicy("old")
 	m.SetPolicy("new")
-	m.Reloaded(Applied)
-	m.Reloaded(Refused)
-	m.Reloaded(Refused)
-	if !m.PolicyRefused() {
-		t.Error("the last file was refused, and PolicyRefused returns false")
-	}
+	m.Reloaded(policymetrics.Applied)
+	m.Reloaded(policymetrics.Refused)
+	m.Reloaded(policymetrics.Refused)
 	m.Tier("pro").Shadowed(AnyStripe(), ShadowedCheck, limiter.ReasonRateLimited).Add(3)
 	m.Tier("pro").Shadowed(AnyStripe(), ShadowedAcquisition, limiter.ReasonConcurrencyLimited).Add(1)
 	all := scrape(t, m)
@@ -123,12 +123,36 @@ func TestPolicyMetrics(t *testing.T) {
 		`sluice_policy_reloads_total{result="applied"} 1`,
 		`sluice_policy_reloads_total{result="unchanged"} 0`,
 		`sluice_policy_reloads_total{result="refused"} 2`,
+		`sluice_policy_last_reload_successful 0`,
 		`sluice_shadow_denials_total{call="check",reason="rate_limited",tier="pro"} 3`,
 		`sluice_shadow_denials_total{call="acquire",reason="concurrency_limited",tier="pro"} 1`,
 	)
 	if strings.Contains(all, "old") {
 		t.Error("the old fingerprint is still there")
 	}
+}
+
+func TestReadingsAreCollected(t *testing.T) {
+	m := New()
+	m.SetReader(func() Readings {
+		return Readings{
+			Keys: 3, Partitions: []State{{"owned", 5}, {"waiting", 0}}, CopyLag: 1500 * time.Microsecond, Lock: 12 * time.Millisecond,
+			DiskWritten: 20, DiskSize: 21, DiskFailures: 22, DiskLag: 23 * time.Second, DiskDamaged: true,
+			Rounds: []Rounds{{"drop", 1, 2}}, Forwards: []Result{{"unknown", 7}},
+			Credentials: exporter.Credentials{
+				Reloads:    []exporter.Reloads{{Port: "admin", Applied: 8, Refused: 9}},
+				Conditions: []secure.Condition{{Name: "peer", Expiry: secure.Expiry{At: time.Unix(2_000_000_000, 0), RenewBy: time.Unix(1_999_000_000, 0)}}},
+			},
+		}
+	})
+	holds(t, scrape(t, m),
+		`sluice_keys 3`, `sluice_partitions{state="owned"} 5`, `sluice_partitions{state="waiting"} 0`, `sluice_copy_lag_seconds 0.0015`, `sluice_longest_lock_seconds 0.012`,
+		`sluice_rounds_total{purpose="drop",result="won"} 1`, `sluice_rounds_total{purpose="drop",result="withdrawn"} 2`,
+		`sluice_forwards_total{result="unknown"} 7`,
+		`sluice_data_dir_written_bytes_total 20`, `sluice_data_dir_bytes 21`, `sluice_data_dir_failures_total 22`, `sluice_data_dir_lag_seconds 23`, `sluice_data_dir_damaged 1`,
+		`sluice_credential_reloads_total{port="admin",result="applied"} 8`, `sluice_credential_reloads_total{port="admin",result="refused"} 9`,
+		`sluice_certificate_expiry_timestamp_seconds{port="peer"} 2e+09`, `sluice_certificate_renew_by_timestamp_seconds{port="peer"} 1.999e+09`,
+	)
 }
 
 // BenchmarkCall measures the cost of counting a call with one decision.

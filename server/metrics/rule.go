@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/overten/sluice/internal/exporter"
 )
 
 // A RuleResult says what became of hits that fall under a rule for Envoy.
@@ -177,7 +179,7 @@ func (c *envoyCounts) collect(to chan<- prometheus.Metric) {
 	for name, d := range domains {
 		for why := range d {
 			if n := d[why].Load(); n > 0 {
-				to <- counter(uncountedDesc, n, name, uncountedNames[why])
+				to <- exporter.Counter(uncountedDesc, n, name, uncountedNames[why])
 			}
 		}
 	}
@@ -187,10 +189,10 @@ func (c *envoyCounts) collect(to chan<- prometheus.Metric) {
 func (h *RuleHits) collect(to chan<- prometheus.Metric, domain, rule string) {
 	for result := range h.results {
 		if n := h.results[result].Load(); n > 0 {
-			to <- counter(ruleHitsDesc, n, domain, rule, ruleResultNames[result])
+			to <- exporter.Counter(ruleHitsDesc, n, domain, rule, ruleResultNames[result])
 		}
 	}
 	if n := h.near.Load(); n > 0 {
-		to <- counter(nearLimitDesc, n, domain, rule)
+		to <- exporter.Counter(nearLimitDesc, n, domain, rule)
 	}
 }

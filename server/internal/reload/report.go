@@ -3,8 +3,8 @@ package reload
 import (
 	"strings"
 
+	"github.com/overten/sluice/customer/policymetrics"
 	"github.com/overten/sluice/server/envoyrules"
-	"github.com/overten/sluice/server/metrics"
 )
 
 // An outcome is what became of a pair of candidates.
@@ -25,13 +25,13 @@ func (r *Reloader) reportPolicy(o outcome) {
 	r.policyFile.problem.Store(&err)
 	switch {
 	case err != nil:
-		counts.Reloaded(metrics.Refused)
+		counts.Reloaded(policymetrics.Refused)
 		log.Error("rejected the policy file, keeping the previous policy", "policy", p.Fingerprint(), "error", err.Error())
 	case p == o.before.Policy:
-		counts.Reloaded(metrics.Unchanged)
+		counts.Reloaded(policymetrics.Unchanged)
 		log.Info("policy unchanged", "policy", p.Fingerprint())
 	default:
-		counts.Reloaded(metrics.Applied)
+		counts.Reloaded(policymetrics.Applied)
 		log.Info("policy reloaded", "policy", p.Fingerprint(), "before", o.before.Policy.Fingerprint(),
 			"tiers", len(p.Tiers()), "known_keys", p.Keys(), "overrides", p.Overrides())
 		counts.ReportLosses(log, p.Lost(o.before.Policy))
@@ -52,16 +52,16 @@ func (r *Reloader) reportRules(o outcome, mistakes error) {
 	switch err := o.problems.rules; {
 	case err != nil:
 		r.ruleFiles.problem.Store(&err)
-		counts.EnvoyConfigReloaded(metrics.Refused)
+		counts.EnvoyConfigReloaded(policymetrics.Refused)
 		log.Error("rejected the --envoy-config files, keeping the previous rules", "fingerprint", o.after.Rules.Fingerprint(), "error", err.Error())
 	case mistakes != nil:
 		r.reportMistakes(mistakes)
 	case o.rulesChanged():
 		r.ruleFiles.problem.Store(nil)
-		counts.EnvoyConfigReloaded(metrics.Applied)
+		counts.EnvoyConfigReloaded(policymetrics.Applied)
 	default:
 		r.ruleFiles.problem.Store(nil)
-		counts.EnvoyConfigReloaded(metrics.Unchanged)
+		counts.EnvoyConfigReloaded(policymetrics.Unchanged)
 		log.Info("Envoy rules unchanged", "fingerprint", o.after.Rules.Fingerprint())
 	}
 }
@@ -69,7 +69,7 @@ func (r *Reloader) reportRules(o outcome, mistakes error) {
 // reportMistakes records, counts and logs that the rule files in use have invalid parts.
 func (r *Reloader) reportMistakes(mistakes error) {
 	r.ruleFiles.problem.Store(&mistakes)
-	r.config.Metrics.EnvoyConfigReloaded(metrics.Refused)
+	r.config.Metrics.EnvoyConfigReloaded(policymetrics.Refused)
 	r.config.Log.Error("some --envoy-config rules are invalid: each invalid rule keeps its previous version or is skipped, and the valid rules apply",
 		"error", mistakes.Error())
 }

@@ -19,10 +19,11 @@ import (
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/gateway"
 	"github.com/overten/sluice/gateway/config"
+	"github.com/overten/sluice/gateway/metrics"
+	"github.com/overten/sluice/internal/exporter"
 	"github.com/overten/sluice/internal/secure"
 	"github.com/overten/sluice/internal/socket/address"
 	"github.com/overten/sluice/internal/web/probes"
-	"github.com/overten/sluice/server/metrics"
 )
 
 // A gatewayRun has what a gateway needs to run, after its flags and files were read.
@@ -133,17 +134,11 @@ func (run *gatewayRun) credentialConditions(gw *gateway.Gateway) []secure.Condit
 // serveOperators serves health, readiness and metrics of gw on lis until ctx ends. It blocks meanwhile. lis must come from
 // g.Listen. If the port fails, that is logged and the gateway keeps serving its clients. run.clients and run.guard must be set.
 func (run *gatewayRun) serveOperators(ctx context.Context, gw *gateway.Gateway, lis net.Listener, g *secure.Guard) {
-	gw.Metrics().SetReader(func() metrics.GatewayReadings {
-		r := metrics.GatewayReadings{Connections: run.clients.Open(), Lookups: gw.LookupStatus()}
-		for _, guard := range []*secure.Guard{run.guard, g} {
-			applied, refused := guard.Reloads()
-			r.Reloads = append(r.Reloads, metrics.Reloads{Port: guard.Name, Applied: applied, Refused: refused})
-			for cause, n := range guard.Refusals() {
-				r.Refusals = append(r.Refusals, metrics.Refusals{Port: guard.Name, Reason: string(cause), Count: n})
-			}
+	gw.Metrics().SetReader(func() metrics.Readings {
+		return metrics.Readings{
+			Connections: run.clients.Open(), Lookups: gw.LookupStatus(),
+			Credentials: exporter.ReadCredentials(run.credentialConditions(gw), run.guard, g),
 		}
-		r.Expiry, r.CredentialFiles = metrics.OfCredentials(run.credentialConditions(gw))
-		return r
 	})
 	if g.Authenticated() {
 		g.WarnIfUnencrypted("admin", lis.Addr())

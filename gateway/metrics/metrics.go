@@ -1,13 +1,17 @@
+// Package metrics counts what the gateway does, and serves the counts to Prometheus.
 package metrics
 
 import (
 	"net/http"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/overten/sluice/customer/lookup"
+	"github.com/overten/sluice/customer/policymetrics"
+	"github.com/overten/sluice/internal/exporter"
 )
 
 // An Outcome is the result of a request to a gateway.
@@ -31,26 +35,23 @@ const (
 	Connections MemoryUse = "connections"
 )
 
-// GatewayReadings are values that a gateway reads when Prometheus collects.
-type GatewayReadings struct {
-	Connections int64     // open connections of clients
-	Reloads     []Reloads // of files of certificates and tokens
-	Expiry      []Expiry  // of certificates
-	Refusals    []Refusals
+// Readings are values that a gateway reads when Prometheus collects.
+type Readings struct {
+	Connections int64 // open connections of clients
+	Credentials exporter.Credentials
 	Lookups     *lookup.Status // nil: the policy has no key_lookup
-
-	CredentialFiles []CredentialFiles
 }
 
 // A Gateway has the metrics of one gateway. It is safe for concurrent use.
 type Gateway struct {
+	policymetrics.Policy
+
 	requests, tokens, missing *prometheus.CounterVec
 	evictions                 *prometheus.CounterVec
 	limiter, upstream         prometheus.Histogram
 	limitingOff               prometheus.Gauge
 	droppedLines              prometheus.Counter
-	policy                    policyState
-	read                      atomic.Pointer[func() GatewayReadings] // nil until SetReader is called
+	read                      atomic.Pointer[func() Readings] // nil until SetReader is called
 }
 
 // NewGateway returns the metrics of a gateway, all at zero.
@@ -117,57 +118,43 @@ func (g *Gateway) Decided(took time.Duration) { g.limiter.Observe(took.Seconds()
 // Answered records how long the upstream took until the header of its answer.
 func (g *Gateway) Answered(took time.Duration) { g.upstream.Observe(took.Seconds()) }
 
-// SetPolicy sets the fingerprint of the policy in use.
-func (g *Gateway) SetPolicy(fingerprint string) { g.policy.fingerprint.Store(&fingerprint) }
-
 // SetLimitingOff records whether the configuration switches all limits off.
-func (g *Gateway) SetLimitingOff(off bool) {
-	if off {
-		g.limitingOff.Set(1)
-	} else {
-		g.limitingOff.Set(0)
-	}
-}
-
-// Reloaded counts that the gateway read its configuration and policy again, with the result r.
-func (g *Gateway) Reloaded(r Reload) { g.policy.reloaded(r) }
+func (g *Gateway) SetLimitingOff(off bool) { g.limitingOff.Set(exporter.OneIf(off)) }
 
 // SetReader sets the function that returns the readings. Each collection calls it, perhaps several at the same time.
-func (g *Gateway) SetReader(read func() GatewayReadings) { g.read.Store(&read) }
+func (g *Gateway) SetReader(read func() Readings) { g.read.Store(&read) }
 
 // Handler returns the handler of /metrics: these counts, and the usual metrics of the process and the Go runtime.
 // version is that of the program.
-func (g *Gateway) Handler(version string) http.Handler { return handler(registryOf(g, version)) }
+func (g *Gateway) Handler(version string) http.Handler { return exporter.Handler(g, version) }
 
 var connectionsDesc = prometheus.NewDesc("sluice_gateway_connections", "Open client connections.", nil, nil)
 
+func (g *Gateway) collectors() []prometheus.Collector {
+	return []prometheus.Collector{g.requests, g.tokens, g.missing, g.evictions, g.limitingOff, g.droppedLines, g.limiter, g.upstream}
+}
+
 // Describe implements prometheus.Collector.
 func (g *Gateway) Describe(to chan<- *prometheus.Desc) {
-	for _, c := range []prometheus.Collector{g.requests, g.tokens, g.missing, g.evictions, g.limitingOff, g.droppedLines, g.limiter, g.upstream} {
+	for _, c := range g.collectors() {
 		c.Describe(to)
 	}
-	for _, d := range []*prometheus.Desc{connectionsDesc, policyDesc, reloadsDesc, reloadedDesc, lossesDesc, credentialsDesc, expiryDesc, renewByDesc, refusalsDesc,
-		credentialsRejectedDesc} {
-		to <- d
-	}
-	for _, d := range lookupDescs {
+	to <- connectionsDesc
+	for _, d := range slices.Concat(policymetrics.Descs, exporter.CredentialDescs) {
 		to <- d
 	}
 }
 
 // Collect implements prometheus.Collector. It calls the function of SetReader.
 func (g *Gateway) Collect(to chan<- prometheus.Metric) {
-	for _, c := range []prometheus.Collector{g.requests, g.tokens, g.missing, g.evictions, g.limitingOff, g.droppedLines, g.limiter, g.upstream} {
+	for _, c := range g.collectors() {
 		c.Collect(to)
 	}
-	g.policy.collect(to)
+	g.Policy.Collect(to)
 	if read := g.read.Load(); read != nil {
 		r := (*read)()
-		to <- prometheus.MustNewConstMetric(connectionsDesc, prometheus.GaugeValue, float64(r.Connections))
-		collectReloads(to, r.Reloads)
-		collectExpiry(to, r.Expiry)
-		collectCredentialFiles(to, r.CredentialFiles)
-		collectRefusals(to, r.Refusals)
-		collectLookups(to, r.Lookups)
+		to <- exporter.Gauge(connectionsDesc, float64(r.Connections))
+		r.Credentials.Collect(to)
+		policymetrics.CollectLookups(to, r.Lookups)
 	}
 }

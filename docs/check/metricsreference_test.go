@@ -1,4 +1,4 @@
-package metrics
+package check_test
 
 import (
 	"flag"
@@ -10,13 +10,15 @@ import (
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/overten/sluice/internal/exporter"
 )
 
 var updateReference = flag.Bool("update-reference", false, "rewrite "+referencePage)
 
-const referencePage = "../../docs/reference/metrics.md"
+const referencePage = "../reference/metrics.md"
 
-const referenceLayout = `<!-- Generated from the help texts in server/metrics. To change this page, edit those texts and run make reference. -->
+const referenceLayout = `<!-- Generated from the help texts in server/metrics, gateway/metrics, customer/policymetrics and internal/exporter. To change this page, edit those texts and run make reference. -->
 
 # Metrics reference
 
@@ -45,9 +47,9 @@ func markdown(text string) string {
 	return literal.ReplaceAllStringFunc(text, func(s string) string { return "`" + strings.Trim(s, "`") + "`" })
 }
 
-// TestAllIsDescribed makes sure that the two registries have every metric.
+// TestAllMetricsAreDescribed makes sure that nodeMetrics and gatewayMetrics have every metric.
 func TestMetricReference(t *testing.T) {
-	node, gateway := referenceItems(t, everything()), referenceItems(t, everythingOfGateway())
+	node, gateway := referenceItems(t, nodeMetrics()), referenceItems(t, gatewayMetrics())
 	var onlyNode, both, onlyGateway string
 	for _, item := range node {
 		if slices.Contains(gateway, item) {
@@ -73,9 +75,9 @@ func TestMetricReference(t *testing.T) {
 }
 
 // referenceItems returns a list item for each of Sluice's own metrics, sorted by name.
-func referenceItems(t *testing.T, registry prometheus.Gatherer) (items []string) {
+func referenceItems(t *testing.T, server prometheus.Collector) (items []string) {
 	t.Helper()
-	families, err := registry.Gather()
+	families, err := exporter.Registry(server, "v1").Gather()
 	if err != nil {
 		t.Fatal(err)
 	}
