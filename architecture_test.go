@@ -34,7 +34,7 @@ var rules = []struct {
 	{"limiter/contract", "", "google.golang.org/", "the contract is standard library only"},
 	{"limiter/contract", "", "github.com/", "the contract is standard library only"},
 	{"limiter/contract", "", "go.yaml.in/", "the contract is standard library only"},
-	{"proto", "", module, "generated code knows only itself"},
+	{"proto/sluice", "", module, "generated code knows only itself"},
 	{"internal", "client/admit", module + "client", "what client, server and commands share imports none of them"},
 	{"client/admit", "", module + "client/httplimit", "the middleware and the gateway are built on it"},
 	{"server", "", module + "client/admit", "it is built on the gateways' client"},

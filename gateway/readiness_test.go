@@ -20,10 +20,10 @@ import (
 	"github.com/overten/sluice/gateway"
 	"github.com/overten/sluice/gateway/config"
 	"github.com/overten/sluice/internal/secure"
-	"github.com/overten/sluice/internal/secure/securerpc"
 	"github.com/overten/sluice/internal/testkit/memnet"
 	"github.com/overten/sluice/internal/testkit/pkitest"
 	"github.com/overten/sluice/internal/testkit/testlog"
+	"github.com/overten/sluice/proto/autherror"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -131,7 +131,7 @@ func TestARejectedGatewayIsNotReadyEvenIfItFailsOpen(t *testing.T) {
 		return grpc.Creds(credentials.NewTLS(&tls.Config{Certificates: []tls.Certificate{certificate}, ClientAuth: auth}))
 	}
 	needsToken := grpc.UnaryInterceptor(func(context.Context, any, *grpc.UnaryServerInfo, grpc.UnaryHandler) (any, error) {
-		return nil, securerpc.Denial(secure.ErrUnknown)
+		return nil, autherror.Status(secure.ErrUnknown)
 	})
 	for name, c := range map[string]struct {
 		node  grpc.ServerOption

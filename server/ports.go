@@ -18,6 +18,7 @@ import (
 	"github.com/overten/sluice/internal/socket/address"
 	"github.com/overten/sluice/internal/socket/rawconn"
 	"github.com/overten/sluice/internal/socket/retransmit"
+	"github.com/overten/sluice/proto/autherror"
 	"github.com/overten/sluice/server/internal/admission/triage"
 )
 
@@ -188,7 +189,7 @@ func (n *Node) plainTextNotes() (notes []string) {
 // protectPeers sets in of how nodes encrypt and authenticate their connections.
 func (n *Node) protectPeers(of *cluster.Config) {
 	of.Listen = func(at string) (net.Listener, error) { return n.listen(at, n.guards.peer) }
-	of.PeerServer, of.PeerCredentials = securerpc.ServerOptions(n.guards.peer), nil
+	of.PeerServer, of.PeerCredentials = securerpc.ServerOptions(n.guards.peer, autherror.Status), nil
 	of.PeerDial = securerpc.DialOptionsOver(n.guards.peer, n.dialer())
 }
 

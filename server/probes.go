@@ -9,6 +9,7 @@ import (
 	"github.com/overten/sluice/internal/secure/securehttp"
 	"github.com/overten/sluice/internal/socket/address"
 	"github.com/overten/sluice/internal/web/probes"
+	"github.com/overten/sluice/proto/autherror"
 )
 
 // probePorts are the ports of Config.Healthcheck and Config.Metrics. With them the port for operators can stay closed to other machines.
@@ -49,7 +50,7 @@ func (n *Node) serveProbes(ctx context.Context, c *Config) {
 		if c.Cluster != nil {
 			version = c.Cluster.Version
 		}
-		page := securehttp.HideFromWebPages(n.metrics.Handler(version), nil)
+		page := securehttp.HideFromWebPages(n.metrics.Handler(version), nil, autherror.Write)
 		n.workers.Go(func() { n.reportFailure(probes.ServePage(ctx, lis, probes.Metrics, page, n.log)) })
 	}
 }

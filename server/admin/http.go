@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/internal/web/probes"
+	"github.com/overten/sluice/proto/autherror"
 	"github.com/overten/sluice/server/admin/statusz"
 )
 
@@ -49,7 +50,7 @@ func limitBodyTime(next http.Handler) http.Handler {
 // profiles. g wraps the status page. s.service must be set. The handler authenticates nobody: the caller adds that.
 func (s *Server) pages(c *Config, g guard) http.Handler {
 	mux := &s.mux
-	probes.Handle(mux, c.Guard, c.Metrics, c.NotReady)
+	probes.Pages{Metrics: c.Metrics, NotReady: c.NotReady, Guard: c.Guard, Refuse: autherror.Write}.Handle(mux)
 	if c.Page != nil {
 		mux.Handle(statusz.Path, g.page(statusz.New(guarded{s.service, g}, *c.Page, c.Log)))
 		mux.Handle("GET /{$}", http.RedirectHandler(statusz.Path, http.StatusFound))

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/overten/sluice/internal/secure/securehttp"
-	"github.com/overten/sluice/internal/secure/securerpc"
+	"github.com/overten/sluice/proto/autherror"
 )
 
 // The port checks a token when a request's header arrives. This file deals with requests that are
@@ -43,7 +43,7 @@ func revoked(ctx context.Context, method string) <-chan error {
 func recheckToken(ctx context.Context, req any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
 	if r := authenticatedRequest(ctx, info.FullMethod); r != nil {
 		if err := securehttp.Recheck(r); err != nil {
-			return nil, securerpc.Denial(err)
+			return nil, autherror.Status(err)
 		}
 	}
 	return handle(ctx, req)

@@ -17,11 +17,11 @@ import (
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/secure"
 	"github.com/overten/sluice/internal/secure/securehttp"
-	"github.com/overten/sluice/internal/secure/securerpc"
 	"github.com/overten/sluice/internal/web/httpbody"
 	"github.com/overten/sluice/internal/web/probes"
 	"github.com/overten/sluice/internal/web/routes"
 	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/proto/autherror"
 	"github.com/overten/sluice/proto/rpcerror"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	"github.com/overten/sluice/server/admin/statusz"
@@ -127,8 +127,8 @@ func (s *Server) protect(hasPage bool) {
 		probes.Live, probes.Ready, probes.Healthcheck,
 		healthgrpc.Health_Check_FullMethodName, healthgrpc.Health_List_FullMethodName, healthgrpc.Health_Watch_FullMethodName,
 	}
-	securehttp.Protect(s.http, s.guard, nil, checks...)
-	securehttp.KeepLocal(s.http, s.guard, slices.Concat(checks, []string{probes.Metrics})...)
+	securehttp.Protect(s.http, s.guard, autherror.Write, checks...)
+	securehttp.KeepLocal(s.http, s.guard, autherror.Write, slices.Concat(checks, []string{probes.Metrics})...)
 	if hasPage {
 		securehttp.AllowLogin(s.http, s.guard, statusz.Path, "/")
 	}
@@ -161,7 +161,7 @@ func (s *Server) endStream(srv any, stream grpc.ServerStream, info *grpc.StreamS
 	case <-s.draining.Done():
 		return rpcerror.Unavailable("the node is shutting down")
 	case err := <-revoked(stream.Context(), info.FullMethod):
-		return securerpc.Denial(err)
+		return autherror.Status(err)
 	}
 }
 

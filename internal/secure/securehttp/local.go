@@ -19,7 +19,7 @@ var (
 
 // KeepLocal makes s serve only this machine, unless g has credentials. The paths in open are served to
 // everyone. g may be nil. s.Handler must be set.
-func KeepLocal(s *http.Server, g *secure.Guard, open ...string) {
+func KeepLocal(s *http.Server, g *secure.Guard, refuse Refusal, open ...string) {
 	if g != nil && g.Authenticated() {
 		return
 	}
@@ -29,9 +29,9 @@ func KeepLocal(s *http.Server, g *secure.Guard, open ...string) {
 		case slices.Contains(open, r.URL.Path):
 			next.ServeHTTP(w, r)
 		case !secure.OnThisMachine(r.RemoteAddr, localAddress(r)):
-			reject(w, r, g, secure.OtherMachine, errOtherMachine)
+			refuse.reject(w, r, g, secure.OtherMachine, errOtherMachine)
 		case mayBeWebPage(r, g):
-			reject(w, r, g, secure.ForeignHost, errForeignHost)
+			refuse.reject(w, r, g, secure.ForeignHost, errForeignHost)
 		default:
 			next.ServeHTTP(w, r)
 		}
@@ -41,13 +41,13 @@ func KeepLocal(s *http.Server, g *secure.Guard, open ...string) {
 // HideFromWebPages protects a page that needs no credentials, and that Prometheus may request under
 // any DNS name. It checks the Host header only on loopback: a port that listens elsewhere shows the
 // page to the whole network anyway. g may be nil.
-func HideFromWebPages(page http.Handler, g *secure.Guard) http.Handler {
+func HideFromWebPages(page http.Handler, g *secure.Guard, refuse Refusal) http.Handler {
 	if g != nil && g.Authenticated() {
 		return page
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if secure.IsLoopback(localAddress(r)) && mayBeWebPage(r, g) {
-			reject(w, r, g, secure.ForeignHost, errForeignHost)
+			refuse.reject(w, r, g, secure.ForeignHost, errForeignHost)
 			return
 		}
 		page.ServeHTTP(w, r)
@@ -67,9 +67,10 @@ func localAddress(r *http.Request) string {
 	return ""
 }
 
-func reject(w http.ResponseWriter, r *http.Request, g *secure.Guard, cause secure.Cause, err error) {
+// reject counts and logs a rejection, and responds with it.
+func (refuse Refusal) reject(w http.ResponseWriter, r *http.Request, g *secure.Guard, cause secure.Cause, err error) {
 	if g != nil {
 		g.Refuse(cause, r.RemoteAddr, "rejected a caller", slog.String("reason", err.Error()))
 	}
-	WriteRefusal(w, r, err)
+	refuse(w, r, err)
 }

@@ -1,42 +1,28 @@
-// Package securehttp lets a server of HTTP go by a guard of package secure. gRPC that is
-// served over it is refused as gRPC is.
-//
-// This package belongs to the implementation and may change without notice.
+// Package securehttp adds TLS and the authentication of callers to an HTTP server.
 package securehttp
 
 import (
 	"cmp"
 	"context"
-	"encoding/base64"
 	"errors"
 	"net"
 	"net/http"
 	"slices"
-	"strconv"
-	"strings"
-
-	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/overten/sluice/internal/secure"
-	"github.com/overten/sluice/internal/secure/securerpc"
-	"github.com/overten/sluice/limiter/contract"
 )
 
 type callerKey struct{}
 
-// A Refusal answers a caller that may not ask. err is [secure.ErrUnknown] or [secure.ErrForbidden] (errors.Is).
+// A Refusal writes the response to a rejected caller. err is [secure.ErrUnknown] or [secure.ErrForbidden] (errors.Is).
 type Refusal func(w http.ResponseWriter, r *http.Request, err error)
 
-// Protect makes s use the TLS configuration of g, and serve only clients that g accepts. refuse answers the others; nil: WriteRefusal.
+// Protect makes s use the TLS configuration of g, and serve only clients that g accepts. refuse responds to the others.
 // The paths in open have nothing confidential, and are served to every client that can connect. If g is nil, s stays as it is.
 // Call Protect before Serve. s.Handler must be set before; Protect may wrap it, and replace s.ConnContext and s.ConnState.
 func Protect(s *http.Server, g *secure.Guard, refuse Refusal, open ...string) {
 	if g == nil {
 		return
-	}
-	if refuse == nil {
-		refuse = WriteRefusal
 	}
 	s.TLSConfig = g.TLS()
 	if !g.Authenticated() {
@@ -110,33 +96,4 @@ func token(h http.Header) string {
 		return secure.Bearer(values[0])
 	}
 	return ""
-}
-
-// WriteRefusal answers a client that the guard does not accept, and says why. err is the error of [secure.Caller.Check]. A call of gRPC
-// gets a gRPC status, any other request an HTTP error. It writes the whole answer, and counts and logs nothing.
-func WriteRefusal(w http.ResponseWriter, r *http.Request, err error) {
-	if r.ProtoMajor == 2 && strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc") {
-		refuseRPC(w, status.Convert(securerpc.Denial(err)))
-		return
-	}
-	w.Header().Set("Cache-Control", "no-store")
-	text := err.Error()
-	e := contract.Error{Code: contract.InvalidAPIKey, Message: strings.ToUpper(text[:1]) + text[1:] + "."}
-	if errors.Is(err, secure.ErrForbidden) {
-		e.Code = contract.Forbidden
-	}
-	contract.WriteError(w, e)
-}
-
-// refuseRPC writes the whole answer to a call of gRPC: HTTP status 200, with st in the headers and no body. Nothing may have been
-// written to w.
-func refuseRPC(w http.ResponseWriter, st *status.Status) {
-	h := w.Header()
-	h.Set("Content-Type", "application/grpc")
-	h.Set("Grpc-Status", strconv.Itoa(int(st.Code())))
-	h.Set("Grpc-Message", st.Message())
-	if details, err := proto.Marshal(st.Proto()); err == nil {
-		h.Set("Grpc-Status-Details-Bin", base64.RawStdEncoding.EncodeToString(details))
-	}
-	w.WriteHeader(http.StatusOK)
 }

@@ -24,7 +24,7 @@ func Revoked(ctx context.Context) <-chan error {
 // RecheckAfter wraps the function that receives a unary call's message, so that it fails if the call's
 // token was removed in the meantime. A caller could otherwise open many calls, and send their messages
 // much later. g may be nil.
-func RecheckAfter(ctx context.Context, g *secure.Guard, receive func(any) error) func(any) error {
+func RecheckAfter(ctx context.Context, g *secure.Guard, deny Denial, receive func(any) error) func(any) error {
 	if g == nil || g.TokenFile == "" {
 		return receive
 	}
@@ -37,7 +37,7 @@ func RecheckAfter(ctx context.Context, g *secure.Guard, receive func(any) error)
 		method, _ := grpc.Method(ctx)
 		if c, token, ok := callerOf(ctx); ok && !strings.HasPrefix(method, healthService) {
 			if err := c.Check(c.state, token); err != nil {
-				return Denial(err)
+				return deny(err)
 			}
 		}
 		return nil

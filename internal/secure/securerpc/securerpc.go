@@ -1,6 +1,4 @@
-// Package securerpc has servers and clients of grpc-go use the guards and credentials of package secure.
-//
-// This package belongs to the implementation and may change without notice.
+// Package securerpc adds TLS and the authentication of callers to gRPC servers and clients.
 package securerpc
 
 import (
@@ -12,25 +10,25 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/tap"
 
 	"github.com/overten/sluice/internal/secure"
-	"github.com/overten/sluice/limiter/contract"
-	"github.com/overten/sluice/proto/rpcerror"
 )
 
 // healthService answers every caller whose connection was accepted, as it says only whether the node serves.
 const healthService = "/grpc.health.v1.Health/"
 
+// A Denial turns an error of [secure.Caller.Check] into the gRPC status that the caller gets.
+type Denial func(err error) error
+
 // ServerOptions returns the options by which a grpc server authenticates callers with g. It refuses callers before it
 // reads their requests. For an open port there are no options. g must not be nil.
-func ServerOptions(g *secure.Guard) []grpc.ServerOption {
+func ServerOptions(g *secure.Guard, deny Denial) []grpc.ServerOption {
 	var options []grpc.ServerOption
 	if g.Authenticated() {
-		options = append(options, grpc.InTapHandle(admit))
+		options = append(options, grpc.InTapHandle(deny.admit))
 	}
 	if g.Encrypted() || g.Authenticated() {
 		options = append(options, grpc.Creds(&serverCreds{guard: g}))
@@ -40,15 +38,15 @@ func ServerOptions(g *secure.Guard) []grpc.ServerOption {
 
 // ServerOptionsWithTap is ServerOptions for a server that needs a tap handle of its own, because grpc
 // allows only one. next gets the calls of accepted callers. If g is nil, the port is open.
-func ServerOptionsWithTap(g *secure.Guard, next tap.ServerInHandle) []grpc.ServerOption {
+func ServerOptionsWithTap(g *secure.Guard, deny Denial, next tap.ServerInHandle) []grpc.ServerOption {
 	switch {
 	case g == nil:
 		return []grpc.ServerOption{grpc.InTapHandle(next)}
 	case !g.Authenticated():
-		return append(ServerOptions(g), grpc.InTapHandle(next))
+		return append(ServerOptions(g, deny), grpc.InTapHandle(next))
 	}
 	both := func(ctx context.Context, info *tap.Info) (context.Context, error) {
-		if _, err := admit(ctx, info); err != nil {
+		if _, err := deny.admit(ctx, info); err != nil {
 			return nil, err
 		}
 		return next(ctx, info)
@@ -167,22 +165,22 @@ func (s *serverCreds) OverrideServerName(string) error { return errServerOnly }
 // admit is the tap handle that refuses calls of callers that the guard does not accept, and counts and logs them. It returns ctx,
 // or nil and a gRPC error. Health checks always pass. The server must have the credentials of ServerOptions: else all other calls
 // are refused.
-func admit(ctx context.Context, info *tap.Info) (context.Context, error) {
+func (deny Denial) admit(ctx context.Context, info *tap.Info) (context.Context, error) {
 	if strings.HasPrefix(info.FullMethodName, healthService) {
 		return ctx, nil
 	}
 	p, ok := peer.FromContext(ctx)
 	if !ok {
-		return nil, Denial(secure.ErrUnknown)
+		return nil, deny(secure.ErrUnknown)
 	}
 	c, ok := p.AuthInfo.(caller)
 	if !ok {
-		return nil, Denial(secure.ErrUnknown)
+		return nil, deny(secure.ErrUnknown)
 	}
 	shown := token(info.Header[authorizationKey])
 	if err := c.Check(c.state, shown); err != nil {
 		c.ReportRefusal(p.Addr.String(), c.state, shown)
-		return nil, Denial(err)
+		return nil, deny(err)
 	}
 	return ctx, nil
 }
@@ -195,12 +193,4 @@ func token(values []string) string {
 		return secure.Bearer(values[0])
 	}
 	return ""
-}
-
-// Denial returns the gRPC status for an error of [secure.Caller.Check].
-func Denial(err error) error {
-	if errors.Is(err, secure.ErrForbidden) {
-		return rpcerror.New(codes.PermissionDenied, contract.Forbidden, err.Error())
-	}
-	return rpcerror.New(codes.Unauthenticated, contract.InvalidAPIKey, err.Error())
 }

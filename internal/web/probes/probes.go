@@ -1,6 +1,4 @@
 // Package probes serves the pages that monitoring asks a process for: /livez, /readyz, /healthcheck and /metrics.
-//
-// This package belongs to the implementation and may change without notice.
 package probes
 
 import (
@@ -30,13 +28,21 @@ const Metrics = "/metrics"
 // IsCheck reports whether path is that of a health check.
 func IsCheck(path string) bool { return path == Live || path == Ready || path == Healthcheck }
 
-// Handle adds the pages to mux. metrics serves /metrics; if it is nil there is no such page. notReady returns why the
-// process is not ready for calls, "" if it is; nil means always ready. guard is the port's, and may be nil.
-func Handle(mux *routes.Mux, guard *secure.Guard, metrics http.Handler, notReady func() string) {
-	if metrics != nil {
-		mux.Handle("GET "+Metrics, securehttp.HideFromWebPages(metrics, guard))
+// Pages are the health checks and the metrics of one port.
+type Pages struct {
+	Metrics  http.Handler  // nil: there is no /metrics
+	NotReady func() string // returns why the process is not ready, or ""; nil: it is always ready
+
+	Guard  *secure.Guard      // the port's; nil accepts everyone
+	Refuse securehttp.Refusal // responds to the callers that may not read the metrics
+}
+
+// Handle adds the pages to mux.
+func (p Pages) Handle(mux *routes.Mux) {
+	if p.Metrics != nil {
+		mux.Handle("GET "+Metrics, securehttp.HideFromWebPages(p.Metrics, p.Guard, p.Refuse))
 	}
-	HandleChecks(mux, forAnyRequest(notReady))
+	HandleChecks(mux, forAnyRequest(p.NotReady))
 }
 
 // HandleChecks adds only the health checks to mux, for a port whose readiness depends on who asks.
@@ -74,32 +80,30 @@ func readiness(notReady func(*http.Request) string, ok string, failed int) http.
 	})
 }
 
-// Serve serves the pages on lis until ctx ends, and closes lis. guard authenticates clients of /metrics; nil accepts
-// all. The error is nil if ctx ended, else it says why serving failed. The other arguments are those of Handle.
-func Serve(ctx context.Context, lis net.Listener, guard *secure.Guard, metrics http.Handler, notReady func() string, log *slog.Logger) error {
+// Serve serves the pages on lis until ctx ends, and closes lis. The error is nil if ctx ended.
+func (p Pages) Serve(ctx context.Context, lis net.Listener, log *slog.Logger) error {
 	mux := new(routes.Mux)
-	Handle(mux, guard, metrics, notReady)
+	p.Handle(mux)
 	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, "not found. This port serves "+Live+", "+Ready+" and /metrics", http.StatusNotFound)
 	})
-	return serve(ctx, lis, guard, mux, log)
+	return p.serve(ctx, lis, mux, log)
 }
 
-// ServePage is Serve for a port that has one page, at path, and shows it to everybody.
+// ServePage is [Pages.Serve] for a port that has one page, at path, and shows it to everybody.
 func ServePage(ctx context.Context, lis net.Listener, path string, page http.Handler, log *slog.Logger) error {
 	mux := new(routes.Mux)
 	mux.Handle("GET "+path, page)
-	return serve(ctx, lis, nil, mux, log)
+	return Pages{}.serve(ctx, lis, mux, log)
 }
 
-// serve serves mux on lis until ctx ends, and closes lis and all connections. guard authenticates clients, except for the health
-// checks; nil accepts all. The error is nil if ctx ended.
-func serve(ctx context.Context, lis net.Listener, guard *secure.Guard, mux *routes.Mux, log *slog.Logger) error {
+// serve serves mux on lis until ctx ends, and then closes lis and all connections.
+func (p Pages) serve(ctx context.Context, lis net.Listener, mux *routes.Mux, log *slog.Logger) error {
 	server := &http.Server{
 		Handler: mux, MaxHeaderBytes: 16 << 10, ReadTimeout: 10 * time.Second, WriteTimeout: time.Minute, IdleTimeout: 5 * time.Minute,
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug), // these are mistakes of clients
 	}
-	securehttp.Protect(server, guard, nil, Live, Ready, Healthcheck)
+	securehttp.Protect(server, p.Guard, p.Refuse, Live, Ready, Healthcheck)
 	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
-	return securehttp.Serve(server, guard, lis)
+	return securehttp.Serve(server, p.Guard, lis)
 }

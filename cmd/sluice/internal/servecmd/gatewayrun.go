@@ -24,6 +24,7 @@ import (
 	"github.com/overten/sluice/internal/secure"
 	"github.com/overten/sluice/internal/socket/address"
 	"github.com/overten/sluice/internal/web/probes"
+	"github.com/overten/sluice/proto/autherror"
 )
 
 // A gatewayRun has what a gateway needs to run, after its flags and files were read.
@@ -144,7 +145,8 @@ func (run *gatewayRun) serveOperators(ctx context.Context, gw *gateway.Gateway, 
 		g.WarnIfUnencrypted("admin", lis.Addr())
 	}
 	notReady := func() string { return run.readiness.NotReady(gw) }
-	if err := probes.Serve(ctx, lis, g, gw.Metrics().Handler(run.version), notReady, run.log); err != nil {
+	pages := probes.Pages{Metrics: gw.Metrics().Handler(run.version), NotReady: notReady, Guard: g, Refuse: autherror.Write}
+	if err := pages.Serve(ctx, lis, run.log); err != nil {
 		run.log.Error("the admin port stopped serving", "error", err)
 	}
 }

@@ -6,9 +6,9 @@ import (
 	"net/http"
 
 	"github.com/overten/sluice/internal/secure"
-	"github.com/overten/sluice/internal/secure/securehttp"
 	"github.com/overten/sluice/internal/web/probes"
 	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/proto/autherror"
 )
 
 // TokenHeader is the header with the port's token. Authorization can't carry it, because on /v1/auth
@@ -52,7 +52,7 @@ func (s *Server) refuseCertificate(w http.ResponseWriter, r *http.Request, err e
 		s.refuseGateway(w, r)
 		return
 	}
-	securehttp.WriteRefusal(w, r, err)
+	autherror.Write(w, r, err)
 }
 
 // refuseGateway denies a request for /v1/auth whose gateway failed to authenticate. The gateway's

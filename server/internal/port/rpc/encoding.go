@@ -11,6 +11,7 @@ import (
 	"github.com/overten/sluice/internal/secure"
 	"github.com/overten/sluice/internal/secure/securerpc"
 	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/proto/autherror"
 	"github.com/overten/sluice/proto/rpcerror"
 )
 
@@ -35,7 +36,7 @@ func (r registrar) RegisterService(d *grpc.ServiceDesc, impl any) {
 			if err := refuseCompressed(ctx); err != nil {
 				return nil, err
 			}
-			return handle(srv, ctx, securerpc.RecheckAfter(ctx, r.guard, receive), interceptor)
+			return handle(srv, ctx, securerpc.RecheckAfter(ctx, r.guard, autherror.Status, receive), interceptor)
 		}
 		of.Methods[i] = m
 	}

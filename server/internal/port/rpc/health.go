@@ -12,6 +12,7 @@ import (
 
 	"github.com/overten/sluice/internal/process/tick"
 	"github.com/overten/sluice/internal/secure/securerpc"
+	"github.com/overten/sluice/proto/autherror"
 )
 
 // healthNames returns the names by which health checks ask for a service.
@@ -171,6 +172,6 @@ func (s *service) endReflection(srv any, stream grpc.ServerStream, info *grpc.St
 	case <-s.draining:
 		return shuttingDown()
 	case err := <-securerpc.Revoked(stream.Context()):
-		return securerpc.Denial(err)
+		return autherror.Status(err)
 	}
 }

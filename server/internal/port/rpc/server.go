@@ -16,6 +16,7 @@ import (
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/internal/secure"
 	"github.com/overten/sluice/internal/secure/securerpc"
+	"github.com/overten/sluice/proto/autherror"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server/internal/admission"
 	"github.com/overten/sluice/server/internal/admission/turns"
@@ -81,7 +82,7 @@ func NewServer(c Config) *Server {
 	var usesTLS *bool // custom options may add TLS
 	if len(c.Options) == 0 {
 		usesTLS = new(c.Guard != nil && c.Guard.Encrypted())
-		c.Options = securerpc.ServerOptionsWithTap(c.Guard, service.tap)
+		c.Options = securerpc.ServerOptionsWithTap(c.Guard, autherror.Status, service.tap)
 	}
 	options := append(Options(), grpc.StreamInterceptor(service.endReflection), keepaliveOption(c.MaxConnectionAge))
 	s := &Server{grpc: grpc.NewServer(append(options, c.Options...)...), guard: c.Guard, health: health.NewServer(), service: service}

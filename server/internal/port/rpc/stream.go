@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/internal/secure/securerpc"
+	"github.com/overten/sluice/proto/autherror"
 	"github.com/overten/sluice/proto/rpcerror"
 	"github.com/overten/sluice/server/internal/admission"
 	"github.com/overten/sluice/server/internal/decide"
@@ -50,7 +51,7 @@ func checkStream(srv any, stream grpc.ServerStream) (err error) {
 		return shuttingDown()
 	case err := <-securerpc.Revoked(stream.Context()):
 		b.endWithin(answerTimeout) // clients repeat every unanswered check, so those that were counted need their answers
-		return securerpc.Denial(err)
+		return autherror.Status(err)
 	}
 }
 

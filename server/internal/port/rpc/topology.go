@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/overten/sluice/internal/secure/securerpc"
+	"github.com/overten/sluice/proto/autherror"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -95,7 +96,7 @@ func (t *topologyServer) Watch(_ *sluicev1.WatchRequest, stream grpc.ServerStrea
 	case <-t.draining:
 		return shuttingDown()
 	case err := <-securerpc.Revoked(ctx):
-		return securerpc.Denial(err)
+		return autherror.Status(err)
 	}
 }
 
