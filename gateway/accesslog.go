@@ -11,14 +11,14 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/admit"
-	"github.com/overten/sluice/internal/logging/accesslog"
+	"github.com/overten/sluice/internal/logging/logwriter"
 	"github.com/overten/sluice/limiter/contract"
 )
 
 // OpenAccessLog makes the gateway write a line of JSON for each request: to the file at path, or to
 // stdout if path is "-". Call it before Serve, and call closeLog after Serve has returned.
 func (g *Gateway) OpenAccessLog(path string, stdout io.Writer) (closeLog func(), err error) {
-	hooks := accesslog.Hooks{
+	hooks := logwriter.Hooks{
 		Dropped: func(lines int, cause error) {
 			g.metrics.AccessLogDropped(lines)
 			g.droppedLines.Add(int64(lines))
@@ -29,8 +29,8 @@ func (g *Gateway) OpenAccessLog(path string, stdout io.Writer) (closeLog func(),
 		},
 	}
 	if path == "-" {
-		g.accessLog = accesslog.New(stdout, hooks)
-	} else if g.accessLog, err = accesslog.Open(path, hooks); err != nil {
+		g.accessLog = logwriter.NewAccessLog(stdout, hooks)
+	} else if g.accessLog, err = logwriter.OpenAccessLog(path, hooks); err != nil {
 		return nil, err
 	}
 	return func() {

@@ -19,7 +19,7 @@ import (
 	"github.com/overten/sluice/gateway/internal/budget"
 	"github.com/overten/sluice/gateway/internal/upstream"
 	"github.com/overten/sluice/gateway/metrics"
-	"github.com/overten/sluice/internal/logging/accesslog"
+	"github.com/overten/sluice/internal/logging/logwriter"
 	"github.com/overten/sluice/internal/logging/throttle"
 	"github.com/overten/sluice/internal/socket/address"
 )
@@ -49,8 +49,8 @@ type Gateway struct {
 	transport *upstream.Transport
 	buffers   bufferPool
 
-	accessLog    *accesslog.Log // nil: there is none
-	droppedLines atomic.Int64   // of accessLog
+	accessLog    *logwriter.Writer // nil: there is none
+	droppedLines atomic.Int64      // of accessLog
 
 	metrics       *metrics.Gateway
 	ending        atomic.Bool  // Serve is stopping

@@ -1,114 +1,162 @@
-// Package logwriter writes log lines without blocking or failing the process, even if the reader of its output has
-// gone or does not read, or the disk is full.
+// Package logwriter writes log lines without blocking or failing the process, even if nothing reads
+// the output or the disk is full. It serves the program's own log and the gateway's access log.
 package logwriter
 
 import (
 	"bytes"
+	"cmp"
+	"errors"
 	"io"
 	"sync"
 	"time"
 )
 
 const (
-	// writeTimeout is how long Write waits for its line to be written. Normally the line is written when Write returns,
-	// so that it is not lost if the process crashes.
+	// writeTimeout is how long Write waits for its line to be written.
 	writeTimeout = 10 * time.Millisecond
-	// maxQueued is how many bytes may wait to be written.
-	maxQueued = 1 << 20
-	// closeTimeout is how long Close waits for the queue to be written.
-	closeTimeout = 5 * time.Second
+	// maxWrite is the most that Linux writes to a pipe in one piece. So a process that exits while
+	// its reader is stuck leaves no half line.
+	maxWrite = 4096
 )
 
-// A Writer passes lines to another writer, in their order. Write never fails, and never blocks for longer than 10 ms.
-// If the other writer blocks, up to 1 MiB of lines is kept. Further lines are lost, and counted. A Writer is safe for
-// concurrent use.
-type Writer struct {
-	out    io.Writer
-	report func(w io.Writer, lost int)
-	wake   chan struct{} // has an element if run should look at queue and closed
-	done   chan struct{} // closed when all is written after Close
+// The size of the queue in bytes, and how long Close waits for it to be written.
+const (
+	maxQueued, closeTimeout             = 1 << 20, 5 * time.Second
+	maxAccessQueued, accessCloseTimeout = 8 << 20, 2 * time.Second // about 20,000 lines
+)
 
-	mu       sync.Mutex // guards what follows
-	queue    []line
-	queued   int  // bytes in queue
-	lost     int  // how many lines were lost since one was queued
-	lagging  bool // a line took too long: no Write waits until the queue is empty
-	closed   bool
+var (
+	errQueueFull = errors.New("the output is too slow, or nothing is reading it")
+	errClosed    = errors.New("the gateway stopped before the lines were written")
+)
+
+// Hooks report an access log's trouble. They may be called from several goroutines at a time.
+type Hooks struct {
+	Dropped      func(lines int, cause error)
+	ReopenFailed func(err error) // lines still go to the rotated file
+}
+
+// A Writer queues lines, and writes them in order from a goroutine of its own. It drops the lines
+// that don't fit into the queue or can't be written. It is safe for concurrent use, and must be closed.
+type Writer struct {
+	out          output
+	hooks        Hooks
+	notice       func(w io.Writer, lost int)
+	maxQueued    int
+	closeTimeout time.Duration
+	wake         chan struct{} // has an element if there is news for run
+	done         chan struct{} // closed when run has returned
+
+	mu       sync.Mutex // guards the rest; never held during a write
+	queue    bytes.Buffer
+	writing  int           // lines that have left the queue, and are being written
+	flushed  chan struct{} // closed when the queue has been written; nil if no Write waits for that
+	lagging  bool          // a Write has timed out, so none waits until the queue is empty
+	closing  bool
+	lost     int // dropped lines that no notice has reported
+	ahead    int // bytes in the queue that come before the first of those lines
 	lastLoss time.Time
 }
 
-// A line is a log line that waits to be written.
-type line struct {
-	text    []byte
-	lost    int           // lines that were lost just before this one
-	written chan struct{} // closed when the line was written; nil: no Write waits for that
+// New returns a Writer for a program's log. When out accepts lines again after some were dropped,
+// the Writer calls notice, which must write a line that says how many. notice may be nil.
+func New(out io.Writer, notice func(w io.Writer, lost int)) *Writer {
+	return start(&Writer{out: output{to: out}, notice: notice, maxQueued: maxQueued, closeTimeout: closeTimeout})
 }
 
-// New returns a Writer to out. When lines were lost and out accepts lines again, the Writer calls report, which must
-// write a line that says how many. report may be nil. The caller must close the Writer.
-func New(out io.Writer, report func(w io.Writer, lost int)) *Writer {
-	w := &Writer{out: out, report: report, wake: make(chan struct{}, 1), done: make(chan struct{})}
+// NewAccessLog returns a Writer with a longer queue, which reports dropped lines only to hooks.
+func NewAccessLog(out io.Writer, hooks Hooks) *Writer { return startAccessLog(output{to: out}, hooks) }
+
+// OpenAccessLog is [NewAccessLog] for the file at path, which it creates or appends to. When the
+// path no longer names that file, as after a rotation, the Writer opens it again.
+func OpenAccessLog(path string, hooks Hooks) (*Writer, error) {
+	out := output{path: path}
+	if err := out.open(); err != nil {
+		return nil, err
+	}
+	return startAccessLog(out, hooks), nil
+}
+
+func startAccessLog(out output, hooks Hooks) *Writer {
+	return start(&Writer{out: out, hooks: hooks, maxQueued: maxAccessQueued, closeTimeout: accessCloseTimeout})
+}
+
+func start(w *Writer) *Writer {
+	w.wake, w.done = make(chan struct{}, 1), make(chan struct{})
 	go w.run()
 	return w
 }
 
-// Write queues a copy of p, which should be a whole line, and waits up to 10 ms until it is written. It returns
-// len(p) and nil even if the line is lost. It locks w.mu. While the other writer lags behind, it does not wait.
-func (w *Writer) Write(p []byte) (int, error) {
-	written := w.enqueue(p)
-	if written == nil {
-		return len(p), nil
+// Add queues a copy of line, which should end with a line break. It never waits for the output.
+func (w *Writer) Add(line []byte) { w.enqueue(line, false) }
+
+// Write is like Add, but waits up to 10 ms until the line is written, so that it isn't lost if the
+// process crashes. It doesn't wait while the output lags behind, and never returns an error.
+func (w *Writer) Write(line []byte) (int, error) {
+	if flushed := w.enqueue(line, true); flushed != nil {
+		select {
+		case <-flushed:
+		case <-time.After(writeTimeout):
+			w.mu.Lock()
+			w.lagging = w.lagging || w.flushed == flushed
+			w.mu.Unlock()
+		}
 	}
-	timeout := time.NewTimer(writeTimeout)
-	defer timeout.Stop()
-	select {
-	case <-written:
-	case <-timeout.C:
-		w.mu.Lock()
-		w.lagging = w.lagging || len(w.queue) > 0 || !isClosed(written)
-		w.mu.Unlock()
-	}
-	return len(p), nil
+	return len(line), nil
 }
 
-// enqueue queues a copy of p, or counts it as lost if the queue is full. It returns a channel that is closed when the line was
-// written, or nil if Write should not wait: the line is lost, or out is too slow. It takes w.mu, and does not wait for out.
-// After Close it drops p and returns nil.
-func (w *Writer) enqueue(p []byte) <-chan struct{} {
+// enqueue queues or drops a line. It returns the channel to wait for, or nil.
+func (w *Writer) enqueue(line []byte, wait bool) (flushed chan struct{}) {
+	var cause error
 	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.closed {
-		return nil
+	switch {
+	case w.closing:
+		cause = errClosed
+	case w.queue.Len()+len(line) > w.maxQueued:
+		cause = errQueueFull
+		w.noteLossLocked(1, w.queue.Len())
+	default:
+		w.queue.Write(line)
+		if wait && !w.lagging {
+			if w.flushed == nil {
+				w.flushed = make(chan struct{})
+			}
+			flushed = w.flushed
+		}
 	}
-	if w.queued+len(p) > maxQueued {
-		w.lost, w.lastLoss = w.lost+1, time.Now()
-		return nil
+	w.mu.Unlock()
+	if cause != nil {
+		w.reportDropped(1, cause)
 	}
-	l := line{text: bytes.Clone(p), lost: w.lost}
-	if !w.lagging {
-		l.written = make(chan struct{})
-	}
-	w.queue = append(w.queue, l)
-	w.queued += len(p)
-	w.lost = 0
 	w.notify()
-	return l.written
+	return flushed
 }
 
-// LastLoss returns when a line was last lost, or the zero time.
+// LastLoss returns when a line was last dropped, or the zero time.
 func (w *Writer) LastLoss() time.Time {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.lastLoss
 }
 
-func (w *Writer) noteLoss() {
+// Close waits a few seconds for the queued lines to be written, and drops the rest. It closes only a
+// file that the Writer has opened. It may be called more than once.
+func (w *Writer) Close() {
 	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.lastLoss = time.Now()
+	w.closing = true
+	w.mu.Unlock()
+	w.notify()
+	select {
+	case <-w.done:
+	case <-time.After(w.closeTimeout):
+		w.mu.Lock()
+		left := w.writing + countLines(w.queue.Bytes())
+		w.queue, w.writing = bytes.Buffer{}, 0
+		w.mu.Unlock()
+		w.reportDropped(left, errClosed)
+	}
 }
 
-// notify wakes run. It does not block. It needs no lock.
 func (w *Writer) notify() {
 	select {
 	case w.wake <- struct{}{}:
@@ -116,106 +164,86 @@ func (w *Writer) notify() {
 	}
 }
 
-// Close waits until all lines are written, for at most 5 seconds. It does not close the underlying writer. Lines that
-// are written to a closed Writer are lost. Close locks w.mu, and may be called more than once.
-func (w *Writer) Close() {
-	w.mu.Lock()
-	w.closed = true
-	w.mu.Unlock()
-	w.notify()
-	timeout := time.NewTimer(closeTimeout)
-	defer timeout.Stop()
-	select {
-	case <-w.done:
-	case <-timeout.C:
+func (w *Writer) noteLossLocked(lines, ahead int) {
+	if w.lost == 0 || ahead < w.ahead {
+		w.ahead = ahead
+	}
+	w.lost, w.lastLoss = w.lost+lines, time.Now()
+}
+
+func (w *Writer) reportDropped(lines int, cause error) {
+	if lines > 0 && w.hooks.Dropped != nil {
+		w.hooks.Dropped(lines, cause)
 	}
 }
 
-// run writes the lines of the queue. It returns when the Writer is closed and the queue is empty. New starts it, once. It
-// closes w.done when it returns.
 func (w *Writer) run() {
 	defer close(w.done)
-	o := output{to: w.out, report: w.report}
-	for {
-		l, ok, closed := w.next()
-		switch {
-		case ok:
-			if !o.write(l) {
-				w.noteLoss()
+	defer w.out.close()
+	var lines []byte
+	for closing := false; !closing; {
+		<-w.wake
+		for {
+			w.writeNotice()
+			if lines, closing = w.next(lines); len(lines) == 0 {
+				break
 			}
-			if l.written != nil {
-				close(l.written)
-			}
-		case closed:
-			return
-		default:
-			<-w.wake
+			w.write(lines)
 		}
 	}
 }
 
-// next removes the oldest line from the queue and returns it. If the queue is empty but lines were lost since the last one, it
-// returns a line without text, so that they are reported. Otherwise ok is false. closed says whether the Writer is closed. It
-// takes w.mu, and does not wait for a line. An empty queue also ends w.lagging.
-func (w *Writer) next() (l line, ok, closed bool) {
+// next moves the oldest lines from the queue into buffer: maxWrite bytes at most, or one longer
+// line. If there are none, it ends the wait of Write.
+func (w *Writer) next(buffer []byte) (lines []byte, closing bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if len(w.queue) > 0 {
-		l, w.queue = w.queue[0], w.queue[1:]
-		w.queued -= len(l.text)
-		return l, true, w.closed
+	queued := w.queue.Bytes()
+	if w.ahead > 0 {
+		queued = queued[:min(len(queued), w.ahead)] // the notice comes next
 	}
-	w.queue, w.lagging = nil, false
-	l.lost, w.lost = w.lost, 0
-	return l, l.lost > 0, w.closed
+	n := cmp.Or(bytes.LastIndexByte(queued[:min(len(queued), maxWrite)], '\n')+1, bytes.IndexByte(queued, '\n')+1, len(queued))
+	if n == 0 && w.flushed != nil {
+		close(w.flushed)
+		w.flushed, w.lagging = nil, false
+	}
+	lines = append(buffer[:0], w.queue.Next(n)...)
+	w.writing, w.ahead = countLines(lines), max(w.ahead-n, 0)
+	return lines, w.closing
 }
 
-// output writes to the underlying writer, and remembers what it must report. Only the goroutine of run uses it.
-type output struct {
-	to     io.Writer
-	report func(w io.Writer, lost int)
-	lost   int  // how many lost lines were not reported yet
-	torn   bool // only a part of the last line was written
+func (w *Writer) write(lines []byte) {
+	if err := w.out.followRotation(); err != nil {
+		w.hooks.ReopenFailed(err)
+	}
+	lost, err := w.out.write(lines)
+	w.mu.Lock()
+	lost, w.writing = min(lost, w.writing), 0 // none if Close has given up, and has reported them
+	if err != nil {
+		w.noteLossLocked(lost, 0)
+	}
+	w.mu.Unlock()
+	w.reportDropped(lost, err)
 }
 
-// write reports the lines that were lost before l, and then writes l. If l cannot be written, it counts as lost. It blocks as
-// long as o.to does. The caller closes l.written.
-func (o *output) write(l line) (ok bool) {
-	if o.lost += l.lost; o.lost > 0 && o.report != nil {
-		var notice bytes.Buffer
-		o.report(&notice, o.lost)
-		if o.pass(notice.Bytes()) {
-			o.lost = 0
-		}
+// writeNotice writes how many lines were dropped, once the lines before them are written.
+func (w *Writer) writeNotice() {
+	if w.notice == nil {
+		return
 	}
-	if ok = o.pass(l.text); !ok {
-		o.lost++
+	w.mu.Lock()
+	lost, ahead := w.lost, w.ahead
+	w.mu.Unlock()
+	if lost == 0 || ahead > 0 {
+		return
 	}
-	return ok
+	var text bytes.Buffer
+	w.notice(&text, lost)
+	if _, err := w.out.write(text.Bytes()); err == nil {
+		w.mu.Lock()
+		w.lost -= lost
+		w.mu.Unlock()
+	}
 }
 
-// pass writes text, and reports whether all of it was written. If the last line was only written in part, it begins a
-// new line first. For an empty text it writes nothing, and returns true. It blocks as long as o.to does, and counts no loss.
-func (o *output) pass(text []byte) bool {
-	if len(text) == 0 {
-		return true
-	}
-	if o.torn {
-		text = append([]byte("\n"), text...)
-	}
-	n, err := o.to.Write(text)
-	if n > 0 {
-		o.torn = n < len(text)
-	}
-	return err == nil
-}
-
-// isClosed reports whether c is closed. Nothing may be sent on c.
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
-}
+func countLines(b []byte) int { return bytes.Count(b, []byte("\n")) }

@@ -126,3 +126,35 @@ func TestAFullDiskLosesLines(t *testing.T) {
 		}
 	})
 }
+
+// Commands print some lines in several pieces.
+func TestALineMayComeInPieces(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var got bytes.Buffer
+		w := New(&got, report)
+		defer w.Close()
+		want := ""
+		for _, piece := range []string{"one", " two\nthree", strings.Repeat("x", 2*maxWrite), "\n"} {
+			_, _ = io.WriteString(w, piece)
+			if want += piece; got.String() != want {
+				t.Fatalf("got %.30q, want %.30q", &got, want)
+			}
+		}
+	})
+}
+
+// The notice stands where the lines are missing, even if short lines are queued on both sides.
+func TestTheNoticeKeepsItsPlace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &reader{awake: make(chan struct{})}
+		w := New(r, report)
+		for _, line := range []string{"one", "two", strings.Repeat("x", maxQueued), "three"} {
+			fmt.Fprintln(w, line)
+		}
+		close(r.awake)
+		w.Close()
+		if want := "one\ntwo\n1 lost\nthree\n"; r.got.String() != want {
+			t.Errorf("got %q, want %q", &r.got, want)
+		}
+	})
+}

@@ -1,4 +1,4 @@
-package accesslog
+package logwriter
 
 import (
 	"bytes"
@@ -14,12 +14,12 @@ import (
 // that it was configured with. It takes a file that it finds there for an error.
 const rotationGrace = 100 * time.Millisecond
 
-// An output is where a Log's lines go. Only the Log's goroutine uses it.
+// An output is where a Writer's lines go. Only the Writer's goroutine uses it.
 type output struct {
 	to   io.Writer
 	torn bool // it ends with half a line that could not be removed
 
-	path   string // "": to is not the Log's own file, and the rest is unset
+	path   string // "": to is not the Writer's own file, and the rest is unset
 	file   *os.File
 	opened fs.FileInfo // of file
 	failed time.Time   // when opening path last failed
@@ -75,7 +75,7 @@ func (o *output) write(lines []byte) (lost int, err error) {
 		o.torn = false
 	}
 	n, err := o.to.Write(lines)
-	if half := n - (bytes.LastIndexByte(lines[:n], '\n') + 1); half > 0 {
+	if half := n - (bytes.LastIndexByte(lines[:n], '\n') + 1); half > 0 && n < len(lines) {
 		o.torn = !o.removeLast(half)
 	}
 	return countLines(lines[n:]), err

@@ -1,4 +1,4 @@
-package accesslog
+package logwriter
 
 import (
 	"bytes"
@@ -39,7 +39,7 @@ func wantFile(t *testing.T, path, want string) {
 }
 
 // add adds a line, and waits until it is written.
-func add(l *Log, line string) {
+func add(l *Writer, line string) {
 	l.Add([]byte(line + "\n"))
 	synctest.Sleep(time.Second)
 }
@@ -49,7 +49,7 @@ func TestAStuckOutputDropsLinesAndBlocksNobody(t *testing.T) {
 		var c trouble
 		var got, want bytes.Buffer
 		resume := make(chan struct{})
-		l := New(writerFunc(func(b []byte) (int, error) {
+		l := NewAccessLog(writerFunc(func(b []byte) (int, error) {
 			<-resume
 			if b[len(b)-1] != '\n' || len(b) > maxWrite && countLines(b) > 1 {
 				t.Errorf("a write of %d bytes is not atomic, or ends within a line", len(b))
@@ -60,9 +60,9 @@ func TestAStuckOutputDropsLinesAndBlocksNobody(t *testing.T) {
 		add(l, long)
 		want.WriteString(long + "\n")
 		const size = 1000
-		for i := range maxQueued/size + 7 {
+		for i := range maxAccessQueued/size + 7 {
 			line := fmt.Appendf(nil, "%*d\n", size-1, i)
-			if l.Add(line); i < maxQueued/size {
+			if l.Add(line); i < maxAccessQueued/size {
 				want.Write(line)
 			}
 		}
@@ -78,12 +78,12 @@ func TestCloseGivesUpOnAStuckOutput(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var c trouble
 		r, w := io.Pipe()
-		l := New(w, c.hooks())
+		l := NewAccessLog(w, c.hooks())
 		add(l, "being written")
 		add(l, "queued")
 		start := time.Now()
 		l.Close()
-		if took := time.Since(start); took != closeTimeout {
+		if took := time.Since(start); took != accessCloseTimeout {
 			t.Errorf("Close took %v", took)
 		}
 		r.Close()
@@ -99,7 +99,7 @@ func TestRotation(t *testing.T) {
 		var c trouble
 		path := filepath.Join(t.TempDir(), "access.log")
 		must(t, os.WriteFile(path, []byte("earlier\n"), 0o600))
-		l, err := Open(path, c.hooks())
+		l, err := OpenAccessLog(path, c.hooks())
 		must(t, err)
 		add(l, "a")
 		wantFile(t, path, "earlier\na\n")
