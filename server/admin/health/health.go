@@ -92,18 +92,6 @@ func missingMembers(resp *adminv1.MembersResponse, expected int) (problems messa
 	return problems
 }
 
-// Ago formats a duration in milliseconds for people, rounded down to whole seconds, minutes or hours.
-func Ago(ms uint64) string {
-	d := time.Duration(ms) * time.Millisecond
-	switch {
-	case d >= 2*time.Hour:
-		return fmt.Sprintf("%dh", d/time.Hour)
-	case d >= 2*time.Minute:
-		return fmt.Sprintf("%dm", d/time.Minute)
-	}
-	return fmt.Sprintf("%ds", d/time.Second)
-}
-
 // stateAdvice continues "NAME is STATE".
 var stateAdvice = map[adminv1.NodeState]string{
 	adminv1.NodeState_NODE_STATE_JOINING:  " the cluster and makes no decisions yet. Wait for it to become ready",

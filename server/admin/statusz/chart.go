@@ -117,7 +117,7 @@ func areaPath(all []interval, foot []float64, reason int, top float64) string {
 
 // markOf returns the tooltip of an interval, with the rates of the outcomes in reasons.
 func markOf(i *interval, reasons []int) mark {
-	m := mark{X: timeX(i.from), Title: fmt.Sprintf("%s to %s ago", brief(i.from), brief(i.to))}
+	m := mark{X: timeX(i.from), Title: fmt.Sprintf("%s to %s ago", health.Brief(i.from), health.Brief(i.to))}
 	m.Width = max(0, timeX(i.to)-m.X)
 	for _, reason := range reasons {
 		m.Title += fmt.Sprintf("\n%s %s/s", reasonWords(reason), rate(i.rate[reason]))

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/server/admin/health"
 )
 
 // decisions are the recent decisions of this node, as the page shows them.
@@ -26,9 +27,9 @@ type tierCount struct {
 // have a row only if there were any. now is the node's clock, as for Rates.Sample. It asks no other node.
 func (p *page) decisions(now limiter.Instant) decisions {
 	all, last := p.node.Rates.intervals(now), p.node.Rates.lastMinute(now)
-	d := decisions{Allowed: drawChart(all, 0, 0), Denied: drawChart(all, 1, limiter.MaxReasons-1), Over: limiter.FormatPeriod(last.over.Round(time.Second)), Ended: brief(last.ended)}
+	d := decisions{Allowed: drawChart(all, 0, 0), Denied: drawChart(all, 1, limiter.MaxReasons-1), Over: limiter.FormatPeriod(last.over.Round(time.Second)), Ended: health.Brief(last.ended)}
 	if len(all) > 0 {
-		d.Since = brief(min(all[0].from, Span))
+		d.Since = health.Brief(min(all[0].from, Span))
 	}
 	d.Allowed.Label, d.Denied.Label = "Allowed per second in the last ten minutes", "Denied per second, by reason, in the last ten minutes"
 	occurred := []int{0}

@@ -116,7 +116,7 @@ func httpCode(err error) int {
 func newKeyAnswer(resp *adminv1.InspectResponse) *keyAnswer {
 	a := &keyAnswer{Key: resp, Status: statusText(resp), Exact: exactness[resp.GetExactness()]}
 	if left := millis(resp.GetWarmUpMs()); left > 0 {
-		a.Exact = accuracy{"warming up", "Requests from before Sluice started aren't counted. The warm-up ends in " + brief(left) + "."}
+		a.Exact = accuracy{"warming up", "Requests from before Sluice started aren't counted. The warm-up ends in " + health.Brief(left) + "."}
 	}
 	span := resp.GetHorizonMs()
 	if len(resp.GetWindows()) > 0 {
@@ -138,7 +138,7 @@ func newKeyAnswer(resp *adminv1.InspectResponse) *keyAnswer {
 	}
 	a.Verdict, a.Others = verdictOf(resp.GetVerdict()), otherCounts(resp)
 	for _, l := range resp.GetLeases() {
-		a.Runs = append(a.Runs, run{l, brief(millis(l.GetAgeMs())), health.Wait(millis(l.GetExpiresInMs()))})
+		a.Runs = append(a.Runs, run{l, health.Brief(millis(l.GetAgeMs())), health.Wait(millis(l.GetExpiresInMs()))})
 		if l.GetWithoutSlot() {
 			a.Reserved += uint64(l.GetRequestCost())
 		} else {

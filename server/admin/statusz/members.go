@@ -52,7 +52,7 @@ func (p *page) members(ctx context.Context) members {
 	for _, of := range resp.GetMembers() {
 		m.Rows = append(m.Rows, row{
 			Member: of, State: health.StateInWords(of), Self: of == self,
-			Uptime: brief(millis(of.GetUptimeMs())), Lag: millis(of.GetCopyLagMs()).String(),
+			Uptime: health.Brief(millis(of.GetUptimeMs())), Lag: millis(of.GetCopyLagMs()).String(),
 			Policy: health.Short(of.GetPolicy()), View: health.Short(health.View(of)), XDS: health.XDS(of.GetXds()),
 			OtherPolicy: self != nil && of.GetError() == "" && of.GetPolicy() != self.GetPolicy(),
 			OtherView:   self != nil && of.GetError() == "" && of.GetViewId() != self.GetViewId(),

@@ -17,6 +17,7 @@ import (
 	limits "github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/limiter"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
+	"github.com/overten/sluice/server/admin/health"
 )
 
 // Path is the URL path of the page.
@@ -64,7 +65,7 @@ var (
 	style string
 
 	parsed = template.Must(template.New("page").Funcs(template.FuncMap{
-		"grouped": grouped, "brief": brief, "size": size, "callLimits": func() string { return limits.CallLimitsLabel },
+		"grouped": grouped, "brief": health.Brief, "size": size, "callLimits": func() string { return limits.CallLimitsLabel },
 	}).Parse(layout))
 
 	// The browser may load and run nothing. It accepts the style of the page by its hash.

@@ -143,7 +143,7 @@ func TestPageShowsVanishedMembersAndLimitedKeys(t *testing.T) {
 func TestPageShowsTheCluster(t *testing.T) {
 	r := newRig()
 	page := r.get(t)
-	shows(t, page, "Updated 2027-01-15 08:00:00 UTC", `<span class="pill good">ready</span>`, "1m 30s", "12,345", "of 1,000,000",
+	shows(t, page, "Updated 2027-01-15 08:00:00 UTC", `<span class="pill good">ready</span>`, "1m30s", "12,345", "of 1,000,000",
 		"healthy: customers are not affected. 3 nodes are serving.", "6 of 6 partitions are available. The nodes agree", "abcdef01", "none moving", "33.3%")
 	if strings.Contains(page, "≠ <code>") {
 		t.Error("members that agree are marked")
@@ -239,7 +239,7 @@ func TestKeyIsExplained(t *testing.T) {
 	}
 	text := strings.Join(strings.Fields(tag.ReplaceAllString(page, " ")), " ")
 	shows(t, text, "0123456789abcdef", "c partition 4, generation 2.c.9", "a, b", "exact The key&#39;s history is complete.",
-		"60 per 1m 7 of 60 7 53 in 1.5s", "7 allowed in the last 1m", "1 of 10 runs in flight, 2,000 units reserved", "&lt;run&gt; task-1 - pro - 1m 5s 2.5s",
+		"60 per 1m 7 of 60 7 53 in 1.5s", "7 allowed in the last 1m", "1 of 10 runs in flight, 2,000 units reserved", "&lt;run&gt; task-1 - pro - 1m5s 2.5s",
 		"chat reservation - - pro 2,000 1s 9s")
 }
 

@@ -7,20 +7,6 @@ import (
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
-// brief formats d for people, in its two largest units: 3d 4h, 5m 12s.
-func brief(d time.Duration) string {
-	const day = 24 * time.Hour
-	switch {
-	case d >= day:
-		return fmt.Sprintf("%dd %dh", d/day, d%day/time.Hour)
-	case d >= time.Hour:
-		return fmt.Sprintf("%dh %dm", d/time.Hour, d%time.Hour/time.Minute)
-	case d >= time.Minute:
-		return fmt.Sprintf("%dm %ds", d/time.Minute, d%time.Minute/time.Second)
-	}
-	return d.Truncate(time.Second).String()
-}
-
 func millis[N uint32 | uint64](ms N) time.Duration { return time.Duration(ms) * time.Millisecond }
 
 // grouped formats a whole number of any type with commas: 1,234,567. n must not be negative.

@@ -90,7 +90,7 @@ func printLeaseTable(w io.Writer, indent string, leases []leaseJSON) {
 	for _, l := range leases {
 		owners = append(owners, l.ownerJSON)
 		of := cmp.Or(l.Identity, cli.Quoted(l.RequestID))
-		row := []string{cli.Quoted(l.RunID), cli.Quoted(l.TaskID), of, l.Tier, cli.Brief(cli.Millis(l.AgeMS)), health.Wait(cli.Millis(l.ExpiresInMS))}
+		row := []string{cli.Quoted(l.RunID), cli.Quoted(l.TaskID), of, l.Tier, health.Brief(cli.Millis(l.AgeMS)), health.Wait(cli.Millis(l.ExpiresInMS))}
 		if units {
 			row = append(row, l.holds())
 		}

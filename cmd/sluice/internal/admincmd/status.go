@@ -149,7 +149,7 @@ func (s StatusJSON) print(w io.Writer) {
 			continue
 		}
 		rows = append(rows, []string{
-			m.Name, m.stateInWords, cli.Dash(m.GRPC), cli.Brief(cli.Millis(m.UptimeMS)), fmt.Sprint(m.Held), fmt.Sprint(m.Waiting), fmt.Sprint(m.Copies),
+			m.Name, m.stateInWords, cli.Dash(m.GRPC), health.Brief(cli.Millis(m.UptimeMS)), fmt.Sprint(m.Held), fmt.Sprint(m.Waiting), fmt.Sprint(m.Copies),
 			fmt.Sprint(m.Uncopied), fmt.Sprintf("%dms", m.CopyLagMS), fmt.Sprint(m.Keys),
 		})
 	}

@@ -44,23 +44,6 @@ func Quoted(s string) string {
 // Millis returns ms milliseconds as a Duration.
 func Millis[N uint32 | uint64](ms N) time.Duration { return time.Duration(ms) * time.Millisecond }
 
-// Brief returns d as people read it, rounded down to the smaller of two units: "3d4h", "4h5m" or "5m6s". Below a
-// minute it returns seconds, and below 10 seconds also tenths. d must not be negative.
-func Brief(d time.Duration) string {
-	const day = 24 * time.Hour
-	switch {
-	case d >= day:
-		return fmt.Sprintf("%dd%dh", d/day, d%day/time.Hour)
-	case d >= time.Hour:
-		return fmt.Sprintf("%dh%dm", d/time.Hour, d%time.Hour/time.Minute)
-	case d >= time.Minute:
-		return fmt.Sprintf("%dm%ds", d/time.Minute, d%time.Minute/time.Second)
-	case d >= 10*time.Second:
-		return d.Truncate(time.Second).String()
-	}
-	return d.Truncate(100 * time.Millisecond).String()
-}
-
 // ClockTime returns when at is, for people: the time of day, with the date before it unless that is the day of now.
 func ClockTime(at, now time.Time) string {
 	if at.Format(time.DateOnly) == now.Format(time.DateOnly) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/overten/sluice/cluster/journal"
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
+	"github.com/overten/sluice/server/admin/health"
 )
 
 const help = `Check a backup of a node's data directory, and put it in place of the node's current counts.
@@ -142,7 +143,7 @@ func (f *flags) judge(w io.Writer, backups []*journal.Backup) error {
 	fmt.Fprintln(w)
 	if spread := spreadOf(backups); spread > maxSpread {
 		cli.PrintWrapped(w, "warning: ", fmt.Sprintf("the backups' times are %s apart. Unless the nodes were idle, "+
-			"some customers would get their usage from the earlier time, and others from the later.", cli.Brief(spread)))
+			"some customers would get their usage from the earlier time, and others from the later.", health.Brief(spread)))
 	}
 	switch {
 	case len(flaws) == 0:

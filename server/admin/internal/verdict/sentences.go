@@ -224,12 +224,5 @@ func clock(unix int64, offset int32) string {
 
 // brief returns a wait in at most two units, rounded up.
 func brief(ms uint64) string {
-	wait, unit := time.Duration(ms)*time.Millisecond, time.Second //nolint:gosec // at most 49 days
-	switch {
-	case wait > 24*time.Hour:
-		unit = time.Hour
-	case wait > time.Hour:
-		unit = time.Minute
-	}
-	return health.Wait((wait + unit - 1).Truncate(unit))
+	return health.BriefAtLeast(time.Duration(ms) * time.Millisecond) //nolint:gosec // at most 49 days
 }
