@@ -89,7 +89,7 @@ func Nearest(text string) (nearest string) {
 	least := 2*(len([]rune(city(text)))/3) + 2
 	for _, name := range names() {
 		lower := strings.ToLower(name)
-		if cost := min(2*distance(text, lower), 2*distance(city(text), city(lower))+1); cost < least {
+		if cost := min(2*editdistance.Between(text, lower), 2*editdistance.Between(city(text), city(lower))+1); cost < least {
 			nearest, least = name, cost
 		}
 	}
@@ -97,5 +97,3 @@ func Nearest(text string) (nearest string) {
 }
 
 func city(name string) string { return name[strings.LastIndexByte(name, '/')+1:] }
-
-func distance(a, b string) int { return editdistance.Between([]rune(a), []rune(b)) }

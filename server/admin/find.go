@@ -321,10 +321,9 @@ func nearest(all []subject, name string) string {
 			continue
 		}
 		hasNames = true
-		a, b := []rune(name), []rune(other)
-		d := editdistance.Between(a, b)
+		d := editdistance.Between(name, other)
 		if !strings.Contains(other, name) {
-			if 3*d > max(len(a), len(b)) {
+			if 3*d > max(utf8.RuneCountInString(name), utf8.RuneCountInString(other)) {
 				continue
 			}
 			d += policy.MaxName

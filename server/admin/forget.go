@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/internal/editdistance"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/proto/rpcerror"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
@@ -95,7 +96,7 @@ func stillMember(m *member) error {
 func unknownMember(name string, members []member, awaited []string) error {
 	why, minDistance := "the cluster knows no node with this name", math.MaxInt
 	consider := func(other, state string) {
-		if d := editDistance(strings.ToLower(name), strings.ToLower(other)); d < minDistance {
+		if d := editdistance.Between(strings.ToLower(name), strings.ToLower(other)); d < minDistance {
 			why, minDistance = "the cluster knows no node with this name. The closest match is "+other+", "+state, d
 		}
 	}
@@ -109,23 +110,4 @@ func unknownMember(name string, members []member, awaited []string) error {
 		consider(m.Name, "which is in the cluster")
 	}
 	return rpcerror.New(codes.NotFound, contract.NotFound, why)
-}
-
-// editDistance returns how many bytes must be inserted, deleted or replaced to turn a into b.
-func editDistance(a, b string) int {
-	row := make([]int, len(b)+1) // from what was read of a to each prefix of b
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		diagonal := row[0]
-		row[0]++
-		for j := range len(b) {
-			if a[i] != b[j] {
-				diagonal++
-			}
-			diagonal, row[j+1] = row[j+1], min(diagonal, row[j]+1, row[j+1]+1)
-		}
-	}
-	return row[len(b)]
 }

@@ -9,6 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/overten/sluice/internal/editdistance"
 )
 
 var (
@@ -159,18 +161,27 @@ func commandsWithFlag(cmd *cobra.Command, name string) (found []string) {
 // misspelled says that no other command has the flag: names that begin with it, or differ by one or two letters, then win over
 // those that share its words, as request-cost and cost do. Otherwise those that share words win, and two letters are too many.
 func similarFlags(flags *pflag.FlagSet, name string, misspelled bool) (sharing []string) {
-	var names cobra.Command
+	var oneTypo, twoTypos []string // a missing end counts as one typo
 	flags.VisitAll(func(f *pflag.Flag) {
-		names.AddCommand(&cobra.Command{Use: f.Name, Run: func(*cobra.Command, []string) {}})
 		if a, b := "-"+f.Name+"-", "-"+name+"-"; strings.Contains(a, b) || strings.Contains(b, a) || name == "config" && f.Name == "policy" {
 			sharing = append(sharing, f.Name)
 		}
-	})
-	for _, distance := range []int{1, 2} {
-		names.SuggestionsMinimumDistance = min(distance, len(name)-1) // else each short flag is near each letter
-		if near := names.SuggestionsFor(name); len(near) > 0 && name != "" && (misspelled || distance == 1 && len(sharing) == 0) {
-			return near
+		typos := editdistance.Between(name, f.Name)
+		switch {
+		case name != "" && strings.HasPrefix(f.Name, name):
+			oneTypo = append(oneTypo, f.Name)
+		case typos >= len(name): // else each short flag would be near each letter
+		case typos == 1:
+			oneTypo = append(oneTypo, f.Name)
+		case typos == 2:
+			twoTypos = append(twoTypos, f.Name)
 		}
+	})
+	switch {
+	case len(oneTypo) > 0 && (misspelled || len(sharing) == 0):
+		return oneTypo
+	case len(twoTypos) > 0 && misspelled:
+		return twoTypos
 	}
 	return sharing
 }

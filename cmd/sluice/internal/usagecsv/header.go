@@ -8,6 +8,7 @@ import (
 	"unicode"
 
 	"github.com/overten/sluice/customer/policy"
+	"github.com/overten/sluice/internal/editdistance"
 )
 
 // The names of the known columns.
@@ -145,26 +146,9 @@ func (h *header) misspelled(name string) string {
 		if len(known) > len(Period) {
 			typos = 2
 		}
-		if h.numbers[known] == 0 && withinTypos(name, known, typos) {
+		if h.numbers[known] == 0 && editdistance.Between(name, known) <= typos {
 			return known
 		}
 	}
 	return ""
-}
-
-// withinTypos reports whether a turns into b by adding, removing, replacing or swapping letters at
-// most n times.
-func withinTypos(a, b string, n int) bool {
-	for a != "" && b != "" && a[0] == b[0] {
-		a, b = a[1:], b[1:]
-	}
-	switch {
-	case a == "" || b == "":
-		return len(a)+len(b) <= n
-	case n == 0:
-		return false
-	case len(a) > 1 && len(b) > 1 && a[0] == b[1] && a[1] == b[0] && withinTypos(a[2:], b[2:], n-1):
-		return true
-	}
-	return withinTypos(a[1:], b, n-1) || withinTypos(a, b[1:], n-1) || withinTypos(a[1:], b[1:], n-1)
 }
