@@ -24,7 +24,7 @@ func Lines(data []byte) iter.Seq[Line] {
 		for line := range strings.SplitSeq(text, "\n") {
 			number++
 			// If files were joined, a later line can begin with a mark.
-			line = strings.TrimSpace(strings.TrimPrefix(line, string(markUTF8)))
+			line = strings.TrimSpace(strings.TrimPrefix(line, "\uFEFF"))
 			if line == "" || line[0] == '#' {
 				continue
 			}

@@ -28,18 +28,22 @@ func utf16Text(text string, bigEndian bool) []byte {
 func TestDecode(t *testing.T) {
 	const text = "tiers: größer 𝄞\r\n"
 	for name, data := range map[string][]byte{
-		"as it is":                  []byte(text),
-		"with a mark":               []byte("\uFEFF" + text),
-		"UTF-16, little end first":  utf16Text(text, false),
-		"UTF-16, big end first":     utf16Text(text, true),
-		"UTF-16, cut in the middle": append(utf16Text(text, false), 'x'),
+		"as it is":                 []byte(text),
+		"with a mark":              []byte("\uFEFF" + text),
+		"UTF-16, little end first": utf16Text(text, false),
+		"UTF-16, big end first":    utf16Text(text, true),
 	} {
 		if got := string(textfile.Decode(data)); got != text {
 			t.Errorf("%s: %q, want %q", name, got, text)
 		}
 	}
-	if got := textfile.Decode([]byte("z\xfcrich")); string(got) != "z\xfcrich" {
-		t.Errorf("text of a code page has changed: %q", got)
+	if got := string(textfile.Decode(append(utf16Text(text, false), 'x'))); got != text+"\uFFFD" {
+		t.Errorf("UTF-16 that is cut within a character: %q", got)
+	}
+	for _, mark := range []string{"", "\uFEFF"} {
+		if got := textfile.Decode([]byte(mark + "z\xfcrich")); string(got) != "z\xfcrich" {
+			t.Errorf("text of a code page has changed: %q", got)
+		}
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/editdistance"
@@ -101,6 +102,8 @@ func (p *parser) checkHeader() {
 		case first == i+1 || cell == "":
 		case first != 0:
 			p.problems.Add(Problem{h.line, i + 1, name, fmt.Sprintf("column %d has the same name: remove one of the two", first)})
+		case meant != "" && !utf8.ValidString(cell):
+			p.problems.Add(Problem{h.line, i + 1, meant, notUTF8})
 		case meant != "":
 			p.problems.Add(Problem{h.line, i + 1, name, "looks like a misspelling of " + meant + ": correct the name, or remove the column"})
 		case policy.Showable(strings.Map(withoutAccent, name)):

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
@@ -19,6 +20,12 @@ func (p *parser) readRow(cells []string, line int) {
 		return
 	}
 	cell := func(column string) string { return p.header.cell(cells, column) }
+	for _, column := range columns {
+		if !utf8.ValidString(cell(column)) {
+			p.fail(line, column, notUTF8)
+			return
+		}
+	}
 	check := func(column string, err error) {
 		if err != nil {
 			p.fail(line, column, err.Error())

@@ -5,9 +5,6 @@ import (
 	"encoding/csv"
 	"strings"
 	"unicode"
-	"unicode/utf8"
-
-	"golang.org/x/text/encoding/charmap"
 
 	"github.com/overten/sluice/internal/configfile/textfile"
 )
@@ -15,24 +12,22 @@ import (
 // maxLine is the length of the longest line, in bytes. Each cell of a line takes 40 bytes of memory.
 const maxLine = 1 << 20
 
-// decode returns the text of a file with \n as its line break, or says why the file isn't CSV. Text
-// in Windows-1252 is left for cleanCell.
+// notUTF8 is the problem with text in another encoding. A guess could set the usage of the wrong ID.
+const notUTF8 = `is not UTF-8 text: in your spreadsheet, choose Save As and "CSV UTF-8", or convert the file with iconv`
+
+// decode returns the text of a file with \n as its line break, or says why the file isn't CSV. The
+// text may have invalid UTF-8, which matters only in the columns that are used.
 func decode(data []byte) (text, problem string) {
 	switch {
 	case bytes.HasPrefix(data, []byte("PK\x03\x04")), bytes.HasPrefix(data, []byte("\xd0\xcf\x11\xe0")):
 		return "", `this is a workbook (such as .xlsx) or an archive, not CSV: in your spreadsheet, choose Save As and "CSV UTF-8"`
 	case bytes.HasPrefix(data, []byte("\x1f\x8b")):
 		return "", "the file is compressed: unpack it with gunzip"
-	case len(data) >= 2 && data[0] != 0 && data[1] == 0: // UTF-16 without a byte-order mark
-		data = append([]byte("\xff\xfe"), data...)
-	case len(data) >= 2 && data[0] == 0 && data[1] != 0:
-		data = append([]byte("\xfe\xff"), data...)
 	}
-	text = strings.TrimRight(string(textfile.Decode(data)), "\x1a") // the end-of-file mark of DOS
-	text = strings.ReplaceAll(strings.ReplaceAll(text, "\r\n", "\n"), "\r", "\n")
+	text = strings.ReplaceAll(strings.ReplaceAll(string(textfile.Decode(data)), "\r\n", "\n"), "\r", "\n")
 	switch {
 	case strings.Contains(text, "\x00"):
-		return "", "this is not text in UTF-8, UTF-16 or Windows-1252: save the file as CSV in UTF-8"
+		return "", "the file contains NUL bytes, as UTF-16 without a byte-order mark does, so it " + notUTF8
 	case strings.TrimSpace(text) == "":
 		return "", "the file is empty: it needs " + wantedHeader
 	}
@@ -71,12 +66,8 @@ func (r *records) next() (cells []string, line int, err error) {
 
 func (r *records) atEnd() bool { return r.csv.InputOffset() == r.size }
 
-// cleanCell returns a cell in UTF-8, without spaces and invisible characters around it. The encoding
-// is chosen for each cell, so that one stray byte doesn't garble the IDs in a UTF-8 file.
+// cleanCell returns a cell without spaces and invisible characters around it.
 func cleanCell(cell string) string {
-	if !utf8.ValidString(cell) {
-		cell, _ = charmap.Windows1252.NewDecoder().String(cell) // every byte has a replacement
-	}
 	cell = strings.TrimFunc(cell, func(r rune) bool { return unicode.IsSpace(r) || r > unicode.MaxASCII && unicode.Is(unicode.Cf, r) })
 	if cell == `\N` { // NULL, as PostgreSQL's COPY and MySQL write it
 		return ""
