@@ -10,8 +10,8 @@ import (
 )
 
 func TestInternalPackagesStayApart(t *testing.T) {
-	const commands = "github.com/overten/sluice/cmd/"
-	const internal = commands + "sluice/internal/gateway/internal/"
+	const gateway = "github.com/overten/sluice/gateway"
+	const internal = gateway + "/internal/"
 	allowed := map[string][]string{internal + "tokens": {internal + "budget", internal + "decompress"}}
 
 	out, err := exec.CommandContext(t.Context(), "go", "list", "-f", `{{.ImportPath}} {{join .Deps " "}}`, "./internal/...").Output()
@@ -21,7 +21,7 @@ func TestInternalPackagesStayApart(t *testing.T) {
 	for line := range strings.Lines(string(out)) {
 		pkg, deps, _ := strings.Cut(line, " ")
 		for dep := range strings.FieldsSeq(deps) {
-			if strings.HasPrefix(dep, commands) && !slices.Contains(allowed[pkg], dep) {
+			if strings.HasPrefix(dep, gateway) && !slices.Contains(allowed[pkg], dep) {
 				t.Errorf("%s depends on %s: pass it what it needs instead", pkg, dep)
 			}
 		}

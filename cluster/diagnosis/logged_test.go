@@ -24,7 +24,7 @@ var notOfANode = regexp.MustCompile(`_test\.go$|/testdata/|^cmd/sluice/internal/
 func TestEveryWarningIsInTheStatusOrHasAReason(t *testing.T) {
 	entries := readLoggedList(t)
 	matched := make(map[string][]string) // the messages, by entry
-	for _, m := range loggedMessages(t, os.DirFS("../.."), "cluster", "server", "internal", "cmd/sluice") {
+	for _, m := range loggedMessages(t, os.DirFS("../.."), "cluster", "server", "customer", "internal", "cmd/sluice") {
 		i := slices.IndexFunc(entries, func(entry string) bool { return strings.HasPrefix(m.text, entry) })
 		if i < 0 {
 			t.Errorf("%s logs %q. If the condition can last, show it in sluice status. Either way, add it to cluster/diagnosis/%s", m.at, m.text, loggedList)

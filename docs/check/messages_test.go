@@ -41,7 +41,7 @@ func TestMessagesAreThoseOfTheProgram(t *testing.T) {
 func sources(t *testing.T) string {
 	t.Helper()
 	var all strings.Builder
-	for _, dir := range []string{"client", "cluster", "cmd", "internal", "limiter", "server"} {
+	for _, dir := range []string{"client", "cluster", "cmd", "customer", "gateway", "internal", "limiter", "proto", "server"} {
 		err := filepath.WalkDir(root+dir, func(path string, _ fs.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 				return err
