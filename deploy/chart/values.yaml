@@ -53,7 +53,7 @@ config:
   # Nodes form a cluster only with nodes that have the same label. Never change the label of a
   # running cluster. The default is NAMESPACE/NAME.
   label: ""
-  # Serves HTTP on port 7080. nginx, Caddy, HAProxy and Traefik need this port.
+  # Serves HTTP on port 7080. nginx and forward auth need this port.
   http: true
   # Adds the RateLimit and RateLimit-Policy headers to responses.
   httpIetfHeaders: false

@@ -16,7 +16,6 @@ import (
 	networking "k8s.io/api/networking/v1"
 	disruption "k8s.io/api/policy/v1"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"sigs.k8s.io/yaml"
 )
 
 const (

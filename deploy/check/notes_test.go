@@ -59,7 +59,7 @@ func TestNotesSayWhoReachesTheNodes(t *testing.T) {
 		{"{}", "Only pods in the namespace limits can connect to ports 7070 and 7080.", "Prometheus"},
 		{"networkPolicy: {gateways: any}", "Pods in every namespace can connect to ports 7070 and 7080.", "Prometheus"},
 		{"{}", " sluice-nodes.limits.svc:7070\n", "sluice.limits.svc:7070"},
-		{"{}", " sluice.limits.svc.cluster.local:7080\n", "sluice-nodes.limits.svc:7080"},
+		{"{}", " sluice.limits.svc:7080\n", "sluice-nodes.limits.svc:7080"},
 		{"config: {http: false}", "Only pods in the namespace limits can connect to port 7070.", "7080"},
 		{"networkPolicy: {gateways: [{namespaceSelector: {}}]}", "Only the following peers can connect to ports 7070 and 7080:", "every namespace"},
 		{"networkPolicy: {gateways: [{namespaceSelector: {}}]}", "\n  - namespaceSelector: {}\n", "every namespace"},

@@ -28,9 +28,6 @@ var (
 func TestAllowance(t *testing.T) {
 	for _, p := range programs {
 		t.Run(p.name, func(t *testing.T) {
-			if !p.can(t, "allowance") {
-				return
-			}
 			t.Parallel()
 			g := p.startUndecided(t)
 			t.Run("spellings of a key share one", func(t *testing.T) { sharesAllowanceAmongSpellings(t, g) })

@@ -8,8 +8,6 @@ import (
 	"testing"
 )
 
-const privateResponses = "private responses" // the name of the case
-
 // A shared cache must not store what the API lets everybody store, and the API's other directives stay.
 func keepsResponsesPrivate(t *testing.T, g *gateway) {
 	for _, query := range []string{"?cacheable", "?cacheable&status=404"} {

@@ -12,7 +12,7 @@ var cases = []struct {
 	{"contract", followsContract},
 	{"API's answers are untouched", leavesAnswersAlone},
 	{"long waits", stopsRetriesOfLongWaits},
-	{privateResponses, keepsResponsesPrivate},
+	{"private responses", keepsResponsesPrivate},
 
 	{"clients steer nothing", clientsSteerNothing},
 	{"an address as the key", rejectsAnAddressAsTheKey},

@@ -30,11 +30,8 @@ func TestDryRun(t *testing.T) {
 		*program
 		edits []edit
 	}{
-		"nginx":   {nginx, []edit{{"# access_log /var/log/nginx/dry-run.log", "access_log " + nginxLog}}},
-		"caddy":   {caddy, []edit{{"# log\n\t# log_append", "log\n\tlog_append"}}},
-		"haproxy": {haproxy, []edit{uncommented("haproxy.cfg", dryRunHeading+"these lines:")}},
-		"traefik": {traefik, []edit{uncommented("traefik-static.yaml", dryRunHeading+"these lines:")}},
-		"envoy":   {envoy, []edit{envoyLog}},
+		"nginx": {nginx, []edit{{"# access_log /var/log/nginx/dry-run.log", "access_log " + nginxLog}}},
+		"envoy": {envoy, []edit{envoyLog}},
 		"envoy-ratelimit": {envoy, []edit{
 			envoyLog, {"http.ext_authz:would_deny", "http.ratelimit:would_deny"},
 			uncommented("envoy.yaml", "# To limit API keys this way, replace the two filters above with this filter:"), {string(authz), ""},
@@ -69,9 +66,7 @@ func TestDryRun(t *testing.T) {
 				}
 			}
 			g.send(t, "GET", "/api/items", "", "", "X-Sluice-Would-Deny", "forged")
-			if test.program != traefik { // it runs no middleware for a request that matches no router
-				g.send(t, "GET", "/elsewhere", "", "", "X-Sluice-Would-Deny", "forged")
-			}
+			g.send(t, "GET", "/elsewhere", "", "", "X-Sluice-Would-Deny", "forged")
 		})
 	}
 }

@@ -206,7 +206,7 @@ func TestNginxInDebiansLayout(t *testing.T) {
 // Users who have merged the nginx.conf of a release into their own need not change it.
 func TestReleasedNginxConf(t *testing.T) {
 	t.Parallel()
-	for _, commit := range releases(t) {
+	for _, commit := range releases {
 		t.Run(commit, func(t *testing.T) { upgradedNginx(t, commit).runCases(t) })
 	}
 }

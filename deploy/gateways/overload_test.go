@@ -112,7 +112,7 @@ func keepsTheOnlyOverloadedNode(t *testing.T, g *gateway, nodes *mockNodes) {
 }
 
 // spreadsCalls checks that each node gets at least half of its share of the calls, on connections
-// that are reused. Caddy picks nodes at random, and misses that share once in a billion runs.
+// that are reused.
 func spreadsCalls(t *testing.T, g *gateway, nodes *mockNodes) {
 	const requests = 300
 	decided := 0
@@ -139,12 +139,8 @@ func limitsRejectedRequests(t *testing.T, g *gateway, nodes *mockNodes) {
 	for range 5 * keyAllowance.burst {
 		c.request(t, "POST", "X-Api-Key", key)
 	}
-	if g.can(t, "allowance") {
-		c.wantsAtLeast(t, keyAllowance.burst)
-		c.wantsWithin(t, keyAllowance)
-	} else if c.passed > 0 {
-		t.Errorf("%d requests passed without a decision", c.passed)
-	}
+	c.wantsAtLeast(t, keyAllowance.burst)
+	c.wantsWithin(t, keyAllowance)
 }
 
 // The API releases a lease directly on a node, so the gateway only has to pass on the lease's ID.
@@ -185,9 +181,6 @@ func (g *gateway) sendNewKey(t *testing.T) answer {
 
 // A behavior returns the error for a call to a mock node, or nil if the call gets a decision.
 type behavior func(node int, earlier callCounts) error
-
-// errNoResponse makes a mock node close an HTTP connection without a response.
-var errNoResponse = errors.New("no response")
 
 // With these errors, the real node decides the call. The mock node then never responds, or responds
 // that it is unavailable.
@@ -296,9 +289,6 @@ func (m *mockNodes) serveHTTP(t *testing.T, node int, target string) (address st
 		if errors.Is(err, errLost) {
 			<-r.Context().Done()
 			return
-		}
-		if errors.Is(err, errNoResponse) {
-			panic(http.ErrAbortHandler)
 		}
 		w.Header().Set("Retry-After", "45")
 		if rpcerror.IsOverloaded(err) {

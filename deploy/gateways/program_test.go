@@ -3,10 +3,10 @@
 // Package gateways_test runs real gateways with the files of this folder, and holds what their clients see to the API's
 // contract. `make test-gateways` installs them and runs all of it. For one program:
 //
-//	make test-gateways ARGS='-run /^caddy$$'
-//	make test-gateways ARGS='-run TestBadDay/^caddy$$'
+//	make test-gateways ARGS='-run /^envoy$$'
+//	make test-gateways ARGS='-run TestBadDay/^envoy$$'
 //
-// Each gateway is a [program] with a file of its own, such as nginx_test.go, and a place in programs. All go through the same
+// Each gateway with a sample configuration is a [program] with a file of its own, such as nginx_test.go, and a place in programs. All go through the same
 // cases: [cases] with one gateway before a healthy node, [TestVariants] with what users change in the files, [TestUndecided] before
 // limiters that decide nothing, [TestAllowance] for how many requests pass then, and [TestBadDay]
 // before three processes of `sluice serve` that are restarted, killed and frozen.
@@ -38,7 +38,8 @@ import (
 	"github.com/overten/sluice/server"
 )
 
-var programs = []*program{nginx, caddy, haproxy, envoy, traefik}
+// programs are the gateways that have a sample configuration. proxies_test.go has the others.
+var programs = []*program{nginx, envoy}
 
 // A program is a gateway, with the files that this folder has for it.
 type program struct {
@@ -48,10 +49,6 @@ type program struct {
 	command func(path, folder string) *exec.Cmd // starts it with the copies of the files that folder has
 	path    string                              // of the executable; by default, the current version
 	sluice  string                              // in the simple setup, the path of the sluice executable
-
-	// lateListener is an address that the gateway has for itself, and may open only after it has begun to
-	// serve its clients.
-	lateListener string
 
 	failClosed edit // for a configuration that fails open
 	// tls makes it speak TLS to the nodes. Beside the files lie ca.pem, with the nodes' authority, and the gateway's own
@@ -113,7 +110,7 @@ func (p *program) start(t *testing.T, s setup) *gateway {
 	if path == "" {
 		path = installed(t, "current", p.name)
 	}
-	own := p.write(t, folder, s)
+	p.write(t, folder, s)
 	for name, from := range s.beside {
 		pkitest.Copy(t, filepath.Join(folder, name), from)
 	}
@@ -140,9 +137,6 @@ func (p *program) start(t *testing.T, s setup) *gateway {
 			t.Fatal(p.name, " ended")
 		default:
 		}
-		if late := own[p.lateListener]; late != "" && !isListening(late) {
-			return false
-		}
 		// A pooled connection would count toward the gateway's limits until some other test closes it.
 		probe := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 		resp, err := probe.Get(g.url + "/api/")
@@ -153,14 +147,6 @@ func (p *program) start(t *testing.T, s setup) *gateway {
 		return resp.StatusCode != http.StatusNotFound // Traefik listens before it has its routes
 	})
 	return g
-}
-
-func isListening(address string) bool {
-	conn, err := net.Dial("tcp", address)
-	if err == nil {
-		conn.Close()
-	}
-	return err == nil
 }
 
 // read returns the texts of the program's files, by their names.
@@ -180,11 +166,10 @@ func (p *program) read(t *testing.T) map[string]string {
 	return texts
 }
 
-// write puts the program's files into the folder, first edited, then with other addresses. It returns
-// the free addresses that replace those which the gateway has for itself.
-func (p *program) write(t *testing.T, folder string, s setup) (own map[string]string) {
+// write puts the program's files into the folder, first edited, then with other addresses.
+func (p *program) write(t *testing.T, folder string, s setup) {
 	t.Helper()
-	own = map[string]string{}
+	own := map[string]string{}
 	texts := p.read(t)
 	for _, e := range s.edits {
 		e.apply(t, texts)
@@ -206,7 +191,6 @@ func (p *program) write(t *testing.T, folder string, s setup) (own map[string]st
 			t.Fatal(err)
 		}
 	}
-	return own
 }
 
 // replacement returns what stands for an address of the files.

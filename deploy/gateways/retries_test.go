@@ -4,16 +4,10 @@ package gateways_test
 
 import (
 	"os/exec"
-	"strings"
 	"testing"
 
 	"github.com/overten/sluice/proto/rpcerror"
 )
-
-// beforeIdempotencyKeys is the commit of 0.3.0.
-const beforeIdempotencyKeys = "df4ad5c7"
-
-var forwardAuthPrograms = []*program{nginx, caddy, haproxy, traefik}
 
 // A client may try to choose the idempotency key, or to have a proxy drop the gateway's.
 var (
@@ -47,7 +41,7 @@ func TestARetriedCallCountsOnce(t *testing.T) {
 
 func TestARetriedRunTakesOneSlot(t *testing.T) {
 	t.Parallel()
-	inBothVersions(t, forwardAuthPrograms, func(t *testing.T, p *program) {
+	inBothVersions(t, []*program{nginx}, func(t *testing.T, p *program) {
 		g, nodes := p.startWithMockNodes(t)
 		key := newKey()
 		nodes.set(failFirstCall(errLost))
@@ -93,27 +87,9 @@ func (p *program) filesOf(t *testing.T, commit string) map[string]string {
 	return texts
 }
 
-// Users copy the parts of the Caddyfile one by one, and may miss some in an upgrade.
-func TestPartlyUpgradedCaddyfile(t *testing.T) {
-	t.Parallel()
-	inBothVersions(t, []*program{caddy}, func(t *testing.T, p *program) {
-		part := func(texts map[string]string, name string) string {
-			_, rest, _ := strings.Cut(texts["Caddyfile"], "\n"+name+" {")
-			body, _, _ := strings.Cut(rest, "\n}")
-			return body
-		}
-		node, released := startNode(t), p.filesOf(t, beforeIdempotencyKeys)
-		for _, name := range []string{"(ask)", "(rate_limit)", "http://127.0.0.1:7078"} {
-			s := before(node.Addr(), node.HTTPAddr(), startAPI(t).at)
-			s.edits = []edit{{part(p.read(t), name), part(released, name)}}
-			t.Run(name, func(t *testing.T) { countsRepeatedRequests(t, p.start(t, s)) })
-		}
-	})
-}
-
 func TestLimitsApplyDuringARollback(t *testing.T) {
 	t.Parallel()
-	inBothVersions(t, forwardAuthPrograms, func(t *testing.T, p *program) {
+	inBothVersions(t, []*program{nginx}, func(t *testing.T, p *program) {
 		g, nodes := p.startWithMockNodes(t)
 		for i := range nodes.older {
 			nodes.older[i].Store(true)
@@ -128,36 +104,13 @@ func failAll(int, callCounts) error { return rpcerror.Unavailable("no leader") }
 
 func TestTriesAreCapped(t *testing.T) {
 	t.Parallel()
-	inBothVersions(t, forwardAuthPrograms, func(t *testing.T, p *program) {
+	inBothVersions(t, []*program{nginx}, func(t *testing.T, p *program) {
 		g, nodes := p.startWithMockNodes(t)
 		nodes.set(failAll)
 		g.sendNewKey(t)
-		limit := map[string]int{"nginx": 5, "caddy": 3, "haproxy": 3, "traefik": 5}[p.name]
+		const limit = 5
 		if calls := nodes.seen().total; calls > limit {
 			t.Errorf("the request made %d calls, want at most %d", calls, limit)
-		}
-	})
-}
-
-func TestRetryBudget(t *testing.T) {
-	t.Parallel()
-	const burst, requests = 10, 100
-	smallBurst := map[string]edit{
-		"haproxy": {"RETRY_BURST = 1000", "RETRY_BURST = 10", "\nglobal\n", "\nglobal\n  nbthread 1\n"},
-		"traefik": {"retryBurst    = 1000", "retryBurst = 10"},
-	}
-	inBothVersions(t, []*program{haproxy, traefik}, func(t *testing.T, p *program) {
-		g, nodes := p.startWithMockNodes(t, smallBurst[p.name])
-		nodes.set(drainFirstNode)
-		for range requests {
-			g.sendNewKey(t).wants(t, 200, "X-RateLimit-Remaining", "1")
-		}
-		nodes.set(failAll)
-		for range requests {
-			g.sendNewKey(t)
-		}
-		if retries := nodes.seen().total - requests; retries < requests/3 || retries > burst+requests/2 {
-			t.Errorf("%d requests made %d retries, want about half as many", requests, retries)
 		}
 	})
 }

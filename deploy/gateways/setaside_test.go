@@ -13,16 +13,10 @@ import (
 	"github.com/overten/sluice/internal/testkit/testwait"
 )
 
-// forOneNode has the edits of docs/gateway.md for a gateway that can call only one node.
-var forOneNode = map[string]edit{
-	"caddy":   {"health_uri /readyz", "health_uri /livez"},
-	"haproxy": {"httpchk GET /readyz", "httpchk GET /livez"},
-	"traefik": {"path: /readyz", "path: /livez"},
-	"envoy":   {"healthy_panic_threshold: {value: 0}", "healthy_panic_threshold: {value: 50}"},
-}
+// forOneNode is the edit of docs/gateway.md for an Envoy that can call only one node.
+var forOneNode = edit{"healthy_panic_threshold: {value: 0}", "healthy_panic_threshold: {value: 50}"}
 
-// Gateways with health checks avoid a node that is set aside, unless they have no other address. No
-// request fails meanwhile.
+// Envoy avoids a node that is set aside, unless it has no other address. No request fails meanwhile.
 func TestANodeIsSetAside(t *testing.T) {
 	nodes, all := startProcesses(t)
 	all.api = startAPI(t).at
@@ -30,20 +24,14 @@ func TestANodeIsSetAside(t *testing.T) {
 	grpcService := startService(t, all.grpc[2]).address
 	httpService := startService(t, all.http[2]).address
 	withChoice, withoutChoice := &day{t: t}, &day{t: t}
-	for _, p := range programs {
-		change, checksHealth := forOneNode[p.name]
-		if !checksHealth || p.sluice != "" {
-			continue
-		}
-		add := func(d *day, name string, s setup) {
-			d.gateways = append(d.gateways, &watched{gateway: p.start(t, s), policy: name})
-		}
-		one := before(all.grpc[2], all.http[2], all.api)
-		one.edits = []edit{change}
-		add(withChoice, "all nodes", all)
-		add(withoutChoice, "one node", one)
-		add(withoutChoice, "a Service", before(grpcService, httpService, all.api))
+	add := func(d *day, name string, s setup) {
+		d.gateways = append(d.gateways, &watched{gateway: envoy.start(t, s), policy: name})
 	}
+	one := before(all.grpc[2], all.http[2], all.api)
+	one.edits = []edit{forOneNode}
+	add(withChoice, "all nodes", all)
+	add(withoutChoice, "one node", one)
+	add(withoutChoice, "a Service", before(grpcService, httpService, all.api))
 
 	withChoice.play("slow", 0, 0, slow.stutterUntilSetAside)
 	testwait.Until(t, "the slow node gets no calls", func() bool {

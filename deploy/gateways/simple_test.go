@@ -6,27 +6,18 @@ import (
 	"encoding/json"
 	"net"
 	"net/http"
-	"os"
 	"os/exec"
-	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 )
 
 // simplePrograms returns the proxies with the files of simple/, which forward to sluice gateway.
-func simplePrograms(t *testing.T) (simple []*program) {
+func simplePrograms(t *testing.T) []*program {
 	t.Helper()
-	sluice := sluiceBinary(t)
-	for _, p := range []program{*caddy, *haproxy, *traefik} {
-		p.sluice, p.texts = sluice, map[string]string{}
-		for _, name := range p.files {
-			if text, err := os.ReadFile(filepath.Join("simple", name)); err == nil {
-				p.texts[name] = string(text)
-			}
-		}
-		simple = append(simple, &p)
+	simple := withFilesIn(t, "simple", caddy, haproxy, traefik)
+	for _, p := range simple {
+		p.sluice = sluiceBinary(t)
 	}
 	return simple
 }
@@ -138,15 +129,20 @@ func TestSimpleSetupBehindALoadBalancer(t *testing.T) {
 	})
 }
 
-// The manual's snippets for the simple setup are parts of the files that the tests run.
-func TestManualShowsTheSimpleFiles(t *testing.T) {
-	for proxy, file := range map[string]string{"Caddy": "Caddyfile", "HAProxy": "haproxy.cfg", "Traefik": "traefik.yaml"} {
-		page := "../../docs/gateways/" + strings.ToLower(proxy) + ".md"
-		texts := (&program{files: []string{page, "simple/" + file}}).read(t)
-		snippet := regexp.MustCompile("(?s)```\\w*\n(.+?)```").FindStringSubmatch(texts[page])
-		words := func(text string) string { return strings.Join(strings.Fields(text), " ") }
-		if snippet == nil || !strings.Contains(words(texts["simple/"+file]), words(snippet[1])) {
-			t.Errorf("simple/%s lacks the manual's snippet %q", file, snippet)
+// The manual's snippets are parts of the files that the tests run.
+func TestManualShowsTheFiles(t *testing.T) {
+	words := func(text string) string { return strings.Join(strings.Fields(text), " ") }
+	for _, c := range []struct{ page, text, file string }{
+		{"caddy.md", "127.0.0.1:8081", "simple/Caddyfile"},
+		{"haproxy.md", "127.0.0.1:8081", "simple/haproxy.cfg"},
+		{"traefik.md", "127.0.0.1:8081", "simple/traefik.yaml"},
+		{"caddy.md", "/v1/auth", "forward-auth/Caddyfile"},
+		{"traefik.md", "/v1/auth", "forward-auth/traefik.yaml"},
+	} {
+		snippet := recipe(t, "../../docs/gateways/"+c.page, c.text)
+		file := (&program{files: []string{c.file}}).read(t)[c.file]
+		if !strings.Contains(words(file), words(snippet)) {
+			t.Errorf("%s lacks the manual's snippet %q", c.file, snippet)
 		}
 	}
 }

@@ -85,12 +85,14 @@ func recipe(t *testing.T, page, text string) string {
 // servedBy returns the program with the site's configuration in place of its own.
 func (s site) servedBy(t *testing.T, p program) *program {
 	t.Helper()
+	const traefikPage = "../../docs/gateways/traefik.md"
+	manual := partOf((&program{files: []string{traefikPage}}).read(t))
 	funcs := template.FuncMap{
-		"copy":   partOf(p.read(t)),
-		"sample": partOf(traefik.read(t)), // also for the simple setup
-		"recipe": func(page, text string) string { return recipe(t, page, text) },
+		"traefikPage": func(from, until string) (string, error) { return manual(traefikPage, from, until) },
+		"copy":        partOf(p.read(t)),
+		"recipe":      func(page, text string) string { return recipe(t, page, text) },
 	}
-	s.Spellings = (s.Sample || s.Simple) && !p.isTraefik2()
+	s.Spellings = s.Simple && !p.isTraefik2()
 	templates := template.Must(template.New("").Funcs(funcs).ParseGlob("testdata/site/*"))
 	p.texts = p.read(t)
 	for name := range p.texts {

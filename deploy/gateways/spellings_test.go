@@ -77,7 +77,9 @@ func TestPathSpellings(t *testing.T) {
 			appliesRoutesToSpellings(t, p, before(guarded.Addr(), guarded.HTTPAddr(), s.api))
 		})
 		t.Run("exemptions", func(t *testing.T) { exemptsOnlyExactSpellings(t, p, s) })
-		t.Run("fail closed", func(t *testing.T) { failsClosedForSpellings(t, p, s.api) })
+		if p.name == "nginx" {
+			t.Run("fail closed", func(t *testing.T) { failsClosedForSpellings(t, p, s.api) })
+		}
 	})
 }
 
@@ -95,9 +97,6 @@ func appliesRoutesToSpellings(t *testing.T, p *program, s setup) {
 		if got := g.treats(t, path, countedOnce); got != path {
 			t.Errorf("%s: the API got %s", path, got)
 		}
-	}
-	if p.name == "caddy" {
-		g.treats(t, "/api/items/"+strings.Repeat("a", 9000), rejected)
 	}
 	const respelledRun = "/api/Runs;v=1/AbC%2Fd"
 	if got := g.treats(t, respelledRun, startedRun); got != respelledRun {
@@ -126,20 +125,10 @@ func limitsSpellingsInASite(t *testing.T, p *program, s setup) {
 // recipe, the rule is for the whole prefix, which is easier to abuse.
 func exemption(t *testing.T, p *program) edit {
 	t.Helper()
-	above := func(text, lines string) edit { return edit{text, lines + text} }
-	switch p.name {
-	case "nginx":
+	if p.name == "nginx" {
 		return inServer(recipe(t, "../../docs/gateways/nginx.md", "/api/health"))
-	case "caddy":
-		return above("@api expression", "@health expression `{uri}.startsWith(\"/api/health\")`\n"+
-			"handle @health {\nreverse_proxy 127.0.0.1:9000\n}\n")
-	case "haproxy":
-		rules := above("default_backend app", recipe(t, "README.md", "use_backend app"))
-		backend := above("\nbackend app\n", "\nbackend pages\n  server app 127.0.0.1:9000")
-		return slices.Concat(rules, backend, edit{"# Exceptions go here, such as:", "", "{ path /api/", "{ path_beg /api/"})
-	case "traefik":
-		return above("    runs:\n", "    health: {rule: PathPrefix(`/api/health`), service: api}\n")
 	}
+	above := func(text, lines string) edit { return edit{text, lines + text} }
 	return above("- match: {prefix: /api/}\n", "- {match: {prefix: /api/health}, route: {cluster: app}, typed_per_filter_config: "+
 		`{envoy.filters.http.ext_authz: {"@type": type.googleapis.com/envoy.config.route.v3.FilterConfig, disabled: true}}}`+
 		"\n"+strings.Repeat(" ", 24))
@@ -158,21 +147,11 @@ func exemptsOnlyExactSpellings(t *testing.T, p *program, s setup) {
 	}
 }
 
-// paymentRecipes say where the manual shows how to fail closed for /api/payments/, and above which
-// text of the sample the lines go.
-var paymentRecipes = map[string]struct{ page, text, above string }{
-	"nginx":   {"../../docs/gateways/nginx.md", "payments", "location /api/ {"},
-	"caddy":   {"README.md", "@payments", "import only_in_outage"},
-	"haproxy": {"README.md", "lua.refuse", "acl decided"},
-}
-
+// The manual shows how nginx fails closed for /api/payments/ only.
 func failsClosedForSpellings(t *testing.T, p *program, api string) {
-	r, found := paymentRecipes[p.name]
-	if !found {
-		t.Skip("it can't fail closed for one path")
-	}
+	const location = "location /api/ {"
 	s := before(freeAddress(t), freeAddress(t), api)
-	s.edits = []edit{{r.above, recipe(t, r.page, r.text) + r.above}}
+	s.edits = []edit{{location, recipe(t, "../../docs/gateways/nginx.md", "payments") + location}}
 	g := p.start(t, s)
 	g.treats(t, "/api/paymentsfoo", uncounted)
 	g.treatsSpellings(t, "payments", failedClosed)

@@ -14,9 +14,6 @@ const (
 	failClosed = "fail closed"
 )
 
-// passesWhileNodesAreReady is the name, for program.cannot, of failing open although nodes pass their health checks.
-const passesWhileNodesAreReady = "fail open while nodes are ready"
-
 // strange is what limiters do that decide nothing.
 var strange = []struct {
 	name string
@@ -42,13 +39,9 @@ func TestUndecided(t *testing.T) {
 				}
 				g := p.startWithoutKeysInLog(t, s)
 				g.api = api
-				whileReady := check
-				if !p.can(t, passesWhileNodesAreReady) {
-					whileReady = failsClosed
-				}
 				for _, s := range strange {
 					limiter.does.Store(s.does)
-					t.Run(name+", limiter "+s.name, func(t *testing.T) { whileReady(t, g) })
+					t.Run(name+", limiter "+s.name, func(t *testing.T) { check(t, g) })
 				}
 				limiter.stop()
 				t.Run(name+", limiter is gone", func(t *testing.T) { check(t, g) })
@@ -84,10 +77,6 @@ func TestRequestsAtOnceAreBounded(t *testing.T) {
 			s := before(limiter.grpcAt, limiter.httpAt, startAPI(t).at)
 			s.edits = []edit{p.sixAtOnce}
 			g := p.startWithoutKeysInLog(t, s)
-			want := http.StatusOK
-			if !p.can(t, passesWhileNodesAreReady) {
-				want = http.StatusServiceUnavailable
-			}
 			limiter.does.Store(hangs)
 			var all sync.WaitGroup
 			for range 60 {
@@ -97,7 +86,7 @@ func TestRequestsAtOnceAreBounded(t *testing.T) {
 						t.Error(err)
 						return
 					}
-					a.wants(t, want, "X-RateLimit-Remaining", "")
+					a.wants(t, http.StatusOK, "X-RateLimit-Remaining", "")
 				})
 			}
 			all.Wait()
@@ -139,9 +128,6 @@ func TestOpenStreamsLeaveRoomForOtherRequests(t *testing.T) {
 func TestAPIIsGone(t *testing.T) {
 	for _, p := range programs {
 		t.Run(p.name, func(t *testing.T) {
-			if !p.can(t, "the API is gone") {
-				return
-			}
 			t.Parallel()
 			node := startNode(t)
 			tellsThatTheAPIIsGone(t, p.start(t, before(node.Addr(), node.HTTPAddr(), freeAddress(t))))

@@ -5,34 +5,36 @@ package gateways_test
 import (
 	"os"
 	"path/filepath"
-	"regexp"
-	"strings"
 	"testing"
 )
+
+// Users keep the gateway files that they have edited, through any number of upgrades. These are the
+// commits of the releases that such files come from.
+const (
+	beforeAllowance       = "00633dd"
+	beforeIdempotencyKeys = "df4ad5c7"
+)
+
+var releases = []string{beforeAllowance, "a6f9c3d4", beforeIdempotencyKeys, "02dab17f", "fe7ecd10", "5c8858a6"}
 
 // inBothVersions runs a test for the old and the current version of each program. All other tests
 // use only the current version.
 func inBothVersions(t *testing.T, list []*program, test func(*testing.T, *program)) {
 	for _, p := range list {
-		name, old := p.name, p.name
+		name := p.name
 		if p.sluice != "" {
 			name += "-simple"
 		}
-		if name == "traefik-simple" {
-			old = "traefik2" // too old for the sample, and still in wide use
-		}
-		for version, file := range map[string]string{"old": old, "current": p.name} {
+		for _, version := range []string{"old", "current"} {
 			t.Run(name+"/"+version, func(t *testing.T) {
 				t.Parallel()
 				inVersion := *p
-				inVersion.path = installed(t, version, file)
+				inVersion.path = installed(t, version, p.name)
 				test(t, &inVersion)
 			})
 		}
 	}
 }
-
-func (p *program) isTraefik2() bool { return filepath.Base(p.path) == "traefik2" }
 
 // installed returns the path of a gateway that the script "install" has installed.
 func installed(t *testing.T, version, name string) string {
@@ -51,17 +53,4 @@ func builtFile(t *testing.T, file, target string) string {
 		t.Fatalf("%v: run make %s", err, target)
 	}
 	return path
-}
-
-// releases returns the commits of all releases of Sluice, oldest first.
-func releases(t *testing.T) []string {
-	t.Helper()
-	makefile, err := os.ReadFile("../../Makefile")
-	if err != nil {
-		t.Fatal(err)
-	}
-	commits := func(variable string) []string {
-		return strings.Fields(string(regexp.MustCompile(`(?m)^` + variable + ` \?= (.+)`).FindSubmatch(makefile)[1]))
-	}
-	return append(commits("EARLIER"), commits("BASE")...)
 }

@@ -105,17 +105,10 @@ func (c *speedCommand) run(ctx context.Context) (err error) {
 func (c *speedCommand) turn(ctx context.Context, target stack.Target, nth int) (t turn, err error) {
 	steps := []func() error{
 		func() error { return c.measurePlain(ctx, target, &t.plain) },
-		func() error { return c.measureLimited(ctx, (*stack.Stack).Launch, target, c.version(), &t.today) },
-	}
-	if target.Simple {
-		steps = append(steps, func() error {
-			return c.measureLimited(ctx, (*stack.Stack).LaunchSimple, target, c.version(), &t.simple)
-		})
+		func() error { return c.measureLimited(ctx, target, c.version(), &t.today) },
 	}
 	if c.before != "" {
-		steps = append(steps, func() error {
-			return c.measureLimited(ctx, (*stack.Stack).Launch, target, c.beforeVersion(), &t.before)
-		})
+		steps = append(steps, func() error { return c.measureLimited(ctx, target, c.beforeVersion(), &t.before) })
 	}
 	if nth%2 == 1 {
 		slices.Reverse(steps)
@@ -150,14 +143,11 @@ func (c *speedCommand) measurePlain(ctx context.Context, target stack.Target, re
 	return err
 }
 
-// A launcher starts a target in one of its setups.
-type launcher func(*stack.Stack, stack.Target) (*stack.Gateway, error)
-
-func (c *speedCommand) measureLimited(ctx context.Context, launch launcher, target stack.Target, v stack.Version, result *limited) (err error) {
+func (c *speedCommand) measureLimited(ctx context.Context, target stack.Target, v stack.Version, result *limited) (err error) {
 	if err := c.use(ctx, v); err != nil {
 		return err
 	}
-	g, err := launch(c.stack, target)
+	g, err := c.stack.Launch(target)
 	if err != nil {
 		return err
 	}

@@ -48,14 +48,10 @@ type limited struct{ allowed, denied sample }
 type turn struct {
 	plain         sample
 	today, before limited
-	simple        limited // zero if the gateway has no simple setup
 }
 
 func (t turn) String() string {
 	text := fmt.Sprintf("plain %.0f, allowed %.0f, denied %.0f", t.plain.rate, t.today.allowed.rate, t.today.denied.rate)
-	if t.simple != (limited{}) {
-		text += fmt.Sprintf("; simple setup: allowed %.0f, denied %.0f", t.simple.allowed.rate, t.simple.denied.rate)
-	}
 	if t.before != (limited{}) {
 		text += fmt.Sprintf("; before: allowed %.0f, denied %.0f", t.before.allowed.rate, t.before.denied.rate)
 	}
@@ -63,7 +59,7 @@ func (t turn) String() string {
 }
 
 func (t turn) unexpected() (sum int) {
-	for _, s := range []sample{t.plain, t.today.allowed, t.today.denied, t.before.allowed, t.before.denied, t.simple.allowed, t.simple.denied} {
+	for _, s := range []sample{t.plain, t.today.allowed, t.today.denied, t.before.allowed, t.before.denied} {
 		sum += s.unexpected
 	}
 	return sum
@@ -87,7 +83,6 @@ func writeSpeed(w io.Writer, results []speedResult, withBefore bool) {
 		{"allowed / without", func(t turn) float64 { return t.today.allowed.rate / t.plain.rate }},
 		{"denied", func(t turn) float64 { return t.today.denied.rate }},
 	})
-	writeSimple(w, results)
 	checks := []column{
 		{"allowed", func(t turn) float64 { return t.today.allowed.checks }},
 		{"denied", func(t turn) float64 { return t.today.denied.checks }},
@@ -111,21 +106,6 @@ func writeSpeed(w io.Writer, results []speedResult, withBefore bool) {
 			fmt.Fprintf(w, "\n%s: %d requests got an unexpected response or none, and are not in the rates.\n", r.gateway, unexpected)
 		}
 	}
-}
-
-// writeSimple compares the simple setup with the sample, for the gateways that have both.
-func writeSimple(w io.Writer, results []speedResult) {
-	results = slices.DeleteFunc(slices.Clone(results), func(r speedResult) bool { return r.turns[0].simple == limited{} })
-	if len(results) == 0 {
-		return
-	}
-	writeColumns(w, "Requests a second in the simple setup", results, []column{
-		{"allowed", func(t turn) float64 { return t.simple.allowed.rate }},
-		{"allowed / sample", func(t turn) float64 { return t.simple.allowed.rate / t.today.allowed.rate }},
-		{"denied", func(t turn) float64 { return t.simple.denied.rate }},
-		{"denied / sample", func(t turn) float64 { return t.simple.denied.rate / t.today.denied.rate }},
-		{"calls to nodes for each 100 allowed", func(t turn) float64 { return t.simple.allowed.checks }},
-	})
 }
 
 // writeColumns writes a table with a row for each gateway.

@@ -33,15 +33,3 @@ func TestRatiosAreComputedWithinTurns(t *testing.T) {
 		t.Errorf("the report lacks %q:\n%s", want, &report)
 	}
 }
-
-func TestSimpleSetupIsComparedWithTheSample(t *testing.T) {
-	today := limited{allowed: sample{rate: 1000}}
-	var report strings.Builder
-	writeSimple(&report, []speedResult{
-		{"nginx", []turn{{today: today}}},
-		{"caddy", []turn{{today: today, simple: limited{allowed: sample{rate: 1500}}}}},
-	})
-	if text := report.String(); strings.Contains(text, "nginx") || !strings.Contains(text, "| caddy | 1500") || !strings.Contains(text, "| 1.5") {
-		t.Errorf("want only Caddy, with the ratio 1.5:\n%s", text)
-	}
-}

@@ -17,8 +17,6 @@ type subject struct {
 	// It is built on a client of Sluice, which does not mistake its own delays for an outage. So
 	// while nodes run, next to nothing passes undecided, however long the flood is.
 	ownClient bool
-	// It has no counter for each key, so it may reject the quiet customer together with the overflow.
-	indiscriminate bool
 	// It runs on one thread, and a third of the connections already keep it busy for a second.
 	oneThread bool
 	// It differs from another subject only in an outage, so it is flooded only then.
@@ -39,9 +37,6 @@ func lacksAllowance(s subject) bool { return !hasAllowance(s) }
 
 var subjects = []subject{
 	{Target: stack.Nginx},
-	{Target: stack.Caddy, outage: passAll, indiscriminate: true},
-	{Target: stack.HAProxy},
-	{Target: stack.Traefik},
 	{Target: stack.Envoy},
 	{Target: stack.Sluice, outage: passAll, ownClient: true},
 	{Target: stack.SluiceClosed, outage: passNone, ownClient: true},

@@ -136,9 +136,6 @@ const shortestTimeout = time.Second
 
 func (t trial) judgeQuiet(o outcome, v *verdict) {
 	s := t.subject
-	if s.indiscriminate {
-		return
-	}
 	want := http.StatusOK
 	if s.outage == passNone && t.variant.nodes == allStopped {
 		want = http.StatusServiceUnavailable

@@ -51,7 +51,6 @@ func TestJudge(t *testing.T) {
 		{"nginx", "stopped", 10, 0, 503, 0, broken},
 		{"nginx", "random", 0, 1000, 503, 0, ok},
 		{"nginx", "random", 0, 500, 503, 0, broken},
-		{"caddy", "busy", 10, 0, 503, 0, ok},
 		{"sluice-closed", "busy", 10, 0, 503, 0, slow},
 		{"sluice-closed", "frozen", 10, 0, 503, 0, ok},
 		{"sluice-closed", "stopped", 0, 0, 503, 0, ok},

@@ -29,7 +29,12 @@ type Gateway struct {
 }
 
 // Launch starts a target. It may not listen yet: see [Gateway.Await].
-func (s *Stack) Launch(t Target) (*Gateway, error) { return s.launch(t, Address, false) }
+func (s *Stack) Launch(t Target) (*Gateway, error) {
+	if t.simple {
+		return s.launchSimple(t)
+	}
+	return s.launch(t, Address, false)
+}
 
 // LaunchAt is Launch with another address, so that gateways can run side by side. Only Envoy and
 // `sluice gateway` can be moved.
@@ -40,15 +45,15 @@ func (s *Stack) LaunchAt(t Target, address string) (*Gateway, error) {
 // LaunchPlain starts the program of a gateway as a plain proxy, which calls no node.
 func (s *Stack) LaunchPlain(t Target) (*Gateway, error) { return s.launch(t, Address, true) }
 
-// LaunchSimple starts the simple setup of a target: `sluice gateway`, and the target in front of it.
-func (s *Stack) LaunchSimple(t Target) (*Gateway, error) {
+// launchSimple starts the simple setup of a target: `sluice gateway`, and the target in front of it.
+func (s *Stack) launchSimple(t Target) (*Gateway, error) {
 	simple := *s
 	simple.config.Files = filepath.Join(s.config.Files, "simple")
 	behind, err := simple.LaunchAt(Target{Name: Sluice.Name, prepare: behindProxy}, behindAddress)
 	if err != nil {
 		return nil, err
 	}
-	g, err := simple.Launch(t)
+	g, err := simple.launch(t, Address, false)
 	if err != nil {
 		return nil, errors.Join(err, behind.Close())
 	}

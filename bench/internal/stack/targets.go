@@ -21,7 +21,7 @@ var embedded embed.FS
 // A Target is something that limits requests to an API: a gateway, or an app with a middleware.
 type Target struct {
 	Name   string
-	Simple bool // it has a simple setup, in which it only forwards to `sluice gateway`
+	simple bool // it runs in the simple setup, and only forwards to `sluice gateway`
 	app    bool // it is the API itself
 
 	// prepare writes what the target needs into the launch's folder, and returns its command line.
@@ -40,9 +40,9 @@ type launch struct {
 // The targets. All fail open, except SluiceClosed.
 var (
 	Nginx        = Target{Name: "nginx", prepare: nginx}
-	Caddy        = Target{Name: "caddy", Simple: true, prepare: caddy}
-	HAProxy      = Target{Name: "haproxy", Simple: true, prepare: haproxy}
-	Traefik      = Target{Name: "traefik", Simple: true, prepare: traefik}
+	Caddy        = Target{Name: "caddy", simple: true, prepare: caddy}
+	HAProxy      = Target{Name: "haproxy", simple: true, prepare: haproxy}
+	Traefik      = Target{Name: "traefik", simple: true, prepare: traefik}
 	Envoy        = Target{Name: "envoy", prepare: envoy}
 	Sluice       = Target{Name: "sluice", prepare: sluiceGateway("fail: open\n")}
 	SluiceClosed = Target{Name: "sluice-closed", prepare: sluiceGateway("fail: closed\n")}

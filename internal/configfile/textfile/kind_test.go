@@ -10,8 +10,8 @@ import (
 func TestKind(t *testing.T) {
 	for path, want := range map[string]string{
 		"docs/policy.yaml": Policy, "docs/gateway.yaml": GatewayConfig, "deploy/gateways/ratelimit.yaml": RateLimit,
-		"deploy/gateways/envoy.yaml": "an Envoy configuration", "deploy/gateways/nginx.conf": "nginx", "deploy/gateways/Caddyfile": "Caddy",
-		"deploy/gateways/haproxy.cfg": "HAProxy", "deploy/gateways/traefik.yaml": "Traefik", "deploy/gateways/traefik-static.yaml": "Traefik",
+		"deploy/gateways/envoy.yaml": "an Envoy configuration", "deploy/gateways/nginx.conf": "nginx", "deploy/gateways/simple/Caddyfile": "Caddy",
+		"deploy/gateways/simple/haproxy.cfg": "HAProxy", "deploy/gateways/simple/traefik.yaml": "Traefik", "deploy/gateways/simple/traefik-static.yaml": "Traefik",
 		"deploy/chart/values.yaml": "Helm", "go.mod": "",
 	} {
 		data, err := os.ReadFile("../../../" + path)

@@ -1,6 +1,4 @@
 # Traefik serves no files, so the test runs a file server.
-{{if .Spellings}}{{sample "traefik.yaml" "# {{define" "http:"}}{{end}}
-{{define "middlewares"}}{{if .Sample}}, limit, tell, hide{{end}}{{end}}
 http:
   routers:
     pages: {rule: PathPrefix(`/`), middlewares: [cors], service: pages}
@@ -10,37 +8,28 @@ http:
     admin: {rule: PathPrefix(`/admin/`), middlewares: [password], service: pages}
     internal: {rule: PathPrefix(`/internal/`), middlewares: [office], service: pages}
 
-    api: {rule: PathPrefix(`/api/`), middlewares: [cors, error-page{{template "middlewares" .}}], service: api}
-    api-admin: {rule: PathPrefix(`/api/admin/`), middlewares: [password{{template "middlewares" .}}], service: api}
-    api-internal: {rule: PathPrefix(`/api/internal/`), middlewares: [office{{template "middlewares" .}}], service: api}
+    api: {rule: PathPrefix(`/api/`), middlewares: [cors, error-page], service: api}
+    api-admin: {rule: PathPrefix(`/api/admin/`), middlewares: [password], service: api}
+    api-internal: {rule: PathPrefix(`/api/internal/`), middlewares: [office], service: api}
     v1:
       rule: PathPrefix(`/v1/`)
-      middlewares: [cors, to-items{{template "middlewares" .}}]
+      middlewares: [cors, to-items]
       service: api
-{{if .Sample}}
-      entryPoints: [site, limiter] # as if asDefault were missing; this rule also matches /v1/auth
-    {{copy "traefik.yaml" "limiter:\n" "\n  middlewares:"}}
-{{end}}
 {{if .Spellings}}
-    {{sample "traefik.yaml" "respelled:\n" "limiter:\n"}}
+    {{traefikPage "respelled:\n" "\n  middlewares:"}}
 {{end}}
   middlewares:
+{{if .Spellings}}
+    {{traefikPage "not-found:" "\n"}}
+{{end}}
     cors: {headers: {accessControlAllowOriginList: ["https://shop.example"], accessControlExposeHeaders: [{{.Exposed}}]}}
     to-new: {replacePath: {path: /new}}
     to-items: {replacePath: {path: /api/items}}
     error-page: {errors: {status: ["404", "502"], service: files, query: /static/error.html}}
     password: {basicAuth: {usersFile: {{.Root}}/passwords}}
     office: {ipAllowList: {sourceRange: [192.0.2.0/24]}}
-{{if .Sample}}
-    {{copy "traefik.yaml" "strip:" "\n  services:"}}
-{{else if .Spellings}}
-    {{sample "traefik.yaml" "not-found:" "\n"}}
-{{end}}
   services:
     api: {loadBalancer: {servers: [{url: "http://{{.API}}"}]}}
     pages: {loadBalancer: {servers: [{url: "http://127.0.0.1:9000"}]}}
     broken: {loadBalancer: {servers: [{url: "http://127.0.0.1:9001"}]}}
     files: {loadBalancer: {servers: [{url: "{{.FileServer}}"}]}}
-{{if .Sample}}
-    {{copy "traefik.yaml" "nodes:\n      loadBalancer" ""}}
-{{end}}
