@@ -147,10 +147,10 @@ func TestMakeDeb(t *testing.T) {
 	tmp := t.TempDir()
 	writeProgram(t, filepath.Join(tmp, "go"), strings.Replace(quickGo, `exec go "$@"`, `{ [ "$1" = env ] && exec go "$@"; exit 1; }`, 1))
 	shell(t, "../..", `git clone --quiet --shared . "$TO/clone"`, "TO="+tmp)
-	got := shell(t, filepath.Join(tmp, "clone"), `mkdir -p bin/dist && touch bin/dist/sluice_0.1.0_$ARCH.deb && make deb >&2
+	got := shell(t, filepath.Join(tmp, "clone"), `mkdir -p bin/dist && touch bin/dist/sluice_0.6.0_$ARCH.deb && make deb >&2
 		ls bin/dist; dpkg-deb --fsys-tarfile bin/dist/sluice_$(cat cmd/sluice/VERSION)_*.deb | tar -xO ./usr/bin/sluice | cut -d' ' -f1`, "GO="+filepath.Join(tmp, "go"), "ARCH="+runtime.GOARCH)
 	version := strings.TrimSpace(shell(t, "../..", "cat cmd/sluice/VERSION"))
-	if want := "sluice_0.1.0_" + runtime.GOARCH + ".deb\nsluice_" + version + "_" + runtime.GOARCH + ".deb\nlinux/" + runtime.GOARCH + "\n"; got != want {
+	if want := "sluice_0.6.0_" + runtime.GOARCH + ".deb\nsluice_" + version + "_" + runtime.GOARCH + ".deb\nlinux/" + runtime.GOARCH + "\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -229,20 +229,16 @@ func TestChartAcceptsEverySettingOfTheGateway(t *testing.T) {
 	}
 }
 
-// helm upgrade --reuse-values leaves out the gateway's defaults.
-func TestGatewayHasItsDefaultsWithOlderValues(t *testing.T) {
-	const customers = "policy: {document: {key_lookup: {url: 'https://app/keys'}}}\n"
-	for _, turnOn := range []string{gatewayWith(""), customers + gatewayWith("upstreamKey: {name: a}, nodes: {token: {name: b}}")} {
-		c := must(loader.Load(chart))(t)
-		want := must(renderChart(c, read(t, turnOn)))(t)
-		c.Values = nil
-		if err := yaml.UnmarshalStrict(must(os.ReadFile("testdata/released-values.yaml"))(t), &c.Values); err != nil {
-			t.Fatal(err)
-		}
-		for name, got := range must(renderChart(c, read(t, turnOn)))(t) {
-			if strings.Contains(name, "/gateway/") && got != want[name] {
-				t.Errorf("%s:\n%s\nwant:\n%s", name, got, want[name])
-			}
+// Helm removes the default of a value that is null, which a section without lines is too.
+func TestEmptyGatewaySectionsChangeNothing(t *testing.T) {
+	c := must(loader.Load(chart))(t)
+	for empty, absent := range map[string]string{
+		gatewayWith("config: null, upstreamKey: null"): gatewayWith(""),
+		"gateway: null": "{}",
+	} {
+		got, want := must(renderChart(c, read(t, empty)))(t), must(renderChart(c, read(t, absent)))(t)
+		if !maps.Equal(got, want) {
+			t.Errorf("%s changes what the chart renders", empty)
 		}
 	}
 }

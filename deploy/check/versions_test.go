@@ -10,7 +10,6 @@ import (
 	"helm.sh/helm/v4/pkg/chart/common"
 	helmchart "helm.sh/helm/v4/pkg/chart/v2"
 	"helm.sh/helm/v4/pkg/chart/v2/loader"
-	"sigs.k8s.io/yaml"
 )
 
 // minKubernetes returns the oldest release that the chart can be installed on: Chart.yaml names it.
@@ -64,28 +63,6 @@ func TestLinesNameTheVersionThatTheyNeed(t *testing.T) {
 			if !strings.Contains(lines[i], version) {
 				t.Errorf("%s: %q does not name %s", test.file, lines[i], version)
 			}
-		}
-	}
-}
-
-// helm upgrade --reuse-values gives the chart all values of the release that it replaces, and none that
-// were added since. testdata/released-values.yaml has those of the first release.
-func TestValuesOfAnOlderReleaseRender(t *testing.T) {
-	c, err := loader.Load(chart)
-	if err != nil {
-		t.Fatal(err)
-	}
-	released, err := os.ReadFile("testdata/released-values.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	c.Values = nil
-	if err := yaml.UnmarshalStrict(released, &c.Values); err != nil {
-		t.Fatal(err)
-	}
-	for _, file := range samples(t) {
-		if _, err := renderChart(c, values(t, file)); err != nil {
-			t.Errorf("%s: %v", file, err)
 		}
 	}
 }

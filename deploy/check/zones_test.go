@@ -21,7 +21,7 @@ func zoneSources(container *core.Container) (sources []string) {
 	return sources
 }
 
-// The zone is a variable, because an image of 0.3.0 would exit on the flag. Machines without a zone must still get pods.
+// The zone is a variable, which extraEnv can replace. Machines without a zone must still get pods.
 func TestNodesTakeTheZoneFromTheirPod(t *testing.T) {
 	each(t, func(t *testing.T, all []object) {
 		set, container := nodes(t, all)

@@ -12,25 +12,12 @@ labels:
 {{- end -}}
 
 {{/*
-The gateway's values, as YAML. `helm upgrade --reuse-values` leaves out new defaults, so those that
-aren't empty are repeated here. The TLS and token settings under `nodes` are resolved against the nodes' own.
+The gateway's values, as YAML, with the defaults that depend on other values. The TLS and token
+settings under `nodes` are resolved against the nodes' own.
 */}}
 {{- define "sluice.gateway" -}}
-{{- $defaults := dict
-  "replicas" 2
-  "drainTimeoutSeconds" 30
-  "config" dict
-  "upstreamKey" (dict "key" "key")
-  "service" (dict "type" "ClusterIP")
-  "nodes" (dict "token" (dict "key" "token"))
-  "networkPolicy" (dict "clients" "any" "egress" "any")
-  "resources" (dict "requests" (dict "cpu" "500m" "memory" "512Mi") "limits" (dict "memory" "3Gi"))
--}}
-{{- /* If the values have the chart's other defaults, these two are missing because they were set to null. */ -}}
-{{- if hasKey .Values.gateway "podLabels" | and (hasKey .Values.gateway "drainTimeoutSeconds") -}}
-{{- $defaults = omit $defaults "replicas" "resources" -}}
-{{- end -}}
-{{- $gateway := mergeOverwrite $defaults (deepCopy .Values.gateway) -}}
+{{- /* Helm removes a value that is null, such as a `config:` whose lines are all commented out. */ -}}
+{{- $gateway := merge (deepCopy .Values.gateway) (dict "config" dict "upstreamKey" dict) -}}
 {{- /*
 A cloud's load balancer learns from its health checks which machines have a gateway. With their default
 settings, that takes up to 60 s for a pod that stops, and about 20 s for a new one.

@@ -3,7 +3,6 @@ What the values say about key lookups, as YAML:
   files:       the mounted files, by the field of key_lookup that names them
   port:        the application's port for the network policy, or 0 if it is unknown
   changesPort: the same for the feed of changes, or 0 if the feed needs no port of its own
-policy.lookup may be missing, because `helm upgrade --reuse-values` leaves out new defaults.
 */}}
 {{- define "sluice.lookup" -}}
 {{- $values := .Values.policy.lookup | default dict -}}

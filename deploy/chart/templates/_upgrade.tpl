@@ -25,8 +25,7 @@ running objects, so it does nothing in helm template. deploy/upgrade-check does 
 {{- if and (or $network.operators (not $network.enabled)) (not (or .Values.secrets.adminTokens.name .Values.tls.admin.clientCA (contains "admin-token-file" $extra))) }}
 - secrets.adminTokens: without it, other pods now get only probes and metrics from the admin port. If they run sluice commands or open the status page, set it and serviceMonitor.token. kubectl exec and port-forward need no change.
 {{- end }}
-{{- $gateway := include "sluice.gateway" . | fromYaml -}}
-{{- if and $gateway.enabled $gateway.upstreamKey.name (or .Values.policy.existingConfigMap (not (.Values.policy.document).require_known_keys)) }}
+{{- if and (.Values.gateway).enabled (.Values.gateway.upstreamKey).name (or .Values.policy.existingConfigMap (not (.Values.policy.document).require_known_keys)) }}
 - gateway.upstreamKey: only customers get this key now, and other keys get 401. Make sure that the policy lists or looks up every caller's key.
 {{- end }}
 {{- range $name := .Values.tls.gateways.allow }}
