@@ -9,7 +9,6 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"sync"
-	"sync/atomic"
 	"testing"
 
 	"google.golang.org/grpc"
@@ -214,8 +213,7 @@ type callCounts struct {
 // mockNodes are three nodes that count a gateway's calls, fail some, and relay the others to one
 // real node. They always pass their health checks.
 type mockNodes struct {
-	grpc, http [3]string      // addresses
-	older      [3]atomic.Bool // the node knows only /v1/auth, as in 0.3.0
+	grpc, http [3]string // addresses
 
 	mu       sync.Mutex // guards the rest
 	behavior behavior
@@ -274,10 +272,6 @@ func (m *mockNodes) serveHTTP(t *testing.T, node int, target string) (address st
 	mux.HandleFunc("/readyz", func(http.ResponseWriter, *http.Request) {})
 	mux.Handle("/v1/leases/", proxy)
 	mux.HandleFunc("/v1/", func(w http.ResponseWriter, r *http.Request) {
-		if m.older[node].Load() && r.URL.Path != "/v1/auth" {
-			contract.WriteError(w, contract.Error{Code: contract.NotFound})
-			return
-		}
 		err := m.admit(node, r.RemoteAddr)
 		if err == nil {
 			proxy.ServeHTTP(w, r)

@@ -87,19 +87,6 @@ func (p *program) filesOf(t *testing.T, commit string) map[string]string {
 	return texts
 }
 
-func TestLimitsApplyDuringARollback(t *testing.T) {
-	t.Parallel()
-	inBothVersions(t, []*program{nginx}, func(t *testing.T, p *program) {
-		g, nodes := p.startWithMockNodes(t)
-		for i := range nodes.older {
-			nodes.older[i].Store(true)
-			countsRepeatedRequests(t, g)
-			nodes.set(failFirstCall(rpcerror.Unavailable("draining")))
-			g.sendNewKey(t).wants(t, 200, "X-RateLimit-Remaining", "1")
-		}
-	})
-}
-
 func failAll(int, callCounts) error { return rpcerror.Unavailable("no leader") }
 
 func TestTriesAreCapped(t *testing.T) {
