@@ -64,7 +64,7 @@ var rules = []struct {
 	{"cluster/internal/sickness", "", "net", "the detector knows no network"},
 	{"cluster/internal/sickness", "", "log", "the detector knows no log"},
 	{"cluster/internal/sickness", "", "sync", "the detector knows no goroutine"},
-	{"", "cluster/ring", "github.com/buraksezer/consistent", "one package knows how the ring is made"},
+	{"", "cluster/internal/ring", "github.com/buraksezer/consistent", "one package knows how the ring is made"},
 	{"", "cluster/gossip", "github.com/hashicorp/memberlist", "one package knows how members are found"},
 	{"", "server/metrics gateway/metrics customer/policymetrics internal/exporter", "github.com/prometheus/", "only these packages export metrics"},
 	{"internal/secure", "", module + "cluster", "it knows files, certificates and tokens, and not what they protect"},

@@ -11,9 +11,9 @@ import (
 
 	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/cluster/gossip"
+	"github.com/overten/sluice/cluster/internal/ring"
 	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/cluster/peer"
-	"github.com/overten/sluice/cluster/ring"
 	"github.com/overten/sluice/limiter"
 )
 

@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"github.com/overten/sluice/cluster/gossip"
-	"github.com/overten/sluice/cluster/ring"
+	"github.com/overten/sluice/cluster/internal/ring"
 	"github.com/overten/sluice/limiter"
 )
 

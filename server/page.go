@@ -6,7 +6,7 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/overten/sluice/server/admin/statusz"
+	"github.com/overten/sluice/server/internal/statusz"
 )
 
 // page returns the data of this node for the status page. It starts a goroutine that samples the node's counters until ctx ends,

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/overten/sluice/cluster/internal/ring"
 	"github.com/overten/sluice/cluster/ownership"
-	"github.com/overten/sluice/cluster/ring"
 )
 
 // A Backup describes a copy of a node's data directory.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/overten/sluice/cluster/ring"
+	"github.com/overten/sluice/cluster/internal/ring"
 	"github.com/overten/sluice/limiter"
 )
 

@@ -17,7 +17,7 @@ var (
 	// belowCore are the files that the core may use. They say how it is set up and how messages travel, and have no rule
 	// about who decides. All files that are neither these nor in the core stand beside it.
 	belowCore   = []string{"config.go", "message.go", "outbox.go", "inbox.go", "acks.go", "clockoffset.go"}
-	coreImports = regexp.MustCompile(`^"([a-z/]+|github.com/overten/sluice/(limiter|cluster/ring))"$`)
+	coreImports = regexp.MustCompile(`^"([a-z/]+|github.com/overten/sluice/(limiter|cluster/internal/ring))"$`)
 	// besideWords are the words of what stands beside the core. They also find its fields in messages and in Config.
 	besideWords = regexp.MustCompile(`(?i)split|merg|histor|outrank|renewing|renewal|versions|stored|disk|files|lastrun|minorit|` +
 		`minmembers|(few|enough) ?members|decidedlately|closed|bootstrap|status|longestwindow`)

@@ -3,7 +3,7 @@ package ownership
 import (
 	"slices"
 
-	"github.com/overten/sluice/cluster/ring"
+	"github.com/overten/sluice/cluster/internal/ring"
 	"github.com/overten/sluice/limiter"
 )
 

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/overten/sluice/cluster/internal/ring"
 	"github.com/overten/sluice/cluster/ownership"
-	"github.com/overten/sluice/cluster/ring"
 	"github.com/overten/sluice/limiter"
 )
 

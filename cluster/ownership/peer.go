@@ -1,7 +1,7 @@
 package ownership
 
 import (
-	"github.com/overten/sluice/cluster/ring"
+	"github.com/overten/sluice/cluster/internal/ring"
 	"github.com/overten/sluice/limiter"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/overten/sluice/cluster/ring"
+	"github.com/overten/sluice/cluster/internal/ring"
 	"github.com/overten/sluice/limiter"
 )
 

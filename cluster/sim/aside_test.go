@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/overten/sluice/cluster/internal/ring"
 	"github.com/overten/sluice/cluster/internal/sickness"
-	"github.com/overten/sluice/cluster/ring"
 )
 
 // asideRequest says whether a process asks to be set aside, and what the other nodes know of that.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/overten/sluice/cluster/ring"
+	"github.com/overten/sluice/cluster/internal/ring"
 	"github.com/overten/sluice/limiter"
 )
 

@@ -4,8 +4,8 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/overten/sluice/cluster/internal/ring"
 	"github.com/overten/sluice/cluster/ownership"
-	"github.com/overten/sluice/cluster/ring"
 	"github.com/overten/sluice/limiter"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/overten/sluice/cluster/ring"
+	"github.com/overten/sluice/cluster/internal/ring"
 )
 
 // viewOf returns a view with these members. The owner of a partition is the member with the highest hash for

@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/overten/sluice/cluster/ring"
+	"github.com/overten/sluice/cluster/internal/ring"
 )
 
 // world is a simulated cluster, its clients, and what is known to be true of both.

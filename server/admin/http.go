@@ -9,7 +9,7 @@ import (
 
 	"github.com/overten/sluice/internal/web/probes"
 	"github.com/overten/sluice/proto/autherror"
-	"github.com/overten/sluice/server/admin/statusz"
+	"github.com/overten/sluice/server/internal/statusz"
 )
 
 // splitGRPC returns a handler that passes gRPC requests to the gRPC server and all others to pages. The context of a page

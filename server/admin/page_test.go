@@ -16,7 +16,7 @@ import (
 	"github.com/overten/sluice/internal/secure"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/server/admin"
-	"github.com/overten/sluice/server/admin/statusz"
+	"github.com/overten/sluice/server/internal/statusz"
 )
 
 // withPage enables the status page, of a cluster with a single partition held by c.

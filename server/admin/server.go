@@ -24,8 +24,8 @@ import (
 	"github.com/overten/sluice/proto/autherror"
 	"github.com/overten/sluice/proto/rpcerror"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
-	"github.com/overten/sluice/server/admin/statusz"
 	"github.com/overten/sluice/server/internal/nameindex"
+	"github.com/overten/sluice/server/internal/statusz"
 )
 
 // Limits of what one client can make the node keep in memory.

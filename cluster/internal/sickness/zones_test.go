@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/cluster/ring"
+	"github.com/overten/sluice/cluster/internal/ring"
 )
 
 func (c *cluster) setZones(letters string) {
