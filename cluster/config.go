@@ -55,14 +55,12 @@ type Config struct {
 	MaxLeaseMemory int64
 
 	Log       *slog.Logger                       // nil: slog.Default()
-	Problems  func() []string                    // returns what is wrong with this node, for operators, a sentence each; nil: nothing
-	Notes     func() []string                    // returns what operators should know about it though it may be meant; nil: nothing
 	Limited   func(most int) peer.LimitedKeys    // returns the keys that this node denied most, at most most; nil: not known
 	Requests  func(most int) peer.LimitedKeys    // the same for all requests
 	WouldDeny func(most int) peer.LimitedKeys    // the same for the would-be denials of shadow tiers
 	Find      func(q peer.Query) []peer.FoundKey // returns the keys that match q, of those whose SHA-256 this node knows; nil: none
 
-	// Diagnose returns problems and notes with their codes, in addition to those of Problems and Notes. nil: there are none.
+	// Diagnose returns the problems and notes of the node's other parts, for its status. nil: there are none.
 	Diagnose func() (problems, notes []diagnosis.Message)
 
 	LookupsFailing func() bool // reports whether the last request for key_lookup failed; nil: never
@@ -76,13 +74,9 @@ type Config struct {
 	PeerServer []grpc.ServerOption                        // of that port, such as credentials; may be nil
 	PeerDial   []grpc.DialOption                          // for connections to other nodes; nil: plain text
 
-	Network   gossip.Network // replaces the operating system's sockets in tests; otherwise nil
-	Abilities []string       // tests set it to imitate another release: see peer.Config; otherwise nil
+	Network gossip.Network // replaces the operating system's sockets in tests; otherwise nil
 
 	PeerCredentials credentials.TransportCredentials // of that port, unless PeerServer has some; nil: plain text
-
-	// Deprecated: PeerSecure is ignored. PeerDial secures all connections to other nodes.
-	PeerSecure func(ctx context.Context, raw net.Conn) (net.Conn, error)
 }
 
 // DefaultBootstrapAfter is how long a node with seeds tries to reach one before it starts alone.

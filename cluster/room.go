@@ -23,7 +23,7 @@ func (n *Node) roomProblems() (all []diagnosis.Message) {
 	switch {
 	case !n.table.HasRoomForCustomers() || lacksRoom(limiter.NoRoomForCustomers):
 		kind, effect := whenFull(n.WhenFull)
-		all = append(all, kind.Message(diagnosis.KeyTableFull+effect+" ("+keys+")"))
+		all = append(all, kind.Message("the key table is full, so "+effect+" ("+keys+")"))
 	case lacksRoom(limiter.NoRoomForUnlisted):
 		all = append(all, diagnosis.NoRoomForUnlistedKeys.Message(
 			"there is no room for new keys that the policy doesn't list, or for their items, but listed and looked-up keys have room ("+usage+
@@ -39,7 +39,7 @@ func (n *Node) roomProblems() (all []diagnosis.Message) {
 				"): the table is full, and that customer has used up its share. Block the sender of a flood, or raise the limit"))
 	}
 	if effect := n.leaseMemoryEffect(); effect != "" {
-		all = append(all, diagnosis.LeaseMemoryFull.Message(diagnosis.LeaseMemoryUsedUp+effect+" ("+leases+")"))
+		all = append(all, diagnosis.LeaseMemoryFull.Message("the memory for leases is full"+effect+" ("+leases+")"))
 	}
 	return all
 }
@@ -72,6 +72,6 @@ func whenFull(w limiter.WhenFull) (diagnosis.Kind, string) {
 	case limiter.Displace:
 		return diagnosis.TableFull, "each new key replaces a barely used key, or is denied if there is no such key"
 	default:
-		return diagnosis.TableDenies, diagnosis.NewKeysDenied
+		return diagnosis.TableDenies, "requests with new keys are denied"
 	}
 }

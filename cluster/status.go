@@ -60,14 +60,7 @@ func (n *Node) diagnose(former []peer.Former) (problems, notes []diagnosis.Messa
 		problems, notes = n.Diagnose()
 	}
 	lost := diagnosis.GossipLostNode.Messages(diagnosis.LostByGossip.Status(n.absences.lostByGossip(former, time.Now())))
-	return slices.Concat(n.problems(), n.restoreProblems(), problems, uncoded(n.Problems), lost), slices.Concat(notes, uncoded(n.Notes), n.notes(former))
-}
-
-func uncoded(callback func() []string) []diagnosis.Message {
-	if callback == nil {
-		return nil
-	}
-	return diagnosis.Uncoded(callback())
+	return slices.Concat(n.problems(), n.restoreProblems(), problems, lost), slices.Concat(notes, n.notes(former))
 }
 
 // notes returns what operators should know about this node though it may be meant, or is over. former are the former members.
@@ -101,12 +94,14 @@ func (n *Node) notes(former []peer.Former) (all []diagnosis.Message) {
 	if n.refusing.Load() {
 		effect = "is not making rate limit decisions"
 	}
-	return append(all, diagnosis.NoSeedReached.Message(diagnosis.SeedsUnreached+", and "+effect+". If the other nodes are running, "+
+	return append(all, diagnosis.NoSeedReached.Message("the node could not reach any other node in --join, and "+effect+". If the other nodes are running, "+
 		"fix --join or open the gossip ports for TCP and UDP. Cause: "+why))
 }
 
 // acceptAdvice ends each message about counts that won't come back.
 const acceptAdvice = "To go on with the current counts, run: sluice usage accept"
+
+const mayExceedLimits = "so their keys may exceed their limits"
 
 // missingCounts returns a note for each way in which counts are missing, for as long as they would have counted, or
 // until an operator accepts the counts.
@@ -117,7 +112,7 @@ func (n *Node) missingCounts() (all []diagnosis.Message) {
 	n.do(func(m *ownership.Machine, now limiter.Instant) {
 		if count, missing := m.IncompletePartitions(); len(missing) > 0 {
 			add(diagnosis.CountsMissing, "%d partitions started without the counts in the --data-dir of %s, %s. "+
-				"Start those nodes to merge their counts. If one is gone for good, run sluice forget with its name", count, strings.Join(missing, ", "), diagnosis.MayExceedLimits)
+				"Start those nodes to merge their counts. If one is gone for good, run sluice forget with its name", count, strings.Join(missing, ", "), mayExceedLimits)
 		}
 		addLoss := func(kind diagnosis.Kind, count int, effect string) {
 			if count > 0 {
@@ -126,10 +121,10 @@ func (n *Node) missingCounts() (all []diagnosis.Message) {
 			}
 		}
 		halved, closed := m.RestrictedPartitions()
-		addLoss(diagnosis.LimitsHalved, halved, diagnosis.HalfOfLimits)
+		addLoss(diagnosis.LimitsHalved, halved, "so their keys get half of their limits")
 		addLoss(diagnosis.LostKeysClosed, closed, "so their keys get no decisions")
 		if n.Lost == ownership.LostOpen {
-			addLoss(diagnosis.CountsMissing, m.UnrecoveredPartitions(), diagnosis.MayExceedLimits)
+			addLoss(diagnosis.CountsMissing, m.UnrecoveredPartitions(), mayExceedLimits)
 		}
 		if now.Sub(n.losses.lastStored) >= m.LongestWindow {
 			return
@@ -137,11 +132,11 @@ func (n *Node) missingCounts() (all []diagnosis.Message) {
 		late, accepted := n.losses.late, n.losses.acceptedLate // late may be a second behind
 		if late.Missed > accepted.Missed {
 			add(diagnosis.CountsMissing, "%d partitions may have lost counts, %s. "+
-				"A node was forgotten, came back without all of its --data-dir, or runs a version that discards the stored counts. "+acceptAdvice, late.Missed-accepted.Missed, diagnosis.MayExceedLimits)
+				"A node was forgotten, came back without all of its --data-dir, or runs a version that discards the stored counts. "+acceptAdvice, late.Missed-accepted.Missed, mayExceedLimits)
 		}
 		if late.Dropped > accepted.Dropped {
 			add(diagnosis.CountsMissing, "the node discarded the stored counts of %d partitions, %s. "+
-				"The other nodes had continued without those counts and cannot merge them. "+acceptAdvice, late.Dropped-accepted.Dropped, diagnosis.MayExceedLimits)
+				"The other nodes had continued without those counts and cannot merge them. "+acceptAdvice, late.Dropped-accepted.Dropped, mayExceedLimits)
 		}
 	})
 	return all
@@ -235,7 +230,7 @@ func (n *Node) diskProblems() (all []string) {
 		disk.Fault = n.DataDir + ": the disk is not responding"
 	}
 	if disk.Fault != "" {
-		all = append(all, fmt.Sprintf(diagnosis.CountsUnsaved+" for %v. If all nodes stop, "+
+		all = append(all, fmt.Sprintf("counts have not been saved to disk for %v. If all nodes stop, "+
 			"counts that are not on another node's disk are lost. Cause: %s", limiter.FormatPeriod(disk.Behind.Round(time.Second)), disk.Fault))
 	}
 	return all

@@ -82,7 +82,6 @@ func (g *gatewayReports) report(gateway string, kind diagnosis.Kind, text string
 	if name == "" {
 		return status.Error(codes.InvalidArgument, "gateway: is empty: send the gateway's host name and port")
 	}
-	// Commands of 0.2.0 classify a problem by how its text begins, so the caller must not choose that.
 	text = "gateway " + name + ": " + oneLine(truncate(text, maxReportText))
 	g.add(diagnosis.Message{Code: kind.Code(), Text: text, Gateway: name})
 	return nil

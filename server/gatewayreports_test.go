@@ -70,8 +70,8 @@ func TestReportsOfGatewaysAreLimitedAndCleaned(t *testing.T) {
 		}
 
 		time.Sleep(10 * time.Second)
-		a.report(t, &gatewayv1.ReportProblemRequest{Gateway: "late", Kind: reportedFailing, Text: diagnosis.PolicyRejected})
-		if got := a.Cluster().Status().Problems; len(got) != 1 || diagnosis.KindOf(got[0]) != diagnosis.Other {
+		a.report(t, &gatewayv1.ReportProblemRequest{Gateway: "late", Kind: reportedFailing, Text: "status 500"})
+		if got := a.Cluster().Status().Problems; len(got) != 1 || got[0] != "gateway late: status 500" {
 			t.Errorf("after the others have expired: %q", got)
 		}
 	})

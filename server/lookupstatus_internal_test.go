@@ -25,10 +25,6 @@ func TestLookupProblemsHaveCodes(t *testing.T) {
 			if len(got) != 1 || got[0].Code != want.Code() {
 				t.Fatalf("got %q, want %s", got, want.Code())
 			}
-			// Commands of 0.2.0 see only the text, and say that customers may be affected if they don't recognize it.
-			if kind := diagnosis.KindOf(got[0].Text); kind != diagnosis.Other {
-				t.Errorf("%q is mistaken for %s", got[0].Text, kind.Code())
-			}
 		}
 	}
 }

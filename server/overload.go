@@ -5,7 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -66,9 +65,9 @@ func (w *overloadWatch) problems(now limiter.Instant) []string {
 	if w.shown.rejected == 0 || now.Sub(w.shown.last) > overloadShownFor {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s and has rejected %d calls in %v. Give the nodes more CPU, or add nodes. "+
+	return []string{fmt.Sprintf("the node is overloaded and has rejected %d calls in %v. Give the nodes more CPU, or add nodes. "+
 		"To find a flooding key, run sluice top --by requests. The metric sluice_admission_rejections_total has the causes",
-		diagnosis.NodeOverloaded, w.shown.rejected, w.shown.last.Sub(w.shown.first).Round(time.Second))}
+		w.shown.rejected, w.shown.last.Sub(w.shown.first).Round(time.Second))}
 }
 
 func (n *Node) watchOverload(now limiter.Instant) {

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -25,7 +24,7 @@ func TestStatusReportsLastingOverloadOnly(t *testing.T) {
 		}
 	}
 	got := run(3*time.Second, 10)
-	if len(got) != 1 || diagnosis.KindOf(got[0]) != diagnosis.Overloaded || !strings.Contains(got[0], "600 calls in 3s") {
+	if len(got) != 1 || !strings.HasPrefix(got[0], "the node is overloaded") || !strings.Contains(got[0], "600 calls in 3s") {
 		t.Errorf("during an overload: %q", got)
 	}
 	if run(overloadShownFor, 0) == nil || run(sweepEvery, 0) != nil {

@@ -19,7 +19,6 @@ import (
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
-	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/testkit/shorttest"
 	"github.com/overten/sluice/proto/rpcerror"
@@ -373,7 +372,7 @@ func TestAnOverloadedNodeDecidesFloodingKeysAndReports(t *testing.T) {
 				if used := n.take("special", 0); rejected == 0 || used != c.usedAfter {
 					t.Errorf("%d other calls were rejected, and the key has used %d", rejected, used)
 				}
-				if got := server.Problems(n.Node); len(got) != 1 || diagnosis.KindOf(got[0]) != diagnosis.Overloaded {
+				if got := server.Problems(n.Node); len(got) != 1 || !strings.HasPrefix(got[0], "the node is overloaded") {
 					t.Errorf("the status has %q", got)
 				}
 			})

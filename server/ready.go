@@ -112,12 +112,12 @@ func (n *Node) problems() (all []diagnosis.Message) {
 	}
 	policyErr, rulesErr := n.reloader.Problems()
 	if policyErr != nil {
-		all = append(all, diagnosis.FileRejected.Message(diagnosis.PolicyRejected+
-			", so the previous policy stays in effect. Fix this before you restart the node: "+causes(policyErr)))
+		all = append(all, diagnosis.FileRejected.Message(
+			"the policy file was rejected, so the previous policy stays in effect. Fix this before you restart the node: "+causes(policyErr)))
 	}
 	if rulesErr != nil {
-		all = append(all, diagnosis.FileRejected.Message(diagnosis.RulesRejected+
-			" in whole or in part. The previous rules stay in effect for the rejected parts. Fix these errors: "+causes(rulesErr)))
+		all = append(all, diagnosis.FileRejected.Message("the --envoy-config files were rejected in whole or in part. "+
+			"The previous rules stay in effect for the rejected parts. Fix these errors: "+causes(rulesErr)))
 	}
 	if conflict := n.reloader.Conflict(); conflict != "" {
 		all = append(all, diagnosis.PolicyUnsupported.Message(oneLine(conflict)))

@@ -203,7 +203,7 @@ func TestAJoiningNodeAcceptsConnectionsOnceItHasSettled(t *testing.T) {
 	})
 }
 
-// The first line of sluice status depends on the kind of each problem. The command of 0.2.0 reads only the wording.
+// The first line of sluice status depends on the kind of each problem.
 func TestProblemsAreRecognized(t *testing.T) {
 	for whenFull, want := range map[limiter.WhenFull]diagnosis.Kind{
 		limiter.Closed: diagnosis.TableDenies, limiter.Open: diagnosis.TableFull, limiter.Displace: diagnosis.TableFull,
@@ -217,10 +217,6 @@ func TestProblemsAreRecognized(t *testing.T) {
 			}
 			write(t, file, "tiers: nonsense")
 			a.ReloadPolicy()
-			problems := a.Cluster().Status().Problems
-			if len(problems) != 2 || diagnosis.KindOf(problems[0]) != want || diagnosis.KindOf(problems[1]) != diagnosis.FileRejected {
-				t.Errorf("--when-full %v: %q are not recognized", whenFull, problems)
-			}
 			if got := a.Cluster().Status().ProblemDetails; len(got) != 2 || got[0].Code != want.Code() || got[1].Code != "file_rejected" {
 				t.Errorf("--when-full %v: wrong codes in %q", whenFull, got)
 			}

@@ -67,10 +67,8 @@ func closedPort(network, risk string) Incident {
 // Nodes that vanished without a sign, and may run on the other side of a split. The second is for nodes that decide alone.
 var (
 	Silent         = Incident{status: "no traffic arrives from %s. The cause is either a machine that is down or a network split. Check the machines and the ports between nodes"}
-	SilentAndAlone = Incident{status: Silent.status + ". " + splitEffect}
+	SilentAndAlone = Incident{status: Silent.status + ". During a split, each side gives every key its full limit"}
 )
-
-const splitEffect = "During a split, each side gives every key its full limit"
 
 // Connections between nodes.
 var (
@@ -81,15 +79,6 @@ var (
 	ReachedAgain  = info("peer: a node is reachable again")
 	SlowPeer      = warning("peer: dropped messages to a node that is not keeping up")
 )
-
-// CalendarsUnsupported is never reported.
-//
-// Deprecated: every release that can be a member supports calendar windows.
-var CalendarsUnsupported = Incident{
-	slog.LevelError,
-	"calls for tiers with calendar windows fail, because not all nodes support them. Upgrade the listed nodes, or remove the calendar windows from the policy",
-	"calls for tiers with calendar windows fail, because not all nodes support them. Upgrade %s, or remove the calendar windows from the policy",
-}
 
 // Counts of partitions.
 var (

@@ -7,31 +7,32 @@ type Kind int
 // The kinds of problems and notes. The comment after each is for users: make reference generates
 // docs/reference/problems.md from them.
 const (
-	Other            Kind = iota // Problem or note: The message came without a code, and Sluice doesn't recognize its text.
-	FileRejected                 // Problem: The policy or Envoy's rules are invalid, and the previous ones stay in effect. See docs/troubleshooting.md#policy-errors.
-	TableDenies                  // Problem: The key table is full, and all new keys are denied. See docs/sizing.md#when-the-key-table-is-full.
-	TableFull                    // Problem: The key table is full, but --when-full may let new keys in.
-	DiskBehind                   // Problem: The node can't write its counts to --data-dir.
-	GossipPortClosed             // Problem: TCP or UDP is blocked on a gossip port, but the node is still a member.
-	SilentPeers                  // Note: Former members may still be running. This node makes decisions only while it sees --min-members nodes.
-	PossibleSplit                // Note: Former members may still be running and counting separately. See docs/cluster.md#network-partitions.
-	NoSeedReached                // Note: The node has reached none of the nodes in --join.
-	CountsMissing                // Note: Counts were lost, so some keys may exceed their limits. See docs/troubleshooting.md#decisions-are-degraded.
-	LimitsHalved                 // Note: Counts were lost, and --when-lost has halved the limits of those keys.
-	Overloaded                   // Problem: The node rejects calls for lack of CPU time. See docs/overload.md.
-	LeaseMemoryFull              // Problem: The memory for leases is full, so new runs are denied.
-	LostKeysClosed               // Note: Counts were lost, and --when-lost makes checks for those keys fail.
-	DiskDamaged                  // Note: Some stored counts could not be read at startup.
-	RestoreFailed                // Problem: The cluster needed stored counts that are damaged or incomplete, or a restored backup had no effect.
-	NoDataDir                    // Note: The policy has quotas, but the node has no --data-dir.
-	GossipUnreadable             // Problem: The node can't read the gossip of the running nodes. See docs/troubleshooting.md#nodes-cant-reach-each-other.
-	GossipLostNode               // Problem: Gossip has lost a node that still sends heartbeats.
-	PeerUnreachable              // Problem: There is no connection to another member. See docs/troubleshooting.md#nodes-cant-reach-each-other.
-	PlainText                    // Note: Callers or nodes connect without TLS to a port that offers it.
-	CountsAlone                  // Note: The node replaces envoyproxy/ratelimit and has no --join, so it shares its counts with no other node.
-	XDSRulesMissing              // Problem: The node has no rules from the xDS server, so Envoy's calls fail.
-	XDSRulesOutdated             // Problem: The node may lack the xDS server's latest rules.
-	XDSRulesInvalid              // Problem: Some xDS rules are invalid. They are skipped, or keep their previous versions.
+	Unknown Kind = iota // a code of a later release
+
+	FileRejected     // Problem: The policy or Envoy's rules are invalid, and the previous ones stay in effect. See docs/troubleshooting.md#policy-errors.
+	TableDenies      // Problem: The key table is full, and all new keys are denied. See docs/sizing.md#when-the-key-table-is-full.
+	TableFull        // Problem: The key table is full, but --when-full may let new keys in.
+	DiskBehind       // Problem: The node can't write its counts to --data-dir.
+	GossipPortClosed // Problem: TCP or UDP is blocked on a gossip port, but the node is still a member.
+	SilentPeers      // Note: Former members may still be running. This node makes decisions only while it sees --min-members nodes.
+	PossibleSplit    // Note: Former members may still be running and counting separately. See docs/cluster.md#network-partitions.
+	NoSeedReached    // Note: The node has reached none of the nodes in --join.
+	CountsMissing    // Note: Counts were lost, so some keys may exceed their limits. See docs/troubleshooting.md#decisions-are-degraded.
+	LimitsHalved     // Note: Counts were lost, and --when-lost has halved the limits of those keys.
+	Overloaded       // Problem: The node rejects calls for lack of CPU time. See docs/overload.md.
+	LeaseMemoryFull  // Problem: The memory for leases is full, so new runs are denied.
+	LostKeysClosed   // Note: Counts were lost, and --when-lost makes checks for those keys fail.
+	DiskDamaged      // Note: Some stored counts could not be read at startup.
+	RestoreFailed    // Problem: The cluster needed stored counts that are damaged or incomplete, or a restored backup had no effect.
+	NoDataDir        // Note: The policy has quotas, but the node has no --data-dir.
+	GossipUnreadable // Problem: The node can't read the gossip of the running nodes. See docs/troubleshooting.md#nodes-cant-reach-each-other.
+	GossipLostNode   // Problem: Gossip has lost a node that still sends heartbeats.
+	PeerUnreachable  // Problem: There is no connection to another member. See docs/troubleshooting.md#nodes-cant-reach-each-other.
+	PlainText        // Note: Callers or nodes connect without TLS to a port that offers it.
+	CountsAlone      // Note: The node replaces envoyproxy/ratelimit and has no --join, so it shares its counts with no other node.
+	XDSRulesMissing  // Problem: The node has no rules from the xDS server, so Envoy's calls fail.
+	XDSRulesOutdated // Problem: The node may lack the xDS server's latest rules.
+	XDSRulesInvalid  // Problem: Some xDS rules are invalid. They are skipped, or keep their previous versions.
 
 	// Key lookups. The kinds that end in Open are for on_failure: default_tier.
 	LookupsFailing     // Problem: Your application is down, so uncached keys are denied. See docs/troubleshooting.md#key-lookups-fail.
@@ -59,11 +60,7 @@ const (
 	PartitionsWaiting   // Problem: A leader can't serve some of its partitions right now, so calls wait.
 	NoReplica           // Problem: Some partitions have no replica, so a crash would lose counts.
 	CountsUnsent        // Problem: A former leader has not handed over its counts.
-	QuotasIgnored       // Note: A member runs a release that ignores the quotas of key lookups.
 
-	Unknown // a code of a later release
-
-	// Later kinds follow Unknown, whose number has been released.
 	NodeSlow     // Problem: A member is much slower than the others, and still leads partitions. See docs/troubleshooting.md#a-node-is-slow.
 	NodeSetAside // Problem: A member was much slower than the others, so they lead its partitions.
 
@@ -118,7 +115,6 @@ const (
 
 // codes are part of the protocols and of sluice status -o json. Never change or reuse one.
 var codes = [...]string{
-	Other:               "other",
 	FileRejected:        "file_rejected",
 	TableDenies:         "key_table_denies",
 	TableFull:           "key_table_full",
@@ -166,7 +162,6 @@ var codes = [...]string{
 	PartitionsWaiting:   "partitions_waiting",
 	NoReplica:           "no_replica",
 	CountsUnsent:        "counts_unsent",
-	QuotasIgnored:       "quotas_ignored",
 	Unknown:             "unknown",
 	NodeSlow:            "node_slow",
 	NodeSetAside:        "node_set_aside",

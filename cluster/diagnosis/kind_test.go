@@ -7,15 +7,15 @@ func TestEveryKindHasACodeOfItsOwn(t *testing.T) {
 		if kind == Unknown {
 			continue
 		}
-		if m := kind.Message(PolicyRejected); m.Code == "" || m.Kind() != kind {
+		if m := kind.Message("text"); m.Code == "" || m.Kind() != kind {
 			t.Errorf("kind %d has the code %q, which stands for kind %d", kind, m.Code, m.Kind())
 		}
 	}
 }
 
-func TestOnlyATextWithoutACodeIsInterpreted(t *testing.T) {
-	for code, want := range map[string]Kind{"": FileRejected, "overloaded": Overloaded, "of_a_later_release": Unknown} {
-		if got := (Message{Code: code, Text: PolicyRejected}).Kind(); got != want {
+func TestOnlyTheCodeDeterminesTheKind(t *testing.T) {
+	for code, want := range map[string]Kind{"": Unknown, "overloaded": Overloaded, "of_a_later_release": Unknown} {
+		if got := (Message{Code: code, Text: "the policy file was rejected"}).Kind(); got != want {
 			t.Errorf("code %q: got %s, want %s", code, got.Code(), want.Code())
 		}
 	}

@@ -5,7 +5,7 @@ import "slices"
 // A Message is a problem or a note in a status.
 type Message struct {
 	// Code is that of a Kind. It stays a string so that codes of later releases are passed on
-	// unchanged. It is "" if the text came without one.
+	// unchanged.
 	Code    string
 	Text    string // for people
 	Gateway string // the name of the sluice gateway that has the problem; "" if a node has it
@@ -22,19 +22,8 @@ func (k Kind) Messages(texts []string) (all []Message) {
 	return all
 }
 
-// Uncoded returns a message without a code for each text.
-func Uncoded(texts []string) (all []Message) {
-	for _, text := range texts {
-		all = append(all, Message{Text: text})
-	}
-	return all
-}
-
-// Kind returns the kind that m's code names, or Unknown. It looks at the text only if there is no code.
+// Kind returns the kind that m's code names, or Unknown.
 func (m Message) Kind() Kind {
-	if m.Code == "" {
-		return KindOf(m.Text)
-	}
 	if i := slices.Index(codes[:], m.Code); i >= 0 {
 		return Kind(i)
 	}

@@ -39,7 +39,7 @@ type NodeStatus struct {
 	// ProblemDetails and NoteDetails are Problems and Notes with their codes.
 	ProblemDetails, NoteDetails []diagnosis.Message
 
-	AppliesQuotas  bool       // always true; sluice status warns if it isn't
+	AppliesQuotas  bool       // always true, or sluice status of 0.6.0 would print a false note
 	LookupsFailing bool       // its last request for key_lookup failed
 	XDS            *XDSStatus // nil: it gets no rules by xDS
 

@@ -242,8 +242,8 @@ func TestReloadOfANodeWithoutFiles(t *testing.T) {
 	}
 }
 
-// After a package upgrade the new unit reloads a node of the old release. The test's own process stands in for that node.
-func TestReloadOfAnOlderNode(t *testing.T) {
+// The test's own process stands in for the node.
+func TestReloadOfANodeWithoutItsSocket(t *testing.T) {
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)
 	defer signal.Stop(hangups)

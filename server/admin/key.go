@@ -72,7 +72,6 @@ func (s *service) findSubject(ctx context.Context, n *names, req keyRequest) (su
 	return n.of(key, r.SHA256), nil
 }
 
-// noOrganization must keep its wording, because the command line of 0.1.0 matches it.
 const noOrganization = "is the name of no organization in the policy"
 
 // Errors for a name or a hash in the place of a key.

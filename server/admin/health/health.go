@@ -50,7 +50,7 @@ func Of(resp *adminv1.MembersResponse, expected int) Report {
 		r.holdingProblems(resp, answered), copyProblems(answered, len(resp.GetMembers()) > 1),
 	)
 	r.NoteDetails = append(diagnosis.PlainText.Messages(plainTextNotes(answered)), reports(answered, notesOf)...)
-	r.NoteDetails = slices.Concat(r.NoteDetails, quotaNotes(resp, answered), zoneNotes(resp.GetMembers()))
+	r.NoteDetails = slices.Concat(r.NoteDetails, zoneNotes(resp.GetMembers()))
 	r.checkClocks(answered)
 	r.Problems, r.Notes = diagnosis.Texts(r.ProblemDetails), diagnosis.Texts(r.NoteDetails)
 	r.Headline, r.Details = r.headline(resp, answered, expected), r.details(resp, answered)

@@ -74,8 +74,11 @@ func TestPartitionsThatAreHeldTwice(t *testing.T) {
 // What several members report alike takes one line.
 func TestWhatMembersReport(t *testing.T) {
 	a, b, c := member("a", 3), member("b", 4), member("c", 0)
-	a.Problems, b.Problems, c.Problems = []string{"no way to d"}, []string{"its table of keys is full"}, []string{"no way to d"}
-	a.Notes, b.Notes = []string{"nothing comes from d"}, []string{"nothing comes from d"}
+	addProblem(a, "peer_unreachable", "no way to d", "")
+	addProblem(b, "key_table_full", "its table of keys is full", "")
+	addProblem(c, "peer_unreachable", "no way to d", "")
+	addNote(a, "silent_peers", "nothing comes from d")
+	addNote(b, "silent_peers", "nothing comes from d")
 	r := Of(&adminv1.MembersResponse{Partitions: 7, Agree: true, Members: []*adminv1.Member{a, b, c}}, 0)
 	if want := []string{"a, c: no way to d", "b: its table of keys is full"}; !slices.Equal(r.Problems, want) {
 		t.Errorf("%q, want %q", r.Problems, want)
@@ -117,21 +120,9 @@ func TestANewPolicySpreads(t *testing.T) {
 func TestARefusedPolicyDoesNotSpread(t *testing.T) {
 	first, second := member("a", 3), member("b", 4)
 	first.Policy, first.PolicyAgeMs = "deadbeef00000000", 1000
-	second.Problems = []string{"it refused its policy file"}
+	addProblem(second, "file_rejected", "it refused its policy file", "")
 	r := Of(&adminv1.MembersResponse{Partitions: 7, Members: []*adminv1.Member{first, second}}, 0)
 	if want := []string{"b: it refused its policy file", "the nodes have different policies: deadbeef (a), 00c0ffee (b)" + samePolicy}; !slices.Equal(r.Problems, want) {
 		t.Errorf("%q, want %q", r.Problems, want)
-	}
-}
-
-func TestMembersThatIgnoreQuotasAreNoted(t *testing.T) {
-	resp := &adminv1.MembersResponse{Partitions: 7, Agree: true, Members: []*adminv1.Member{member("a", 3), member("b", 2), member("c", 2)}}
-	resp.Members[1].AppliesQuotas = true
-	if r := Of(resp, 0); len(r.Notes) > 0 {
-		t.Errorf("with a policy that allows no quotas: %q", r.Notes)
-	}
-	resp.QuotasPossible = true
-	if r := Of(resp, 0); !r.Healthy() || len(r.Notes) != 1 || r.NoteDetails[0].Code != "quotas_ignored" || !strings.Contains(r.Notes[0], "by a, c (") {
-		t.Errorf("problems %q, notes %q", r.Problems, r.NoteDetails)
 	}
 }

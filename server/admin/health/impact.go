@@ -268,9 +268,6 @@ func missingFindings(resp *adminv1.MembersResponse, answered []*adminv1.Member, 
 // nodeFindings returns the findings about what the responding members report.
 func nodeFindings(answered []*adminv1.Member) (all findings) {
 	noRules := func(m *adminv1.Member) bool { return m.GetXds() != nil && m.GetXds().GetFingerprint() == "" }
-	if slices.ContainsFunc(answered, (*adminv1.Member).GetRejectsCalendars) { // only nodes of 0.2.0 report this
-		all.add(affected, "Requests in tiers with calendar windows get no decision")
-	}
 	all.about(answered, noRules, affected, "%s [has|have] no xDS rules, so Envoy's calls fail")
 	all.about(answered, hasProblem(diagnosis.TableDenies), affected, "New keys are denied: the key table is full on %s")
 	all.about(answered, hasProblem(diagnosis.NoRoomForItems), affected, "A customer has no room for new items on %s")
@@ -319,10 +316,9 @@ func hasUnclassifiedProblem(m *adminv1.Member) bool {
 	return len(slices.DeleteFunc(ProblemsOf(m), harmless)) > 0
 }
 
-// hasUnclassifiedNote reports whether m has a note that is not known to be harmless. Other is
-// harmless, because each note of 0.2.0 that concerns customers is recognized or comes with a problem.
+// hasUnclassifiedNote reports whether m has a note that is not known to be harmless.
 func hasUnclassifiedNote(m *adminv1.Member) bool {
-	harmless := hasKind(diagnosis.Other, diagnosis.SilentPeers, diagnosis.DiskDamaged, diagnosis.NoDataDir,
+	harmless := hasKind(diagnosis.SilentPeers, diagnosis.DiskDamaged, diagnosis.NoDataDir,
 		diagnosis.PlainText, diagnosis.CountsAlone, diagnosis.LookupCacheFull,
 		diagnosis.ReplicasInOneZone, diagnosis.ZoneHasQuorum,
 		diagnosis.CertificateExpiring, diagnosis.CallersRejected,

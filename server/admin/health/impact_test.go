@@ -22,12 +22,15 @@ func newScene() *scene {
 }
 
 // lose makes the last n members vanish, and gives their partitions and these notes to a.
-func (s *scene) lose(n int, notes ...string) {
+func (s *scene) lose(n int, notes ...diagnosis.Kind) {
 	for _, m := range s.Members[3-n:] {
 		s.a.Held += m.GetHeld()
 		s.Former = append(s.Former, &adminv1.FormerMember{Name: m.GetName(), GoneMs: 5000})
 	}
-	s.Members, s.a.Notes = s.Members[:3-n], notes
+	s.Members = s.Members[:3-n]
+	for _, kind := range notes {
+		addNote(s.a, kind.Code(), "a note")
+	}
 }
 
 // An operator who is woken must see at once whether customers notice anything.
@@ -42,12 +45,14 @@ func TestHeadlineSaysWhetherCustomersAreAffected(t *testing.T) {
 		refusing = adminv1.NodeState_NODE_STATE_REFUSING
 		draining = adminv1.NodeState_NODE_STATE_DRAINING
 
-		full = diagnosis.KeyTableFull
-		keys = " (5 keys including replicas, --max-keys is 5)"
+		silent, split = diagnosis.SilentPeers, diagnosis.PossibleSplit
 	)
-	silent, split := diagnosis.Silent.Status([]string{"c"})[0], diagnosis.SilentAndAlone.Status([]string{"c"})[0]
-	problem := func(text string) func(*scene) { return func(s *scene) { s.b.Problems = []string{text} } }
-	note := func(text string) func(*scene) { return func(s *scene) { s.b.Notes = []string{text} } }
+	problem := func(kind diagnosis.Kind) func(*scene) {
+		return func(s *scene) { addProblem(s.b, kind.Code(), "a problem", "") }
+	}
+	note := func(kind diagnosis.Kind) func(*scene) {
+		return func(s *scene) { addNote(s.b, kind.Code(), "a note") }
+	}
 	slow := func(s *scene) { addProblem(s.c, "node_slow", "slow", "") }
 	aside := func(s *scene) {
 		addProblem(s.c, "node_set_aside", "aside", "")
@@ -75,11 +80,11 @@ func TestHeadlineSaysWhetherCustomersAreAffected(t *testing.T) {
 		"part of one zone":  {loseZones("x", "x"), maybe + "b and c are down, so counts may be lost."},
 		"clocks differ":     {skew, healthy + "3 nodes are serving."},
 
-		"lost counts":     {note("3 partitions, " + diagnosis.MayExceedLimits), "healthy: the nodes work, but customers may be affected. Some counts were lost in a failure."},
-		"halved limits":   {note("3 partitions, " + diagnosis.HalfOfLimits), "healthy: the nodes work, but customers are affected. Some limits are halved after a failure."},
-		"no seed reached": {note(diagnosis.SeedsUnreached), "healthy: the nodes work, but customers may be affected. No other node in --join can be reached."},
+		"lost counts":     {note(diagnosis.CountsMissing), "healthy: the nodes work, but customers may be affected. Some counts were lost in a failure."},
+		"halved limits":   {note(diagnosis.LimitsHalved), "healthy: the nodes work, but customers are affected. Some limits are halved after a failure."},
+		"no seed reached": {note(diagnosis.NoSeedReached), "healthy: the nodes work, but customers may be affected. No other node in --join can be reached."},
 
-		"a node is down with its counts": {func(s *scene) { s.lose(1, "3 partitions, "+diagnosis.MayExceedLimits) }, maybe + "Some counts were lost in a failure."},
+		"a node is down with its counts": {func(s *scene) { s.lose(1, diagnosis.CountsMissing) }, maybe + "Some counts were lost in a failure."},
 		"a handoff is counted twice":     {func(s *scene) { s.a.Held++ }, maybe + "Keys are moving between nodes."},
 		"a handoff is not counted":       {func(s *scene) { s.a.Held-- }, maybe + "Keys are moving between nodes."},
 
@@ -89,9 +94,9 @@ func TestHeadlineSaysWhetherCustomersAreAffected(t *testing.T) {
 		"an expected node was killed": {func(s *scene) { s.lose(1); s.expected = 3 }, no + "c is down."},
 		"no replicas":                 {func(s *scene) { s.a.Uncopied = 1 }, no + "some counts have no replica."},
 		"draining":                    {func(s *scene) { s.a.State, s.b.State = draining, draining }, no + "a and b are shutting down."},
-		"a rejected policy":           {problem(diagnosis.PolicyRejected + ": --max-keys"), no + "b rejected a configuration file."},
-		"a failing disk":              {problem("counts have not been saved to disk for 6s. Cause: full"), no + "b can't write counts to disk."},
-		"a closed UDP port":           {problem(diagnosis.UDPClosed.Status([]string{"a"})[0]), no + "some gossip traffic from b is blocked."},
+		"a rejected policy":           {problem(diagnosis.FileRejected), no + "b rejected a configuration file."},
+		"a failing disk":              {problem(diagnosis.DiskBehind), no + "b can't write counts to disk."},
+		"a closed UDP port":           {problem(diagnosis.GossipPortClosed), no + "some gossip traffic from b is blocked."},
 		"a long name":                 {func(s *scene) { s.c.Name = strings.Repeat("c", 60); s.lose(1) }, no + "1 node is down."},
 
 		"set aside":             {aside, no + "c was set aside for being slow."},
@@ -100,7 +105,7 @@ func TestHeadlineSaysWhetherCustomersAreAffected(t *testing.T) {
 		"silent with its keys":  {func(s *scene) { aside(s); s.a.Held, s.c.Error = 150, "timed out" }, maybe + "c is slow, and still handing over keys."},
 		"another is silent":     {func(s *scene) { aside(s); s.b.Error = "timed out" }, maybe + "b is not responding."},
 		"another is down":       {func(s *scene) { aside(s); s.Former = []*adminv1.FormerMember{{Name: "d"}} }, no + "d is down."},
-		"another is overloaded": {func(s *scene) { aside(s); problem(diagnosis.NodeOverloaded)(s) }, yes + "b is overloaded."},
+		"another is overloaded": {func(s *scene) { aside(s); problem(diagnosis.Overloaded)(s) }, yes + "b is overloaded."},
 		"slow":                  {slow, maybe + "c is much slower than the other nodes."},
 		"slow and silent":       {func(s *scene) { slow(s); s.c.Error = "timed out" }, maybe + "c is much slower than the other nodes."},
 		"slow without permits":  {func(s *scene) { slow(s); s.c.Waiting = 100 }, yes + "c is much slower than the other nodes."},
@@ -119,32 +124,27 @@ func TestHeadlineSaysWhetherCustomersAreAffected(t *testing.T) {
 		"policies differ":            {func(s *scene) { s.a.Policy = "deadbeef00000000" }, maybe + "The nodes have different policies."},
 		"clocks and calendars":       {func(s *scene) { skew(s); s.a.CalendarWindows = true }, maybe + "Clocks differ, so quotas may renew early or late."},
 		"unsent counts":              {func(s *scene) { s.a.Unsent = 1 }, maybe + "a has not handed over some counts yet."},
-		"a full table that is open":  {problem(full + "requests with new keys are allowed without being counted" + keys), maybe + "The key table is full on b."},
-		"a full table that evicts":   {problem(full + "each new key replaces a barely used key, or is denied" + keys), maybe + "The key table is full on b."},
-		"lost by gossip":             {problem(diagnosis.LostByGossip.Status([]string{"c"})[0]), maybe + "b reports a problem (see below)."},
-		"a problem of a new release": {problem("something else"), maybe + "b reports a problem (see below)."},
+		"a full table that is open":  {problem(diagnosis.TableFull), maybe + "The key table is full on b."},
+		"lost by gossip":             {problem(diagnosis.GossipLostNode), maybe + "b reports a problem (see below)."},
+		"a problem of a new release": {problem(diagnosis.Unknown), maybe + "b reports a problem (see below)."},
 
 		"partitions without a holder": {func(s *scene) { s.lose(1); s.a.Held = 100 }, yes + "Requests for about 33% of keys get no decision."},
 		"one partition waits":         {func(s *scene) { s.a.Waiting = 1 }, yes + "Requests for under 1% of keys get no decision."},
-		"overload delays a permit":    {func(s *scene) { s.a.Waiting, s.a.Problems = 1, []string{diagnosis.NodeOverloaded} }, yes + "a is overloaded."},
+		"overload delays a permit":    {func(s *scene) { s.a.Waiting = 1; addProblem(s.a, "overloaded", "a problem", "") }, yes + "a is overloaded."},
 		"all partitions wait":         {func(s *scene) { s.a.Waiting, s.b.Waiting, s.c.Waiting = 100, 100, 100 }, yes + "No request gets a decision."},
 		"the last node refuses":       {func(s *scene) { s.lose(2); s.a.State = refusing }, yes + "Too few nodes are up, so no request gets a decision."},
 		"two holders":                 {func(s *scene) { s.a.Held, s.a.Owned = 130, 130 }, yes + "Limits are doubled for about 10% of keys."},
-		"a full table that denies":    {problem(full + diagnosis.NewKeysDenied + keys), yes + "New keys are denied: the key table is full on b."},
-		"overload":                    {problem(diagnosis.NodeOverloaded + " and has rejected 9 calls"), yes + "b is overloaded."},
+		"a full table that denies":    {problem(diagnosis.TableDenies), yes + "New keys are denied: the key table is full on b."},
+		"overload":                    {problem(diagnosis.Overloaded), yes + "b is overloaded."},
 		"failing lookups": {
 			func(s *scene) {
-				problem("key lookups are failing")(s)
-				s.b.LookupsFailing, s.c.Error = true, "timed out"
+				problem(diagnosis.LookupsFailing)(s)
+				s.c.Error = "timed out"
 			},
 			yes + "Key lookups are failing, so new keys can't be verified.",
 		},
-		"calendar tiers": {
-			func(s *scene) { problem("upgrade c")(s); s.b.RejectsCalendars = true },
-			yes + "Requests in tiers with calendar windows get no decision.",
-		},
 		"no xDS rules": {
-			func(s *scene) { problem("no rules")(s); s.b.Xds = new(adminv1.XdsStatus) },
+			func(s *scene) { problem(diagnosis.XDSRulesMissing)(s); s.b.Xds = new(adminv1.XdsStatus) },
 			yes + "b has no xDS rules, so Envoy's calls fail.",
 		},
 	} {

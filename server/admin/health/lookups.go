@@ -3,13 +3,10 @@ package health
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/overten/sluice/cluster/diagnosis"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
-
-const lookupsFailing = "Key lookups are failing, so new keys can't be verified"
 
 // lookupImpacts says what each problem of key lookups means for customers, the gravest first. The
 // default tier counts as affected, because paying customers lose their limits and revoked keys get in.
@@ -19,7 +16,7 @@ var lookupImpacts = []struct {
 	atNodes   string
 	atGateway string // a format with %s for the gateways
 }{
-	{diagnosis.LookupsFailing, affected, lookupsFailing,
+	{diagnosis.LookupsFailing, affected, "Key lookups are failing, so new keys can't be verified",
 		"New keys get 503: lookups fail at %s"},
 	{diagnosis.KeysUnverified, affected, "Some keys can't be verified, so their requests are denied",
 		"Unverified keys get 503 at %s"},
@@ -37,12 +34,6 @@ var lookupImpacts = []struct {
 
 // lookupFindings returns the findings about the key lookups of nodes and gateways.
 func lookupFindings(answered []*adminv1.Member) (all findings) {
-	flagged := func(m *adminv1.Member) bool { // 0.2.0 has only the flag, whatever on_failure says
-		return m.GetLookupsFailing() && !hasProblem(diagnosis.LookupsFailingOpen)(m)
-	}
-	if slices.ContainsFunc(answered, flagged) {
-		all.add(affected, lookupsFailing)
-	}
 	for _, l := range lookupImpacts {
 		if slices.ContainsFunc(answered, hasProblem(l.kind)) {
 			all.add(l.impact, l.atNodes)
@@ -62,22 +53,6 @@ func gatewaysWith(answered []*adminv1.Member, kind diagnosis.Kind) (gateways []s
 		}
 	}
 	return gateways
-}
-
-// quotaNotes names the members that ignore quotas, if the policy allows any. It is not a problem,
-// because a rolling upgrade waits for a healthy status after each node.
-func quotaNotes(resp *adminv1.MembersResponse, answered []*adminv1.Member) (notes messages) {
-	var names []string
-	for _, m := range answered {
-		if !m.GetAppliesQuotas() {
-			names = append(names, m.GetName())
-		}
-	}
-	if resp.GetQuotasPossible() && names != nil {
-		notes.add(diagnosis.QuotasIgnored, "the quota field of key lookups is ignored by %s (release 0.2.0), so customers may get their tier's monthly limits instead. "+
-			"Upgrade all nodes and every sluice gateway before your application returns a quota", strings.Join(names, ", "))
-	}
-	return notes
 }
 
 // gatewayFinding names the gateway if there is only one and its name fits. Otherwise it counts them.

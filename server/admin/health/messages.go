@@ -17,30 +17,20 @@ func (all *messages) add(kind diagnosis.Kind, format string, args ...any) {
 	*all = append(*all, kind.Message(fmt.Sprintf(format, args...)))
 }
 
-// ProblemsOf returns m's own problems, each with a code. It leaves out what gateways have reported to m.
+// ProblemsOf returns m's own problems. It leaves out what gateways have reported to m.
 func ProblemsOf(m *adminv1.Member) []diagnosis.Message {
-	return slices.DeleteFunc(messagesOf(m.GetProblemDetails(), m.GetProblems()), isAboutGateway)
+	return slices.DeleteFunc(messagesOf(m.GetProblemDetails()), isAboutGateway)
 }
 
 func notesOf(m *adminv1.Member) []diagnosis.Message {
-	return messagesOf(m.GetNoteDetails(), m.GetNotes())
+	return messagesOf(m.GetNoteDetails())
 }
 
 func isAboutGateway(m diagnosis.Message) bool { return m.Gateway != "" }
 
-// messagesOf returns details, each with a code. It falls back to texts if there are no details, as
-// when the member or the admin port runs 0.2.0.
-func messagesOf(details []*adminv1.StatusMessage, texts []string) (all []diagnosis.Message) {
+func messagesOf(details []*adminv1.StatusMessage) (all []diagnosis.Message) {
 	for _, d := range details {
 		all = append(all, diagnosis.Message{Code: d.GetCode(), Text: d.GetText(), Gateway: d.GetGateway()})
-	}
-	if all == nil {
-		all = diagnosis.Uncoded(texts)
-	}
-	for i, m := range all {
-		if m.Code == "" {
-			all[i].Code = m.Kind().Code()
-		}
 	}
 	return all
 }
@@ -67,7 +57,7 @@ func reports(members []*adminv1.Member, list func(*adminv1.Member) []diagnosis.M
 // problem is listed once, even if the gateway has reported it to several members.
 func gatewayProblems(members []*adminv1.Member) (all messages) {
 	for _, m := range members {
-		for _, message := range messagesOf(m.GetProblemDetails(), nil) {
+		for _, message := range messagesOf(m.GetProblemDetails()) {
 			if isAboutGateway(message) {
 				all = append(all, message)
 			}

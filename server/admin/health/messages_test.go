@@ -34,7 +34,7 @@ func TestRewordingLeavesTheHeadlineUnchanged(t *testing.T) {
 			}
 		}
 		want := headlines("in other words")
-		for _, text := range []string{diagnosis.PolicyRejected, diagnosis.NodeOverloaded, diagnosis.HalfOfLimits} {
+		for _, text := range []string{"the policy file was rejected", "the node is overloaded", "so their keys get half of their limits"} {
 			if got := headlines(text); got != want || len(got[0]) > maxHeadline || len(got[1]) > maxHeadline {
 				t.Errorf("%s worded as %q:\n got %q\nwant %q", kind.Code(), text, got, want)
 			}
@@ -43,7 +43,7 @@ func TestRewordingLeavesTheHeadlineUnchanged(t *testing.T) {
 }
 
 func TestACodeOfALaterReleaseIsNeverHarmless(t *testing.T) {
-	const later, harmlessText = "of_a_later_release", diagnosis.PolicyRejected
+	const later, harmlessText = "of_a_later_release", "the policy file was rejected"
 	for want, change := range map[string]func(*scene){
 		"not healthy: customers may be affected. b reports a problem (see below).": func(s *scene) {
 			addProblem(s.a, diagnosis.DiskBehind.Code(), "the disk", "")
@@ -75,7 +75,6 @@ func TestHeadlinesOfLookupProblems(t *testing.T) {
 	} {
 		got := headlineAfter(func(s *scene) {
 			addProblem(s.b, kind.Code(), "trouble", "")
-			s.b.LookupsFailing = kind == diagnosis.LookupsFailing || kind == diagnosis.LookupsFailingOpen
 		})
 		if got != want.verdict+want.node {
 			t.Errorf("%s at a node: %q", kind.Code(), got)
@@ -92,10 +91,9 @@ func TestHeadlinesOfLookupProblems(t *testing.T) {
 	}
 }
 
-// A node of 0.2.0 has only this note while it rejects the customers whose entries are invalid.
 func TestAnInvalidEntryIsNotHarmless(t *testing.T) {
 	got := headlineAfter(func(s *scene) {
-		s.b.Notes = []string{"the application returns an invalid entry for the key with hash 51f2: no tier"}
+		addNote(s.b, diagnosis.InvalidEntry.Code(), "the application returns an invalid entry for the key with hash 51f2: no tier")
 	})
 	if want := "healthy: the nodes work, but customers may be affected. The application returns invalid entries."; got != want {
 		t.Errorf("got %q, want %q", got, want)
@@ -105,7 +103,8 @@ func TestAnInvalidEntryIsNotHarmless(t *testing.T) {
 func TestEveryProblemOfAReportHasACode(t *testing.T) {
 	s := newScene()
 	s.lose(1)
-	s.a.Problems, s.a.Uncopied = []string{diagnosis.CountsUnsaved}, 1 // a runs 0.2.0
+	s.a.Uncopied = 1
+	addProblem(s.a, diagnosis.DiskBehind.Code(), "the disk", "")
 	addProblem(s.b, "of_a_later_release", "news", "")
 	var got []string
 	r := Of(s.MembersResponse, 3)

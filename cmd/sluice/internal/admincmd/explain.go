@@ -69,7 +69,7 @@ type KeyJSON struct {
 	MemberOfUsage   *KeyJSON      `json:"member_of_usage,omitempty"`
 	UnverifiedUsage *KeyJSON      `json:"unverified_usage,omitempty"`
 	RecentDenials   []denialsJSON `json:"recent_denials,omitempty"`
-	Verdict         *verdictJSON  `json:"verdict,omitempty"` // nil: the node runs 0.2.0
+	Verdict         *verdictJSON  `json:"verdict,omitempty"`
 
 	resetLine string // the text for Reset
 }

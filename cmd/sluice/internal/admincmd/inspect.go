@@ -83,9 +83,6 @@ func NewInspect() *cobra.Command {
 			if err != nil {
 				return query.explain(req, err)
 			}
-			if resp.GetVerdict() == nil && (req.GetOrganizationTier() != "" || req.GetRenewsOn() > 0) {
-				return errors.New("--organization: the node is too old to accept a plan: upgrade it, or remove --tier, --limit and --renews-on")
-			}
 			if query.also.isSet() {
 				resp.Verdict = query.also.owners.correct(resp)
 			} else if err, v := cli.CheckAddressKey(req.GetKey()), resp.GetVerdict(); err != nil && v != nil {

@@ -1,7 +1,6 @@
 package admincmd
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -24,7 +23,7 @@ type LimitedJSON struct {
 	Sampled    bool             `json:"sampled"`              // counts are estimates
 	Compared   uint32           `json:"compared,omitempty"`   // by used: so many keys
 	Undecided  uint32           `json:"undecided,omitempty"`  // by used: for so many more no node answered
-	WouldDeny  *wouldDenyJSON   `json:"would_deny,omitempty"` // by denials; nil from a node of 0.2.0
+	WouldDeny  *wouldDenyJSON   `json:"would_deny,omitempty"` // by denials
 }
 
 // limitedKeyJSON is a key with its denials or its requests. The true number is up to Missing higher.
@@ -93,9 +92,6 @@ these values to sluice inspect, with --name or --hash.`,
 				resp, err := admin.ListLimited(cmd.Context(), &adminv1.ListLimitedRequest{Limit: limit, By: ranking})
 				if err != nil {
 					return err
-				}
-				if resp.GetBy() != ranking { // the list would be wrong without any sign of it
-					return errors.New("--by: the node ignored it, because it is older than 0.1.0: upgrade the node")
 				}
 				now := time.Now()
 				out := limitedOf(resp, by, now)

@@ -9,14 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/grpc"
-
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	"github.com/overten/sluice/cmd/sluice/internal/clitest"
-	"github.com/overten/sluice/internal/testkit/memnet"
 	"github.com/overten/sluice/limiter"
-	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
 func TestTop(t *testing.T) {
@@ -84,26 +80,5 @@ func TestTopSaysWhatItLacks(t *testing.T) {
 		"requests are estimated from a sample"
 	if _, out, _ := command(t, "", "top", "--admin", o.Serve(t), "--by", "used"); !strings.HasPrefix(out, want) {
 		t.Errorf("%s\nwant %s", out, want)
-	}
-}
-
-// ignoresRankings lists denials, whatever it is asked for.
-type ignoresRankings struct {
-	adminv1.UnimplementedAdminServiceServer
-}
-
-func (ignoresRankings) ListLimited(context.Context, *adminv1.ListLimitedRequest) (*adminv1.ListLimitedResponse, error) {
-	return new(adminv1.ListLimitedResponse), nil
-}
-
-func TestTopShowsNoOtherRankingThanTheOneAskedFor(t *testing.T) {
-	network, node := new(memnet.Network), grpc.NewServer()
-	adminv1.RegisterAdminServiceServer(node, ignoresRankings{})
-	lis := clitest.ListenOn(t, network)
-	go node.Serve(lis)
-	defer node.Stop()
-	code, out, stderr := commandOn(t, network, "top", "--by", "used", "--admin", lis.Addr().String())
-	if code != cli.ExitFailed || out != "" || !strings.HasPrefix(stderr, "sluice: --by: ") {
-		t.Errorf("%d %q %q", code, out, stderr)
 	}
 }

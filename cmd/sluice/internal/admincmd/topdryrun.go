@@ -16,7 +16,7 @@ type wouldDenyJSON struct {
 	Unanswered []string         `json:"unanswered"` // in addition to LimitedJSON.Unanswered
 }
 
-// wouldDenyOf returns nil if list is nil, as it is from a node of 0.2.0.
+// wouldDenyOf returns nil if list is nil, as it is unless the keys are ranked by denials.
 func wouldDenyOf(list *adminv1.WouldDenyList, now time.Time) *wouldDenyJSON {
 	if list == nil {
 		return nil
@@ -30,11 +30,7 @@ func wouldDenyOf(list *adminv1.WouldDenyList, now time.Time) *wouldDenyJSON {
 
 // printWouldDeny writes the part of top that follows the real denials. over is the time that both cover.
 func printWouldDeny(w io.Writer, list *wouldDenyJSON, over string, now time.Time) {
-	if list == nil {
-		fmt.Fprintln(w, "\nthis node runs 0.2.0, so top can't show whom a dry run would have denied")
-		return
-	}
-	if len(list.Keys)+len(list.Unanswered) == 0 {
+	if list == nil || len(list.Keys)+len(list.Unanswered) == 0 {
 		return
 	}
 	fmt.Fprintln(w)

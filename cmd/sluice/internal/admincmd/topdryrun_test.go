@@ -10,7 +10,6 @@ import (
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/cmd/sluice/internal/clitest"
 	"github.com/overten/sluice/limiter"
-	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
 func TestTopListsWouldBeDenialsApart(t *testing.T) {
@@ -37,13 +36,5 @@ func TestTopListsWouldBeDenialsApart(t *testing.T) {
 	if err := json.Unmarshal([]byte(out), &top); err != nil || len(top.Keys) != 0 || len(top.Unanswered) != 0 ||
 		top.WouldDeny.Keys[0].WouldDeny != 7 || top.WouldDeny.Keys[0].Denials != nil {
 		t.Errorf("%v: %s", err, out)
-	}
-}
-
-func TestTopSaysThatAnOlderNodeKnowsNoDryRuns(t *testing.T) {
-	var out strings.Builder
-	printTop(&out, limitedOf(new(adminv1.ListLimitedResponse), "denials", time.Now()), time.Now())
-	if !strings.Contains(out.String(), "this node runs 0.2.0") {
-		t.Error(out.String())
 	}
 }

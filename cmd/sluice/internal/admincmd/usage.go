@@ -199,11 +199,6 @@ type usageClient struct{ nodes *cli.NodeConns }
 // set returns one result for each count.
 func (c usageClient) set(ctx context.Context, counts []*adminv1.UsageCount, validateOnly bool) ([]*adminv1.SetUsageResult, error) {
 	resp, err := adminv1.NewUsageAdminServiceClient(c.nodes).SetUsage(ctx, &adminv1.SetUsageRequest{Counts: counts, ValidateOnly: validateOnly})
-	if hasCode(err, codes.Unimplemented) { // either an old node, or not an admin port
-		if members, otherErr := adminv1.NewAdminServiceClient(c.nodes).Members(ctx, new(adminv1.MembersRequest)); otherErr == nil {
-			return nil, fmt.Errorf("the node %s runs release 0.2.0 or earlier, which can't set usage: upgrade all nodes first", members.GetAnsweredBy())
-		}
-	}
 	if err == nil && len(resp.GetResults()) != len(counts) {
 		return nil, fmt.Errorf("the node returned %d results for %d counts", len(resp.GetResults()), len(counts))
 	}

@@ -209,19 +209,3 @@ func TestUsageSetAfterAFailureHalfway(t *testing.T) {
 		}
 	})
 }
-
-func TestUsageSetWithAnOldNode(t *testing.T) {
-	addr := new(clitest.Cluster).Serve(t) // it has no UsageAdminService
-	code, _, stderr := command(t, "organization,used\nacme,1\n", "usage", "set", "--admin", addr, "--timeout", clitest.Patience, "--file", "-")
-	if code != cli.ExitFailed || !strings.Contains(stderr, "upgrade all nodes first") {
-		t.Errorf("exit code %d: %s", code, stderr)
-	}
-}
-
-func TestUsageAcceptWithAnOldNode(t *testing.T) {
-	addr := new(clitest.Cluster).Serve(t) // it has no CountsAdminService
-	code, _, stderr := command(t, "", "usage", "accept", "--admin", addr, "--timeout", clitest.Patience)
-	if code != cli.ExitFailed || !strings.Contains(stderr, "can't accept counts: upgrade all nodes first") {
-		t.Errorf("exit code %d: %s", code, stderr)
-	}
-}

@@ -1,12 +1,10 @@
 package admincmd
 
 import (
-	"context"
 	"fmt"
 	"io"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc/codes"
 
 	"github.com/overten/sluice/cmd/sluice/internal/cli"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
@@ -39,10 +37,11 @@ The exit code is 0 if all counts were accepted, and otherwise 2.`,
 				return err
 			}
 			defer nodes.Close()
-			partitions, err := acceptCounts(cmd.Context(), nodes)
+			resp, err := adminv1.NewCountsAdminServiceClient(nodes).AcceptCounts(cmd.Context(), new(adminv1.AcceptCountsRequest))
 			if err != nil {
 				return err
 			}
+			partitions := resp.GetPartitions()
 			return flags.Output.Print(cmd.OutOrStdout(), map[string]any{"partitions": partitions}, func(w io.Writer) {
 				fmt.Fprintf(w, "accepted the counts of all %d partitions: decisions are exact until the next failure\n", partitions)
 			})
@@ -50,14 +49,4 @@ The exit code is 0 if all counts were accepted, and otherwise 2.`,
 	}
 	flags.AddForOperators(cmd)
 	return cmd
-}
-
-func acceptCounts(ctx context.Context, nodes *cli.NodeConns) (partitions uint32, err error) {
-	resp, err := adminv1.NewCountsAdminServiceClient(nodes).AcceptCounts(ctx, new(adminv1.AcceptCountsRequest))
-	if hasCode(err, codes.Unimplemented) { // either an old node, or not an admin port
-		if members, otherErr := adminv1.NewAdminServiceClient(nodes).Members(ctx, new(adminv1.MembersRequest)); otherErr == nil {
-			return 0, fmt.Errorf("the node %s runs release 0.3.0 or earlier, which can't accept counts: upgrade all nodes first", members.GetAnsweredBy())
-		}
-	}
-	return resp.GetPartitions(), err
 }

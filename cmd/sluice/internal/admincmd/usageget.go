@@ -12,7 +12,6 @@ import (
 	"regexp"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
@@ -20,7 +19,6 @@ import (
 	"github.com/overten/sluice/customer/lookup"
 	"github.com/overten/sluice/customer/policy"
 	"github.com/overten/sluice/internal/configfile/textfile"
-	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -118,11 +116,11 @@ func printUsage(ctx context.Context, w io.Writer, nodes *cli.NodeConns, organiza
 	for rest := organizations; len(rest) > 0; {
 		batch := firstBatch(rest)
 		rest = rest[len(batch):]
-		results, err := readUsage(ctx, nodes, batch)
+		resp, err := sluicev1.NewUsageServiceClient(nodes).Usage(ctx, &sluicev1.UsageRequest{Organizations: batch})
 		if err != nil {
 			return err
 		}
-		for _, r := range results {
+		for _, r := range resp.GetResults() {
 			if e := r.GetError(); e != nil {
 				e.Message, e.Details = positionInBatch.ReplaceAllString(e.GetMessage(), ""), nil
 				failed++
@@ -149,16 +147,6 @@ func firstBatch(organizations []*sluicev1.Organization) []*sluicev1.Organization
 		}
 	}
 	return organizations
-}
-
-func readUsage(ctx context.Context, nodes *cli.NodeConns, batch []*sluicev1.Organization) ([]*sluicev1.UsageResult, error) {
-	resp, err := sluicev1.NewUsageServiceClient(nodes).Usage(ctx, &sluicev1.UsageRequest{Organizations: batch})
-	if hasCode(err, codes.Unimplemented) { // either an old node, or not an admin port
-		if members, otherErr := adminv1.NewAdminServiceClient(nodes).Members(ctx, new(adminv1.MembersRequest)); otherErr == nil {
-			return nil, fmt.Errorf("the node %s runs release 0.4.0 or earlier: call a node that is upgraded", members.GetAnsweredBy())
-		}
-	}
-	return resp.GetResults(), err
 }
 
 // writeJSONLine writes r as POST /v1/usage does. Flush reports the errors of w.

@@ -44,7 +44,7 @@ type denialsJSON struct {
 	Meter    string `json:"meter,omitempty"`
 }
 
-// verdictOf returns nil for the response of a 0.2.0 node, which has no verdict.
+// verdictOf returns nil if v is nil, as it is in the nested usage of a key's organization.
 func verdictOf(v *adminv1.Verdict) *verdictJSON {
 	if v == nil {
 		return nil

@@ -77,7 +77,7 @@ func TestUsageWithoutATierHasNoLimits(t *testing.T) {
 	}
 }
 
-func TestAnOlderNodeGivesNoVerdict(t *testing.T) {
+func TestInspectWithoutAVerdict(t *testing.T) {
 	text := inspectText(&adminv1.InspectResponse{Identity: "abc", MemberOf: "org_17"})
 	if !strings.HasPrefix(text, "identity ") || !strings.Contains(text, "use --organization") {
 		t.Error(text)

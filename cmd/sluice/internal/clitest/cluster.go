@@ -148,7 +148,7 @@ func Node(i int) Member {
 	names := []string{"node-a", "node-b", "node-c"}
 	held := []int{341, 340, 340}
 	return Member{
-		Name: names[i], Boot: uint64(i) + 1, Version: "v0.3.0", State: peer.Serving,
+		Name: names[i], Boot: uint64(i) + 1, Version: "v1.2.3", State: peer.Serving,
 		GRPC: "10.0.0." + string(rune('1'+i)) + ":7070", Peer: "10.0.0." + string(rune('1'+i)) + ":7071", Admin: "10.0.0." + string(rune('1'+i)) + ":7090",
 		Uptime: []time.Duration{76*time.Hour + time.Minute, 2*time.Hour + 5*time.Minute, 42 * time.Second}[i],
 		View:   0x8f21c0de7a11b2c3, Members: 3, Policy: "00c0ffee11223344", Keys: 12_345 * (i + 1),

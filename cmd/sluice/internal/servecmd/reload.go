@@ -74,14 +74,14 @@ as the user of the node or gateway. It doesn't need the admin port or a token.`,
 func whyUnreachable(err error) string {
 	switch {
 	case errors.Is(err, errNoReloadSocket):
-		return "probably because it was not restarted after an upgrade"
+		return "because it has no reload socket"
 	case errors.Is(err, errReloadSocketTaken):
 		return "because another process has its reload socket"
 	}
 	return ""
 }
 
-// reloadBySignal reloads a node or gateway that has no reload socket, such as an older one that keeps running after its package is upgraded.
+// reloadBySignal reloads a node or gateway that could not open its reload socket.
 // It cannot report the result, so the error is that of the files named by the environment, which systemd gives to both processes.
 func reloadBySignal(pid int) error {
 	node, err := os.FindProcess(pid)

@@ -28,7 +28,7 @@ type reloadResult struct {
 }
 
 // errNoReloadSocket means that a process does not listen on its reload socket.
-var errNoReloadSocket = errors.New("the process is not a node or gateway, runs an older version, or is in another container: check the process ID, or use SIGHUP")
+var errNoReloadSocket = errors.New("the process is not a node or gateway, could not open its reload socket, or is in another container: check the process ID, or use SIGHUP")
 
 // errReloadSocketTaken means that the name of a process's reload socket belongs to another process.
 var errReloadSocketTaken = errors.New("another process has its reload socket: stop that process and restart this one, or use SIGHUP")
