@@ -14,9 +14,11 @@ breaking:
   use:
     - FILE
     - WIRE
-  # Only nodes speak peer.proto, so its messages and fields may be renamed. The last rule takes a renamed message for another
-  # type: the golden files of cluster/peer hold the type of each field instead.
+  # Only nodes speak peer.proto, so its messages and fields may be renamed, and a field may be deleted if its number
+  # is reserved. The last rule takes a renamed message for another type:
+  # the golden files of cluster/peer hold the type of each field instead.
   ignore_only:
+    FIELD_NO_DELETE: [proto/sluice/peer]
     FIELD_SAME_JSON_NAME: [proto/sluice/peer]
     FIELD_SAME_NAME: [proto/sluice/peer]
     FIELD_SAME_TYPE: [proto/sluice/peer]

@@ -157,7 +157,7 @@ func Start(c Config) (_ *Node, err error) {
 		Name: c.Name, Listener: lis, Cluster: n.fingerprint, Handler: (*handler)(n), Log: c.Log, Clock: c.Clock,
 		Key: n.key, Address: n.Peer, Gate: n.oldRelease,
 		ServerOptions: c.PeerServer, DialOptions: c.PeerDial, Dial: c.dialer(),
-		ForgetMember: n.forgetMember, OwnEnvoyRules: c.EnvoyRules, Abilities: c.Abilities, OnKeep: n.keep, Usage: (*handler)(n),
+		ForgetMember: n.forgetMember, OwnEnvoyRules: c.EnvoyRules, OnKeep: n.keep, Usage: (*handler)(n),
 		Probes: n.prober, AcceptOwnCounts: n.acceptOwnCounts,
 	})
 	n.mu.Unlock()

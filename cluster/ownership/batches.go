@@ -200,9 +200,6 @@ func (m *Machine) logMerged(pt *partition, result limiter.Merged, merged Positio
 			pt.holding.log.append(s)
 		}
 	}
-	if d := m.merges.parts[pt.id].dropped; d != nil && result.Batch.Last > 0 {
-		d.missingSince = 0 // it lacks these too, and they may be of any age
-	}
 	m.sendToCopies(pt)
 }
 

@@ -12,21 +12,17 @@ import (
 // meet, that one gets exactly what it lacks: otherwise the requests around the moment of the drop would count twice.
 // For several dropped copies it describes the one that lacks most.
 type droppedCopy struct {
-	acked        uint64          // the last change that it is known to have
-	missingSince limiter.Instant // not after the first change that it lacks was decided; 0: not known
-	until        limiter.Instant // when all those changes have expired. Limits that only calls bring may still count them
-	lastAcked    uint64          // acked of the copy that was dropped last
+	acked     uint64          // the last change that it is known to have
+	until     limiter.Instant // when all those changes have expired. Limits that only calls bring may still count them
+	lastAcked uint64          // acked of the copy that was dropped last
 }
 
 // rememberDropped records what the node of c lacks, whose copy the holder is about to list as dropped. This node must hold pt.
 func (m *Machine) rememberDropped(pt *partition, c *copyProgress) {
 	s := &m.merges.parts[pt.id]
-	d := &droppedCopy{
-		acked: c.acked, lastAcked: c.acked, missingSince: pt.holding.log.oldestRequestAfter(c.acked, m.now),
-		until: m.now.Add(m.LongestWindow + time.Minute),
-	}
+	d := &droppedCopy{acked: c.acked, lastAcked: c.acked, until: m.now.Add(m.LongestWindow + time.Minute)}
 	if m.hasDroppedCopy(pt) {
-		d.acked, d.missingSince = min(d.acked, s.dropped.acked), min(d.missingSince, s.dropped.missingSince)
+		d.acked = min(d.acked, s.dropped.acked)
 	}
 	s.dropped = d
 }
@@ -64,18 +60,4 @@ func (m *Machine) keepsForParent(pt *partition) bool {
 	h := pt.holding
 	return m.mayBeForked(pt) || pt.parent != (Position{}) && h.log.hasAllAfter(0) && !h.hasRegisteredCopy() &&
 		m.now.Sub(pt.holdingBegan) <= m.LongestWindow+time.Minute && m.logFits(pt)
-}
-
-// oldestRequestAfter returns an instant that is not after any request that the changes after number seq
-// count; now if there are no changes. It returns 0 if some came by a merge: those requests may be of any age. The log
-// must have all changes after seq: see hasAllAfter.
-func (l *changeLog) oldestRequestAfter(seq uint64, now limiter.Instant) limiter.Instant {
-	oldest := now
-	for _, s := range l.after(seq) {
-		if s.Merged != (Position{}) {
-			return 0
-		}
-		oldest = min(oldest, s.Since)
-	}
-	return oldest
 }

@@ -48,23 +48,17 @@ type mergeLoad struct {
 // Only changes can be added exactly, so it first sends those that were not replicated. If the holder lacks earlier ones
 // too, it sends its whole state, which the holder compares with its own. States stay in the store until they change
 // there, as they are large and seldom needed.
-//
-// Holders of 0.5.0 add short histories instead of comparing them. For them, the state since the first change that a
-// dropped copy lacks is sent too, so that they don't count twice all that was admitted before the split.
 type unmergedWrites struct {
 	log         GenerationLog   // the changes of the earlier holding that the holder may lack
 	before      []GenerationLog // those of the holdings that led to it: see fork.go
 	versions    versions        // what the whole state includes of other generations
 	hasUnlisted bool            // it may include more
 
-	recentFrom  uint64           // the first change that a dropped copy lacks; 0 if there is none, or its age is not known
-	recentSince limiter.Instant  // not after that change was decided
-	recent      *limiter.Capture // the state since then; nil while it is in the store
-	state       *limiter.Capture // the whole state, without what came from a disk; nil while it is in the store
-	whole       *limiter.Capture // the same, with what came from a disk
+	state *limiter.Capture // the whole state, without what came from a disk; nil while it is in the store
+	whole *limiter.Capture // the same, with what came from a disk
 
-	form      mergeForm // what the next request carries
-	withWhole bool      // the holder has asked for the whole state together with the changes
+	sendsState bool // the next request carries the state instead of the changes
+	withWhole  bool // the holder has asked for the whole state together with the changes
 	delivery
 	standbyUntil limiter.Instant // see keepOrphan; 0: the writes are to be sent
 
@@ -100,15 +94,6 @@ func (d *delivery) due(to string, now limiter.Instant) bool {
 // them. Earlier ones take their place, or nil if there are none.
 func (s *mergeState) forgetUnmerged() { s.unmerged = s.unmerged.earlier }
 
-// A mergeForm says what a merge request carries.
-type mergeForm uint8
-
-const (
-	sendChanges mergeForm = iota
-	sendRecentState
-	sendWholeState
-)
-
 const (
 	// maxMergeBytes limits the merge requests on their way to one node, which does little else while it
 	// merges. A larger one goes alone.
@@ -126,7 +111,7 @@ const (
 // still be set, and its permit withdrawn. A merge that is under way is given up. It logs the last changes itself. The state must
 // stay in the store until saveUnmergedState has copied it.
 func (m *Machine) keepUnmerged(pt *partition) {
-	s, log := &m.merges.parts[pt.id], &pt.holding.log
+	s := &m.merges.parts[pt.id]
 	if s.unmerged != nil {
 		m.mergeOwnWrites(pt)
 	}
@@ -136,12 +121,9 @@ func (m *Machine) keepUnmerged(pt *partition) {
 	if m.mayBeForked(pt) {
 		u.before = s.fork.logs
 	}
-	if d := s.dropped; m.hasDroppedCopy(pt) && !log.hasAllAfter(d.acked) && d.missingSince > 0 {
-		u.recentFrom, u.recentSince = d.acked+1, d.missingSince
-	}
 	if u.log.Last == 0 && pt.parent.Gen != (Generation{}) && len(u.before) == 0 {
 		// It admitted nothing, so its whole state is that of its parent, which the other node mostly has.
-		u.log, u.form = GenerationLog{Gen: pt.parent.Gen, Last: pt.parent.Seq}, sendWholeState
+		u.log, u.sendsState = GenerationLog{Gen: pt.parent.Gen, Last: pt.parent.Seq}, true
 	}
 	s.unmerged = u
 }
@@ -186,7 +168,7 @@ func (m *Machine) sendMergeRequest(pt *partition, load *mergeLoad) {
 	if !m.reachable(to) || !u.due(to, m.now) || u.tries > load.minTries {
 		return
 	}
-	if (u.form != sendChanges || u.withWhole) && u.state == nil {
+	if (u.sendsState || u.withWhole) && u.state == nil {
 		if load.full {
 			return // the state stays in the store until there is room
 		}
@@ -241,9 +223,6 @@ func (m *Machine) saveUnmergedState(pt *partition) {
 	if u == nil || u.state != nil {
 		return
 	}
-	if u.recentFrom > 0 {
-		u.recent, _ = m.Store.Capture(pt.id, limiter.Scope{Since: u.recentSince - 1}) // includes that instant
-	}
 	u.whole = m.captureUnmerged(pt, limiter.Scope{})
 	u.state = u.whole
 	// A side that lived on has what came from a disk, and may have released its leases.
@@ -264,7 +243,7 @@ func (m *Machine) captureUnmerged(pt *partition, scope limiter.Scope) *limiter.C
 func (m *Machine) mergeOwnWrites(pt *partition) {
 	u := m.merges.parts[pt.id].unmerged
 	r := u.request(pt.id)
-	for m.merges.parts[pt.id].versions.lackStartOf(r) {
+	if m.merges.parts[pt.id].versions.lackStartOf(r) {
 		u.widen()
 		r = u.request(pt.id)
 	}
@@ -276,36 +255,27 @@ func (m *Machine) mergeOwnWrites(pt *partition) {
 	}
 }
 
-// widen makes the next request carry more, as the last one was not enough: the recent state in place of the changes,
-// or the whole state if there is no recent one or it was not enough either. widen sends nothing, but the next request
+// widen makes the next request carry the state, because the changes were not enough. That request
 // need not wait for mergeResend.
-func (u *unmergedWrites) widen() {
-	u.tries = 0
-	if u.form == sendChanges && u.recentFrom > 0 {
-		u.form = sendRecentState
-	} else {
-		u.form = sendWholeState
-	}
-}
+func (u *unmergedWrites) widen() { u.sendsState, u.tries = true, 0 }
 
-// request returns a merge request with the writes, in their present form. The request shares their memory. If the
-// form has a state that is still in the store, the request lacks that state: the caller must call saveUnmergedState
-// before it sends the request.
+// request returns a merge request with the writes, which shares their memory. If it needs a state
+// that is still in the store, the caller must call saveUnmergedState first.
 func (u *unmergedWrites) request(p limiter.PartitionID) *MergeRequest {
-	r := &MergeRequest{Gen: u.log.Gen, Last: u.log.Last}
-	switch u.form {
-	case sendChanges:
+	var r *MergeRequest
+	if u.sendsState {
+		r = &MergeRequest{Gen: u.log.Gen, Last: u.log.Last, Versions: u.versions, Captured: u.state}
+		if u.whole != u.state {
+			r.CapturedWhole = u.whole
+		}
+	} else {
 		r = u.log.request()
 		r.Earlier = u.before
-	case sendRecentState:
-		r.First, r.Captured = u.recentFrom, u.recent
-	case sendWholeState:
-		r.Versions, r.Captured = u.versions, u.state
+		if u.withWhole {
+			r.CapturedWhole = u.whole
+		}
 	}
-	r.Partition, r.CanSendWhole, r.HasUnlisted = p, true, u.hasUnlisted
-	if u.form == sendChanges && u.withWhole || u.form != sendChanges && r.Captured != u.whole {
-		r.CapturedWhole = u.whole
-	}
+	r.Partition, r.HasUnlisted = p, u.hasUnlisted
 	return r
 }
 

@@ -7,43 +7,33 @@ import (
 	"github.com/overten/sluice/limiter"
 )
 
-// Each time the holder needs more, the next request carries the next larger form. The recent state is skipped
-// if no copy was dropped.
+// If the holder needs more than the changes, the next request carries the whole state.
 func TestMergeRequestWidens(t *testing.T) {
-	last := LogSegment{First: 91, Last: 100}
-	for name, c := range map[string]struct {
-		recentFrom uint64
-		forms      []mergeForm
-		firsts     []uint64
-	}{
-		"no copy was dropped":                   {0, []mergeForm{sendChanges, sendWholeState, sendWholeState}, []uint64{91, 0, 0}},
-		"a dropped copy had changes up to nine": {10, []mergeForm{sendChanges, sendRecentState, sendWholeState}, []uint64{91, 10, 0}},
-	} {
-		u := &unmergedWrites{log: GenerationLog{First: 91, Last: 100, Changes: []LogSegment{last}}, recent: limiter.CaptureOf([]byte("since 10")), recentFrom: c.recentFrom, state: limiter.CaptureOf([]byte("all"))}
-		for i, want := range c.forms {
-			r := u.request(0)
-			if changes := want == sendChanges; u.form != want || r.First != c.firsts[i] || r.Last != 100 || (r.Changes != nil) != changes || (r.Captured != nil) == changes {
-				t.Errorf("%s: request %d has form %d: %+v", name, i, u.form, r)
-			}
-			u.widen()
+	log := GenerationLog{First: 91, Last: 100, Changes: []LogSegment{{First: 91, Last: 100}}}
+	u := &unmergedWrites{log: log, state: limiter.CaptureOf([]byte("all"))}
+	for i, first := range []uint64{91, 0, 0} {
+		r := u.request(0)
+		if changes := i == 0; r.First != first || r.Last != 100 || (r.Changes != nil) != changes || (r.Captured != nil) == changes {
+			t.Errorf("request %d is %+v", i, r)
 		}
+		u.widen()
 	}
 }
 
-// A reply that arrives twice asks for more once. Otherwise the whole state would be sent too early, and what
-// both nodes have would count twice.
+// A reply that arrives twice asks for more once. Otherwise the whole state would be sent twice.
 func TestDuplicateMergeReplyWidensOnce(t *testing.T) {
 	m := New(Config{Name: "a", Partitions: 1})
 	gen := Generation{Number: 3, Name: "a", Boot: 1}
-	u := &unmergedWrites{log: GenerationLog{Gen: gen, First: 91, Last: 100}, recent: limiter.CaptureOf([]byte("since 10")), recentFrom: 10, state: limiter.CaptureOf([]byte("all"))}
+	u := &unmergedWrites{log: GenerationLog{Gen: gen, First: 91, Last: 100}, state: limiter.CaptureOf([]byte("all"))}
 	m.merges.parts[0].unmerged = u
 	needsMore := MergeReply{Gen: gen, First: 91, Last: 100, NeedsMore: true}
 	m.handleMergeReply(&m.parts[0], nil, &needsMore)
+	u.noteSent("b", 1, 3)
 	m.handleMergeReply(&m.parts[0], nil, &needsMore)
-	if u.form != sendRecentState {
-		t.Errorf("the next request has form %d, want %d", u.form, sendRecentState)
+	if !u.sendsState || u.due("b", 2) {
+		t.Errorf("the state is sent: %v, and due again: %v", u.sendsState, u.due("b", 2))
 	}
-	m.handleMergeReply(&m.parts[0], nil, &MergeReply{Gen: gen, First: 10, Last: 100})
+	m.handleMergeReply(&m.parts[0], nil, &MergeReply{Gen: gen, Last: 100})
 	if m.merges.parts[0].unmerged != nil {
 		t.Error("writes are kept that were merged")
 	}
@@ -59,7 +49,7 @@ func TestOwnWritesThatCannotBeMergedAreReported(t *testing.T) {
 	m := New(Config{Name: "a", Partitions: 1, Store: table, OnRejected: func(_ limiter.PartitionID, from string, _ error) { reported = from }})
 	pt := &m.parts[0]
 	pt.holding = new(holding)
-	m.merges.parts[pt.id].unmerged = &unmergedWrites{log: GenerationLog{Gen: Generation{Number: 3, Name: "a", Boot: 1}, Last: 100}, form: sendWholeState, state: limiter.CaptureOf([]byte("garbled"))}
+	m.merges.parts[pt.id].unmerged = &unmergedWrites{log: GenerationLog{Gen: Generation{Number: 3, Name: "a", Boot: 1}, Last: 100}, sendsState: true, state: limiter.CaptureOf([]byte("garbled"))}
 	m.mergeOwnWrites(pt)
 	if reported != "a" || m.merges.parts[pt.id].unmerged == nil {
 		t.Errorf("reported for %q, kept: %v", reported, m.merges.parts[pt.id].unmerged != nil)
@@ -92,7 +82,7 @@ func newUnmerged(t *testing.T, partitions int) (*Machine, *largeTable) {
 		pt := &m.parts[i]
 		pt.hasCopy, pt.position = true, Position{Generation{Number: 3, Name: "a", Boot: 1}, 100}
 		pt.holder = knownHolder{name: "b", lastHeard: m.now}
-		m.merges.parts[pt.id].unmerged = &unmergedWrites{log: GenerationLog{Gen: pt.position.Gen, First: 101, Last: 100}, form: sendWholeState}
+		m.merges.parts[pt.id].unmerged = &unmergedWrites{log: GenerationLog{Gen: pt.position.Gen, First: 101, Last: 100}, sendsState: true}
 	}
 	return m, store
 }
@@ -170,7 +160,7 @@ func TestRefusedWritesSurviveAYield(t *testing.T) {
 	pt := &m.parts[0]
 	m.becomeHolder(pt, 5, Position{}, false, 0)
 	held, refused := pt.gen, Generation{Number: 3, Name: "a", Boot: 1}
-	m.merges.parts[pt.id].unmerged = &unmergedWrites{log: GenerationLog{Gen: refused, Last: 100}, form: sendWholeState, state: limiter.CaptureOf([]byte("garbled"))}
+	m.merges.parts[pt.id].unmerged = &unmergedWrites{log: GenerationLog{Gen: refused, Last: 100}, sendsState: true, state: limiter.CaptureOf([]byte("garbled"))}
 	m.learnGeneration(pt, Generation{Number: 6, Name: "b", Boot: 1})
 	if u := m.merges.parts[pt.id].unmerged; u == nil || u.log.Gen != held || u.earlier == nil || u.earlier.log.Gen != refused {
 		t.Fatalf("after the yield these are unmerged: %+v", u)
@@ -217,16 +207,6 @@ func TestFirstChangesNeedAllOfTheirParent(t *testing.T) {
 		r := &MergeRequest{Gen: Generation{Number: 2, Name: "b", Boot: 1}, First: c.first, Last: 5, Versions: c.beganWith}
 		if got := v.lackStartOf(r); got != c.lacks {
 			t.Errorf("%s: lackStartOf is %v", name, got)
-		}
-	}
-}
-
-// Without CanSendWhole, a holder of 0.5.0 adds changes that it may already have.
-func TestMergeRequestsSayThatTheWholeStateCanFollow(t *testing.T) {
-	for _, form := range []mergeForm{sendChanges, sendRecentState, sendWholeState} {
-		u := unmergedWrites{form: form}
-		if !u.request(0).CanSendWhole {
-			t.Errorf("a request of form %d lacks CanSendWhole", form)
 		}
 	}
 }

@@ -68,7 +68,6 @@ type Heartbeat struct {
 	TooFewMembers bool            // the sender decides nothing, as it sees fewer than Config.MinMembers
 	EnoughMembers bool            // it sees enough: the opposite. Both are false until a heartbeat has arrived
 	HasFiles      bool            // an earlier process of the sender has left files
-	OffersFiles   bool            // unused; no release that can be a member sets or reads it
 	Held          []HeldPartition // all that the sender holds, sorted by partition
 }
 
@@ -259,7 +258,6 @@ type MergeRequest struct {
 	// it. With changes it is sent only after MergeReply.NeedsWhole.
 	CapturedWhole *limiter.Capture
 	Whole         []byte
-	CanSendWhole  bool // always true, because holders of 0.5.0 ask for the whole state only then
 	HasUnlisted   bool // the state may have merged requests that Versions doesn't list
 
 	// Offer is set if the state comes from a disk. Of the other fields only Partition and the state are set then.

@@ -19,7 +19,7 @@ func (m *Machine) keepCopy(pt *partition) {
 	s := &m.merges.parts[pt.id]
 	s.unmerged = &unmergedWrites{
 		log:      GenerationLog{Gen: pt.position.Gen, Last: pt.position.Seq},
-		versions: m.unmergedVersions(pt), hasUnlisted: s.unlistedUntil > 0, form: sendWholeState,
+		versions: m.unmergedVersions(pt), hasUnlisted: s.unlistedUntil > 0, sendsState: true,
 	}
 	m.offerRestored(pt)
 	m.trace(pt, "offers its copy of %v/%d to %v", pt.position.Gen, pt.position.Seq, pt.holder.gen)
@@ -35,7 +35,7 @@ func (m *Machine) offerCopy(pt *partition) {
 
 // keepOrphan calls keepCopy if this node's copy, which is about to be replaced, may be all that is
 // left of one side of a split. It is so if its holder has gone before the sides met. That is only
-// worth a merge if there are lasting histories, because holders of 0.5.0 would count short ones twice.
+// worth a merge if there are lasting histories, because short ones soon expire.
 //
 // A holder that still runs sends its own changes, which can be added exactly. But it may fail first, so the copy of a
 // side that has just met the other one is kept on standby.

@@ -173,7 +173,7 @@ func TestDroppedCopyGetsWhatWasMerged(t *testing.T) {
 	c.continueAtC(p, tier, "a")
 }
 
-// A dropped copy also gets the very first request that it lacks, when it gets the state since then.
+// A dropped copy also gets the very first request that it lacks.
 func TestDroppedCopyGetsTheFirstMissingRequest(t *testing.T) {
 	c := newCluster(t, 7, 1, "c", "h", "k")
 	p := c.partitionOf("h", "c")

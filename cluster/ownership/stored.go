@@ -353,13 +353,8 @@ func (m *Machine) Stop(now limiter.Instant) (clean bool) {
 // stops. A node that has left may have the same position on its disk otherwise, and begin the
 // partition at the next start. The nodes that went on without it can't know that it has missed
 // nothing, so exactnessWith would make the answers degraded.
-//
-// During a split it records nothing. A holder of 0.5.0 on another side would merge the disks of this
-// node and of its copy one after the other, and count some requests twice.
 func (m *Machine) outdateFormerCopies(pt *partition) {
-	if !m.isSplit(pt) {
-		m.Store.Prolong(pt.id, time.Nanosecond, m.now)
-	}
+	m.Store.Prolong(pt.id, time.Nanosecond, m.now)
 }
 
 // CopiesAreComplete reports whether each registered copy of each partition that this node holds has acknowledged all logged

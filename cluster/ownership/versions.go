@@ -7,8 +7,8 @@ import (
 )
 
 // versions says what a state includes of each generation: all changes up to a number, as a version vector
-// does. So a change that comes from two sides of a split is merged once, and its key is not denied too early. The release
-// before needs them in snapshots, or it asks for whole states.
+// does. So a change that comes from two sides of a split is merged once, and its key is not denied too early. Without
+// them in its snapshot, a copy that becomes the holder would have to ask for whole states.
 type versions []Position
 
 // maxVersions is how many generations are remembered: the first, and those that were added last. The first

@@ -11,6 +11,14 @@ var policyFields = []string{"any_key", "burst", "fixed", "time_zone"}
 
 func abilityFor(policyField string) string { return "policy:" + policyField }
 
+// ownAbilities returns the abilities that this node announces in its hello.
+func ownAbilities() (abilities []string) {
+	for _, field := range policyFields {
+		abilities = append(abilities, abilityFor(field))
+	}
+	return abilities
+}
+
 // An OlderMember is a member that would reject a policy, and so keep deciding by its previous one.
 type OlderMember struct {
 	Name    string

@@ -183,7 +183,7 @@ func storedFrame() *ownership.Frame {
 func offersFrame() *ownership.Frame {
 	offer := &ownership.Offer{Position: ownership.Position{Gen: gen(), Seq: 300}, HasHits: true, Whole: true}
 	return &ownership.Frame{
-		Heartbeat:     &ownership.Heartbeat{View: 0xabcdef, HasFiles: true, OffersFiles: true},
+		Heartbeat:     &ownership.Heartbeat{View: 0xabcdef, HasFiles: true},
 		MergeRequests: []ownership.MergeRequest{{Partition: 3, State: []byte("st"), Offer: offer}},
 		MergeReplies:  []ownership.MergeReply{{Partition: 3, Verdict: ownership.Wanted}},
 	}
@@ -198,7 +198,7 @@ func overlapFrame() *ownership.Frame {
 	return &ownership.Frame{
 		Commits: []ownership.HandoffCommit{{Partition: 3, Position: at, Away: []string{"n3"}, Logs: logs}},
 		MergeRequests: []ownership.MergeRequest{
-			{Partition: 3, Gen: gen(), First: 2, Last: 3, State: []byte("st"), Whole: []byte("wh"), CanSendWhole: true, HasUnlisted: true},
+			{Partition: 3, Gen: gen(), First: 2, Last: 3, State: []byte("st"), Whole: []byte("wh"), HasUnlisted: true},
 			{Partition: 5, Gen: gen(), First: 1, Earlier: logs},
 			{Partition: 4, State: []byte("st"), Offer: &ownership.Offer{HasHits: true, HasLastingHits: true}},
 		},

@@ -90,7 +90,7 @@ func (e *encoder) setMergeRequest(m *peerv1.MergeRequest, r *ownership.MergeRequ
 	}
 	m.Partition, m.Generation, m.First, m.Last = uint32(r.Partition), e.generation(&r.Gen), r.First, r.Last
 	m.Versions, m.State = toMessages(nil, r.Versions, e.setPosition), encoded.State
-	m.Whole, m.CanSendWhole, m.HasUnlisted = encoded.Whole, r.CanSendWhole, r.HasUnlisted
+	m.Whole, m.HasUnlisted = encoded.Whole, r.HasUnlisted
 	m.Changes, m.Earlier = toMessages(nil, r.Changes, e.setLogSegment), toMessages(nil, r.Earlier, e.setGenerationLog)
 }
 
@@ -123,7 +123,7 @@ func (e *encoder) heartbeatToProto(h *ownership.Heartbeat) *peerv1.Heartbeat {
 	m := &e.heartbeat
 	m.ResetVT()
 	m.View, m.JustStarted, m.Draining = h.View, h.JustStarted, h.Draining
-	m.TooFewMembers, m.EnoughMembers, m.HasFiles, m.OffersFiles = h.TooFewMembers, h.EnoughMembers, h.HasFiles, h.OffersFiles
+	m.TooFewMembers, m.EnoughMembers, m.HasFiles = h.TooFewMembers, h.EnoughMembers, h.HasFiles
 	hasHistories := slices.ContainsFunc(h.Held, func(p ownership.HeldPartition) bool { return p.History > 0 })
 	var previous ownership.HeldPartition
 	for i, p := range h.Held {
@@ -248,7 +248,7 @@ func (d *frameDecoder) setMergeRequest(r *ownership.MergeRequest, m *peerv1.Merg
 	}
 	r.Partition, r.Gen, r.First, r.Last = d.partition(m.Partition), d.generation(m.Generation), m.First, m.Last
 	r.Versions, r.State = d.positions(m.Versions), bytes.Clone(m.State)
-	r.Whole, r.CanSendWhole, r.HasUnlisted = bytes.Clone(m.Whole), m.CanSendWhole, m.HasUnlisted
+	r.Whole, r.HasUnlisted = bytes.Clone(m.Whole), m.HasUnlisted
 	r.Changes, r.Earlier = fromMessages(nil, m.Changes, d.setLogSegment), fromMessages(nil, m.Earlier, d.setGenerationLog)
 }
 
@@ -309,7 +309,7 @@ func (d *frameDecoder) heartbeatOf(m *peerv1.Heartbeat) *ownership.Heartbeat {
 	}
 	d.heartbeat = ownership.Heartbeat{
 		View: m.View, JustStarted: m.JustStarted, Draining: m.Draining,
-		TooFewMembers: m.TooFewMembers, EnoughMembers: m.EnoughMembers, HasFiles: m.HasFiles, OffersFiles: m.OffersFiles, Held: held,
+		TooFewMembers: m.TooFewMembers, EnoughMembers: m.EnoughMembers, HasFiles: m.HasFiles, Held: held,
 	}
 	return &d.heartbeat
 }

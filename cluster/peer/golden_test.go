@@ -41,10 +41,9 @@ func goldenFiles(t *testing.T) map[string]goldenFile {
 	t.Helper()
 	opens := new(Transport)
 	opens.Name, opens.Cluster, opens.boot, opens.nodes = "n1", 0x3344, 0x1122, map[string]*node{"n2": {boot: 0x5566}}
-	opens.Abilities = []string{}
-	hello := opens.newHello("n2")
-	opens.Abilities = []string{"one", "two"}
-	able := opens.newHello("n2")
+	hello, able := opens.newHello("n2"), opens.newHello("n2")
+	hello.Release, hello.Abilities = "", nil // these change with the releases, and have files of their own
+	able.Release, able.Abilities = "", []string{"one", "two"}
 	frame := appendFrame(nil, goldenFrame())
 	at := ownership.Position{Gen: gen(), Seq: 300}
 	copying := appendBatch(nil, goldenBatch())
@@ -217,11 +216,11 @@ func (coded) Status() NodeStatus {
 	}
 }
 
-// monthly is a node whose policy has calendar windows, next to one that doesn't support them.
+// monthly is a node whose policy has calendar windows.
 type monthly struct{ Handler }
 
 func (monthly) Status() NodeStatus {
-	return NodeStatus{Name: "n1", CalendarWindows: true, RejectsCalendars: true, Wall: time.UnixMilli(1_800_000_000_123)}
+	return NodeStatus{Name: "n1", CalendarWindows: true, Wall: time.UnixMilli(1_800_000_000_123)}
 }
 
 // restored is a node that has started from its data directory.
@@ -402,7 +401,8 @@ func operatorMessages(t *testing.T) map[string]proto.Message {
 }
 
 // Nodes of different versions talk to each other, so bytes that one version has sent must keep their meaning. A
-// golden file is never changed. What is added to the protocol gets a file of its own, which -update writes.
+// golden file changes only when a field is deleted and its number reserved. What is added to the
+// protocol gets a file of its own, which -update writes.
 func TestGoldenMessagesStayAsTheyAre(t *testing.T) {
 	for name, golden := range goldenFiles(t) {
 		file := filepath.Join("testdata", name+".hex")
@@ -419,6 +419,43 @@ func TestGoldenMessagesStayAsTheyAre(t *testing.T) {
 			t.Errorf("%s has changed:\n%s", name, hex.Dump(golden.bytes))
 		}
 	}
+}
+
+// The previous release still sends some fields that were deleted. Apart from those, its messages must
+// mean the same as today's.
+func TestDeletedFieldsAreIgnored(t *testing.T) {
+	files, err := filepath.Glob(filepath.Join("testdata", previousRelease, "*.hex"))
+	if err != nil || len(files) == 0 {
+		t.Fatalf("there are no messages of %s: %v", previousRelease, err)
+	}
+	today := goldenFiles(t)
+	for _, file := range files {
+		golden := today[strings.TrimSuffix(filepath.Base(file), ".hex")]
+		got, want := proto.Clone(golden.is), proto.Clone(golden.is)
+		err := errors.Join(proto.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(readHexDump(t, file), got), proto.Unmarshal(golden.bytes, want))
+		if err != nil || !proto.Equal(got, want) {
+			t.Errorf("%s is read as %v, want %v: %v", file, got, want, err)
+		}
+	}
+}
+
+// readHexDump returns the bytes in a file that hex.Dump has formatted.
+func readHexDump(t *testing.T, file string) []byte {
+	t.Helper()
+	dump, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var digits []string
+	for line := range strings.Lines(string(dump)) {
+		columns, _, _ := strings.Cut(line, "|")
+		digits = append(digits, strings.Fields(columns)[1:]...) // without the offset
+	}
+	b, err := hex.DecodeString(strings.Join(digits, ""))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b
 }
 
 // Each message, field and enum value in peer.proto must be in a golden file.

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"fmt"
 
 	"google.golang.org/grpc/codes"
@@ -21,8 +22,8 @@ const maxNameLength = 256
 func (t *Transport) newHello(to string) *peerv1.Hello {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	h := &peerv1.Hello{Protocol: Protocol, Name: t.Name, Boot: t.boot, Cluster: t.Cluster, To: to, Signs: true}
-	h.Release, h.Abilities = t.announcement()
+	h := &peerv1.Hello{Protocol: Protocol, Name: t.Name, Boot: t.boot, Cluster: t.Cluster, To: to}
+	h.Release, h.Abilities = cmp.Or(t.release, thisRelease), ownAbilities()
 	if n := t.nodes[to]; n != nil { // of a node that is forgotten here, gossip knows the highest number
 		n.mu.Lock()
 		defer n.mu.Unlock()

@@ -19,29 +19,13 @@ const (
 	previousRelease = "0.6.0"
 )
 
-// formerAbilities are what releases up to 0.3.0 look for in a hello. Without them, such a node would
-// tell the operator that this node is the outdated one.
-var formerAbilities = []string{"ranks-histories", "settles-costs", "meters", "calendar-windows"}
-
-// announcement returns the release and the abilities for this node's hello.
-func (t *Transport) announcement() (release string, abilities []string) {
-	if t.Abilities != nil {
-		return "", t.Abilities
-	}
-	abilities = slices.Clone(formerAbilities)
-	for _, field := range policyFields {
-		abilities = append(abilities, abilityFor(field))
-	}
-	return thisRelease, abilities
-}
-
 // isTooOld reports whether the sender of a hello runs a release older than previousRelease.
 func isTooOld(h *peerv1.Hello) bool {
 	return slices.Compare(parseRelease(h.GetRelease()), parseRelease(previousRelease)) < 0
 }
 
-// parseRelease returns the three numbers of a release such as "0.5.0". It returns nil, which sorts
-// before every release, if the text has another form. Releases up to 0.3.0 send an empty text.
+// parseRelease returns the three numbers of a release such as "0.6.0". It returns nil, which sorts
+// before every release, if the text has another form.
 func parseRelease(release string) []uint {
 	var major, minor, patch uint
 	if _, err := fmt.Sscanf(release, "%d.%d.%d", &major, &minor, &patch); err != nil {
@@ -72,33 +56,3 @@ var ErrOldRelease = errors.New("a cluster is upgraded one release at a time, so 
 
 // ErrOtherRelease is the error for a rollback to any release but the previous one.
 var ErrOtherRelease = errors.New("must be " + previousRelease + ", because a cluster can be rolled back only to the previous release")
-
-// ErrCannotForget is never returned.
-//
-// Deprecated: every release that can be a member can forget a former one.
-var ErrCannotForget = errors.New("its version cannot forget a member")
-
-// ErrNoUsage is never returned.
-//
-// Deprecated: every release that can be a member can read and set usage.
-var ErrNoUsage = errors.New("release 0.2.0 can't read or set usage: upgrade all nodes first")
-
-// ErrNoWouldDeny is never returned.
-//
-// Deprecated: every release that can be a member counts would-be denials.
-var ErrNoWouldDeny = errors.New("it runs 0.2.0, which doesn't count them: upgrade the node")
-
-// WithoutMeters returns no names.
-//
-// Deprecated: every release that can be a member counts meters.
-func (t *Transport) WithoutMeters() (names []string) { return nil }
-
-// WithoutCalendarWindows returns no names.
-//
-// Deprecated: every release that can be a member supports calendar windows.
-func (t *Transport) WithoutCalendarWindows() (names []string) { return nil }
-
-// RunsPreviousRelease reports whether the named member runs 0.3.0, which is never the case.
-//
-// Deprecated: nodes of 0.3.0 can't be members.
-func (t *Transport) RunsPreviousRelease(name string) bool { return false }

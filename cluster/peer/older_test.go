@@ -14,10 +14,8 @@ import (
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 )
 
-// as030 makes a node send the hello of releases 0.2.0 and 0.3.0.
-func as030(c *Config) {
-	c.Abilities = []string{"ranks-histories", "settles-costs", "meters", "calendar-windows"}
-}
+// tooOld makes a node send the hello of a release before the previous one.
+func tooOld(c *Config) { c.release = "0.5.0" }
 
 func TestHelloNamesTheRelease(t *testing.T) {
 	if got := new(Transport).newHello("b").GetRelease(); got != thisRelease {
@@ -50,7 +48,7 @@ func TestAnOldOrInvalidReleaseInTheHelloIsRejected(t *testing.T) {
 
 func TestAnOldReleaseIsRejectedUntilItIsUpgraded(t *testing.T) {
 	inBubble(t, func(t *testing.T, nw *network) {
-		a, old := nw.start(t, "a", 2), nw.start(t, "old", 1, as030)
+		a, old := nw.start(t, "a", 2), nw.start(t, "old", 1, tooOld)
 		old.SetPeers([]Address{{Name: "a", Addr: a.addr}})
 		synctest.Wait()
 		a.SetPeers([]Address{{Name: "old", Addr: old.addr}})
@@ -73,11 +71,11 @@ func TestAnOldReleaseIsRejectedUntilItIsUpgraded(t *testing.T) {
 	})
 }
 
-// 0.3.0 calls a node outdated if it lacks one of these abilities.
-func TestHelloHasWhatEarlierReleasesAskFor(t *testing.T) {
-	h := new(Transport).newHello("b")
-	if want := []string{"ranks-histories", "settles-costs", "meters", "calendar-windows"}; !slices.Equal(h.GetAbilities()[:len(want)], want) || !h.GetSigns() {
-		t.Errorf("the hello is %v, want signs and %q", h, want)
+// 0.6.0 rejects a policy with one of these fields unless every member announces it.
+func TestHelloHasWhatThePreviousReleaseAsksFor(t *testing.T) {
+	got := new(Transport).newHello("b").GetAbilities()
+	if want := []string{"policy:any_key", "policy:burst", "policy:fixed", "policy:time_zone"}; !slices.Equal(got, want) {
+		t.Errorf("the abilities are %q, want %q", got, want)
 	}
 }
 
@@ -86,15 +84,10 @@ func TestTheErrorNamesTheOldNodeAndTheReleaseThatItNeeds(t *testing.T) {
 		const want = `node "old" runs a release older than 0.6.0: a cluster is upgraded one release at a time, ` +
 			"so upgrade all nodes to 0.6.0 first, or stop that node"
 		a := nw.start(t, "a", 1)
-		hello := nw.start(t, "old", 1, as030).newHello("a")
-		for release, abilities := range map[string][]string{
-			"0.3.0":        {"ranks-histories", "settles-costs", "meters", "calendar-windows"},
-			"0.1.0":        {"ranks-histories", "settles-costs", "meters"},
-			"before 0.1.0": {"ranks-histories", "settles-costs", "direct-calls"},
-		} {
-			hello.Abilities = abilities
+		hello := nw.start(t, "old", 1, tooOld).newHello("a")
+		for _, hello.Release = range []string{"0.5.0", ""} {
 			if err := a.checkHello(hello); err == nil || err.Error() != want {
-				t.Errorf("%s: %v", release, err)
+				t.Errorf("%q: %v", hello.Release, err)
 			}
 		}
 	})
@@ -105,7 +98,7 @@ func TestEarlierReleasesAreRefused(t *testing.T) {
 	inBubble(t, func(t *testing.T, nw *network) {
 		remedy := ErrOldRelease.Error()
 		for _, dialsOld := range []bool{false, true} {
-			a, old := nw.start(t, "a", 1), nw.start(t, "old", 1, as030)
+			a, old := nw.start(t, "a", 1), nw.start(t, "old", 1, tooOld)
 			if dialsOld {
 				a.SetPeers([]Address{{Name: "old", Addr: old.addr}})
 			} else {
@@ -125,7 +118,7 @@ func TestOnlyANewcomerEndsBesideAnEarlierRelease(t *testing.T) {
 	inBubble(t, func(t *testing.T, nw *network) {
 		first, newcomer, inCluster := nw.start(t, "first", 1), nw.start(t, "newcomer", 3), nw.start(t, "in-cluster", 3)
 		connectAll(t, inCluster, nw.start(t, "b", 1))
-		old := nw.start(t, "old", 2, as030)
+		old := nw.start(t, "old", 2, tooOld)
 		old.SetPeers([]Address{{Name: "first", Addr: first.addr}, {Name: "newcomer", Addr: newcomer.addr}, {Name: "in-cluster", Addr: inCluster.addr}})
 		for m, ends := range map[*member]bool{first: false, newcomer: true, inCluster: false} {
 			testwait.Until(t, m.name+" refuses the older node", func() bool { return m.Refusals()["protocol"] > 0 })
@@ -140,7 +133,7 @@ func TestOnlyANewcomerEndsBesideAnEarlierRelease(t *testing.T) {
 // One stray old node must not end a member that restarts, even if its hello is the first to arrive.
 func TestARestartingMemberStaysBesideAStrayOldNode(t *testing.T) {
 	inBubble(t, func(t *testing.T, nw *network) {
-		restarted, old := nw.start(t, "restarted", 3), nw.start(t, "old", 2, as030)
+		restarted, old := nw.start(t, "restarted", 3), nw.start(t, "old", 2, tooOld)
 		old.SetPeers([]Address{{Name: "restarted", Addr: restarted.addr}})
 		testwait.Until(t, "the old node is rejected", func() bool { return restarted.Refusals()["protocol"] > 0 })
 		connectAll(t, restarted, nw.start(t, "b", 1))

@@ -74,8 +74,8 @@ func (t *Transport) Status(ctx context.Context, name string) (NodeStatus, error)
 		XDS:            xdsStatusOf(m.GetXds()),
 		Stored:         storedCountsOf(m.GetStoredCounts()),
 
-		CalendarWindows: m.GetCalendarWindows(), RejectsCalendars: m.GetRejectsCalendars(),
-		ProblemDetails: messagesOf(m.GetProblemDetails()), NoteDetails: messagesOf(m.GetNoteDetails()),
+		CalendarWindows: m.GetCalendarWindows(),
+		ProblemDetails:  messagesOf(m.GetProblemDetails()), NoteDetails: messagesOf(m.GetNoteDetails()),
 	}
 	if m.GetWallUnixMs() != 0 {
 		s.Wall = time.UnixMilli(m.GetWallUnixMs())
@@ -101,8 +101,8 @@ func (s *service) Status(context.Context, *peerv1.StatusRequest) (*peerv1.Status
 		Xds:            n.XDS.toProto(),
 		StoredCounts:   n.Stored.toProto(),
 
-		CalendarWindows: n.CalendarWindows, RejectsCalendars: n.RejectsCalendars,
-		ProblemDetails: messagesToProto(n.ProblemDetails), NoteDetails: messagesToProto(n.NoteDetails),
+		CalendarWindows: n.CalendarWindows,
+		ProblemDetails:  messagesToProto(n.ProblemDetails), NoteDetails: messagesToProto(n.NoteDetails),
 	}
 	if !n.Wall.IsZero() {
 		m.WallUnixMs = n.Wall.UnixMilli()
@@ -331,8 +331,7 @@ func (s *service) Limited(_ context.Context, req *peerv1.LimitedRequest) (*peerv
 		by = WouldDeny
 	}
 	all := s.transport.Handler.Limited(by, int(min(req.GetMost(), math.MaxInt32)))
-	m := &peerv1.LimitedResponse{OverNs: nonNegativeNanos(all.Over), Unseen: all.Unseen, Requests: req.GetRequests(), Sampled: all.Sampled}
-	m.WouldDeny = by == WouldDeny
+	m := &peerv1.LimitedResponse{OverNs: nonNegativeNanos(all.Over), Unseen: all.Unseen, Sampled: all.Sampled}
 	for _, k := range all.Keys {
 		hi, lo := k.ID.Words()
 		m.Keys = append(m.Keys, &peerv1.LimitedKey{

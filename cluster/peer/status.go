@@ -52,11 +52,6 @@ type NodeStatus struct {
 
 	// Zone is "" if it has none. It is not sent: the node that asked knows it through gossip.
 	Zone string
-
-	// RejectsCalendars is never set.
-	//
-	// Deprecated: every release that can be a member supports calendar windows.
-	RejectsCalendars bool
 }
 
 // A ClockOffset says how far one wall clock is ahead of another: from Min to Max, which are negative if it is behind.

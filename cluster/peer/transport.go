@@ -44,14 +44,8 @@ type Config struct {
 	// Dial connects to another node's host:port. Only tests set it; nil means TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 
-	// Abilities lets tests imitate a release that is too old. If it is not nil, the node announces
-	// these abilities and no release.
-	Abilities []string
+	release string // tests set it to imitate another release; "" means thisRelease
 
-	// OlderNodeConnected is never called.
-	//
-	// Deprecated: every release that can be a member supports calendar windows.
-	OlderNodeConnected func()
 	// ForgetMember makes this node forget a former member: see Transport.Forget. It is required.
 	ForgetMember func(name string) (known bool, err error)
 	// OwnEnvoyRules answers Transport.EnvoyRules of other nodes. nil: this node has none.

@@ -37,7 +37,7 @@ func viewID(members []Member, t *table) uint64 {
 		default:
 			b = append(b, 0)
 		}
-		if m.Zone != "" { // without zones in effect, the ID is that of 0.3.0
+		if m.Zone != "" { // 0.6.0 must compute the same ID, also without zones
 			b = appendName(b, m.Zone)
 		}
 	}

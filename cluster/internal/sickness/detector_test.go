@@ -150,7 +150,7 @@ func TestASickNodeServesUntilAnObstacleIsGone(t *testing.T) {
 		{"n1 is short of CPU", func(n *node) { n.load.Overloaded = true }},
 		{"n1 is short of CPU", func(n *node) { n.load.Capacity = 0.07 }},
 		{"n1 is close to --max-keys or --max-lease-mib", func(n *node) { n.load.Memory = 0.85 }},
-		{"n1 runs an older release or has --set-aside=false", func(n *node) { n.Allows = false }},
+		{"n1 has --set-aside=false", func(n *node) { n.Allows = false }},
 	} {
 		c := newCluster(t, 5, 1)
 		n, other := c.nodes[0], c.nodes[1]
@@ -354,7 +354,7 @@ func TestASickNodeReturnsWhenItIsNeeded(t *testing.T) {
 		"firewall":  {tooFewServing, func(c *cluster, n *node) { c.delayLinks(n, steady(time.Hour)) }},
 		"overload":  {"n1 is overloaded", func(_ *cluster, n *node) { n.load.Overloaded = true }},
 		"many keys": {"n1 is close to --max-keys or --max-lease-mib", func(_ *cluster, n *node) { n.load.Memory = 0.95 }},
-		"rollback":  {"n1 runs an older release or has --set-aside=false", func(_ *cluster, n *node) { n.Allows = false }},
+		"rollback":  {"n1 has --set-aside=false", func(_ *cluster, n *node) { n.Allows = false }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			forSeeds(t, 3, func(c *cluster) {

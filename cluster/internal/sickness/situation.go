@@ -144,7 +144,7 @@ func (s *situation) refusal() Obstacle {
 	self.WantsAside = true
 	members := append(slices.Clip(s.others), self)
 	if i := slices.IndexFunc(members, func(m Member) bool { return !m.Allows }); i >= 0 {
-		return Obstacle(members[i].Name + " runs an older release or has --set-aside=false")
+		return Obstacle(members[i].Name + " has --set-aside=false")
 	}
 	switch aside := Aside(members); {
 	case self.Draining:

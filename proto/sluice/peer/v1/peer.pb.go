@@ -283,12 +283,10 @@ type Hello struct {
 	To string `protobuf:"bytes,5,opt,name=to,proto3" json:"to,omitempty"`
 	// The highest boot of the receiver's name that the sender has seen; 0: none.
 	Seen uint64 `protobuf:"fixed64,6,opt,name=seen,proto3" json:"seen,omitempty"`
-	// Always true: the sender is never silent on a stream for long.
-	Signs bool `protobuf:"varint,7,opt,name=signs,proto3" json:"signs,omitempty"`
 	// What the sender can read or do beyond the first version of this protocol, by the names that
 	// package peer gives it. Receivers ignore names that they do not know.
 	Abilities []string `protobuf:"bytes,8,rep,name=abilities,proto3" json:"abilities,omitempty"`
-	// The release that the sender runs, such as "0.4.0". Empty: 0.3.0 or earlier.
+	// The release that the sender runs, such as "0.7.0". A sender without one is rejected.
 	Release       string `protobuf:"bytes,9,opt,name=release,proto3" json:"release,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -364,13 +362,6 @@ func (x *Hello) GetSeen() uint64 {
 		return x.Seen
 	}
 	return 0
-}
-
-func (x *Hello) GetSigns() bool {
-	if x != nil {
-		return x.Signs
-	}
-	return false
 }
 
 func (x *Hello) GetAbilities() []string {
@@ -1135,8 +1126,6 @@ type Heartbeat struct {
 	HistoryMs []int64 `protobuf:"zigzag64,9,rep,packed,name=history_ms,json=historyMs,proto3" json:"history_ms,omitempty"`
 	// Whether an earlier process of the sender has left files with counts.
 	HasFiles bool `protobuf:"varint,10,opt,name=has_files,json=hasFiles,proto3" json:"has_files,omitempty"`
-	// Unused.
-	OffersFiles bool `protobuf:"varint,11,opt,name=offers_files,json=offersFiles,proto3" json:"offers_files,omitempty"`
 	// Those that no request has changed since the sender's side lost contact with a member: their
 	// places in held, from 0.
 	Idle          []uint32 `protobuf:"varint,12,rep,packed,name=idle,proto3" json:"idle,omitempty"`
@@ -1240,13 +1229,6 @@ func (x *Heartbeat) GetHistoryMs() []int64 {
 func (x *Heartbeat) GetHasFiles() bool {
 	if x != nil {
 		return x.HasFiles
-	}
-	return false
-}
-
-func (x *Heartbeat) GetOffersFiles() bool {
-	if x != nil {
-		return x.OffersFiles
 	}
 	return false
 }
@@ -2152,8 +2134,6 @@ type MergeRequest struct {
 	// The sender's whole state, if the changes or the state above are only a part of it. The receiver
 	// compares calendar counts and histories of more than an hour with it, instead of adding them.
 	Whole []byte `protobuf:"bytes,9,opt,name=whole,proto3,oneof" json:"whole,omitempty"`
-	// Always true: the sender understands needs_whole. Nodes of 0.5.0 set needs_whole only then.
-	CanSendWhole bool `protobuf:"varint,10,opt,name=can_send_whole,json=canSendWhole,proto3" json:"can_send_whole,omitempty"`
 	// Whether the state may have merged requests that versions doesn't list.
 	HasUnlisted bool `protobuf:"varint,11,opt,name=has_unlisted,json=hasUnlisted,proto3" json:"has_unlisted,omitempty"`
 	// With changes: those of the generations that led to this one, the oldest first.
@@ -2253,13 +2233,6 @@ func (x *MergeRequest) GetWhole() []byte {
 		return x.Whole
 	}
 	return nil
-}
-
-func (x *MergeRequest) GetCanSendWhole() bool {
-	if x != nil {
-		return x.CanSendWhole
-	}
-	return false
 }
 
 func (x *MergeRequest) GetHasUnlisted() bool {
@@ -4444,15 +4417,13 @@ type StatusResponse struct {
 	LookupsFailing bool `protobuf:"varint,26,opt,name=lookups_failing,json=lookupsFailing,proto3" json:"lookups_failing,omitempty"`
 	// Whether its policy has calendar windows.
 	CalendarWindows bool `protobuf:"varint,27,opt,name=calendar_windows,json=calendarWindows,proto3" json:"calendar_windows,omitempty"`
-	// No longer set.
-	RejectsCalendars bool `protobuf:"varint,28,opt,name=rejects_calendars,json=rejectsCalendars,proto3" json:"rejects_calendars,omitempty"`
 	// Its wall clock while it handled the request, in milliseconds since 1970, rounded down.
 	WallUnixMs int64 `protobuf:"varint,29,opt,name=wall_unix_ms,json=wallUnixMs,proto3" json:"wall_unix_ms,omitempty"`
 	// The entries of problems, each with its code.
 	ProblemDetails []*StatusMessage `protobuf:"bytes,30,rep,name=problem_details,json=problemDetails,proto3" json:"problem_details,omitempty"`
 	// The same for notes.
 	NoteDetails []*StatusMessage `protobuf:"bytes,31,rep,name=note_details,json=noteDetails,proto3" json:"note_details,omitempty"`
-	// Whether it applies the quotas of key lookups. Always true, but sluice status warns if it isn't set.
+	// Whether it applies the quotas of key lookups. Always true, or sluice status of 0.6.0 would warn.
 	AppliesQuotas bool `protobuf:"varint,32,opt,name=applies_quotas,json=appliesQuotas,proto3" json:"applies_quotas,omitempty"`
 	// The counts that it loaded from its data directory when it started. Absent: it has loaded none.
 	StoredCounts  *StoredCounts `protobuf:"bytes,33,opt,name=stored_counts,json=storedCounts,proto3" json:"stored_counts,omitempty"`
@@ -4675,13 +4646,6 @@ func (x *StatusResponse) GetLookupsFailing() bool {
 func (x *StatusResponse) GetCalendarWindows() bool {
 	if x != nil {
 		return x.CalendarWindows
-	}
-	return false
-}
-
-func (x *StatusResponse) GetRejectsCalendars() bool {
-	if x != nil {
-		return x.RejectsCalendars
 	}
 	return false
 }
@@ -6319,12 +6283,8 @@ type LimitedResponse struct {
 	OverNs uint64 `protobuf:"varint,2,opt,name=over_ns,json=overNs,proto3" json:"over_ns,omitempty"`
 	// How many denials a key has at most that is not listed.
 	Unseen uint64 `protobuf:"varint,3,opt,name=unseen,proto3" json:"unseen,omitempty"`
-	// Whether all that is said of denials is of all requests.
-	Requests bool `protobuf:"varint,4,opt,name=requests,proto3" json:"requests,omitempty"`
 	// Whether the counts are estimates from a sample.
-	Sampled bool `protobuf:"varint,5,opt,name=sampled,proto3" json:"sampled,omitempty"`
-	// Whether all that is said of denials is of would-be denials.
-	WouldDeny     bool `protobuf:"varint,6,opt,name=would_deny,json=wouldDeny,proto3" json:"would_deny,omitempty"`
+	Sampled       bool `protobuf:"varint,5,opt,name=sampled,proto3" json:"sampled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6380,23 +6340,9 @@ func (x *LimitedResponse) GetUnseen() uint64 {
 	return 0
 }
 
-func (x *LimitedResponse) GetRequests() bool {
-	if x != nil {
-		return x.Requests
-	}
-	return false
-}
-
 func (x *LimitedResponse) GetSampled() bool {
 	if x != nil {
 		return x.Sampled
-	}
-	return false
-}
-
-func (x *LimitedResponse) GetWouldDeny() bool {
-	if x != nil {
-		return x.WouldDeny
 	}
 	return false
 }
@@ -6760,17 +6706,16 @@ var File_sluice_peer_v1_peer_proto protoreflect.FileDescriptor
 
 const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\n" +
-	"\x19sluice/peer/v1/peer.proto\x12\x0esluice.peer.v1\"\xd7\x01\n" +
+	"\x19sluice/peer/v1/peer.proto\x12\x0esluice.peer.v1\"\xc7\x01\n" +
 	"\x05Hello\x12\x1a\n" +
 	"\bprotocol\x18\x01 \x01(\rR\bprotocol\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
 	"\x04boot\x18\x03 \x01(\x06R\x04boot\x12\x18\n" +
 	"\acluster\x18\x04 \x01(\x06R\acluster\x12\x0e\n" +
 	"\x02to\x18\x05 \x01(\tR\x02to\x12\x12\n" +
-	"\x04seen\x18\x06 \x01(\x06R\x04seen\x12\x14\n" +
-	"\x05signs\x18\a \x01(\bR\x05signs\x12\x1c\n" +
+	"\x04seen\x18\x06 \x01(\x06R\x04seen\x12\x1c\n" +
 	"\tabilities\x18\b \x03(\tR\tabilities\x12\x18\n" +
-	"\arelease\x18\t \x01(\tR\arelease\"M\n" +
+	"\arelease\x18\t \x01(\tR\areleaseJ\x04\b\a\x10\b\"M\n" +
 	"\bGreeting\x12+\n" +
 	"\x05hello\x18\x01 \x01(\v2\x15.sluice.peer.v1.HelloR\x05hello\x12\x14\n" +
 	"\x05stamp\x18\x02 \x01(\x03R\x05stamp\"<\n" +
@@ -6818,7 +6763,7 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x0eremoved_copies\x18\v \x03(\v2\x1b.sluice.peer.v1.RemovedCopyR\rremovedCopies\x12C\n" +
 	"\x0emerge_requests\x18\f \x03(\v2\x1c.sluice.peer.v1.MergeRequestR\rmergeRequests\x12?\n" +
 	"\rmerge_replies\x18\r \x03(\v2\x1a.sluice.peer.v1.MergeReplyR\fmergeReplies\x12)\n" +
-	"\x10receives_nothing\x18\x0e \x01(\bR\x0freceivesNothing\"\xf3\x02\n" +
+	"\x10receives_nothing\x18\x0e \x01(\bR\x0freceivesNothing\"\xd6\x02\n" +
 	"\tHeartbeat\x12\x12\n" +
 	"\x04view\x18\x01 \x01(\x06R\x04view\x12!\n" +
 	"\fjust_started\x18\x02 \x01(\bR\vjustStarted\x12\x1a\n" +
@@ -6831,9 +6776,8 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"history_ms\x18\t \x03(\x12R\thistoryMs\x12\x1b\n" +
 	"\thas_files\x18\n" +
-	" \x01(\bR\bhasFiles\x12!\n" +
-	"\foffers_files\x18\v \x01(\bR\voffersFiles\x12\x12\n" +
-	"\x04idle\x18\f \x03(\rR\x04idle\"\xcb\x01\n" +
+	" \x01(\bR\bhasFiles\x12\x12\n" +
+	"\x04idle\x18\f \x03(\rR\x04idleJ\x04\b\v\x10\f\"\xcb\x01\n" +
 	"\rPledgeRequest\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x120\n" +
@@ -6907,7 +6851,7 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\"C\n" +
 	"\vRemovedCopy\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
-	"\x06number\x18\x02 \x01(\x04R\x06number\"\xf7\x03\n" +
+	"\x06number\x18\x02 \x01(\x04R\x06number\"\xd7\x03\n" +
 	"\fMergeRequest\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12:\n" +
 	"\n" +
@@ -6919,13 +6863,12 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\achanges\x18\x06 \x03(\v2\x1a.sluice.peer.v1.LogSegmentR\achanges\x12\x19\n" +
 	"\x05state\x18\a \x01(\fH\x00R\x05state\x88\x01\x01\x12+\n" +
 	"\x05offer\x18\b \x01(\v2\x15.sluice.peer.v1.OfferR\x05offer\x12\x19\n" +
-	"\x05whole\x18\t \x01(\fH\x01R\x05whole\x88\x01\x01\x12$\n" +
-	"\x0ecan_send_whole\x18\n" +
-	" \x01(\bR\fcanSendWhole\x12!\n" +
+	"\x05whole\x18\t \x01(\fH\x01R\x05whole\x88\x01\x01\x12!\n" +
 	"\fhas_unlisted\x18\v \x01(\bR\vhasUnlisted\x127\n" +
 	"\aearlier\x18\f \x03(\v2\x1d.sluice.peer.v1.GenerationLogR\aearlierB\b\n" +
 	"\x06_stateB\b\n" +
-	"\x06_whole\"\xda\x01\n" +
+	"\x06_wholeJ\x04\b\n" +
+	"\x10\v\"\xda\x01\n" +
 	"\x05Offer\x124\n" +
 	"\bposition\x18\x01 \x01(\v2\x18.sluice.peer.v1.PositionR\bposition\x12\x19\n" +
 	"\bhas_hits\x18\x02 \x01(\bR\ahasHits\x12\x14\n" +
@@ -7115,7 +7058,7 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\rexpires_in_ns\x18\a \x01(\x04R\vexpiresInNs\x12\x1e\n" +
 	"\vfrees_in_ns\x18\b \x01(\x04R\tfreesInNs\x124\n" +
 	"\bdecision\x18\t \x01(\v2\x18.sluice.peer.v1.DecisionR\bdecision\"\x0f\n" +
-	"\rStatusRequest\"\xbe\b\n" +
+	"\rStatusRequest\"\x97\b\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04boot\x18\x02 \x01(\x06R\x04boot\x12\x18\n" +
@@ -7145,14 +7088,13 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x05notes\x18\x18 \x03(\tR\x05notes\x12+\n" +
 	"\x03xds\x18\x19 \x01(\v2\x19.sluice.peer.v1.XdsStatusR\x03xds\x12'\n" +
 	"\x0flookups_failing\x18\x1a \x01(\bR\x0elookupsFailing\x12)\n" +
-	"\x10calendar_windows\x18\x1b \x01(\bR\x0fcalendarWindows\x12+\n" +
-	"\x11rejects_calendars\x18\x1c \x01(\bR\x10rejectsCalendars\x12 \n" +
+	"\x10calendar_windows\x18\x1b \x01(\bR\x0fcalendarWindows\x12 \n" +
 	"\fwall_unix_ms\x18\x1d \x01(\x03R\n" +
 	"wallUnixMs\x12F\n" +
 	"\x0fproblem_details\x18\x1e \x03(\v2\x1d.sluice.peer.v1.StatusMessageR\x0eproblemDetails\x12@\n" +
 	"\fnote_details\x18\x1f \x03(\v2\x1d.sluice.peer.v1.StatusMessageR\vnoteDetails\x12%\n" +
 	"\x0eapplies_quotas\x18  \x01(\bR\rappliesQuotas\x12A\n" +
-	"\rstored_counts\x18! \x01(\v2\x1c.sluice.peer.v1.StoredCountsR\fstoredCounts\"\x82\x02\n" +
+	"\rstored_counts\x18! \x01(\v2\x1c.sluice.peer.v1.StoredCountsR\fstoredCountsJ\x04\b\x1c\x10\x1d\"\x82\x02\n" +
 	"\fStoredCounts\x12!\n" +
 	"\ras_of_unix_ms\x18\x01 \x01(\x03R\n" +
 	"asOfUnixMs\x12\x1e\n" +
@@ -7275,15 +7217,12 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x04most\x18\x01 \x01(\rR\x04most\x12\x1a\n" +
 	"\brequests\x18\x02 \x01(\bR\brequests\x12\x1d\n" +
 	"\n" +
-	"would_deny\x18\x03 \x01(\bR\twouldDeny\"\xc7\x01\n" +
+	"would_deny\x18\x03 \x01(\bR\twouldDeny\"\x98\x01\n" +
 	"\x0fLimitedResponse\x12.\n" +
 	"\x04keys\x18\x01 \x03(\v2\x1a.sluice.peer.v1.LimitedKeyR\x04keys\x12\x17\n" +
 	"\aover_ns\x18\x02 \x01(\x04R\x06overNs\x12\x16\n" +
-	"\x06unseen\x18\x03 \x01(\x04R\x06unseen\x12\x1a\n" +
-	"\brequests\x18\x04 \x01(\bR\brequests\x12\x18\n" +
-	"\asampled\x18\x05 \x01(\bR\asampled\x12\x1d\n" +
-	"\n" +
-	"would_deny\x18\x06 \x01(\bR\twouldDeny\"\xb1\x02\n" +
+	"\x06unseen\x18\x03 \x01(\x04R\x06unseen\x12\x18\n" +
+	"\asampled\x18\x05 \x01(\bR\asampledJ\x04\b\x04\x10\x05J\x04\b\x06\x10\a\"\xb1\x02\n" +
 	"\n" +
 	"LimitedKey\x12\x1f\n" +
 	"\videntity_hi\x18\x01 \x01(\x06R\n" +

@@ -67,16 +67,6 @@ func (m *Hello) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 			dAtA[i] = 0x42
 		}
 	}
-	if m.Signs {
-		i--
-		if m.Signs {
-			dAtA[i] = 1
-		} else {
-			dAtA[i] = 0
-		}
-		i--
-		dAtA[i] = 0x38
-	}
 	if m.Seen != 0 {
 		i -= 8
 		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.Seen))
@@ -595,16 +585,6 @@ func (m *Heartbeat) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(pksize2))
 		i--
 		dAtA[i] = 0x62
-	}
-	if m.OffersFiles {
-		i--
-		if m.OffersFiles {
-			dAtA[i] = 1
-		} else {
-			dAtA[i] = 0
-		}
-		i--
-		dAtA[i] = 0x58
 	}
 	if m.HasFiles {
 		i--
@@ -1520,16 +1500,6 @@ func (m *MergeRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		}
 		i--
 		dAtA[i] = 0x58
-	}
-	if m.CanSendWhole {
-		i--
-		if m.CanSendWhole {
-			dAtA[i] = 1
-		} else {
-			dAtA[i] = 0
-		}
-		i--
-		dAtA[i] = 0x50
 	}
 	if m.Whole != nil {
 		i -= len(m.Whole)
@@ -3896,9 +3866,6 @@ func (m *Hello) SizeVT() (n int) {
 	if m.Seen != 0 {
 		n += 9
 	}
-	if m.Signs {
-		n += 2
-	}
 	if len(m.Abilities) > 0 {
 		for _, s := range m.Abilities {
 			l = len(s)
@@ -4138,9 +4105,6 @@ func (m *Heartbeat) SizeVT() (n int) {
 		n += 1 + protohelpers.SizeOfVarint(uint64(l)) + l
 	}
 	if m.HasFiles {
-		n += 2
-	}
-	if m.OffersFiles {
 		n += 2
 	}
 	if len(m.Idle) > 0 {
@@ -4484,9 +4448,6 @@ func (m *MergeRequest) SizeVT() (n int) {
 	if m.Whole != nil {
 		l = len(m.Whole)
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
-	}
-	if m.CanSendWhole {
-		n += 2
 	}
 	if m.HasUnlisted {
 		n += 2
@@ -5389,26 +5350,6 @@ func (m *Hello) unmarshalVTUnsafeDepth(dAtA []byte, dEpTh int) error {
 			}
 			m.Seen = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
 			iNdEx += 8
-		case 7:
-			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Signs", wireType)
-			}
-			var v int
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				v |= int(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-			m.Signs = bool(v != 0)
 		case 8:
 			if wireType != 2 {
 				return fmt.Errorf("proto: wrong wireType = %d for field Abilities", wireType)
@@ -7097,26 +7038,6 @@ func (m *Heartbeat) unmarshalVTUnsafeDepth(dAtA []byte, dEpTh int) error {
 				}
 			}
 			m.HasFiles = bool(v != 0)
-		case 11:
-			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field OffersFiles", wireType)
-			}
-			var v int
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				v |= int(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-			m.OffersFiles = bool(v != 0)
 		case 12:
 			if wireType == 0 {
 				var v uint32
@@ -9343,26 +9264,6 @@ func (m *MergeRequest) unmarshalVTUnsafeDepth(dAtA []byte, dEpTh int) error {
 			}
 			m.Whole = dAtA[iNdEx:postIndex]
 			iNdEx = postIndex
-		case 10:
-			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field CanSendWhole", wireType)
-			}
-			var v int
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				v |= int(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-			m.CanSendWhole = bool(v != 0)
 		case 11:
 			if wireType != 0 {
 				return fmt.Errorf("proto: wrong wireType = %d for field HasUnlisted", wireType)
