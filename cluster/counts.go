@@ -102,11 +102,6 @@ func (n *Node) IsCutOff() bool {
 	return len(top.Members) > 1
 }
 
-// AllRecognizeRetries returns true.
-//
-// Deprecated: every release that can be a member recognizes idempotency keys.
-func (n *Node) AllRecognizeRetries() bool { return true }
-
 // LeasesInUse returns how many leases are live in the partitions that this node holds.
 func (n *Node) LeasesInUse() (leases int) {
 	now := n.Clock()

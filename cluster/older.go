@@ -6,8 +6,3 @@ import "github.com/overten/sluice/cluster/peer"
 func (n *Node) MembersLacking(fields []string) []peer.OlderMember {
 	return n.transport.MembersLacking(fields)
 }
-
-// WithoutCalendarWindows returns no names.
-//
-// Deprecated: every release that can be a member supports calendar windows.
-func (n *Node) WithoutCalendarWindows() []string { return nil }

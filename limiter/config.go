@@ -45,12 +45,8 @@ type Config struct {
 	// Wake is called when a change is recorded, if it is the first since Dirty was last called. It is called
 	// with a partition's lock held, so it must neither block nor call the table. It may be nil.
 	Wake func()
-	// StepKeys has no effect.
-	//
-	// Deprecated: states are captured and merged in one step.
-	StepKeys int
 	// Tier returns the tier with this Ref, or nil if there is none. A lease uses it to settle meters that
-	// its acquisition didn't name, and for all its meters if it was adopted or granted by an older node.
+	// its acquisition didn't name, and for all its meters if it was adopted or its stored record lists none.
 	// A bucket or a fixed window needs it to count a cost above the estimate as [Table.Settle] says.
 	// It may be nil, and is called as Wake is.
 	Tier func(ref string) *Tier
@@ -102,13 +98,3 @@ func NewTable(c Config) (*Table, error) {
 	}
 	return t, nil
 }
-
-// Continue returns false.
-//
-// Deprecated: a table leaves no work for later.
-func (t *Table) Continue() (more bool) { return false }
-
-// Unfinished returns false.
-//
-// Deprecated: a table leaves no work for later.
-func (t *Table) Unfinished() bool { return false }

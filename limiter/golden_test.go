@@ -49,7 +49,7 @@ func goldenStory(t *testing.T, table *Table, now Instant) (steps []goldenStep, c
 		{"lease", changeLease, func() error { return acquire(RunHash{5, 6}) }},
 		{"second-lease", changeLease, func() error { return acquire(RunHash{8, 9}) }},
 		{"released", changeTombstone, func() error {
-			_, err := table.Release(LeaseRef{Key: key, Tier: 1, Run: RunHash{8, 9}, Nonce: 7}, now)
+			_, _, err := table.Settle(LeaseRef{Key: key, Tier: 1, Run: RunHash{8, 9}, Nonce: 7}, nil, now)
 			return err
 		}},
 		{"prolonged", changeExtended, func() error { table.Prolong(1, time.Second, now.Add(-time.Second)); return nil }},

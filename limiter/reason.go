@@ -30,11 +30,6 @@ const (
 	ReasonLookupPending Reason = 8
 )
 
-// Reasons is how many reasons the engine's first release had, ReasonNone included.
-//
-// Deprecated: There are more now. Use MaxReasons for an array by reason.
-const Reasons = 8
-
 // MaxReasons is above every reason, and has room for those of later releases.
 const MaxReasons = 16
 

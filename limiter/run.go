@@ -360,14 +360,6 @@ func (s *leaseSet) provesEnded(ref LeaseRef) bool {
 	return l != nil || ended || s.tombstones.find(run, ref.Nonce) != nil
 }
 
-// Release ends a lease and frees its slot. It returns false if the lease has ended before, as when a release is
-// repeated, or is not known: then no slot is freed. The error is ErrUndecided if the partition may not be decided for
-// at now, and nothing has changed then; otherwise it is nil.
-func (t *Table) Release(ref LeaseRef, now Instant) (bool, error) {
-	released, _, err := t.Settle(ref, nil, now)
-	return released, err
-}
-
 // releaseUnknown handles the release of a lease that is not live in p, but may have been lost in a crash or
 // be on another side of a split. If there is room, it keeps a tombstone for MaxTTL, so that neither a late renewal nor
 // another holder's state brings the lease back. If set.ended says that the lease has expired, its end becomes

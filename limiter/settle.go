@@ -1,9 +1,6 @@
 package limiter
 
-import (
-	"errors"
-	"slices"
-)
+import "slices"
 
 // This file corrects what a run has taken of its windows, once its real cost is known.
 //
@@ -17,23 +14,14 @@ import (
 //   - Until a lease has ended, trim keeps as many units more as the lease may return. So what is left still fills every
 //     window that was full, whichever units were trimmed. For that a lease is added before its units are counted.
 
-// ErrOlderNodes is never returned.
-//
-// Deprecated: all nodes that can form a cluster keep reservations.
-var ErrOlderNodes = errors.New("reservations need all nodes of the cluster to have this version")
-
-// KeepsCosts returns true.
-//
-// Deprecated: every table keeps what leases have taken.
-func (t *Table) KeepsCosts() bool { return true }
-
-// Settle is Release, and also says what the run has really cost, from 0 to MaxCost units. If that is less than its
+// Settle ends a lease, frees its slot, and says what the run has really cost, from 0 to MaxCost units. If that is less than its
 // acquisition took, it is as if the rest had never been taken: but other units may then leave a window up to one tick
 // later. If it is more, the difference is counted now, even if that exceeds a limit. If cost is nil, what was taken
 // stays. Calendar windows and fixed windows count either difference in the period of the acquisition. A token
 // bucket can be overdrawn by one burst, and gets units back for MaxTTL or its fill time, whichever is longer.
 //
-// released is what Release returns. settled reports whether the cost counts: by this call or, if the lease was released
+// released is false if the lease has ended before or is not known, and no slot is freed then.
+// settled reports whether the cost counts: by this call or, if the lease was released
 // before, by that release. It is false for a lease that has expired or is not known, for one that was granted by
 // a node that knew no costs, and for a refund that Taken.Kept prevents. Then what was taken stays. It is also false if
 // an earlier release has counted another cost, which then stays.

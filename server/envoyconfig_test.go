@@ -106,7 +106,7 @@ func TestRulesForEnvoyAreReadAgain(t *testing.T) {
 		dir := t.TempDir()
 		write(t, filepath.Join(dir, "shop.yaml"), shopOf(10))
 		var log testlog.Log
-		m := c.launch("a", func(c *server.Config) {
+		m := c.launch("a", withPolicyFile(t, clusterPolicy), func(c *server.Config) {
 			c.Cluster, c.EnvoyRateLimit, c.EnvoyConfig, c.Log = nil, true, dir, log.Logger(slog.LevelInfo)
 		})
 		limit := func(want uint32) func() bool {
@@ -127,7 +127,7 @@ func TestRulesForEnvoyAreReadAgain(t *testing.T) {
 			t.Errorf("a mistake was taken, or is not in the log:\n%s", log.String())
 		}
 		write(t, filepath.Join(dir, "more.yaml"), strings.Replace(shopOf(30), "key: user", "key: user, value: b", 1))
-		m.SetPolicy(parsed(t, clusterPolicy+"envoy: {merge_domains: true}\n"))
+		m.loadPolicy(clusterPolicy + "envoy: {merge_domains: true}\n")
 		if _, got := m.hit(t, "b", 0); got != 30 {
 			t.Errorf("of a domain in two files %d counts, want 30", got)
 		}

@@ -82,10 +82,9 @@ func TestFullLeaseMemoryDeniesOnlyNewRuns(t *testing.T) {
 
 func TestTheMemoryForLeasesFollowsKeyLookups(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		plain := parsed(t, customerTiers)
-		withLookups := parsed(t, customerTiers+"key_lookup: {url: 'http://127.0.0.1:1/keys', prefixes: [sk_]}")
-		node := newNodes(t).start("a", withProbes, func(c *server.Config) {
-			c.Policy, c.MaxLeaseMemory, c.MaxLeaseMemoryWithLookups = withLookups, 5000, 1000
+		const withLookups = customerTiers + "key_lookup: {url: 'http://127.0.0.1:1/keys', prefixes: [sk_]}"
+		node := newNodes(t).start("a", withProbes, withPolicyFile(t, withLookups), func(c *server.Config) {
+			c.MaxLeaseMemory, c.MaxLeaseMemoryWithLookups = 5000, 1000
 		})
 		wantLimit := func(bytes string) {
 			t.Helper()
@@ -94,9 +93,9 @@ func TestTheMemoryForLeasesFollowsKeyLookups(t *testing.T) {
 			}
 		}
 		wantLimit("1000")
-		node.SetPolicy(plain)
+		node.loadPolicy(customerTiers)
 		wantLimit("5000")
-		node.SetPolicy(withLookups)
+		node.loadPolicy(withLookups)
 		wantLimit("1000")
 	})
 }

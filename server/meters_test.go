@@ -68,7 +68,7 @@ func TestMetersInACluster(t *testing.T) {
 				c := newNodes(t)
 				c.min = minMembers
 				for _, name := range []string{"a", "b", "c"} {
-					c.launch(name, withMeters(t))
+					c.launch(name, withPolicyFile(t, fmt.Sprintf(metersPolicy, 100)))
 				}
 				c.settle()
 				for i := range 3 {
@@ -76,7 +76,7 @@ func TestMetersInACluster(t *testing.T) {
 					decidesMetersTogether(t, c, i)
 				}
 				for _, m := range c.by {
-					m.SetPolicy(parsed(t, fmt.Sprintf(metersPolicy, 200)))
+					m.loadPolicy(fmt.Sprintf(metersPolicy, 200))
 				}
 				for i := range 3 {
 					if got := c.any(i).left(t, key(0)); got != [3]uint32{9, 190, 0} {
@@ -219,12 +219,12 @@ func TestSettlementAfterATierIsRenamed(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newNodes(t)
 		for _, name := range []string{"a", "b", "c"} {
-			c.launch(name, withMeters(t))
+			c.launch(name, withPolicyFile(t, fmt.Sprintf(metersPolicy, 100)))
 		}
 		c.settle()
 		reserved, unreserved := c.any(0).reserve(t, key(0)), c.any(0).reserve(t, key(1))
 		for _, m := range c.by {
-			m.SetPolicy(parsed(t, strings.ReplaceAll(fmt.Sprintf(metersPolicy, 100), "ten", "renamed")))
+			m.loadPolicy(strings.ReplaceAll(fmt.Sprintf(metersPolicy, 100), "ten", "renamed"))
 		}
 		for i := range 3 {
 			for lease, used := range map[string]units{reserved: {"tokens": 90}, unreserved: {"tokens": 90, "search": 1}} {

@@ -2,9 +2,12 @@ package server_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -45,6 +48,8 @@ type member struct {
 	t    *testing.T
 	conn *grpc.ClientConn
 	rpc  sluicev1.RateLimiterServiceClient
+
+	policyFile string
 }
 
 func newNodes(t *testing.T) *nodes {
@@ -122,12 +127,34 @@ func (c *nodes) launch(name string, change ...func(*server.Config)) *member {
 	}
 	node := startNode(c.t, config)
 	conn := dialGRPC(c.t, node.Addr())
-	m := &member{node, c.t, conn, sluicev1.NewRateLimiterServiceClient(conn)}
+	m := &member{node, c.t, conn, sluicev1.NewRateLimiterServiceClient(conn), config.PolicyFile}
 	c.by[name] = m
 	if node.Cluster() != nil {
 		c.seeds = append(c.seeds, node.Cluster().GossipAddr())
 	}
 	return m
+}
+
+// withPolicyFile gives each node a policy file of its own with this text, which loadPolicy can replace.
+func withPolicyFile(t *testing.T, text string) func(*server.Config) {
+	return func(c *server.Config) {
+		c.PolicyFile = filepath.Join(t.TempDir(), "policy.yaml")
+		write(t, c.PolicyFile, text)
+	}
+}
+
+// loadPolicy replaces the node's policy file in one step, and reloads it as SIGHUP does.
+func (m *member) loadPolicy(text string) {
+	m.t.Helper()
+	next, err := os.CreateTemp(filepath.Dir(m.policyFile), "next")
+	if err == nil {
+		_, err = next.WriteString(text)
+		err = errors.Join(err, next.Close(), os.Rename(next.Name(), m.policyFile))
+	}
+	if err != nil {
+		m.t.Error(err)
+	}
+	m.ReloadPolicy()
 }
 
 // pass advances the nodes' clocks by d, and waits until the nodes have recovered. To them it looks like a pause of the

@@ -56,7 +56,3 @@ func (n *Node) publish(c *Config, next *reload.Snapshot) {
 // rules for Envoy are wrong, these stay as they were or are left out, and the others are applied; if the files are unusable, all
 // old rules stay. Without such files ReloadPolicy does nothing.
 func (n *Node) ReloadPolicy() { n.reloader.ReloadFiles() }
-
-// SetPolicy replaces the node's policy. Each call under way is decided by either the old policy or the new one. Counted
-// units stay.
-func (n *Node) SetPolicy(p *policy.Policy) { n.reloader.SetPolicy(p) }

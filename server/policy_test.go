@@ -108,17 +108,17 @@ func TestAThousandPoliciesUnderLoad(t *testing.T) {
 
 func TestPoliciesChangeUnderLoadInACluster(t *testing.T) {
 	c := newNodes(t)
-	start := func(c *server.Config) { c.Policy = parsed(t, lower) }
+	start := withPolicyFile(t, lower)
 	for _, name := range []string{"a", "b", "c"} {
 		c.launch(name, start)
 	}
 	c.settle()
 	of := []*member{c.by["a"], c.by["b"], c.by["c"]}
-	policies := []*policy.Policy{parsed(t, higher), parsed(t, lower)}
-	underLoad(t, 102, of, func(i int) { of[i%3].SetPolicy(policies[i/3%2]) })
-	of[0].SetPolicy(policies[0])
+	policies := []string{higher, lower}
+	underLoad(t, 102, of, func(i int) { of[i%3].loadPolicy(policies[i/3%2]) })
+	of[0].loadPolicy(policies[0])
 	for i, m := range of {
-		want := policies[min(i, 1)].Fingerprint()
+		want := parsed(t, policies[min(i, 1)]).Fingerprint()
 		if got := m.Cluster().Status().Policy; got != want {
 			t.Errorf("node %d has policy %s, want %s", i, got, want)
 		}
@@ -204,13 +204,13 @@ func TestAKeysOwnLimitsHoldInACluster(t *testing.T) {
 func TestLeasesOutliveTheirTier(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newNodes(t)
-		a := c.start("a", func(c *server.Config) { c.Policy = parsed(t, fmt.Sprintf(single, policy.HashKey("special"))) })
+		a := c.start("a", withPolicyFile(t, fmt.Sprintf(single, policy.HashKey("special"))))
 		acquire := &sluicev1.AcquireRequest{Key: "k", Tier: "gone", RunId: "r", TtlMs: 60_000}
 		g, err := a.rpc.Acquire(t.Context(), acquire)
 		if err != nil || !g.Granted {
 			t.Fatalf("%v, %v", g, err)
 		}
-		a.SetPolicy(parsed(t, clusterPolicy))
+		a.loadPolicy(clusterPolicy)
 		if _, err := a.rpc.Acquire(t.Context(), acquire); status.Code(err) != codes.InvalidArgument {
 			t.Errorf("a tier that has gone: %v", err)
 		}
@@ -230,7 +230,7 @@ func TestAShadowTierDeniesNothing(t *testing.T) {
 		c := newNodes(t)
 		file := strings.Replace(clusterPolicy, "concurrent: 3", "concurrent: 1, shadow: true", 1)
 		for _, name := range []string{"a", "b", "c"} {
-			c.launch(name, func(c *server.Config) { c.Policy = parsed(t, file) })
+			c.launch(name, withPolicyFile(t, file))
 		}
 		c.settle()
 		for i := range 30 {
@@ -247,7 +247,7 @@ func TestAShadowTierDeniesNothing(t *testing.T) {
 			}
 		}
 		for _, m := range c.by {
-			m.SetPolicy(parsed(t, strings.Replace(clusterPolicy, "limit: 10", "limit: 11", 1)))
+			m.loadPolicy(strings.Replace(clusterPolicy, "limit: 10", "limit: 11", 1))
 		}
 		if d := c.any(0).check(t, "k"); !d.Allowed || d.Remaining != 0 {
 			t.Errorf("with one more: %v, want the last one", d)
@@ -293,12 +293,12 @@ func TestATierThatTheHolderLacks(t *testing.T) {
 func TestOverlappingPolicyChangesEnd(t *testing.T) {
 	inParallelBubble(t, func(t *testing.T) {
 		c := newNodes(t)
-		a := c.start("a")
+		a := c.start("a", withPolicyFile(t, clusterPolicy))
 		c.start("b")
 		policies := []*policy.Policy{parsed(t, lower), parsed(t, higher)}
 		var changes sync.WaitGroup
-		for _, p := range policies {
-			changes.Go(func() { a.SetPolicy(p) })
+		for _, text := range []string{lower, higher} {
+			changes.Go(func() { a.loadPolicy(text) })
 		}
 		c.stop("a")
 		changes.Wait()

@@ -95,7 +95,6 @@ func TestReloadOutcomes(t *testing.T) {
 		return func(r *reloadRig) { write(r.t, filepath.Join(r.rules, name), text) }
 	}
 	rules := func(text string) step { return ruleFile("shop.yaml", text) }
-	setPolicy := func(text string) step { return func(r *reloadRig) { r.node.SetPolicy(parsed(r.t, text)) } }
 	remove := func(r *reloadRig, path string) {
 		if err := os.Remove(path); err != nil {
 			r.t.Fatal(err)
@@ -143,9 +142,6 @@ func TestReloadOutcomes(t *testing.T) {
 		{"both at once by SIGHUP", []step{rules(renamed), policy(charging("user_a")), sighup, poll}, "rules applied, policy applied, rules unchanged", 20, ""},
 		{"second file, then merging", []step{secondFile, poll, policy(merging), poll}, "rules applied, rules partly refused, rules unchanged, policy applied", 20, ""},
 		{"merging ends", []step{policy(merging), secondFile, poll, policy(clusterPolicy), poll}, "rules applied, policy applied, rules partly refused, policy applied", 20, "rules"},
-		{"SetPolicy is not checked", []step{setPolicy(charging("user_a")), poll}, "rules refused", 10, "rules"},
-		{"renamed rule, then SetPolicy", []step{rules(renamed), poll, setPolicy(clusterPolicy), poll}, "rules refused, rules applied", 20, ""},
-		{"SetPolicy finds the rule for a charge", []step{policy(charging("user_a")), poll, rules(added), setPolicy(merging), poll}, "policy refused, rules applied, rules unchanged, policy applied", 20, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {

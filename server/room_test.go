@@ -50,10 +50,10 @@ func newCrowd(t *testing.T, size int, file string, whenFull limiter.WhenFull) *c
 	c := &crowd{customers: &customers{nodes: newNodes(t)}}
 	tokens := t.TempDir() + "/tokens"
 	write(t, tokens, trustedToken)
-	p := parsed(t, strings.ReplaceAll(file, "LOOKUP", c.app.Serve(t, listen(t))))
+	withPolicy := withPolicyFile(t, strings.ReplaceAll(file, "LOOKUP", c.app.Serve(t, listen(t))))
 	for i := range size {
-		c.ways = append(c.ways, waysOf(t, c.launch(fmt.Sprint("n", i), withProbes, func(config *server.Config) {
-			config.Policy, config.MaxKeys, config.WhenFull = p, roomKeys, whenFull
+		c.ways = append(c.ways, waysOf(t, c.launch(fmt.Sprint("n", i), withProbes, withPolicy, func(config *server.Config) {
+			config.MaxKeys, config.WhenFull = roomKeys, whenFull
 			config.HTTP, config.HTTPTokenFile, config.EnvoyRateLimit, config.EnvoyAuthz = "127.0.0.1:0", tokens, true, true
 		})))
 	}
@@ -233,7 +233,7 @@ func TestListingTheFirstCustomerGivesItRoom(t *testing.T) {
 		if d := c.ways[0].decision(&sluicev1.CheckRequest{Key: "listed-0"}); d.Reason != sluicev1.Reason_REASON_TABLE_FULL {
 			t.Errorf("before it is listed: %v", d)
 		}
-		c.any(0).SetPolicy(parsed(t, roomTiers+listing(1)))
+		c.any(0).loadPolicy(roomTiers + listing(1))
 		if d := c.ways[0].decision(&sluicev1.CheckRequest{Key: "listed-0"}); !isCounted(d) {
 			t.Errorf("after it is listed: %v", d)
 		}

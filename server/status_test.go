@@ -70,12 +70,12 @@ func TestANewPolicyOnOneNodeIsNoIllness(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newNodes(t)
 		a := c.start("a", withAdmin)
-		b := c.start("b", withAdmin)
+		b := c.start("b", withAdmin, withPolicyFile(t, clusterPolicy))
 		c.settle()
 		if age := b.Cluster().Status().PolicyAge; age != 0 {
 			t.Errorf("the policy of the start is replaced, %v ago", age)
 		}
-		b.SetPolicy(parsed(t, strings.Replace(clusterPolicy, "limit: 10", "limit: 11", 1)))
+		b.loadPolicy(strings.Replace(clusterPolicy, "limit: 10", "limit: 11", 1))
 		if age := b.Cluster().Status().PolicyAge; age <= 0 {
 			t.Errorf("the policy was replaced %v ago", age)
 		}

@@ -30,7 +30,7 @@ func TestStatusComparesWallClocks(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newNodes(t)
 		for name, ahead := range map[string]time.Duration{"a": 0, "b": time.Second, "c": 5 * time.Second} {
-			c.launch(name, withProbes, func(c *server.Config) {
+			c.launch(name, withProbes, withPolicyFile(t, clusterPolicy), func(c *server.Config) {
 				clock := c.Clock
 				c.Clock = func() (limiter.Instant, time.Time) {
 					now, wall := clock()
@@ -44,7 +44,7 @@ func TestStatusComparesWallClocks(t *testing.T) {
 			t.Errorf("without calendar windows: %+v", r)
 		}
 		for _, m := range c.by {
-			m.SetPolicy(parsed(t, monthlyPlan))
+			m.loadPolicy(monthlyPlan)
 		}
 		c.by["c"].accept()
 		r := c.by["c"].healthReport(t)

@@ -134,7 +134,7 @@ func (c *nodes) awaitReady(m *member) {
 func TestANodeWaitsForItsRulesByXDS(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c, x := newNodes(t), newXDSServer(t)
-		m := c.start("a", x.with)
+		m := c.start("a", x.with, withPolicyFile(t, clusterPolicy))
 		c.shows(m, "/readyz", "has sent nothing for the node ID envoy-ratelimit")
 		c.shows(m, "/statusz", "calls from Envoy are failing: the node has no Envoy rules", "no rules</small>", "it counts requests on its own")
 		if _, err := m.askShop(t); status.Code(err) != codes.Unavailable || !strings.Contains(err.Error(), x.addr) {
@@ -147,11 +147,11 @@ func TestANodeWaitsForItsRulesByXDS(t *testing.T) {
 		}
 		x.send(shopByXDS(10, rlsv3.RateLimitUnit_DAY))
 		m.ReloadPolicy()
-		m.SetPolicy(parsed(t, clusterPolicy))
+		m.loadPolicy(clusterPolicy)
 		if resp, err := m.askShop(t); resp.GetStatuses()[0].GetLimitRemaining() != 4 || len(resp.GetResponseHeadersToAdd()) > 0 {
 			t.Errorf("with rules: %v, %v", resp, err)
 		}
-		m.SetPolicy(parsed(t, clusterPolicy+"envoy: {headers: {limit: L, remaining: R, reset: S}}\n"))
+		m.loadPolicy(clusterPolicy + "envoy: {headers: {limit: L, remaining: R, reset: S}}\n")
 		if resp, err := m.askShop(t); len(resp.GetResponseHeadersToAdd()) != 3 {
 			t.Errorf("with headers in the policy: %v, %v", resp, err)
 		}

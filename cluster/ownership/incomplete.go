@@ -35,12 +35,6 @@ func (m *Machine) LastBeginning() (last limiter.Instant, final bool) {
 	return last, !m.disk.awaitsHolders
 }
 
-// BypassedPartitions returns how often this node has dropped a state on its disk, because the holder
-// had begun the partition without that state and could not merge it.
-//
-// Deprecated: use the Dropped field of [Machine.LateCounts].
-func (m *Machine) BypassedPartitions() uint64 { return m.disk.lateCounts.Dropped }
-
 // beginSection starts the section of the generation that this node has just begun.
 func (m *Machine) beginSection(pt *partition, awaited []string) {
 	if m.Store.BeginSection(pt.id, pt.gen.hash(), awaited, m.now); len(awaited) > 0 {

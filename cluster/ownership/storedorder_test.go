@@ -67,7 +67,7 @@ func TestFilesWithAHigherNumberThanTheLivingAreForgottenAtOnce(t *testing.T) {
 		c.files = map[string]*memoryFiles{"c": f}
 		c.start("c")
 		c.run(100 * time.Millisecond)
-		if f.forgotten[0] != want || (c.up["c"].LateCounts().Dropped == 1) != want || (c.up["c"].BypassedPartitions() == 1) != want {
+		if f.forgotten[0] != want || (c.up["c"].LateCounts().Dropped == 1) != want {
 			t.Errorf("files of generation %d are forgotten: %v", number, f.forgotten[0])
 		}
 	}

@@ -58,7 +58,7 @@ func (e todayEngine) renew(k key, run, nonce uint64, ttl time.Duration, now inst
 }
 
 func (e todayEngine) release(k key, run, nonce uint64, now instant) decision {
-	ok, err := e.Release(todayRef(k, run, nonce), limiter.Instant(now))
+	ok, _, err := e.Settle(todayRef(k, run, nonce), nil, limiter.Instant(now))
 	return e.decision(k, ok, err)
 }
 

@@ -130,7 +130,7 @@ func TestAnswersOutlastAnOutage(t *testing.T) {
 					r.wants("busy", "pro", false)
 				}
 				r.wants("idle too", "pro", false)
-				if s := r.Status(); s.FailingFor < 290*time.Second || s.Failed > 700 || len(s.Problems()) != 1 {
+				if s := r.Status(); s.FailingFor < 290*time.Second || s.Failed > 700 || len(s.Diagnose()) != 1 {
 					t.Errorf("after five minutes: %+v", s)
 				}
 				if n := len(r.log.Lines("a key lookup failed")); n < 5 || n > 6 {
@@ -143,7 +143,7 @@ func TestAnswersOutlastAnOutage(t *testing.T) {
 				pass(6 * time.Second)
 				r.wants("busy", "pro", false)
 				r.wants("new", "pro", true)
-				if s := r.Status(); s.Problems() != nil || len(r.log.Lines("working again")) != 1 {
+				if s := r.Status(); s.Diagnose() != nil || len(r.log.Lines("working again")) != 1 {
 					t.Errorf("after the outage: %+v\n%s", s, r.log.String())
 				}
 			})
@@ -155,12 +155,12 @@ func TestStatusRecoversWithoutTraffic(t *testing.T) {
 	inRig(t, 0, func(r *rig) {
 		r.app.Override(lookuptest.Fail)
 		r.ask("a", latency*3/2) // it gives up during the first retry
-		if problems := r.Status().Problems(); len(problems) != 1 || !strings.Contains(problems[0], "status 500") {
+		if problems := r.Status().Diagnose(); len(problems) != 1 || !strings.Contains(problems[0].Text, "status 500") {
 			t.Errorf("problems: %q", problems)
 		}
 		r.app.Override(nil)
 		pass(time.Minute)
-		if s := r.Status(); s.Problems() != nil || r.app.Stats().Requests != 3 { // with two retries
+		if s := r.Status(); s.Diagnose() != nil || r.app.Stats().Requests != 3 { // with two retries
 			t.Errorf("%+v after %d requests", s, r.app.Stats().Requests)
 		}
 	})
@@ -203,7 +203,7 @@ func TestAnInvalidEntryAffectsOnlyItsKey(t *testing.T) {
 		r.wants("bad", "no answer", false)
 		pass(2 * ttl)
 		r.wants("old", "pro", false)
-		if s := r.Status(); s.Failed != 0 || s.Problems() != nil || !strings.Contains(s.Notes()[0], "no tier gold") || len(r.log.Lines("invalid entry", "no tier gold")) == 0 {
+		if s := r.Status(); s.Failed != 0 || s.Diagnose() != nil || !strings.Contains(s.Notes()[0], "no tier gold") || len(r.log.Lines("invalid entry", "no tier gold")) == 0 {
 			t.Errorf("%+v\n%s", s, r.log.String())
 		}
 		r.use(strings.Replace(tiers, "free:", "gold:", 1), "")

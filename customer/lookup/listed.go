@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/overten/sluice/customer/policy"
-	"github.com/overten/sluice/limiter"
 )
 
 // listedWait is how long a call may wait for news about an organization that the policy lists. It has
@@ -64,16 +63,6 @@ func (w *worker) searchListed(o *listedOrganization, hasMember bool, ttl time.Du
 		close(first.done)
 	}()
 	return first
-}
-
-// QuotaOfListed returns the quota of the result of [Cache.Listed] for the organization with this ID.
-func (c *Cache) QuotaOfListed(p *policy.Policy, id string) limiter.Quota {
-	listed, ok := p.Organization(id)
-	if !ok {
-		return limiter.Quota{}
-	}
-	o, _ := c.Listed(p, listed)
-	return o.Tier.Quota()
 }
 
 func (w *worker) listedOrganization(id string) *listedOrganization {

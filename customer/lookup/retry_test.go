@@ -234,7 +234,7 @@ func TestStatusReportsAnApplicationThatFailsWheneverItFindsAKey(t *testing.T) {
 				if typos {
 					r.ask(fmt.Sprint("typo", i), time.Second)
 				}
-				if pass(time.Second); r.Status().Problems() == nil {
+				if pass(time.Second); r.Status().Diagnose() == nil {
 					t.Fatalf("after %d requests: %+v", i+1, r.Status())
 				}
 			}

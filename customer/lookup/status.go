@@ -104,14 +104,6 @@ func (f *FeedStatus) describe() string {
 	return fmt.Sprintf("the feed of key changes stopped %v ago, so changes to keys take up to key_lookup.ttl: %s", lag, f.Failure)
 }
 
-// Problems returns the texts of Diagnose. s may be nil.
-func (s *Status) Problems() (texts []string) {
-	for _, p := range s.Diagnose() {
-		texts = append(texts, p.Text)
-	}
-	return texts
-}
-
 // Notes returns a sentence for each thing that affects single keys. s may be nil.
 func (s *Status) Notes() (notes []string) {
 	if s == nil {

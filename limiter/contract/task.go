@@ -34,29 +34,3 @@ func NewFailedTask(taskID string, e Error, creditsUsed uint64, d time.Duration) 
 		DurationMS:  uint64(max(d, 0).Milliseconds()),
 	}
 }
-
-// ParseFailedTask reads b as a failed task. It returns false unless b is one JSON object in valid UTF-8 that has the five
-// members, each once, and no other, the status failed, a task id that is not empty, and an error with a code of the catalogue and
-// a message. The caller bounds the length of b.
-func ParseFailedTask(b []byte) (FailedTask, bool) {
-	var task struct { // nil: missing or null
-		TaskID string `json:"task_id"`
-		Status string `json:"status"`
-		Error  struct {
-			Code    Code    `json:"code"`
-			Message *string `json:"message"`
-		} `json:"error"`
-		CreditsUsed *uint64 `json:"credits_used"`
-		DurationMS  *uint64 `json:"duration_ms"`
-	}
-	if !decodeObject(b, &task) || task.Error.Message == nil || task.CreditsUsed == nil || task.DurationMS == nil {
-		return FailedTask{}, false
-	}
-	if _, known := Lookup(task.Error.Code); !known || task.TaskID == "" || task.Status != TaskFailed {
-		return FailedTask{}, false
-	}
-	return FailedTask{
-		TaskID: task.TaskID, Status: TaskFailed, Error: Error{task.Error.Code, *task.Error.Message},
-		CreditsUsed: *task.CreditsUsed, DurationMS: *task.DurationMS,
-	}, true
-}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 )
 
 // A Config is what the files say. It never changes, and is safe for concurrent use.
@@ -55,14 +54,6 @@ func (c *Config) Rule(domain, path string) *Rule {
 
 // Warnings returns what is allowed, and probably not meant.
 func (c *Config) Warnings() []Problem { return c.warnings }
-
-// Longest returns the longest period of any rule.
-func (c *Config) Longest() (longest time.Duration) {
-	for _, r := range c.rules {
-		longest = max(longest, r.Unit.Length())
-	}
-	return longest
-}
 
 // Fingerprint returns 16 hex digits. Two Configs have the same if their rules are the same, and in the same order.
 func (c *Config) Fingerprint() string { return c.fingerprint }

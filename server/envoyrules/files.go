@@ -10,16 +10,8 @@ import (
 	"github.com/overten/sluice/internal/configfile/textfile"
 )
 
-// Parse returns what the files say. A domain may be in several files only if mergeDomains is set: then it has the descriptors of all
-// of them.
-//
-// If the files have mistakes, the error is an [*Error] with all of them, and the Config has the rules that are right. It is nil if
-// there are none.
-func Parse(files []File, mergeDomains bool) (*Config, error) {
-	return parseAfter(nil, files, mergeDomains)
-}
-
-// parseAfter is Parse for files that replace the Config old, which may be nil. A rule that has become wrong stays as old has it,
+// parseAfter returns the rules of files that replace the Config old, which may be nil.
+// A rule that has become wrong stays as old has it,
 // and so do the rules of a file in which a mistake may hide them. With mistakes the error is an [*Error], and the Config is nil
 // if no rule is left or the files have too many values. With mergeDomains several files may have one domain. old is not changed.
 func parseAfter(old *Config, files []File, mergeDomains bool) (*Config, error) {

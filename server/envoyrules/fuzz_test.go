@@ -11,7 +11,7 @@ func FuzzParse(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	old, err := Parse([]File{{"a.yaml", shop}}, true)
+	old, err := parseAfter(nil, []File{{"a.yaml", shop}}, true)
 	if err != nil {
 		f.Fatal(err)
 	}

@@ -32,12 +32,12 @@ func TestProblemsHaveNoKey(t *testing.T) {
 			if strings.Contains(c.want, "is also defined in") {
 				files = append(files, file)
 			}
-			config, err := Parse(files, false)
+			config, err := parseAfter(nil, files, false)
 			if got := fmt.Sprint(err, config.Warnings()); !strings.Contains(got, c.want) || strings.Contains(got, key) {
 				t.Errorf("%s\nthe problems are %s, want %q and no key", file.Text, got, c.want)
 			}
 		}
-		config, err := Parse([]File{{"a.yaml", []byte(head + "  - {key: a, value: " + key + ", " + limit + "}")}}, false)
+		config, err := parseAfter(nil, []File{{"a.yaml", []byte(head + "  - {key: a, value: " + key + ", " + limit + "}")}}, false)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -23,7 +23,7 @@ type File struct {
 }
 
 // Load reads the file at path or, if that is a folder, all files in it and below, but for those whose names begin with a dot, and those that
-// people and editors leave beside them: see [Parse]. It follows links, and reads each file once. The error is an [*Error] if the content is wrong; only then may there be
+// people and editors leave beside them. It follows links, and reads each file once. The error is an [*Error] if the content is wrong; only then may there be
 // a Config with it.
 func Load(path string, mergeDomains bool) (*Config, error) { return Reload(nil, path, mergeDomains) }
 

@@ -21,7 +21,7 @@ func loadShop(t *testing.T) *Config {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := Parse([]File{{"shop.yaml", text}}, false)
+	c, err := parseAfter(nil, []File{{"shop.yaml", text}}, false)
 	if err != nil || len(c.Warnings()) != 1 { // of "nothing", which has no limit
 		t.Fatal(err, c.Warnings())
 	}
@@ -84,8 +84,8 @@ func TestFieldsOfRules(t *testing.T) {
 	if got := fmt.Sprint(model.Quota, model.Metadata, tenant.Shadow, tenant.Quota, week.Replaces); got != "true map[pool:map[name:large size:2]] true false [daily]" {
 		t.Error(got)
 	}
-	if c.Longest() != Month.Length() || len(c.Domains()) != 1 || len(c.Rules()) != 13 {
-		t.Errorf("%v, %d domains, %d rules", c.Longest(), len(c.Domains()), len(c.Rules()))
+	if len(c.Domains()) != 1 || len(c.Rules()) != 13 {
+		t.Errorf("%d domains, %d rules", len(c.Domains()), len(c.Rules()))
 	}
 }
 

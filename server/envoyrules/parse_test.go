@@ -20,7 +20,7 @@ func parse(mergeDomains bool, texts ...string) (*Config, error) {
 	for i, text := range texts {
 		files = append(files, File{string(rune('a'+i)) + ".yaml", []byte(strings.ReplaceAll(text, "L", goodLimit))})
 	}
-	return Parse(files, mergeDomains)
+	return parseAfter(nil, files, mergeDomains)
 }
 
 // The original refuses all of these too.

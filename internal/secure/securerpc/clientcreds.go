@@ -15,14 +15,12 @@ import (
 	"github.com/overten/sluice/internal/secure"
 )
 
-// DialOptions returns the options by which a node with the port of g dials other nodes. There are none for plain text.
-func DialOptions(g *secure.Guard) []grpc.DialOption { return DialOptionsOver(g, nil) }
-
 // A DialFunc connects to host:port. nil stands for the operating system's TCP.
 type DialFunc func(ctx context.Context, address string) (net.Conn, error)
 
-// DialOptionsOver is DialOptions for a node that connects with dial. The options use it for the
-// spare connection that they open before they replace one with outdated certificates.
+// DialOptionsOver returns the options with which a node whose port has the guard g dials other nodes.
+// There are none for plain text. They use dial for the spare connection that they open before they
+// replace one with outdated certificates.
 func DialOptionsOver(g *secure.Guard, dial DialFunc) []grpc.DialOption {
 	if !g.DialsTLS() {
 		return nil
@@ -30,15 +28,8 @@ func DialOptionsOver(g *secure.Guard, dial DialFunc) []grpc.DialOption {
 	return []grpc.DialOption{grpc.WithTransportCredentials(&clientCreds{from: g, dial: dial})}
 }
 
-// ClientOptions returns the options by which a client connects as d says. There are none for plain text. The client
-// replaces its connection, without a call that fails, when it has a new certificate or no longer trusts the server's. log
-// gets what is wrong with later contents of the files.
-func ClientOptions(d secure.Dialer, log *slog.Logger) ([]grpc.DialOption, error) {
-	from, err := d.Open(log)
-	return OptionsOf(from), err
-}
-
-// OptionsOf returns the dial options for opened credentials, none for nil.
+// OptionsOf returns the dial options for opened credentials, none for nil. The client replaces its
+// connection, without failing a call, when it has a new certificate or no longer trusts the server's.
 func OptionsOf(c *secure.Credentials) []grpc.DialOption { return OptionsOver(c, nil) }
 
 // OptionsOver is OptionsOf for a client that connects with dial: see DialOptionsOver.

@@ -41,14 +41,6 @@ func Handler(next http.Handler) http.Handler {
 	})
 }
 
-// Settle does what Handler does before an answer, for a handler that reads some bodies and not others: it must be called
-// before the header of an answer to a request whose body was not read.
-func Settle(w http.ResponseWriter, r *http.Request) {
-	if r.ProtoMajor == 1 && r.Body != nil && r.Body != http.NoBody {
-		newAnswer(w, r).settle()
-	}
-}
-
 // Abandon has the connection closed behind an answer whose header is not written yet, since the request's body was not
 // read to its end. A client that still sends can read the answer.
 func Abandon(w http.ResponseWriter, r *http.Request) {

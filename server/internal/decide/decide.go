@@ -35,12 +35,6 @@ func (c *Call) Each(items []Item, results []Result) error {
 	if c.request != nil {
 		turn = c.request
 	}
-	if gate := c.service.gate; gate != nil && len(items) >= cluster.TurnCalls && len(items) <= MaxBatch && items[0].Rule == nil {
-		if turn = gate.Enter(len(items), c.Deadline()); turn == nil {
-			c.CountRefusal(len(items))
-			return Overloaded()
-		}
-	}
 	if err := c.StartEach(items, results, turn); err != nil {
 		return err
 	}
@@ -151,8 +145,8 @@ func (c *Call) decideHere(it *resolved, item *Item, r *Result, now limiter.Insta
 	case c.pooled != nil && c.pooled.undecided.Has(it.key.Partition):
 		c.deferItem(it, item)
 		return
-	case it.fingerprint.isSet() && len(it.meters) == 0 && !it.explain && it.sponsor == 0 && c.service.idempotent != nil:
-		r.Decision = c.service.idempotent.CheckIdempotent(it.key, it.tier, it.cost, it.checkID(), now)
+	case it.fingerprint.isSet() && len(it.meters) == 0 && !it.explain && it.sponsor == 0:
+		r.Decision = c.service.Cluster.CheckIdempotent(it.key, it.tier, it.cost, it.checkID(), now)
 	case it.fingerprint.isSet() || len(it.meters) > 0 || it.sponsor != 0:
 		check := limiter.KeyCheck{Key: it.key, Tier: it.tier, Cost: it.cost, Explain: it.explain, ID: it.checkID(), Sponsor: it.sponsor}
 		d := c.service.Cluster.CheckMeters(check, it.meters, now)

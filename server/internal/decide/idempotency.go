@@ -3,7 +3,6 @@ package decide
 import (
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -16,13 +15,6 @@ const maxIdempotencyKey = 128
 //
 // All nodes must compute it in the same way, or retries count twice during an upgrade.
 type fingerprint struct{ hi, lo uint64 }
-
-// An idempotentChecker is a Cluster with a faster method than CheckMeters for plain checks with an ID.
-type idempotentChecker interface {
-	CheckIdempotent(k limiter.Key, tier *limiter.Tier, cost limiter.Cost, id limiter.CheckID, now limiter.Instant) limiter.Decision
-}
-
-var _, _ idempotentChecker = (*cluster.Node)(nil), cluster.Alone{}
 
 // resolveIdempotencyKey sets the fingerprint of a check whose key, cost and meters are resolved.
 func (r *resolver) resolveIdempotencyKey(it *resolved, item *Item) error {

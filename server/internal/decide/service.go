@@ -29,7 +29,9 @@ type Cluster interface {
 	Check(k limiter.Key, tier *limiter.Tier, cost limiter.Cost, now limiter.Instant) limiter.Decision
 	// Explain is Check, and also returns the state of each window of the tier.
 	Explain(k limiter.Key, tier *limiter.Tier, cost limiter.Cost, now limiter.Instant) (limiter.Decision, []limiter.WindowState)
-	// CheckMeters is Check for a check with an ID, or with meters, which get their answers.
+	// CheckIdempotent is Check for a check with an ID. It is faster than CheckMeters.
+	CheckIdempotent(k limiter.Key, tier *limiter.Tier, cost limiter.Cost, id limiter.CheckID, now limiter.Instant) limiter.Decision
+	// CheckMeters is Check for a check with meters, which get their answers. It may have an ID too.
 	CheckMeters(check limiter.KeyCheck, meters limiter.Meters, now limiter.Instant) limiter.KeyDecision
 	// CheckAll decides checks of several keys at once, and counts all of them or none. If the Exactness of the decisions is
 	// Undecided, nothing has changed: pass the checks to AskAll then.
@@ -74,11 +76,8 @@ type Config struct {
 type Service struct {
 	Config
 	rules atomic.Pointer[rules]
-	gate  cluster.Gate    // of SetGate; usually nil
 	ended context.Context // ends with CutOff
 	end   context.CancelFunc
-
-	idempotent idempotentChecker // Cluster, or nil if that isn't one
 
 	denied       deniedKeys
 	fallbackRuns fallbackRuns
@@ -115,7 +114,6 @@ func New(c Config) *Service {
 		c.Admission = admission.New(admission.NewPoller())
 	}
 	s := &Service{Config: c, denied: deniedKeys{seed: maphash.MakeSeed()}, fallbackRuns: fallbackRuns{seed: maphash.MakeSeed()}}
-	s.idempotent, _ = c.Cluster.(idempotentChecker)
 	s.ended, s.end = context.WithCancel(context.Background())
 	s.SetPolicy(c.Policy)
 	return s
@@ -128,11 +126,6 @@ func (s *Service) SetPolicy(p *policy.Policy) {
 	s.Table.SetCoverage(next.coverage)
 	s.rules.Store(next)
 }
-
-// SetGate has Each wait at g before it decides many items, unless they are rules. Call it before the first call begins.
-//
-// Deprecated: Config.Admission makes batches wait.
-func (s *Service) SetGate(g cluster.Gate) { s.gate = g }
 
 // CutOff ends the releases that outlive their callers. A node calls it when its shutdown waits for calls no longer.
 func (s *Service) CutOff() { s.end() }

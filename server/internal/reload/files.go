@@ -120,7 +120,7 @@ func (r *Reloader) rulesFor(p policyCandidate) rulesCandidate {
 	current := r.Current()
 	lacksRules := current.mismatch(p.policy, current.Rules) != nil
 	var onDisk rulesCandidate
-	if lacksRules && !p.forced {
+	if lacksRules {
 		// This bypasses the watcher, so that the next poll still sees a change if p is rejected.
 		onDisk = r.loadRules(p.policy)
 	}

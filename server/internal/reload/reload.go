@@ -1,6 +1,6 @@
 // Package reload owns a node's policy and its rules for Envoy, and replaces them while the node runs.
 //
-// Every change takes the same steps. A source (a changed file, SIGHUP, SetPolicy or an xDS server)
+// Every change takes the same steps. A source (a changed file, SIGHUP or an xDS server)
 // supplies candidates. The pure function resolve decides on the next [Snapshot], publish puts it
 // into use, and the outcome is logged and counted.
 package reload
@@ -18,7 +18,7 @@ import (
 	"github.com/overten/sluice/server/metrics"
 )
 
-// Config is the configuration of a Reloader. All fields are required, except one of the first two, and the last two.
+// Config is the configuration of a Reloader. All fields are required, except one of the first two, and the last.
 type Config struct {
 	PolicyFile string
 	Policy     *policy.Policy // used if there is no PolicyFile
@@ -31,10 +31,6 @@ type Config struct {
 	Log     *slog.Logger
 	// MembersLacking returns the members that don't know all these fields of a policy. nil: there are none.
 	MembersLacking func(fields []string) []peer.OlderMember
-	// WithoutCalendarWindows is never called.
-	//
-	// Deprecated: every release that can be a member supports calendar windows.
-	WithoutCalendarWindows func() []string
 }
 
 // A Reloader holds the current Snapshot. Its methods are safe for concurrent use, except
@@ -101,13 +97,6 @@ func (r *Reloader) ExpectRules() (err error) {
 // Current returns the snapshot in use. It never blocks.
 func (r *Reloader) Current() *Snapshot { return r.current.Load() }
 
-// SetPolicy replaces the policy without checking its charges, and without logging the change.
-func (r *Reloader) SetPolicy(p *policy.Policy) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.offerPolicy(policyCandidate{policy: p, forced: true})
-}
-
 // SetRules replaces the rules with those of an xDS server, and drops the counters of rules that are
 // gone. After an error the old rules stay. The caller logs the outcome.
 func (r *Reloader) SetRules(c *envoyrules.Config) error {
@@ -132,7 +121,7 @@ func (r *Reloader) apply(p policyCandidate, c rulesCandidate) outcome {
 			next.Rules = before.Rules
 		}
 	}
-	newPolicy := p.forced || next.Policy != before.Policy
+	newPolicy := next.Policy != before.Policy
 	if newPolicy && next.Rules == before.Rules && before.Ruleset != nil {
 		_ = r.compile(&next) // these rules have compiled before
 	}
@@ -144,7 +133,7 @@ func (r *Reloader) apply(p policyCandidate, c rulesCandidate) outcome {
 	if c.rules != nil || c.err != nil {
 		r.reportRules(result, c.err)
 	}
-	if !p.forced && (p.policy != nil || p.err != nil) {
+	if p.policy != nil || p.err != nil {
 		r.reportPolicy(result)
 	}
 	return result

@@ -11,7 +11,6 @@ import (
 type policyCandidate struct {
 	policy *policy.Policy
 	err    error
-	forced bool               // from SetPolicy: accepted without any check
 	older  []peer.OlderMember // the members that can't load the policy
 }
 
@@ -45,8 +44,6 @@ func resolve(current Snapshot, p policyCandidate, r rulesCandidate) (next Snapsh
 	found.policy = p.err
 	switch {
 	case p.policy == nil || p.err != nil:
-	case p.forced:
-		next.Policy = p.policy.KeepingTiersOf(current.Policy)
 	case len(p.older) > 0:
 		found.policy = olderMembersError{current.policyPath, p.policy.NewerFields(), p.older}
 	default:

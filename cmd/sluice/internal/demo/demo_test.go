@@ -1,6 +1,7 @@
 package demo_test
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"io"
@@ -225,7 +226,10 @@ func TestTaskEnds(t *testing.T) {
 		}
 		if want == "failed" {
 			b, _ := json.Marshal(said)
-			if failed, ok := contract.ParseFailedTask(b); !ok || failed.Error.Code != contract.InternalError {
+			var failed contract.FailedTask
+			decoder := json.NewDecoder(bytes.NewReader(b))
+			decoder.DisallowUnknownFields()
+			if decoder.Decode(&failed) != nil || len(said) != 5 || failed.TaskID == "" || failed.Error.Code != contract.InternalError || failed.Error.Message == "" {
 				t.Errorf("failed task is %s", b)
 			}
 		}

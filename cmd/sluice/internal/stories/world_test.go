@@ -177,7 +177,7 @@ func (w *world) publish() {
 	w.write("policy.yaml", text)
 	for _, node := range w.nodes {
 		if node != nil {
-			node.SetPolicy(w.policy)
+			node.ReloadPolicy()
 		}
 	}
 	for _, reload := range w.reloads {
@@ -219,7 +219,7 @@ func (w *world) startNode(i int) {
 	var err error
 	w.nodes[i], err = server.Start(server.Config{
 		GRPC: anyPort, HTTP: anyPort, Admin: anyPort, HTTPTokenFile: w.write("tokens", token), EnvoyAuthz: true, EnvoyRateLimit: true,
-		Policy: w.policy, Secret: []byte(secret), MaxKeys: maxKeys, Log: w.logger(),
+		PolicyFile: filepath.Join(w.dir, "policy.yaml"), Secret: []byte(secret), MaxKeys: maxKeys, Log: w.logger(),
 		Cluster: &cluster.Config{Name: nodeName(i), Peer: anyPort, Gossip: anyPort, Join: seeds, Network: &w.network},
 	})
 	w.must(err)

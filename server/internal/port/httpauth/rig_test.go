@@ -118,6 +118,10 @@ func (elsewhere) CheckMeters(limiter.KeyCheck, limiter.Meters, limiter.Instant) 
 	return limiter.KeyDecision{}
 }
 
+func (elsewhere) CheckIdempotent(limiter.Key, *limiter.Tier, limiter.Cost, limiter.CheckID, limiter.Instant) limiter.Decision {
+	return limiter.Decision{Exactness: limiter.Undecided}
+}
+
 func (elsewhere) Explain(limiter.Key, *limiter.Tier, limiter.Cost, limiter.Instant) (limiter.Decision, []limiter.WindowState) {
 	return limiter.Decision{Exactness: limiter.Undecided}, nil
 }

@@ -50,6 +50,10 @@ func (others) CheckMeters(limiter.KeyCheck, limiter.Meters, limiter.Instant) lim
 	return limiter.KeyDecision{}
 }
 
+func (others) CheckIdempotent(limiter.Key, *limiter.Tier, limiter.Cost, limiter.CheckID, limiter.Instant) limiter.Decision {
+	return limiter.Decision{Exactness: limiter.Undecided}
+}
+
 func (others) Explain(limiter.Key, *limiter.Tier, limiter.Cost, limiter.Instant) (limiter.Decision, []limiter.WindowState) {
 	return limiter.Decision{}, nil
 }

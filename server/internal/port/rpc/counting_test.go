@@ -100,6 +100,10 @@ func (undecided) CheckMeters(limiter.KeyCheck, limiter.Meters, limiter.Instant) 
 	return limiter.KeyDecision{}
 }
 
+func (undecided) CheckIdempotent(limiter.Key, *limiter.Tier, limiter.Cost, limiter.CheckID, limiter.Instant) limiter.Decision {
+	return limiter.Decision{Exactness: limiter.Undecided}
+}
+
 func (undecided) Explain(limiter.Key, *limiter.Tier, limiter.Cost, limiter.Instant) (limiter.Decision, []limiter.WindowState) {
 	return limiter.Decision{}, nil
 }

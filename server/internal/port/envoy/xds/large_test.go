@@ -2,6 +2,8 @@ package xds
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"runtime"
 	"strings"
 	"testing"
@@ -32,7 +34,10 @@ func loaders(t testing.TB) (byXDS, byFile loader) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	files := []envoyrules.File{{Path: "eg.yaml", Text: []byte(file.String())}}
+	path := filepath.Join(t.TempDir(), "eg.yaml")
+	if err := os.WriteFile(path, []byte(file.String()), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	checked := func(c *envoyrules.Config, err error) *envoyrules.Config {
 		if err != nil || len(c.Rules()) != routes {
 			t.Fatalf("not all rules are there: %v", err)
@@ -46,7 +51,7 @@ func loaders(t testing.TB) (byXDS, byFile loader) {
 			}
 			return checked(r.Rules(nil)), r
 		}, func() (*envoyrules.Config, any) {
-			return checked(envoyrules.Parse(files, false)), nil
+			return checked(envoyrules.Load(path, false)), nil
 		}
 }
 
