@@ -18,5 +18,4 @@
 // known. A call that was written to another node is never sent again.
 //
 // This package belongs to the implementation and may change without notice.
-// Only [Config], which package server exposes, is kept compatible.
 package cluster

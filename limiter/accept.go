@@ -18,8 +18,8 @@ import "time"
 //     are still adopted when they are renewed, and after a split the longer history still wins.
 //   - The acceptance is part of the state, so copies and disks have it.
 //   - Whatever loses the acceptance opens the doubts again, and never hides one. That happens if the
-//     holder crashes before a copy has the change, or if the state passes through release 0.3.0, which
-//     drops skippable records.
+//     holder crashes before a copy has the change, or if the state comes from files of release 0.3.0,
+//     which dropped skippable records.
 
 // Accept accepts the doubts that p has now, and records that for the copies. Only nodes call it.
 func (t *Table) Accept(p PartitionID, now Instant) {

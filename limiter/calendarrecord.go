@@ -14,8 +14,8 @@ import "time"
 //
 // Invariants:
 //   - A period record is marked by its retention, which no sliding window has.
-//   - Its history spans about MaxPer at most, and so does its retention, which is what release 0.1.0
-//     can read. That release takes it for a key that nobody asks for.
+//   - Its history spans about MaxPer at most, and so does its retention, which is all that format 1
+//     allows.
 //   - It has no leases. A lease names its periods, and returns units to them wherever it ends.
 //   - It is never trimmed to a limit, as operators and customers see its total.
 

@@ -6,7 +6,7 @@ import "slices"
 // them. leasetext.go has their stored form.
 type leaseDetails struct {
 	// meters are those that the acquisition named, so that renewals and the settlement don't depend on
-	// what the policy says later. A lease that was adopted, or granted by release 0.1.0, has none.
+	// what the policy says later. A lease that was adopted, or read from files of release 0.1.0, has none.
 	meters []leasedMeter
 	// periods are those of the key, or of the meter if the lease is a meter's reservation. dated says that
 	// they were noted, because the tier or one of its meters has a calendar window.

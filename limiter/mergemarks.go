@@ -15,7 +15,7 @@ package limiter
 //     that is given up before that is repeated with the same result.
 //   - A count may be set between two batches. Its mark is in the open section, and so is the later one.
 //   - A later version of a section lacks a living mark if it comes from the other side of a split, or
-//     has passed through release 0.3.0. Only in the first case can it have hits from before the mark.
+//     from files of release 0.3.0. Only in the first case can it have hits from before the mark.
 
 // A markChoice says which mark applies to a count in a merge. The zero value means that none does.
 type markChoice struct {

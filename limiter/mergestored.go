@@ -180,7 +180,7 @@ func (p *timeline) unitsBeyond(units uint64) uint64 { return p.total() - min(p.t
 // t may come from the other side of a split. wasReset says that either version has reset the key. mark is zero unless it is
 // in this section.
 func (t *takenSection) supersedes(key Identity, wasReset bool, mark markChoice, own, part *timeline) bool {
-	if t.version.Generation == t.had.version.Generation || t.id == 0 { // release 0.1.0 remembers no resets
+	if t.version.Generation == t.had.version.Generation || t.id == 0 { // files of release 0.1.0 record no resets
 		return true
 	}
 	if useStored, decided := mark.overrules(part); decided {

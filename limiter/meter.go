@@ -209,8 +209,6 @@ func (s *meterTally) decideCost() {
 // What exceeds the minimum gets at most half of the limit, because a larger reservation would starve
 // while smaller ones keep the window from emptying. A key without other reservations gets what is left,
 // so that it can use all of its limit. Its next call finds that reservation, so only one can overshoot.
-//
-// Clients apply the same rule with further calls if an older node decides: see modelapi.Need.Refit.
 func (s *meterTally) decideFitted() {
 	limit := Cost(s.ev.tier.minLimit)
 	s.Cost, s.Fitted = max(min(s.Cost, s.MinCost+limit/2, limit), s.MinCost, 1), true

@@ -5,15 +5,15 @@ import "hash/fnv"
 // A repeated release must say whether its meters counted, when only tombstones are left of the lease.
 // A meter that was reserved or has counted units has a tombstone in its record, which answers that: see
 // settledamount.go. Any other meter is taken as counted by default, because the tier doesn't limit it,
-// or because an older node has counted it without leaving a trace.
+// or because the lease comes from files that have no trace of it.
 //
 // Where that default would be wrong, the release leaves a receipt: a second tombstone in the key's
-// record, which older nodes store like any other.
+// record.
 //
 //   - A receipt that is not settled says that a meter failed to count.
 //   - A settled one says that a limited meter may have no tombstone. It ends no lease, so its field
 //     returned is free to hold the checksum of the meters that did count. That is needed only to read
-//     the receipts of release 0.5.0, and for that release to read ours.
+//     the receipts in files of release 0.5.0.
 //
 // With a receipt, a meter that has no tombstone is taken to have counted no units. So each meter that
 // the release has settled with units, but that has no tombstone, then gets one in the key's record.

@@ -20,8 +20,8 @@ const (
 	noteSections  = iota + 1 // all sections
 	noteBeginning            // the same, when a section begins: the reader ends all hits with the section before
 	noteReset                // the identity of a key that was reset
-	// The identity of a key whose history is emptied, to be written again. Unlike after a changeReset, which follows for release
-	// 0.1.0, its leases can still return their units.
+	// The identity of a key whose history is emptied, to be written again. Unlike after a changeReset, which follows it in
+	// format 1, its leases can still return their units.
 	noteRewrite
 )
 
@@ -74,7 +74,7 @@ func (s Sections) append(b []byte) []byte {
 			b = appendString(b, node)
 		}
 	}
-	if slices.ContainsFunc(s, func(x section) bool { return x.reserved > 0 }) { // earlier releases ignore what follows the list
+	if slices.ContainsFunc(s, func(x section) bool { return x.reserved > 0 }) { // optional in format 1
 		for i := range s {
 			b = binary.AppendUvarint(b, s[i].reserved)
 		}
@@ -83,7 +83,7 @@ func (s Sections) append(b []byte) []byte {
 }
 
 // note returns the note in a lease of notesKey that r has just read. It ignores one that is outdated, invalid or of an
-// unknown kind, as release 0.1.0 does.
+// unknown kind.
 func (r *reader) note(l *Lease) (n note) {
 	content := reader{b: []byte(l.RunID), shift: r.shift}
 	n.kind = content.byte()

@@ -45,7 +45,7 @@ type macState struct {
 	room [maxIDBytes]byte // whatever is passed to a hash.Hash escapes to the heap
 }
 
-// The first byte of a lease id. Nodes of earlier versions refuse the id of a reservation.
+// The first byte of a lease id.
 const (
 	leaseVersion       = 1
 	reservationVersion = 2

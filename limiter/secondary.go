@@ -16,7 +16,7 @@ import (
 //
 // A key's sponsor is the customer whose request it belongs to. The middle column counts all records,
 // because replicas and files don't store a record's class. That alone can't protect customers: a
-// failover, a restore or an older node can fill the table past any of those limits. The last column
+// failover or a restore can fill the table past any of those limits. The last column
 // counts only the records that this table has admitted itself, and reserve.go implements it.
 //
 // Invariants, while the table has customers and the system has memory:

@@ -27,7 +27,7 @@ import (
 //     lived on.
 //   - A section remembers which keys were reset in it. Their hits from earlier sections stay forgotten. Counts that were set
 //     have marks with the same effect: see usagemark.go.
-//   - Sections are part of the state, so copies and disks have them. Release 0.1.0 drops them. A state that has passed through it
+//   - Sections are part of the state, so copies and disks have them. Release 0.1.0 dropped them. A state from its files
 //     has one section with the id 0, which may contain any hit, and so is never added to a section that it overlaps.
 
 // A Version says how far a section has come. Only nodes need it.

@@ -13,7 +13,7 @@ import (
 // tagAmounts. That record has one number for each of the settled tombstones that follow it. In changes
 // it comes right before a changeSettled, and in a snapshot right before a key.
 //
-// Release 0.5.0 neither writes nor keeps amounts. A settled tombstone without one confirms any amount.
+// Files of release 0.5.0 have no amounts. A settled tombstone without one confirms any amount.
 
 // An optionalAmount is a number of units from 0 to MaxCost, or unknown. Its value is the units plus 1,
 // in memory and as a varint in a record.

@@ -28,7 +28,7 @@ import (
 //   - An entry stays until all splits during which its lease was open have ended.
 //   - The memory doesn't depend on how long a member is missing. The entries are those of the leases that
 //     were open at up to maxSplits moments, and more only while there is room: see splitroom.go.
-//   - Copies and disks have the entries too. Release 0.5.0 drops them, and merges as it did before.
+//   - Copies and disks have the entries too. Files of release 0.5.0 and earlier have none.
 
 // A Split is a time during which other nodes may decide for a partition too. Only nodes need it.
 type Split struct {

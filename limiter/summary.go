@@ -11,7 +11,6 @@ import (
 //
 // A reset followed by new hits could do the same to a copy, but a merge would add those hits as new requests.
 // A state that only collects requests for a merge (see state.isLog) therefore ignores summaries.
-// Earlier releases ignore them too, and so keep the entries that their sliding windows need.
 type summary struct {
 	kept uint32   // how many of the newest units stay as they are
 	head timeline // takes the place of the other units, and has the new retention

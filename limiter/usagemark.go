@@ -22,7 +22,7 @@ import (
 //     or neither.
 //   - A mark expires after monthLifetime. By then every count that it replaced has expired too.
 //
-// Marks are skippable records, which release 0.3.0 drops. A state without a mark may therefore have
+// Marks are skippable records, which files of release 0.3.0 lack. A state without a mark may therefore have
 // the new count all the same. Losing a mark loses only its protection.
 
 // A usageMark describes the latest SetUsage of one count.

@@ -261,10 +261,7 @@ func TestAFallbackLeaseOutlivesTheOutage(t *testing.T) {
 		for i, run := range runs {
 			c.ways[0].wantUsed(run.GetKey(), 0, 0)
 			c.ways[1].wantUsed(run.GetKey(), 0, 0)
-			unmarked := searchFor(run)
-			unmarked.SeekLostLease = false
 			for name, got := range map[string]*sluicev1.AcquireResponse{
-				"a search by an older client": c.ways[1].run(unmarked),
 				"a retry":                     c.ways[0].run(run),
 				"a search on another node":    c.ways[1].run(searchFor(run)),
 				"a retry that needs a lookup": c.ways[2].run(run),

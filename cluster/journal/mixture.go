@@ -17,7 +17,7 @@ import (
 //	newest               contains the number, and is overwritten by the backup's
 //	000000000007.newest  is empty and has the number in its name, so it survives
 //
-// A directory is complete without them, and 0.2.0 ignores them.
+// A directory is complete without them, as in the files of release 0.2.0.
 //
 // The two files also reveal that the newest segment is missing.
 //

@@ -51,5 +51,4 @@
 // where it joins in.
 //
 // This package belongs to the implementation and may change without notice.
-// Only [Lost] and its values, which package server exposes, are kept compatible.
 package ownership

@@ -11,5 +11,4 @@
 // need to know.
 //
 // This package belongs to the implementation and may change without notice.
-// Only [Port], which package server exposes, is kept compatible.
 package secure

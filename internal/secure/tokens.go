@@ -38,9 +38,6 @@ func CheckTokens(text []byte) error {
 
 // parseTokens returns the hashes of the tokens in a file, one a line, as [textfile.Lines] reads them. It fails for a file without
 // tokens or of another kind, and for a token that is shorter than MinToken or has a control character. No error quotes the file.
-//
-// A line with quotes around the token or a comment behind it stands for two: for the token alone, and for
-// the whole line, which is what clients of earlier releases send if they have the same file.
 func parseTokens(text []byte) (tokens [][sha256.Size]byte, err error) {
 	if err := CheckTokens(text); err != nil {
 		return nil, err
@@ -53,9 +50,6 @@ func parseTokens(text []byte) (tokens [][sha256.Size]byte, err error) {
 			return nil, fmt.Errorf("line %d: a token must have at least %d bytes and no trailing comment: generate one with openssl rand -hex 32", line.Number, MinToken)
 		}
 		tokens = append(tokens, sha256.Sum256([]byte(line.Value)))
-		if line.Value != line.Text {
-			tokens = append(tokens, sha256.Sum256([]byte(line.Text)))
-		}
 	}
 	if len(tokens) == 0 {
 		return nil, errNoToken

@@ -14,5 +14,4 @@
 // are dropped, and no decision waits.
 //
 // This package belongs to the implementation and may change without notice.
-// Only [Config], which package server exposes, is kept compatible.
 package trace

@@ -1063,9 +1063,8 @@ type WindowState struct {
 	// The kind of calendar window, or `CALENDAR_UNSPECIFIED` for any other window.
 	Calendar Calendar `protobuf:"varint,7,opt,name=calendar,proto3,enum=sluice.v1.Calendar" json:"calendar,omitempty"`
 	// When a calendar window's current day or month ends, in Unix seconds. It is set even if nothing
-	// is counted. It is 0 for other windows. It is also 0 if the request has no `explain` and must wait
-	// for a time other than 00:00 UTC, because older clients would report that as 00:00 UTC. Prefer
-	// `period_end` if that is set.
+	// is counted. It is 0 for other windows. `period_end` also has the time zone's offset, if it
+	// is set.
 	EndsUnix int64 `protobuf:"varint,8,opt,name=ends_unix,json=endsUnix,proto3" json:"ends_unix,omitempty"`
 	// How much longer the window is warming up, in milliseconds. After a cluster starts without saved
 	// counts, a window warms up for as long as it reaches back to before that start. Decisions are
@@ -1520,9 +1519,6 @@ type CheckStreamRequest struct {
 	SkipLookupWait bool `protobuf:"varint,4,opt,name=skip_lookup_wait,json=skipLookupWait,proto3" json:"skip_lookup_wait,omitempty"`
 	// Up to 4,096 calls and cancellations, in a batch that has no `checks`. A connection can have
 	// 1,024 unfinished calls. The batch's `timeout_ms` and `skip_lookup_wait` don't apply to calls.
-	//
-	// An older node ignores this field, and responds with the batch's `sequence` and no results. Send
-	// the calls as separate gRPC calls then.
 	Calls         []*StreamCall `protobuf:"bytes,5,rep,name=calls,proto3" json:"calls,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

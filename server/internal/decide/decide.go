@@ -265,7 +265,7 @@ func (c *Call) record(it *resolved, item *Item, r *Result, by decidedBy) {
 	if it.refused == limiter.ReasonNone {
 		c.resolver.describeTier(it, r)
 	}
-	r.DecidedAt, r.Explained = by.wall.UnixNano(), it.explain
+	r.DecidedAt = by.wall.UnixNano()
 	r.ResetUnix = resetUnix(r.DecidedAt, &r.Decision)
 	if it.period {
 		r.Per = it.periodOf(r)

@@ -99,7 +99,6 @@ type Result struct {
 	DeniedCalendar sluicev1.Calendar // the kind of calendar window whose period must end before the request passes
 	Subject        contract.Subject  // whose limit or status denied the request
 	Shadow         bool              // the item's tier is a shadow
-	Explained      bool              // the item has asked for Windows
 	NotACustomer   bool              // only Item.CustomersOnly denies the item, and the gateway will ask again
 
 	// MaxBody and TierMeters describe the item's tier to sluice gateway, which may not have the policy.

@@ -23,19 +23,12 @@ import (
 //
 // In any other case a retry starts a new run, and the first lease is released or expires as usual.
 
-// maySeekLostLease reports whether an acquisition says that it looks for a lost lease, or has the form in
-// which clients before 0.4.0 do that. An ordinary run may have that form too, so this must never deny one.
-func (it *resolved) maySeekLostLease() bool {
-	l := it.lease
-	return it.seeksLostLease || l.TTL == limiter.MinTTL && len(it.meters) == 0 && (!l.HasCost || l.NoSlot && l.Cost == 1)
-}
-
 // mayRejoin reports whether the run of a looked-up key may have a lease under an earlier plan.
 func (r *resolver) mayRejoin(it *resolved, waitsForLookup bool) bool {
 	if waitsForLookup {
 		return true
 	}
-	if r.rules.hasFallback && (it.maySeekLostLease() || r.service.fallbackRuns.has(it)) {
+	if r.rules.hasFallback && (it.seeksLostLease || r.service.fallbackRuns.has(it)) {
 		return true
 	}
 	return r.service.Lookups.BeforeMove(r.rules.policy, it.listed).Answered

@@ -184,7 +184,7 @@ func (it *resolved) takesMeters() bool {
 // takesUnits reports whether an item stands for a request. A peek doesn't, nor does a search for a lost lease.
 func (it *resolved) takesUnits() bool {
 	if it.lease != nil {
-		return !it.maySeekLostLease()
+		return !it.seeksLostLease
 	}
 	return it.cost > 0 || it.takesMeters()
 }

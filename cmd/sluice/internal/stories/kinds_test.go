@@ -80,9 +80,8 @@ func TestBoundariesAreTheSameOnEveryNode(t *testing.T) {
 				d.GetDeniedCalendar() != sluicev1.Calendar_CALENDAR_DAY || d.GetWindows()[0].GetEndsUnix() != pacificMidnight.Unix() {
 				s.t.Errorf("the quota: %v", d)
 			}
-			// ends_unix must be empty, because clients up to 0.5.0 would print it as "00:00 UTC".
 			w := check(&sluicev1.CheckRequest{Key: "sk_zoned", Meters: map[string]uint32{"tokens": 1}}).GetWindows()[0]
-			if w.GetEndsUnix() != 0 || w.GetPeriodEnd().GetUnix() != pacificMidnight.Unix() {
+			if w.GetEndsUnix() != pacificMidnight.Unix() || w.GetPeriodEnd().GetUnix() != pacificMidnight.Unix() {
 				s.t.Errorf("the quota's window in a denial: %v", w)
 			}
 		}

@@ -32,7 +32,7 @@ func Decision(r *decide.Result) *sluicev1.Decision {
 	d := &sluicev1.Decision{
 		Allowed: r.Allowed, Limit: r.Limit, Remaining: r.Remaining, ResetUnix: r.ResetUnix, ResetAfterMs: millis(r.Reset),
 		RetryAfterMs: wait(r.RetryAfter), Reason: sluicev1.Reason(r.Reason), Exactness: sluicev1.Exactness(r.Exactness),
-		Windows: windows(r, r.Windows), DeniedBy: r.DeniedBy(), CalendarReset: r.ResetDate != 0, ResetOffset: offset(r.ResetAt),
+		Windows: windows(r.Windows), DeniedBy: r.DeniedBy(), CalendarReset: r.ResetDate != 0, ResetOffset: offset(r.ResetAt),
 		Subject: sluicev1.Subject(r.Subject), FullRetryAfterMs: wait(r.FullRetryAfter), DeniedCalendar: r.DeniedCalendar,
 		WouldDeny: WouldDeny(r), Partition: route(r), EarlyRetryAfterMs: wait(r.EarlyRetryAfter),
 	}
@@ -88,7 +88,7 @@ func meterState(r *decide.Result, m *limiter.Meter) *sluicev1.MeterState {
 	}
 	state := &sluicev1.MeterState{
 		Limit: m.Limit, Remaining: m.Remaining, ResetUnix: r.ResetUnixOf(m), ResetAfterMs: millis(m.Reset), RetryAfterMs: wait(m.RetryAfter),
-		Reason: sluicev1.Reason(m.Reason), Reserved: m.Reserved, Windows: windows(r, m.Windows), CalendarReset: m.ResetDate != 0,
+		Reason: sluicev1.Reason(m.Reason), Reserved: m.Reserved, Windows: windows(m.Windows), CalendarReset: m.ResetDate != 0,
 		FullRetryAfterMs: wait(m.FullRetryAfter), ResetOffset: offset(m.ResetAt),
 	}
 	if m.Fitted {

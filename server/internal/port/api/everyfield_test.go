@@ -69,7 +69,7 @@ func fullResult() *decide.Result {
 
 	// Clients need names, and values that the API defines.
 	r.Allowed, r.Reason, r.Exactness, r.Subject = false, limiter.ReasonRateLimited, limiter.Degraded, contract.KeySubject
-	r.DeniedCalendar, r.TierMeters, r.Lease, r.Explained = sluicev1.Calendar_CALENDAR_DAY, []string{"tokens"}, nil, false
+	r.DeniedCalendar, r.TierMeters, r.Lease = sluicev1.Calendar_CALENDAR_DAY, []string{"tokens"}, nil
 	m.Name, m.Allowed, m.Reason, m.RetryAfter = "tokens", false, r.Reason, r.RetryAfter
 	r.Windows[0].Per, m.Windows[0].Per = limiter.CalendarDay, limiter.CalendarMonth
 	r.WouldDeny.Reason, r.WouldDeny.Subject, r.WouldDeny.Meters = r.Reason, r.Subject, r.Meters

@@ -5,15 +5,14 @@ import (
 
 	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
-	"github.com/overten/sluice/server/internal/decide"
 )
 
-// windows returns states, which belong to r, as messages in their order; nil if there are none.
-func windows(r *decide.Result, states []limiter.WindowState) (all []*sluicev1.WindowState) {
+// windows returns states as messages in their order; nil if there are none.
+func windows(states []limiter.WindowState) (all []*sluicev1.WindowState) {
 	for _, w := range states {
 		m := &sluicev1.WindowState{
 			Limit: w.Limit, PerMs: millis(w.Per), Used: w.Used, Remaining: w.Remaining, ResetAfterMs: millis(w.Reset), RetryAfterMs: wait(w.RetryAfter),
-			Calendar: Calendar(w.Per), EndsUnix: EndsUnix(r, &w), WarmUpMs: wait(w.WarmUp), Refill: refill(w.Kind), Fixed: fixed(w.Kind),
+			Calendar: Calendar(w.Per), EndsUnix: EndsUnix(&w), WarmUpMs: wait(w.WarmUp), Refill: refill(w.Kind), Fixed: fixed(w.Kind),
 		}
 		if !w.EndAt.IsZero() {
 			m.PeriodEnd = &sluicev1.PeriodEnd{Unix: int64(w.EndAt.Unix), Offset: w.EndAt.Offset}
@@ -23,11 +22,9 @@ func windows(r *decide.Result, states []limiter.WindowState) (all []*sluicev1.Wi
 	return all
 }
 
-// EndsUnix returns the field ends_unix for a window of r. Clients up to 0.5.0 make a denial's message from
-// the window that denies, and always call its end 00:00 UTC. So they don't get any other time there, unless
-// they have asked for the windows, which they do only to show usage.
-func EndsUnix(r *decide.Result, w *limiter.WindowState) int64 {
-	if w.End == 0 || w.EndAt.Offset != 0 && w.RetryAfter > 0 && !r.Explained {
+// EndsUnix returns the field ends_unix, which is 0 unless w is a calendar window.
+func EndsUnix(w *limiter.WindowState) int64 {
+	if w.End == 0 {
 		return 0
 	}
 	return w.EndTime().Unix()

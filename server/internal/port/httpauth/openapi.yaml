@@ -266,8 +266,8 @@ components:
         meters: {type: object, maxProperties: 8, additionalProperties: {type: integer, minimum: 0, maximum: 1000000000}, description: "How many units to reserve on each meter, by meter name."}
         organization: {type: string, maxLength: 200, description: "Used only by sluice gateway, over gRPC. Nodes find a key's organization themselves."}
         quota: {type: object, additionalProperties: {type: integer, minimum: 1, maximum: 1000000000}, description: "Used only by sluice gateway, over gRPC. Nodes get a customer's quota from the key lookup."}
-        seek_lost_lease: {type: boolean, description: "Set to true if you repeat a call whose response was lost, only to get the lease ID and release it. Also set ttl_ms to 1000. Nodes of 0.3.0 reject this field."}
-        min_meters: {type: object, additionalProperties: {type: integer, minimum: 0}, description: "The smallest reservation that will do, by meter name. The node may then reserve less than meters asks for, and reports the amount in the meter's field fitted. Nodes of 0.3.0 reject this field."}
+        seek_lost_lease: {type: boolean, description: "Set to true if you repeat a call whose response was lost, only to get the lease ID and release it. Also set ttl_ms to 1000."}
+        min_meters: {type: object, additionalProperties: {type: integer, minimum: 0}, description: "The smallest reservation that will do, by meter name. The node may then reserve less than meters asks for, and reports the amount in the meter's field fitted."}
         estimates: {type: object, properties: {names: {type: array, items: {type: string}}}, description: "The amounts that are estimates: names of meters, and requests for request_cost. By default all meters are estimates. With without_slot, request_cost is one too, unless it is 1 and the request has meters."}
     AcquireAllRequest:
       type: object
@@ -374,7 +374,7 @@ components:
         reset_after_ms: {type: integer}
         retry_after_ms: {type: integer}
         calendar: {$ref: "#/components/schemas/Calendar"}
-        ends_unix: {type: string, format: int64, example: "1801440000", description: "The time at which a calendar window's current day or month ends, in Unix seconds. The value is 0 for other windows, and if a request without explain must wait for a time other than 00:00 UTC. Prefer period_end if it is present."}
+        ends_unix: {type: string, format: int64, example: "1801440000", description: "The time at which a calendar window's current day or month ends, in Unix seconds. The value is 0 for other windows. period_end also has the time zone's offset, if it is present."}
         warm_up_ms: {type: integer, description: "How long the window is still warming up after Sluice started without saved counts, in milliseconds. The field is absent at other times."}
         refill: {$ref: "#/components/schemas/Refill"}
         fixed: {type: boolean, description: "Present and true if the window is fixed to the clock."}

@@ -212,7 +212,7 @@ func appendDecision(b []byte, r *decide.Result) []byte {
 	b = appendUint32(b, 7, uint32(r.Reason))
 	b = appendUint32(b, 8, uint32(r.Exactness))
 	for i := range r.Windows {
-		b = appendMessage(b, 9, func(b []byte) []byte { return appendWindow(b, r, &r.Windows[i]) })
+		b = appendMessage(b, 9, func(b []byte) []byte { return appendWindow(b, &r.Windows[i]) })
 	}
 	if r.ResetDate != 0 {
 		b = append(b, 12<<3, 1)
@@ -295,7 +295,7 @@ func appendMeter(b []byte, r *decide.Result, m *limiter.Meter) []byte {
 	b = appendUint32(b, 6, uint32(m.Reason))
 	b = appendUint32(b, 7, m.Reserved)
 	for i := range m.Windows {
-		b = appendMessage(b, 8, func(b []byte) []byte { return appendWindow(b, r, &m.Windows[i]) })
+		b = appendMessage(b, 8, func(b []byte) []byte { return appendWindow(b, &m.Windows[i]) })
 	}
 	if m.ResetDate != 0 {
 		b = append(b, 9<<3, 1)
@@ -309,8 +309,8 @@ func appendMeter(b []byte, r *decide.Result, m *limiter.Meter) []byte {
 	return appendUint32(b, 10, inMillis(m.FullRetryAfter))
 }
 
-// appendWindow appends the fields of a WindowState of r. It writes no tag or length around them.
-func appendWindow(b []byte, r *decide.Result, w *limiter.WindowState) []byte {
+// appendWindow appends the fields of a WindowState. It writes no tag or length around them.
+func appendWindow(b []byte, w *limiter.WindowState) []byte {
 	b = appendUint32(b, 1, w.Limit)
 	b = appendUint32(b, 2, inMillis(w.Per))
 	b = appendUint32(b, 3, w.Used)
@@ -320,7 +320,7 @@ func appendWindow(b []byte, r *decide.Result, w *limiter.WindowState) []byte {
 		b = appendVarint(append(b, 6<<3), uint64(inMillis(w.RetryAfter)))
 	}
 	b = appendUint32(b, 7, uint32(api.Calendar(w.Per)))
-	b = appendUint64(b, 8, uint64(api.EndsUnix(r, w)))
+	b = appendUint64(b, 8, uint64(api.EndsUnix(w)))
 	b = appendUint32(b, 9, inMillis(w.WarmUp))
 	if refill := w.Kind.Refill; w.Kind.IsBucket() {
 		b = appendMessage(b, 10, func(b []byte) []byte { return appendUint32(appendUint32(b, 1, refill.Units), 2, inMillis(refill.Per)) })

@@ -5,5 +5,4 @@
 // package protects the node from clients that send too much or read too little. Package turns shares the CPU between their connections.
 //
 // This package belongs to the implementation and may change without notice.
-// Only [Clock], which package server exposes, is kept compatible.
 package rpc
