@@ -1,7 +1,6 @@
 package peer
 
 import (
-	"context"
 	"crypto/sha256"
 	"time"
 
@@ -51,44 +50,6 @@ type CachedAnswer struct {
 type Account struct {
 	Name, Tier, Status string
 	Quota              limiter.Quota
-}
-
-// Find asks the node of that name for the keys that match q. It blocks until the answer has come or ctx ends. A key may be in the
-// result twice. name may be this node's. It fails at once without a connection to that node.
-func (t *Transport) Find(ctx context.Context, name string, q Query) ([]FoundKey, error) {
-	c, err := t.operatorClient(name)
-	switch {
-	case err != nil:
-		return nil, err
-	case c == nil:
-		return t.Handler.Find(q), nil
-	}
-	m, err := c.Find(ctx, queryToProto(q))
-	if err != nil {
-		return nil, errorFromStatus(name, err)
-	}
-	found := make([]FoundKey, len(m.GetKeys()))
-	for i, k := range m.GetKeys() {
-		if found[i].Key, err = keyOf(k.GetKey()); err != nil {
-			return nil, errorFromStatus(name, err)
-		}
-		copy(found[i].SHA256[:], k.GetSha256())
-		found[i].Answer = cachedAnswerOf(k.GetAnswer())
-	}
-	return found, nil
-}
-
-// Find returns the keys that match req. Another node calls it through Transport.Find.
-func (s *service) Find(_ context.Context, req *peerv1.FindRequest) (*peerv1.FindResponse, error) {
-	q, err := queryOf(req)
-	if err != nil {
-		return nil, err
-	}
-	resp := new(peerv1.FindResponse)
-	for _, k := range s.transport.Handler.Find(q) {
-		resp.Keys = append(resp.Keys, &peerv1.FoundKey{Key: keyToProto(k.Key), Sha256: hashToProto(k.SHA256), Answer: cachedAnswerToProto(k.Answer)})
-	}
-	return resp, nil
 }
 
 func queryToProto(q Query) *peerv1.FindRequest {

@@ -1,10 +1,7 @@
 package peer
 
 import (
-	"context"
 	"time"
-
-	"google.golang.org/grpc"
 
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 )
@@ -34,26 +31,4 @@ func xdsStatusOf(m *peerv1.XdsStatus) *XDSStatus {
 		return nil
 	}
 	return &XDSStatus{m.GetConnected(), clampDuration(m.GetSinceNs()), m.GetVersion(), m.GetFingerprint(), m.GetFromMember(), m.GetMistake()}
-}
-
-// EnvoyRules asks the node of that name for the rules that it has by xDS, and returns them as an encoded response of the xDS
-// server. nodeID is the id by which a node names itself to that server. EnvoyRules blocks until the answer has come or ctx ends.
-// It returns nil if the node has none, is not connected, does not answer, or is this one.
-func (t *Transport) EnvoyRules(ctx context.Context, name, nodeID string) []byte {
-	c, _ := t.operatorClient(name)
-	if c == nil {
-		return nil
-	}
-	const overhead = 16 // of the message around the largest response of an xDS server
-	m, _ := c.EnvoyRules(ctx, &peerv1.EnvoyRulesRequest{NodeId: nodeID}, grpc.MaxCallRecvMsgSize(maxOperatorReply+overhead))
-	return m.GetResponse()
-}
-
-// EnvoyRules returns the rules that this node has by xDS. Another node calls it through Transport.EnvoyRules.
-func (s *service) EnvoyRules(_ context.Context, req *peerv1.EnvoyRulesRequest) (*peerv1.EnvoyRulesResponse, error) {
-	m := new(peerv1.EnvoyRulesResponse)
-	if own := s.transport.OwnEnvoyRules; own != nil {
-		m.Response = own(req.GetNodeId())
-	}
-	return m, nil
 }
