@@ -161,7 +161,7 @@ func TestDenialIsRepeatedUntilAReset(t *testing.T) {
 			a, _ := l.decided(n, away, peer.Call{Kind: peer.Check, Cost: 1})
 			return !a.Decision.Allowed && !a.Forwarded
 		})
-		if found, err := n.Reset(t.Context(), limiter.Key{Partition: limiter.PartitionID(away)}); !found || err != nil {
+		if found, err := n.Operator().Reset(t.Context(), limiter.Key{Partition: limiter.PartitionID(away)}); !found || err != nil {
 			t.Fatalf("Reset = %v, %v", found, err)
 		}
 		if a, _ := l.decided(n, away, peer.Call{Kind: peer.Check, Cost: 1}); !a.Decision.Allowed {

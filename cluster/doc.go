@@ -17,5 +17,8 @@
 // A call that is not decided by its deadline fails. Its answer says whether it was certainly not decided, or whether that is not
 // known. A call that was written to another node is never sent again.
 //
+// A Node does nothing for operators itself. Its [Reporter] describes it (status*.go), package operator sends queries to the
+// members, and each member's responder handles its share (responder*.go).
+//
 // This package belongs to the implementation and may change without notice.
 package cluster

@@ -77,7 +77,7 @@ func benchmarkNodes(b *testing.B, count int, kept bool) (all []*Node) {
 	}
 	for _, n := range all {
 		testwait.Until(b, n.Name+" has settled", func() bool {
-			s := n.Status()
+			s := n.Reporter().Status()
 			return s.Held > 0 && s.Held == s.Owned && s.Members == count && (count == 1 || s.Uncopied == 0)
 		})
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // handler is the node as its transport sees it: the transport calls its methods with what other nodes send, from many
-// goroutines. Decide is in check.go; Status, Inspect, Leases and Reset are for operators.
+// goroutines. Decide is in check.go. An operator's queries go to a responder instead.
 type handler Node
 
 // HandleFrame handles heartbeats, votes and other messages about who holds what.

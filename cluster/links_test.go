@@ -166,7 +166,7 @@ func (l *linked) settle() {
 	l.eventually("the cluster settles", func() bool {
 		held := 0
 		for _, n := range l.nodes {
-			s := n.Status()
+			s := n.Reporter().Status()
 			held += s.Held
 			if s.Members != len(l.nodes) || s.Held != s.Owned || s.Waiting+s.Uncopied+s.Unsent > 0 {
 				return false

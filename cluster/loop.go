@@ -5,6 +5,9 @@ import (
 	"github.com/overten/sluice/limiter"
 )
 
+// A machineFunc is Node.do, for the parts that need nothing else of the node to read its machine.
+type machineFunc func(func(m *ownership.Machine, now limiter.Instant))
+
 // do passes one event to the machine, and then sends and publishes what the machine decided. It blocks while another event is
 // handled, so f must be quick. Before the node has joined there is no machine, and do does nothing. do locks n.mu and calls f
 // with it, so the caller must not hold n.mu, and f must not call do.

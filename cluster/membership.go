@@ -51,7 +51,7 @@ func (n *Node) followMembers(ctx context.Context) {
 				continue
 			}
 			if !n.gossip.Joined() && len(n.Join) > 0 {
-				n.incidents.Note(diagnosis.StartsAlone, "join", n.Join, "after", n.BootstrapAfter, "error", cmp.Or(n.UnreachedSeeds(), "--join lists only this node"))
+				n.incidents.Note(diagnosis.StartsAlone, "join", n.Join, "after", n.BootstrapAfter, "error", cmp.Or(n.reporter.UnreachedSeeds(), "--join lists only this node"))
 			}
 			bootstrap = true
 		}
@@ -96,7 +96,7 @@ func (n *Node) updateView() {
 		}
 	}
 	members = n.ended.without(members)
-	n.absences.update(members, n.gossip.Former(), n.hears, n.incidents)
+	n.absences.update(members, n.gossip.Former(), n.reporter.roster.hears, n.incidents)
 	isSelf := func(m gossip.Meta) bool { return m.Name == n.Name }
 	members = append(slices.DeleteFunc(slices.Clone(members), isSelf), n.meta()) // gossip may be behind
 	aside := n.prober.setMembers(members)
@@ -148,8 +148,8 @@ func (n *Node) newMachine() *ownership.Machine {
 			n.incidents.Report(diagnosis.DataRejected, from, "node", from, "partition", p, "error", err)
 		},
 	}
-	c.FilesUnreadable = n.DataDir != "" && (n.files == nil || n.Disk().Damage != "")
-	c.EarlierMembers = n.earlierMembers()
+	c.FilesUnreadable = n.DataDir != "" && (n.files == nil || n.reporter.Disk().Damage != "")
+	c.EarlierMembers = n.reporter.disk.earlierMembers()
 	if n.files != nil {
 		c.Store, c.Files, c.BootstrapAfter = n.files, n.files, n.BootstrapAfter
 	}
@@ -184,4 +184,28 @@ func (n *Node) Refusing() string {
 		return fmt.Sprintf("refusing: too few members are in sight (--min-members is %d)", n.MinMembers)
 	}
 	return ""
+}
+
+// MembersLacking returns the members that don't know all these fields of a policy, sorted by name.
+func (n *Node) MembersLacking(fields []string) []peer.OlderMember {
+	return n.transport.MembersLacking(fields)
+}
+
+// Unreached returns the members that this node cannot connect to, each with the reason.
+func (n *Node) Unreached() []peer.UnreachableMember { return n.transport.UnreachableMembers() }
+
+// cutOffAfter is for how long a node reaches no other before it counts as cut off. If the whole network is cut, gossip has lost the others
+// by then, and the node decides alone.
+const cutOffAfter = 10 * time.Second
+
+// IsCutOff reports whether there are other members, and this node has reached none of them at their ports for other nodes for
+// cutOffAfter. It can decide nothing then.
+func (n *Node) IsCutOff() bool {
+	top, _ := n.Topology()
+	for _, m := range top.Members {
+		if m.Name != n.Name && n.transport.UnreachableFor(m.Name) < cutOffAfter {
+			return false
+		}
+	}
+	return len(top.Members) > 1
 }

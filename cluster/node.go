@@ -17,13 +17,15 @@ import (
 	"github.com/overten/sluice/cluster/internal/proof"
 	"github.com/overten/sluice/cluster/internal/ring"
 	"github.com/overten/sluice/cluster/internal/upgrade"
+	"github.com/overten/sluice/cluster/operator"
 	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/internal/process/chanlock"
 	"github.com/overten/sluice/limiter"
 )
 
-// A Node is one node's part in its cluster. Its methods may be called from many goroutines.
+// A Node is one node's part in its cluster: it joins and leaves, routes calls, and replicates changes.
+// Its methods may be called from many goroutines.
 type Node struct {
 	Config
 	table     *limiter.Table
@@ -80,15 +82,14 @@ type Node struct {
 	supersede     sync.Once
 	superseded    chan struct{} // closed when a younger process with this node's name was seen
 
-	// For operators.
+	// For operators: see operator.go.
 	started   time.Time
 	counts    counts
 	incidents *diagnosis.Log
 	absences  absences
 	recent    diagnosis.Recent
-
-	restoreFailure atomic.Pointer[restoreFailure] // see startup.go
-	startAccepted  atomic.Bool                    // an operator has accepted the counts, whatever this node found on its disk
+	reporter  *Reporter
+	operator  *operator.Operator
 
 	stop    context.CancelFunc
 	workers sync.WaitGroup
@@ -152,15 +153,9 @@ func Start(c Config) (_ *Node, err error) {
 	}
 	n.Peer = advertised(lis.Addr().String(), c.Advertise)
 	n.replaceWildcards()
-	n.mu.Lock() // the transport serves at once, and its handlers read n.transport once they have had the lock
-	n.transport = peer.New(peer.Config{
-		Name: c.Name, Listener: lis, Cluster: n.fingerprint, Handler: (*handler)(n), Log: c.Log, Clock: c.Clock,
-		Key: n.key, Address: n.Peer, Gate: n.oldRelease,
-		ServerOptions: c.PeerServer, DialOptions: c.PeerDial, Dial: c.dialer(),
-		ForgetMember: n.forgetMember, OwnEnvoyRules: c.EnvoyRules, OnKeep: n.keep, Usage: (*handler)(n),
-		Probes: n.prober, AcceptOwnCounts: n.acceptOwnCounts,
-	})
-	n.mu.Unlock()
+	n.reporter = newReporter(n)
+	n.startTransport(lis)
+	n.operator = newOperator(n)
 	n.openPeerPort()
 	started, err := gossip.Start(gossip.Config{
 		Meta: n.announcedMeta(), Bind: c.Gossip, Advertise: c.Advertise, Seeds: c.Join, Label: c.Label,
@@ -181,6 +176,25 @@ func Start(c Config) (_ *Node, err error) {
 	n.workers.Go(func() { n.merge(ctx) })
 	n.workers.Go(func() { n.prober.run(ctx) })
 	return n, nil
+}
+
+// startTransport begins to serve other nodes on lis.
+func (n *Node) startTransport(lis net.Listener) {
+	n.mu.Lock() // the transport serves at once, and its handlers use it only after they have had the lock
+	defer n.mu.Unlock()
+	queries := newResponder(n)
+	n.transport = peer.New(peer.Config{
+		Name: n.Name, Listener: lis, Cluster: n.fingerprint, Log: n.Log, Clock: n.Clock,
+		Key: n.key, Address: n.Peer, Gate: n.oldRelease,
+		ServerOptions: n.PeerServer, DialOptions: n.PeerDial, Dial: n.dialer(),
+		Handler: struct {
+			*handler
+			peer.Operator
+		}{(*handler)(n), queries},
+		OnKeep: n.keep, Probes: n.prober, OwnEnvoyRules: n.EnvoyRules,
+		Usage: queries, AcceptOwnCounts: queries.acceptOwnCounts, ForgetMember: n.reporter.roster.forget,
+	})
+	n.reporter.roster.transport = n.transport
 }
 
 // advertised returns the address by which others reach a listener: its own, with the given host unless that is "". listening and

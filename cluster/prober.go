@@ -18,6 +18,13 @@ type Sickness = sickness.Status
 // Sickness returns this node's state. It doesn't block.
 func (n *Node) Sickness() Sickness { return n.prober.status() }
 
+// IsSetAside reports whether this node's view has set it aside. Sickness only says whether the node
+// asks for that.
+func (n *Node) IsSetAside() bool { return n.topology.hasSetAside(n.Name) }
+
+// HasSlowPeer reports whether this node finds another node much slower than the rest.
+func (n *Node) HasSlowPeer() bool { return len(n.prober.suspects()) > 0 }
+
 // A prober drives the node's sickness.Detector, and announces when the node is set aside or returns.
 // It has a lock of its own, so that probes don't wait for the ownership machine.
 type prober struct {
@@ -112,4 +119,10 @@ func (p *prober) HandleEcho(from string, boot uint64, sent limiter.Instant) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.detector.ReceiveEcho(p.node.Clock(), from, boot, sent)
+}
+
+func (p *prober) suspects() map[string]sickness.Opinion {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.detector.Suspects()
 }

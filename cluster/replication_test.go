@@ -87,7 +87,7 @@ func TestAHolderDecidesWhenItsChangesAreLate(t *testing.T) {
 			for range 2 {
 				h.table.Check(limiter.Key{Partition: h.held[0]}, h.tier, 1, h.Clock())
 				h.stopped.Add(int64(maxBehind + 1))
-				if decided, waited := isDecided(), h.Counts().Waited; !decided || waited > 0 {
+				if decided, waited := isDecided(), h.Reporter().Counts().Waited; !decided || waited > 0 {
 					t.Fatalf("%s: decided in one step: %v; %d calls have waited", what, decided, waited)
 				}
 			}

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -130,24 +129,4 @@ func (f *files) finish(ctx context.Context, clean bool) error {
 		f.release(limiter.PartitionID(p))
 	}
 	return f.Finish(ctx, clean)
-}
-
-// damageShown is for how long after the start operators see damage that has cost nothing.
-const damageShown = time.Hour
-
-// Disk returns how the files of the node are; the zero Status without Config.DataDir.
-func (n *Node) Disk() journal.Status {
-	switch {
-	case n.DataDir == "":
-		return journal.Status{}
-	case n.files == nil:
-		return journal.Status{Failures: 1, Behind: time.Since(n.started), Fault: n.DataDir + ": the disk was not responding when this node " +
-			"started. Restart the node when the disk works again"}
-	}
-	s := n.files.Status()
-	if time.Since(n.started) > damageShown || n.startAccepted.Load() {
-		s.Damage = ""
-	}
-	s.Damage = cmp.Or(n.failedRestore(), s.Damage)
-	return s
 }

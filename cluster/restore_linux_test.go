@@ -32,7 +32,7 @@ func TestADiskThatHangsKeepsNoNodeFromStarting(t *testing.T) {
 	if n.files, err = n.restore(100 * time.Millisecond); n.files != nil || err != nil {
 		t.Errorf("restore: %v, %v", n.files, err)
 	}
-	if s := n.Disk(); s.Behind == 0 {
+	if s := newReporter(n).Disk(); s.Behind == 0 {
 		t.Errorf("the node says that all is well: %+v", s)
 	}
 	w, err := os.OpenFile(name, os.O_WRONLY, 0) // lets the reader go

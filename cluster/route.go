@@ -43,3 +43,16 @@ func (n *Node) publishLocked(p limiter.PartitionID) (changed bool) {
 	n.routes[p].Store(new(next))
 	return true
 }
+
+// holderName returns the name of the node that holds p, or "" if none is known.
+func (n *Node) holderName(p limiter.PartitionID) string {
+	if r := n.route(p); !r.Held {
+		return r.Holder
+	}
+	return n.Name
+}
+
+// mayServe reports whether p exists, and this node isn't rejecting all calls. The table checks the permit.
+func (n *Node) mayServe(p limiter.PartitionID) bool {
+	return int(p) < n.Partitions && !n.refusing.Load() && !n.pauses.refusing(n.Clock())
+}

@@ -58,7 +58,7 @@ func (n *Node) readWallClock() {
 // logs partitions that began without a handoff. Pass it to Node.do, which holds n.mu and sends the answers.
 func (n *Node) tickLocked(m *ownership.Machine, now limiter.Instant) {
 	m.Tick(now)
-	n.reviewRestoreLocked(m, now)
+	n.reporter.disk.reviewRestoreLocked(m, now)
 	rounds := m.Rounds()
 	begun := rounds[ownership.Begin].Won - m.RestoredPartitions() // the journal has logged what it read
 	n.losses.log(n.incidents, rounds[ownership.Promote].Won, begun, m.LostPartitions(), m.LateCounts(), now)

@@ -33,8 +33,9 @@ func (t *topology) init() { t.changed = make(chan struct{}) }
 
 // Topology returns the cluster as it is known now, and a channel that is closed when that changes. Callers share the result, and
 // must not change it.
-func (n *Node) Topology() (*Topology, <-chan struct{}) {
-	t := &n.topology
+func (n *Node) Topology() (*Topology, <-chan struct{}) { return n.topology.watch() }
+
+func (t *topology) watch() (*Topology, <-chan struct{}) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.current == nil {
@@ -51,6 +52,12 @@ func (t *topology) currentView() *ring.View {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.view
+}
+
+// hasSetAside reports whether the current view has set a member aside.
+func (t *topology) hasSetAside(member string) bool {
+	view := t.currentView()
+	return view != nil && asideIn(view) == member
 }
 
 // changedLocked notifies those who watch.

@@ -18,39 +18,18 @@ func TestACountThatIsSetAgainAfterAFailoverCountsOnce(t *testing.T) {
 		key := limiter.Key{Partition: l.heldBy(holder)[0], ID: limiter.IdentityOf(1, 1)}
 		update := []limiter.UsageUpdate{{Key: key, Per: limiter.CalendarMonth, RenewsOn: 1, Used: 42}}
 		l.net.shutPort(holder.Name)
-		if r := (*handler)(holder).SetUsage(t.Context(), update)[0]; !errors.Is(r.Err, peer.ErrUnconfirmed) {
+		if r := newResponder(holder).SetUsage(t.Context(), update)[0]; !errors.Is(r.Err, peer.ErrUnconfirmed) {
 			t.Fatalf("without an acknowledgement: %+v", r)
 		}
 		l.eventually("another node takes over", func() bool {
-			return (*handler)(other).SetUsage(t.Context(), update)[0].Err == nil || (*handler)(l.nodes[2]).SetUsage(t.Context(), update)[0].Err == nil
+			return newResponder(other).SetUsage(t.Context(), update)[0].Err == nil || newResponder(l.nodes[2]).SetUsage(t.Context(), update)[0].Err == nil
 		})
 		l.net.heal()
 		time.Sleep(10 * time.Second)
 		l.settle()
 		monthly, _ := limiter.NewTier(limiter.TierSpec{Name: "m", Windows: []limiter.Window{{Limit: 100, Per: limiter.CalendarMonth}}})
-		if r := other.Usage(t.Context(), []limiter.UsageQuery{{Key: key, Tier: monthly}})[0]; r.Err != nil || r.Value.Windows[0].Used != 42 {
+		if r := other.Operator().Usage(t.Context(), []limiter.UsageQuery{{Key: key, Tier: monthly}})[0]; r.Err != nil || r.Value.Windows[0].Used != 42 {
 			t.Errorf("%+v", r)
 		}
 	})
-}
-
-func TestWhyUsageCannotBeSet(t *testing.T) {
-	type members = map[string]peer.LateDisks
-	silent := errors.New("no connection")
-	for name, c := range map[string]struct {
-		late  members
-		errs  map[string]error
-		want  error
-		final bool
-	}{
-		"all is well":               {late: members{"a": {}, "b": {}}, final: true},
-		"a member is silent":        {late: members{"a": {}}, errs: map[string]error{"b": silent}, want: silent},
-		"a node has not started":    {late: members{"a": {Missing: []string{"b"}}}, want: peer.ErrAwaitsDisk, final: true},
-		"that node has just joined": {late: members{"a": {Missing: []string{"b"}}, "b": {}}, want: peer.ErrAwaitsDisk},
-		"its disk is being merged":  {late: members{"a": {}, "b": {Offering: true}}, want: peer.ErrAwaitsDisk},
-	} {
-		if final, err := lateDisksError(c.late, c.errs, peer.ErrAwaitsDisk); !errors.Is(err, c.want) || final != c.final {
-			t.Errorf("%s: %v, final: %t", name, err, final)
-		}
-	}
 }

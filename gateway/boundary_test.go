@@ -140,7 +140,7 @@ func startMonthlyCluster(t *testing.T, p *policy.Policy) *monthlyCluster {
 	}
 	for _, node := range nodes {
 		testwait.Until(t, "the cluster settles", func() bool {
-			s := node.Cluster().Status()
+			s := node.Cluster().Reporter().Status()
 			return s.Members == len(nodes) && s.Held == s.Owned && s.Uncopied == 0
 		})
 	}

@@ -99,7 +99,7 @@ func TestAcceptEndsWhatALossHasImposed(t *testing.T) {
 				powerOff := c.startRack(whenLost, "b", "c")
 				a.awaitHeadline(unaffected)
 				powerOff()
-				testwait.Until(t, "a has all partitions", func() bool { return a.Cluster().Status().Held == c.partitions })
+				testwait.Until(t, "a has all partitions", func() bool { return a.Cluster().Reporter().Status().Held == c.partitions })
 				c.launch("b", whenLost)
 				c.launch("c", whenLost)
 				time.Sleep(10 * time.Second) // replicas now have the closed partitions too
@@ -135,10 +135,10 @@ func TestAcceptWaitsForADiskUntilItIsForgotten(t *testing.T) {
 			}
 		}
 		testwait.Until(c.t, "the status says how to end the note", func() bool {
-			return strings.Contains(strings.Join(a.Cluster().Status().Notes, ""), "sluice usage accept")
+			return strings.Contains(strings.Join(a.Cluster().Reporter().Status().Notes, ""), "sluice usage accept")
 		})
 		a.accept()
-		if notes, incomplete := a.Cluster().Status().Notes, a.Cluster().IncompletePartitions(); strings.Contains(strings.Join(notes, ""), "counts") || incomplete > 0 {
+		if notes, incomplete := a.Cluster().Reporter().Status().Notes, a.Cluster().Reporter().IncompletePartitions(); strings.Contains(strings.Join(notes, ""), "counts") || incomplete > 0 {
 			c.t.Errorf("%d partitions are incomplete: %q", incomplete, notes)
 		}
 		c.wantDegrees("accepted", "EXACT")
@@ -166,7 +166,7 @@ func TestAcceptEndsTheProblemOfAFailedRestore(t *testing.T) {
 			c.startAll()
 			c.wantFailure(cause)
 			c.by["b"].accept()
-			if r := c.by["b"].healthReport(t); !strings.HasPrefix(r.Headline, unaffected) || c.by["a"].Cluster().Disk().Damage != "" {
+			if r := c.by["b"].healthReport(t); !strings.HasPrefix(r.Headline, unaffected) || c.by["a"].Cluster().Reporter().Disk().Damage != "" {
 				t.Errorf("%s %q %q", r.Headline, r.Problems, r.Notes)
 			}
 		})
@@ -246,7 +246,7 @@ func TestHalvedLimitsAreReportedAfterTheNodeThatLostThemHasLeft(t *testing.T) {
 		c.settle()
 		d := c.start("d", withAdmin, halve)
 		c.stop("a")
-		if notes := d.Cluster().Status().NoteDetails; !slices.ContainsFunc(notes, func(m diagnosis.Message) bool { return m.Kind() == diagnosis.LimitsHalved }) {
+		if notes := d.Cluster().Reporter().Status().NoteDetails; !slices.ContainsFunc(notes, func(m diagnosis.Message) bool { return m.Kind() == diagnosis.LimitsHalved }) {
 			t.Errorf("the notes are %v", notes)
 		}
 	})

@@ -159,7 +159,7 @@ func TestARestore(t *testing.T) {
 			c.startAll()
 			c.wantHealthy()
 			restored := 0
-			for s := range c.any(0).Cluster().Members(t.Context()) {
+			for s := range c.any(0).Cluster().Operator().Members(t.Context()) {
 				if restored += s.Stored.Partitions; s.Stored.AsOf.After(afterBackup) {
 					t.Errorf("the counts of %s are as of %v", s.Name, s.Stored.AsOf)
 				}
@@ -263,7 +263,7 @@ func TestDamageOnANodeThatRejoinsIsOnlyANote(t *testing.T) {
 		b := c.start("b", keepIn(c.data), withAdmin)
 		c.wantHealthy()
 		c.wantExactness(sluicev1.Exactness_EXACTNESS_EXACT)
-		if notes := b.Cluster().Status().NoteDetails; len(notes) != 1 || notes[0].Kind() != diagnosis.DiskDamaged {
+		if notes := b.Cluster().Reporter().Status().NoteDetails; len(notes) != 1 || notes[0].Kind() != diagnosis.DiskDamaged {
 			t.Errorf("notes: %v", notes)
 		}
 	})

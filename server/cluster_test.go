@@ -237,7 +237,7 @@ func TestAllowedIsCopiedBeforeItIsTold(t *testing.T) {
 				t.Fatalf("%s: %v", key(i%20), d)
 			}
 			k := hasher.Key(key(i % 20))
-			s, err := asked.Cluster().Inspect(t.Context(), k, nil)
+			s, err := asked.Cluster().Operator().Inspect(t.Context(), k, nil)
 			if err != nil || len(s.Copies) != 1 {
 				t.Fatalf("%v, %v", s, err)
 			}
@@ -260,10 +260,10 @@ func TestAnotherSecretIsRefused(t *testing.T) {
 		a := c.start("a")
 		stranger := c.launch("stranger", func(n *server.Config) { n.Secret = []byte("quite another secret") })
 		testwait.Until(t, "the stranger is refused", func() bool { return stranger.Cluster().Refusal() != nil })
-		if s := a.Cluster().Status(); s.Members != 1 {
+		if s := a.Cluster().Reporter().Status(); s.Members != 1 {
 			t.Errorf("the member sees %d members", s.Members)
 		}
-		if s := stranger.Cluster().Status(); s.Members > 1 {
+		if s := stranger.Cluster().Reporter().Status(); s.Members > 1 {
 			t.Errorf("the stranger sees %d members", s.Members)
 		}
 	})

@@ -61,7 +61,7 @@ func TestThePeerPortListsKeysOnlyWithTheSecret(t *testing.T) {
 }
 
 func admitsOldRelease(m *member) bool {
-	return slices.ContainsFunc(m.Cluster().Status().NoteDetails, func(note diagnosis.Message) bool { return note.Kind() == diagnosis.OldReleaseAdmitted })
+	return slices.ContainsFunc(m.Cluster().Reporter().Status().NoteDetails, func(note diagnosis.Message) bool { return note.Kind() == diagnosis.OldReleaseAdmitted })
 }
 
 func TestAnOperatorAdmitsThePreviousRelease(t *testing.T) {

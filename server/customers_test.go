@@ -483,7 +483,7 @@ func TestCustomersKeepTheirAnswersThroughAFailoverAndRestart(t *testing.T) {
 
 		c.app.Override(lookuptest.Fail)
 		testwait.Until(t, "the status shows the failure", func() bool {
-			return strings.Contains(fmt.Sprint(c.by["n1"].Cluster().Status().Problems), "status 500")
+			return strings.Contains(fmt.Sprint(c.by["n1"].Cluster().Reporter().Status().Problems), "status 500")
 		})
 		round(c.ways[2], 0) // which has never seen the keys, and takes the others' answers
 		if got := c.ways[2].auth(keyRequest{key: "sk_random", cost: 1}); got.status != 503 {

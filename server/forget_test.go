@@ -22,7 +22,7 @@ func (c *nodes) crash(name string) {
 	m.kill()
 	for _, m := range c.by {
 		testwait.Until(c.t, name+" is gone", func() bool {
-			return slices.ContainsFunc(m.Cluster().Status().Former, func(f peer.Former) bool { return f.Name == name })
+			return slices.ContainsFunc(m.Cluster().Reporter().Status().Former, func(f peer.Former) bool { return f.Name == name })
 		})
 	}
 }
@@ -48,7 +48,7 @@ func TestForget(t *testing.T) {
 				t.Fatalf("%s: %v, %v; want found: %v", name, resp, err, found)
 			}
 			for _, m := range c.by {
-				if s := m.Cluster().Status(); len(s.Former) > 0 {
+				if s := m.Cluster().Reporter().Status(); len(s.Former) > 0 {
 					t.Errorf("%s still lists %v", s.Name, s.Former)
 				}
 			}

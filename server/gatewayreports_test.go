@@ -65,13 +65,13 @@ func TestReportsOfGatewaysAreLimitedAndCleaned(t *testing.T) {
 		for i := range 100 {
 			a.report(t, &gatewayv1.ReportProblemRequest{Gateway: fmt.Sprint(i), Kind: reportedFailing, UseDefaultTier: true})
 		}
-		if got := a.Cluster().Status().ProblemDetails; len(got) != 64 || got[0] != want || got[1].Code != "lookups_failing_open" {
+		if got := a.Cluster().Reporter().Status().ProblemDetails; len(got) != 64 || got[0] != want || got[1].Code != "lookups_failing_open" {
 			t.Errorf("%d reports are kept: %q", len(got), got)
 		}
 
 		time.Sleep(10 * time.Second)
 		a.report(t, &gatewayv1.ReportProblemRequest{Gateway: "late", Kind: reportedFailing, Text: "status 500"})
-		if got := a.Cluster().Status().Problems; len(got) != 1 || got[0] != "gateway late: status 500" {
+		if got := a.Cluster().Reporter().Status().Problems; len(got) != 1 || got[0] != "gateway late: status 500" {
 			t.Errorf("after the others have expired: %q", got)
 		}
 	})

@@ -44,7 +44,7 @@ func TestAPortTakesTLSAndPlainText(t *testing.T) {
 		pair := authority.Issue("node.test")
 		tokens := pkitest.Write(t, filepath.Join(t.TempDir(), "tokens"), []byte(gatewayToken+"\n"))
 		n := c.start("a", forGateways(pair, secure.AcceptTLS), func(c *server.Config) { c.Ports.GRPC.TokenFile = tokens })
-		notes := func() string { return strings.Join(n.Cluster().Status().Notes, "\n") }
+		notes := func() string { return strings.Join(n.Cluster().Reporter().Status().Notes, "\n") }
 		encrypted := authority.Client(nil)
 		ask := func(config *tls.Config) {
 			for token, want := range map[string]codes.Code{gatewayToken: codes.OK, "another token, as long as that": codes.Unauthenticated, "": codes.Unauthenticated} {
@@ -68,7 +68,7 @@ func TestAPortTakesTLSAndPlainText(t *testing.T) {
 			return code == http.StatusOK
 		})
 		ask(encrypted)
-		if all := n.Cluster().Status().NoteDetails; len(all) != 1 || all[0].Kind() != diagnosis.CallersRejected { // for the wrong tokens
+		if all := n.Cluster().Reporter().Status().NoteDetails; len(all) != 1 || all[0].Kind() != diagnosis.CallersRejected { // for the wrong tokens
 			t.Errorf("nobody speaks plain text, and the notes are %s", notes())
 		}
 		ask(nil)

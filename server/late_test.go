@@ -63,7 +63,7 @@ func (c *lateNodes) checkCounts() {
 func (c *lateNodes) reportsLoss() (status, metric bool) {
 	for _, m := range c.by {
 		_, page := m.page("/metrics")
-		status = status || strings.Contains(strings.Join(m.Cluster().Status().Notes, "\n"), "counts")
+		status = status || strings.Contains(strings.Join(m.Cluster().Reporter().Status().Notes, "\n"), "counts")
 		metric = metric || !strings.Contains(page, "\nsluice_incomplete_partitions 0\n") || !strings.Contains(page, "\nsluice_lost_partitions_total 0\n")
 	}
 	return status, metric
@@ -135,7 +135,7 @@ func TestCountsThatNoDiskBringsAreReported(t *testing.T) {
 		c.startTogether("a", "b", "c")
 		for _, m := range c.by {
 			testwait.Until(c.t, "the node reports the loss, and waits for no other", func() bool {
-				n := m.Cluster()
+				n := m.Cluster().Reporter()
 				notes, want := strings.Join(n.Status().Notes, ""), fmt.Sprint(n.IncompletePartitions(), " partitions may have lost counts")
 				return n.Counts().Lost > 0 && strings.Contains(notes, want) && !strings.Contains(notes, "Start those nodes")
 			})

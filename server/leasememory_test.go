@@ -58,7 +58,7 @@ func TestFullLeaseMemoryDeniesOnlyNewRuns(t *testing.T) {
 		if reportedLimit != limit || used < 1.25*limit {
 			t.Errorf("the metrics report %g of %g bytes", used, reportedLimit)
 		}
-		if got := a.Cluster().Status().ProblemDetails; len(got) != 1 || got[0].Code != "lease_memory_full" {
+		if got := a.Cluster().Reporter().Status().ProblemDetails; len(got) != 1 || got[0].Code != "lease_memory_full" {
 			t.Errorf("above the limit: %q", got)
 		}
 		renewed, err := a.rpc.Renew(t.Context(), renew)
@@ -74,7 +74,7 @@ func TestFullLeaseMemoryDeniesOnlyNewRuns(t *testing.T) {
 		if run := a.acquire(t, "another key"); !run.GetGranted() {
 			t.Errorf("after the releases: %v", run)
 		}
-		if problems := a.Cluster().Status().Problems; len(problems) > 0 {
+		if problems := a.Cluster().Reporter().Status().Problems; len(problems) > 0 {
 			t.Errorf("after the releases: %q", problems)
 		}
 	})

@@ -67,7 +67,7 @@ func (n *Node) membersAtPeers(ctx context.Context, p *policy.Policy, organizatio
 
 // cachedAtPeers returns the cached keys that match q on any node, and whether every node has responded.
 func (n *Node) cachedAtPeers(ctx context.Context, p *policy.Policy, q peer.Query) (keys []lookup.KnownKey, complete bool) {
-	byNode, errs := n.cluster.Find(ctx, q)
+	byNode, errs := n.cluster.Operator().Find(ctx, q)
 	for _, found := range byNode {
 		for _, k := range found {
 			if k.Answer != nil {

@@ -29,7 +29,7 @@ func TestStatusReportsLostCountsWhileTheyMatter(t *testing.T) {
 				t.Helper()
 				testwait.NoError(t, prefix, func() error {
 					if r := a.healthReport(t); !strings.HasPrefix(r.Headline, prefix) {
-						return fmt.Errorf("%s %q", r.Headline, a.Cluster().Status().Notes)
+						return fmt.Errorf("%s %q", r.Headline, a.Cluster().Reporter().Status().Notes)
 					}
 					return nil
 				})

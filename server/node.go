@@ -312,7 +312,7 @@ func (n *Node) serve(c *Config, secrets limiter.Secrets) {
 	}
 	port := rpc.Config{Guard: n.guards.grpc, NotReady: n.notReady, MaxConnectionAge: c.Ports.MaxConnectionAge}
 	if n.cluster != nil {
-		of.Cluster, of.UsageReader, port.Topology = n.cluster, n.cluster, topology{n.cluster}
+		of.Cluster, of.UsageReader, port.Topology = n.cluster, n.cluster.Operator(), topology{n.cluster}
 		port.WorthWaiting, port.SetAside, port.Names = n.isWorthWaiting, n.cluster.IsSetAside, n.ownNames()
 	}
 	if n.tracer != nil {
@@ -378,11 +378,12 @@ func (n *Node) serveHTTP(c *Config) {
 // runs until endAdmin. n.cluster, n.adminLis and n.rpc must be set. hasher must be the one that n.decider uses. The server's
 // error goes to Failed.
 func (n *Node) serveAdmin(ctx context.Context, c *Config, hasher limiter.Hasher) {
+	queries := n.cluster.Operator()
 	n.admin = admin.NewServer(admin.Config{
-		Node: c.Cluster.Name, Partitions: c.partitions, Cluster: n.cluster, Hasher: hasher, Policy: c.Policy, Log: c.Log,
+		Node: c.Cluster.Name, Partitions: c.partitions, Cluster: queries, Hasher: hasher, Policy: c.Policy, Log: c.Log,
 		Metrics: n.metrics.Handler(c.Cluster.Version), Page: n.page(ctx, c.MaxKeys), NotReady: n.notReady, Health: n.rpc.Health(),
-		Forget: n.cluster.Forget, Guard: n.guards.admin, Replicas: c.Ratelimit != nil, Lookups: n.lookups,
-		ReadUsage: n.cluster.Usage, Usage: n.cluster, AwaitedDisks: n.cluster.AwaitedDisks, AcceptCounts: n.cluster.AcceptCounts,
+		Forget: queries.Forget, Guard: n.guards.admin, Replicas: c.Ratelimit != nil, Lookups: n.lookups,
+		ReadUsage: queries.Usage, Usage: queries, AwaitedDisks: queries.AwaitedDisks, AcceptCounts: queries.AcceptCounts,
 		AdmitRelease: n.cluster.AdmitRelease, Register: (&adminUsage{decider: n.decider}).register,
 	})
 	n.workers.Go(func() { n.reportFailure(n.admin.Serve(n.adminLis)) })

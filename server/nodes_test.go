@@ -186,7 +186,7 @@ func (c *nodes) settle() {
 	testwait.NoError(c.t, "the cluster settles", func() error {
 		views, held := make(map[uint64]bool), 0
 		for name, m := range c.by {
-			s := m.Cluster().Status()
+			s := m.Cluster().Reporter().Status()
 			views[s.View] = true
 			held += s.Held
 			if s.Members != len(c.by) || s.Held != s.Owned || s.Waiting > 0 || s.Unsent > 0 || len(c.by) > 1 && s.Uncopied > 0 || s.State != peer.Serving {

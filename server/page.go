@@ -19,11 +19,11 @@ func (n *Node) page(ctx context.Context, maxKeys int) *statusz.Node {
 		Self: func() statusz.Self {
 			taken, used := n.table.Memory()
 			return statusz.Self{
-				NodeStatus: n.cluster.Status(), NotReady: n.notReady(), MaxKeys: maxKeys, Leases: n.cluster.LeasesInUse(),
+				NodeStatus: n.cluster.Reporter().Status(), NotReady: n.notReady(), MaxKeys: maxKeys, Leases: n.cluster.Reporter().LeasesInUse(),
 				TableTaken: taken, TableUsed: used,
 			}
 		},
-		Placement: n.cluster.Placement, Rates: rates, Clock: n.clock,
+		Placement: n.cluster.Reporter().Placement, Rates: rates, Clock: n.clock,
 	}
 }
 

@@ -89,7 +89,7 @@ func TestEncryptionBetweenNodesIsTurnedOnAndOff(t *testing.T) {
 			}
 			visit("with mode " + string(mode))
 			for _, name := range names {
-				s := c.by[name].Cluster().Status()
+				s := c.by[name].Cluster().Reporter().Status()
 				if plain := len(s.PlainPeers) > 0; plain != (mode == secure.AcceptTLS) || len(s.Problems) > 0 {
 					t.Errorf("with mode %q %s has connections in plain text from %v, and problems %q", mode, name, s.PlainPeers, s.Problems)
 				}
@@ -150,7 +150,7 @@ func TestNodesThatSpeakDifferentlySaySo(t *testing.T) {
 				testwait.Until(t, "log and status of a node name the cause", func() bool {
 					for i, name := range []string{"first", "second"} {
 						warned := slices.ContainsFunc(strings.Split(logs[i].String(), "\n"), func(line string) bool { return strings.Contains(line, "level=WARN") && named(line) })
-						if warned && slices.ContainsFunc(c.by[name].Cluster().Status().Problems, named) {
+						if warned && slices.ContainsFunc(c.by[name].Cluster().Reporter().Status().Problems, named) {
 							return true
 						}
 					}
@@ -170,7 +170,7 @@ func TestStatusNamesNodeWithoutGossipKey(t *testing.T) {
 			c.launch(name, gossiping(map[string]gossip.Mode{"between": gossip.AcceptEncrypted, "further": gossip.DialEncrypted}[name]))
 		}
 		testwait.Until(t, "status names the cause and the remedy", func() bool {
-			return slices.ContainsFunc(c.by["further"].Cluster().Status().Problems, func(text string) bool {
+			return slices.ContainsFunc(c.by["further"].Cluster().Reporter().Status().Problems, func(text string) bool {
 				return strings.Contains(text, "this node encrypts gossip, but the other node does not. Move all nodes through these stages, one stage at a time: no gossip key, then --gossip-key-mode accept, dial and require")
 			})
 		})

@@ -119,7 +119,7 @@ func TestPoliciesChangeUnderLoadInACluster(t *testing.T) {
 	of[0].loadPolicy(policies[0])
 	for i, m := range of {
 		want := parsed(t, policies[min(i, 1)]).Fingerprint()
-		if got := m.Cluster().Status().Policy; got != want {
+		if got := m.Cluster().Reporter().Status().Policy; got != want {
 			t.Errorf("node %d has policy %s, want %s", i, got, want)
 		}
 	}
@@ -302,7 +302,7 @@ func TestOverlappingPolicyChangesEnd(t *testing.T) {
 		}
 		c.stop("a")
 		changes.Wait()
-		if got := a.Cluster().Status().Policy; got != policies[0].Fingerprint() && got != policies[1].Fingerprint() {
+		if got := a.Cluster().Reporter().Status().Policy; got != policies[0].Fingerprint() && got != policies[1].Fingerprint() {
 			t.Errorf("the node has the policy %s, which is neither of the new ones", got)
 		}
 	})

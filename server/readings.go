@@ -30,10 +30,10 @@ func (n *Node) readings() metrics.Readings {
 		n.singleNodeReadings(&r)
 		return r
 	}
-	s, c := n.cluster.Status(), n.cluster.Counts()
-	r.Leases, r.Members, r.CopyLag, r.Unsent = n.cluster.LeasesInUse(), s.Members, s.CopyLag, s.Unsent
-	r.Incomplete, r.Slowness, r.Zoneless = n.cluster.IncompletePartitions(), n.slowness(), n.cluster.MembersWithoutZone()
-	disk := n.cluster.Disk()
+	s, c := n.cluster.Reporter().Status(), n.cluster.Reporter().Counts()
+	r.Leases, r.Members, r.CopyLag, r.Unsent = n.cluster.Reporter().LeasesInUse(), s.Members, s.CopyLag, s.Unsent
+	r.Incomplete, r.Slowness, r.Zoneless = n.cluster.Reporter().IncompletePartitions(), n.slowness(), n.cluster.Reporter().MembersWithoutZone()
+	disk := n.cluster.Reporter().Disk()
 	r.DiskWritten, r.DiskSize, r.DiskFailures, r.DiskLag, r.DiskDamaged = disk.Written, disk.Size, disk.Failures, disk.Behind, disk.Damage != ""
 	r.Partitions = partitionStates(s.Owned, s.Held, s.Waiting, s.Copies, s.Uncopied)
 	for port, refused := range map[string]map[string]uint64{"peer": c.RefusedPeers, "gossip": c.RefusedGossip} {

@@ -69,10 +69,10 @@ func (n *Node) whyJoining() string {
 	if apart := n.unreachedPeer(); apart != "" {
 		return "partitions are not assigned yet, because " + apart
 	}
-	if why := n.cluster.UnreachedSeeds(); why != "" {
+	if why := n.cluster.Reporter().UnreachedSeeds(); why != "" {
 		return "this node has not reached any other node in --join, and will start alone after --bootstrap-after: " + why
 	}
-	return cmp.Or(n.cluster.WhyWaiting(), "partitions are not assigned yet")
+	return cmp.Or(n.cluster.Reporter().WhyWaiting(), "partitions are not assigned yet")
 }
 
 // unreachedPeer returns a clause that says why this node cannot connect to another member, and how many more it cannot reach. It
@@ -155,7 +155,7 @@ func (n *Node) notes() []diagnosis.Message {
 // it logs that once. The node must have a cluster.
 func (n *Node) awaitReady(ctx context.Context, c *Config) {
 	for ctx.Err() == nil && !n.settlesWithin(ctx, time.Second) { // joining a running cluster takes less
-		if why := n.cluster.WhyWaiting(); why != "" {
+		if why := n.cluster.Reporter().WhyWaiting(); why != "" {
 			n.log.Info("this node is not making decisions yet", "cause", why)
 			break
 		}

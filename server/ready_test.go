@@ -217,7 +217,7 @@ func TestProblemsAreRecognized(t *testing.T) {
 			}
 			write(t, file, "tiers: nonsense")
 			a.ReloadPolicy()
-			if got := a.Cluster().Status().ProblemDetails; len(got) != 2 || got[0].Code != want.Code() || got[1].Code != "file_rejected" {
+			if got := a.Cluster().Reporter().Status().ProblemDetails; len(got) != 2 || got[0].Code != want.Code() || got[1].Code != "file_rejected" {
 				t.Errorf("--when-full %v: wrong codes in %q", whenFull, got)
 			}
 		})

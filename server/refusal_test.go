@@ -28,10 +28,10 @@ func TestStatusSaysWhyAFileWasRefused(t *testing.T) {
 		a := nodes.start("a", func(c *server.Config) {
 			c.PolicyFile, c.EnvoyRateLimit, c.EnvoyConfig, c.Log = policy, true, rules, log.Logger(slog.LevelDebug)
 		})
-		testwait.Until(t, "the node is ready", func() bool { return len(a.Cluster().Status().Problems) == 0 })
+		testwait.Until(t, "the node is ready", func() bool { return len(a.Cluster().Reporter().Status().Problems) == 0 })
 		problems := func() string {
 			a.ReloadPolicy()
-			return strings.Join(a.Cluster().Status().Problems, "\n")
+			return strings.Join(a.Cluster().Reporter().Status().Problems, "\n")
 		}
 		for _, key := range []string{"sk_live_abc", "4eC39HqLyjWDarjtT1zdp7dc", "550e8400-e29b-41d4-a716-446655440000", "abcdefghijklmnopqrstuvwxyzabcdef"} {
 			for _, c := range []struct{ file, text, want string }{

@@ -169,7 +169,7 @@ func TestAServingNodeReportsAPeerThatItCannotReach(t *testing.T) {
 		b := c.launch("b", withPeerCertificate(theirs.Issue("b.test"), ours.File))
 		want := "there is no connection to b at " + b.Cluster().PeerAddr()
 		testwait.Until(t, "the status says: "+want, func() bool {
-			return strings.Contains(strings.Join(a.Cluster().Status().Problems, "\n"), want)
+			return strings.Contains(strings.Join(a.Cluster().Reporter().Status().Problems, "\n"), want)
 		})
 	})
 }

@@ -68,7 +68,7 @@ func TestANodeSaysWhatIsWrongWithItsDisk(t *testing.T) {
 		a := c.start("a", keepIn(dir), withAdmin)
 		c.pass(10 * time.Minute)
 		said := func(what string) func() bool {
-			return func() bool { return strings.Contains(strings.Join(a.Cluster().Status().Problems, "; "), what) }
+			return func() bool { return strings.Contains(strings.Join(a.Cluster().Reporter().Status().Problems, "; "), what) }
 		}
 		data := filepath.Join(dir, "a")
 		if err := os.Rename(data, data+".away"); err != nil {
@@ -101,7 +101,7 @@ func TestANodeSaysWhatIsWrongWithItsDisk(t *testing.T) {
 			t.Fatal(err)
 		}
 		a = c.start("a", keepIn(dir), withAdmin)
-		if s := a.Cluster().Status(); !said(last + " is unreadable from byte")() {
+		if s := a.Cluster().Reporter().Status(); !said(last + " is unreadable from byte")() {
 			t.Errorf("with a damaged file and no other node: problems %q, notes %q", s.Problems, s.Notes)
 		}
 		if d := a.check(t, key(1)); d.Remaining != 8 || d.Exactness != sluicev1.Exactness_EXACTNESS_DEGRADED {
@@ -142,7 +142,7 @@ func TestAFirstStartNamesItsWait(t *testing.T) {
 		b := c.launch("b", keep, wait, withAdmin)
 		testwait.Until(t, "/readyz, the status and the log name the wait", func() bool {
 			_, ready := b.page("/readyz")
-			return strings.Contains(ready, why) && strings.Contains(strings.Join(b.Cluster().Status().Problems, "; "), why) && strings.Contains(log.String(), why)
+			return strings.Contains(ready, why) && strings.Contains(strings.Join(b.Cluster().Reporter().Status().Problems, "; "), why) && strings.Contains(log.String(), why)
 		})
 	})
 }

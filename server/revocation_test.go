@@ -96,7 +96,7 @@ func TestARemovedTokenEndsOnlyItsStreams(t *testing.T) {
 				t.Errorf("%s at %s did not end with UNAUTHENTICATED", s.method, s.address)
 			}
 		}
-		if notes := node.Cluster().Status().Notes; len(notes) > 0 {
+		if notes := node.Cluster().Reporter().Status().Notes; len(notes) > 0 {
 			t.Errorf("a rotation left notes: %q", notes)
 		}
 	})

@@ -21,7 +21,7 @@ import (
 // forwarded returns how many calls the nodes have forwarded to each other.
 func (c *nodes) forwarded() (sum uint64) {
 	for _, m := range c.by {
-		sum += m.Cluster().Counts().Forwarded.Decided
+		sum += m.Cluster().Reporter().Counts().Forwarded.Decided
 	}
 	return sum
 }

@@ -21,23 +21,23 @@ func TestANodeSaysWhatIsWrongWithIt(t *testing.T) {
 		c.start("a", withAdmin)
 		b := c.start("b", withAdmin, func(c *server.Config) { c.MaxKeys, c.WhenFull, c.PolicyFile = 5, limiter.Displace, file })
 		said := func(what string) bool {
-			return strings.Contains(strings.Join(b.Cluster().Status().Problems, "; "), what)
+			return strings.Contains(strings.Join(b.Cluster().Reporter().Status().Problems, "; "), what)
 		}
-		if all := b.Cluster().Status().Problems; len(all) != 0 {
+		if all := b.Cluster().Reporter().Status().Problems; len(all) != 0 {
 			t.Errorf("before: %q", all)
 		}
 		for i := range 40 {
 			b.check(t, key(i))
 		}
 		if !said("the key table is full, so each new key replaces a barely used key") {
-			t.Errorf("with a full table: %q", b.Cluster().Status().Problems)
+			t.Errorf("with a full table: %q", b.Cluster().Reporter().Status().Problems)
 		}
 		if err := os.WriteFile(file, []byte("tiers: nonsense"), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		b.ReloadPolicy()
 		if !said("the policy file was rejected") {
-			t.Errorf("with a policy that is none: %q", b.Cluster().Status().Problems)
+			t.Errorf("with a policy that is none: %q", b.Cluster().Reporter().Status().Problems)
 		}
 		testwait.Until(t, "the page of the other node shows both", func() bool {
 			_, page := c.by["a"].page("/statusz")
@@ -46,7 +46,7 @@ func TestANodeSaysWhatIsWrongWithIt(t *testing.T) {
 		write(t, file, clusterPolicy)
 		b.ReloadPolicy()
 		if said("rejected") {
-			t.Errorf("with a good policy: %q", b.Cluster().Status().Problems)
+			t.Errorf("with a good policy: %q", b.Cluster().Reporter().Status().Problems)
 		}
 	})
 }
@@ -72,11 +72,11 @@ func TestANewPolicyOnOneNodeIsNoIllness(t *testing.T) {
 		a := c.start("a", withAdmin)
 		b := c.start("b", withAdmin, withPolicyFile(t, clusterPolicy))
 		c.settle()
-		if age := b.Cluster().Status().PolicyAge; age != 0 {
+		if age := b.Cluster().Reporter().Status().PolicyAge; age != 0 {
 			t.Errorf("the policy of the start is replaced, %v ago", age)
 		}
 		b.loadPolicy(strings.Replace(clusterPolicy, "limit: 10", "limit: 11", 1))
-		if age := b.Cluster().Status().PolicyAge; age <= 0 {
+		if age := b.Cluster().Reporter().Status().PolicyAge; age <= 0 {
 			t.Errorf("the policy was replaced %v ago", age)
 		}
 		testwait.Until(t, "the page of the other node says that a policy is on its way", func() bool {

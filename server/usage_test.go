@@ -231,7 +231,7 @@ func (r *usageRig) setMonths(node string, organizations int, used uint32) error 
 	for i := range organizations {
 		updates = append(updates, limiter.UsageUpdate{Key: hasher.Organization(fmt.Sprint(i)), Per: limiter.CalendarMonth, RenewsOn: 5, Used: used})
 	}
-	for _, result := range r.by[node].Cluster().SetUsage(r.t.Context(), updates) {
+	for _, result := range r.by[node].Cluster().Operator().SetUsage(r.t.Context(), updates) {
 		if result.Err != nil {
 			return result.Err
 		}

@@ -219,14 +219,14 @@ func TestOperatorsSeeTheRulesByXDS(t *testing.T) {
 		c.shows(m, "/metrics", "sluice_xds_wrong_rules 1", `sluice_envoy_hits_total{domain="shop"`)
 		c.shows(m, "/statusz", "not healthy", "domain shop &gt; user: unit: is required")
 
-		if refusal := x.send(other, other); refusal == "" || m.Cluster().Status().XDS.Mistake != refusal || m.Cluster().Status().XDS.Version != "5" {
-			t.Errorf("after the refusal %q: %+v", refusal, m.Cluster().Status().XDS)
+		if refusal := x.send(other, other); refusal == "" || m.Cluster().Reporter().Status().XDS.Mistake != refusal || m.Cluster().Reporter().Status().XDS.Version != "5" {
+			t.Errorf("after the refusal %q: %+v", refusal, m.Cluster().Reporter().Status().XDS)
 		}
 		c.shows(m, "/statusz", "Envoy rules may be out of date")
 
 		x.send(other)
-		if _, page := m.page("/metrics"); strings.Contains(page, `domain="shop"`) || len(m.Cluster().Status().Problems) > 0 {
-			t.Errorf("metrics of a rule that is gone, or problems: %q", m.Cluster().Status().Problems)
+		if _, page := m.page("/metrics"); strings.Contains(page, `domain="shop"`) || len(m.Cluster().Reporter().Status().Problems) > 0 {
+			t.Errorf("metrics of a rule that is gone, or problems: %q", m.Cluster().Reporter().Status().Problems)
 		}
 		x.away <- struct{}{}
 		log.Await(t, "cannot connect to the xDS server", "the server closed the stream")
@@ -256,8 +256,8 @@ func TestANewNodeTakesTheRulesOfAMember(t *testing.T) {
 			t.Errorf("a node of another id has rules: %v", err)
 		}
 		silent.send(shopByXDS(20, rlsv3.RateLimitUnit_DAY))
-		if _, limit := b.hit(t, "ann", 1); limit != 20 || b.Cluster().Status().XDS.FromMember != "" {
-			t.Errorf("after its server has answered, the limit is %d: %+v", limit, b.Cluster().Status().XDS)
+		if _, limit := b.hit(t, "ann", 1); limit != 20 || b.Cluster().Reporter().Status().XDS.FromMember != "" {
+			t.Errorf("after its server has answered, the limit is %d: %+v", limit, b.Cluster().Reporter().Status().XDS)
 		}
 	})
 }

@@ -55,7 +55,7 @@ func TestARollingRestartAddsZonesAndThenOneIsLost(t *testing.T) {
 			c.start(name, withProbes)
 		}
 		c.awaitZoneNotes()
-		if got := c.by["a1"].Cluster().MembersWithoutZone(); got != 0 {
+		if got := c.by["a1"].Cluster().Reporter().MembersWithoutZone(); got != 0 {
 			t.Errorf("%d members lack a zone, although none has one", got)
 		}
 		hit("without zones")
@@ -64,7 +64,7 @@ func TestARollingRestartAddsZonesAndThenOneIsLost(t *testing.T) {
 			if c.startInZone(name); i < len(names)-1 {
 				c.awaitZoneNotes("zone_missing")
 			}
-			if got, want := c.by[name].Cluster().MembersWithoutZone(), len(names)-1-i; got != want {
+			if got, want := c.by[name].Cluster().Reporter().MembersWithoutZone(), len(names)-1-i; got != want {
 				t.Errorf("%d members lack a zone, want %d", got, want)
 			}
 			hit("after the restart of " + name)

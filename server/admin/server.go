@@ -58,7 +58,7 @@ type Config struct {
 	ReadUsage UsageReader // nil: Inspect shows no usage for a customer whose tier is not known
 	// AwaitedDisks returns the nodes whose disks the cluster is waiting for, which Forget also accepts. It may be nil.
 	AwaitedDisks func(ctx context.Context) []string
-	// AcceptCounts is the method of cluster.Node. nil: there is no CountsAdminService.
+	// AcceptCounts is the method of operator.Operator. nil: there is no CountsAdminService.
 	AcceptCounts func(ctx context.Context) error
 	// AdmitRelease is the method of cluster.Node. nil: there is no UpgradeAdminService.
 	AdmitRelease func(release string, cancel bool) error

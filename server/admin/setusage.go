@@ -17,7 +17,7 @@ import (
 )
 
 // A UsageSetter reads and replaces the counts of calendar windows at their holders. Its methods are
-// those of cluster.Node.
+// those of operator.Operator.
 type UsageSetter interface {
 	Usage(ctx context.Context, queries []limiter.UsageQuery) []peer.Result[limiter.KeyUsage]
 	CanSetUsage(ctx context.Context) error

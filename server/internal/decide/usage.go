@@ -18,7 +18,7 @@ import (
 	"github.com/overten/sluice/server/internal/admission"
 )
 
-// A UsageReader reads the usage of keys at their holders. cluster.Node and cluster.Alone implement it.
+// A UsageReader reads the usage of keys at their holders. operator.Operator and cluster.Alone implement it.
 type UsageReader interface {
 	Usage(ctx context.Context, queries []limiter.UsageQuery) []peer.Result[limiter.KeyUsage]
 }

@@ -219,7 +219,7 @@ func TestFloodOfItemsLeavesRoomForCustomers(t *testing.T) {
 		s.want(1, callOf("/public"), passed)
 		s.want(1, bearer("/items/new", "sk_live_member"), passed)
 		s.want(1, bearer("/runs/other", "sk_live_member"), passed)
-		if problems := fmt.Sprint(s.nodes[0].Cluster().Status().Problems); !strings.Contains(problems, "new items") || strings.Contains(problems, "new keys") {
+		if problems := fmt.Sprint(s.nodes[0].Cluster().Reporter().Status().Problems); !strings.Contains(problems, "new items") || strings.Contains(problems, "new keys") {
 			s.t.Errorf("the node's problems are %s", problems)
 		}
 		s.want(1, bearer("/items/first", "sk_live_large"), passed)

@@ -222,7 +222,7 @@ func (s *site) keys() (n int) {
 func (s *site) keysByNode() (keys []int) {
 	synctest.Sleep(100 * time.Millisecond) // for the replicas
 	for _, node := range s.nodes {
-		keys = append(keys, node.Cluster().Status().Keys)
+		keys = append(keys, node.Cluster().Reporter().Status().Keys)
 	}
 	return keys
 }

@@ -194,7 +194,7 @@ func (s counts) play(w *world) {
 }
 
 func (w *world) used(key limiter.Key, tierName string) (used, error) {
-	ctx, node := context.Background(), w.nodes[entryNode].Cluster()
+	ctx, node := context.Background(), w.nodes[entryNode].Cluster().Operator()
 	tier, _ := w.policy.Tier(tierName)
 	windows := node.Peek(ctx, []limiter.KeyCheck{{Key: key, Tier: tier}, {Key: key.Meter(meter), Tier: tier.Meter(meter)}}, time.Second)
 	leases, _, err := node.Leases(ctx, &key, 100)

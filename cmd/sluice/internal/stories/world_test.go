@@ -205,7 +205,7 @@ func (w *world) startCluster(size int) {
 	secrets, err := limiter.NewSecrets([]byte(secret))
 	w.must(err)
 	w.hasher = limiter.NewHasher(secrets, partitions)
-	w.holders, _ = w.nodes[entryNode].Cluster().Placement()
+	w.holders, _ = w.nodes[entryNode].Cluster().Reporter().Placement()
 }
 
 // startNode starts w.nodes[i], which must be nil, and has it join the others.
@@ -228,7 +228,7 @@ func (w *world) startNode(i int) {
 // settled returns an error until every partition is held by its owner, and has a copy if it can.
 func (w *world) settled() error {
 	for _, node := range w.nodes {
-		s := node.Cluster().Status()
+		s := node.Cluster().Reporter().Status()
 		if s.Members != len(w.nodes) || s.Held != s.Owned || s.Waiting > 0 || s.State != peer.Serving || len(w.nodes) > 1 && s.Uncopied > 0 {
 			return fmt.Errorf("a node has the status %+v", s)
 		}

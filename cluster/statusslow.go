@@ -5,28 +5,9 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cluster/diagnosis"
-	"github.com/overten/sluice/cluster/internal/sickness"
 )
 
 const slowNodeAdvice = "Check its machine for CPU throttling, busy neighbors, swapping and packet loss"
-
-// IsSetAside reports whether this node's view has set it aside. Sickness only says whether the node
-// asks for that.
-func (n *Node) IsSetAside() bool { return n.hasSetAside(n.Name) }
-
-func (n *Node) hasSetAside(member string) bool {
-	view := n.topology.currentView()
-	return view != nil && asideIn(view) == member
-}
-
-// HasSlowPeer reports whether this node finds another node much slower than the rest.
-func (n *Node) HasSlowPeer() bool { return len(n.prober.suspects()) > 0 }
-
-func (p *prober) suspects() map[string]sickness.Opinion {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.detector.Suspects()
-}
 
 // ownSlowness returns the problem of a node that is slow or set aside, or nil.
 func ownSlowness(s Sickness, aside bool) []diagnosis.Message {
@@ -48,10 +29,10 @@ func ownSlowness(s Sickness, aside bool) []diagnosis.Message {
 }
 
 // peerSlowness is ownSlowness for a member that didn't send its status, as far as this node knows.
-func (n *Node) peerSlowness(member string) []diagnosis.Message {
-	opinion, suspect := n.prober.suspects()[member]
-	measured := fmt.Sprintf("%s finds it much slower than the others: %s", n.Name, describeOpinion(opinion))
-	switch aside := n.hasSetAside(member); {
+func (r *Reporter) peerSlowness(member string) []diagnosis.Message {
+	opinion, suspect := r.prober.suspects()[member]
+	measured := fmt.Sprintf("%s finds it much slower than the others: %s", r.config.Name, describeOpinion(opinion))
+	switch aside := r.roster.topology.hasSetAside(member); {
 	case aside && suspect:
 		return slowProblem(diagnosis.NodeSetAside, "the node is set aside until it has recovered. %s", measured)
 	case aside:

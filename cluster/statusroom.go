@@ -12,17 +12,17 @@ import (
 const fullFor = time.Minute
 
 // roomProblems says who lacks room in this node's key table or its memory for leases.
-func (n *Node) roomProblems() (all []diagnosis.Message) {
-	lacksRoom := func(s limiter.Shortage) bool { return n.isRecent(n.table.LastShortage(s)) }
-	keys := fmt.Sprintf("%d keys including replicas, --max-keys is %d", n.table.Keys(), n.MaxKeys)
-	leases := fmt.Sprintf("%d MiB including replicas, --max-lease-mib is %d", n.table.LeaseMemory()>>20, n.table.MaxLeaseMemory()>>20)
+func (r *Reporter) roomProblems() (all []diagnosis.Message) {
+	lacksRoom := func(s limiter.Shortage) bool { return r.isRecent(r.table.LastShortage(s)) }
+	keys := fmt.Sprintf("%d keys including replicas, --max-keys is %d", r.table.Keys(), r.config.MaxKeys)
+	leases := fmt.Sprintf("%d MiB including replicas, --max-lease-mib is %d", r.table.LeaseMemory()>>20, r.table.MaxLeaseMemory()>>20)
 	usage := keys
-	if n.table.IsShortOfLeaseMemory() {
+	if r.table.IsShortOfLeaseMemory() {
 		usage += "; leases take " + leases
 	}
 	switch {
-	case !n.table.HasRoomForCustomers() || lacksRoom(limiter.NoRoomForCustomers):
-		kind, effect := whenFull(n.WhenFull)
+	case !r.table.HasRoomForCustomers() || lacksRoom(limiter.NoRoomForCustomers):
+		kind, effect := whenFull(r.config.WhenFull)
 		all = append(all, kind.Message("the key table is full, so "+effect+" ("+keys+")"))
 	case lacksRoom(limiter.NoRoomForUnlisted):
 		all = append(all, diagnosis.NoRoomForUnlistedKeys.Message(
@@ -38,22 +38,22 @@ func (n *Node) roomProblems() (all []diagnosis.Message) {
 			"there is no room for new items or scopes of at least one customer ("+usage+
 				"): the table is full, and that customer has used up its share. Block the sender of a flood, or raise the limit"))
 	}
-	if effect := n.leaseMemoryEffect(); effect != "" {
+	if effect := r.leaseMemoryEffect(); effect != "" {
 		all = append(all, diagnosis.LeaseMemoryFull.Message("the memory for leases is full"+effect+" ("+leases+")"))
 	}
 	return all
 }
 
-func (n *Node) isRecent(at limiter.Instant, ever bool) bool {
-	return ever && n.Clock().Sub(at) < fullFor
+func (r *Reporter) isRecent(at limiter.Instant, ever bool) bool {
+	return ever && r.config.Clock().Sub(at) < fullFor
 }
 
 // leaseMemoryEffect says whose new runs are being denied for lack of memory, or returns "". Under load
 // the memory keeps dropping just below the point at which denials begin, so it also counts as full if
 // it nearly is and has recently denied a run. For keys with many leases that point is at three quarters.
-func (n *Node) leaseMemoryEffect() string {
-	used, limit, capacity := n.table.LeaseMemory(), n.table.MaxLeaseMemory(), n.table.LeaseCapacity()
-	denies := n.isRecent(n.table.LastLeaseMemoryFull())
+func (r *Reporter) leaseMemoryEffect() string {
+	used, limit, capacity := r.table.LeaseMemory(), r.table.MaxLeaseMemory(), r.table.LeaseCapacity()
+	denies := r.isRecent(r.table.LastLeaseMemoryFull())
 	switch {
 	case limit <= 0:
 	case used >= capacity || denies && used >= capacity-capacity/10:

@@ -11,32 +11,32 @@ import (
 
 // zoneNotes returns what only this node knows about the effect of a zone's outage. Package health
 // judges the members' zones themselves.
-func (n *Node) zoneNotes() (all []diagnosis.Message) {
+func (r *Reporter) zoneNotes() (all []diagnosis.Message) {
 	var inOneZone int
-	n.do(func(m *ownership.Machine, _ limiter.Instant) { inOneZone = m.Status().InOneZone })
+	r.do(func(m *ownership.Machine, _ limiter.Instant) { inOneZone = m.Status().InOneZone })
 	if inOneZone > 0 {
 		all = append(all, diagnosis.ReplicasInOneZone.Message(fmt.Sprintf(
 			"%d partitions have their leader and their replica in zone %s, so an outage of that zone would lose their counts. "+
-				"If this lasts, check the network between the zones", inOneZone, n.Zone)))
+				"If this lasts, check the network between the zones", inOneZone, r.config.Zone)))
 	}
-	members := n.topology.currentView().Members()
-	if zone, size := largestZone(members); zone != "" && len(members)-size < n.MinMembers {
+	members := r.roster.topology.currentView().Members()
+	if zone, size := largestZone(members); zone != "" && len(members)-size < r.config.MinMembers {
 		all = append(all, diagnosis.ZoneHasQuorum.Message(fmt.Sprintf(
 			"an outage of zone %s would stop the cluster, because the other zones have only %d of the %d nodes that --min-members requires. "+
-				"Spread the nodes evenly over three zones", zone, len(members)-size, n.MinMembers)))
+				"Spread the nodes evenly over three zones", zone, len(members)-size, r.config.MinMembers)))
 	}
 	return all
 }
 
 // MembersWithoutZone returns how many members keep zones from taking effect. It is 0 if no member has a zone.
-func (n *Node) MembersWithoutZone() (without int) {
-	topology, _ := n.Topology()
-	for _, m := range topology.Members {
+func (r *Reporter) MembersWithoutZone() (without int) {
+	members := r.roster.InView()
+	for _, m := range members {
 		if m.Zone == "" {
 			without++
 		}
 	}
-	if without == len(topology.Members) {
+	if without == len(members) {
 		return 0
 	}
 	return without
