@@ -69,7 +69,7 @@ class PlayedCluster:
     """Node i leads partition i. Keys that begin with "new", "invalid" or "undecided" get such results."""
 
     def __init__(self, size=3):
-        self.topology = WatchResponse(view_id=1, routing_key=bytes(16), holders=range(1, size + 1), api_revision=1)
+        self.topology = WatchResponse(view_id=1, routing_key=bytes(16), holders=range(1, size + 1))
         self.nodes = [PlayedNode(f"node-{i}", self) for i in range(size)]
         for node in self.nodes:
             self.topology.nodes.add(name=node.name, address=node.address)

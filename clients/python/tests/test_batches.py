@@ -108,13 +108,6 @@ def test_a_key_that_may_count_for_an_organization_is_sent_alone_until_its_leader
     assert ("CheckBatch", keys[2:]) in played.nodes[0].calls and ("CheckBatch", keys[:2]) in played.nodes[2].calls
 
 
-def test_with_older_nodes_only_the_checks_of_one_key_share_a_call(played, connect):
-    played.topology.api_revision = 0
-    one, other = played.keys_of(1, 2)
-    check_all(connect(), [one, other, one])
-    assert (first_call_with(played, one), first_call_with(played, other)) == ([one, one], [other])
-
-
 def test_checks_that_leave_a_queue_share_calls(played, connect, monkeypatch):
     monkeypatch.setattr("sluice.batch._MAX_SPREAD", 60)
     monkeypatch.setattr("sluice.batch.SLOW_AFTER", 60)

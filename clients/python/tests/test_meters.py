@@ -26,7 +26,6 @@ from sluice import (
 )
 from sluice.contract import refusal
 from sluice.fastapi import RateLimit
-from sluice.v1 import rate_limiter_pb2 as pb
 
 
 @pytest.fixture
@@ -149,20 +148,6 @@ def test_wrong_meters_never_pass_in_an_outage(meters):
         pass
     with limiter.run("k") as lease, wrong:
         lease.meters = meters
-
-
-@pytest.mark.parametrize("also", [(), "other"])
-def test_an_older_node_decides_nothing(also):
-    closed, opened = FakeSyncSluice(), FakeSyncSluice(0, fail="open")
-    for node in (closed._memory, opened._memory):
-        node._decide = lambda check, decide=node._decide: decide(pb.CheckRequest(key=check.key, cost=check.cost))
-    with pytest.raises(Undecided, match="upgrade"), closed.run("k", meters={"tokens": 1}, also=also):
-        pass
-    assert (closed._memory._leases, closed.used["k"]) == ({}, 0)
-    with pytest.raises(Undecided, match="upgrade"):
-        closed.check("k", meters={"tokens": 1}, also=also)
-    decision = opened.check("k", meters={"tokens": 1}, also=also)
-    assert (decision.allowed, decision.decided) == (True, False)
 
 
 def metered(request):

@@ -43,8 +43,8 @@ def echo(sent: Try) -> None:
     sent.respond(response)
 
 
-def old(sent: Try) -> None:
-    sent.end(StatusCode.UNIMPLEMENTED)
+def wrong_port(sent: Try) -> None:
+    sent.end(StatusCode.UNIMPLEMENTED, "unknown service sluice.v1.UsageService")
 
 
 def down(sent: Try) -> None:
@@ -163,7 +163,7 @@ def test_splits_long_lists(stub: Scripted) -> None:
     assert str(results[2100].error) == "/organizations/2100/tier: is unknown"
 
 
-@pytest.mark.parametrize("reaction", [old, down, silent, cut_off, Try.reject])
+@pytest.mark.parametrize("reaction", [wrong_port, down, silent, cut_off, Try.reject])
 def test_tries_other_nodes_and_stays_with_the_one_that_responds(stub: Scripted, reaction: Reaction) -> None:
     stub.reactions = [reaction, reaction]
     assert all(result.usage for result in stub.limiter.usage(range(3000)))
@@ -175,9 +175,9 @@ def test_tries_other_nodes_and_stays_with_the_one_that_responds(stub: Scripted, 
     ("reactions", "kind", "text"),
     [
         ([down] * 3, Undecided, "failed to connect"),
-        ([old] * 3, SluiceError, "upgrade the nodes"),
-        ([down, old, down], SluiceError, "upgrade the nodes"),
-        ([old, Try.reject, old], Overloaded, "overloaded"),
+        ([wrong_port] * 3, SluiceError, "gRPC port"),
+        ([down, wrong_port, down], SluiceError, "gRPC port"),
+        ([wrong_port, Try.reject, wrong_port], Overloaded, "overloaded"),
         ([echo, lambda sent: sent.end(StatusCode.UNAUTHENTICATED, "wrong token")], SluiceError, "wrong token"),
         ([lambda sent: sent.respond(pb.UsageResponse())] * 3, Undecided, "incomplete"),
     ],

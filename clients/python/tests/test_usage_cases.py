@@ -5,13 +5,14 @@ import contextlib
 import json
 import re
 from pathlib import Path
+from typing import Any
+from unittest.mock import patch
 
 import pytest
-from cluster import new_key
+from cluster import Cluster, new_key
 
-from sluice import FakeSluice, LimitReached, Sluice, SluiceError, Usage, refusal, reserve_usage
+from sluice import FakeSluice, Key, LimitReached, Sluice, SluiceError, Usage, refusal, reserve_usage
 from sluice.estimate import ModelRequest, Need
-from sluice.jobs import FlexibleMeters
 
 TEXT = (Path(__file__).parents[2] / "usage-cases.json").read_text(encoding="utf-8")
 CASES = json.loads(re.sub(r"<(\d+)>", lambda match: "x" * int(match[1]), TEXT))
@@ -64,36 +65,52 @@ def test_responses(case):
 
 
 @cases("reservations")
-@pytest.mark.parametrize("older_node", [False, True])
-def test_reservations(case, nodes, older_node: bool):
+@pytest.mark.parametrize("is_fake", [False, True])
+def test_reservations(case: dict[str, Any], nodes: Cluster, is_fake: bool) -> None:
     key, tier = new_key(), f"=100/1h;tokens={case['limit']}/1h"
-    asks: list[int] = []
-    fitted: list[int] = []
     request = {"prompt": "1234" * case["prompt"], "max_tokens": case["answers"]}
     path = "/v1/completions" if case["answers"] else "/v1/embeddings"
 
-    class Spy(Sluice):
-        def reserve(self, key, cost=1, *, tier="", meters=None, also=(), ttl=30.0, request_id=""):
-            if isinstance(meters, FlexibleMeters):
-                asks.append(meters["tokens"])
-            meters = dict(meters) if older_node else meters  # such a node ignores the minimums
-            return super().reserve(key, cost, tier=tier, meters=meters, also=also, ttl=ttl, request_id=request_id)
-
-    async def play():
-        limiter = Spy(nodes.target, timeout=5)
+    async def play() -> None:
+        limiter = FakeSluice(100, meters={"tokens": case["limit"]}) if is_fake else Sluice(nodes.target, timeout=5)
         await limiter.require(key, tier=tier, cost=0, meters={"tokens": case["used"] - case["reserved"]})
         other = limiter.reserve(key, 0, tier=tier, meters={"tokens": case["reserved"]})
         async with other if case["reserved"] else contextlib.nullcontext():
-            try:
-                async with reserve_usage(limiter, key, request, tier=tier, path=path) as usage:
-                    decision = usage.decision
-                granted = True
-            except LimitReached as denial:
-                decision, granted = denial.decision, False
-        fitted.append(decision.meters["tokens"].fitted)
+            with patch.object(limiter, "reserve", wraps=limiter.reserve) as reserve:
+                try:
+                    async with reserve_usage(limiter, key, request, tier=tier, path=path) as usage:
+                        decision = usage.decision
+                except LimitReached as denial:
+                    decision = denial.decision
         requests = 100 - (await limiter.check(key, tier=tier, cost=0)).remaining
         await limiter.close()
-        return granted, requests
+        asks = [call.kwargs["meters"]["tokens"] for call in reserve.call_args_list]
+        assert asks == [max(case["prompt"] + case["answers"], 1)]
+        granted, meter = case["granted"], decision.meters["tokens"]
+        assert (decision.allowed, requests, meter.fitted) == (granted, int(granted), case["fitted"])
+        assert meter.remaining == case["limit"] - case["used"] - granted * case["fitted"]
 
-    assert asyncio.run(play()) == (case["granted"], int(case["granted"]))
-    assert (asks, fitted) == ((case["asks"], [0]) if older_node else (case["asks"][:1], case["asks"][-1:]))
+    asyncio.run(play())
+
+
+@pytest.mark.parametrize("is_fake", [False, True])
+def test_the_wait_is_short_if_only_reservations_are_in_the_way(nodes: Cluster, is_fake: bool) -> None:
+    busy, spent, tier = new_key(), new_key(), "=100/1h;tokens=1000/1h"
+
+    async def play() -> None:
+        limiter = FakeSluice(100, meters={"tokens": 1000}) if is_fake else Sluice(nodes.target, timeout=5)
+
+        async def wait_for(prompt: int, *also: Key) -> float | None:
+            with pytest.raises(LimitReached) as denial:
+                await reserve_usage(limiter, busy, {"prompt": "1234" * prompt}, tier=tier, also=also).__aenter__()
+            return denial.value.decision.retry_after
+
+        await limiter.require(busy, tier=tier, meters={"tokens": 900})
+        await limiter.require(spent, tier=tier, meters={"tokens": 1000})
+        async with reserve_usage(limiter, busy, {"prompt": "1234"}, tier=tier):
+            assert 10 <= await wait_for(100) <= 20
+            assert await wait_for(101) > 20, "the prompt would not fit"
+            assert await wait_for(1, Key(spent, tier)) > 20, "another key has nothing left"
+        await limiter.close()
+
+    asyncio.run(play())

@@ -22,7 +22,7 @@ PENDING = pb.CheckResponse(decision=pb.Decision(reason=pb.REASON_LOOKUP_PENDING)
 REFUSALS: dict[str, Callable[[Try], None]] = {
     "silence": lambda ping: None,
     "no": lambda ping: ping.respond(PingResponse()),
-    "an older node": lambda ping: ping.end(grpc.StatusCode.UNIMPLEMENTED),
+    "a proxy without the service": lambda ping: ping.end(grpc.StatusCode.UNIMPLEMENTED),
 }
 
 
@@ -119,7 +119,7 @@ def test_other_options_never_wait(monkeypatch: pytest.MonkeyPatch, timeout: floa
     assert not stub.pings
 
 
-@pytest.mark.parametrize("refusal", ["no", "an older node"])
+@pytest.mark.parametrize("refusal", ["no", "a proxy without the service"])
 def test_a_node_that_declines_is_pinged_less_often(stub: Stub, refusal: str) -> None:
     for _ in range(20):
         stub.check()

@@ -213,7 +213,7 @@ class PendingCall<M extends keyof Methods> {
 
   /**
    * Returns when another node is asked although this try goes on. A node that answers others meanwhile has more time: it is
-   * probably waiting for the key's leader, as another node would. Also, nodes of 0.3.0 count both tries.
+   * probably waiting for the key's leader, as another node would.
    */
   private dueOf(t: Try, now: number): number {
     if (t.overdue) return now

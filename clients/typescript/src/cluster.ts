@@ -17,8 +17,6 @@ export class Cluster {
   /** Those that are draining or set aside. */
   unwanted = new Set<Node>()
   private byNumber: (Node | undefined)[] = []
-  /** Whether all nodes that the client knows of run 0.4.0 or later. */
-  private isUpgraded = false
 
   /** Takes in the topologies that the nodes have now. The target names the seeds. */
   update(nodes: Node[], isSeed: (node: Node) => boolean): void {
@@ -47,7 +45,6 @@ export class Cluster {
     if (!topology) return
     const { routingKey, holders } = topology
     if (!this.routes?.routingKey.equals(routingKey) || this.routes.partitions !== holders.length) this.routes = new Routes(routingKey, holders.length)
-    this.isUpgraded = nodes.filter(isTrusted).every(node => node.topology!.apiRevision >= 1)
   }
 
   /** Returns the leader of a partition if it is known and reachable. */
@@ -56,9 +53,9 @@ export class Cluster {
     return number ? this.byNumber[number - 1] : undefined
   }
 
-  /** Returns a number that is equal for keys which certainly have the same leader, or 0. Nodes before 0.4.0 correct no route. */
+  /** Returns a number that is equal for keys which certainly have the same leader, or 0. */
   groupOf(route: Route | undefined): number {
-    return route?.isKnown && this.isUpgraded ? (this.topology?.holders[route.partition] ?? 0) : 0
+    return route?.isKnown ? (this.topology?.holders[route.partition] ?? 0) : 0
   }
 }
 

@@ -14,7 +14,7 @@ import type { KeyQueues } from './queues.js'
 import { randomHex } from './random.js'
 import { RetryBudget } from './retrybudget.js'
 import { Liveness } from './waiting.js'
-import { incomplete, lacksMeters, olderNode } from './wire.js'
+import { incomplete } from './wire.js'
 
 /** What is known about a key without a remembered denial, next to one that has one. */
 const unknown: Decision = { allowed: true, limit: 0, remaining: 0, resetAfterMs: 0, reason: 0, exactness: 0, windows: [], meters: {}, deniedBy: '' }
@@ -63,7 +63,7 @@ export class Decider {
       deadline: options.deadline,
       wait,
       send: () => this.sendRuns(runs, { ...options, budget, wait }, mayRun, letExpire),
-      signature: () => JSON.stringify(runs.map(run => [checkOf(run), run.requestCost, run.withoutSlot, run.minMeters])),
+      signature: () => JSON.stringify(runs.map(run => [checkOf(run), run.requestCost, run.withoutSlot])),
       isDenial: response => !response.granted && !response.results.some(r => r.joined),
     })
     if (wait) this.liveness.end(wait)
@@ -117,7 +117,6 @@ export class Decider {
     const decisions = outcome.answer?.decisions
     if (decisions && (decisions.length !== checks.length || decisions.some(d => d.exactness === 'EXACTNESS_UNSPECIFIED'))) return { failure: incomplete('Check') }
     const result = this.resultOf(outcome)
-    if (decisions?.some((d, i) => lacksMeters(checks[i]!, d))) return { failure: olderNode }
     decisions?.forEach((d, i) => {
       this.denials.note(checks[i]!, d, sentAt)
       if (!d.allowed) this.deniedKeys.noteDenial(checks[i]!, d.reason)
@@ -176,8 +175,8 @@ function queueOf(keys: Key[]): string {
 }
 
 /** Returns what a run asks of its key's windows and meters. */
-function checkOf({ key, tier, requestCost, meters }: AcquireRequest): CheckRequest {
-  return { key, tier, cost: requestCost ?? 0, meters }
+function checkOf({ key, tier, requestCost, meters, minMeters }: AcquireRequest): CheckRequest & Pick<AcquireRequest, 'minMeters'> {
+  return { key, tier, cost: requestCost ?? 0, meters, minMeters }
 }
 
 function resultOfRun(decision: Decision): AcquireResponse {

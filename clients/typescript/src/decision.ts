@@ -108,12 +108,9 @@ export class Decision {
   readonly meters: Record<string, Meter>
   /** Which limit denied a request with meters: the name of one, or `requests`. Otherwise empty. */
   readonly deniedBy: string
-  /**
-   * Whose limit or status denied the request. Empty if it was allowed, if a limit denied a key that has no organization, and
-   * from nodes of 0.2.0.
-   */
+  /** Whose limit or status denied the request. Empty if it was allowed, or if a limit denied a key that has no organization. */
   readonly subject: 'key' | 'organization' | '' | (string & {})
-  /** The kind of calendar window whose end the request must wait for, if there is one. Absent from nodes of 0.2.0. */
+  /** The kind of calendar window whose end the request must wait for, if there is one. */
   declare readonly deniedCalendar?: Window['calendar']
   /**
    * Present if `retryAfterMs` is provisional, because the units in the way belong to a call that another node may still deny.
@@ -125,7 +122,7 @@ export class Decision {
    * wait is due only to the estimates of open reservations, most of which come back soon.
    */
   declare readonly earlyRetryAfterMs?: number
-  /** Present if the request is allowed only because a tier is a dry run (`shadow: true`). Absent from nodes of 0.2.0. */
+  /** Present if the request is allowed only because a tier is a dry run (`shadow: true`). */
   declare readonly wouldDeny?: WouldDeny
   /** Present and true if the key's tier is a dry run. */
   declare readonly shadow?: boolean

@@ -10,7 +10,7 @@
 // even without them.
 import { hash as digest, randomBytes } from 'node:crypto'
 import { endOf, resetEndOf, resetFields, withFullWaits, type PeriodEnd } from './calendar.js'
-import type { CheckRequest, Decision, MeterState, ReleaseRequest, WindowState } from './messages.js'
+import type { AcquireRequest, CheckRequest, Decision, Meters, MeterState, ReleaseRequest, WindowState } from './messages.js'
 import { identityOf } from './options.js'
 
 /** Beyond these numbers, the key or limit that was denied longest ago is forgotten. */
@@ -21,22 +21,14 @@ const maxPerKey = 8
 const requests = 'requests'
 const rateLimited = 'REASON_RATE_LIMITED'
 
-/** Nodes of 0.2.0 send this wait without the full one, just after a call about several keys. */
-const provisionalWaitMs = 250
-
 /** How long a limit has no room for so many units. */
 interface Shortage {
   units: number
   waitMs: number
   /** The end of the wait, if a window's period ends then. */
   end?: PeriodEnd
-  /** The kind of that window, if the node names it in its denials. */
+  /** The kind of that window, if it is a calendar window. */
   calendar?: string | number
-  /**
-   * Marks the wait after a request that took the last unit. It denies nothing until a denial confirms it that has only the
-   * provisional wait. Without it, the real wait would be unknown in an outage that follows.
-   */
-  isDormant?: boolean
 }
 
 /** Times are those of performance.now(). */
@@ -55,7 +47,7 @@ export class Denials {
 
   /** Takes note of a node's decision, whether it allows or denies. */
   note(request: CheckRequest, received: Decision, sentAt: number): void {
-    if (this.byHash.size === 0 && received.reason !== rateLimited && !tookLastUnit(received)) return
+    if (this.byHash.size === 0 && received.reason !== rateLimited) return
     const decision = withFullWaits(received)
     const { tier } = request
     const hash = this.hashOf(identityOf(request))
@@ -67,10 +59,6 @@ export class Denials {
       // Responses can overtake each other, so only a call that was sent later proves that there is room again.
       denials = denials.filter(d => d.tier !== tier || d.limit !== limit || d.units > room || d.receivedAt > sentAt)
       for (const shortage of shortagesOf(decision, limit, units)) denials = add(denials, { ...shortage, tier, limit, sentAt, receivedAt, decision })
-    }
-    if (decision.reason === rateLimited && decision.remaining === 0 && decision.retryAfterMs === provisionalWaitMs) {
-      const dormant = denials.find(d => d.tier === tier && d.isDormant)
-      if (dormant) denials = add(denials, { ...dormant, isDormant: false })
     }
     this.store(hash, denials.slice(-maxPerKey))
   }
@@ -84,11 +72,11 @@ export class Denials {
   }
 
   /** Returns the remembered denial of a request, with the wait that is left, or undefined if a node might allow it. */
-  recall(request: CheckRequest): Decision | undefined {
+  recall(request: CheckRequest & Pick<AcquireRequest, 'minMeters'>): Decision | undefined {
     if (this.byHash.size === 0) return undefined
     const needs = needsOf(request)
     const [longest] = this.live(this.hashOf(identityOf(request)))
-      .filter(d => !d.isDormant && d.tier === request.tier && (needs.get(d.limit) ?? 0) >= d.units)
+      .filter(d => d.tier === request.tier && (needs.get(d.limit) ?? 0) >= d.units && !fitsMinimum(d, request.minMeters))
       .sort((a, b) => b.receivedAt + b.waitMs - (a.receivedAt + a.waitMs))
     return longest && repeat(longest, request)
   }
@@ -117,18 +105,19 @@ function needsOf({ cost = 1, meters }: CheckRequest): Map<string, number> {
   return needs
 }
 
+/** Reports whether a denied meter still has room for a reservation's minimum. A node would then reserve what is left. */
+function fitsMinimum({ limit, decision }: Denial, minimums: Meters = {}): boolean {
+  return Object.hasOwn(minimums, limit) && decision.meters[limit]!.remaining >= Math.max(minimums[limit]!, 1)
+}
+
 /** Returns the denials with a new one. That of a smaller cost stays, and a short wait doesn't replace that of a calendar window. */
 function add(denials: Denial[], denial: Denial): Denial[] {
-  const old = denials.find(d => d.tier === denial.tier && d.limit === denial.limit && d.end?.unix === denial.end?.unix && !d.isDormant === !denial.isDormant)
+  const old = denials.find(d => d.tier === denial.tier && d.limit === denial.limit && d.end?.unix === denial.end?.unix)
   return old && old.units < denial.units ? denials : [...denials.filter(d => d !== old), denial]
 }
 
 function stateOf(decision: Decision, limit: string): Decision | MeterState | undefined {
   return limit === requests ? decision : decision.meters[limit]
-}
-
-function tookLastUnit({ allowed, remaining, resetAfterMs }: Decision): boolean {
-  return allowed && remaining === 0 && resetAfterMs > 0
 }
 
 /** Returns for how many units a decision shows room in a limit, of which the request needed `units`. */
@@ -140,9 +129,6 @@ function roomOf(decision: Decision, limit: string, units: number): number {
 
 /** Returns what a decision says about a limit, of which the request needed `units`. */
 function shortagesOf(decision: Decision, limit: string, units: number): Shortage[] {
-  if (limit === requests && tookLastUnit(decision)) {
-    return [{ units: 1, waitMs: decision.resetAfterMs, end: resetEndOf(decision), isDormant: true }]
-  }
   const state = stateOf(decision, limit)
   if (state?.reason !== rateLimited) return []
   const quotas = quotasOf(decision, state)
@@ -157,10 +143,9 @@ function quotasOf({ deniedCalendar }: Decision, state: Decision | MeterState): S
   const { windows, remaining, retryAfterMs = 0 } = state
   const end = resetEndOf(state)
   if (windows.length === 0) return end ? [{ units: remaining + 1, waitMs: retryAfterMs, end, calendar: deniedCalendar }] : []
-  const isNamed = deniedCalendar && deniedCalendar !== 'CALENDAR_UNSPECIFIED'
   return windows
     .filter(w => endOf(w) && w.retryAfterMs)
-    .map(w => ({ units: w.remaining + 1, waitMs: w.retryAfterMs!, end: endOf(w), calendar: isNamed || w.periodEnd ? w.calendar : undefined }))
+    .map(w => ({ units: w.remaining + 1, waitMs: w.retryAfterMs!, end: endOf(w), calendar: w.calendar }))
 }
 
 /** Reports whether a meter waits for the end of this period, and the window would be full even if all reserved units came back. */
@@ -169,11 +154,11 @@ function isOverdrawn(state: MeterState, { end }: Shortage): boolean {
   return state.windows.some(w => endOf(w)?.unix === end.unix && w.used >= w.limit + state.reserved)
 }
 
-/** Returns how long one limit makes the request wait, or 0 if only a provisional wait is known. */
+/** Returns how long one limit makes the request wait. */
 function waitOf(decision: Decision, state: Decision | MeterState): number {
   const waitMs = state.fullRetryAfterMs ?? state.retryAfterMs ?? 0
   // With meters, the wait of the decision is the longest of all limits. The waits of windows are never provisional.
-  const isOwn = waitMs !== provisionalWaitMs && (state !== decision || !decision.deniedBy)
+  const isOwn = state !== decision || !decision.deniedBy
   return isOwn ? waitMs : Math.max(0, ...state.windows.map(w => w.retryAfterMs ?? 0))
 }
 

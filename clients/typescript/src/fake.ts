@@ -5,6 +5,8 @@ import { Sluice } from './sluice.js'
 
 /** How long a key that has reached its limit is told to wait, unless {@link FakeSluice.deny} says otherwise. */
 const waitMs = 60_000
+/** The wait if only other requests' estimates are in the way. A node chooses 10 to 20 s at random. */
+const earlyWaitMs = 15_000
 
 /**
  * A limiter inside of your tests, which needs no server. Each key has `limit` units and as many runs at a time. They never come
@@ -40,12 +42,14 @@ export class FakeSluice extends Sluice {
     switch (call.call) {
       case 'check': {
         const decisions = call.checks.map(c => this.#decide(c.key, c.cost!, c.meters))
+        alignEarlyRetries(decisions.filter(d => !d.allowed))
         const allowed = decisions.every(d => d.allowed)
         if (allowed) call.checks.forEach((c, i) => this.#take(c.key, c.cost!, c.meters, decisions[i]!))
         return { answer: { allowed, decisions } }
       }
       case 'acquire': {
         const results = call.runs.map(r => this.#grant(r))
+        alignEarlyRetries(results.filter(r => !r.granted).map(r => r.decision!))
         const granted = results.every(r => r.granted)
         if (granted && !results.some(r => r.joined)) call.runs.forEach((r, i) => this.#hold(r, results[i]!))
         return { answer: { granted, results } }
@@ -82,12 +86,33 @@ export class FakeSluice extends Sluice {
     }
   }
 
-  #decide(key: string, cost: number, named: Meters = {}): Decision {
-    const meters = Object.entries(named).map(([name, units]) => [name, this.#meterState(key, name, Math.max(units, 1))] as const)
+  #decide(key: string, cost: number, named: Meters = {}, minimums: Meters = {}): Decision {
+    const minimumOf = (name: string) => (Object.hasOwn(minimums, name) ? Math.min(minimums[name]!, named[name]!) : undefined)
+    const meters = Object.entries(named).map(([name, units]) => {
+      const fitted = this.#fit(key, name, units, minimumOf(name))
+      return [name, { ...this.#meterState(key, name, Math.max(fitted ?? units, 1)), fitted }] as const
+    })
     const requests = this.#state(key, 'requests', meters.length > 0 ? cost : Math.max(cost, 1))
     const [deniedBy = '', denial] = [['requests', requests] as const, ...meters].find(([, state]) => state.reason) ?? []
     const verdict = { allowed: !denial, reason: denial?.reason ?? 0, retryAfterMs: denial?.retryAfterMs, deniedBy: meters.length > 0 ? deniedBy : '' }
-    return { ...requests, ...verdict, exactness: 'EXACT', meters: Object.fromEntries(meters) }
+    const fitsWithoutEstimates = ([name, { reason, reserved, limit, windows }]: readonly [string, MeterState]) =>
+      !reason || (reserved > 0 && windows[0]!.used - reserved + Math.max(minimumOf(name) ?? named[name]!, 1) <= limit)
+    const earlyRetryAfterMs = denial && !requests.reason && meters.every(fitsWithoutEstimates) ? earlyWaitMs : undefined
+    return { ...requests, ...verdict, earlyRetryAfterMs, exactness: 'EXACT', meters: Object.fromEntries(meters) }
+  }
+
+  /** Returns the amount that a node chooses for a meter with a minimum, by the rule of `AcquireRequest.min_meters`. */
+  #fit(key: string, name: string, units: number, minimum: number | undefined): number | undefined {
+    const { limit, remaining } = this.#state(key, name, units)
+    if (minimum === undefined || units === 0 || !this.#limits.has(name)) return undefined
+    const most = Math.min(units, minimum + Math.floor(limit / 2), this.#reserved(key, name) > 0 ? limit : remaining)
+    return Math.max(most, minimum, 1)
+  }
+
+  /** Returns the units of a meter that the key's leases hold as estimates. */
+  #reserved(key: string, name: string): number {
+    const runs = [...this.#leases.values()].filter(run => run.key === key && (run.estimates?.names.includes(name) ?? true))
+    return runs.reduce((sum, run) => sum + unitsOf(run, name), 0)
   }
 
   /** Returns what a meter, or `requests`, says to a request that needs so many units. */
@@ -107,8 +132,7 @@ export class FakeSluice extends Sluice {
     const { limit, remaining, resetAfterMs, retryAfterMs } = state
     const window = { limit, perMs: waitMs, used: this.#used.get(`${name} ${key}`) ?? 0, remaining, resetAfterMs }
     if (needed > limit) return { ...state, reason: 'COST_EXCEEDS_LIMIT', retryAfterMs: undefined, windows: [window] }
-    const reserved = [...this.#leases.values()].filter(run => run.key === key).reduce((sum, run) => sum + unitsOf(run, name), 0)
-    return { ...state, reserved, windows: [{ ...window, retryAfterMs }] }
+    return { ...state, reserved: this.#reserved(key, name), windows: [{ ...window, retryAfterMs }] }
   }
 
   #take(key: string, cost: number, meters: Meters | undefined, decision: Decision): void {
@@ -128,7 +152,7 @@ export class FakeSluice extends Sluice {
   }
 
   #grant(run: AcquireRequest): AcquireResponse {
-    const decision = this.#decide(run.key, run.requestCost ?? 0, run.meters)
+    const decision = this.#decide(run.key, run.requestCost ?? 0, run.meters, run.minMeters)
     const hasRoom = decision.allowed || (run.requestCost === undefined && !run.meters && !this.#denied.has(run.key))
     const others = [...this.#leases.values()].filter(r => r.key === run.key && !r.withoutSlot)
     const isFull = hasRoom && !run.withoutSlot && others.length >= this.#limit
@@ -148,9 +172,17 @@ export class FakeSluice extends Sluice {
 
   #hold(run: AcquireRequest, result: AcquireResponse): void {
     result.leaseId = nameOf(run)
-    this.#leases.set(result.leaseId, run)
-    this.#take(run.key, run.requestCost ?? 0, run.meters, result.decision!)
+    const decision = result.decision!
+    const meters = Object.fromEntries(Object.entries(run.meters ?? {}).map(([name, units]) => [name, decision.meters[name]!.fitted ?? units]))
+    this.#leases.set(result.leaseId, { ...run, meters })
+    this.#take(run.key, run.requestCost ?? 0, meters, decision)
   }
+}
+
+/** Drops the early retries from the denials of one call, unless every denied key has one. */
+function alignEarlyRetries(denials: Decision[]): void {
+  if (denials.every(denial => denial.earlyRetryAfterMs)) return
+  for (const denial of denials) denial.earlyRetryAfterMs = undefined
 }
 
 /** Returns a monthly window that renews on the 1st. */

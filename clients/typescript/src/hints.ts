@@ -6,7 +6,6 @@ const rightPort = "use the node's gRPC port, which is 7070 by default"
 const hints: [RegExp, string][] = [
   [/Protocol error|Received HTTP status code 404/, `the port speaks HTTP and not gRPC: ${rightPort}`],
   [/unknown service sluice\.v1\./, `this is the wrong port: ${rightPort}`],
-  [/^unknown method /, 'the node runs an older version that does not support this call: upgrade all nodes'],
   [/ECONNREFUSED/, 'nothing is listening at this address: start the node, or fix the address'],
   [/^Call cancelled$/, 'the node or a proxy ended the call without a response, usually because its timeout had passed'],
   [/wrong version number|packet length too long/, 'the port speaks plain text: leave out the option tls, or use the port that has TLS'],

@@ -41,8 +41,8 @@ export class Lease implements AsyncDisposable {
 
   /**
    * One lease ID for the leases of the key and its organization, which every client and the HTTP API accept. It is empty if `also`
-   * names no organization, if the two have different costs, and with nodes of 0.2.0. Call {@link detach} before you hand it to a
-   * worker, or the leases end with this work.
+   * names no organization, or if the two have different costs. Call {@link detach} before you hand it to a worker, or the
+   * leases end with this work.
    */
   get pairedLeaseId(): string {
     return this.#parts.find(part => part.pairedLeaseId)?.pairedLeaseId ?? ''
@@ -70,16 +70,6 @@ export class Lease implements AsyncDisposable {
 
   set meters(used: Meters | undefined) {
     this.#meters = checkMeters('meters', used)
-  }
-
-  /**
-   * Makes {@link meters} apply to the key at this index, although it has reserved an amount of its own.
-   *
-   * @internal
-   */
-  shareMeters(index: number): void {
-    const part = this.#parts[index]
-    if (part) part.keepsMeters = false
   }
 
   /**

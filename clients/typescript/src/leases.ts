@@ -13,7 +13,7 @@ import type { Nodes } from './nodes.js'
 import { identityOf, unused } from './options.js'
 import { randomHex } from './random.js'
 import { failoverMs, maxLeaseExtensionMs, Releases, retryTimeoutMs, settles, sleep, type LastCall } from './releases.js'
-import { failureOfStatus, incomplete, lacksMeters, olderNode } from './wire.js'
+import { failureOfStatus, incomplete } from './wire.js'
 
 /** Stands in for the time to live of a lease that is not held. */
 const maxTtlMs = 600_000
@@ -111,12 +111,11 @@ export class Leases {
       // This request is denied, but the earlier one may have failed open.
       runs.forEach(run => this.adopt(run, earlier[0]?.mayRun ?? (() => false)))
     }
-    const joined = answer.results.some(r => r.joined)
-    if (joined || answer.results.some((r, i) => lacksMeters(runs[i]!, r.decision))) {
+    if (answer.results.some(r => r.joined)) {
       answer.results.forEach((r, i) => {
         if (answer.granted && !r.joined) this.release({ leaseId: r.leaseId, cost: 0, meters: unused(runs[i]!) }, retryTimeoutMs, runs[i]!.ttlMs)
       })
-      return joined ? outcome : { failure: olderNode, maybeDone: false }
+      return outcome
     }
     if (!answer.granted || letExpire) return outcome
     if (this.isClosing) {
@@ -137,10 +136,10 @@ export class Leases {
     return awaitLookup(outcome, options, repeat => this.ask(runs, repeat))
   }
 
-  /** Makes the call. A reservation goes by AcquireAll even if it is alone: older nodes would give it a slot. */
+  /** Makes the call, and returns its response in the form of AcquireAll. */
   private async ask(runs: AcquireRequest[], options: CallOptions): Promise<Outcome<AcquireAllResponse>> {
     let outcome: Outcome<AcquireAllResponse>
-    if (runs.length === 1 && !runs[0]!.withoutSlot) {
+    if (runs.length === 1) {
       const { answer, ...rest } = await call(this.nodes, 'Acquire', runs[0]!, options)
       outcome = answer ? { ...rest, answer: { granted: answer.granted, results: [answer], retryAfterMs: answer.retryAfterMs } } : rest
     } else {
@@ -328,7 +327,7 @@ export class Leases {
   /** Asks for the lost call's lease again and releases it. Returns false if another try may help. */
   private async free(run: AcquireRequest, orphan: Orphan): Promise<boolean> {
     const { requestCost: _, meters: __, minMeters: ___, ...rest } = run
-    // If the lost call took no slot, this one takes it only briefly. Nodes of 0.3.0 also recognize the call by this TTL.
+    // If the lost call took no slot, this one takes it only briefly.
     const again: AcquireRequest = { ...rest, seekLostLease: true, ttlMs: 1000 }
     if (run.withoutSlot) again.requestCost = 1 // required; it is given back
     const { answer, failure } = await this.ask([again], { deadline: new Deadline(this.lag, 1000) })

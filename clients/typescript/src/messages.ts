@@ -219,8 +219,6 @@ export interface Topology {
   holders: number[]
   routingKey: Buffer
   answeredBy: string
-  apiRevision: number
-  /** Absent before 0.5.0. */
   requiresTls?: boolean
 }
 

@@ -190,7 +190,7 @@ export class Node {
    * fire before an answer is read that has arrived while this thread stood still.
    *
    * `patienceMs` is the time until the caller may give up or ask another node. The node stops waiting for a key lookup before
-   * then, or else a new key could pass by fail-open, or be counted twice by nodes of 0.3.0.
+   * then, or else a new key could pass by fail-open.
    *
    * @returns a function that cancels the call
    */

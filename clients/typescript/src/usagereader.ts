@@ -10,9 +10,6 @@ import { failureOf, failureOfStatus, incomplete } from './wire.js'
 
 type UsageCall = Omit<Calls['usage'], 'answer'>
 
-// A node's admin and peer ports respond in the same way as a node of 0.2.0.
-const upgrade = 'no reachable node can report usage: upgrade the nodes to 0.3.0 or later, and check that the address is their gRPC port'
-
 /** Tries each node at most once, and never throws. */
 export async function requestUsage(nodes: Nodes, call: UsageCall): Promise<Result<'usage'>> {
   const end = performance.now() + call.timeoutMs
@@ -44,7 +41,7 @@ async function ask(node: Node, call: UsageCall, timeoutMs: number): Promise<Resu
   const { organizations, requestId } = call
   const { promise: response, resolve } = Promise.withResolvers<Result<'usage'>>()
   const cancel = node.send('Usage', { organizations }, { timeoutMs, patienceMs: timeoutMs }, requestId, (error, received) => {
-    if (error) resolve({ failure: explained(failureOf(error)) })
+    if (error) resolve({ failure: failureOf(error) })
     else if (received?.results.length !== organizations.length) resolve({ failure: incomplete('Usage') })
     else resolve({ answer: { items: received.results.map(itemOf), address: node.address } })
   })
@@ -64,10 +61,6 @@ function noAnswer(call: UsageCall): Failure {
   return { grpc: 'DEADLINE_EXCEEDED', message: `no answer within ${call.timeoutMs} ms`, info: '' }
 }
 
-function explained(failure: Failure): Failure {
-  return failure.grpc === 'UNIMPLEMENTED' && !failure.message.includes('status code 404') ? { ...failure, message: upgrade } : failure
-}
-
 function itemOf({ usage, error }: UsageResult): UsageItem {
   if (usage && nameOf(usage.exactness, 'EXACTNESS_')) return { usage }
   return { failure: error?.code ? failureOfStatus(error) : incomplete('Usage') }
@@ -80,7 +73,7 @@ function isUnreadable(items: UsageItem[]): boolean {
 
 /**
  * Chooses which failure to report when all nodes have failed. A node that is only busy makes a retry worthwhile, but an
- * unreachable address must not hide that the other nodes need an upgrade.
+ * unreachable address must not hide that the other addresses have the wrong port.
  */
 function relevanceOf(failure: Failure, node: Node): number {
   if (failure.grpc === 'UNIMPLEMENTED') return 1

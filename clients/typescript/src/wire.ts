@@ -4,7 +4,7 @@ import { status, type StatusObject } from '@grpc/grpc-js'
 import { fromJSON, loadSync, type MessageTypeDefinition, type MethodDefinition, type ServiceDefinition } from '@grpc/proto-loader'
 import type { Failure } from './errors.js'
 import { withHint } from './hints.js'
-import type { Decision, Meters, Methods, Status } from './messages.js'
+import type { Methods, Status } from './messages.js'
 
 const format = { longs: String, enums: String, defaults: true, arrays: true }
 const files = ['sluice/v1/rate_limiter.proto', 'sluice/v1/usage.proto', 'sluice/v1/liveness.proto', 'sluice/v1/topology.proto']
@@ -58,13 +58,6 @@ function causeOf(st: Status): Pick<Failure, 'info' | 'isRejection'> {
   }
   return { info: '' }
 }
-
-/** Reports whether a decision lacks the meters of its request. It is none then: an older node has made it, which counts no meters. */
-export function lacksMeters(request: { meters?: Meters }, decision: Decision | null | undefined): boolean {
-  return request.meters !== undefined && Object.keys(request.meters).some(name => !Object.hasOwn(decision?.meters ?? {}, name))
-}
-
-export const olderNode: Failure = { grpc: 'UNAVAILABLE', message: 'the node has an older version, which knows no meters: upgrade all nodes', info: '' }
 
 /** Returns the failure for an answer without what the API promises. */
 export function incomplete(method: keyof Methods): Failure {

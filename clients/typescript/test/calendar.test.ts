@@ -8,15 +8,15 @@ const dayMs = 86_400_000
 const end = new Date((Math.floor(Date.now() / dayMs) + 60) * dayMs) // too far for the API's milliseconds
 
 /** Returns a limiter that denies all calls by a month of tokens, for a key that also has 10 requests a minute. */
-function monthIsFull(reserved: number, requestsLeft = 9): FakeSluice {
+function monthIsFull(reserved: number, earlyRetryAfterMs?: number): FakeSluice {
   const waits = { resetAfterMs: 2 ** 32 - 1, retryAfterMs: 2 ** 32 - 1 }
   const endsUnix = String(end.getTime() / 1000)
   const denial = { ...waits, reason: 'REASON_RATE_LIMITED', exactness: 'EXACTNESS_EXACT', resetUnix: endsUnix, calendarReset: true }
   const month = { ...waits, limit: 100, used: 100, remaining: 0, perMs: 31 * dayMs, calendar: 'CALENDAR_MONTH', endsUnix }
   const sliding = { calendar: 'CALENDAR_UNSPECIFIED', endsUnix: '0', perMs: 60_000, resetAfterMs: 50_000 }
-  const minute = { ...sliding, limit: 10, used: 10 - requestsLeft, remaining: requestsLeft, retryAfterMs: requestsLeft ? undefined : 50_000 }
+  const minute = { ...sliding, limit: 10, used: 1, remaining: 9 }
   const meters = { tokens: { ...denial, limit: 100, remaining: 0, reserved, windows: [month] } }
-  const decision = { ...denial, limit: 10, remaining: requestsLeft, windows: [minute], meters, deniedBy: 'tokens' }
+  const decision = { ...denial, limit: 10, remaining: 9, windows: [minute], meters, deniedBy: 'tokens', deniedCalendar: 'CALENDAR_MONTH', earlyRetryAfterMs }
   const answer = { decisions: [decision], granted: false, results: [{ ...denial, granted: false, decision }] }
   return Object.assign(new FakeSluice(), { ask: async () => ({ answer }) })
 }
@@ -30,7 +30,7 @@ async function denialOf(limiter: FakeSluice): Promise<LimitReached> {
 
 test('a meter names its renewal', async () => {
   const { decision, message } = await denialOf(monthIsFull(0))
-  assert.ok(message.endsWith(`Not enough of the tokens allowance is left. It renews on ${end.toISOString().slice(0, 10)} at 00:00 UTC.`), message)
+  assert.ok(message.endsWith(`This API key has used up its monthly quota of tokens. It renews on ${end.toISOString().slice(0, 10)} at 00:00 UTC.`), message)
   assert.equal(decision.headers['X-RateLimit-Reset-Tokens'], String(end.getTime() / 1000))
   assert.ok(Date.now() + Number(decision.headers['Retry-After']) * 1000 >= end.getTime())
   const [month] = decision.meters.tokens!.windows
@@ -39,11 +39,9 @@ test('a meter names its renewal', async () => {
 })
 
 test('reservations do not use up a month', async () => {
-  for (const [requestsLeft, least, most] of [[9, 10_000, 20_000], [0, 50_000, 50_000]] as const) {
-    const { decision, message } = await denialOf(monthIsFull(100, requestsLeft))
-    assert.ok(decision.retryAfterMs! >= least && decision.retryAfterMs! <= most, String(decision.retryAfterMs))
-    assert.doesNotMatch(message, /renews/)
-  }
+  const { decision, message } = await denialOf(monthIsFull(100, 14_000))
+  assert.equal(decision.retryAfterMs, 14_000)
+  assert.doesNotMatch(message, /renews/)
 })
 
 test('limits cannot have calendar windows', async () => {

@@ -5,8 +5,9 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net'
 import { test, type TestContext } from 'node:test'
 import fastify from 'fastify'
-import { bearer, FakeSluice, limitErrors, LimitReached, rateLimit, type Decision, type Refusal } from '@overten/sluice'
+import { bearer, FakeSluice, limitErrors, LimitReached, limitUsage, rateLimit, type Decision, type Refusal } from '@overten/sluice'
 import * as plugin from '@overten/sluice/fastify'
+import { requestOf, responseTo } from './models.ts'
 import { load, Rig } from './virtual.ts'
 
 interface Response {
@@ -118,6 +119,18 @@ for (const { name, steps } of [...cases.several.map(c => ({ name: c.name, steps:
     }
   })
 }
+
+test('a remembered denial spares a reservation whose minimum fits', async t => {
+  const rig = new Rig(t)
+  await decide(rig, cases.outages.find(c => c.name === 'a month denies all that needs more tokens than are left')!.steps[0]!)
+  const passes = async (prompt: number) => {
+    const call = limitUsage(rig.limiter, responseTo(), { key: 'key', body: requestOf(prompt, 500) }, () => true)
+    const outcome = call.catch((error: unknown) => (error instanceof LimitReached ? false : assert.fail(String(error))))
+    await rig.clock.run(2000)
+    return outcome
+  }
+  assert.deepEqual([await passes(100), await passes(101)], [true, false])
+})
 
 test('decisions', async t => {
   t.mock.method(Date, 'now', () => cases.now * 1000)

@@ -144,26 +144,6 @@ async function serveNode(t: TestContext, answers: Record<string, (request: Recei
   return `127.0.0.1:${port}`
 }
 
-test('the answer of an older node is no decision, and its lease is freed', async t => {
-  const decision = { allowed: true, limit: 10, remaining: 9, exactness: 'EXACTNESS_EXACT' }
-  const released: string[] = []
-  const target = await serveNode(t, {
-    Check: () => ({ decision }),
-    CheckAll: () => ({ allowed: true, decisions: [decision, decision] }),
-    Acquire: () => ({ granted: true, leaseId: 'lease', expiresInMs: 30_000, exactness: 'EXACTNESS_EXACT', decision }),
-    Release: ({ leaseId, cost }) => (released.push(`${leaseId} ${cost}`), { released: true }),
-  })
-  const [closed, open] = [await connect(t, target), await connect(t, target, { fail: 'open' })]
-  const meters = { tokens: 1 }
-  const older = { name: 'Undecided', message: /upgrade all nodes/ }
-  await assert.rejects(closed.check('a', { meters }), older)
-  await assert.rejects(closed.check('a', { also: [{ key: 'b', meters }] }), older)
-  await assert.rejects(closed.acquire('a', { meters }), older)
-  assert.equal((await open.check('a', { meters })).decided, false)
-  await closed.close()
-  assert.deepEqual(released, ['lease 0'])
-})
-
 test('the meters of a run whose answer was lost are given back', async t => {
   const released: Meters[] = []
   const lease = { granted: true, leaseId: 'lease', expiresInMs: 1000, exactness: 'EXACTNESS_EXACT' }

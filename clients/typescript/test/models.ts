@@ -7,7 +7,7 @@ import { FakeSluice, type Sluice } from '@overten/sluice'
 interface Cases {
   requests: { name: string; path: string; body: unknown; max_answer_reservation?: number; deferred?: boolean; prompt: number; answers: number }[]
   responses: { name: string; request?: object; json?: object; events?: unknown[]; raw?: string; broken?: boolean; tokens: number | null }[]
-  reservations: { name: string; prompt: number; answers: number; limit: number; used: number; reserved: number; asks: number[]; granted: boolean }[]
+  reservations: { name: string; prompt: number; answers: number; limit: number; used: number; reserved: number; fitted: number; granted: boolean }[]
 }
 
 export const cases = JSON.parse(readFileSync('usage-cases.json', 'utf8').replace(/<(\d+)>/g, (_, n: string) => 'x'.repeat(Number(n)))) as Cases

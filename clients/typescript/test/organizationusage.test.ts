@@ -18,7 +18,7 @@ const echo: Reaction = organizations => ({
     tier === 'gold' ? { error: { code: 3, message: `/organizations/${i}/tier: is unknown` } } : { usage: { name: id, exactness: 'EXACTNESS_EXACT' } },
   ),
 })
-const old: Reaction = () => ({ code: status.UNIMPLEMENTED, details: 'unknown service sluice.v1.UsageService' })
+const wrongPort: Reaction = () => ({ code: status.UNIMPLEMENTED, details: 'unknown service sluice.v1.UsageService' })
 const unavailable: Reaction = () => ({ code: status.UNAVAILABLE, details: 'the node is busy' })
 const cutOff: Reaction = organizations => ({ results: organizations.map(() => ({ error: { code: 14, message: 'no holder' } })) })
 
@@ -113,7 +113,7 @@ test('usage splits long lists', async t => {
   assert.equal(results[2100]!.error!.message, '/organizations/2100/tier: is unknown')
 })
 
-for (const [name, reaction] of Object.entries({ old, unavailable, cutOff })) {
+for (const [name, reaction] of Object.entries({ wrongPort, unavailable, cutOff })) {
   test(`usage tries other nodes, and stays with the one that responds: ${name}`, async t => {
     const { limiter, requests } = await scripted(t, [reaction, reaction])
     assert.ok((await limiter.usage(ids(3000))).every(r => r.usage))
@@ -127,8 +127,8 @@ test('usage never fails open', async t => {
   const { limiter } = await scripted(t, reactions, [`127.0.0.1:${await freePort()}`])
   const cases: [Reaction[], object][] = [
     [[unavailable, unavailable, unavailable], { name: 'Undecided' }],
-    [[old, old, old], { name: 'SluiceError', message: /upgrade the nodes/ }],
-    [[old, unavailable, old], { name: 'Undecided' }],
+    [[wrongPort, wrongPort, wrongPort], { name: 'SluiceError', message: /wrong port/ }],
+    [[wrongPort, unavailable, wrongPort], { name: 'Undecided' }],
     [[echo, () => ({ code: status.UNAUTHENTICATED })], { grpc: 'UNAUTHENTICATED' }],
     [ids(3).map(() => () => ({ results: [] })), { message: /incomplete/ }],
   ]

@@ -81,7 +81,7 @@ export class PlayedNode {
 /** Node i leads partition i. Keys that begin with new, invalid, undecided or rejected get such results. */
 export class PlayedCluster {
   readonly nodes = [0, 1, 2].map(i => new PlayedNode(`node-${i}`, this))
-  readonly topology = { viewId: 1, routingKey: Buffer.alloc(16), holders: [1, 2, 3], apiRevision: 1, nodes: [] as { name: string; address: string; setAside?: boolean }[] }
+  readonly topology = { viewId: 1, routingKey: Buffer.alloc(16), holders: [1, 2, 3], nodes: [] as { name: string; address: string; setAside?: boolean }[] }
   /** Emit `change` to send the topology again, and `go` to release the held keys. */
   readonly events = new EventEmitter().setMaxListeners(0)
   readonly held = new Set<string>()
@@ -104,7 +104,7 @@ export class PlayedCluster {
       const keys = reached.map(partition => this.keysOf(partition, 3, 'probe'))
       this.forget()
       await Promise.all(keys.flat().map(key => limiter.check(key)))
-      const isShared = (messages: string[][]) => this.topology.apiRevision === 0 || messages.some(message => message.length > 1)
+      const isShared = (messages: string[][]) => messages.some(message => message.length > 1)
       return reached.every((partition, i) => keys[i]!.every(key => this.nodes[partition]!.keys.includes(key)) && isShared(this.nodes[partition]!.messages))
     })
     this.forget()

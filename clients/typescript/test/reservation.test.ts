@@ -22,14 +22,15 @@ async function denialOf(call: Promise<unknown>): Promise<LimitReached> {
 
 test('the shared cases of requests', async () => {
   for (const c of cases.requests) {
-    // A limit of 1 leaves nothing for the answers, so the last amount is the prompt.
+    // A full meter leaves nothing for the answers, so the denial is about the prompt.
     const limiter = fake(1)
+    await limiter.require('key', { meters: { tokens: 1 } })
     const asks = recordAsks(limiter)
     const options = { key: 'key', body: c.body, maxAnswerReservation: c.max_answer_reservation }
     const error = await begin(limiter, options, 0, `${c.path}?a=/b`).then(() => undefined, (error: LimitReached) => error)
     assert.equal(error?.status === 400, c.deferred ?? false, c.name)
     if (c.deferred) assert.deepEqual(asks, [], c.name)
-    else assert.deepEqual([asks[0], asks.at(-1)], [Math.min(c.prompt + c.answers, 1e9), Math.max(c.prompt, 1)], c.name)
+    else assert.deepEqual([asks, error?.decision.meters.tokens?.fitted], [[Math.min(c.prompt + c.answers, 1e9)], Math.max(c.prompt, 1)], c.name)
   }
 })
 
@@ -119,11 +120,10 @@ for (const kind of ['a node', 'the fake']) {
         const call = begin(limiter, { key, body: requestOf(c.prompt, c.answers) }, 0, c.answers > 0 ? '/' : '/embeddings')
         const denial = await call.then(() => undefined, (error: unknown) => (error instanceof LimitReached ? error : assert.fail(String(error))))
         const granted = !denial
-        // A node chooses the amount itself. The fake doesn't, like a node of 0.3.0.
-        assert.deepEqual([asks, granted], [node ? c.asks.slice(0, 1) : c.asks, c.granted], c.name)
+        assert.deepEqual([asks, granted], [[Math.max(c.prompt + c.answers, 1)], c.granted], c.name)
         const { meters } = denial?.decision ?? (await limiter.check(key, { cost: 0, meters: { tokens: 0 } }))
-        if (granted) assert.equal(meters.tokens?.remaining, limit - c.used - c.asks.at(-1)!, c.name)
-        else assert.equal(meters.tokens?.fitted, node && c.asks.at(-1), c.name)
+        if (granted) assert.equal(meters.tokens?.remaining, limit - c.used - c.fitted, c.name)
+        else assert.equal(meters.tokens?.fitted, c.fitted, c.name)
         assert.equal(await requestsLeft(key), granted ? 99 : 100, c.name)
       }
     })
@@ -151,7 +151,7 @@ for (const kind of ['a node', 'the fake']) {
       assert.deepEqual(await all(), [49_042, 42, 7])
     })
 
-    await t.test('a lease that is given back leaves nothing counted', async () => {
+    await t.test('other meters and costs are counted once', async () => {
       const also = [{ key: 'own', cost: 5, meters: { tokens: 7, images: 2 } }]
       await Array.fromAsync(await begin(limiter, { key: 'back', cost: 0, meters: { images: 1 }, also, body: requestOf(900, 32_000) }))
       const images = async (key: string) => (await limiter.check(key, { cost: 0, meters: { images: 0 } })).meters.images!.remaining

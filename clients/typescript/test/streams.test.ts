@@ -72,16 +72,6 @@ test('a key that may count for an organization is sent alone until its leader is
   for (const i of [0, 2]) assert.ok(played.nodes[i]!.messages.some(message => message.length > 1))
 })
 
-test('with older nodes, only the checks of one key share a message', async t => {
-  const played = await PlayedCluster.start(t)
-  played.topology.apiRevision = 0
-  const limiter = await played.connect(t)
-  const [one, other] = played.keysOf(1, 2)
-  await checkAll(limiter, Array.from({ length: 40 }, (_, i) => (i % 2 ? one! : other!)))
-  assert.deepEqual(new Set(messageOf(played, one)), new Set([one]))
-  assert.ok(messageOf(played, one)!.length > 1)
-})
-
 for (const [refusal, streams] of [[grpc.status.UNIMPLEMENTED, 1], [grpc.status.UNAUTHENTICATED, 2]] as const) {
   test(`after a stream ends with ${grpc.status[refusal]}, its checks get calls of their own`, async t => {
     const played = await PlayedCluster.start(t)

@@ -117,7 +117,7 @@ class PlayedNode {
   isServing = true
   misses = 0
   pings = 0
-  /** The response to a ping, which takes a millisecond. `unimplemented` is that of 0.3.0. */
+  /** The response to a ping, which takes a millisecond. `unimplemented` comes from a proxy without the service. */
   pong: 'yes' | 'no' | 'unimplemented' | 'silence' = 'silence'
   private readonly pending: Set<Received>
 

@@ -55,10 +55,8 @@ def add_to_batch(burst: Burst, nodes: Nodes, check: Batchable) -> None:
 def _group_of(nodes: Nodes, check: Batchable) -> Hashable:
     """Returns the number of the key's leader if that is known, and otherwise the key."""
     cluster, route = nodes.members.cluster, check.route
-    # Older nodes correct no route, and would make a batch wait for the lookup of one key.
-    if route is not None and route.is_known and cluster.is_upgraded:
-        if number := cluster.leader_number(route.partition):
-            return number
+    if route is not None and route.is_known and (number := cluster.leader_number(route.partition)):
+        return number
     return check.requests[0].key, check.requests[0].tier
 
 

@@ -52,7 +52,7 @@ def _run(check: Check) -> Any:
     engine, nodes = check.engine, check.engine.nodes
     check.prepare()
     # Under gevent, each blocking call would take one of the threads that do the application's DNS lookups.
-    if nodes.members.cluster.is_upgraded and not engine.uses_gevent:
+    if nodes.members.cluster.routes is not None and not engine.uses_gevent:
         node = nodes.pick((), None if check.route is None else check.route.partition)
         if node is not None and node.is_quick and engine.queues.enter(check.keys, check):
             return _try(check, node)

@@ -5,7 +5,7 @@ import time
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from .errors import SluiceError, undecided
+from .errors import SluiceError
 from .outcome import Decision as Decision
 from .outcome import Meter as Meter
 from .outcome import Refill as Refill
@@ -124,12 +124,6 @@ def check_meters(pointer: str, meters: Meters | None) -> dict[str, int]:
             raise SluiceError(f"{pointer}: no meter can have the name requests: use cost", "validation_error")
         check_cost(f"{pointer}/{name}", units)
     return dict(meters)
-
-
-def require_meters(asked: Iterable[Meters], answers: Iterable[pb.Decision]) -> None:
-    """Raises Undecided if an answer lacks a meter that its request named. An older node ignores meters."""
-    if any(name not in answer.meters for meters, answer in zip(asked, answers) for name in meters):
-        raise undecided("the node is of an older version, which ignores meters: upgrade all nodes")
 
 
 def check_text(pointer: str, text: str, most: int) -> None:

@@ -18,7 +18,7 @@ from collections import OrderedDict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
-from .decision import Decision, Meter, Window, together
+from .decision import Decision, Meter, Meters, Window, together
 from .v1 import rate_limiter_pb2 as pb
 
 MAX_DENIED_KEYS = 10_000
@@ -26,10 +26,6 @@ _MAX_LIMITS = 8  # of one key
 
 #: The name of a tier's request windows, which no meter can have.
 REQUESTS = "requests"
-
-
-# The provisional wait, in seconds. Nodes of 0.2.0 send it without the full wait, just after a call about several keys.
-_PROVISIONAL_WAIT = 0.25
 
 
 @dataclass(frozen=True)
@@ -40,10 +36,7 @@ class _Shortage:
     wait: float
     reset_at: int | None = None  # the end of the wait in Unix seconds, if a window's period ends then
     reset_offset: int | None = None
-    calendar: str = ""  # the kind of that window, if the node names it in its denials
-    # Marks the wait after a request that took the last unit. It denies nothing until a denial confirms it that has only
-    # the provisional wait. Without it, the real wait would be unknown in an outage that follows.
-    dormant: bool = False
+    calendar: str = ""  # the kind of that window, if it is a calendar window
 
 
 @dataclass(frozen=True)
@@ -64,10 +57,10 @@ class _Denial:
     @property
     def place(self) -> tuple[object, ...]:
         """Is equal for denials that replace each other. A short wait must not replace that of a calendar window."""
-        return self.tier, self.limit, self.shortage.reset_at, self.shortage.dormant
+        return self.tier, self.limit, self.shortage.reset_at
 
     def applies(self, units: int, now: float) -> bool:
-        return not self.shortage.dormant and units >= self.shortage.units and now < self.asked_at + self.shortage.wait
+        return units >= self.shortage.units and now < self.asked_at + self.shortage.wait
 
     def at(self, now: float) -> Meter:
         """Returns the numbers of the limit, with the waits that are left."""
@@ -94,7 +87,7 @@ class Denials:
 
     def note(self, requests: Sequence[pb.CheckRequest], decision: Decision, asked_at: float, now: float) -> None:
         """Takes in a node's decision about a call that began at `asked_at`."""
-        if decision.allowed and decision.remaining > 0 and not self._keys:
+        if decision.allowed and not self._keys:
             return
         for request, own in zip(requests, decision.each or (decision,)):
             key, tier = self.hash(request.key), request.tier
@@ -105,12 +98,13 @@ class Denials:
                 self._drop(key, tier, name, room, asked_at)
                 for shortage in _shortages(own, state, units):
                     self._store(key, _Denial(tier, name, shortage, state, own.exactness, own.subject, asked_at, now))
-            if own.reason == "rate_limited" and own.remaining == 0 and own.retry_after == _PROVISIONAL_WAIT:
-                self._confirm(key, tier)
 
-    def find(self, requests: Sequence[pb.CheckRequest], now: float) -> Decision | None:
-        """Returns the denial of a call, if one of its keys is known to have nothing left."""
-        each = [self._find(request, now) for request in requests]
+    def find(self, requests: Sequence[pb.CheckRequest], now: float, minimums: Sequence[Meters] = ()) -> Decision | None:
+        """Returns the denial of a call, if one of its keys is known to have nothing left.
+
+        `minimums` has the least that each key would reserve of its meters, if a node may choose the amounts.
+        """
+        each = [self._find(request, now, minimums[i] if minimums else {}) for i, request in enumerate(requests)]
         waits = [own.retry_after for own in each if own.retry_after is not None]
         if not waits:
             return None
@@ -122,10 +116,12 @@ class Denials:
             if key in self._keys:
                 self._keys[key] = [d for d in self._keys[key] if names is not None and d.limit not in names]
 
-    def _find(self, request: pb.CheckRequest, now: float) -> Decision:
+    def _find(self, request: pb.CheckRequest, now: float, minimums: Meters) -> Decision:
         key, needs = self.hash(request.key), _needs(request)
         with self._lock:
             known = [d for d in self._keys.get(key, ()) if d.tier == request.tier]
+        # If the minimum fits, a node would reserve what is left.
+        known = [d for d in known if d.limit not in minimums or d.state.remaining < max(minimums[d.limit], 1)]
         known.sort(key=lambda d: d.answered_at + d.shortage.wait)  # so that each limit's longest wait stays
         found = {d.limit: d for d in known if d.applies(needs.get(d.limit, 0), now)}
         if not found:
@@ -161,13 +157,6 @@ class Denials:
             if len(self._keys) > self._capacity:
                 self._keys.popitem(last=False)
 
-    def _confirm(self, key: bytes, tier: str) -> None:
-        """Turns the dormant denial of a key into a real one."""
-        with self._lock:
-            dormant = [d for d in self._keys.get(key, ()) if d.tier == tier and d.shortage.dormant]
-        for denial in dormant:
-            self._store(key, replace(denial, shortage=replace(denial.shortage, dormant=False)))
-
     def _drop(self, key: bytes, tier: str, limit: str, room: float, asked_at: float) -> None:
         """Drops the denials of up to `room` units, except those newer than the call: responses can overtake others."""
         with self._lock:
@@ -192,8 +181,6 @@ def _needs(request: pb.CheckRequest) -> dict[str, int]:
 
 def _shortages(decision: Decision, state: Decision | Meter, units: int) -> Iterator[_Shortage]:
     """Yields what a decision says about one of its limits, of which the call needed so many units."""
-    if decision.allowed and state is decision and state.remaining == 0 and state.reset > 0:
-        yield _Shortage(1, state.reset, state.reset_at, state.reset_offset, dormant=True)
     if decision.reason != "rate_limited" or state.limit == 0:
         return
     reserved = state.reserved if isinstance(state, Meter) else 0
@@ -201,10 +188,9 @@ def _shortages(decision: Decision, state: Decision | Meter, units: int) -> Itera
         if reserved and not (w.ends_at and w.ends_at == state.reset_at and w.used >= w.limit + reserved):
             continue
         if w.remaining == 0 or (w.calendar or w.fixed) and w.retry_after:
-            is_named = decision.denied_calendar or w.ends_offset is not None
-            yield _Shortage(w.remaining + 1, w.reset, w.ends_at, w.ends_offset, w.calendar if is_named else "")
+            yield _Shortage(w.remaining + 1, w.reset, w.ends_at, w.ends_offset, w.calendar)
     wait = state.full_retry_after or state.retry_after
-    if state.windows or reserved or not wait or wait == _PROVISIONAL_WAIT:
+    if state.windows or reserved or not wait:
         return
     if state.reset_at:
         yield _Shortage(state.remaining + 1, wait, state.reset_at, state.reset_offset, decision.denied_calendar)

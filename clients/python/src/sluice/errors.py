@@ -127,7 +127,6 @@ _HINTS = {
     "Expected SETTINGS frame as the first frame": _NOT_GRPC,
     "Received http2 header with status: 404": _NOT_GRPC,
     "unknown service sluice.v1.": "this address is not a node's gRPC port, which is 7070 by default",
-    "unknown method ": "the node runs an older version that doesn't support this call: upgrade all nodes",
     "WRONG_VERSION_NUMBER": "the port speaks plain text: leave out tls=, or use the port that has TLS",
     "CERTIFICATE_VERIFY_FAILED": "pass the CA that signed the node's certificate as TLS(ca=...)",
     "Hostname Verification Check failed": "connect with a host name that is in the certificate, or set TLS(name=...)",

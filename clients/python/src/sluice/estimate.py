@@ -52,15 +52,10 @@ class Need:
     prompt: int  # is always reserved in full
     answers: int  # is reserved as far as the limit allows; it includes any guess about the prompt
 
-    def under(self, limit: int) -> int:
-        """Returns the tokens to reserve if the meter's smallest limit is `limit`, or 0 for unknown.
-
-        The answers get half of the limit at most. A request that needs more would starve while the key's smaller
-        requests keep the window from emptying.
-        """
-        if not limit:
-            return max(min(self.prompt + self.answers, MAX_COST), 1)
-        return max(min(self.prompt + min(self.answers, limit // 2), limit), self.prompt, 1)
+    @property
+    def total(self) -> int:
+        """The tokens to ask for. A node may reserve fewer, but not fewer than the prompt."""
+        return max(min(self.prompt + self.answers, MAX_COST), 1)
 
 
 class ModelRequest:

@@ -2,7 +2,8 @@
 
 import threading
 from collections import Counter, defaultdict
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
+from copy import copy
 from datetime import UTC, datetime, timedelta
 from typing import Any, Literal
 
@@ -17,6 +18,7 @@ from .v1 import rate_limiter_pb2 as pb
 _TARGET = "127.0.0.1:0"  # nothing connects to it
 _TIMEOUT = 5.0  # tests may be slow, and nothing here is
 _DENIED_KEYS = 0  # what a test sees in an outage must not depend on its earlier calls
+_EARLY_RETRY_MS = 15_000  # a node chooses 10 to 20 s at random
 
 
 class _Limiter(Credentials):
@@ -55,48 +57,70 @@ class _Limiter(Credentials):
     def unary_stream(self, path: str, **_: object) -> Any:
         return lambda request, **_: None  # there is no topology to follow
 
-    def _decide(self, check: pb.CheckRequest) -> pb.Decision:
+    def _decide(self, check: pb.CheckRequest, minimums: Mapping[str, int]) -> pb.Decision:
         key, cost = check.key, check.cost
         limit = 1_000_000_000 if self._limit is None else self._limit
         remaining = max(0, limit - self.used[key])
         decision = pb.Decision(limit=limit, remaining=remaining, exactness=pb.EXACTNESS_EXACT)
         denials = ["requests"] if key in self.denied or remaining < (cost if check.meters else max(cost, 1)) else []
+        only_reserved = not denials  # whether the request would pass without the estimates of other requests
         for name, units in sorted(check.meters.items()):
+            least = min(minimums.get(name, units), units)
             meter = decision.meters[name]
-            meter.limit = self._meters.get(name, 0)
-            meter.remaining = max(0, meter.limit - self.metered[name][key])
-            if name in self._meters and meter.remaining < max(units, 1):
-                meter.reason, meter.retry_after_ms, meter.reset_after_ms = pb.REASON_RATE_LIMITED, 60_000, 60_000
-                meter.reserved = sum(run.meters.get(name, 0) for run in self._leases.values() if run.key == key)
-                meter.windows.add(
-                    limit=meter.limit, per_ms=60_000, used=self.metered[name][key], remaining=meter.remaining
-                )
+            meter.CopyFrom(self._meter_state(key, name, units, least if name in minimums else None))
+            if meter.reason:
                 denials.append(name)
+                only_reserved &= self.metered[name][key] - meter.reserved + max(least, 1) <= meter.limit
         if denials:
             decision.denied_by = denials[0] if check.meters else ""
             decision.reason = pb.REASON_RATE_LIMITED
             decision.retry_after_ms = decision.reset_after_ms = round(self.denied.get(key, 60.0) * 1000)
             decision.remaining = 0 if key in self.denied else remaining
+            if only_reserved:
+                decision.early_retry_after_ms = _EARLY_RETRY_MS
         else:
             decision.allowed = True
             decision.remaining -= cost
             for name in self._meters.keys() & check.meters.keys():
-                decision.meters[name].remaining -= check.meters[name]
+                decision.meters[name].remaining -= decision.meters[name].fitted or check.meters[name]
         return decision
+
+    def _meter_state(self, key: str, name: str, units: int, minimum: int | None) -> pb.MeterState:
+        """Returns a meter's response to a request for so many units. With a minimum, it may choose fewer."""
+        if name not in self._meters:
+            return pb.MeterState()
+        limit, used = self._meters[name], self.metered[name][key]
+        meter = pb.MeterState(limit=limit, remaining=max(0, limit - used))
+        reserved = sum(_estimate_of(run, name) for run in self._leases.values() if run.key == key)
+        if minimum is not None and units:  # the rule of AcquireRequest.min_meters
+            most = min(units, minimum + limit // 2, limit if reserved else meter.remaining)
+            units = meter.fitted = max(most, minimum, 1)
+        if meter.remaining < max(units, 1):
+            meter.reason, meter.retry_after_ms, meter.reset_after_ms = pb.REASON_RATE_LIMITED, 60_000, 60_000
+            meter.reserved = reserved
+            meter.windows.add(limit=limit, per_ms=60_000, used=used, remaining=meter.remaining)
+        return meter
+
+    def _decide_all(self, checks: Sequence[tuple[pb.CheckRequest, Mapping[str, int]]]) -> pb.CheckAllResponse:
+        """Counts all checks or none. Each comes with the minimums of its meters."""
+        decisions = [self._decide(check, minimums) for check, minimums in checks]
+        denials = [decision for decision in decisions if not decision.allowed]
+        if denials:
+            if not all(denial.early_retry_after_ms for denial in denials):
+                for denial in denials:
+                    denial.ClearField("early_retry_after_ms")
+            return pb.CheckAllResponse(decisions=decisions, retry_after_ms=max(d.retry_after_ms for d in denials))
+        for (check, _), decision in zip(checks, decisions):
+            self.used[check.key] += check.cost
+            for name, units in check.meters.items():
+                self.metered[name][check.key] += decision.meters[name].fitted or units
+        return pb.CheckAllResponse(allowed=True, decisions=decisions)
 
     def _check(self, request: pb.CheckRequest) -> pb.CheckResponse:
         return pb.CheckResponse(decision=self._checkall(pb.CheckAllRequest(checks=[request])).decisions[0])
 
     def _checkall(self, request: pb.CheckAllRequest) -> pb.CheckAllResponse:
-        decisions = [self._decide(check) for check in request.checks]
-        allowed = all(decision.allowed for decision in decisions)
-        if allowed:
-            self.used.update({check.key: check.cost for check in request.checks})
-            for check in request.checks:
-                for name, units in check.meters.items():
-                    self.metered[name][check.key] += units
-        waits = [decision.retry_after_ms for decision in decisions if not decision.allowed]
-        return pb.CheckAllResponse(allowed=allowed, decisions=decisions, retry_after_ms=max(waits, default=None))
+        return self._decide_all([(check, {}) for check in request.checks])
 
     def _ping(self, request: liveness_pb2.PingRequest) -> liveness_pb2.PingResponse:
         return liveness_pb2.PingResponse()
@@ -110,7 +134,7 @@ class _Limiter(Credentials):
     def _acquireall(self, request: pb.AcquireAllRequest) -> pb.AcquireAllResponse:
         checks = [pb.CheckRequest(key=run.key, cost=run.request_cost, meters=run.meters) for run in request.runs]
         if any(run.HasField("request_cost") or run.meters or run.key in self.denied for run in request.runs):
-            answer = self._checkall(pb.CheckAllRequest(checks=checks))
+            answer = self._decide_all([(check, run.min_meters) for check, run in zip(checks, request.runs)])
         else:
             answer = pb.CheckAllResponse(allowed=True, decisions=[pb.Decision(allowed=True) for _ in checks])
         results = []
@@ -119,7 +143,8 @@ class _Limiter(Credentials):
             if answer.allowed:
                 self._granted += 1
                 result.lease_id, result.expires_in_ms = f"lease-{self._granted}", run.ttl_ms
-                self._leases[result.lease_id] = run
+                lease = self._leases[result.lease_id] = copy(run)
+                lease.meters.update({name: meter.fitted for name, meter in decision.meters.items() if meter.fitted})
             elif not decision.allowed:
                 result.reason, result.retry_after_ms = decision.reason, decision.retry_after_ms
             results.append(result)
@@ -160,6 +185,11 @@ class _Limiter(Credentials):
             runs_in_use=sum(run.key == key and not run.without_slot for run in self._leases.values()),
             exactness=pb.EXACTNESS_EXACT,
         )
+
+
+def _estimate_of(run: pb.AcquireRequest, meter: str) -> int:
+    """Returns the units of a meter that a run has reserved, or 0 if they are a fixed price."""
+    return run.meters.get(meter, 0) if not run.HasField("estimates") or meter in run.estimates.names else 0
 
 
 def _month(used: int, limit: int | None) -> usage_pb2.WindowUsage:

@@ -28,8 +28,8 @@ class _Lease:
     def paired_lease_id(self) -> str:
         """One lease ID for the leases of the key and its organization, which every client and the HTTP API accept.
 
-        Empty if `also` names no organization, if the two have different costs, and with nodes of 0.2.0. Call `detach`
-        before you hand it to a worker, or the leases end with this block.
+        Empty if `also` names no organization, or if the two have different costs. Call `detach` before you hand it to a
+        worker, or the leases end with this block.
         """
         return next((slot.paired_id for slot in self._slots if slot.paired_id), "")
 

@@ -13,17 +13,7 @@ from .batch import Batchable, add_to_batch
 from .burst import Burst, current_burst
 from .call import Call
 from .credentials import is_request_id
-from .decision import (
-    Decision,
-    Key,
-    Meters,
-    check_requests,
-    check_text,
-    read_decision,
-    read_grant,
-    require_meters,
-    together,
-)
+from .decision import Decision, Key, Meters, check_requests, check_text, read_decision, read_grant, together
 from .engine import Engine
 from .errors import SluiceError, incomplete
 from .leases import Slot, milliseconds
@@ -175,8 +165,6 @@ class Check(LimiterJob):
             decision = answer.decision
             if not decision.exactness:
                 raise incomplete("Check")
-            if requests[0].meters:
-                require_meters([requests[0].meters], [decision])
             if self.route is not None:
                 self.route.learn(decision)
             return self._note(read_decision(decision))
@@ -184,7 +172,6 @@ class Check(LimiterJob):
             raise incomplete("CheckAll")
         if self.route is not None:
             self.route.learn(answer.decisions[0])
-        require_meters((request.meters for request in requests), answer.decisions)
         return self._note(together([read_decision(d) for d in answer.decisions], answer.allowed, _wait(answer)))
 
 
@@ -282,7 +269,7 @@ class Acquisition(LimiterJob):
         return super().signature(), self._run.slot, self._run.run_id, self._run.already_counted, minimums
 
     def remembered(self) -> Decision | None:
-        return None if self._is_slot_only else super().remembered()
+        return None if self._is_slot_only else self.engine.denials.find(self.requests, time.monotonic(), self._minimums)
 
     def _note(self, decision: Decision) -> Decision:
         return decision if self._is_slot_only and decision.allowed else super()._note(decision)

@@ -15,7 +15,7 @@ from typing import Any
 from .background import Background
 from .call import Call
 from .deadline import MAX_EXTENDED, Deadline
-from .decision import Key, check_text, require_meters
+from .decision import Key, check_text
 from .denials import Denials
 from .errors import AlreadyRunning, Overloaded, SluiceError, Undecided, from_status, incomplete, undecided
 from .host import rng
@@ -136,11 +136,10 @@ class Leases:
     ) -> tuple[Any, list[Slot]]:
         """Returns the answer, and a slot for each run if they were granted. `keys` has the key of each run.
 
-        The answer is an AcquireResponse for a single run with a slot, else an AcquireAllResponse. If it is lost, the
+        The answer is an AcquireResponse for a single run, else an AcquireAllResponse. If it is lost, the
         run's cost is given back, unless `may_run` reports that the client fails open and lets the request run.
         """
-        # Older nodes refuse AcquireAll, and with Acquire they would take a slot for a reservation.
-        single = len(runs) == 1 and not runs[0].without_slot
+        single = len(runs) == 1
         call = None
         resumed: _Orphan | None = None  # the call that this one takes over from, because its response was lost
         route = self._nodes.route(runs[0].key, runs[0].tier)
@@ -185,16 +184,12 @@ class Leases:
                 slot.partition = result.partition
             elif route is not None:  # the node that was called leads them all
                 slot.partition = route.partition
-        try:
-            if answer.granted and any(result.joined for result in results):
-                raise AlreadyRunning("/run_id: the run is going on already", "conflict", "ALREADY_EXISTS")
-            require_meters((run.meters for run in runs), (result.decision for result in results))
-        except SluiceError:
+        if answer.granted and any(result.joined for result in results):
             for slot in slots:
                 slot.set_unused()
             unused = [slot for slot, result in zip(slots, results) if not result.joined]
             await self._release_all(unused, deadline.left(time.monotonic()))
-            raise
+            raise AlreadyRunning("/run_id: the run is going on already", "conflict", "ALREADY_EXISTS")
         for slot in slots:
             self._keep(slot)
         return answer, slots
@@ -363,7 +358,7 @@ class Leases:
         again = pb.AcquireRequest()
         again.CopyFrom(run)
         again.seek_lost_lease = True
-        again.ttl_ms = 1000  # in case there is no slot yet; nodes of 0.3.0 also recognize the call by it
+        again.ttl_ms = 1000  # in case there is no slot yet
         again.ClearField("request_cost")
         again.ClearField("meters")
         again.ClearField("min_meters")
@@ -422,7 +417,7 @@ _GROUPS = ((False, False), (True, False), (False, True), (True, True))
 
 
 def _format_detached(slots: list[Slot]) -> str:
-    """Joins the lease ids by commas, and their groups by two commas, which older workers skip."""
+    """Joins the lease ids by commas, and their groups by two commas."""
     slots = _with_pair(slots)
     groups = (",".join(s.lease_id for s in slots if s.group == group) for group in _GROUPS)
     return ",,".join(groups).rstrip(",")

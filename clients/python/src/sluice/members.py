@@ -46,8 +46,6 @@ class Cluster:
     leader_numbers: Sequence[int] = ()
     #: By these numbers. None: the client can't reach that member.
     by_number: Sequence[Node | None] = (None,)
-    #: Whether all nodes that the client knows of run 0.4.0 or later.
-    is_upgraded: bool = False
 
     def leader_number(self, partition: int | None) -> int:
         return 0 if partition is None or partition >= len(self.leader_numbers) else self.leader_numbers[partition]
@@ -161,7 +159,7 @@ class Members:
         topology = self._topology
         if self._target_only or topology is None or len(topology.nodes) == 1:
             return []
-        if topology.HasField("requires_tls") and topology.requires_tls != (self._credentials.tls is not None):
+        if topology.requires_tls != (self._credentials.tls is not None):
             return []  # the target is a proxy that adds or removes TLS
         # A target with several addresses lists nodes, perhaps by the only names that their certificates have.
         is_list = len({seed.node.address for seed in self._seeds}) > 1
@@ -234,7 +232,6 @@ def _cluster_of(
         routes=routes,
         leader_numbers=list(topology.holders),
         by_number=by_number,
-        is_upgraded=all(own.api_revision >= 1 for own in trusted.values()),
     )
 
 

@@ -111,15 +111,15 @@ class Decision:
     denied_by: str = ""
     #: If `reset` ends with a period of a calendar window or a fixed window: that time, in Unix seconds.
     reset_at: int | None = None
-    #: Whose limit or status denied the request: "key" or "organization". Empty if it was allowed, if a limit denied a
-    #: key that has no organization, and from nodes of 0.2.0.
+    #: Whose limit or status denied the request: "key" or "organization". Empty if it was allowed, or if a limit denied
+    #: a key that has no organization.
     subject: str = ""
-    #: calendar_day or calendar_month, if the request must wait for the end of such a window. Empty from nodes of 0.2.0.
+    #: calendar_day or calendar_month, if the request must wait for the end of such a window.
     denied_calendar: str = ""
     #: Set if `retry_after` is provisional, because the units in the way belong to a call that another node may still
     #: deny. This is the wait if they stay counted.
     full_retry_after: float | None = None
-    #: Set if the request is allowed only because a tier is a dry run (shadow: true). Nodes of 0.2.0 never set it.
+    #: Set if the request is allowed only because a tier is a dry run (shadow: true).
     would_deny: WouldDeny | None = None
     #: A shorter wait than `retry_after` that is worth trying, and the one that `headers` has. It is set if the long
     #: wait is due only to the estimates of open reservations, most of which come back soon.

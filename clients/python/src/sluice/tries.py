@@ -19,7 +19,6 @@ from .v1 import rate_limiter_pb2 as pb
 
 # How long a node may be silent before another is asked too: a third of the time left, within these bounds. A node that
 # answers other calls meanwhile has the longer time: it is probably waiting for the key's leader, as another node would.
-# Also, nodes of 0.3.0 ignore the idempotency key and count both tries.
 MIN_SILENCE = 0.04
 MAX_SILENCE = 0.5
 # A process that is always busy must leave a frozen node too. Once the timer of DelayMonitor has run this often, gRPC's
@@ -30,7 +29,7 @@ MIN_ALARM = 0.001
 # Metadata with the milliseconds until the call gives up, if that is before gRPC's deadline.
 _TIMEOUT = "x-sluice-timeout-ms"
 # Metadata with the milliseconds until the call gives up or asks another node. A node stops waiting for a key lookup
-# before then. Otherwise a new key could pass by fail-open, or be counted twice by nodes of 0.3.0.
+# before then. Otherwise a new key could pass by fail-open.
 _PATIENCE = "x-sluice-patience-ms"
 
 

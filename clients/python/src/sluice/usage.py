@@ -35,7 +35,7 @@ class Usage:
         self._request = ModelRequest(request, path)
         self._need = self._request.need(max_answer_reservation)
         #: The tokens to reserve, unless the key's limit is too small for them.
-        self.estimate = self._need.under(0)
+        self.estimate = self._need.total
         #: What the limiter said to `reserve_usage`.
         self.decision = Decision(allowed=True)
         #: Set it if the model server rejected the call or was not reached. A call without output costs nothing then.

@@ -26,11 +26,6 @@ USAGE_TIMEOUT = 10.0
 
 _MAX_TIMEOUT = 600
 _MAX_ITEMS = 1000  # in one request
-# A node's admin and peer ports respond in the same way as a node of 0.2.0.
-_UPGRADE = (
-    "no reachable node can report usage: upgrade the nodes to 0.3.0 or later, "
-    "and check that the address is their gRPC port"
-)
 
 
 class UsageReader:
@@ -122,8 +117,6 @@ class UsageReader:
 
     def _error_of(self, call: Any) -> SluiceError:
         error, from_node = from_call(call)
-        if error.status == "UNIMPLEMENTED" and "status: 404" not in str(error):
-            return SluiceError(_UPGRADE, error.code, error.status)
         return self._no_answer() if error.status == "DEADLINE_EXCEEDED" and not from_node else error
 
     def _no_answer(self) -> SluiceError:
@@ -150,8 +143,8 @@ def _is_unreadable(response: pb.UsageResponse) -> bool:
 def _relevance(error: SluiceError) -> int:
     """Chooses which error to report when all nodes have failed.
 
-    A node that is only busy makes a retry worthwhile, but an unreachable address must not hide that the other nodes
-    need an upgrade.
+    A node that is only busy makes a retry worthwhile, but an unreachable address must not hide that the other addresses
+    have the wrong port.
     """
     if never_sent(error):
         return 0
