@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -43,7 +44,7 @@ type Config struct {
 //
 //	call        Check, or CheckBatch for several keys
 //	stream      CheckStream
-//	client      the Go client's Check, or its CheckBatch
+//	client      the Go client's Check, or for several keys a CheckBatch at each of their leaders
 //	client_run  the Go client's Acquire and Release, which count as one decision
 //	httplimit   the Go client's middleware, which gives each request an id
 //	lease       Acquire, Renew and Release, which count as one decision
@@ -74,7 +75,8 @@ func Connect(c Config) (Way, error) {
 		}, nil
 	case "client":
 		gateway, err := newClient(c)
-		return func(_ context.Context, _ int, tier string) Asker { return byClient(gateway, tier) }, err
+		sharedRing := sync.OnceValues(func() (*ring, error) { return readRing(c.Addrs[0]) })
+		return func(_ context.Context, _ int, tier string) Asker { return byClient(gateway, sharedRing, tier) }, err
 	case "client_run":
 		gateway, err := newClient(c)
 		return func(_ context.Context, _ int, tier string) Asker { return byClientRun(gateway, tier) }, err

@@ -22,10 +22,11 @@ func byCall(conn *grpc.ClientConn, tier string) Asker {
 	}
 }
 
-// byClient returns an Asker that does the same by the Go client.
-func byClient(c *client.Client, tier string) Asker {
-	var batch []client.CheckRequest
-	return func(ctx context.Context, keys []string) (denied int, err error) {
+// byClient returns an Asker that checks one key with the Go client. That has no batches, so several
+// keys go straight to their leaders in the ring, which is read only then.
+func byClient(c *client.Client, sharedRing func() (*ring, error), tier string) Asker {
+	var several Asker
+	return func(ctx context.Context, keys []string) (int, error) {
 		if len(keys) == 1 {
 			d, err := c.Check(ctx, client.CheckRequest{Key: keys[0], Tier: tier})
 			if err != nil || d.Allowed {
@@ -33,18 +34,14 @@ func byClient(c *client.Client, tier string) Asker {
 			}
 			return 1, nil
 		}
-		batch = batch[:0]
-		for _, key := range keys {
-			batch = append(batch, client.CheckRequest{Key: key, Tier: tier})
-		}
-		results, err := c.CheckBatch(ctx, batch)
-		for i := range results {
-			err = cmp.Or(err, results[i].Err)
-			if !results[i].Decision.Allowed {
-				denied++
+		if several == nil {
+			r, err := sharedRing()
+			if err != nil {
+				return 0, err
 			}
+			several = r.asker(tier)
 		}
-		return denied, err
+		return several(ctx, keys)
 	}
 }
 
