@@ -48,7 +48,7 @@ type AcquireRequest struct {
 	Estimates *[]string `json:",omitzero"`
 	// WithoutSlot asks for a reservation: for RequestCost units or Meters, one of which is required, and no slot, so
 	// that the tier may have no runs. Without Meters, Cost(0) is refused. Lease.Settle says later what the work really
-	// cost. Older nodes refuse it.
+	// cost.
 	WithoutSlot bool
 	// Organization as in CheckRequest. RunID stays unique within Key.
 	Organization string `json:",omitzero"`
@@ -70,7 +70,7 @@ type Grant struct {
 	// Joined says that the run was going on already, and that nothing more was taken. If this client acquired the run,
 	// Lease is the same as before. If another client did, Lease is a new one of the same slot. Either way its release
 	// can free the slot while somebody else still works on the run. A call that is repeated because its answer was
-	// lost has not joined. Nodes older than this field never report it.
+	// lost has not joined.
 	Joined bool
 	// Lease of the run's slot, which must be released. nil if the run was denied, and also if the fail policy let it
 	// pass without a decision: the methods of a nil *Lease do nothing. See also AcquireRequest.PairLease.
@@ -90,9 +90,9 @@ type Grant struct {
 	Subject Subject `json:",omitzero"`
 	// PairedLeaseID is set only by AcquireAll, in the Grant of an organization. It is one lease ID that stands
 	// for this Lease and that of the first request, for a worker that finishes the run. It is empty if
-	// the two requests differ in RunID, RequestCost or WithoutSlot, and from nodes of 0.2.0.
+	// the two requests differ in RunID, RequestCost or WithoutSlot.
 	PairedLeaseID string `json:"-"`
-	// WouldDeny is set if the run is granted only because its tier is a dry run. Nodes of 0.2.0 never set it.
+	// WouldDeny is set if the run is granted only because its tier is a dry run.
 	WouldDeny *WouldDeny `json:",omitzero"`
 }
 
@@ -158,7 +158,6 @@ func (r *AcquireRequest) estimatesProto() *sluicev1.MeterNames {
 // does its RequestCost stay counted. If you call Acquire with the same RunID before the slot is free, the new call gets
 // that slot and takes no further units. A later call takes units again.
 func (c *Client) Acquire(ctx context.Context, req AcquireRequest) (Grant, error) {
-	// Older nodes would take a slot despite WithoutSlot, but they refuse AcquireAll.
-	g, err := c.acquire(ctx, []AcquireRequest{req}, req.WithoutSlot)
+	g, err := c.acquire(ctx, []AcquireRequest{req}, false)
 	return g.grant(0), err
 }

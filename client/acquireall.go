@@ -108,7 +108,7 @@ func (g AllGrant) SettleMeters(ctx context.Context, cost *uint32, used Meters) e
 // another key. Pass the result to Settle or Release when the work ends.
 //
 // It blocks as long as [Client.Acquire], and its errors are the same. If the limiter does not decide, the client's
-// [Policy] does so for all keys together. Nodes that are older than AcquireAll refuse it.
+// [Policy] does so for all keys together.
 func (c *Client) AcquireAll(ctx context.Context, reqs ...AcquireRequest) (AllGrant, error) {
 	return c.acquire(ctx, reqs, true)
 }

@@ -64,7 +64,7 @@ func (a *acquisition) decide(ctx context.Context, asked time.Time) (AllGrant, er
 func (a *acquisition) group() *group {
 	g := &group{
 		checks: make([]CheckRequest, len(a.reqs)), takes: make([]taking, len(a.reqs)),
-		refusal: a.firstError((*AcquireRequest).refusal),
+		runs: a.reqs, refusal: a.firstError((*AcquireRequest).refusal),
 	}
 	for i := range a.reqs {
 		r := &a.reqs[i]
@@ -156,11 +156,10 @@ func (a *acquisition) ask(ctx context.Context, r route) (AllGrant, *Error) {
 	r.overtook, r.abort = new(bool), c.releasing.Done()
 	res, e := a.send(ctx, r)
 	g := AllGrant{Granted: res.GetGranted(), RetryAfter: millis(res.GetRetryAfterMs()), Each: make([]Grant, len(a.runs))}
-	for i := 0; e == nil && i < len(a.runs); i++ {
-		g.Each[i] = readGrant(res.GetResults()[i])
-		e = a.reqs[i].Meters.checkAnswer(&g.Each[i].Decision, g.Granted)
-	}
 	if e == nil {
+		for i, result := range res.GetResults() {
+			g.Each[i] = readGrant(result)
+		}
 		// Another try may have been granted, even for a single key: room can come free between the two decisions.
 		if *r.overtook && !g.Granted {
 			a.freeLostRuns(ctx)

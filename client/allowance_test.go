@@ -3,6 +3,8 @@ package client_test
 import (
 	"fmt"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -33,7 +35,7 @@ func TestAllowanceOfAKey(t *testing.T) {
 	})
 }
 
-// Random batches in an outage pass as two plain token buckets say.
+// Random bursts in an outage pass as two plain token buckets say.
 func TestAllowanceAgainstTokenBuckets(t *testing.T) {
 	random := testrand.New(t)
 	bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
@@ -43,28 +45,31 @@ func TestAllowanceAgainstTokenBuckets(t *testing.T) {
 		all, keys := total*unit, []time.Duration{2 * perKey * unit, 2 * perKey * unit, 2 * perKey * unit}
 		for last, step := time.Now(), 0; step < 200; step++ {
 			pass(time.Duration(random.IntN(1<<random.IntN(13))) * time.Millisecond)
-			checks, of := make([]client.CheckRequest, 1+random.IntN(12)), []int{}
-			for i := range checks {
-				of = append(of, random.IntN(1+random.IntN(len(keys))))
-				checks[i].Key = fmt.Sprint("k", of[i])
+			// The checks of a burst time out together, and then take from the allowance in any order.
+			of := random.IntN(1 + random.IntN(len(keys)))
+			burst, allowed := 1+random.IntN(12), atomic.Int32{}
+			var checks sync.WaitGroup
+			for range burst {
+				checks.Go(func() {
+					d, err := c.Check(t.Context(), client.CheckRequest{Key: fmt.Sprint("k", of)})
+					if d.Allowed != (err == nil) {
+						t.Errorf("step %d: %+v, %v", step, d, err)
+					}
+					if d.Allowed {
+						allowed.Add(1)
+					}
+				})
 			}
-			results, err := c.CheckBatch(t.Context(), checks)
-			if err != nil {
-				t.Fatal(err)
-			}
+			checks.Wait()
 			passed := time.Since(last)
 			last, all = time.Now(), min(all+passed*total, total*unit)
 			for k := range keys {
 				keys[k] = min(keys[k]+passed*perKey, 2*perKey*unit)
 			}
-			for i, k := range of {
-				want := all >= unit && keys[k] >= unit
-				if want {
-					all, keys[k] = all-unit, keys[k]-unit
-				}
-				if results[i].Decision.Allowed != want || (results[i].Err == nil) != want {
-					t.Fatalf("step %d, check %d: %+v, want it to pass: %v", step, i, results[i], want)
-				}
+			want := min(time.Duration(burst), all/unit, keys[of]/unit)
+			all, keys[of] = all-want*unit, keys[of]-want*unit
+			if got := allowed.Load(); got != int32(want) {
+				t.Fatalf("step %d: %d of %d checks passed, want %d", step, got, burst, want)
 			}
 		}
 	})

@@ -48,13 +48,6 @@ var calls = map[string]func(context.Context, *client.Client) (passes bool, err e
 		d, err := c.Check(ctx, client.CheckRequest{Key: "k"})
 		return d.Allowed, err
 	},
-	"CheckBatch": func(ctx context.Context, c *client.Client) (bool, error) {
-		results, err := c.CheckBatch(ctx, []client.CheckRequest{{Key: "k"}})
-		if err != nil {
-			return false, err
-		}
-		return results[0].Decision.Allowed, results[0].Err
-	},
 	"Acquire": func(ctx context.Context, c *client.Client) (bool, error) {
 		g, err := c.Acquire(ctx, client.AcquireRequest{Key: "k", RunID: "r"})
 		return g.Granted, err
@@ -208,13 +201,6 @@ var ways = map[string]func(context.Context, *client.Client, client.CheckRequest)
 		d, err := c.Check(ctx, r)
 		return d.Allowed, err
 	},
-	"CheckBatch": func(ctx context.Context, c *client.Client, r client.CheckRequest) (bool, error) {
-		results, err := c.CheckBatch(ctx, []client.CheckRequest{{Key: "other"}, r})
-		if err != nil {
-			return false, err
-		}
-		return results[1].Decision.Allowed, results[1].Err
-	},
 	"CheckAll": func(ctx context.Context, c *client.Client, r client.CheckRequest) (bool, error) {
 		d, err := c.CheckAll(ctx, client.CheckRequest{Key: "other"}, r)
 		return d.Allowed, err
@@ -340,20 +326,6 @@ func TestWrongUsageIsNamedWhileNoNodeAnswers(t *testing.T) {
 		limiter.Before("Release", nil)
 		if pass(time.Second); len(limiter.Held()) > 0 {
 			t.Errorf("after the outage %v are held", limiter.Held())
-		}
-	})
-}
-
-func TestBatchOfWrongChecksIsNoOutage(t *testing.T) {
-	bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
-		c := newClient(t, limiter)
-		limiter.Before("CheckBatch", fakelimiter.Fail(codes.Unavailable))
-		results, err := c.CheckBatch(t.Context(), []client.CheckRequest{{}})
-		if err != nil || !isRefusalOf("/checks/0/key", results[0].Decision.Allowed, results[0].Err) {
-			t.Errorf("only a wrong check: %+v, %v", results, err)
-		}
-		if _, err := c.CheckBatch(t.Context(), []client.CheckRequest{{}, {Key: "k"}}); !errors.Is(err, client.ErrUndecided) {
-			t.Errorf("with a right check: %v", err)
 		}
 	})
 }

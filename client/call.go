@@ -27,11 +27,10 @@ type rpc[Req, Res any] func(sluicev1.RateLimiterServiceClient, context.Context, 
 
 // A route says which node is asked first, and how long a call may take.
 type route struct {
-	partition int           // of the key, whose holder is best; or anywhere
-	limit     timeLimit     // of all tries together
-	once      bool          // each node is asked once at most, as the caller tries again by itself
-	work      time.Duration // how much longer than for a single check a node may take before another is asked too
-	budgeted  bool          // retries take from the client's retryBudget
+	partition int       // of the key, whose holder is best; or anywhere
+	limit     timeLimit // of all tries together
+	once      bool      // each node is asked once at most, as the caller tries again by itself
+	budgeted  bool      // retries take from the client's retryBudget
 
 	// abort, unless it is nil, is closed when the call must fail because the client is being closed.
 	abort <-chan struct{}
@@ -55,7 +54,7 @@ func (c *Client) routeTo(ctx context.Context, partition int, timeout time.Durati
 func invoke[Req, Res any](ctx context.Context, c *Client, r route, method rpc[Req, Res], req Req) (Res, *Error) {
 	p := c.newCall()
 	p.ctx, p.limit, p.abort = ctx, r.limit, r.abort
-	p.partition, p.once, p.work, p.budgeted = r.partition, r.once, r.work, r.budgeted
+	p.partition, p.once, p.budgeted = r.partition, r.once, r.budgeted
 	p.method = func(ctx context.Context, n *node) (any, *Error) {
 		res, e := send(ctx, n, method, req)
 		return res, e
@@ -110,9 +109,8 @@ type pendingCall struct {
 	shared *sharedRequest                             // what method sends, for a stream; may be nil
 	method func(context.Context, *node) (any, *Error) // makes a unary call; nil: the request is check
 
-	once     bool          // each node is asked once at most
-	work     time.Duration // how much longer than for a single check a node may take
-	budgeted bool          // retries take from the client's retryBudget
+	once     bool // each node is asked once at most
+	budgeted bool // retries take from the client's retryBudget
 
 	// reports has room for all that the first try sends. Later tries may find it full, and their reports are dropped:
 	// the caller has a timer of its own.

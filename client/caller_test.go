@@ -82,7 +82,6 @@ func TestOneCallMayWaitLonger(t *testing.T) {
 		c := newClient(t, limiter)
 		slow := during(func() { time.Sleep(time.Second) })
 		limiter.Before("Check", slow)
-		limiter.Before("CheckBatch", slow)
 		limiter.Before("Acquire", slow)
 		limiter.Before("Release", slow)
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
@@ -93,9 +92,6 @@ func TestOneCallMayWaitLonger(t *testing.T) {
 		longer := client.WithRequestID(client.WithCallTimeout(t.Context(), 2*time.Second), "longer")
 		if d, err := c.Check(longer, client.CheckRequest{Key: "k"}); err != nil || !d.Allowed {
 			t.Errorf("Check: %+v, %v", d, err)
-		}
-		if r, err := c.CheckBatch(longer, make([]client.CheckRequest, 1)); err != nil {
-			t.Errorf("CheckBatch: %+v, %v", r, err)
 		}
 		g, err := c.Start(longer, client.RunRequest{Key: "k"})
 		if err != nil || !g.Granted {
@@ -183,7 +179,7 @@ func TestReasonsAreLoggedByName(t *testing.T) {
 	c.Close()
 	attached := c.Attach("id", 0)
 	slog.New(slog.NewJSONHandler(&log, nil)).Info("asked", "d", denied,
-		"g", client.Grant{Reason: client.ConcurrencyLimited}, "r", client.Result{Decision: denied}, "e", client.Result{Err: errors.New("wrong")},
+		"g", client.Grant{Reason: client.ConcurrencyLimited}, "e", client.Observation{Err: errors.New("wrong")},
 		"reason alone", denied.Reason, "exactness alone", denied.Exactness, "policy", client.FailOpen, "lease", attached,
 		"o", client.Observation{Reason: client.KeyRevoked, Exactness: client.Recovering})
 	for _, want := range []string{
@@ -285,10 +281,6 @@ func TestErrorsSayWhatEndedACall(t *testing.T) {
 		c := newClient(t, limiter)
 		calls := map[string]func(context.Context) error{
 			"Check": func(ctx context.Context) error { _, err := c.Check(ctx, client.CheckRequest{Key: "k"}); return err },
-			"CheckBatch": func(ctx context.Context) error {
-				_, err := c.CheckBatch(ctx, []client.CheckRequest{{Key: "k"}})
-				return err
-			},
 			"Start": func(ctx context.Context) error { _, err := c.Start(ctx, client.RunRequest{Key: "k"}); return err },
 			"Ready": c.Ready,
 		}
@@ -331,7 +323,7 @@ func TestAResetAtTheDeadlineIsNoAnswer(t *testing.T) {
 				<-ctx.Done()
 				return status.Error(codes.DeadlineExceeded, "stream terminated by RST_STREAM with error code: CANCEL")
 			})))
-		_, err := c.CheckBatch(t.Context(), []client.CheckRequest{{Key: "k"}})
+		_, err := c.Check(alone(t.Context()), client.CheckRequest{Key: "k"})
 		if !errors.Is(err, context.DeadlineExceeded) || !strings.HasSuffix(err.Error(), "no answer within 50ms") {
 			t.Error(err)
 		}

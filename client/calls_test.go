@@ -43,7 +43,7 @@ var callKinds = map[string]callKind{
 		g.Decision.Allowed = g.Granted
 		return g.Decision, err
 	}},
-	"reservation of tokens": {"AcquireAll", func(ctx context.Context, c *client.Client, key string) (client.Decision, error) {
+	"reservation of tokens": {"Acquire", func(ctx context.Context, c *client.Client, key string) (client.Decision, error) {
 		g, err := c.Acquire(ctx, client.AcquireRequest{Key: key, RequestCost: client.Cost(1), Meters: someTokens(), WithoutSlot: true})
 		g.Decision.Allowed = g.Granted
 		return g.Decision, err

@@ -23,7 +23,7 @@ const (
 )
 
 // maxSharedBytes is the size of the largest request that shares a stream. A full message then stays
-// below maxBatchBytes.
+// below the 8 MiB that a node accepts.
 const maxSharedBytes = 3 << 10
 
 // A sharedRequest is a request of CheckAll, Acquire, AcquireAll or Release, encoded for a stream.

@@ -196,9 +196,6 @@ func (c *Client) sendCheck(
 		p.check.Cost = &p.cost
 	}
 	r, e := p.do(now)
-	if e == nil { // not in a try, after which the next older node would count the request too
-		e = req.Meters.checkAnswer(&r.decision, r.decision.Allowed)
-	}
 	if e != nil {
 		if e.RequestID == "" {
 			e.RequestID = s.requestID // the node logs a check of a stream under it too
@@ -218,31 +215,26 @@ func (c *Client) sendCheck(
 
 // failCheck ends a check that was made at asked and has failed with e. It sets d, which is zero, to a remembered denial or
 // to what the fail policy allows, or returns the error for the caller.
-func (c *Client) failCheck(ctx context.Context, req *CheckRequest, asked time.Time, e *Error, d *Decision) (err error) {
+func (c *Client) failCheck(ctx context.Context, req *CheckRequest, asked time.Time, e *Error, d *Decision) error {
 	if e.sent {
 		c.denials.noteCounted(req.counted(), asked) // the limiter may have counted the request
 	}
 	c.noteOutcome(ctx, asked, e)
-	*d, err = c.withoutDecision(ctx, req, asked, e, req.refusal())
-	return err
-}
-
-// withoutDecision returns what the caller gets of a check that has failed with e. For refusal see unlessOutage.
-func (c *Client) withoutDecision(ctx context.Context, req *CheckRequest, asked time.Time, e, refusal *Error) (Decision, error) {
-	if err := c.unlessOutage(ctx, asked, e, refusal); err != nil {
-		return Decision{}, err
+	if err := c.unlessOutage(ctx, asked, e, req.refusal()); err != nil {
+		return err
 	}
 	now := time.Now()
 	closed := c.denials.failsClosed(req, e, now)
-	if d, ok := c.lastingDenial(req, e, now); ok {
-		if d.leastLeft() == 0 {
-			c.denials.remember(req, &d, now) // so that only one caller a second waits for the nodes
+	if denial, ok := c.lastingDenial(req, Meters{}, e, now); ok {
+		if *d = denial; d.leastLeft() == 0 {
+			c.denials.remember(req, d, now) // so that only one caller a second waits for the nodes
 		}
-		return d, nil
+		return nil
 	}
 	if closed {
-		return Decision{}, e
+		return e
 	}
 	err := c.applyPolicy(ctx, req.counted(), unitsOf(req.Cost, 1) == 0 && req.Meters.isNone() || req.readsUsage(), e)
-	return Decision{Allowed: err == nil}, err
+	d.Allowed = err == nil
+	return err
 }

@@ -104,9 +104,6 @@ func TestCallerMayReuseItsCost(t *testing.T) {
 		"Check": func(ctx context.Context, c *client.Client, cost *uint32) {
 			_, _ = c.Check(ctx, client.CheckRequest{Key: "k", Cost: cost})
 		},
-		"CheckBatch": func(ctx context.Context, c *client.Client, cost *uint32) {
-			_, _ = c.CheckBatch(ctx, []client.CheckRequest{{Key: "k", Cost: cost}})
-		},
 		"Acquire": func(ctx context.Context, c *client.Client, cost *uint32) {
 			_, _ = c.Acquire(ctx, client.AcquireRequest{Key: "k", RunID: "r", RequestCost: cost})
 		},
@@ -156,8 +153,6 @@ func costOf(req proto.Message) uint32 {
 	switch r := req.(type) {
 	case *sluicev1.CheckRequest:
 		return r.GetCost()
-	case *sluicev1.CheckBatchRequest:
-		return r.GetChecks()[0].GetCost()
 	case *sluicev1.AcquireRequest:
 		return r.GetRequestCost()
 	}

@@ -87,7 +87,7 @@ func (d Decision) standing() standing {
 // All of them are counted, or none is. There may be 1 to 8 requests, each for another key.
 //
 // It blocks as long as [Client.Check], and its errors are the same. If the limiter does not decide, the client's
-// [Policy] does so for all keys together. Nodes that are older than CheckAll refuse it.
+// [Policy] does so for all keys together.
 func (c *Client) CheckAll(ctx context.Context, reqs ...CheckRequest) (AllDecision, error) {
 	asked := time.Now()
 	d, err := c.checkAll(ctx, reqs, asked)
@@ -140,7 +140,6 @@ func (c *Client) sendCheckAll(ctx context.Context, r route, reqs []CheckRequest)
 	for i := range reqs {
 		message.Checks[i] = reqs[i].proto(id)
 	}
-	r.work = time.Duration(len(reqs)) * workPerCheck
 	res, e := invoke(ctx, c, r, sluicev1.RateLimiterServiceClient.CheckAll, message)
 	if e != nil {
 		return AllGrant{}, e
@@ -152,9 +151,6 @@ func (c *Client) sendCheckAll(ctx context.Context, r route, reqs []CheckRequest)
 	for i := range reqs {
 		c.noteRoute(reqs[i].counted(), res.GetDecisions()[i].Partition)
 		answer.Each[i] = grantOf(readDecision(res.GetDecisions()[i]))
-		if e := reqs[i].Meters.checkAnswer(&answer.Each[i].Decision, answer.Granted); e != nil {
-			return AllGrant{}, e
-		}
 	}
 	answer.extendWait()
 	return answer, nil

@@ -206,7 +206,7 @@ func dialDefaults() []grpc.DialOption {
 		// With windows of a fixed size grpc does not send a ping with nearly every message to measure the connection.
 		grpc.WithInitialWindowSize(window),
 		grpc.WithInitialConnWindowSize(window),
-		// The answer to a full batch is larger than grpc's default limit of 4 MiB.
+		// A response about many keys or organizations can be larger than grpc's default limit of 4 MiB.
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(64 << 20)),
 	}
 }

@@ -297,15 +297,10 @@ func TestErrorsNameTheCallersField(t *testing.T) {
 			return status.Error(codes.InvalidArgument, "/checks/17/tier: no such tier")
 		}
 		limiter.Before("Check", refuse)
-		limiter.Before("batched", refuse)
 		c := newClient(t, limiter)
 		var e *client.Error
 		if _, err := c.Check(t.Context(), client.CheckRequest{Key: "k"}); !errors.As(err, &e) || e.Message != "/tier: no such tier" {
 			t.Errorf("Check: %v", err)
-		}
-		results, err := c.CheckBatch(t.Context(), []client.CheckRequest{{Key: "\xff"}, {Key: "k"}})
-		if err != nil || !errors.As(results[1].Err, &e) || e.Message != "/checks/1/tier: no such tier" {
-			t.Errorf("CheckBatch: %+v, %v", results, err)
 		}
 	})
 }

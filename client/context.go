@@ -40,7 +40,7 @@ func RequestID(ctx context.Context) string { return settingsOf(ctx).requestID }
 
 // WithCallTimeout returns a context that replaces the client's timeout ([WithTimeout]) for every call with that
 // context, except [Client.Ready] and [Client.Shutdown], which have times of their own. Most calls also return when the
-// context ends; [Lease.Release], [Lease.Detach] and [Client.ReleaseAll] do not. WithCallTimeout is for callers that
+// context ends; [Lease.Release] and [Lease.Detach] do not. WithCallTimeout is for callers that
 // would rather wait than continue without a decision, such as a caller that starts a job of hours. If timeout is not
 // positive, WithCallTimeout returns ctx. For [Client.Usage] it replaces [DefaultUsageTimeout].
 func WithCallTimeout(ctx context.Context, timeout time.Duration) context.Context {

@@ -35,17 +35,17 @@ type Decision struct {
 	// Subject says whether the key or its organization is the cause of a denial.
 	Subject Subject `json:",omitzero"`
 	// Shadow says that the key's tier is a dry run. Such a tier counts nothing of a call in which any key has a
-	// WouldDeny. It is always false from nodes of 0.2.0.
+	// WouldDeny.
 	Shadow bool `json:",omitzero"`
 	// DeniedCalendar is CalendarDay or CalendarMonth if the request must wait until such a quota renews,
-	// at ResetAt. Otherwise, and from nodes of 0.2.0, it is Sliding.
+	// at ResetAt. Otherwise it is Sliding.
 	DeniedCalendar Calendar `json:",omitzero"`
 	// FullRetryAfter is set if RetryAfter is provisional. The units in the way then belong to a call about
 	// several keys that another node may still deny, and this is the wait if they stay counted.
 	FullRetryAfter time.Duration `json:",omitzero"`
 	// EarlyRetryAfter is a shorter wait than RetryAfter that is worth trying, and the one to send as Retry-After.
 	// It is set if the long wait is due only to the estimates of open reservations, most of which come back
-	// soon. For several keys, use that of Tightest. Nodes of 0.5.0 never set it.
+	// soon. For several keys, use that of Tightest.
 	EarlyRetryAfter time.Duration `json:",omitzero"`
 	// Windows are the numbers of each window, in the order of the tier, if CheckRequest.Explain asked for them, or if
 	// a limit denied a request with Meters.
@@ -60,10 +60,10 @@ type Decision struct {
 	// renews that has denied the request. Its location is time.UTC only for a calendar window in UTC. Otherwise it has
 	// the offset of the tier's time zone, or the offset 0 for a fixed window.
 	ResetAt time.Time `json:",omitzero"`
-	// WouldDeny is set if the request is allowed only because its tier is a dry run. Nodes of 0.2.0 never set it.
+	// WouldDeny is set if the request is allowed only because its tier is a dry run.
 	WouldDeny *WouldDeny `json:",omitzero"`
 	// MaxBody is the max_body of the key's tier in bytes, and TierMeters has the names of the tier's
-	// meters if the request only reads usage. Nodes send both only to sluice gateway, and only since 0.4.0.
+	// meters if the request only reads usage. Nodes send both only to sluice gateway.
 	MaxBody    int64    `json:",omitzero"`
 	TierMeters []string `json:",omitzero"`
 	// NotACustomer says that only CheckRequest.CustomersOnly denies the request.
@@ -83,8 +83,7 @@ type Subject = contract.Subject
 
 // The subjects. Their numbers are those of the API.
 const (
-	// NoSubject means that the request was allowed, that a limit denied a key without an organization,
-	// or that the node is of 0.2.0 or earlier.
+	// NoSubject means that the request was allowed, or that a limit denied a key without an organization.
 	NoSubject           = contract.NoSubject
 	KeySubject          = contract.KeySubject
 	OrganizationSubject = contract.OrganizationSubject
@@ -106,8 +105,7 @@ type WindowState struct {
 	Fixed    bool      `json:",omitzero"` // its periods are fixed to the clock
 
 	// WarmUp is how long the window still reaches back to a time before Sluice started without saved
-	// counts. Decisions are Degraded meanwhile. It is 0 if they are Degraded for another reason, and
-	// from nodes of 0.1.0.
+	// counts. Decisions are Degraded meanwhile. It is 0 if they are Degraded for another reason.
 	WarmUp time.Duration `json:",omitzero"`
 }
 

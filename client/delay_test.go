@@ -86,12 +86,12 @@ func TestBusyCallerAsksNoSecondNode(t *testing.T) {
 	}
 }
 
-func TestBusyCallerGetsABatchAndARelease(t *testing.T) {
+func TestBusyCallerGetsAUnaryCheckAndARelease(t *testing.T) {
 	bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
 		c := slowClient(t, limiter, 300*time.Millisecond)
 		client.DelayProbes(c, always(400*time.Millisecond))
-		if results, err := c.CheckBatch(t.Context(), []client.CheckRequest{{Key: "k"}}); err != nil || !results[0].Decision.Decided() {
-			t.Errorf("CheckBatch: %+v, %v", results, err)
+		if d, err := c.Check(alone(t.Context()), client.CheckRequest{Key: "k"}); err != nil || !d.Decided() {
+			t.Errorf("Check: %+v, %v", d, err)
 		}
 		if err := acquire(t, c, client.AcquireRequest{Key: "k"}).Release(t.Context()); err != nil {
 			t.Errorf("Release: %v", err)

@@ -22,10 +22,6 @@ const (
 	// With fewer units left than fewUnits the waiting callers ask one after the other, as most of them would be denied.
 	fewUnits = 16
 
-	// pendingWait is the wait of a denial for units that may come back at any moment, as another key may yet deny the
-	// request that took them. Nodes of 0.2.0 mark such a provisional wait in no other way.
-	pendingWait = 250 * time.Millisecond
-
 	// At most denialSets*denialWays denials are remembered. If more than denialWays fall into the same set, they
 	// replace each other, which only costs calls.
 	denialSets = 1 << 14
@@ -175,16 +171,6 @@ func (d *denials) lookUp(key countedKey, about subject, now time.Time) *denial {
 		}
 	}
 	return nil
-}
-
-// repeat returns the remembered denial of r and true if the caller can repeat it. It returns false if the caller must
-// ask the limiter: there is no valid denial, or it is time to ask again. It never waits, needs no lock, and begins no probe, so
-// no endProbe follows. d may be nil.
-func (d *denials) repeat(r *CheckRequest, now time.Time) (Decision, bool) {
-	if e := d.find(r, now); e.isFresh(now) {
-		return e.at(now), true
-	}
-	return Decision{}, false
 }
 
 // at returns the decision with which a caller is denied at now: it is Cached, and has the waits that are left, with RetryAfter
@@ -351,7 +337,7 @@ func (d *denials) remember(r *CheckRequest, out *Decision, asked time.Time) {
 
 // isRememberable reports whether d is a denial that holds until its wait is over.
 func (d *Decision) isRememberable() bool {
-	return d.Decided() && !d.Allowed && d.Reason == RateLimited && d.RetryAfter > 0 && d.FullRetryAfter == 0 && d.RetryAfter != pendingWait
+	return d.Decided() && !d.Allowed && d.Reason == RateLimited && d.RetryAfter > 0 && d.FullRetryAfter == 0
 }
 
 // storeUnlessChanged stores e, the answer to a call that was sent at asked. If the key's units have changed since, e is

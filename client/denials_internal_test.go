@@ -23,7 +23,7 @@ func TestShadowTierDeniesNobody(t *testing.T) {
 			t.Fatalf("%s: the denial is not remembered", what)
 		}
 		d.endProbe(probe, &Decision{Allowed: true, Limit: 10, Reset: test.reset, Exactness: Exact}, asked, asked)
-		if _, denied := d.repeat(r, asked); denied != test.denies {
+		if denied := d.find(r, asked).isFresh(asked); denied != test.denies {
 			t.Errorf("%s: denied %v, want %v", what, denied, test.denies)
 		}
 	}
@@ -38,10 +38,10 @@ func TestARememberedDenialHasTheRenewalOfItsOwnLimit(t *testing.T) {
 		Windows: []WindowState{{Limit: 10, Per: time.Hour, Used: 10, RetryAfter: time.Hour}},
 		Meters:  map[string]MeterState{"tokens": {Limit: 100, Reason: RateLimited, Reset: wait, RetryAfter: wait, ResetAt: end}},
 	}, time.Now())
-	if d, _ := cache.findLasting(&metered, time.Now()); d.DeniedBy != "tokens" || !d.ResetAt.Equal(end) || !d.Meters["tokens"].ResetAt.Equal(end) {
+	if d, _ := cache.findLasting(&metered, Meters{}, time.Now()); d.DeniedBy != "tokens" || !d.ResetAt.Equal(end) || !d.Meters["tokens"].ResetAt.Equal(end) {
 		t.Errorf("with the meter: %+v", d)
 	}
-	if d, ok := cache.findLasting(&CheckRequest{Key: "k"}, time.Now()); !ok || !d.ResetAt.IsZero() || d.RetryAfter > time.Hour {
+	if d, ok := cache.findLasting(&CheckRequest{Key: "k"}, Meters{}, time.Now()); !ok || !d.ResetAt.IsZero() || d.RetryAfter > time.Hour {
 		t.Errorf("without the meter: %+v", d)
 	}
 }

@@ -128,9 +128,7 @@ func TestRepeatedDenialsAreWhatTheLimiterWouldSay(t *testing.T) {
 					}
 					continue
 				case 1:
-					var results []client.Result
-					results, err = c.CheckBatch(t.Context(), []client.CheckRequest{req})
-					got = results[0].Decision
+					got, err = c.Check(alone(t.Context()), req)
 				default:
 					got, err = c.Check(t.Context(), req)
 				}
@@ -165,10 +163,6 @@ func TestDenialIsOutdatedByWhatWasAllowedSince(t *testing.T) {
 			_, err := c.Check(t.Context(), client.CheckRequest{Key: "k", Tier: "large", Cost: client.Cost(19)})
 			return err
 		},
-		"by a batch": func(t *testing.T, c *client.Client) error {
-			_, err := c.CheckBatch(t.Context(), []client.CheckRequest{{Key: "k", Tier: "large", Cost: client.Cost(19)}})
-			return err
-		},
 		"by a run": func(t *testing.T, c *client.Client) error {
 			_, err := c.Acquire(t.Context(), client.AcquireRequest{Key: "k", Tier: "large", RunID: "r", RequestCost: client.Cost(19)})
 			return err
@@ -195,23 +189,4 @@ func TestDenialIsOutdatedByWhatWasAllowedSince(t *testing.T) {
 			})
 		})
 	}
-}
-
-// An earlier check of the same batch may make the wait of a remembered denial longer.
-func TestBatchRepeatsNoDenialAfterACheckOfTheKey(t *testing.T) {
-	bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
-		model := &naiveLimiter{tiers: map[string][]naiveWindow{"": {{1, 2 * time.Second}}, "large": {{20, 2 * time.Second}}}}
-		limiter.Decide = func(req *sluicev1.CheckRequest) *sluicev1.Decision { return model.decide(req, time.Now(), true) }
-		c := newClient(t, limiter)
-		mustCheck(t, c, "k")
-		pass(time.Second)
-		one := client.CheckRequest{Key: "k"}
-		if d, err := c.Check(t.Context(), one); err != nil || d.Allowed {
-			t.Fatalf("%+v, %v", d, err)
-		}
-		results, err := c.CheckBatch(t.Context(), []client.CheckRequest{one, {Key: "k", Tier: "large"}, one})
-		if err != nil || !results[0].Decision.Cached || !results[1].Decision.Allowed || results[2].Decision.RetryAfter != 2*time.Second {
-			t.Errorf("%+v, %v", results, err)
-		}
-	})
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
 	"github.com/overten/sluice/internal/testkit/shorttest"
-	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -70,10 +69,6 @@ func TestCachedDenialCountsDown(t *testing.T) {
 		if err != nil || d.Limit != want.Limit || d.RetryAfter != want.RetryAfter || d.Reset != want.Reset ||
 			d.Reason != want.Reason || d.Exactness != want.Exactness || !d.Cached {
 			t.Errorf("%+v, %v; want %+v", d, err, want)
-		}
-		results, err := c.CheckBatch(t.Context(), []client.CheckRequest{{Key: "k"}, {Key: "other"}})
-		if err != nil || !results[0].Decision.Cached || results[1].Decision.Cached {
-			t.Errorf("a batch: %+v, %v", results, err)
 		}
 	})
 }
@@ -178,9 +173,16 @@ func TestWhatTheDenyCacheAnswers(t *testing.T) {
 // Units that a call over several keys has taken may come back at any moment.
 func TestDenialForPendingUnitsIsNotRepeated(t *testing.T) {
 	bubble(t, func(t *testing.T, fake *fakelimiter.Limiter) {
-		fake.Wait = limiter.PendingWait
+		fake.Decide = func(*sluicev1.CheckRequest) *sluicev1.Decision {
+			return &sluicev1.Decision{
+				Limit: 10, Reason: sluicev1.Reason_REASON_RATE_LIMITED, Exactness: sluicev1.Exactness_EXACTNESS_EXACT,
+				RetryAfterMs: proto.Uint32(250), FullRetryAfterMs: proto.Uint32(60_000),
+			}
+		}
 		c := newClient(t, fake)
-		exhaust(t, c, "k")
+		if d, err := c.Check(t.Context(), client.CheckRequest{Key: "k"}); err != nil || d.Reason != client.RateLimited {
+			t.Fatalf("%+v, %v", d, err)
+		}
 		if d, err := c.Check(t.Context(), client.CheckRequest{Key: "k"}); err != nil || d.Cached {
 			t.Errorf("%+v, %v", d, err)
 		}

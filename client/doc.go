@@ -73,7 +73,7 @@
 // timeout of its own, and never fails open.
 package client
 
-// To read the code, begin with call.go. A call of any method (check.go, batch.go, checkall.go, acquisition.go, renewal.go,
+// To read the code, begin with call.go. A call of any method (check.go, checkall.go, acquisition.go, renewal.go,
 // release.go) runs its one loop, which picks a node, asks it (try.go), and asks others until there is an answer or the time
 // is over. Six parts serve that loop:
 //

@@ -45,7 +45,7 @@ var (
 	ErrNotSettled = errors.New("client: the cost was not settled")
 )
 
-// An Error says why a call, or one check of a batch, has no decision. Either it is ErrUndecided (errors.Is), or the
+// An Error says why a call has no decision. Either it is ErrUndecided (errors.Is), or the
 // same call would fail again: the request was wrong, or the limiter refuses this client (see [FailOpen]).
 type Error struct {
 	// Code as in the API's contract, such as service_unavailable. It is never empty. It is about this program's call of
@@ -145,8 +145,8 @@ func readError(st *status.Status) *Error {
 func readStatus(st *statuspb.Status) *Error { return readError(status.FromProto(st)) }
 
 // explain returns the message for people and the diagnosis of st, grpc's status of a failed call to n. If the cause is known, the result says
-// what is wrong: DNS has no address for the name, the connection fails for a known reason, the port is not the one for
-// gateways, or the node is too old. Otherwise it is the message of st.
+// what is wrong: DNS has no address for the name, the connection fails for a known reason, or the port is not the one for
+// gateways. Otherwise it is the message of st.
 func (n *node) explain(st *status.Status) (message string, diagnosis error) {
 	switch message = st.Message(); {
 	case st.Code() == codes.Unavailable && n.names != nil && n.names.unknown.Load():
@@ -155,14 +155,12 @@ func (n *node) explain(st *status.Status) (message string, diagnosis error) {
 		return address.ExplainConnect(message), address.Diagnose(message)
 	case isWrongPort(st):
 		return "the address is not that of a node's port for gateways, which is 7070 by default (" + message + ")", nil
-	case st.Code() == codes.Unimplemented && strings.HasPrefix(message, "unknown method "):
-		return n.address + " is a node of an older version, which cannot do this: upgrade all nodes (" + message + ")", address.ErrUnknownMethod
 	}
 	return message, nil
 }
 
 // isWrongPort reports whether st comes from a server without the limiter's service, such as a node's admin, peer or HTTP
-// port. Only grpc's text tells that from an older node, which lacks a single method.
+// port.
 func isWrongPort(st *status.Status) bool {
 	return st.Code() == codes.Unimplemented &&
 		(strings.HasPrefix(st.Message(), "unknown service ") || strings.Contains(st.Message(), "received from server: 404"))
@@ -264,11 +262,8 @@ func (e *Error) closed() *Error {
 	return closed
 }
 
-// moveCheck puts pointer in place of /checks/N, by which a node names the check with index N of
-// those that were sent. It leaves an error that is about no check unchanged.
-func (e *Error) moveCheck(pointer string) { e.moveItem("checks", pointer) }
-
-// moveItem is moveCheck for the items of any list.
+// moveItem puts pointer in place of /LIST/N, by which a node names the item with index N of those
+// that were sent. It leaves an error that is about no item unchanged.
 func (e *Error) moveItem(list, pointer string) {
 	for _, text := range []*string{&e.Field, &e.Message} {
 		if rest, ok := strings.CutPrefix(*text, "/"+list+"/"); ok {

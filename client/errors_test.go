@@ -32,19 +32,10 @@ func TestErrorsOfWrongAddressesSayWhatToDo(t *testing.T) {
 	other := grpc.NewServer() // as a node's port for operators is one
 	go func() { _ = other.Serve(lis) }()
 	defer other.Stop()
-	lis2, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	older := grpc.NewServer()
-	older.RegisterService(&grpc.ServiceDesc{ServiceName: "sluice.v1.RateLimiterService", HandlerType: (*any)(nil)}, nil)
-	go func() { _ = older.Serve(lis2) }()
-	defer older.Stop()
 	for address, want := range map[string]string{
 		web.Listener.Addr().String():       "not gRPC",
 		encrypted.Listener.Addr().String(): "may require TLS",
 		lis.Addr().String():                "port for gateways, which is 7070",
-		lis2.Addr().String():               "upgrade all nodes",
 	} {
 		c, err := client.New(address, client.WithTimeout(50*time.Millisecond), client.WithLogger(slog.New(slog.DiscardHandler)))
 		if err != nil {

@@ -18,10 +18,19 @@ type group struct {
 	// takes[i] is slotOnly and only the key and tier count.
 	checks []CheckRequest
 	takes  []taking
+	runs   []AcquireRequest // nil for CheckAll
 	// repeatable says that a remembered denial may answer the call without asking a node.
 	repeatable bool
 	// refusal is the error with which every node would reject the call, or nil.
 	refusal *Error
+}
+
+// minMeters returns the smallest reservations that will do for the request at index i.
+func (g *group) minMeters(i int) Meters {
+	if g.runs == nil {
+		return Meters{}
+	}
+	return g.runs[i].MinMeters
 }
 
 // A taking says what a request of a group takes.
@@ -109,7 +118,7 @@ func (c *Client) failGroup(ctx context.Context, g *group, asked time.Time, e *Er
 	closed := false
 	for i := range g.checks {
 		closed = c.denials.failsClosed(&g.checks[i], e, now) || closed
-		if d, ok := c.lastingDenial(&g.checks[i], e, now); ok && g.takes[i] != slotOnly {
+		if d, ok := c.lastingDenial(&g.checks[i], g.minMeters(i), e, now); ok && g.takes[i] != slotOnly {
 			denied.Each[i], denied.RetryAfter = grantOf(d), max(denied.RetryAfter, d.RetryAfter)
 		}
 	}
@@ -172,11 +181,14 @@ func (d *denials) findGroup(g *group, now time.Time) *denial {
 	return nil
 }
 
-// exceedsAMeter reports whether g asks for more of a meter than its limit, according to an earlier
+// exceedsAMeter reports whether g needs more of a meter than its limit, according to an earlier
 // answer. No wait helps such a call, which only a node can say.
 func (g *group) exceedsAMeter(earlier AllGrant) bool {
 	for i := range earlier.Each {
 		for name, units := range g.checks[i].Meters.All() {
+			if least, ok := g.minMeters(i).units(name); ok {
+				units = min(units, least)
+			}
 			if limit := earlier.Each[i].Decision.Meters[name].Limit; limit > 0 && units > limit {
 				return true
 			}

@@ -21,15 +21,9 @@ type wayToCheck struct {
 }
 
 var waysToCheck = map[string]wayToCheck{
-	"stream":     {"Check", func(ctx context.Context, c *client.Client, r client.CheckRequest) { c.Check(ctx, r) }},
-	"unary":      {"Check", func(ctx context.Context, c *client.Client, r client.CheckRequest) { c.Check(alone(ctx), r) }},
-	"CheckAll":   {"CheckAll", func(ctx context.Context, c *client.Client, r client.CheckRequest) { c.CheckAll(ctx, r) }},
-	"batch":      {"CheckBatch", checkInBatch},
-	"batch item": {"batched", checkInBatch},
-}
-
-func checkInBatch(ctx context.Context, c *client.Client, r client.CheckRequest) {
-	c.CheckBatch(ctx, []client.CheckRequest{r})
+	"stream":   {"Check", func(ctx context.Context, c *client.Client, r client.CheckRequest) { c.Check(ctx, r) }},
+	"unary":    {"Check", func(ctx context.Context, c *client.Client, r client.CheckRequest) { c.Check(alone(ctx), r) }},
+	"CheckAll": {"CheckAll", func(ctx context.Context, c *client.Client, r client.CheckRequest) { c.CheckAll(ctx, r) }},
 }
 
 // idempotencyKeys returns the idempotency key of each check that the limiter has received.
@@ -37,11 +31,8 @@ func idempotencyKeys(limiter *fakelimiter.Limiter) (keys []string) {
 	for _, call := range limiter.Calls("Check") {
 		keys = append(keys, call.Request.(*sluicev1.CheckRequest).GetIdempotencyKey())
 	}
-	type list interface {
-		GetChecks() []*sluicev1.CheckRequest
-	}
-	for _, call := range append(limiter.Calls("CheckAll"), limiter.Calls("CheckBatch")...) {
-		for _, check := range call.Request.(list).GetChecks() {
+	for _, call := range limiter.Calls("CheckAll") {
+		for _, check := range call.Request.(*sluicev1.CheckAllRequest).GetChecks() {
 			keys = append(keys, check.GetIdempotencyKey())
 		}
 	}
@@ -91,13 +82,6 @@ func TestIdempotencyKeySurvivesAPendingLookup(t *testing.T) {
 		lookUpKeys(limiter, during(func() {}))
 		mustCheck(t, newClient(t, limiter), "new")
 		wantTries(t, limiter, 2)
-	})
-}
-
-func TestEqualChecksOfABatchAreNoRepeats(t *testing.T) {
-	bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
-		newClient(t, limiter).CheckBatch(t.Context(), []client.CheckRequest{{Key: "k"}, {Key: "k"}})
-		wantTries(t, limiter, 1, 1)
 	})
 }
 

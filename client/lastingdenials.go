@@ -25,12 +25,6 @@ type lastingDenial struct {
 	meter string // empty for the tier's request windows
 	units uint32
 	known time.Time // when the decision arrived
-
-	// dormant marks the wait of a request that took the last unit. It denies nothing until a denial
-	// confirms it whose own wait is pendingWait. It is only for nodes of 0.2.0, which send no
-	// FullRetryAfter: just after a call about several keys they report pendingWait, and the true wait
-	// would be lost if an outage followed.
-	dormant bool
 }
 
 type lastingSet [denialWays]atomic.Pointer[lastingDenial]
@@ -44,10 +38,8 @@ func (r *CheckRequest) unitsNeeded(meter string) uint32 {
 		}
 		return max(1, uint32(unitsOf(r.Cost, 1)))
 	}
-	for name, units := range r.Meters.All() {
-		if name == meter {
-			return max(1, units)
-		}
+	if units, ok := r.Meters.units(meter); ok {
+		return max(1, units)
 	}
 	return 0
 }
@@ -65,8 +57,13 @@ func (e *lastingDenial) hasLimitsOf(r *CheckRequest) bool {
 	return e.tier == r.tier() && e.quota == r.Quota
 }
 
-func (e *lastingDenial) denies(r *CheckRequest, now time.Time) bool {
-	return !e.dormant && now.Before(e.passesAt) && e.covers(r)
+// denies reports whether e stands in for a decision about r at now. minimums are as in
+// AcquireRequest.MinMeters: if the minimum fits, a node would reserve what is left.
+func (e *lastingDenial) denies(r *CheckRequest, minimums Meters, now time.Time) bool {
+	if least, ok := minimums.units(e.meter); ok && e.decision.Meters[e.meter].Remaining >= max(1, least) {
+		return false
+	}
+	return now.Before(e.passesAt) && e.covers(r)
 }
 
 // isRefutedBy reports whether d, the decision about r, shows that e's limit has room.
@@ -86,7 +83,7 @@ func (e *lastingDenial) replaces(old *lastingDenial) bool {
 
 // findLasting returns the denial that r gets if no node decides it: of those that cover r, the one
 // with the longest wait.
-func (d *denials) findLasting(r *CheckRequest, now time.Time) (Decision, bool) {
+func (d *denials) findLasting(r *CheckRequest, minimums Meters, now time.Time) (Decision, bool) {
 	if !d.hasLasting(now) {
 		return Decision{}, false
 	}
@@ -95,7 +92,7 @@ func (d *denials) findLasting(r *CheckRequest, now time.Time) (Decision, bool) {
 	set := &d.lasting[key%denialSets]
 	for i := range set {
 		e := set[i].Load()
-		if e != nil && e.key == key && e.denies(r, now) && (longest == nil || e.passesAt.After(longest.passesAt)) {
+		if e != nil && e.key == key && e.denies(r, minimums, now) && (longest == nil || e.passesAt.After(longest.passesAt)) {
 			longest = e
 		}
 	}
@@ -119,11 +116,7 @@ func (d *denials) updateLasting(r *CheckRequest, out *Decision, asked time.Time)
 		// Responses are handled in any order, so only a later call can refute a denial.
 		d.dropLasting(d.hash(r.counted()), func(e *lastingDenial) bool { return !asked.Before(e.known) && e.isRefutedBy(r, out) })
 	}
-	switch {
-	case d == nil:
-	case out.Allowed && out.Remaining == 0 && out.Reset > 0:
-		d.noteLastUnit(r, out)
-	case !out.Allowed && out.Reason == RateLimited:
+	if d != nil && !out.Allowed && out.Reason == RateLimited {
 		d.noteDenied(r, out)
 	}
 }
@@ -182,8 +175,7 @@ func (d *Decision) denialFor(s shortage) Decision {
 		Limit: d.Limit, Remaining: d.Remaining, Reset: s.wait, ResetAt: s.renewal, RetryAfter: s.wait,
 		Reason: RateLimited, Exactness: d.Exactness, Subject: d.Subject,
 	}
-	// Nodes of 0.2.0 send none of these.
-	if !s.renewal.IsZero() && (d.DeniedCalendar != Sliding || d.Subject != NoSubject || s.renewal.Location() != time.UTC) {
+	if !s.renewal.IsZero() {
 		denial.DeniedCalendar = s.calendar
 	}
 	if s.meter != "" {
@@ -197,36 +189,9 @@ func (d *Decision) denialFor(s shortage) Decision {
 	return denial
 }
 
-// noteLastUnit stores a dormant denial, unless a real one has overtaken the response.
-func (d *denials) noteLastUnit(r *CheckRequest, out *Decision) {
-	one := CheckRequest{Key: r.Key, Tier: r.Tier, Limits: r.Limits, Organization: r.Organization, Quota: r.Quota}
-	if _, denied := d.findLasting(&one, time.Now()); !denied {
-		e := d.newLasting(&one, "", out.denialFor(shortage{wait: out.Reset, renewal: out.ResetAt}))
-		e.dormant = true
-		d.putLasting(e)
-	}
-}
-
-// confirmDormant makes the dormant denial of r's key and tier a real one.
-func (d *denials) confirmDormant(r *CheckRequest) {
-	key := d.hash(r.counted())
-	set := &d.lasting[key%denialSets]
-	for i := range set {
-		if e := set[i].Load(); e != nil && e.key == key && e.dormant && e.covers(r) {
-			confirmed := *e
-			confirmed.dormant = false
-			set[i].CompareAndSwap(e, &confirmed)
-		}
-	}
-}
-
 // noteDenied stores a denial for each limit that has denied r.
 func (d *denials) noteDenied(r *CheckRequest, out *Decision) {
-	windows := out.windowsShortage()
-	if windows.wait == pendingWait && out.Remaining == 0 {
-		d.confirmDormant(r)
-	}
-	d.storeLasting(r, out, windows)
+	d.storeLasting(r, out, out.windowsShortage())
 	for name, m := range out.Meters {
 		if s, ok := m.shortage(name); ok {
 			d.storeLasting(r, out, s)
@@ -236,7 +201,7 @@ func (d *denials) noteDenied(r *CheckRequest, out *Decision) {
 
 // storeLasting remembers that s is one reason for out, the denial of r.
 func (d *denials) storeLasting(r *CheckRequest, out *Decision, s shortage) {
-	if r.unitsNeeded(s.meter) == 0 || s.wait <= 0 || s.wait == pendingWait {
+	if r.unitsNeeded(s.meter) == 0 || s.wait <= 0 {
 		return
 	}
 	e := d.newLasting(r, s.meter, out.denialFor(s))

@@ -1,7 +1,6 @@
 package client_test
 
 import (
-	"errors"
 	"testing"
 	"time"
 
@@ -9,12 +8,11 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
-	"github.com/overten/sluice/limiter"
 )
 
 // setOutage makes all calls of the limiter end by hook. nil ends the outage.
 func setOutage(limiter *fakelimiter.Limiter, hook fakelimiter.Hook) {
-	for _, method := range []string{"Check", "CheckBatch", "CheckAll", "Acquire", "AcquireAll", "Release"} {
+	for _, method := range []string{"Check", "CheckAll", "Acquire", "AcquireAll", "Release"} {
 		limiter.Before(method, hook)
 	}
 }
@@ -193,36 +191,26 @@ func TestExhaustedOrganizationDeniesItsOtherKeysInAnOutage(t *testing.T) {
 	})
 }
 
-// Just after a call about keys on several nodes, a denial has a provisional wait of 250 ms.
-func TestDenialWithAProvisionalWaitLastsAsLongAsTheLastUnit(t *testing.T) {
-	for _, denied := range []bool{true, false} {
-		forEachCall(t, func(t *testing.T, fake *fakelimiter.Limiter, call callKind) {
-			fake.Units, fake.Wait = 1, limiter.PendingWait
-			c := newClient(t, fake, failOpen)
-			if call.flood(t, c, "k", 1); denied {
-				call.flood(t, c, "k", 1)
-			}
-			setOutage(fake, fakelimiter.Lose)
-			pass(10 * time.Second)
-			d, err := call.do(t.Context(), c, "k")
-			if err != nil || d.Allowed == denied || denied && d.RetryAfter != 50*time.Second-client.DefaultTimeout {
-				t.Errorf("the key was denied: %v; %+v, %v", denied, d, err)
-			}
-			setOutage(fake, nil)
-		})
-	}
-}
-
-func TestBatchKeepsADenialInAnOutage(t *testing.T) {
+// A node would reserve what is left for a request whose minimum fits.
+func TestADenialInAnOutageSparesASmallMinimum(t *testing.T) {
 	bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
-		c := newClient(t, limiter)
-		exhaust(t, c, "k")
-		setOutage(limiter, unavailable)
-		pass(5 * time.Second)
-		results, err := c.CheckBatch(t.Context(), []client.CheckRequest{{Key: "k"}, {Key: "other"}})
-		if err != nil || results[0].Decision.Reason != client.RateLimited || !errors.Is(results[1].Err, client.ErrUndecided) {
-			t.Errorf("%+v, %v", results, err)
+		limiter.Meters = map[string]uint32{"tokens": 100}
+		c := newClient(t, limiter, failOpen)
+		reserve := func(minimum uint32) bool {
+			g, err := c.Acquire(t.Context(), client.AcquireRequest{Key: "k", Meters: tokens(90), MinMeters: tokens(minimum), WithoutSlot: true})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return g.Granted
 		}
+		if _, err := c.Check(t.Context(), client.CheckRequest{Key: "k", Meters: tokens(70)}); err != nil || reserve(40) {
+			t.Fatalf("40 of 30 tokens were granted, or %v", err)
+		}
+		setOutage(limiter, unavailable)
+		if fits, tooLarge := reserve(30), reserve(31); !fits || tooLarge {
+			t.Errorf("with 30 tokens left, a minimum of 30 passes: %t, and one of 31: %t", fits, tooLarge)
+		}
+		setOutage(limiter, nil)
 	})
 }
 
@@ -239,6 +227,11 @@ func TestRunsThatAnEmptyWindowDoesNotDeny(t *testing.T) {
 			if g, err := c.Acquire(t.Context(), next); err != nil || g.Reason != client.RateLimited || g.Decision.Cached != cached {
 				t.Fatalf("%+v, %v", g, err)
 			}
+		}
+		flexible := next
+		flexible.Meters, flexible.MinMeters = tokens(101), tokens(100)
+		if g, err := c.Acquire(t.Context(), flexible); err != nil || !g.Decision.Cached {
+			t.Errorf("a minimum within the limit is denied in the same way: %+v, %v", g, err)
 		}
 		if g, err := c.Acquire(t.Context(), client.AcquireRequest{Key: "k"}); err != nil || !g.Granted {
 			t.Errorf("a run that takes no units: %+v, %v", g, err)

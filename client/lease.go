@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -251,20 +250,4 @@ func (l *Lease) Detach(ctx context.Context) error {
 func (l *Lease) letGo(ctx context.Context, by leaseState) (*lastCall, leaseState) {
 	c := l.slot.client
 	return c.renewals.removeHolder(l, by, func(s *slot) *lastCall { return c.endSlotLocked(ctx, s) })
-}
-
-// ReleaseAll releases every Lease that this client holds now, as Release does. It blocks for the client's timeout
-// ([WithTimeout]) at most. The error says how many slots are not known to be free. The client stays open: a process
-// that is about to end calls [Client.Shutdown] instead.
-func (c *Client) ReleaseAll(ctx context.Context) error {
-	var calls []*lastCall
-	for _, l := range c.renewals.leases() {
-		if call, _ := l.letGo(ctx, leaseReleased); call != nil {
-			calls = append(calls, call)
-		}
-	}
-	if errs := c.awaitCalls(ctx, calls...); len(errs) > 0 {
-		return fmt.Errorf("client: %d of %d leases not released: %w", len(errs), len(calls), errs[len(errs)-1])
-	}
-	return nil
 }

@@ -296,24 +296,6 @@ func TestCloseFinishesReleases(t *testing.T) {
 	})
 }
 
-func TestReleaseAll(t *testing.T) {
-	bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
-		limiter.Slots = 9
-		c := newClient(t, limiter)
-		for i := range 8 {
-			acquire(t, c, client.AcquireRequest{Key: "k", RunID: string(rune('a' + i))})
-		}
-		detached := acquire(t, c, client.AcquireRequest{Key: "k", RunID: "worker"})
-		detached.Detach(t.Context())
-		if err := c.ReleaseAll(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		if held := limiter.Held(); !slices.Equal(held, []string{"worker"}) {
-			t.Errorf("held %v, want only the detached run", held)
-		}
-	})
-}
-
 // A run that cost more than the limit leaves nothing for the next request.
 func TestOverdrawnWindowDenies(t *testing.T) {
 	f := fakelimiter.Start(t)

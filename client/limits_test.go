@@ -86,16 +86,16 @@ func TestLimitsTravelAsTheTier(t *testing.T) {
 		if _, err := c.Check(t.Context(), check); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := c.CheckBatch(t.Context(), []client.CheckRequest{check, {Key: "k", Tier: "pro"}}); err != nil {
+		if _, err := c.CheckAll(t.Context(), check, client.CheckRequest{Key: "other", Tier: "pro"}); err != nil {
 			t.Fatal(err)
 		}
 		l := acquire(t, c, client.AcquireRequest{Key: "k", Limits: client.PerMinute(60).Runs(2)})
 		plain := acquire(t, c, client.AcquireRequest{Key: "k", Tier: "pro"})
 		pass(15 * time.Second)
 
-		batch := limiter.Calls("CheckBatch")[0].Request.(*sluicev1.CheckBatchRequest).GetChecks()
+		all := limiter.Calls("CheckAll")[0].Request.(*sluicev1.CheckAllRequest).GetChecks()
 		got := []string{
-			limiter.Calls("Check")[0].Request.(*sluicev1.CheckRequest).GetTier(), batch[0].GetTier(), batch[1].GetTier(),
+			limiter.Calls("Check")[0].Request.(*sluicev1.CheckRequest).GetTier(), all[0].GetTier(), all[1].GetTier(),
 			limiter.Calls("Acquire")[0].Request.(*sluicev1.AcquireRequest).GetTier(),
 		}
 		if want := "[=60/1m =60/1m pro =60/1m;2]"; fmt.Sprint(got) != want {
@@ -120,11 +120,8 @@ func TestTierAndLimits(t *testing.T) {
 		limits := client.PerMinute(60)
 		_, check := c.Check(t.Context(), client.CheckRequest{Key: "k", Tier: "pro", Limits: limits})
 		_, run := c.Start(t.Context(), client.RunRequest{Key: "k", Tier: "pro", Limits: limits})
-		batch, err := c.CheckBatch(t.Context(), []client.CheckRequest{{Key: "k", Tier: "pro", Limits: limits}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		for name, err := range map[string]error{"Check": check, "Start": run, "CheckBatch": batch[0].Err} {
+		_, all := c.CheckAll(t.Context(), client.CheckRequest{Key: "k", Tier: "pro", Limits: limits})
+		for name, err := range map[string]error{"Check": check, "Start": run, "CheckAll": all} {
 			if e, ok := errors.AsType[*client.Error](err); !ok || e.Code != contract.InvalidRequest {
 				t.Errorf("%s: %v", name, err)
 			}

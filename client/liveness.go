@@ -25,9 +25,8 @@ const (
 
 // liveness finds out whether slow calls are worth waiting for. All calls share its pings.
 //
-// Ordinary responses don't show that. An idle client has none, and they may come from a cluster with
-// nodes of 0.3.0, which count every try. Nor does a ping show that a node's calls succeed, so it doesn't
-// end the node's avoidance.
+// Ordinary responses aren't enough, because an idle client has none. A ping doesn't show that a
+// node's calls succeed, so it doesn't end the node's avoidance.
 type liveness struct {
 	client    *Client
 	pinged    lastTime // a round began

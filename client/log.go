@@ -95,14 +95,6 @@ func (g Grant) LogValue() slog.Value {
 	)
 }
 
-// LogValue returns the result with its decision's reason and exactness by name.
-func (r Result) LogValue() slog.Value {
-	if r.Err != nil {
-		return slog.GroupValue(slog.Any("error", r.Err))
-	}
-	return r.Decision.LogValue()
-}
-
 // LogValue returns the answer with its outcome, and its reason and exactness by name.
 func (o Observation) LogValue() slog.Value {
 	attrs := []slog.Attr{

@@ -42,7 +42,7 @@ func (c *Client) awaitLookup(ctx context.Context, n *node, req *CheckRequest, id
 	ctx, cancel := context.WithDeadline(ctx, limit.deadline(sent))
 	defer cancel()
 	answer, route, e := checkUnary(ctx, n, req.proto(id))
-	if e != nil || req.Meters.checkAnswer(&answer, answer.Allowed) != nil {
+	if e != nil {
 		c.denials.noteCounted(req.counted(), sent) // the node may have counted it
 		return
 	}
@@ -81,28 +81,6 @@ func (p *pendingCall) repeatAfterLookup(denial *report, limit timeLimit) {
 		denial.res = res
 	} else if e.sent {
 		p.overtook = true
-	}
-}
-
-// awaitLookups repeats the checks of a batch that were denied with LookupPending, if the batch may wait.
-// Those that get no new decision stay denied.
-func (b *batch) awaitLookups() {
-	var pending []int
-	var denials []Result
-	for i := 0; b.limit.room != nil && i < len(b.results); i++ {
-		if b.results[i].Decision.Reason == LookupPending {
-			pending, denials = append(pending, i), append(denials, b.results[i])
-		}
-	}
-	if len(pending) == 0 || !b.limit.isWaiting() && !b.startWaiting(lookupWait) || b.limit.left(time.Now()) < minLookupTime {
-		return
-	}
-	b.lookupTime = maxExtendedTimeout
-	b.askNodes(pending, b.askNode)
-	for j, i := range pending {
-		if b.errs[i] != nil {
-			b.results[i], b.errs[i] = denials[j], nil
-		}
 	}
 }
 

@@ -87,8 +87,7 @@ func (c *Client) releaseRun(ctx context.Context, l *runLock) bool {
 	again := &sluicev1.AcquireRequest{
 		Key: run.GetKey(), Tier: run.GetTier(), Organization: run.GetOrganization(), Quota: run.GetQuota(),
 		RunId: run.GetRunId(), TaskId: run.GetTaskId(), Attempt: run.GetAttempt(), WithoutSlot: run.GetWithoutSlot(),
-		// If the lost call took no slot, this one takes it only briefly. Nodes of 0.3.0 also
-		// recognize the call by this TTL.
+		// If the lost call took no slot, this one takes it only briefly.
 		SeekLostLease: true, TtlMs: uint32(minTTL.Milliseconds()),
 	}
 	if again.WithoutSlot {

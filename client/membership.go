@@ -107,7 +107,7 @@ func (m *membership) apply(res *sluicev1.WatchResponse, source *subscription) er
 	}
 	m.last, m.source, m.k0, m.k1 = res, source, k0, k1
 	m.removeAllButLocked(res.GetNodes())
-	behindTLSProxy := res.RequiresTls != nil && res.GetRequiresTls() != source.usesTLS
+	behindTLSProxy := res.GetRequiresTls() != source.usesTLS
 	dials := !m.targetOnly && !behindTLSProxy && len(res.GetNodes()) > 1
 	for _, each := range res.GetNodes() {
 		address := each.GetAddress()

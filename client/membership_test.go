@@ -157,7 +157,6 @@ func TestMembersAreNotDialedFromBehindAProxy(t *testing.T) {
 		options     []client.Option
 		dials       int32
 	}{
-		"older node":  {dials: 1},
 		"plain text":  {requiresTLS: new(false), dials: 1},
 		"TLS proxy":   {requiresTLS: new(true)},
 		"target only": {options: []client.Option{client.WithTargetOnly()}},

@@ -108,7 +108,7 @@ func TestTraceAndRequestIDReachTheNode(t *testing.T) {
 	ctx := metadata.AppendToOutgoingContext(withCallersMetadata(t.Context()), trace...)
 	callEveryMethod(client.WithRequestID(ctx, "req-1"), t, c, received)
 	want := metadata.Pairs(append(trace, "authorization", "Bearer own", "x-request-id", "req-1")...)
-	for _, method := range []string{"Check", "CheckBatch", "CheckAll", "Acquire", "AcquireAll", "Release", "Usage"} {
+	for _, method := range []string{"Check", "CheckAll", "Acquire", "AcquireAll", "Release", "Usage"} {
 		calls := received.all()[method]
 		if len(calls) == 0 || !maps.EqualFunc(calls[0], want, slices.Equal) {
 			t.Errorf("%s has the metadata %v, want %v", method, calls, want)

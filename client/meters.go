@@ -11,8 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/grpc/codes"
-
 	"github.com/overten/sluice/limiter/contract"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
@@ -153,6 +151,16 @@ func unused(reserved map[string]uint32) (m Meters) {
 	return m
 }
 
+// units returns the units of a meter, and false if m doesn't have it.
+func (m Meters) units(meter string) (uint32, bool) {
+	for name, units := range m.All() {
+		if name == meter {
+			return units, true
+		}
+	}
+	return 0, false
+}
+
 // fitted returns m with the amounts that d, the decision about m, is really about.
 func (m Meters) fitted(d *Decision) Meters {
 	for name, state := range d.Meters {
@@ -161,19 +169,6 @@ func (m Meters) fitted(d *Decision) Meters {
 		}
 	}
 	return m
-}
-
-// checkAnswer returns an error if a request named m, and d, the decision about it, has no meters: an older node has ignored
-// them. The error is ErrUndecided (errors.Is). counted says whether that node has taken units or a slot. It becomes the
-// error's field sent. In all other cases the result is nil.
-func (m Meters) checkAnswer(d *Decision, counted bool) *Error {
-	if m.isNone() || len(d.Meters) > 0 {
-		return nil
-	}
-	return &Error{
-		Code: contract.ServiceUnavailable, GRPC: codes.Unavailable, sent: counted,
-		Message: "a node of an older version has answered, which does not know meters: upgrade all nodes",
-	}
 }
 
 // A MeterState is one meter of a key, after a request that named it. If the meter has several windows, the numbers are
@@ -192,7 +187,7 @@ type MeterState struct {
 	// FullRetryAfter is set if RetryAfter is provisional, as in [Decision].
 	FullRetryAfter time.Duration `json:",omitzero"`
 	// Fitted is the amount that the node chose for a meter in AcquireRequest.MinMeters. A grant has reserved it, and a
-	// denial is about it. 0: the decision is about the full amount, as always with nodes of 0.3.0.
+	// denial is about it. 0: the decision is about the full amount.
 	Fitted uint32 `json:",omitzero"`
 }
 

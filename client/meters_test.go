@@ -41,13 +41,6 @@ var waysToAsk = map[string]func(context.Context, *client.Client, client.Limits, 
 	"unary": func(ctx context.Context, c *client.Client, l client.Limits, m client.Meters) (client.Decision, error) {
 		return c.Check(alone(ctx), client.CheckRequest{Key: "k", Limits: l, Meters: m})
 	},
-	"CheckBatch": func(ctx context.Context, c *client.Client, l client.Limits, m client.Meters) (client.Decision, error) {
-		results, err := c.CheckBatch(ctx, []client.CheckRequest{{Key: "k", Limits: l, Meters: m}})
-		if err != nil {
-			return client.Decision{}, err
-		}
-		return results[0].Decision, results[0].Err
-	},
 	"CheckAll": func(ctx context.Context, c *client.Client, l client.Limits, m client.Meters) (client.Decision, error) {
 		d, err := c.CheckAll(ctx, client.CheckRequest{Key: "other"}, client.CheckRequest{Key: "k", Limits: l, Meters: m})
 		return d.Tightest(), err
@@ -83,32 +76,6 @@ func TestEachCallTakesMeters(t *testing.T) {
 				m := d.Meters["tokens"]
 				if err != nil || d.Allowed || d.DeniedBy != "tokens" || m.Reason != client.RateLimited || m.RetryAfter != limiter.Wait || m.Windows[0].Used != 600 {
 					t.Errorf("600 of 400: %+v, %v", d, err)
-				}
-			})
-		})
-	}
-}
-
-func TestAnswerOfAnOlderNodeIsUndecided(t *testing.T) {
-	for name, ask := range waysToAsk {
-		t.Run(name, func(t *testing.T) {
-			metered(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
-				limiter.IgnoresMeters = true
-				d, err := ask(t.Context(), newClient(t, limiter), client.Limits{}, tokens(5))
-				if d.Allowed || !errors.Is(err, client.ErrUndecided) || !strings.Contains(err.Error(), "upgrade all nodes") {
-					t.Errorf("failing closed: %+v, %v", d, err)
-				}
-				if limiter.Used() > 2 {
-					t.Errorf("the call was repeated, and took %d units", limiter.Used())
-				}
-				var outage error
-				open := newClient(t, limiter, client.WithPolicy(client.FailOpen), client.WithObserver(client.Observer{Outage: func(why error) { outage = why }}))
-				if d, err := ask(t.Context(), open, client.Limits{}, tokens(5)); !d.Allowed || d.Decided() || err != nil {
-					t.Errorf("failing open: %+v, %v", d, err)
-				}
-				pass(2 * time.Second)
-				if held := limiter.Held(); len(held) > 0 || outage == nil {
-					t.Errorf("leases %v are left, and the outage is %v", held, outage)
 				}
 			})
 		})
@@ -262,16 +229,18 @@ func TestSlotIsFreeIfNothingIsSettled(t *testing.T) {
 		for _, tt := range []struct {
 			cost  *uint32
 			used  client.Meters
-			older bool
+			ended bool // the lease, before it is settled
 			says  string
 		}{
 			{nil, client.Meter("unknown", 1), false, "the node refuses"},
 			{client.Cost(math.MaxUint32), client.Meters{}, false, "the node refuses"},
 			{nil, client.Meter("Tokens", 1), false, "small letter"},
-			{client.Cost(0), tokens(1), true, "meters does not count"},
+			{nil, tokens(1), true, "meters does not count"},
 		} {
 			lease := acquire(t, c, client.AcquireRequest{Key: "k", Meters: tokens(10)})
-			limiter.IgnoresMeters = tt.older
+			if tt.ended {
+				limiter.End(lease.ID())
+			}
 			if err := lease.SettleMeters(t.Context(), tt.cost, tt.used); !errors.Is(err, client.ErrNotSettled) || !strings.Contains(err.Error(), tt.says) || len(limiter.Held()) > 0 {
 				t.Errorf("settling %v: %v; held are %v", tt.used, err, limiter.Held())
 			}
@@ -280,7 +249,6 @@ func TestSlotIsFreeIfNothingIsSettled(t *testing.T) {
 		if err := errors.Join(late.Settle(t.Context(), 0), late.SettleMeters(t.Context(), nil, tokens(1))); !errors.Is(err, client.ErrNotSettled) {
 			t.Errorf("meters after the release: %v", err)
 		}
-		limiter.IgnoresMeters = false
 		twice := acquire(t, c, client.AcquireRequest{Key: "k", Meters: tokens(10)})
 		for _, tt := range []struct {
 			used client.Meters

@@ -200,8 +200,7 @@ func (n *node) answeredSince(t time.Time) bool { return n.answeredAt.Load() > in
 // takesSharedCalls reports whether calls other than checks should use a stream. Without a connection
 // they don't, because only a unary call's error says that it was never sent and so has taken no lease.
 func (n *node) takesSharedCalls() bool {
-	s := n.callStream.Load()
-	return n.is(connectivity.Ready) && (s == nil || !s.ignoresCalls())
+	return n.is(connectivity.Ready)
 }
 
 // enqueue sends t by one of the node's streams, and does not wait. It starts a stream if need be, so the caller must not hold

@@ -10,7 +10,7 @@ import (
 // many goroutines, and calls of the client wait for them: they must return quickly, and must not call Close or
 // Shutdown.
 type Observer struct {
-	// Decided is called once for each Check, each check of a CheckBatch, and each Acquire, Start or Run, when its
+	// Decided is called once for each Check, Acquire, Start or Run, when its
 	// answer is known and before the caller gets it: also if it is an error or a repeated denial.
 	Decided func(context.Context, Observation)
 
@@ -43,7 +43,7 @@ type Observation struct {
 	Exactness Exactness     // Undecided: Allowed is what the fail policy says
 	Cached    bool          // the client has repeated a denial, see Decision
 	Err       error         // that the caller gets, or nil
-	Took      time.Duration // how long the call took; of a batch, the whole batch
+	Took      time.Duration // how long the call took
 }
 
 // Outcome returns one word for a metric's label: allowed, undecided (also if the fail policy let the request pass),

@@ -68,8 +68,9 @@ func TestObserver(t *testing.T) {
 		c.Check(canceled(t), pro)
 		wants("Check", map[string]int{"pro allowed": 1, " cost_exceeds_limit": 1, " validation_error": 1, "pro canceled": 1})
 
-		c.CheckBatch(t.Context(), []client.CheckRequest{pro, pro, {}})
-		wants("CheckBatch", map[string]int{"pro allowed": 2, " invalid_request": 1})
+		c.CheckAll(t.Context(), pro, client.CheckRequest{Key: "other", Tier: "pro"})
+		c.Check(t.Context(), client.CheckRequest{})
+		wants("CheckAll, and no key", map[string]int{"pro allowed": 2, " invalid_request": 1})
 
 		c.Run(t.Context(), client.RunRequest{Key: "k", Tier: "pro", ID: "r"}, func(context.Context) error {
 			c.Start(t.Context(), client.RunRequest{Key: "k", ID: "r"})

@@ -23,14 +23,13 @@ func TestCallsGoToTheHolderOfTheOrganization(t *testing.T) {
 				{Key: "k", Organization: id}, {Key: id, Tier: policy.OrganizationTier}, {Key: keyname.OrganizationKey(id), Tier: "pro"},
 			} {
 				_, err1 := c.Check(ctx, req)
-				_, err2 := c.CheckBatch(ctx, []client.CheckRequest{req})
-				_, err3 := c.CheckAll(ctx, req)
-				g, err4 := c.Start(ctx, client.RunRequest{Key: req.Key, Tier: req.Tier, Organization: req.Organization})
+				_, err2 := c.CheckAll(ctx, req)
+				g, err3 := c.Start(ctx, client.RunRequest{Key: req.Key, Tier: req.Tier, Organization: req.Organization})
 				pass(client.DefaultTTL / 2)
-				if err := errors.Join(err1, err2, err3, err4, g.Lease.Release(ctx)); err != nil {
+				if err := errors.Join(err1, err2, err3, g.Lease.Release(ctx)); err != nil {
 					t.Fatal(err)
 				}
-				for _, method := range []string{"Check", "CheckBatch", "CheckAll", "Acquire", "Renew", "Release"} {
+				for _, method := range []string{"Check", "CheckAll", "Acquire", "Renew", "Release"} {
 					calls := cluster.Calls(method)
 					if got, want := calls[len(calls)-1].Node, cluster.OrganizationPartition(id)%3; got != want {
 						t.Errorf("%s of %+v went to node %d, want %d", method, req, got, want)
@@ -43,7 +42,7 @@ func TestCallsGoToTheHolderOfTheOrganization(t *testing.T) {
 
 func TestKeysShareTheDenialsOfTheirOrganization(t *testing.T) {
 	bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
-		limiter.Units, limiter.SetsSubjects = 5, true
+		limiter.Units = 5
 		c := newClient(t, limiter, failOpen)
 		check := func(key, organization string) client.Decision {
 			d, err := c.Check(t.Context(), client.CheckRequest{Key: key, Organization: organization})
@@ -82,7 +81,7 @@ func TestKeysShareTheDenialsOfTheirOrganization(t *testing.T) {
 // The caller that takes the last unit makes the next denial without a node.
 func TestDenialAfterTheLastUnitKeepsItsSubject(t *testing.T) {
 	bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
-		limiter.Units, limiter.Wait, limiter.SetsSubjects = 3, time.Second, true
+		limiter.Units, limiter.Wait = 3, time.Second
 		c, req := newClient(t, limiter), client.CheckRequest{Key: "k", Organization: "acme"}
 		other := acquire(t, newClient(t, limiter), client.AcquireRequest{Key: "other", RequestCost: client.Cost(3)})
 		c.Check(t.Context(), req)
@@ -193,16 +192,6 @@ func TestPairedLeaseStandsForBoth(t *testing.T) {
 		err := worker.SettleMeters(t.Context(), nil, tokens(7))
 		if err != nil || len(limiter.Held()) > 0 || limiter.MeterUsed("k", "tokens") != 7 || limiter.MeterUsed("acme", "tokens") != 7 {
 			t.Errorf("%v; held %v, and the organization has used %d", err, limiter.Held(), limiter.MeterUsed("acme", "tokens"))
-		}
-	})
-}
-
-func TestOlderNodesPairNoLeases(t *testing.T) {
-	bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
-		limiter.PairsNoLeases = true
-		g := acquirePair(t, newClient(t, limiter))
-		if err := g.Release(t.Context()); err != nil || g.Each[1].Lease == nil || len(limiter.Held()) > 0 {
-			t.Errorf("%+v, %v; held %v", g, err, limiter.Held())
 		}
 	})
 }

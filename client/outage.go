@@ -87,11 +87,11 @@ func (c *Client) unlessOutage(ctx context.Context, asked time.Time, e, refusal *
 }
 
 // lastingDenial returns the remembered denial that takes the place of e, the error of a call for r.
-func (c *Client) lastingDenial(r *CheckRequest, e *Error, now time.Time) (Decision, bool) {
+func (c *Client) lastingDenial(r *CheckRequest, minimums Meters, e *Error, now time.Time) (Decision, bool) {
 	if errors.Is(e, ErrClosed) && c.policy == FailClosed {
 		return Decision{}, false
 	}
-	return c.denials.findLasting(r, now)
+	return c.denials.findLasting(r, minimums, now)
 }
 
 // applyPolicy returns nil if a request of key, whose call failed with e, passes without a decision.

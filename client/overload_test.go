@@ -62,23 +62,6 @@ func TestRejectionCostsOneCall(t *testing.T) {
 	}
 }
 
-func TestRejectionOfABatch(t *testing.T) {
-	for _, method := range []string{"CheckBatch", "batched"} {
-		bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
-			limiter.Wait = 100 * time.Millisecond
-			c := newClient(t, limiter, failOpen)
-			exhaust(t, c, "k")
-			pass(time.Second)
-			limiter.Before(method, reject)
-			results, err := c.CheckBatch(t.Context(), []client.CheckRequest{{Key: "k"}, {Key: "other"}})
-			if calls := len(limiter.Calls("CheckBatch")); err != nil || !results[1].Decision.Allowed || calls != 1 {
-				t.Fatalf("%s: %+v, %v after %d calls", method, results, err, calls)
-			}
-			wantOverloaded(t, results[0].Err)
-		})
-	}
-}
-
 func TestRejectionOfASecondTryWaitsForTheFirst(t *testing.T) {
 	clusterBubble(t, 3, func(t *testing.T, cluster *fakelimiter.Cluster, c *client.Client) {
 		var tries atomic.Int32

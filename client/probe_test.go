@@ -17,19 +17,25 @@ type waiters struct {
 	t       *testing.T
 	client  *client.Client
 	limiter *fakelimiter.Limiter
-	answers chan client.Result
+	answers chan checkResult
+}
+
+// A checkResult is what Check returns.
+type checkResult struct {
+	Decision client.Decision
+	Err      error
 }
 
 // ask starts n callers. It returns how many calls have reached the limiter when each caller has its answer or waits.
 func (w *waiters) ask(n int) (calls int) {
 	w.t.Helper()
 	before := len(w.limiter.Calls("Check"))
-	answers := make(chan client.Result, n)
+	answers := make(chan checkResult, n)
 	w.answers = answers
 	for range n {
 		go func() {
 			d, err := w.client.Check(w.t.Context(), client.CheckRequest{Key: "k"})
-			answers <- client.Result{Decision: d, Err: err}
+			answers <- checkResult{d, err}
 		}()
 	}
 	synctest.Wait()

@@ -14,7 +14,6 @@ import (
 func afterDenial(t *testing.T, req client.CheckRequest, denial func() *sluicev1.Decision, f func(check func(client.CheckRequest) client.Decision)) {
 	t.Helper()
 	bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
-		limiter.IgnoresMeters = true // so that the fake leaves the denial's meters alone
 		limiter.Decide = func(*sluicev1.CheckRequest) *sluicev1.Decision { return denial() }
 		c := newClient(t, limiter, failOpen)
 		check := func(req client.CheckRequest) client.Decision {

@@ -60,7 +60,7 @@ func TestEverythingAtRandom(t *testing.T) {
 
 const longestTTL = 5 * time.Second
 
-var randomMethods = []string{"Check", "CheckBatch", "Acquire", "Renew", "Release", "CheckStream"}
+var randomMethods = []string{"Check", "CheckAll", "Acquire", "Renew", "Release", "CheckStream"}
 
 // A randomRun is shared by its callers.
 type randomRun struct {
@@ -102,7 +102,7 @@ func (r *randomCaller) step() {
 	case n < 30:
 		_, _ = c.Check(ctx, client.CheckRequest{Key: "k"})
 	case n < 35:
-		_, _ = c.CheckBatch(ctx, []client.CheckRequest{{Key: "a"}, {Key: "b"}})
+		_, _ = c.CheckAll(ctx, client.CheckRequest{Key: "a"}, client.CheckRequest{Key: "b"})
 	case n < 50:
 		if g, err := c.Start(ctx, run); err == nil && g.Granted {
 			r.leases = append(r.leases, g.Lease)

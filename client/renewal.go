@@ -112,17 +112,6 @@ func (r *renewals) holds(id string) bool {
 	return r.held[id] != nil
 }
 
-// leases returns a new slice with each Lease that is held now, in no order. It locks r.mu.
-func (r *renewals) leases() []*Lease {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	var all []*Lease
-	for _, s := range r.held {
-		all = append(all, s.holders...)
-	}
-	return all
-}
-
 // close ends the leases of all slots with ErrClosed, and of any that is added later. It does not free the slots: it
 // calls each for every slot that was held. close locks r.mu itself, so each must neither lock it nor block. Closing again does
 // nothing.

@@ -66,16 +66,16 @@ func TestStreamsOfANode(t *testing.T) {
 
 func TestCallsGoToTheHolder(t *testing.T) {
 	clusterBubble(t, 3, func(t *testing.T, cluster *fakelimiter.Cluster, c *client.Client) {
-		var checks []client.CheckRequest
+		var leases []*client.Lease
 		keys := map[string]string{} // by lease
 		for i := range 60 {
 			key := fmt.Sprint("key-", i)
-			checks = append(checks, client.CheckRequest{Key: key})
 			mustCheck(t, c, key)
 			if _, err := c.Check(alone(t.Context()), client.CheckRequest{Key: key}); err != nil {
 				t.Fatal(err)
 			}
-			keys[acquire(t, c, client.AcquireRequest{Key: key, RunID: key}).ID()] = key
+			leases = append(leases, acquire(t, c, client.AcquireRequest{Key: key, RunID: key}))
+			keys[leases[i].ID()] = key
 		}
 		for i, call := range cluster.Calls("Check") {
 			if want := cluster.Partition(call.Request.(*sluicev1.CheckRequest).GetKey()) % 3; call.Node != want || call.Stream != (i%2 == 0) {
@@ -88,27 +88,14 @@ func TestCallsGoToTheHolder(t *testing.T) {
 			}
 		}
 
-		results, err := c.CheckBatch(t.Context(), checks)
-		if err != nil || len(results) != len(checks) {
-			t.Fatalf("%d results, %v", len(results), err)
-		}
-		if got := fmt.Sprint(cluster.Asked("CheckBatch")); got != "[1 1 1]" {
-			t.Errorf("a batch became calls %s, want one for each node", got)
-		}
-		for _, call := range cluster.Calls("CheckBatch") {
-			for _, check := range call.Request.(*sluicev1.CheckBatchRequest).GetChecks() {
-				if want := cluster.Partition(check.GetKey()) % 3; call.Node != want {
-					t.Errorf("%v came to node %d, want %d", check, call.Node, want)
-				}
-			}
-		}
-
 		pass(12 * time.Second)
 		if got := fmt.Sprint(cluster.Asked("Renew")); got != "[1 1 1]" {
 			t.Errorf("60 leases were renewed by calls %s, want one for each node", got)
 		}
-		if err := c.ReleaseAll(t.Context()); err != nil {
-			t.Fatal(err)
+		for _, lease := range leases {
+			if err := lease.Release(t.Context()); err != nil {
+				t.Fatal(err)
+			}
 		}
 		for _, call := range cluster.Calls("Release") {
 			key := keys[call.Request.(*sluicev1.ReleaseRequest).GetLeaseId()]

@@ -261,9 +261,9 @@ func TestClosingReportsWhatStaysUnsettled(t *testing.T) {
 
 func TestLostReservationIsSoughtAfterItsTimeToLive(t *testing.T) {
 	settleBubble(t, func(t *testing.T, r *settleRig) {
-		r.After("AcquireAll", fakelimiter.Lose)
+		r.After("Acquire", fakelimiter.Lose)
 		r.client.Acquire(t.Context(), reservation(settleKey))
-		r.After("AcquireAll", nil)
+		r.After("Acquire", nil)
 		r.Before("Acquire", fakelimiter.Fail(codes.Unavailable))
 		pass(2 * client.DefaultTTL)
 		r.Before("Acquire", nil)

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -167,31 +166,9 @@ func countRetries(n *int) client.Option {
 	return client.WithObserver(client.Observer{Retried: func(context.Context, string, error) { *n++ }})
 }
 
-func TestAnOlderNodeGetsUnaryCalls(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		limiter, retries := fakelimiter.Start(t), 0
-		c := connected(t, limiter, countRetries(&retries))
-		for round, isOld := range []bool{true, false, true} { // an upgrade and a rollback
-			limiter.IgnoresStreamCalls.Store(isOld)
-			client.RetireStreams(c)
-			for range 2 {
-				callEachMethod(t.Context(), t, c, "k")
-				wantLastCalls(t, limiter, !isOld)
-			}
-			if got, want := len(limiter.Calls("CheckAll")), 2*(round+1); got != want {
-				t.Errorf("%d calls of CheckAll, want %d", got, want)
-			}
-		}
-		if got := limiter.IgnoredMessages.Load(); got != 2 || retries > 0 {
-			t.Errorf("%d messages were ignored, want one for each stream; %d retries", got, retries)
-		}
-	})
-}
-
 // Nothing was counted, so the client has no lease to look for, even after a denial.
 func TestACallThatAStreamDoesNotTakeIsSentAlone(t *testing.T) {
 	for name, prepare := range map[string]func(*fakelimiter.Limiter){
-		"older node":     func(f *fakelimiter.Limiter) { f.IgnoresStreamCalls.Store(true) },
 		"no streams":     func(f *fakelimiter.Limiter) { f.Before("CheckStream", fakelimiter.Fail(codes.Unimplemented)) },
 		"stream refused": func(f *fakelimiter.Limiter) { f.Before("CheckStream", fakelimiter.Fail(codes.PermissionDenied)) },
 		"too many calls": func(f *fakelimiter.Limiter) {

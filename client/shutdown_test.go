@@ -175,22 +175,3 @@ func TestLostSlotIsFreeWhenItsLeaseHasEnded(t *testing.T) {
 		}
 	})
 }
-
-// ReleaseAll blocks no longer for many leases than for one.
-func TestReleaseAllWaitsOnce(t *testing.T) {
-	bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
-		limiter.Slots = 100
-		c := newClient(t, limiter)
-		for range limiter.Slots {
-			acquire(t, c, client.AcquireRequest{Key: "k"})
-		}
-		limiter.Before("Release", fakelimiter.Lose)
-		start := time.Now()
-		if err := c.ReleaseAll(t.Context()); !errors.Is(err, client.ErrUndecided) {
-			t.Error(err)
-		}
-		if took := time.Since(start); took > 2*client.DefaultTimeout {
-			t.Errorf("it took %v", took)
-		}
-	})
-}

@@ -160,17 +160,6 @@ func TestAttachOfABadIDHarmsNoOther(t *testing.T) {
 	})
 }
 
-func TestReleaseAllEndsEachHolder(t *testing.T) {
-	bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
-		c := newClient(t, limiter)
-		l := acquire(t, c, client.AcquireRequest{Key: "k", RunID: "r"})
-		l.Share()
-		if err := c.ReleaseAll(t.Context()); err != nil || len(limiter.Held()) != 0 || len(limiter.Calls("Release")) != 1 {
-			t.Errorf("%v, held %v after %d calls", err, limiter.Held(), len(limiter.Calls("Release")))
-		}
-	})
-}
-
 // Whatever the holders do, in any order: while one of them holds the slot it stays taken and is not lost, and in the
 // end it is free.
 func TestHoldersAtRandom(t *testing.T) {

@@ -48,7 +48,6 @@ type stream struct {
 	lastSent uint64 // sequence of the last message that was sent; 0: none was
 
 	canceled []uint64 // the IDs of calls that the next message cancels
-	noCalls  bool     // the node is too old for calls
 
 	silentSince time.Time // when a caller first gave up after the last response; zero: none has
 	rejectedAt  time.Time // when the node last said that it is overloaded
@@ -114,14 +113,6 @@ func (s *stream) add(t *try) bool {
 	return true
 }
 
-// ignoresCalls reports whether the node is known to be too old for calls. That holds only while the
-// stream is open, because the next stream may reach another process.
-func (s *stream) ignoresCalls() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.noCalls && !s.closed
-}
-
 // queueMessageLocked makes a new, empty message the next to be written.
 func (s *stream) queueMessageLocked(timerAt time.Time) *message {
 	m := &message{timerAt: timerAt}
@@ -184,18 +175,15 @@ func (s *stream) read(wire grpc.ClientStream) error {
 	}
 }
 
-// deliver passes the response to a whole message to its callers. Only a node that doesn't know
-// calls responds to them in that way.
+// deliver passes the response to a message of checks to its callers.
 func (s *stream) deliver(m *message, res *streamResponse) {
 	if res.explainRejections() {
 		s.noteRejection()
 	}
-	complete := len(res.results) == len(m.tries)
+	complete := m.calls == 0 && len(res.results) == len(m.tries)
 	for i, t := range m.tries {
 		switch {
 		case t == nil:
-		case t.call.shared != nil:
-			t.decline(s.node)
 		case complete:
 			res.results[i].sendTo(t, s.node)
 		default:
@@ -237,7 +225,6 @@ func (s *stream) takeSent(sequence uint64) *message {
 	if m == nil {
 		return nil
 	}
-	s.noCalls = s.noCalls || m.calls > 0
 	s.removeLocked(m)
 	return m
 }

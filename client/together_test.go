@@ -167,15 +167,14 @@ func TestSettleWithKeysThatOnlyHoldASlot(t *testing.T) {
 	}
 }
 
-// Older nodes release the slot and ignore the cost.
 func TestCostThatDoesNotCountIsAnError(t *testing.T) {
 	bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
-		limiter.IgnoresCosts = true
 		c := newClient(t, limiter)
 		g, err := c.Start(t.Context(), client.RunRequest{Key: "k", Cost: client.Cost(5)})
 		if err != nil {
 			t.Fatal(err)
 		}
+		limiter.End(g.Lease.ID())
 		if err := g.Lease.Settle(t.Context(), 2); !errors.Is(err, client.ErrNotSettled) || errors.Is(err, client.ErrUndecided) {
 			t.Errorf("Settle = %v", err)
 		}
@@ -245,10 +244,10 @@ func TestSeveralKeysInAnOutage(t *testing.T) {
 			if g.Granted != passes || g.Decided() || (err == nil) != passes || g.Settle(t.Context(), 1) != nil {
 				t.Errorf("%v: %+v, %v", policy, g, err)
 			}
-			// An older node refuses the call, and nothing may pass by that.
+			// A server at the wrong port rejects the call, and nothing may pass by that.
 			limiter.Before("CheckAll", fakelimiter.Fail(codes.Unimplemented))
 			if d, err := c.CheckAll(t.Context(), client.CheckRequest{Key: "a"}); d.Allowed || err == nil {
-				t.Errorf("%v, older node: %+v, %v", policy, d, err)
+				t.Errorf("%v, wrong port: %+v, %v", policy, d, err)
 			}
 		})
 	}

@@ -19,7 +19,7 @@ import (
 // node that hangs costs a caller no more than that. Without the second request each call for its keys would have no
 // decision until the node is avoided, and then one a second, and would wait for all of its timeout, however long. A node
 // that answers other calls meanwhile always has maxTry, because a second node would most likely forward the call to
-// it. Nodes of 0.3.0 would also count both tries.
+// it.
 const (
 	minTry = 40 * time.Millisecond
 	maxTry = 500 * time.Millisecond
@@ -105,7 +105,7 @@ func (t *try) sendResponse(n *node, res any) {
 func (t *try) overdueAt() time.Time {
 	due := t.due
 	if t.node.answeredSince(t.begun) {
-		due = t.begun.Add(maxTry + t.call.work)
+		due = t.begun.Add(maxTry)
 	}
 	return earlier(due.Add(t.lost()), t.call.deadline)
 }
@@ -171,15 +171,15 @@ func (p *pendingCall) mayShare(n *node) bool {
 }
 
 // dueOf returns when another node is asked too if n, which is asked now, has not answered. That is after a third of the time
-// left, within minTry and maxTry, each plus p.work; after maxTry plus p.work if the other connected members of top are all
+// left, within minTry and maxTry; after maxTry if the other connected members of top are all
 // avoided; and at the deadline if there is no other. It is never after the deadline.
 func (p *pendingCall) dueOf(top *topology, n *node, now time.Time) time.Time {
 	left := p.deadline.Sub(now)
 	switch {
 	case top.hasAlternative(p, n):
-		return now.Add(min(left, max(left/3, minTry+p.work), maxTry+p.work))
+		return now.Add(min(left, max(left/3, minTry), maxTry))
 	case top.hasUsable(p, n): // it is avoided, and may answer again by then
-		return now.Add(min(left, maxTry+p.work))
+		return now.Add(min(left, maxTry))
 	}
 	return p.deadline
 }

@@ -242,15 +242,15 @@ func TestUsageLeavesANodeThatCanReadNothing(t *testing.T) {
 }
 
 func TestUsageNeverFailsOpen(t *testing.T) {
-	old, denied := fakelimiter.Fail(codes.Unimplemented), fakelimiter.Fail(codes.Unauthenticated)
+	wrongPort, denied := fakelimiter.Fail(codes.Unimplemented), fakelimiter.Fail(codes.Unauthenticated)
 	for name, test := range map[string]struct {
 		hook fakelimiter.Hook
 		want codes.Code
 	}{
 		"outage":          {fakelimiter.Fail(codes.Unavailable), codes.Unavailable},
 		"wrong token":     {inTurn(denied), codes.Unauthenticated},
-		"all old":         {old, codes.Unimplemented},
-		"old or busy":     {inTurn(old, rejectAsOverloaded, old), codes.Unavailable},
+		"wrong port":      {wrongPort, codes.Unimplemented},
+		"wrong or busy":   {inTurn(wrongPort, rejectAsOverloaded, wrongPort), codes.Unavailable},
 		"a later request": {inTurn(during(func() {}), denied), codes.Unauthenticated},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -265,12 +265,14 @@ func TestUsageNeverFailsOpen(t *testing.T) {
 	}
 }
 
-func TestUsageSaysToUpgradeEvenIfANodeIsDown(t *testing.T) {
+func TestUsageNamesTheWrongPortEvenIfANodeIsDown(t *testing.T) {
 	usageBubble(t, func(t *testing.T, cluster *fakelimiter.Cluster, c *client.Client) {
-		cluster.Report = nil
+		cluster.Before("Usage", func(context.Context, proto.Message) error {
+			return status.Error(codes.Unimplemented, "unknown service sluice.v1.UsageService")
+		})
 		cluster.Nodes[0].Stop()
 		pass(time.Second)
-		if _, err := c.Usage(t.Context(), organizations(1)...); !strings.Contains(fmt.Sprint(err), "upgrade the nodes") || errors.Is(err, client.ErrUndecided) {
+		if _, err := c.Usage(t.Context(), organizations(1)...); !strings.Contains(fmt.Sprint(err), "7070") || errors.Is(err, client.ErrUndecided) {
 			t.Error(err)
 		}
 	})

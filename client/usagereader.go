@@ -5,13 +5,11 @@ import (
 	"context"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 
-	"github.com/overten/sluice/internal/socket/address"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -98,10 +96,6 @@ func askUsage(ctx context.Context, n *node, req *sluicev1.UsageRequest, wait tim
 		return res, nil
 	case e.GRPC == codes.DeadlineExceeded:
 		e.Message = noAnswerText(wait)
-	case e.GRPC == codes.Unimplemented && !strings.Contains(e.Message, "received from server: 404"):
-		// A node's admin and peer ports respond in the same way as a node of 0.2.0.
-		e.Message = "no reachable node can report usage: upgrade the nodes to 0.3.0 or later, and check that the address is their gRPC port"
-		e.diagnosis = address.ErrUnknownMethod
 	}
 	return nil, e
 }
@@ -114,7 +108,7 @@ func isUnreadable(res *sluicev1.UsageResponse) bool {
 }
 
 // relevance chooses which error to report when all nodes have failed. A node that is only busy makes
-// a retry worthwhile, but an unreachable address must not hide that the other nodes need an upgrade.
+// a retry worthwhile, but an unreachable address must not hide that the other addresses have the wrong port.
 func relevance(e *Error) int {
 	switch {
 	case !e.sent:

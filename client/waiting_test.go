@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -26,14 +25,6 @@ type waitingRig struct {
 	kind   callKind
 }
 
-func batchOfOne(ctx context.Context, c *client.Client, key string) (client.Decision, error) {
-	results, err := c.CheckBatch(ctx, []client.CheckRequest{{Key: key}})
-	if err != nil {
-		return client.Decision{}, err
-	}
-	return results[0].Decision, results[0].Err
-}
-
 func withWaitingRig(t *testing.T, nodes int, kind callKind, f func(*testing.T, waitingRig), opts ...client.Option) {
 	t.Helper()
 	clusterBubble(t, nodes, func(t *testing.T, cluster *fakelimiter.Cluster, c *client.Client) {
@@ -48,9 +39,7 @@ func withWaitingRig(t *testing.T, nodes int, kind callKind, f func(*testing.T, w
 // forEachWaitingRig runs f for each kind of call, with one node and with three.
 func forEachWaitingRig(t *testing.T, f func(*testing.T, waitingRig), opts ...client.Option) {
 	t.Helper()
-	kinds := maps.Clone(callKinds)
-	kinds["batch"] = callKind{"CheckBatch", batchOfOne}
-	for name, kind := range kinds {
+	for name, kind := range callKinds {
 		for _, nodes := range []int{1, 3} {
 			t.Run(fmt.Sprint(name, "/", nodes), func(t *testing.T) { withWaitingRig(t, nodes, kind, f, opts...) })
 		}
@@ -200,9 +189,6 @@ func TestNoWaitingAfterARejection(t *testing.T) {
 func TestCallsWaitWhileNodesCannotDecide(t *testing.T) {
 	forEachWaitingRig(t, func(t *testing.T, r waitingRig) {
 		method := r.kind.method
-		if method == "CheckBatch" {
-			method = "batched"
-		}
 		r.Before(method, unavailable)
 		time.AfterFunc(stall, func() { r.Before(method, nil) })
 		if r.burst(t, 1, 1) != 1 {
@@ -334,7 +320,14 @@ func TestADeniedRunFreesTheLeaseOfItsOtherTry(t *testing.T) {
 				})
 				return fakelimiter.Lose(ctx, m)
 			})
-			g, err := c.Acquire(t.Context(), client.AcquireRequest{Key: "a", RequestCost: client.Cost(58), WithoutSlot: withoutSlot})
+			acquire := c.Acquire
+			if method == "AcquireAll" {
+				acquire = func(ctx context.Context, req client.AcquireRequest) (client.Grant, error) {
+					all, err := c.AcquireAll(ctx, req)
+					return all.Tightest(), err
+				}
+			}
+			g, err := acquire(t.Context(), client.AcquireRequest{Key: "a", RequestCost: client.Cost(58), WithoutSlot: withoutSlot})
 			if err != nil || g.Granted || limiter.Used() != 58 {
 				t.Fatalf("%s: got %+v, %v, used %d", method, g, err, limiter.Used())
 			}

@@ -175,7 +175,7 @@ type streamResult struct {
 func (r *streamResult) sendTo(t *try, n *node) {
 	switch {
 	case r.err != nil:
-		r.err.moveCheck("")
+		r.err.moveItem("checks", "")
 		t.send(report{node: n, err: r.err})
 	case !r.decision.Decided():
 		t.send(report{node: n, err: errIncomplete("Check")})

@@ -87,7 +87,7 @@ func TestCheckWithoutMetersAllocatesNothing(t *testing.T) {
 		var r streamResult
 		d := &r.decision
 		check.idempotencyKey = idempotencyKeyFor(&check.CheckRequest)
-		if check.validate() != nil || len(check.append(b)) != check.size() || !r.parseDecision(answer) || check.Meters.checkAnswer(d, true) != nil {
+		if check.validate() != nil || len(check.append(b)) != check.size() || !r.parseDecision(answer) {
 			t.Errorf("%v is not sent or not read", check)
 		}
 		cache.noteDecision(&check.CheckRequest, d, time.Now())

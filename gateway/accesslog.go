@@ -88,9 +88,6 @@ func (x *exchange) noteCharges(v *admit.Verdict) {
 	}
 	r := &x.receipt
 	r.admitted, r.charges = time.Now(), v.Charges(x.ticket)
-	for _, c := range r.charges {
-		r.unconfirmed = r.unconfirmed || c.Doubtful
-	}
 }
 
 // noteSettlement must be called with the result of the ticket's Settle.

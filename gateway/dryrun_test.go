@@ -14,22 +14,18 @@ import (
 	"github.com/overten/sluice/gateway/config"
 )
 
-// A reservingLimiter counts calls of AcquireAll. It can leave out MinMeters, which nodes of 0.3.0 ignore.
+// A reservingLimiter counts calls of AcquireAll.
 type reservingLimiter struct {
 	*client.Client
-	isOlder bool
-	calls   atomic.Int64
+	calls atomic.Int64
 }
 
 func (l *reservingLimiter) AcquireAll(ctx context.Context, runs ...client.AcquireRequest) (client.AllGrant, error) {
 	l.calls.Add(1)
-	for i := 0; l.isOlder && i < len(runs); i++ {
-		runs[i].MinMeters = client.Meters{}
-	}
 	return l.Client.AcquireAll(ctx, runs...)
 }
 
-// Each request reserves 110 tokens and uses 35. Near the end of the limit it has to ask for less. With
+// Each request reserves 110 tokens and uses 35. Near the end of the limit it gets less. With
 // shadow tiers the log must mark the requests that enforcement denies, and add up to the node's counts.
 func TestADryRunOfTokensLogsWhatEnforcementDenies(t *testing.T) {
 	const file = `
@@ -44,18 +40,14 @@ keys: [{sha256: "%s", tier: own, organization: acme}]`
 		keyShadow, organizationShadow bool
 		overLimit                     string
 		keyTokens                     uint32
-		olderNode                     bool
 	}{
-		{false, false, `"status":429`, 9 * 35, false},
-		{true, true, `"would_deny":"rate_limited","would_deny_subject":"organization"`, 9 * 35, false},
-		{false, true, `"would_deny":"rate_limited","would_deny_subject":"organization"`, 17 * 35, false},
-		{false, false, `"status":429`, 9 * 35, true},
-		{true, true, `"would_deny":"rate_limited","would_deny_subject":"organization"`, 9 * 35, true},
-		{false, true, `"would_deny":"rate_limited","would_deny_subject":"organization"`, 17 * 35, true},
+		{false, false, `"status":429`, 9 * 35},
+		{true, true, `"would_deny":"rate_limited","would_deny_subject":"organization"`, 9 * 35},
+		{false, true, `"would_deny":"rate_limited","would_deny_subject":"organization"`, 17 * 35},
 	} {
-		runInBubble(t, fmt.Sprint(test.keyShadow, test.organizationShadow, test.olderNode), func(t *testing.T) {
+		runInBubble(t, fmt.Sprint(test.keyShadow, test.organizationShadow), func(t *testing.T) {
 			p := mustParse(t, fmt.Sprintf(file, test.keyShadow, test.organizationShadow, policy.HashKey(pro)))
-			counting := &reservingLimiter{isOlder: test.olderNode}
+			counting := &reservingLimiter{}
 			limiter := func(c *client.Client) gateway.Limiter {
 				counting.Client = c
 				return counting
@@ -67,7 +59,7 @@ keys: [{sha256: "%s", tier: own, organization: acme}]`
 			for range 17 {
 				r.post(t, chatPath, pro, chat)
 			}
-			if calls := counting.calls.Load(); calls < 17 || (calls > 17) != test.olderNode {
+			if calls := counting.calls.Load(); calls != 17 {
 				t.Errorf("17 requests took %d calls", calls)
 			}
 			var key, organization uint32

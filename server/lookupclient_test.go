@@ -29,13 +29,6 @@ var clientCalls = map[string]func(context.Context, *client.Client, string) (clie
 		d, err := c.CheckAll(ctx, client.CheckRequest{Key: key, Meters: client.Meter("tokens", 1)})
 		return d.Tightest(), err
 	},
-	"CheckBatch": func(ctx context.Context, c *client.Client, key string) (client.Decision, error) {
-		results, err := c.CheckBatch(ctx, []client.CheckRequest{{Key: key}})
-		if err != nil {
-			return client.Decision{}, err
-		}
-		return results[0].Decision, results[0].Err
-	},
 	"Acquire": func(ctx context.Context, c *client.Client, key string) (client.Decision, error) {
 		g, err := c.Acquire(ctx, client.AcquireRequest{Key: key, RequestCost: client.Cost(1), Meters: client.Meter("tokens", 1)})
 		return g.Decision, err

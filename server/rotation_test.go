@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 
 	"github.com/overten/sluice/client"
@@ -176,8 +177,9 @@ func (r *rotation) gateway(ctx context.Context, name, target string, options ...
 		if i%10 > 0 {
 			return nil
 		}
-		// A batch shows the present token. The other calls are on streams that keep the old one until it is removed.
-		if _, err := c.CheckBatch(ctx, []client.CheckRequest{{Key: key(i % 100), Tier: "ten"}}); err != nil {
+		// A check with its own metadata shows the present token. The other calls are on streams that keep the old one until it is removed.
+		alone := metadata.AppendToOutgoingContext(ctx, "x-request-id", "alone")
+		if _, err := c.Check(alone, client.CheckRequest{Key: key(i % 100), Tier: "ten"}); err != nil {
 			return err
 		}
 		g, err := c.Acquire(ctx, client.AcquireRequest{Key: name + key(i), Tier: "ten", RunID: "run"})

@@ -79,9 +79,6 @@ func TestTheGoClientLearnsTheLeaderOfAKeysOrganization(t *testing.T) {
 		"Check": func(ctx context.Context, c *client.Client, key string) error {
 			return errorOnly(c.Check(ctx, client.CheckRequest{Key: key}))
 		},
-		"CheckBatch": func(ctx context.Context, c *client.Client, key string) error {
-			return errorOnly(c.CheckBatch(ctx, []client.CheckRequest{{Key: key}}))
-		},
 		"CheckAll": func(ctx context.Context, c *client.Client, key string) error {
 			return errorOnly(c.CheckAll(ctx, client.CheckRequest{Key: key}))
 		},

@@ -17,9 +17,6 @@ import (
 type Tokens struct {
 	Meter string
 	Need  modelapi.Need
-	// Limits has the smallest limit of the meter for the request's key and for each further one, as
-	// far as the caller knows them. They only save calls: the nodes report their own.
-	Limits []uint32
 	// Unweighted is the prompt's size in tokens if Need has been weighted by a price, and otherwise 0.
 	Unweighted uint32
 }
@@ -53,33 +50,17 @@ type ask struct {
 	fixed  uint32 // what the request's own Meters take of the same meter, in addition to units
 }
 
-// maxAsks limits the calls for one reservation. With a node of 0.3.0 it takes one call to learn the
-// limit, one to learn what is left, and one to reserve that. Another request may settle in between.
-const maxAsks = 4
-
-// acquire asks for the leases of a request. Each key reserves the tokens that suit its own limit
-// and balance. Its leader chooses that amount in one call. A node of 0.3.0 doesn't, and is called
-// again with the amounts that its decisions show to fit.
+// acquire asks for the leases of a request. Each key's leader chooses the tokens that suit that key's
+// limit and balance.
 func acquire(ctx context.Context, l Limiter, req Request) (Verdict, *Ticket) {
-	id, amounts := runID(ctx, req.RunID, req.Key), req.firstAmounts()
-	checks, all, err := reserve(ctx, l, &req, amounts, id)
-	returning := false
-	for asks := 1; asks < maxAsks && err == nil && refit(amounts, all); asks++ {
-		if waitsForRenewal(amounts, all) {
-			break // another call would get the same wait, and count as a second denial
+	amounts := req.amounts()
+	all, err := acquireAll(ctx, l, &req, amounts)
+	for i, a := range amounts {
+		if fitted := a.stateIn(all).Fitted; fitted > 0 {
+			amounts[i].units = min(a.units, fitted-min(fitted, a.fixed))
 		}
-		if all.Granted && deniesToo(amounts, all) {
-			break // a shadow tier would deny the next call too, and count the request twice
-		}
-		if all.Granted && giveBack(ctx, all.Each, checks) != nil {
-			id, returning = runID(ctx, "", req.Key), true // the client keeps trying, and until then the run goes on
-		}
-		refitted, next, nextErr := reserve(ctx, l, &req, amounts, id)
-		if !next.Decided() && deniesToo(amounts, all) {
-			break // a client that fails open must not override what the nodes have just said
-		}
-		checks, all, err = refitted, next, nextErr
 	}
+	checks := req.withTokens(amounts)
 
 	g := all.Tightest()
 	v := Verdict{
@@ -100,8 +81,7 @@ func acquire(ctx context.Context, l Limiter, req Request) (Verdict, *Ticket) {
 	if all.Granted {
 		return v, &Ticket{
 			ctx: ctx, also: req.Also, checks: checks, grants: all.Each,
-			reserves: req.reserves(), returning: returning,
-			charge: req.Charge, onlyForCharge: !req.Run && !req.reserves(),
+			reserves: req.reserves(), charge: req.Charge, onlyForCharge: !req.Run && !req.reserves(),
 		}
 	}
 	for _, one := range all.Each {
@@ -110,20 +90,8 @@ func acquire(ctx context.Context, l Limiter, req Request) (Verdict, *Ticket) {
 	return v, nil
 }
 
-// reserve calls the limiter once, and lowers amounts to those that the nodes have chosen. It returns
-// the request's checks with these amounts.
-func reserve(ctx context.Context, l Limiter, req *Request, amounts []ask, id string) ([]client.CheckRequest, client.AllGrant, error) {
-	all, err := acquireAll(ctx, l, req, amounts, id)
-	for i, a := range amounts {
-		if fitted := a.stateIn(all).Fitted; fitted > 0 {
-			amounts[i].units = min(a.units, fitted-min(fitted, a.fixed))
-		}
-	}
-	return req.withTokens(amounts), all, err
-}
-
-func acquireAll(ctx context.Context, l Limiter, req *Request, amounts []ask, id string) (client.AllGrant, error) {
-	checks := req.withTokens(amounts)
+func acquireAll(ctx context.Context, l Limiter, req *Request, amounts []ask) (client.AllGrant, error) {
+	id, checks := runID(ctx, req.RunID, req.Key), req.withTokens(amounts)
 	runs := make([]client.AcquireRequest, len(checks))
 	for i, c := range checks {
 		runs[i] = client.AcquireRequest{
@@ -173,9 +141,9 @@ func (r *Request) estimates(i int) (names []string) {
 	return append(names, r.Charge.refundable(r.Meters)...)
 }
 
-// firstAmounts returns the tokens to ask for, or nil without Tokens. It leaves out keys that have
+// amounts returns the tokens to ask for, or nil without Tokens. It leaves out keys that have
 // meters of their own.
-func (r *Request) firstAmounts() []ask {
+func (r *Request) amounts() []ask {
 	if r.Tokens == nil {
 		return nil
 	}
@@ -186,12 +154,8 @@ func (r *Request) firstAmounts() []ask {
 			if !r.hasRequestMeters(key) {
 				continue
 			}
-			var limit uint32
-			if key < len(t.Limits) {
-				limit = t.Limits[key]
-			}
 			fixed, _ := unitsOf(r.own().Meters, t.Meter)
-			amounts = append(amounts, ask{key, t, t.Need.Under(limit), fixed})
+			amounts = append(amounts, ask{key, t, min(t.Need.Total(), MaxCost-min(fixed, MaxCost)), fixed})
 		}
 	}
 	return amounts
@@ -219,61 +183,12 @@ func (a ask) stateIn(all client.AllGrant) client.MeterState {
 	return all.Each[a.key].Decision.Meters[a.tokens.Meter]
 }
 
-// refit lowers amounts according to the decision about them, and reports whether any has changed.
-func refit(amounts []ask, all client.AllGrant) (changed bool) {
-	for i, a := range amounts {
-		state := a.stateIn(all)
-		if state.Fitted > 0 {
-			continue
-		}
-		amounts[i].units = a.tokens.Need.Refit(a.units, modelapi.Balance{
-			Limit:     smallestWindow(state).Limit,
-			Remaining: state.Remaining,
-			Idle:      state.Reason == client.RateLimited && state.Reserved == 0,
-		})
-		changed = changed || amounts[i].units != a.units
-	}
-	return changed
-}
-
-// deniesToo reports whether the decision all shows that not even amounts would fit.
-func deniesToo(amounts []ask, all client.AllGrant) bool {
-	return slices.ContainsFunc(amounts, func(a ask) bool {
-		state := a.stateIn(all)
-		return state.Reason != client.NotDenied && state.Remaining < a.units
-	})
-}
-
-// waitsForRenewal reports whether the decision all is a denial until the end of a period in which
-// not even amounts would fit.
-func waitsForRenewal(amounts []ask, all client.AllGrant) bool {
-	return all.RetryAfter > 0 && slices.ContainsFunc(amounts, func(a ask) bool {
-		return slices.ContainsFunc(a.stateIn(all).Windows, func(w client.WindowState) bool {
-			return !w.EndsAt.IsZero() && w.RetryAfter >= all.RetryAfter && w.Remaining < a.units
-		})
-	})
-}
-
 // smallestWindow returns the window with the smallest limit. Only a denial lists the windows.
 func smallestWindow(state client.MeterState) client.WindowState {
 	if len(state.Windows) == 0 {
 		return client.WindowState{Limit: state.Limit}
 	}
 	return slices.MinFunc(state.Windows, func(a, b client.WindowState) int { return int(a.Limit) - int(b.Limit) })
-}
-
-// giveBack releases leases so that nothing of what checks took stays counted.
-func giveBack(ctx context.Context, grants []client.Grant, checks []client.CheckRequest) (err error) {
-	for i, g := range grants {
-		var none client.Meters
-		for name := range checks[i].Meters.All() {
-			none = none.And(client.Meter(name, 0))
-		}
-		if failed := g.Lease.SettleMeters(ctx, client.Cost(0), none); failed != nil {
-			err = failed
-		}
-	}
-	return err
 }
 
 // maxRunID is the longest run id that the limiter accepts, in bytes.

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"net/http"
 	"slices"
-	"time"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/limiter/contract"
@@ -14,9 +13,6 @@ import (
 type Charge struct {
 	// Units has contract.Requests, and each meter of the request that the key's tier limits.
 	Units map[string]uint32
-	// Doubtful reports that the key has reached a limit of a shadow tier on a node of 0.2.0. Such a
-	// node doesn't say whether the request was over the limit, and so wasn't counted.
-	Doubtful bool
 
 	uncounted bool // the key has a shadow tier, and the request would have been denied
 }
@@ -37,13 +33,12 @@ func (v *Verdict) Charges(t *Ticket) (all []Charge) {
 	for i, d := range each {
 		cost := *checks[i].Cost
 		c := Charge{Units: map[string]uint32{contract.Requests: cost}, uncounted: d.Shadow && v.WouldDeny != nil}
-		atLimit := cost > 0 && shadowed(d.Remaining, d.Reset)
 		for name, units := range checks[i].Meters.All() {
-			if state := d.Meters[name]; state.Limit > 0 {
-				c.Units[name], atLimit = units, atLimit || shadowed(state.Remaining, state.Reset)
+			if d.Meters[name].Limit > 0 {
+				c.Units[name] = units
 			}
 		}
-		if c.Doubtful = atLimit && !d.Shadow; c.uncounted {
+		if c.uncounted {
 			for name := range c.Units {
 				c.Units[name] = 0
 			}
@@ -51,12 +46,6 @@ func (v *Verdict) Charges(t *Ticket) (all []Charge) {
 		all = append(all, c)
 	}
 	return all
-}
-
-// shadowed reports whether a limit is used up and belongs to a shadow tier. An enforced limit with
-// nothing remaining always has a time until it resets.
-func shadowed(remaining uint32, reset time.Duration) bool {
-	return remaining == 0 && reset == 0
 }
 
 // decisions returns what was asked of each key and, unless a lease was granted, the decision about each.
@@ -78,7 +67,7 @@ func (t *Ticket) Amend(charges []Charge, status int, err error) (confirmed bool)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.cost == nil && len(t.used) == 0 { // after a 202, a worker may settle the reservation
-		return !t.returning && !(t.reserves && status == http.StatusAccepted)
+		return !t.reserves || status != http.StatusAccepted
 	}
 	if err != nil && !errors.Is(err, client.ErrUndecided) {
 		return false
@@ -96,5 +85,5 @@ func (t *Ticket) Amend(charges []Charge, status int, err error) (confirmed bool)
 			}
 		}
 	}
-	return err == nil && !t.returning
+	return err == nil
 }

@@ -38,12 +38,8 @@ func NewLastKnown(size int) *LastKnown {
 	return &LastKnown{seed: maphash.MakeSeed(), half: size / 2, recent: map[uint64]known{}}
 }
 
-// Numbers returns the numbers of d, and remembers them. If d has none, it returns the last that
+// numbers returns the numbers of d, and remembers them. If d has none, it returns the last that
 // are known about key, or else limit.
-func (l *LastKnown) Numbers(key string, limit uint32, d client.Decision, now time.Time) Numbers {
-	return l.numbers(counter{key: key}, limit, d, now)
-}
-
 func (l *LastKnown) numbers(key counter, limit uint32, d client.Decision, now time.Time) Numbers {
 	if d.Decided() && d.Limit > 0 {
 		n := Numbers{contract.RateLimit{Limit: d.Limit, Remaining: d.Remaining, Reset: d.Reset}, d.ResetAt}

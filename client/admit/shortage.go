@@ -2,7 +2,6 @@ package admit
 
 import (
 	"cmp"
-	"math/rand/v2"
 	"time"
 
 	"github.com/overten/sluice/client"
@@ -19,7 +18,8 @@ type Shortage struct {
 	Renewal time.Time
 	Subject client.Subject // whose window it is
 
-	period client.Calendar // Sliding also for nodes of 0.2.0, as a message about a quota must say whose it is
+	period    client.Calendar // that a message may name: see namedPeriod
+	shortened bool            // RetryAfter is less than the window's own wait
 }
 
 // Cause returns s for [contract.Explain].
@@ -30,35 +30,23 @@ func (s *Shortage) Cause() contract.Cause {
 }
 
 // Shortage returns the window that makes a rate-limited request wait longest. Its RetryAfter is
-// above 0. If only other requests' reservations are in the way, the wait is cut to a random 10 to
-// 20 s, because most reserved units are given back. Nodes of 0.5.0 suggest no such wait, so for
-// meters Shortage also works it out from the reserved units.
+// above 0, and no longer than the early retry that the node suggests.
 func (v *Verdict) Shortage() Shortage {
 	checks, each := v.decisions()
 	var longest Shortage
-	soon := 10*time.Second + rand.N(10*time.Second)
 	consider := func(d *client.Decision, unit string, requested, reserved uint32, windows []client.WindowState) {
-		needed := requested
-		if tokens := v.tokens.of(unit); tokens != nil { // once the key is idle, the prompt alone must fit
-			needed = max(tokens.Need.Prompt, 1)
-		}
 		for _, w := range windows {
-			renewal := w.EndsAt
-			if w.Fixed {
+			// The node may expect room sooner, because of reservations or as limits are halved for a while.
+			expected := cmp.Or(d.EarlyRetryAfter, d.RetryAfter)
+			shortened, renewal := w.RetryAfter > expected, w.EndsAt
+			if shortened || w.Fixed {
 				renewal = time.Time{}
 			}
-			// The node may expect room sooner, because of reservations or as limits are halved for a while.
-			if expected := cmp.Or(d.EarlyRetryAfter, d.RetryAfter); w.RetryAfter > expected {
-				w.RetryAfter, renewal = expected, time.Time{}
-			}
-			if reserved > 0 && uint64(w.Used)+uint64(needed) <= uint64(w.Limit)+uint64(reserved) {
-				w.RetryAfter, renewal = min(w.RetryAfter, soon), time.Time{}
-			}
-			if w.RetryAfter > longest.RetryAfter {
-				longest = Shortage{w, unit, requested, min(reserved, w.Used), renewal, d.Subject, client.Sliding}
-				if d.Subject != client.NoSubject || d.DeniedCalendar != client.Sliding {
-					longest.period = v.namedPeriod(w.Calendar)
-				}
+			w.RetryAfter = min(w.RetryAfter, expected)
+			// An early retry waits for the other limits, so a window with exactly that wait is its cause.
+			isCause := longest.shortened && !shortened && w.RetryAfter == longest.RetryAfter
+			if w.RetryAfter > longest.RetryAfter || isCause {
+				longest = Shortage{w, unit, requested, min(reserved, w.Used), renewal, d.Subject, v.namedPeriod(w.Calendar), shortened}
 			}
 		}
 	}
@@ -76,5 +64,5 @@ func (v *Verdict) Shortage() Shortage {
 	}
 	d := v.Decision // a call without meters gets no list of windows, and so no period
 	w := client.WindowState{Limit: d.Limit, Used: d.Limit - d.Remaining, RetryAfter: max(v.suggestedWait(), 1)}
-	return Shortage{w, contract.Requests, *checks[0].Cost, 0, v.renewal(), v.Subject, v.namedPeriod(d.DeniedCalendar)}
+	return Shortage{w, contract.Requests, *checks[0].Cost, 0, v.renewal(), v.Subject, v.namedPeriod(d.DeniedCalendar), false}
 }

@@ -20,8 +20,7 @@ type Ticket struct {
 	grants []client.Grant        // of the request's own key, and then of each in also
 	once   sync.Once
 
-	reserves  bool // the request's real cost or tokens are to be settled
-	returning bool // the client is still giving back an earlier reservation of the request
+	reserves bool // the request's real cost or tokens are to be settled
 
 	charge        *ChargeRule
 	onlyForCharge bool
@@ -32,7 +31,7 @@ type Ticket struct {
 }
 
 // Lease returns the lease of the request's own key, or nil. It stands for the lease of the key's
-// organization too, unless the nodes are of 0.2.0 or the organization has a cost or meters of its own.
+// organization too, unless the organization has a cost or meters of its own.
 func (t *Ticket) Lease() *client.Lease {
 	if t == nil || len(t.grants) == 0 {
 		return nil
@@ -135,7 +134,7 @@ func (t *Ticket) release(status int) error {
 	t.mu.Unlock()
 	further := t.grants[1:]
 	if cost == nil && used == (client.Meters{}) {
-		return errors.Join(Finish(t.ctx, t.Lease(), status), client.AllGrant{Each: further}.Release(t.ctx))
+		return errors.Join(finish(t.ctx, t.Lease(), status), client.AllGrant{Each: further}.Release(t.ctx))
 	}
 	// A further key keeps a cost or meters of its own. These groups are named for what is settled.
 	var both, onlyCost, onlyMeters, neither client.AllGrant
@@ -160,9 +159,9 @@ func (t *Ticket) release(status int) error {
 	)
 }
 
-// Finish gives up the lease of a request that was answered with status. After 202 it leaves the
+// finish gives up the lease of a request that was answered with status. After 202 it leaves the
 // slot to a worker in another process.
-func Finish(ctx context.Context, lease *client.Lease, status int) error {
+func finish(ctx context.Context, lease *client.Lease, status int) error {
 	if status == http.StatusAccepted {
 		return lease.Detach(ctx)
 	}

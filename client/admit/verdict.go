@@ -81,8 +81,7 @@ func (v *Verdict) suggestedWait() time.Duration {
 // renewal returns when the quota renews that a denied request must wait for, or the zero time.
 func (v *Verdict) renewal() time.Time {
 	d := &v.Decision
-	// Nodes of 0.2.0 send no DeniedCalendar, but all their periods end in time.UTC, and no fixed window does.
-	if isQuota := d.DeniedCalendar != client.Sliding || d.ResetAt.Location() == time.UTC; !isQuota || d.EarlyRetryAfter > 0 {
+	if d.DeniedCalendar == client.Sliding || d.EarlyRetryAfter > 0 {
 		return time.Time{}
 	}
 	return d.ResetAt

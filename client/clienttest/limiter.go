@@ -52,10 +52,9 @@ func New(t testing.TB) *Limiter {
 	l := &Limiter{t: t, fake: fakelimiter.Start(t, grpc.MaxHeaderListSize(maxMetadata)), keys: map[string]*rules{}}
 	l.fake.Decide, l.fake.Grant, l.fake.Return = l.decide, l.grant, l.giveBack
 	l.fake.Report = l.report
-	l.fake.SetsSubjects = true
 	l.fake.Wait = time.Minute                                           // of meters
 	l.fake.Before("CheckStream", fakelimiter.Fail(codes.Unimplemented)) // so that no check waits for others
-	for _, method := range []string{"Check", "batched", "CheckAll", "Acquire", "AcquireAll", "Usage"} {
+	for _, method := range []string{"Check", "CheckAll", "Acquire", "AcquireAll", "Usage"} {
 		l.fake.Before(method, l.receive)
 	}
 	l.fake.Before("Renew", l.failIfDown)

@@ -274,7 +274,7 @@ func TestRequests(t *testing.T) {
 	c := l.Client()
 	l.Refuse("k", client.KeyRevoked)
 	check(t, c, client.CheckRequest{Key: "k", Tier: "pro"})
-	if _, err := c.CheckBatch(t.Context(), []client.CheckRequest{{Key: "k", Cost: client.Cost(7)}}); err != nil {
+	if _, err := c.CheckAll(t.Context(), client.CheckRequest{Key: "k", Cost: client.Cost(7)}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := c.Acquire(t.Context(), client.AcquireRequest{Key: "k", RunID: "run", TaskID: "task", RequestCost: client.Cost(2)}); err != nil {

@@ -50,8 +50,8 @@ type Config struct {
 	Refuse func(w http.ResponseWriter, r *http.Request, e contract.Error)
 
 	// WouldDeny is called before the handler for each request that passes only because its tier is a dry run
-	// (shadow: true in the policy). Use it to log who would have been denied. The response doesn't show it. Nodes of
-	// 0.2.0 report no such requests. nil: nothing is called.
+	// (shadow: true in the policy). Use it to log who would have been denied. The response doesn't show it.
+	// nil: nothing is called.
 	WouldDeny func(r *http.Request, denial client.WouldDeny)
 
 	// Run reports whether a request is a run, which holds one of its key's slots while it is served. nil: none is.
@@ -96,8 +96,7 @@ type Config struct {
 	//
 	// The request's lease also stands for the first key with the tier @organization that has no Cost or Meters of its
 	// own. If the run goes on after the handler has returned, that organization keeps its slot and is charged what the
-	// worker settles. The slots of all other keys come free when the handler returns. With nodes of 0.2.0, so does the
-	// organization's.
+	// worker settles. The slots of all other keys come free when the handler returns.
 	Also func(*http.Request) []client.CheckRequest
 
 	// RunID returns a name for a run, unique within its key. Clients of the API may choose it, as by the header

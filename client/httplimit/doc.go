@@ -64,6 +64,5 @@
 //
 // # Other gateways
 //
-// A gateway that has no http.Handler can use the parts: [EnsureRequestID], [LastKnown], [Denial], [Failure],
-// [Unavailable] and [Finish].
+// A gateway that has no http.Handler can use the parts: [EnsureRequestID], [Denial], [Failure] and [Unavailable].
 package httplimit

@@ -45,6 +45,23 @@ func TestBearer(t *testing.T) {
 	}
 }
 
+func TestFromBasicPassword(t *testing.T) {
+	limiter := clienttest.New(t)
+	cfg := config()
+	cfg.Key, cfg.KeyFrom = nil, []httplimit.KeySource{httplimit.FromBasicPassword()}
+	handler := limited(t, limiter.Client(), cfg, nil)
+	withBasicAuth := func(user, password string) *http.Request {
+		r := request("GET")
+		r.SetBasicAuth(user, password)
+		return r
+	}
+	wantError(t, serve(handler, withBasicAuth("sk_live_user", "")), 401, contract.InvalidAPIKey)
+	w := serve(handler, withBasicAuth("api", "sk_live_1"))
+	if asked := limiter.Requests(); w.Code >= 300 || len(asked) != 1 || asked[0].Key != "sk_live_1" {
+		t.Errorf("status %d after the requests %+v, want one for the password", w.Code, asked)
+	}
+}
+
 // Request ids are logged, also by nodes, and so must not have the API key in them.
 func TestRequestIDIsNoKey(t *testing.T) {
 	limiter := clienttest.New(t)

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/overten/sluice/client"
-	"github.com/overten/sluice/client/admit"
 )
 
 type leaseContextKey struct{}
@@ -34,13 +33,4 @@ func LeaseFromContext(ctx context.Context) *client.Lease {
 	}
 	l, _ := ctx.Value(leaseContextKey{}).(*client.Lease)
 	return l
-}
-
-// Finish gives up the lease of a request that was answered with status. After 202 it is detached, for a worker in
-// another process. Otherwise it is released, which frees the slot unless another holder is left, see [TakeLease]. It
-// blocks as long as one call of the limiter may take, also if ctx was canceled. The error is only for the log: the
-// client tries again, and at worst the slot comes free when the lease expires. The middleware itself calls
-// Finish.
-func Finish(ctx context.Context, lease *client.Lease, status int) error {
-	return admit.Finish(ctx, lease, status)
 }

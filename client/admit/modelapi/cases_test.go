@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"os"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -25,13 +24,7 @@ type sharedCases struct {
 		Prompt, Answers uint32
 		Deferred        bool
 	}
-	Responses    []responseCase
-	Reservations []struct {
-		Name                                   string
-		Prompt, Answers, Limit, Used, Reserved uint32
-		Asks                                   []uint32
-		Granted                                bool
-	}
+	Responses []responseCase
 }
 
 type responseCase struct {
@@ -53,7 +46,7 @@ func loadCases(t testing.TB) (cases sharedCases) {
 		n, _ := strconv.Atoi(strings.Trim(string(macro), "<>"))
 		return []byte(strings.Repeat("x", n))
 	})
-	if err := json.Unmarshal(data, &cases); err != nil || len(cases.Requests)*len(cases.Responses)*len(cases.Reservations) == 0 {
+	if err := json.Unmarshal(data, &cases); err != nil || len(cases.Requests)*len(cases.Responses) == 0 {
 		t.Fatal("no cases", err)
 	}
 	return cases
@@ -102,25 +95,6 @@ func TestSharedResponses(t *testing.T) {
 					t.Errorf("%s: %d by %s, want %d", c.Name, got, source, want)
 				}
 			}
-		}
-	}
-}
-
-func TestSharedReservations(t *testing.T) {
-	for _, c := range loadCases(t).Reservations {
-		need, remaining := Need{c.Prompt, c.Answers}, c.Limit-c.Used
-		asks := []uint32{need.Under(0)}
-		for {
-			asked := asks[len(asks)-1]
-			rateLimited := asked > remaining && asked <= c.Limit
-			next := need.Refit(asked, Balance{Limit: c.Limit, Remaining: remaining, Idle: rateLimited && c.Reserved == 0})
-			if next == asked {
-				break
-			}
-			asks = append(asks, next)
-		}
-		if !slices.Equal(asks, c.Asks) || (asks[len(asks)-1] <= remaining) != c.Granted {
-			t.Errorf("%s: asks for %v, want %v", c.Name, asks, c.Asks)
 		}
 	}
 }

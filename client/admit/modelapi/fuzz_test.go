@@ -124,7 +124,7 @@ func FuzzCountsDoNotDependOnSpelling(f *testing.F) {
 			res, a := readAnswer(bytes.NewReader(data), r, false, false)
 			io.Copy(io.Discard, res.Body)
 			tokens, source := a.Used()
-			if need := r.Need(0); max(tokens, need.Under(0)) > MaxTokens || need.Under(10) < need.Prompt {
+			if need := r.Need(0); max(tokens, need.Total()) > MaxTokens || need.Total() < need.Prompt {
 				t.Errorf("%+v uses %d", need, tokens)
 			}
 			return fmt.Sprintf("%+v uses %d by %s", r, tokens, source)

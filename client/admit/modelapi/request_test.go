@@ -47,7 +47,7 @@ func TestThePartOfAPromptThatWasReadMustFit(t *testing.T) {
 	const start = `{"system":"12345678","prompt":"`
 	for length, want := range map[int]uint32{4000: 1002, MaxRequest: 2} {
 		need := ParsePartialRequest("/v1/completions", []byte(start+strings.Repeat("x", length))).Need(10)
-		if need.Prompt != want || need.Under(100_000) != want+50_000 {
+		if need.Prompt != want || need.Answers < 50_000 {
 			t.Errorf("%d bytes of text: %+v", length, need)
 		}
 	}

@@ -53,25 +53,11 @@ type Limiter struct {
 	// Return, if set, gives units back that Decide or Grant has counted for a key. If more were used than counted, units
 	// is negative. It must not call methods of the Limiter, which is locked meanwhile.
 	Return func(key string, units int64)
-	// Report, if set, returns the usage of an organization. Otherwise Usage is UNIMPLEMENTED, as on nodes of 0.2.0.
+	// Report, if set, returns the usage of an organization. Otherwise Usage is UNIMPLEMENTED.
 	Report func(*sluicev1.Organization) *sluicev1.UsageResult
 	// Turns, if set, limits by its capacity how many messages of streams are decided at a time. With a capacity of 1 they
 	// are decided in the order of their arrival, and their checks don't interleave.
 	Turns chan struct{}
-	// IgnoresCosts says that releases settle no costs, as those of older nodes.
-	IgnoresCosts bool
-	// IgnoresMeters says that calls are answered as if they named no meters, as by older nodes.
-	IgnoresMeters bool
-	// SetsSubjects makes denials say whether the key or its organization is the cause. Otherwise only
-	// Decide and Grant can say that.
-	SetsSubjects bool
-	// PairsNoLeases says that AcquireAll returns no paired lease ID, as on nodes of 0.2.0.
-	PairsNoLeases bool
-
-	// IgnoresStreamCalls makes the nodes treat CheckStreamRequest.calls as 0.5.0 does. IgnoredMessages
-	// counts the messages whose calls they have ignored.
-	IgnoresStreamCalls atomic.Bool
-	IgnoredMessages    atomic.Int32
 
 	// WorthWaiting is the response to pings, and Pings counts them. They have no hooks and aren't in Calls.
 	WorthWaiting atomic.Bool
@@ -136,7 +122,7 @@ func (f *Limiter) DialOption() grpc.DialOption {
 func (f *Limiter) Dial(ctx context.Context) (net.Conn, error) { return f.listener.DialContext(ctx) }
 
 // Before sets the Hook that runs before calls of method take effect; nil: none. The methods are those of Call.Method,
-// CheckStream for a new stream, and batched for each check of a CheckBatch.
+// and CheckStream for a new stream.
 func (f *Limiter) Before(method string, h Hook) { f.set(f.before, method, h) }
 
 // After sets the Hook that runs after calls of method have taken effect and before they are answered; nil: none.
@@ -221,7 +207,7 @@ func (f *Limiter) decideLocked(req *sluicev1.CheckRequest) *sluicev1.Decision {
 	switch {
 	case f.Deny != 0:
 		d.Reason = f.Deny
-	case cost == 0 && len(f.known(req.GetMeters())) > 0:
+	case cost == 0 && len(req.GetMeters()) > 0:
 		d.Allowed = true
 	case cost > f.Units:
 		d.Reason = sluicev1.Reason_REASON_COST_EXCEEDS_LIMIT
@@ -256,26 +242,12 @@ func (f *Limiter) Check(_ context.Context, req *sluicev1.CheckRequest) (*sluicev
 			})
 		}
 	}
-	f.addMetersLocked(req, d, d.GetAllowed())
-	f.setSubject(req, d, false)
+	f.addMetersLocked(req, nil, d, d.GetAllowed())
+	setSubject(req, d, false)
 	return &sluicev1.CheckResponse{Decision: d}, nil
 }
 
-// CheckBatch decides each check as Check does. An error of one check is its result, and the others are decided all the
-// same. So the returned error is always nil. Before each check it runs the hook batched. It locks f.mu.
-func (f *Limiter) CheckBatch(ctx context.Context, req *sluicev1.CheckBatchRequest) (*sluicev1.CheckBatchResponse, error) {
-	res := &sluicev1.CheckBatchResponse{}
-	for _, check := range req.GetChecks() {
-		var one *sluicev1.CheckResponse
-		err := f.runBefore(ctx, "batched", check)
-		if err == nil {
-			one, err = f.Check(ctx, check)
-		}
-		r := &sluicev1.CheckResult{Result: &sluicev1.CheckResult_Decision{Decision: one.GetDecision()}}
-		if err != nil {
-			r.Result = &sluicev1.CheckResult_Error{Error: status.Convert(err).Proto()}
-		}
-		res.Results = append(res.Results, r)
-	}
-	return res, nil
+// CheckBatch serves the empty batch with which the client tests a connection.
+func (f *Limiter) CheckBatch(context.Context, *sluicev1.CheckBatchRequest) (*sluicev1.CheckBatchResponse, error) {
+	return &sluicev1.CheckBatchResponse{}, nil
 }

@@ -25,6 +25,8 @@ type lease struct {
 	meters   map[string]uint32 // that it reserved
 	slotless bool              // it is a reservation
 
+	estimates *sluicev1.MeterNames // which of the meters are estimates; nil: all
+
 	organization bool   // key is the name of an organization, and not an API key of the same name
 	owner        string // the key that the request has named, within which run is unique
 	pairedID     string // stands for this lease and an organization's; "": none
@@ -100,7 +102,7 @@ func (f *Limiter) Acquire(_ context.Context, req *sluicev1.AcquireRequest) (*slu
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if req.RequestCost == nil && len(f.known(req.GetMeters())) > 0 {
+	if req.RequestCost == nil && len(req.GetMeters()) > 0 {
 		req = proto.CloneOf(req)
 		req.RequestCost = proto.Uint32(0) // which means the same beside meters
 	}
@@ -128,13 +130,14 @@ func (f *Limiter) Acquire(_ context.Context, req *sluicev1.AcquireRequest) (*slu
 	}
 	res := grant(req, inUse)
 	f.addMetersToRunLocked(req, res)
-	f.setRunSubject(req, res, false)
+	setRunSubject(req, res, false)
 	if res.GetGranted() {
 		res.LeaseId, res.ExpiresInMs = rand.Text(), req.GetTtlMs()
 		f.leases[res.GetLeaseId()] = &lease{
 			key: CountedKey(req), owner: req.GetKey(), run: req.GetRunId(), attempt: req.GetAttempt(), limit: res.GetLimit(),
 			expires: time.Now().Add(time.Duration(req.GetTtlMs()) * time.Millisecond),
-			units:   req.GetRequestCost(), meters: f.known(req.GetMeters()), slotless: req.GetWithoutSlot(), organization: organization,
+			units:   req.GetRequestCost(), meters: fittedMeters(req.GetMeters(), res.GetDecision()), estimates: req.GetEstimates(),
+			slotless: req.GetWithoutSlot(), organization: organization,
 		}
 	}
 	return res, nil
@@ -172,8 +175,8 @@ func (f *Limiter) peekLocked(req *sluicev1.AcquireRequest) *sluicev1.Decision {
 	peek := checkOf(req, 0)
 	peek.Meters = zeroed(peek.GetMeters())
 	d := f.decideLocked(peek)
-	f.addMetersLocked(peek, d, false)
-	d.Allowed, d.Reason, d.RetryAfterMs, d.DeniedBy = true, 0, nil, ""
+	f.addMetersLocked(peek, nil, d, false)
+	d.Allowed, d.Reason, d.RetryAfterMs, d.EarlyRetryAfterMs, d.DeniedBy = true, 0, nil, nil, ""
 	return d
 }
 
@@ -221,11 +224,11 @@ func (f *Limiter) Release(_ context.Context, req *sluicev1.ReleaseRequest) (*slu
 func (f *Limiter) releaseLocked(id string, req *sluicev1.ReleaseRequest) *sluicev1.ReleaseResponse {
 	l, held := f.liveLocked()[id]
 	delete(f.leases, id)
-	settled := held && req.Cost != nil && !f.IgnoresCosts
+	settled := held && req.Cost != nil
 	if settled {
 		f.returnLocked(l.key, int64(l.units)-int64(req.GetCost()))
 	}
-	metersSettled := held && len(f.known(req.GetMeters())) > 0
+	metersSettled := held && len(req.GetMeters()) > 0
 	if metersSettled {
 		for name, units := range req.GetMeters() {
 			f.countMeterLocked(l.key, name, int64(units)-int64(l.meters[name]))

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/overten/sluice/limiter/contract"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
@@ -50,21 +52,13 @@ func (f *Limiter) countMeterLocked(key, name string, units int64) {
 	f.meters[meterID{key, name}] = m
 }
 
-// known returns the meters of a request that the limiter sees: none if it stands for an older node.
-func (f *Limiter) known(meters map[string]uint32) map[string]uint32 {
-	if f.IgnoresMeters {
-		return nil
-	}
-	return meters
-}
-
 // addMetersLocked adds the meters of req to d, the decision of the windows about it. counted says that the windows have
 // counted req. Then the meters count it too; or one of them denies it, and the windows get their units back. A meter that
-// denies makes d a denial. If counted is false, nothing is counted or given back. For a request without meters it does
-// nothing. f.mu must be locked.
-func (f *Limiter) addMetersLocked(req *sluicev1.CheckRequest, d *sluicev1.Decision, counted bool) {
-	meters := f.known(req.GetMeters())
-	if len(meters) == 0 {
+// denies makes d a denial. If counted is false, nothing is counted or given back. It does nothing for a request without meters,
+// or if Limiter.Decide has set them. minimums are the request's min_meters. f.mu must be locked.
+func (f *Limiter) addMetersLocked(req *sluicev1.CheckRequest, minimums map[string]uint32, d *sluicev1.Decision, counted bool) {
+	meters := req.GetMeters()
+	if len(meters) == 0 || d.Meters != nil {
 		return
 	}
 	d.Meters = map[string]*sluicev1.MeterState{}
@@ -72,10 +66,19 @@ func (f *Limiter) addMetersLocked(req *sluicev1.CheckRequest, d *sluicev1.Decisi
 		d.DeniedBy = contract.Requests
 	}
 	refused := !d.GetAllowed() && d.GetDeniedBy() == "" && d.GetReason() != sluicev1.Reason_REASON_CONCURRENCY_LIMITED
+	onlyEstimates := d.GetDeniedBy() == "" // whether nothing else is in the way
 	for _, name := range slices.Sorted(maps.Keys(meters)) {
+		least, flexible := minimums[name]
+		if !flexible || least > meters[name] {
+			least = meters[name]
+		}
 		m := new(sluicev1.MeterState)
 		if !refused {
-			m = f.meterStateLocked(CountedKey(req), name, meters[name])
+			m = f.meterStateLocked(CountedKey(req), name, meters[name], least, flexible)
+		}
+		if m.GetReason() != 0 {
+			used := f.meters[meterID{CountedKey(req), name}].used
+			onlyEstimates = onlyEstimates && used-min(used, m.GetReserved())+max(least, 1) <= m.GetLimit()
 		}
 		d.Meters[name] = m
 		longer := d.RetryAfterMs != nil && (m.RetryAfterMs == nil || m.GetRetryAfterMs() > d.GetRetryAfterMs())
@@ -83,9 +86,12 @@ func (f *Limiter) addMetersLocked(req *sluicev1.CheckRequest, d *sluicev1.Decisi
 			d.Allowed, d.Reason, d.RetryAfterMs, d.DeniedBy = false, m.GetReason(), m.RetryAfterMs, name
 		}
 	}
+	if onlyEstimates && d.GetRetryAfterMs() > earlyRetry {
+		d.EarlyRetryAfterMs = proto.Uint32(earlyRetry)
+	}
 	switch {
 	case counted && d.GetAllowed():
-		for name, units := range meters {
+		for name, units := range fittedMeters(meters, d) {
 			f.countMeterLocked(CountedKey(req), name, int64(units))
 			if m := d.Meters[name]; m.GetLimit() > 0 && units > 0 {
 				m.Remaining, m.ResetAfterMs = m.GetRemaining()-units, minute
@@ -110,15 +116,42 @@ func isLimit(r sluicev1.Reason) bool {
 // minute is the period of all windows, in milliseconds.
 const minute = 60_000
 
+// earlyRetry is the wait in milliseconds if only estimates are in the way. A node chooses 10 to 20 s
+// at random.
+const earlyRetry = 15_000
+
+// fittedMeters returns the amounts that d, the decision about meters, is about.
+func fittedMeters(meters map[string]uint32, d *sluicev1.Decision) map[string]uint32 {
+	fitted := make(map[string]uint32, len(meters))
+	for name, units := range meters {
+		fitted[name] = cmp.Or(d.GetMeters()[name].GetFitted(), units)
+	}
+	return fitted
+}
+
 // meterStateLocked returns the state of a meter of key, with a Reason if units more do not fit; 0 units need room for one. A
 // meter without a limit has Limit 0 and never denies. Nothing is counted, and Remaining does not take units into account.
-// f.mu must be locked.
-func (f *Limiter) meterStateLocked(key, name string, units uint32) *sluicev1.MeterState {
+// A flexible amount is lowered as far as least, by the rule of AcquireRequest.min_meters. f.mu must be locked.
+func (f *Limiter) meterStateLocked(key, name string, units, least uint32, flexible bool) *sluicev1.MeterState {
 	m := f.meters[meterID{key, name}]
 	limit := cmp.Or(m.limit, f.Meters[name])
 	s := &sluicev1.MeterState{Limit: limit, Remaining: limit - min(m.used, limit)}
 	if s.GetRemaining() < limit {
 		s.ResetAfterMs = minute
+	}
+	var reserved uint32
+	for _, l := range f.liveOfLocked(key) {
+		if l.estimates == nil || slices.Contains(l.estimates.GetNames(), name) {
+			reserved += l.meters[name]
+		}
+	}
+	if flexible && limit > 0 && units > 0 {
+		units = min(units, least+limit/2, limit)
+		if reserved == 0 {
+			units = min(units, s.GetRemaining())
+		}
+		units = max(units, least, 1)
+		s.Fitted = new(units)
 	}
 	switch {
 	case limit == 0 || max(units, 1) <= s.GetRemaining():
@@ -129,9 +162,7 @@ func (f *Limiter) meterStateLocked(key, name string, units uint32) *sluicev1.Met
 		ms := uint32(f.Wait.Milliseconds())
 		s.Reason, s.ResetAfterMs, s.RetryAfterMs = sluicev1.Reason_REASON_RATE_LIMITED, ms, new(ms)
 	}
-	for _, l := range f.liveOfLocked(key) {
-		s.Reserved += l.meters[name]
-	}
+	s.Reserved = reserved
 	return s
 }
 
@@ -164,7 +195,7 @@ func (f *Limiter) addMetersToRunLocked(req *sluicev1.AcquireRequest, res *sluice
 	if d == nil {
 		return
 	}
-	f.addMetersLocked(checkOf(req, req.GetRequestCost()), d, res.GetGranted())
+	f.addMetersLocked(checkOf(req, req.GetRequestCost()), req.GetMinMeters(), d, res.GetGranted())
 	if d.GetDeniedBy() == "" {
 		return
 	}

@@ -185,13 +185,9 @@ func (s *service) CheckStream(stream grpc.BidiStreamingServer[sluicev1.CheckStre
 	for {
 		select {
 		case req := <-requests:
-			switch {
-			case len(req.GetCalls()) == 0:
+			if len(req.GetCalls()) == 0 {
 				batches.Go(func() { send(s.answer(stream.Context(), req)) })
-			case s.IgnoresStreamCalls.Load():
-				s.IgnoredMessages.Add(1)
-				batches.Go(func() { send(s.answer(stream.Context(), req)) })
-			default:
+			} else {
 				calls.start(stream.Context(), req)
 			}
 		case <-ended:

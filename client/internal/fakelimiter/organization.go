@@ -41,17 +41,17 @@ func subject(item Item, reason sluicev1.Reason, withOrganization bool) sluicev1.
 	return sluicev1.Subject_SUBJECT_UNSPECIFIED
 }
 
-func (f *Limiter) setSubject(item Item, d *sluicev1.Decision, withOrganization bool) {
-	if f.SetsSubjects && d != nil {
-		d.Subject = subject(item, d.GetReason(), withOrganization)
+// setSubject says in d, which may be nil, whose limit or status denies item. A subject that
+// Limiter.Decide has set stays.
+func setSubject(item Item, d *sluicev1.Decision, withOrganization bool) {
+	if d != nil {
+		d.Subject = cmp.Or(d.GetSubject(), subject(item, d.GetReason(), withOrganization))
 	}
 }
 
-func (f *Limiter) setRunSubject(item Item, res *sluicev1.AcquireResponse, withOrganization bool) {
-	if f.SetsSubjects {
-		res.Subject = subject(item, res.GetReason(), withOrganization)
-		f.setSubject(item, res.GetDecision(), withOrganization)
-	}
+func setRunSubject(item Item, res *sluicev1.AcquireResponse, withOrganization bool) {
+	res.Subject = cmp.Or(res.GetSubject(), subject(item, res.GetReason(), withOrganization))
+	setSubject(item, res.GetDecision(), withOrganization)
 }
 
 // pairSeparator joins the two lease IDs of a pair.
@@ -70,7 +70,7 @@ func (f *Limiter) pairLeases(req *sluicev1.AcquireAllRequest, res *sluicev1.Acqu
 		return isOrganization(run) && run.GetRunId() == runs[0].GetRunId() &&
 			run.GetRequestCost() == runs[0].GetRequestCost() && run.GetWithoutSlot() == runs[0].GetWithoutSlot()
 	})
-	if i < 1 || f.PairsNoLeases {
+	if i < 1 {
 		return
 	}
 	results[i].PairedLeaseId = results[0].GetLeaseId() + pairSeparator + results[i].GetLeaseId()

@@ -1,6 +1,7 @@
 package fakelimiter
 
 import (
+	"cmp"
 	"context"
 	"math"
 
@@ -43,10 +44,11 @@ func (f *Limiter) CheckAll(ctx context.Context, req *sluicev1.CheckAllRequest) (
 				m.Remaining = min(m.GetRemaining()+check.GetMeters()[name], m.GetLimit())
 			}
 		} else {
-			waits.add(d.RetryAfterMs)
-			f.setSubject(check, d, namesOrganization(req.GetChecks()))
+			waits.add(d.RetryAfterMs, d)
+			setSubject(check, d, namesOrganization(req.GetChecks()))
 		}
 	}
+	waits.alignEarlyRetries()
 	res.RetryAfterMs = waits.longest()
 	return res, nil
 }
@@ -76,8 +78,8 @@ func (f *Limiter) AcquireAll(ctx context.Context, req *sluicev1.AcquireAllReques
 	var waits allWaits
 	for i, one := range res.GetResults() {
 		if !one.GetGranted() {
-			waits.add(one.RetryAfterMs)
-			f.setRunSubject(req.GetRuns()[i], one, namesOrganization(req.GetRuns()))
+			waits.add(one.RetryAfterMs, one.GetDecision())
+			setRunSubject(req.GetRuns()[i], one, namesOrganization(req.GetRuns()))
 			continue
 		}
 		if !one.GetJoined() {
@@ -85,6 +87,7 @@ func (f *Limiter) AcquireAll(ctx context.Context, req *sluicev1.AcquireAllReques
 		}
 		one.LeaseId = ""
 	}
+	waits.alignEarlyRetries()
 	res.RetryAfterMs = waits.longest()
 	return res, nil
 }
@@ -107,15 +110,32 @@ func AddUnits(count uint32, units int64) uint32 {
 type allWaits struct {
 	ms    uint32
 	never bool // no wait helps one of them
+
+	earliest uint32               // when all keys may have room, if estimates come back
+	early    []*sluicev1.Decision // the denials that suggest an early retry
 }
 
-// add adds the wait of a denial, in milliseconds; nil: no wait helps.
-func (w *allWaits) add(ms *uint32) {
+// add adds the wait of a denial, in milliseconds; nil: no wait helps. d may be nil.
+func (w *allWaits) add(ms *uint32, d *sluicev1.Decision) {
 	if ms == nil {
 		w.never = true
 		return
 	}
-	w.ms = max(w.ms, *ms)
+	w.ms, w.earliest = max(w.ms, *ms), max(w.earliest, cmp.Or(d.GetEarlyRetryAfterMs(), *ms))
+	if d.GetEarlyRetryAfterMs() > 0 {
+		w.early = append(w.early, d)
+	}
+}
+
+// alignEarlyRetries delays each early retry until all keys may have room, and drops it if it is
+// then no shorter than the exact wait.
+func (w *allWaits) alignEarlyRetries() {
+	for _, d := range w.early {
+		d.EarlyRetryAfterMs = nil
+		if !w.never && w.earliest < d.GetRetryAfterMs() {
+			d.EarlyRetryAfterMs = new(w.earliest)
+		}
+	}
 }
 
 // longest returns the longest wait, or nil if no wait helps all of them.

@@ -38,9 +38,6 @@ func (c *Call) Reserve(req *admit.Request) {
 		if tokens.Need.Prompt != c.estimate.KnownPrompt {
 			tokens.Unweighted = c.estimate.KnownPrompt
 		}
-		for _, tier := range c.caller.Tiers {
-			tokens.Limits = append(tokens.Limits, meterLimit(tier, m.name))
-		}
 		if req.Tokens == nil {
 			req.Tokens = tokens
 		} else {

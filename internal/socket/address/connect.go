@@ -51,8 +51,6 @@ var (
 		"when nothing is behind it: in a container, the node must listen on 0.0.0.0 instead of 127.0.0.1")
 	// ErrNeedsTLS is certain: only the server speaks TLS. It takes a handshake to find that out, so Diagnose never returns it.
 	ErrNeedsTLS = errors.New("the port speaks TLS and this client does not")
-	// ErrUnknownMethod means that the server has the service and lacks the method. Diagnose never returns it.
-	ErrUnknownMethod = errors.New("the node is of an older version")
 )
 
 // ExplainConnect returns message, an error text of gRPC about a failed connection, with the likely cause in brackets

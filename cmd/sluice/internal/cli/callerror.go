@@ -64,7 +64,7 @@ func (f *NodeFlags) ExplainClient(err error) error {
 		return err
 	case e.Field != "":
 		return newFieldError(e.Code, e.Field, strings.TrimPrefix(e.Message, e.Field+": "))
-	case errors.Is(e, address.ErrUnknownMethod), errors.Is(e, address.ErrUnknownName):
+	case errors.Is(e, address.ErrUnknownName):
 		return fmt.Errorf("%s: %s", f.flag, e.Message)
 	}
 	if err := f.explainConnection(f.addr, e.GRPC, e.Message); err != nil {

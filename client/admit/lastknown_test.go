@@ -1,4 +1,4 @@
-package httplimit_test
+package admit_test
 
 import (
 	"fmt"
@@ -7,24 +7,27 @@ import (
 	"time"
 
 	"github.com/overten/sluice/client"
-	"github.com/overten/sluice/client/httplimit"
+	"github.com/overten/sluice/client/admit"
 	"github.com/overten/sluice/limiter/contract"
 )
 
+// rateLimit returns the numbers of the request limit for a response to key.
+func rateLimit(known *admit.LastKnown, key string, limit uint32, d client.Decision, now time.Time) contract.RateLimit {
+	verdict := admit.Local(&admit.Request{}, d)
+	return known.Limits(key, "", limit, &verdict, now).Requests.RateLimit
+}
+
 func TestLastKnown(t *testing.T) {
 	const size = 100
-	known, err := httplimit.NewLastKnown(size)
-	if err != nil {
-		t.Fatal(err)
-	}
+	known := admit.NewLastKnown(size)
 	now := time.Unix(1_700_000_000, 0)
 	see := func(key string, remaining uint32) {
-		known.RateLimit(key, 10, client.Decision{
+		rateLimit(known, key, 10, client.Decision{
 			Allowed: true, Limit: 60, Remaining: remaining, Reset: 30 * time.Second, Exactness: client.Exact,
 		}, now)
 	}
 	look := func(key string, after time.Duration) contract.RateLimit {
-		return known.RateLimit(key, 10, client.Decision{Allowed: true}, now.Add(after))
+		return rateLimit(known, key, 10, client.Decision{Allowed: true}, now.Add(after))
 	}
 
 	nothing := contract.RateLimit{Limit: 10, Remaining: 10}
@@ -63,15 +66,9 @@ func TestLastKnown(t *testing.T) {
 }
 
 func TestLastKnownHoldsNoKey(t *testing.T) {
-	known, err := httplimit.NewLastKnown(2)
-	if err != nil {
-		t.Fatal(err)
-	}
-	known.RateLimit("sk_live_secret", 1, client.Decision{Limit: 1, Exactness: client.Exact}, time.Now())
+	known := admit.NewLastKnown(2)
+	rateLimit(known, "sk_live_secret", 1, client.Decision{Limit: 1, Exactness: client.Exact}, time.Now())
 	if s := fmt.Sprintf("%#v", known); strings.Contains(s, "sk_live_secret") {
 		t.Errorf("the key is in %s", s)
-	}
-	if _, err := httplimit.NewLastKnown(1); err == nil {
-		t.Error("a size of 1 was taken")
 	}
 }
